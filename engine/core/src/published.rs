@@ -13,6 +13,8 @@
 //!
 //! Deliberately not here: the decisions that net threads make from this state.
 
+mod read_indexes;
+
 use std::hash::BuildHasher;
 use std::sync::Arc;
 use std::sync::atomic::{AtomicBool, AtomicI64, AtomicU8, AtomicU64, Ordering};
@@ -37,6 +39,7 @@ use crate::ledger::{Ledger, LedgerSale, PaddedUsers};
 use crate::refusal_memory::{RefusalLimits, RefusalMemory};
 use crate::stream::{EventStream, RecentEvents};
 use crate::time::Moment;
+pub use read_indexes::ReadIndexes;
 
 /// How long clients wait before they try again while the leader's gate is shut, in milliseconds.
 const GATE_SHUT_RETRY_MS: u32 = 50;
@@ -277,9 +280,10 @@ impl PublishedState {
 
     /// Records that a frontend now has such a request, or no longer has one.
     pub(crate) fn count_long_wait(&self, has_begun: bool) {
-        match has_begun {
-            true => self.long_waits.fetch_add(1, Ordering::Relaxed),
-            false => self.long_waits.fetch_sub(1, Ordering::Relaxed),
+        if has_begun {
+            self.long_waits.fetch_add(1, Ordering::Relaxed);
+        } else {
+            self.long_waits.fetch_sub(1, Ordering::Relaxed);
         };
     }
 
@@ -308,7 +312,8 @@ impl PublishedState {
     /// The units that the stock and the draws of a product allow, as of the applied index of this
     /// node. They are only for display.
     pub fn available(&self, key: &ProductKey) -> Option<u64> {
-        let (products, name) = (self.products.pin(), key.text().map(str::as_bytes));
+        let products = self.products.pin();
+        let name = key.text().map(str::as_bytes);
         let id = name.map_or(Some(key.id()), |name| self.product_names.pin().get(name).copied());
         let cell = match id {
             Some(id) => products.get(&id)?,
@@ -355,8 +360,10 @@ impl PublishedState {
         mono_ms: u64,
     ) -> Option<UserBucket<'_>> {
         let limit = sale.settings.user_rate;
-        let hash = (limit != RateLimit::NONE)
-            .then(|| self.hash_key.hash_one((sale.user_limit_id, user)))?;
+        if limit == RateLimit::NONE {
+            return None;
+        }
+        let hash = self.hash_key.hash_one((sale.user_limit_id, user));
         Some(self.user_buckets.bucket(hash, limit, mono_ms))
     }
 
@@ -418,81 +425,5 @@ impl PublishedState {
         // This method reads in the opposite order, so at least one of the two checks finds the id.
         keys.may_contain_id(id.0)
             || id.created_ms().is_some_and(|ms| ms < self.id_horizon_ms.load(Ordering::Acquire))
-    }
-}
-
-/// ReadIndex requests of the net threads. A ReadIndex proves that this node was still the leader
-/// after a request arrived. A refusal needs this proof (docs/internals/architecture.md, "The two
-/// rules").
-///
-/// Each ReadIndex has a number. It must *start* after the request arrived. When it is *confirmed*,
-/// the published state includes everything that any leader had answered before the request arrived.
-/// A net thread that needs a ReadIndex takes the number after the last one that has started. All
-/// requests that wait at this time share it.
-#[derive(Debug, Default)]
-pub struct ReadIndexes {
-    /// Whether this node is the only member. Then no ReadIndex is necessary.
-    is_only_member: AtomicBool,
-    last_started: AtomicU64,
-    requested: AtomicU64,
-    last_confirmed: AtomicU64,
-}
-
-impl ReadIndexes {
-    /// Requests a ReadIndex that starts after this call, and returns its number. Returns 0 if none
-    /// is necessary. If the number is greater than [`ReadIndexes::last_confirmed`], the caller must
-    /// wake the replica thread.
-    pub fn request(&self) -> u64 {
-        mutant!(RefusalWithoutReadIndex => return 0);
-        if self.is_only_member.load(Ordering::Acquire) {
-            return 0;
-        }
-        // SeqCst: this request must not join a ReadIndex that started before it.
-        let number = self.last_started.load(Ordering::SeqCst) + 1;
-        self.requested.fetch_max(number, Ordering::SeqCst);
-        number
-    }
-
-    /// The number of the last confirmed ReadIndex. If a request waited for this number or a lower
-    /// one, the caller may answer it from state that it loads after this call.
-    pub fn last_confirmed(&self) -> u64 {
-        self.last_confirmed.load(Ordering::Acquire)
-    }
-
-    /// Returns the number of a ReadIndex to start now, if one is requested that has not started.
-    /// Only the replica thread calls it.
-    pub fn start_next(&self) -> Option<u64> {
-        let requested = self.requested.load(Ordering::SeqCst);
-        if requested <= self.last_started.load(Ordering::Relaxed) {
-            return None;
-        }
-        self.last_started.store(requested, Ordering::SeqCst);
-        Some(requested)
-    }
-
-    /// Called by the replica thread when this node becomes the leader. A ReadIndex of an earlier
-    /// term is never confirmed. If requests are waiting for one, this call requests a new one. It
-    /// has a higher number, so its confirmation also ends their wait.
-    pub fn restart(&self) {
-        let started = self.last_started.load(Ordering::Relaxed);
-        if self.last_confirmed.load(Ordering::Relaxed) < started {
-            self.requested.fetch_max(started + 1, Ordering::SeqCst);
-        }
-    }
-
-    /// The number of the last ReadIndex that has started. Only the replica thread calls it.
-    pub fn last_started(&self) -> u64 {
-        self.last_started.load(Ordering::Relaxed)
-    }
-
-    /// Called by the replica thread when a ReadIndex is confirmed and this node has applied its
-    /// index.
-    pub fn confirm(&self, number: u64) {
-        self.last_confirmed.fetch_max(number, Ordering::Release);
-    }
-
-    /// Called by the replica thread to report whether this node is the only member.
-    pub fn set_only_member(&self, is_only_member: bool) {
-        self.is_only_member.store(is_only_member, Ordering::Release);
     }
 }

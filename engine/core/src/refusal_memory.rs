@@ -255,7 +255,8 @@ impl RefusalMemory {
         }
         let table = if is_by_request { &mut shard.by_request } else { &mut shard.by_id };
         if table.find(hash).is_some() {
-            (table.newer_refused_ms, table.older_refused_ms) = (clock_ms, clock_ms);
+            table.newer_refused_ms = clock_ms;
+            table.older_refused_ms = clock_ms;
             return Ok(());
         }
         // A client whose clock is ahead must not make the ids of all other clients too old.
@@ -279,7 +280,8 @@ impl RefusalMemory {
         (command, ticket): (&ReserveCommand, Option<&Ticket>),
         clock_ms: u64,
     ) -> Result<(), FlightObstacle> {
-        let (mut inherited_refusal, mut evicted_until_ms) = (None, 0);
+        let mut inherited_refusal = None;
+        let mut evicted_until_ms = 0;
         if self.inherited_expiry_ms.load(Ordering::Acquire) != u64::MAX {
             let inherited = self.inherited.read().expect("a panic ends the process");
             inherited_refusal = inherited.find(command, ticket);

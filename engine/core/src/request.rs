@@ -134,7 +134,8 @@ pub enum ReplyItems {
 impl ReplyItems {
     /// Encodes rows of the type that the request declares.
     pub fn from_rows<Row: IntoBytes + Immutable>(rows: impl IntoIterator<Item = Row>) -> Self {
-        let (rows, row_len) = (rows.into_iter(), size_of::<Row>());
+        let rows = rows.into_iter();
+        let row_len = size_of::<Row>();
         let mut bytes = Vec::with_capacity(rows.size_hint().0 * row_len);
         rows.for_each(|row| bytes.extend_from_slice(row.as_bytes()));
         Self::Rows { row_len, bytes, texts: TextList::new() }
@@ -144,7 +145,8 @@ impl ReplyItems {
     pub fn from_named_rows<'a, Row: IntoBytes + Immutable>(
         rows: impl IntoIterator<Item = (Row, TextFields<'a>)>,
     ) -> Self {
-        let (mut bytes, mut texts) = (Vec::new(), TextList::new());
+        let mut bytes = Vec::new();
+        let mut texts = TextList::new();
         for (nth, (row, fields)) in rows.into_iter().enumerate() {
             bytes.extend_from_slice(row.as_bytes());
             texts.set(nth, fields);

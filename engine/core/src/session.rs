@@ -290,8 +290,10 @@ impl ServerSession {
                 });
             }
             Ok(ParsedFrame::Hello(hello, version)) => {
-                (self.handshake_done, self.version) = (true, version);
-                let (name, token) = (hello.name.to_owned(), hello.credentials);
+                self.handshake_done = true;
+                self.version = version;
+                let name = hello.name.to_owned();
+                let token = hello.credentials;
                 return Ok(SessionEvent::Hello { name, token });
             }
             Err(fault) => fault,
@@ -333,7 +335,8 @@ impl ServerSession {
         if self.closed {
             return;
         }
-        let (kind, version) = (FrameType::Reply(operation), self.version);
+        let kind = FrameType::Reply(operation);
+        let version = self.version;
         self.outbound.push_frame(kind, version, count as u16, correlation, |out| {
             let start = out.len();
             reply.encode(operation.declaration().row_len, out);

@@ -40,7 +40,8 @@ impl<E: EffectSink> EntryApplier<'_, E> {
         if deadline_ms <= hold.time_ms {
             return self.ledger.outcome_answer(&hold);
         }
-        let (ledger, lines) = (&*self.ledger, self.ledger.lines_of(slot));
+        let ledger = &*self.ledger;
+        let lines = self.ledger.lines_of(slot);
         let ordered = lines.iter().filter(|line| !ledger.link_of(**line).is_drawn());
         let products = ordered.map(|line| ledger.products.get(ledger.records.get(*line).product));
         let age_ms_max = products.map(|product| product.hold_age_ms_max()).min().unwrap_or(0);
@@ -63,18 +64,30 @@ impl<E: EffectSink> EntryApplier<'_, E> {
     /// Returns the answer if the product does not allow the hold time that a reserve names.
     pub(super) fn check_hold_time(&self, product_slot: u32, hold_ms: u32) -> Option<Answer> {
         let high = self.ledger.products.get(product_slot).hold_age_ms_max();
-        (!(1..=high).contains(&hold_ms))
-            .then(|| Answer::invalid(self.at, RefusedField::HoldMs, hold_ms.into(), 1, high.into()))
+        if !(1..=high).contains(&hold_ms) {
+            return Some(Answer::invalid(
+                self.at,
+                RefusedField::HoldMs,
+                hold_ms.into(),
+                1,
+                high.into(),
+            ));
+        }
+        None
     }
 }
 
 impl Ledger {
     /// The time from the start of a hold to its deadline.
     pub(super) fn length_ms(&self, hold: &OutcomeRecord) -> u32 {
+        if let Some(own_ms) = hold.own_length_ms() {
+            return own_ms;
+        }
         let since = (hold.product, hold.sequence)..(hold.product + 1, 0);
-        hold.own_length_ms()
-            .or_else(|| self.earlier_hold_times.range(since).next().map(|(_, hold_ms)| *hold_ms))
-            .unwrap_or(self.products.get(hold.product).terms().hold_ms)
+        if let Some((_, earlier_ms)) = self.earlier_hold_times.range(since).next() {
+            return *earlier_ms;
+        }
+        self.products.get(hold.product).terms().hold_ms
     }
 
     /// The slot and the hold time of each hold in the queues of a product.

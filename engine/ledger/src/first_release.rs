@@ -85,8 +85,11 @@ pub fn convert_image<'a>(sections: impl Iterator<Item = &'a [u8]>) -> Result<Ima
             .map_err(|_| Damaged("its header is invalid"))?;
     // An image contains only rows. So the hash tables of this ledger stay empty.
     let mut ledger = Ledger::new(header.settings, HashKey::new(0));
-    (ledger.index, ledger.now_ms, ledger.sequence) = (header.index, header.now_ms, header.sequence);
-    let (mut counters, mut groups_len) = (Vec::new(), None);
+    ledger.index = header.index;
+    ledger.now_ms = header.now_ms;
+    ledger.sequence = header.sequence;
+    let mut counters = Vec::new();
+    let mut groups_len = None;
     for section in sections {
         match section? {
             (PRODUCTS, archive) => add_products(&mut ledger, archive, &mut counters)?,
@@ -130,7 +133,8 @@ fn add_products(
     counters: &mut Vec<[u64; 3]>,
 ) -> Result<(), ImageError> {
     let section: &ArchivedRowSection<'_, OldProduct> = access_archive(archive)?;
-    let (index, first) = (section.index.to_native(), section.first.to_native());
+    let index = section.index.to_native();
+    let first = section.first.to_native();
     check_section_position(ledger.index, ledger.products.len(), index, first)?;
     for row in section.rows.iter() {
         let old: OldProduct =
@@ -142,7 +146,8 @@ fn add_products(
         let terms = ProductTerms { opens_ms, closes_ms, per_user_limit, hold_ms, unlimited };
         let mut product = LedgerProduct::new(old.id, old.stock, terms);
         product.stock_at_creation = old.stock_at_creation;
-        (product.sealed, product.holds) = (old.sealed, old.holds);
+        product.sealed = old.sealed;
+        product.holds = old.holds;
         // The last event of the product is unknown. With this value, the product can be retired
         // only after its groups have acknowledged all events of the first release.
         product.last_sequence = ledger.sequence;
@@ -156,7 +161,8 @@ fn add_products(
 fn add_records(ledger: &mut Ledger, archive: &[u8]) -> Result<(), ImageError> {
     use ReservationState::{Applied, Confirmed, Held, Refused};
     let section: &ArchivedRowSection<'_, OutcomeRecord> = access_archive(archive)?;
-    let (index, first) = (section.index.to_native(), section.first.to_native());
+    let index = section.index.to_native();
+    let first = section.first.to_native();
     check_section_position(ledger.index, ledger.records.rows.len(), index, first)?;
     for row in section.rows.iter() {
         let mut record =
@@ -188,7 +194,8 @@ fn add_records(ledger: &mut Ledger, archive: &[u8]) -> Result<(), ImageError> {
 /// Adds the group of a section. Returns the number of groups in the whole image.
 fn add_group(ledger: &mut Ledger, archive: &[u8]) -> Result<u32, ImageError> {
     let section: &ArchivedGroupSection = access_archive(archive)?;
-    let (index, first) = (section.index.to_native(), section.first.to_native());
+    let index = section.index.to_native();
+    let first = section.first.to_native();
     check_section_position(ledger.index, ledger.groups.len(), index, first)?;
     ledger.groups.load(
         section,
@@ -201,8 +208,10 @@ fn add_group(ledger: &mut Ledger, archive: &[u8]) -> Result<u32, ImageError> {
 /// Moves stock changes to the lists of their products, and links the confirmed reservations, which
 /// were in no list. All records keep their slots, so the hold queues and the free rows stay valid.
 fn link_records(ledger: &mut Ledger, header: &OldImageHeader) -> Result<(), ImageError> {
-    let (rows, heads) = (&mut ledger.records.rows, &mut ledger.records.list_heads);
-    (heads.free, heads.free_len) = (header.free, header.free_len);
+    let rows = &mut ledger.records.rows;
+    let heads = &mut ledger.records.list_heads;
+    heads.free = header.free;
+    heads.free_len = header.free_len;
     let mut slot = header.ended.head;
     for number in 0..header.ended.len {
         if slot.max(number) >= rows.len() {
@@ -216,7 +225,8 @@ fn link_records(ledger: &mut Ledger, header: &OldImageHeader) -> Result<(), Imag
             _ => &mut heads.ended,
         };
         let next = record.next;
-        (record.prev, record.next) = (NO_ROW, NO_ROW);
+        record.prev = NO_ROW;
+        record.next = NO_ROW;
         list.push(rows, slot);
         slot = next;
     }

@@ -95,6 +95,8 @@ impl IdHorizon {
 
 #[inline]
 fn too_old_answer(at: LedgerPosition, created_ms: u64, horizon_ms: u64) -> Option<Answer> {
-    (created_ms < horizon_ms)
-        .then(|| Answer::status_only(at, Status::TooOld).with_id_horizon(horizon_ms))
+    if created_ms < horizon_ms {
+        return Some(Answer::status_only(at, Status::TooOld).with_id_horizon(horizon_ms));
+    }
+    None
 }

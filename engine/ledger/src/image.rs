@@ -155,7 +155,8 @@ impl Image {
     /// Encodes the image, section by section. Each chunk of rows is released after it is encoded,
     /// so that the ledger no longer has to copy it before a change.
     pub fn sections(self) -> impl Iterator<Item = Vec<u8>> + Send + 'static {
-        let (index, format) = (self.header.index, self.format);
+        let index = self.header.index;
+        let format = self.format;
         let sales: Vec<LedgerSale> = self.sales.into_iter().map(Arc::unwrap_or_clone).collect();
         std::iter::once(encode_with(
             SectionKind::Header,
@@ -210,9 +211,11 @@ impl Ledger {
     pub fn digest(&self) -> u64 {
         let mut sales: Vec<_> = self.sales.freeze().into_iter().map(Arc::unwrap_or_clone).collect();
         sales.iter_mut().for_each(LedgerSale::hide_secrets);
-        let (mut lines, products) = (self.lines.freeze(), self.products.rows.slices());
+        let mut lines = self.lines.freeze();
+        let products = self.products.rows.slices();
         lines.iter_mut().for_each(LineRow::hide_secrets);
-        let (records, bans) = (self.records.rows.slices(), self.bans.rows.slices());
+        let records = self.records.rows.slices();
+        let bans = self.bans.rows.slices();
         let restores = self.restore.to_appendix();
         std::iter::once(encode_with(SectionKind::Header, DIGEST_FORMAT, &self.header(), &restores))
             .chain(sale_section(DIGEST_FORMAT, self.index, &sales))
@@ -333,7 +336,8 @@ where
     for<'a> RowSection<'a, T>: SectionContent,
 {
     chunks.into_iter().map(move |chunk| {
-        let (first, rows) = (chunk.first_row, chunk.rows());
+        let first = chunk.first_row;
+        let rows = chunk.rows();
         let appendix = texts.take_appendix(first, rows.len());
         encode_with(kind, format, &RowSection { index, first, rows }, &appendix)
     })

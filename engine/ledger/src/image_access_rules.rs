@@ -20,12 +20,14 @@ impl Ledger {
         &mut self,
         section: &ArchivedRowSection<'_, LedgerSale>,
     ) -> Result<(), ImageError> {
-        let (index, first) = (section.index.to_native(), section.first.to_native());
+        let index = section.index.to_native();
+        let first = section.first.to_native();
         check_section_position(self.index, self.sales.len() as u32, index, first)?;
         let mut sales = section.rows.iter().map(deserialize::<LedgerSale, rancor::Failure>);
-        match sales.all(|sale| sale.is_ok_and(|sale| self.sales.load(sale, self.now_ms))) {
-            true => Ok(()),
-            false => Err(Damaged("a sale is invalid")),
+        if sales.all(|sale| sale.is_ok_and(|sale| self.sales.load(sale, self.now_ms))) {
+            Ok(())
+        } else {
+            Err(Damaged("a sale is invalid"))
         }
     }
 
@@ -34,16 +36,18 @@ impl Ledger {
         section: &ArchivedRowSection<'_, BanRow>,
         appendix: &[u8],
     ) -> Result<(), ImageError> {
-        let (index, first) = (section.index.to_native(), section.first.to_native());
+        let index = section.index.to_native();
+        let first = section.first.to_native();
         check_section_position(self.index, self.bans.rows.len(), index, first)?;
         if !self.bans.texts.load(first, section.rows.len(), appendix) {
             return Err(Damaged("the texts of bans are invalid"));
         }
         let at = self.position();
         let mut bans = section.rows.iter().map(deserialize::<BanRow, rancor::Failure>);
-        match bans.all(|ban| ban.is_ok_and(|ban| self.bans.load(ban, at))) {
-            true => Ok(()),
-            false => Err(Damaged("a ban is invalid")),
+        if bans.all(|ban| ban.is_ok_and(|ban| self.bans.load(ban, at))) {
+            Ok(())
+        } else {
+            Err(Damaged("a ban is invalid"))
         }
     }
 
@@ -96,9 +100,10 @@ impl Ledger {
             let tiers = self.products.get(product).tiers.views();
             tiers.iter().any(|view| view.tier == tier && view.taken >= units)
         };
-        match held.into_iter().all(is_covered) {
-            true => Ok(()),
-            false => Err(Damaged("the counters of a tier do not match its holds")),
+        if held.into_iter().all(is_covered) {
+            Ok(())
+        } else {
+            Err(Damaged("the counters of a tier do not match its holds"))
         }
     }
 }

@@ -77,7 +77,8 @@ impl Ledger {
 
     /// Checks that the queues of purchases have whole orders, and returns the number of their rows.
     fn check_purchase_queues(&self) -> Result<u32, ImageError> {
-        let (mut heads, mut listed) = (BTreeSet::new(), 0);
+        let mut heads = BTreeSet::new();
+        let mut listed = 0;
         for queue in self.products.rows.iter().map(|product| product.returns().queue) {
             let continues_order = |row: &OutcomeRecord| {
                 let before = self.checked_row(row.prev);
@@ -134,14 +135,17 @@ impl Ledger {
         tail: u32,
         mut is_expected: impl FnMut(&OutcomeRecord) -> bool,
     ) -> Result<u32, ImageError> {
-        let (mut slot, mut prev, mut len) = (head, NO_ROW, 0);
+        let mut slot = head;
+        let mut prev = NO_ROW;
+        let mut len = 0;
         while slot != NO_ROW {
             let row = self.checked_row(slot)?;
             if row.prev != prev || len == self.records.rows.len() || !is_expected(row) {
                 return Err(Damaged("the links between records are damaged"));
             }
             len += 1;
-            (prev, slot) = (slot, row.next);
+            prev = slot;
+            slot = row.next;
         }
         if prev != tail {
             return Err(Damaged("a list has the wrong last record"));

@@ -15,7 +15,7 @@ use super::Ledger;
 use crate::chunked_table::NO_ROW;
 use crate::groups::{ArchivedGroupSection, ImageBounds};
 use crate::hash_key::HashKey;
-use crate::image::SectionKind;
+use crate::image::{ImageHeader, SectionKind};
 use crate::image_parts::{
     ArchivedRowSection, IMAGE_COUNTER_MAX, ImageError, check_section_position,
 };
@@ -66,12 +66,14 @@ impl Ledger {
         // so a damaged header cannot cause a huge allocation.
         let mut ledger = Self::with_capacity(header.settings, hash_key, capacity);
         ledger.require_format(format.expect("the header was read from this section"));
-        (ledger.index, ledger.now_ms) = (header.index, header.now_ms);
+        ledger.index = header.index;
+        ledger.now_ms = header.now_ms;
         ledger.grace = header.grace;
         ledger.horizon = header.horizon;
         ledger.sequence = header.sequence;
         ledger.sales.last_id = header.last_sale_id;
-        let (mut groups_len, mut padded) = (None, PaddedUserRows::default());
+        let mut groups_len = None;
+        let mut padded = PaddedUserRows::default();
         for section in sections {
             let (kind, archive, appendix) = section?;
             match kind {
@@ -108,19 +110,25 @@ impl Ledger {
         if groups_len != Some(ledger.groups.len()) {
             return Err(Damaged("consumer groups are missing"));
         }
-        ledger.records.list_heads = header.list_heads;
-        ledger.build_tables(join)?;
-        ledger.check_lists()?;
-        ledger.check_counters()?;
-        ledger.finish_products()?;
-        ledger.load_sales_history();
-        ledger.load_purchases();
-        ledger.finish_access_rules(&header)?;
-        ledger.load_sale_quotas();
+        ledger.derive_and_check(&header, join)?;
         ledger.groups.set_skipped(&restore.skipped);
         ledger.restore = restore;
         ledger.padded_users = padded.finish()?;
         Ok(ledger)
+    }
+
+    /// Builds all that an image does not store, and checks that the rows agree with each other.
+    fn derive_and_check(&mut self, header: &ImageHeader, join: Join) -> Result<(), ImageError> {
+        self.records.list_heads = header.list_heads;
+        self.build_tables(join)?;
+        self.check_lists()?;
+        self.check_counters()?;
+        self.finish_products()?;
+        self.load_sales_history();
+        self.load_purchases();
+        self.finish_access_rules(header)?;
+        self.load_sale_quotas();
+        Ok(())
     }
 
     fn load_products(
@@ -265,8 +273,8 @@ impl Ledger {
                 {
                     return Err(Damaged("the own deadline of a hold is invalid"));
                 }
-                let (product, slot) =
-                    (self.products.get_mut(record.product), self.records.rows.len());
+                let product = self.products.get_mut(record.product);
+                let slot = self.records.rows.len();
                 self.deadlines.add_own_hold(product, (&mut record, slot), length_ms);
             }
             self.records.purchases += u32::from(record.is_purchase());
@@ -277,8 +285,10 @@ impl Ledger {
 
     /// Builds the id table and the quotas from the loaded rows.
     fn build_tables(&mut self, join: Join) -> Result<(), ImageError> {
-        let (quotas, (rows, mut index_ids)) = (&mut self.quotas, self.records.rows_and_index_job());
-        let (mut are_ids_unique, mut has_overflow) = (false, false);
+        let quotas = &mut self.quotas;
+        let (rows, mut index_ids) = self.records.rows_and_index_job();
+        let mut are_ids_unique = false;
+        let mut has_overflow = false;
         join(&mut || are_ids_unique = index_ids(), &mut || {
             let amounts = rows.iter().map(|row| (row.user, row.product, row.user_units()));
             has_overflow = quotas.add_all(amounts.filter(|(.., units)| *units > 0)).is_err();
@@ -318,14 +328,17 @@ impl Ledger {
             let mut expected = OutcomeRecord::buyer_total(record.product, record.user);
             let imported = record.imported_units();
             expected.set_imported(imported, record.time_ms);
-            (expected.sequence, expected.quantity, expected.next, expected.prev) =
-                (record.sequence, record.quantity, record.next, record.prev);
+            expected.sequence = record.sequence;
+            expected.quantity = record.quantity;
+            expected.next = record.next;
+            expected.prev = record.prev;
             return *record == expected
                 && record.sequence >= (u64::from(record.quantity) + u64::from(imported)).max(1)
                 && record.product < self.products.len()
                 && (imported == 0 || self.products.get(record.product).has_buyers());
         }
-        let (state, kind) = (record.state(), record.kind());
+        let state = record.state();
+        let kind = record.kind();
         let has_event = (1..=self.sequence).contains(&record.sequence);
         let has_product_and_event = record.product < self.products.len() && has_event;
         let has_no_product = record.product == NO_ROW;

@@ -183,8 +183,10 @@ impl LedgerImageReader {
                 )?;
                 for row in read_products(content, appendix)? {
                     self.products.push(ProductId(row.id));
-                    let (shortfall, predates_names) = (row.shortfall(), row.predates_names());
-                    let (folded, returned) = (row.folded, row.returned());
+                    let shortfall = row.shortfall();
+                    let predates_names = row.predates_names();
+                    let folded = row.folded;
+                    let returned = row.returned();
                     let product = ImageProduct {
                         folded,
                         shortfall,
@@ -229,9 +231,10 @@ impl LedgerImageReader {
         let rows = (self.products.len() as u32, self.records_len, self.sales_len, self.bans_len);
         let has_all_rows = rows == (products_len, records_len, sales_len, bans_len)
             && self.lines_len == self.header.lines_len;
-        match has_all_rows && self.groups.is_some_and(|(read, len)| read == len) {
-            true => Ok(()),
-            false => Err(Damaged("rows are missing")),
+        if has_all_rows && self.groups.is_some_and(|(read, len)| read == len) {
+            Ok(())
+        } else {
+            Err(Damaged("rows are missing"))
         }
     }
 
@@ -249,7 +252,8 @@ impl LedgerImageReader {
 
     /// Converts a record. `None` if it is none of the kinds of [`ImageRow`].
     fn record_row(&self, record: &OutcomeRecord) -> Result<Option<ImageRow>, ImageError> {
-        let (id, state) = (ReservationId(record.id), record.state());
+        let id = ReservationId(record.id);
+        let state = record.state();
         let product = self.products.get(record.product as usize).copied();
         let product = product.ok_or(Damaged("a record refers to a product that does not exist"));
         if record.is_purchase() {
@@ -261,7 +265,8 @@ impl LedgerImageReader {
                 0 => record.time_ms,
                 requested_ms => requested_ms.min(record.time_ms),
             };
-            let (sequence, units) = (record.sequence, record.quantity);
+            let sequence = record.sequence;
+            let units = record.quantity;
             let count = ImageCount { id, product: product?, sequence, taken_ms, units };
             return Ok(Some(ImageRow::Count(count)));
         }

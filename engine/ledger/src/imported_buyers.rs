@@ -16,12 +16,15 @@ use crate::record_row::OutcomeRecord;
 impl<E: EffectSink> EntryApplier<'_, E> {
     pub(super) fn import_buyer(&mut self, item: &BuyerItem) -> Result<Answer, Answer> {
         let slot = self.find_changeable_product(item.product().0)?;
-        let (user, units, started_ms) = (item.user().0, u64::from(item.units()), item.started_ms());
+        let user = item.user().0;
+        let units = u64::from(item.units());
+        let started_ms = item.started_ms();
         if item.units() > QUANTITY_MAX {
             let high = QUANTITY_MAX.into();
             return Err(Answer::invalid(self.at, RefusedField::Quantity, units, 0, high));
         }
-        let (product, records) = (self.ledger.products.get(slot), &self.ledger.records);
+        let product = self.ledger.products.get(slot);
+        let records = &self.ledger.records;
         if product.is_unlimited() || product.free() + product.held() > 0 {
             return Err(Answer::in_use(self.at, product.held(), product.last_sequence, 0));
         }
@@ -41,8 +44,8 @@ impl<E: EffectSink> EntryApplier<'_, E> {
         let total = match total {
             Some(total) => total,
             None if self.has_capacity() => {
-                let (product, records) =
-                    (self.ledger.products.rows.get_mut(slot), &mut self.ledger.records);
+                let product = self.ledger.products.rows.get_mut(slot);
+                let records = &mut self.ledger.records;
                 let total = records.insert(empty);
                 product.buyer_totals.push(&mut records.rows, total);
                 total

@@ -53,7 +53,8 @@ impl Ledger {
 impl LedgerKeys {
     /// Creates the access of one thread.
     pub fn reader(&self) -> KeyReader {
-        let (ids, buyers) = (HashMemo::new(self.hash_key), HashMemo::new(self.hash_key));
+        let ids = HashMemo::new(self.hash_key);
+        let buyers = HashMemo::new(self.hash_key);
         KeyReader { keys: self.clone(), ids, buyers }
     }
 }

@@ -77,7 +77,8 @@ impl Ledger {
             filter.user = UserKey::padded_number(user_text).map(|user| user.0);
             filter.user_text = &[];
         }
-        let (probes, end) = (filter.probes(), self.records.rows.len());
+        let probes = filter.probes();
+        let end = self.records.rows.len();
         let may_match = |block| {
             let Some(index) = &self.records.index else { return true };
             probes.iter().any(|(probe, is_hold)| index.may_contain(block, *probe, *is_hold))
@@ -88,7 +89,8 @@ impl Ledger {
             let answer = Answer::reservation_page(self.position(), cursor, from_ms);
             ReservationReply::from((spelling.add_to_page(answer), None))
         };
-        let (mut rows, mut texts) = (vec![head(0)], TextList::new());
+        let mut rows = vec![head(0)];
+        let mut texts = TextList::new();
         let blocks = item.cursor() / BLOCK_ROWS..end.div_ceil(BLOCK_ROWS);
         for (block, blocks_read) in blocks.filter(|block| may_match(*block)).zip(0..) {
             let slots = item.cursor().max(block * BLOCK_ROWS)..end.min((block + 1) * BLOCK_ROWS);
@@ -114,8 +116,11 @@ impl Ledger {
         item: &ListReservationsItem,
         user_text: &'a [u8],
     ) -> Result<ReservationFilter<'a>, Answer> {
-        let (at, user, product) = (self.position(), item.user(), item.product().0);
-        let (limit, high) = (item.limit().into(), RESERVATIONS_PAGE_MAX as u64);
+        let at = self.position();
+        let user = item.user();
+        let product = item.product().0;
+        let limit = item.limit().into();
+        let high = RESERVATIONS_PAGE_MAX as u64;
         if !(1..=high).contains(&limit) {
             return Err(Answer::invalid(at, RefusedField::Limit, limit, 1, high));
         }

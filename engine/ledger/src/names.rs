@@ -31,8 +31,10 @@ impl Ledger {
     /// The product that a text finds. Digits with leading zeros that are no name still find a
     /// product that is older than names.
     pub fn find_name(&self, name: &[u8]) -> Option<ProductId> {
-        let named = self.products.find_name(name).map(|slot| self.products.get(slot).id.into());
-        named.or_else(|| ProductKey::padded_number(name).filter(|id| self.predates_names(*id)))
+        if let Some(slot) = self.products.find_name(name) {
+            return Some(self.products.get(slot).id.into());
+        }
+        ProductKey::padded_number(name).filter(|id| self.predates_names(*id))
     }
 
     /// Whether the product exists, and was created by an entry of a format without names.
@@ -71,9 +73,10 @@ impl Ledger {
 
     /// The number for the next named product.
     pub(super) fn unused_number(&self, format: u8) -> u64 {
-        let first = match self.is_paused() && format >= Formats::DEFINITIONS_FROM {
-            true => numbers_of_pause(self.restore.gap_end()).start,
-            false => FIRST_NAMED_NUMBER,
+        let first = if self.is_paused() && format >= Formats::DEFINITIONS_FROM {
+            numbers_of_pause(self.restore.gap_end()).start
+        } else {
+            FIRST_NAMED_NUMBER
         };
         let mut numbers = (first + u64::from(self.products.len())..).step_by(PRODUCTS_MAX);
         numbers.find(|number| self.products.find(*number).is_none()).expect("products are limited")
@@ -97,7 +100,8 @@ impl Ledger {
     }
 
     pub(super) fn record_texts(&self, slot: u32) -> TextFields<'_> {
-        let (record, stored) = (self.records.get(slot), self.records.texts.get(slot));
+        let record = self.records.get(slot);
+        let stored = self.records.texts.get(slot);
         match record.product_slot() {
             Some(product) => TextFields { product: self.products.get(product).name(), ..stored },
             // A refusal has the number of its product, or else the unknown name.

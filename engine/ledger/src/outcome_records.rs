@@ -177,7 +177,8 @@ impl OutcomeRecords {
     /// The first lines of all purchases with the id of this order, the newest first. There are
     /// several if a shop has used the id again after the retention time.
     pub(super) fn find_purchases(&self, order: u128) -> Vec<u32> {
-        let (key, found) = (OutcomeRecord::purchase_key(order), RefCell::new(Vec::new()));
+        let key = OutcomeRecord::purchase_key(order);
+        let found = RefCell::new(Vec::new());
         let collect = |entry: &RecordSlot| {
             let row = self.rows.get(entry.slot);
             if row.id == key && row.is_purchase() {
@@ -236,7 +237,8 @@ impl OutcomeRecords {
         let record = self.rows.get_mut(slot);
         let was_held = record.has_state(ReservationState::Held);
         record.set_state(state, reason);
-        (record.sequence, record.time_ms) = (sequence, time_ms);
+        record.sequence = sequence;
+        record.time_ms = time_ms;
         if let Some(index) = &mut self.index {
             if was_held {
                 index.end_hold(slot);
@@ -253,7 +255,9 @@ impl OutcomeRecords {
     /// Returns the loaded rows, and a job that adds them to the empty id table. Another thread can
     /// read the rows during this job. The job returns `false` if two rows have the same id.
     pub(super) fn rows_and_index_job(&mut self) -> (&RecordRows, impl FnMut() -> bool + Send) {
-        let (rows, ids, tombstones) = (&self.rows, &mut self.ids, &mut self.tombstones);
+        let rows = &self.rows;
+        let ids = &mut self.ids;
+        let tombstones = &mut self.tombstones;
         let hash_key = self.hashes.hash_key();
         let job = move || {
             let is_indexed =
@@ -272,7 +276,8 @@ impl OutcomeRecords {
                     for (hash, slot) in batch.iter().copied() {
                         let hash_part = position_hash(hash);
                         let is_same = |entry: &RecordSlot| {
-                            let (row, other) = (rows.get(slot), rows.get(entry.slot));
+                            let row = rows.get(slot);
+                            let other = rows.get(entry.slot);
                             other.id == row.id
                                 && other.is_buyer_total() == row.is_buyer_total()
                                 && !(row.is_purchase() || other.is_purchase())
@@ -308,7 +313,8 @@ impl OutcomeRecords {
     pub(super) fn pin_refusal(&mut self, slot: u32, now_ms: u64) {
         self.list_heads.refused.remove(&mut self.rows, slot);
         let record = self.get_mut(slot);
-        (record.is_final, record.time_ms) = (1, now_ms);
+        record.is_final = 1;
+        record.time_ms = now_ms;
         self.tombstones += 1;
         self.push_ended(slot);
     }

@@ -72,7 +72,8 @@ impl PaddedUserRows {
         index: u64,
         section: &ArchivedRowSection<'_, u64>,
     ) -> Result<(), ImageError> {
-        let (section_index, first) = (section.index.to_native(), section.first.to_native());
+        let section_index = section.index.to_native();
+        let first = section.first.to_native();
         check_section_position(index, self.0.len() as u32, section_index, first)?;
         self.0.extend(section.rows.iter().map(|row| row.to_native()));
         Ok(())
@@ -98,8 +99,10 @@ impl Ledger {
     /// `None` if the ledger is not older than names. Until an entry of format 3 has settled the
     /// names, each call may read all records.
     pub fn padded_users(&self) -> Option<Arc<PaddedUsers>> {
-        let find = || self.is_older_than_names().then(|| Arc::new(self.find_padded_users()));
-        self.padded_users.clone().or_else(find)
+        if let Some(padded) = &self.padded_users {
+            return Some(Arc::clone(padded));
+        }
+        self.is_older_than_names().then(|| Arc::new(self.find_padded_users()))
     }
 
     /// Like [`Self::padded_users`], but `None` until the names are settled.
@@ -120,11 +123,11 @@ impl Ledger {
 
     /// How the ledger reads the text of a user.
     pub(super) fn spelling_of(&self, text: &[u8], hash: UserId) -> UserSpelling {
-        let padded = UserKey::padded_number(text).and_then(|_| self.padded_users());
-        padded.map_or_else(UserSpelling::default, |padded| UserSpelling {
-            is_number: !padded.is_name(hash),
-            has_exceptions: !padded.names.is_empty(),
-        })
+        if UserKey::padded_number(text).is_none() {
+            return UserSpelling::default();
+        }
+        let Some(padded) = self.padded_users() else { return UserSpelling::default() };
+        UserSpelling { is_number: !padded.is_name(hash), has_exceptions: !padded.names.is_empty() }
     }
 
     #[cold]

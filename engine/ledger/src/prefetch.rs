@@ -32,11 +32,12 @@ impl Ledger {
         });
         self.bans.prefetch(commands.clone().map(|command| command.user));
         // Consecutive commands usually reserve the same product, so its slot is reused.
-        let (mut product, mut slot) = (0, NO_ROW);
+        let mut product = 0;
+        let mut slot = NO_ROW;
         let hashes = commands.map(|command| {
             if command.product != product {
-                (product, slot) =
-                    (command.product, products.find(command.product).unwrap_or(NO_ROW));
+                product = command.product;
+                slot = products.find(command.product).unwrap_or(NO_ROW);
             }
             quotas.hash(command.user, slot)
         });
@@ -83,7 +84,8 @@ impl<E: EffectSink> EntryApplier<'_, E> {
 
     /// The same for the items of baskets, of which each usually becomes one line.
     pub(super) fn prefetch_baskets(&mut self, items: &[BasketLine]) {
-        let (mut commands, mut line) = ([items[0].reserve; PREFETCH_BATCH], 0);
+        let mut commands = [items[0].reserve; PREFETCH_BATCH];
+        let mut line = 0;
         for (command, item) in commands.iter_mut().zip(items) {
             let id = line_id(item.reserve.id.into(), item.version, line + 1).0;
             *command = ReserveCommand { id, ..item.reserve };

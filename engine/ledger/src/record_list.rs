@@ -51,7 +51,8 @@ impl RecordList {
             *self = other;
         } else if other.len > 0 {
             rows.link_after(self.tail, other.head);
-            (self.tail, self.len) = (other.tail, self.len + other.len);
+            self.tail = other.tail;
+            self.len = self.len + other.len;
         }
     }
 
@@ -86,8 +87,10 @@ impl RecordRows {
     #[inline]
     pub(super) fn unlink(&mut self, slot: u32) -> (u32, u32) {
         let row = self.get_mut(slot);
-        let (prev, next) = (row.prev, row.next);
-        (row.prev, row.next) = (NO_ROW, NO_ROW);
+        let prev = row.prev;
+        let next = row.next;
+        row.prev = NO_ROW;
+        row.next = NO_ROW;
         if prev != NO_ROW {
             self.get_mut(prev).next = next;
         }

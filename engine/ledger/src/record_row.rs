@@ -196,7 +196,8 @@ impl OutcomeRecord {
 
     /// Sets the state of a reservation after its hold. `reason` is 0 unless it is cancelled.
     pub(super) fn set_state(&mut self, state: ReservationState, reason: u32) {
-        (self.state, self.detail) = (state as u8, reason);
+        self.state = state as u8;
+        self.detail = reason;
     }
 
     /// Records the tier of a new hold, and how many of its units were set aside for this tier.
@@ -243,7 +244,8 @@ impl OutcomeRecord {
     }
 
     pub(super) fn anchor_to(&mut self, head: u32) {
-        (self.kind, self.next) = (self.kind | IS_ANCHOR, head);
+        self.kind = self.kind | IS_ANCHOR;
+        self.next = head;
     }
 
     #[inline]
@@ -307,7 +309,8 @@ impl OutcomeRecord {
 
     /// A buyer total without units. `product` is the slot of the product.
     pub(super) fn buyer_total(product: u32, user: u64) -> Self {
-        let (state, kind) = (ReservationState::Applied as u8, IdUse::BuyerTotal as u8);
+        let state = ReservationState::Applied as u8;
+        let kind = IdUse::BuyerTotal as u8;
         Self {
             id: u128::from(product) << 64 | u128::from(user),
             user,
@@ -391,7 +394,8 @@ impl OutcomeRecord {
 
     pub(super) fn set_imported(&mut self, units: u32, started_ms: u64) {
         self.sequence = self.sequence - u64::from(self.detail) + u64::from(units);
-        (self.detail, self.time_ms) = (units, started_ms);
+        self.detail = units;
+        self.time_ms = started_ms;
     }
 
     /// The units that count towards the limit of the user.

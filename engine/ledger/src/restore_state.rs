@@ -97,9 +97,10 @@ impl RestoreState {
             let archive = rkyv::to_bytes::<rancor::Failure>(&parts).expect("memory has space");
             return [&LATER_FIELDS[..], &archive].concat();
         }
-        match self.skipped.is_empty() {
-            true => Vec::new(),
-            false => rkyv::to_bytes::<rancor::Failure>(self).expect("memory has space").to_vec(),
+        if self.skipped.is_empty() {
+            Vec::new()
+        } else {
+            rkyv::to_bytes::<rancor::Failure>(self).expect("memory has space").to_vec()
         }
     }
 
@@ -109,7 +110,10 @@ impl RestoreState {
             return Ok(Self::default());
         }
         let state = Self::decode(bytes).map_err(|_| INVALID)?;
-        state.is_valid(sequence).then_some(state).ok_or(INVALID)
+        if !state.is_valid(sequence) {
+            return Err(INVALID);
+        }
+        Ok(state)
     }
 
     fn decode(bytes: &[u8]) -> Result<Self, rancor::Failure> {

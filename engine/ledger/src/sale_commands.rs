@@ -29,7 +29,8 @@ impl<E: EffectSink> EntryApplier<'_, E> {
                 _ => Answer::status_only(self.at, Status::UnknownSale),
             };
         };
-        let (settings, now_ms) = (sale.settings(), self.at.time_ms);
+        let settings = sale.settings();
+        let now_ms = self.at.time_ms;
         match command {
             SaleCommand::Put(item) => self.set_settings(sale, item.change().settings(&settings)),
             SaleCommand::Open(_) => {
@@ -75,7 +76,8 @@ impl<E: EffectSink> EntryApplier<'_, E> {
     /// users nor closed. In an entry of an older format, this makes no difference.
     fn is_open_only_for_tiers(&self, sale: &LedgerSale) -> bool {
         mutant!(CloseForgetsOpening => return false);
-        let (SaleSettings { opens_ms, closes_ms, .. }, now_ms) = (sale.settings(), self.at.time_ms);
+        let SaleSettings { opens_ms, closes_ms, .. } = sale.settings();
+        let now_ms = self.at.time_ms;
         let longest = self.ledger.sales.index(sale.id).early_accesses().next();
         self.format >= Formats::BUYER_PROTECTION_FROM
             && (now_ms..NOT_SCHEDULED).contains(&opens_ms)

@@ -191,7 +191,8 @@ impl Ledger {
 
     /// Returns the number of quotas that it has read.
     fn move_next_shard(&mut self) -> usize {
-        let (sums, mut read) = (&mut self.sale_sums, 0);
+        let sums = &mut self.sale_sums;
+        let mut read = 0;
         for (user, slot, units) in self.quotas.iter_shard(sums.next_shard) {
             let product = self.products.get(slot);
             if product.summed_sale != product.next_summed_sale {

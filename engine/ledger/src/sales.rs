@@ -157,7 +157,8 @@ impl LedgerSale {
 
     /// The times at which the sale opens and closes, if it has them, each with the id of the sale.
     fn windows(&self) -> impl Iterator<Item = (u64, u64)> + use<> {
-        let (settings, id) = (self.settings(), self.id);
+        let settings = self.settings();
+        let id = self.id;
         let times = [settings.opens_ms, settings.closes_ms].into_iter();
         times.filter(|time_ms| ![0, NOT_SCHEDULED].contains(time_ms)).map(move |time| (time, id))
     }
@@ -257,7 +258,9 @@ impl SaleTable {
         if let Some(entry) = self.entries.get_mut(&product.sale) {
             entry.index.remove(product.id);
         }
-        if let Some(entry) = self.entries.get_mut(&id).filter(|_| !product.retired) {
+        if let Some(entry) = self.entries.get_mut(&id)
+            && !product.retired
+        {
             entry.index.insert(product, slot);
         }
     }

@@ -65,7 +65,8 @@ impl Ledger {
         let outcome_applies = if record.has_state(ReservationState::Tombstone) {
             !self.belongs_to_other_text(payload.id, texts.id)
         } else {
-            let (first, stored) = (self.payload_of(record), self.record_texts(slot));
+            let first = self.payload_of(record);
+            let stored = self.record_texts(slot);
             // A name can have got a product, or a new one, since the first request.
             let is_same_product = (payload.product == first.product && first.product != 0)
                 || (texts.product == stored.product && !texts.product.is_empty());
@@ -73,9 +74,10 @@ impl Ledger {
                 && first == IdPayload { product: first.product, ..*payload }
                 && (texts.id, texts.user) == (stored.id, stored.user)
         };
-        match outcome_applies {
-            true => self.outcome_answer(record),
-            false => Answer::status_only(self.position(), Status::IdConflict),
+        if outcome_applies {
+            self.outcome_answer(record)
+        } else {
+            Answer::status_only(self.position(), Status::IdConflict)
         }
     }
 

@@ -40,7 +40,8 @@ impl<const N: usize> TextChunk<N> {
                 self.starts[row] = start;
             }
         }
-        (self.bytes, self.unused) = (bytes, 0);
+        self.bytes = bytes;
+        self.unused = 0;
     }
 }
 
@@ -65,7 +66,8 @@ impl<const N: usize> TextTable<N> {
         if texts.is_empty() {
             return;
         }
-        let (number, row) = (slot as usize / N, slot as usize % N);
+        let number = slot as usize / N;
+        let row = slot as usize % N;
         self.chunks.resize(self.chunks.len().max(number + 1), None);
         let (before, rest) = self.chunks.split_at_mut(number);
         let chunk = Arc::make_mut(rest[0].get_or_insert_with(|| {

@@ -120,7 +120,9 @@ impl Frontend {
         decisions: Vec<Result<T, Answer>>,
         to_batch: fn(Vec<T>) -> CommandBatch,
     ) {
-        let (mut commands, mut item_indexes, mut answered) = (Vec::new(), Vec::new(), Vec::new());
+        let mut commands = Vec::new();
+        let mut item_indexes = Vec::new();
+        let mut answered = Vec::new();
         for (decision, item_index) in decisions.into_iter().zip(0..) {
             match decision {
                 Ok(command) => {
@@ -147,14 +149,17 @@ impl Frontend {
         now: Moment,
         position_of: impl Fn(&PublishedLine, &PlaceClaims) -> Result<u64, Answer>,
     ) -> Result<ClaimCommand, Answer> {
-        let (name, user, quantity) = (item.name, item.user().0, item.quantity());
+        let name = item.name;
+        let user = item.user().0;
+        let quantity = item.quantity();
         // Only the log may say that a sale has no line.
         let unchecked = ClaimCommand { name, line_id: 0, user, position: 0, quantity, tier: 0 };
         let Some(line) = &self.published.line(name) else { return Ok(unchecked) };
         let claims = self.check_place(line, item)?;
-        let position = match claims.line_id == line.view.id {
-            true => position_of(line, &claims)?,
-            false => ClaimCommand::OTHER_LINE,
+        let position = if claims.line_id == line.view.id {
+            position_of(line, &claims)?
+        } else {
+            ClaimCommand::OTHER_LINE
         };
         let user = claims.user.0;
         self.take_claim_token(line, UserId(user), now)?;
@@ -194,7 +199,8 @@ impl Frontend {
         product: ProductId,
         now_ms: u64,
     ) -> Option<Vec<(u64, u64, u64)>> {
-        let (gate, mut rules) = (self.gate.as_ref()?, None);
+        let gate = self.gate.as_ref()?;
+        let mut rules = None;
         let closes_ms = gate.product_gate(product)?.state.read_with_rules(&mut rules).closes_ms;
         let rules = rules
             .filter(|it| it.sale.as_ref().is_some_and(|sale| sale.source.name == line.view.name))?;

@@ -51,12 +51,14 @@ fn with_numbers(
     }
     let offset = offset_of_named_user(request.operation())?;
     let declared = request.operation().declaration();
-    let (mut body, mut new_texts) = (request.bytes().to_vec(), TextList::new());
+    let mut body = request.bytes().to_vec();
+    let mut new_texts = TextList::new();
     // All lines of a basket or a return have the hash, but only the first needs the text.
     let mut last = None;
     for (nth, item) in body.chunks_exact_mut(declared.item_len).enumerate() {
         let field: &mut [u8; 8] = item[offset..].first_chunk_mut().expect("a user has 8 bytes");
-        let (hash, fields) = (UserId(u64::from_le_bytes(*field)), texts.get(nth));
+        let hash = UserId(u64::from_le_bytes(*field));
+        let fields = texts.get(nth);
         if !fields.user.is_empty() {
             last = padded.number_of(fields.user, hash).map(|number| (hash, number));
         }

@@ -14,7 +14,7 @@ use super::access::ReserveAttempt;
 use super::basket_decision::BasketAttempt;
 use super::pending_frames::{NewFrame, PendingFrame};
 use super::reserve_decision::{self, DecisionContext, ReserveDecision};
-use super::routing::RoutedRequests;
+use super::routing::{RoutedItems, RoutedRequests};
 use super::{BUSY_RETRY_MS, Frontend};
 use crate::fault::mutant;
 use crate::gate::LentTokens;
@@ -316,57 +316,52 @@ impl Frontend {
     /// `next_frame`. If all items of the previous frame have answers, also sends its reply.
     pub(super) fn dispatch(&mut self, routed: &mut RoutedRequests, next_frame: u32) {
         let Some(frame) = routed.frame.replace(next_frame) else { return };
-        let PendingFrame { serial, texts, .. } = &self.pending_frames[frame as usize];
-        let (origin, texts) =
-            (RequestOrigin { thread: self.thread, frame, serial: *serial }, texts.clone());
-        for (items, item_indexes, has_tokens, needs_check) in [
-            (&mut routed.commands, &mut routed.command_indexes, &mut routed.has_tokens, false),
-            (&mut routed.ledger_checks, &mut routed.ledger_check_indexes, &mut Vec::new(), true),
-        ] {
-            if item_indexes.is_empty() {
-                continue;
-            }
-            let batch = match items.is_empty() {
-                true => CommandBatch::Basket(std::mem::take(
-                    &mut routed.baskets[usize::from(needs_check)],
-                )),
-                false => CommandBatch::Reserve(std::mem::take(items)),
-            };
-            let (operation, lent_tokens) = if needs_check {
-                (ReplicaOperation::CheckThenPropose(batch), LentTokens::default())
-            } else {
-                (ReplicaOperation::Commands(batch), self.basket_scratch.tokens.take_sums())
-            };
-            if needs_check {
-                self.counts.sent_to_ledger += item_indexes.len() as u64;
-            } else {
-                self.counts.admitted += item_indexes.len() as u64;
-            }
-            let (fallback_answers, copy_keys) = match needs_check {
-                true => (&mut routed.fallback_answers, &mut routed.ledger_check_copy_keys),
-                false => (&mut Vec::new(), &mut routed.command_copy_keys),
-            };
-            let request = Box::new(ReplicaRequest {
-                origin,
-                operation,
-                texts: texts.clone(),
-                item_indexes: std::mem::take(item_indexes),
-                has_tokens: std::mem::take(has_tokens),
-                gate: self.gate.clone(),
-                lent_tokens,
-                fallback_answers: std::mem::take(fallback_answers),
-                copy_keys: std::mem::take(copy_keys),
-                answered_early: Vec::new(),
-                reply_items: ReplyItems::default(),
-            });
-            self.in_flight += 1;
-            self.items_in_flight += request.len();
-            if self.in_flight > self.limits.requests_in_flight_max {
-                self.return_unsent(request);
-            } else {
-                self.outgoing.push(request);
-            }
+        if let Some(batch) = routed.commands.take_batch() {
+            self.counts.admitted += batch.len() as u64;
+            let tokens = self.basket_scratch.tokens.take_sums();
+            self.send_routed(
+                frame,
+                ReplicaOperation::Commands(batch),
+                &mut routed.commands,
+                tokens,
+            );
+        }
+        if let Some(batch) = routed.ledger_checks.take_batch() {
+            self.counts.sent_to_ledger += batch.len() as u64;
+            let operation = ReplicaOperation::CheckThenPropose(batch);
+            self.send_routed(frame, operation, &mut routed.ledger_checks, LentTokens::default());
         }
         self.finish_frame(frame as usize);
+    }
+
+    /// Sends one message to the replica, and leaves `items` empty.
+    fn send_routed(
+        &mut self,
+        frame: u32,
+        operation: ReplicaOperation,
+        items: &mut RoutedItems,
+        lent_tokens: LentTokens,
+    ) {
+        let PendingFrame { serial, texts, .. } = &self.pending_frames[frame as usize];
+        let request = Box::new(ReplicaRequest {
+            origin: RequestOrigin { thread: self.thread, frame, serial: *serial },
+            operation,
+            texts: texts.clone(),
+            item_indexes: std::mem::take(&mut items.item_indexes),
+            has_tokens: std::mem::take(&mut items.has_tokens),
+            gate: self.gate.clone(),
+            lent_tokens,
+            fallback_answers: std::mem::take(&mut items.fallback_answers),
+            copy_keys: std::mem::take(&mut items.copy_keys),
+            answered_early: Vec::new(),
+            reply_items: ReplyItems::default(),
+        });
+        self.in_flight += 1;
+        self.items_in_flight += request.len();
+        if self.in_flight > self.limits.requests_in_flight_max {
+            self.return_unsent(request);
+        } else {
+            self.outgoing.push(request);
+        }
     }
 }

@@ -4,35 +4,37 @@ use sluice_protocol::Answer;
 
 use super::access::ReserveAttempt;
 use super::reserve_decision::ReserveDecision;
-use crate::ledger::command::{BasketLine, ReserveCommand};
+use crate::ledger::command::{BasketLine, CommandBatch, ReserveCommand};
 use crate::refusal_memory::CopyKey;
 
-/// The reserve requests of one frame that the replica must handle: commands to propose, and
-/// requests that the ledger must check first. An item index is the position of a request in its
-/// frame.
+/// The reserves or baskets of one frame that the replica must handle.
 #[derive(Debug, Default)]
 pub(super) struct RoutedRequests {
     /// The key of the frame. `None` if there is no frame yet.
     pub(super) frame: Option<u32>,
-    pub(super) commands: Vec<ReserveCommand>,
-    pub(super) command_indexes: Vec<u16>,
-    /// Whether the gate has given tokens for each of the commands.
+    /// The requests that the replica proposes to the log.
+    pub(super) commands: RoutedItems,
+    /// The requests that the replica first checks against the ledger.
+    pub(super) ledger_checks: RoutedItems,
+}
+
+/// The items of one message to the replica. An item index is the position of an item in its frame.
+#[derive(Debug, Default)]
+pub(super) struct RoutedItems {
+    /// A frame has either reserves or the items of baskets.
+    reserves: Vec<ReserveCommand>,
+    baskets: Vec<BasketLine>,
+    pub(super) item_indexes: Vec<u16>,
+    /// Whether the gate has given tokens for each of the reserves. Empty for ledger checks.
     pub(super) has_tokens: Vec<bool>,
-    pub(super) ledger_checks: Vec<ReserveCommand>,
-    pub(super) ledger_check_indexes: Vec<u16>,
-    /// The requests in `ledger_checks` that may not take units: the item index and the answer of
-    /// each.
+    /// The requests that may not take units: the item index and the answer of each.
     pub(super) fallback_answers: Vec<(u16, Answer)>,
-    /// The unmarked requests in `commands`: the item index and the key of each.
-    pub(super) command_copy_keys: Vec<(u16, CopyKey)>,
-    /// The same for the requests in `ledger_checks` that may take units.
-    pub(super) ledger_check_copy_keys: Vec<(u16, CopyKey)>,
-    /// A frame of baskets has these in the place of `commands` and `ledger_checks`.
-    pub(super) baskets: [Vec<BasketLine>; 2],
+    /// The unmarked requests that may take units: the item index and the key of each.
+    pub(super) copy_keys: Vec<(u16, CopyKey)>,
 }
 
 impl RoutedRequests {
-    /// Adds a request to the commands or to the ledger checks, depending on its decision. A refusal
+    /// Adds a reserve to the commands or to the ledger checks, depending on its decision. A refusal
     /// is returned, and the caller stores it as the answer to the item.
     #[inline]
     pub(super) fn route(
@@ -41,23 +43,19 @@ impl RoutedRequests {
         attempt: &ReserveAttempt,
         item_index: u16,
     ) -> Option<Answer> {
-        let copy_key = attempt.copy_key.map(|key| (item_index, key));
         match decision {
             ReserveDecision::Admit | ReserveDecision::Propose => {
-                self.commands.push(attempt.command);
-                self.command_copy_keys.extend(copy_key);
-                self.command_indexes.push(item_index);
-                self.has_tokens.push(decision == ReserveDecision::Admit);
+                self.commands.add_reserve(attempt.command, item_index);
+                self.commands.add_copy_key(attempt, item_index);
+                self.commands.has_tokens.push(decision == ReserveDecision::Admit);
             }
-            ReserveDecision::CheckLedger | ReserveDecision::CheckOutcome(_) => {
-                match decision {
-                    ReserveDecision::CheckOutcome(answer) => {
-                        self.fallback_answers.push((item_index, answer));
-                    }
-                    _ => self.ledger_check_copy_keys.extend(copy_key),
-                }
-                self.ledger_checks.push(attempt.command);
-                self.ledger_check_indexes.push(item_index);
+            ReserveDecision::CheckLedger => {
+                self.ledger_checks.add_reserve(attempt.command, item_index);
+                self.ledger_checks.add_copy_key(attempt, item_index);
+            }
+            ReserveDecision::CheckOutcome(answer) => {
+                self.ledger_checks.add_reserve(attempt.command, item_index);
+                self.ledger_checks.fallback_answers.push((item_index, answer));
             }
             ReserveDecision::Refuse(answer) => return Some(answer),
             ReserveDecision::Defer | ReserveDecision::AsBasket => {
@@ -67,7 +65,8 @@ impl RoutedRequests {
         None
     }
 
-    /// Adds a basket that goes to the replica. Its first item stands for it in the other lists.
+    /// Adds a basket that goes to the replica. The index of its first item stands for it in the
+    /// lists of keys and answers.
     pub(super) fn route_basket(
         &mut self,
         decision: ReserveDecision,
@@ -75,16 +74,56 @@ impl RoutedRequests {
         items: &[BasketLine],
         first: u16,
     ) {
-        let needs_check = decision != ReserveDecision::Propose;
-        let (indexes, copy_keys) = match needs_check {
-            true => (&mut self.ledger_check_indexes, &mut self.ledger_check_copy_keys),
-            false => (&mut self.command_indexes, &mut self.command_copy_keys),
-        };
         match decision {
-            ReserveDecision::CheckOutcome(answer) => self.fallback_answers.push((first, answer)),
-            _ => copy_keys.extend(attempt.copy_key.map(|key| (first, key))),
+            ReserveDecision::Propose => {
+                self.commands.add_basket(items, first);
+                self.commands.add_copy_key(attempt, first);
+            }
+            ReserveDecision::CheckLedger => {
+                self.ledger_checks.add_basket(items, first);
+                self.ledger_checks.add_copy_key(attempt, first);
+            }
+            ReserveDecision::CheckOutcome(answer) => {
+                self.ledger_checks.add_basket(items, first);
+                self.ledger_checks.fallback_answers.push((first, answer));
+            }
+            ReserveDecision::Admit
+            | ReserveDecision::Refuse(_)
+            | ReserveDecision::Defer
+            | ReserveDecision::AsBasket => {
+                unreachable!("no basket goes to the replica with this decision")
+            }
         }
-        indexes.extend(first..first + items.len() as u16);
-        self.baskets[usize::from(needs_check)].extend_from_slice(items);
+    }
+}
+
+impl RoutedItems {
+    /// Removes the commands, and returns them as a batch. `None` if there are none.
+    pub(super) fn take_batch(&mut self) -> Option<CommandBatch> {
+        if !self.reserves.is_empty() {
+            return Some(CommandBatch::Reserve(std::mem::take(&mut self.reserves)));
+        }
+        if !self.baskets.is_empty() {
+            return Some(CommandBatch::Basket(std::mem::take(&mut self.baskets)));
+        }
+        None
+    }
+
+    #[inline]
+    fn add_reserve(&mut self, command: ReserveCommand, item_index: u16) {
+        self.reserves.push(command);
+        self.item_indexes.push(item_index);
+    }
+
+    fn add_basket(&mut self, items: &[BasketLine], first: u16) {
+        self.baskets.extend_from_slice(items);
+        self.item_indexes.extend(first..first + items.len() as u16);
+    }
+
+    #[inline]
+    fn add_copy_key(&mut self, attempt: &ReserveAttempt, item_index: u16) {
+        if let Some(key) = attempt.copy_key {
+            self.copy_keys.push((item_index, key));
+        }
     }
 }

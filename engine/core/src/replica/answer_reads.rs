@@ -25,8 +25,8 @@ use crate::time::Moment;
 impl Replica {
     /// Moves the lookups that may run now to the queue of reads.
     pub(super) fn admit_lookups(&mut self, now: Moment, actions: &mut ReplicaActions) {
-        let (commands, rows) =
-            (self.pending_entries.commands(), self.applied.ledger().lookup_rows());
+        let commands = self.pending_entries.commands();
+        let rows = self.applied.ledger().lookup_rows();
         while let Some(next) = self.lookups.pop(commands, rows, now.mono_ms) {
             match next {
                 Ok(lookup) => {
@@ -46,14 +46,16 @@ impl Replica {
         }
         if let Some(number) = self.applied.published().read_indexes.start_next() {
             actions.read_indexes.record_started(number);
-            let (node, term) = (NodeId(self.config.identity.node), self.node.raft.term);
+            let node = NodeId(self.config.identity.node);
+            let term = self.node.raft.term;
             self.node.read_index(read_index_context(node, term, number));
         }
     }
 
     /// Records each ReadIndex of this term that a majority has confirmed.
     pub(super) fn record_read_states(&mut self, states: &[ReadState]) {
-        let (node, term) = (NodeId(self.config.identity.node), self.node.raft.term);
+        let node = NodeId(self.config.identity.node);
+        let term = self.node.raft.term;
         for state in states {
             if let Some(number) = read_index_number(&state.request_ctx, node, term) {
                 self.read_indexes.record_confirmed(number, state.index);

@@ -111,7 +111,8 @@ impl AppliedLedger {
             ban_changes: &mut self.ban_changes,
             has_refusals: false,
         };
-        let (previous_ms, previous_sequence) = (self.ledger.now_ms(), self.ledger.sequence());
+        let previous_ms = self.ledger.now_ms();
+        let previous_sequence = self.ledger.sequence();
         let applied = self
             .ledger
             .apply_inlined(entry.index, entry.term, data, &mut collector)

@@ -179,7 +179,8 @@ impl Durability {
         let mut ready = None;
         while let Some(step) = self.pending_steps.pop_front_if(|step| step.number <= number) {
             debug_assert_eq!(step.number, self.durable_step + 1, "steps have no gaps");
-            (ready, self.durable_term) = (Some(step.ready_number), step.term);
+            ready = Some(step.ready_number);
+            self.durable_term = step.term;
             self.durable_step = step.number;
         }
         debug_assert!(self.durable_term <= self.hard_state.term, "terms never decrease");

@@ -64,7 +64,8 @@ impl Replica {
         if raft.state != StateRole::Leader || !self.leadership.may_propose() {
             return self.start_transfer(successor);
         }
-        let (term, start_index) = (raft.term, raft.raft_log.last_index());
+        let term = raft.term;
+        let start_index = raft.raft_log.last_index();
         let earlier = self.hand_over.take().filter(|earlier| earlier.term == term);
         let hand_over = earlier.unwrap_or_else(|| {
             let refusals = &self.applied.published().refusals;
@@ -119,7 +120,8 @@ impl Replica {
             hand_over.remaining.pop_if(|refusals| refusals.entries.is_empty());
         }
         if !hand_over.remaining.is_empty() && !self.can_log_refusals() {
-            (hand_over.remaining, hand_over.is_whole) = (Vec::new(), false);
+            hand_over.remaining = Vec::new();
+            hand_over.is_whole = false;
         }
         self.hand_over = Some(hand_over);
     }
@@ -149,7 +151,9 @@ impl Replica {
             Successor::Node(node) => Some(node),
             Successor::Best => others.max_by_key(rank),
         };
-        if let Some(node) = node.filter(|_| raft.state == StateRole::Leader) {
+        if let Some(node) = node
+            && raft.state == StateRole::Leader
+        {
             self.node.transfer_leader(node);
         }
     }

@@ -116,7 +116,8 @@ impl Replica {
         if !self.leadership.take_clock_check() {
             return;
         }
-        let (raft, voters) = (&self.node.raft, &self.members.applied().voters);
+        let raft = &self.node.raft;
+        let voters = &self.members.applied().voters;
         let Some(agreed_ms) = self.voter_clocks.readings(now, voters).agreed_ms() else { return };
         if now.system_ms.abs_diff(agreed_ms) <= CLOCK_TOLERANCE_MS {
             return;

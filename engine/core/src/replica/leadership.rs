@@ -96,7 +96,8 @@ impl Leadership {
         let is_elected = leads && matches!(self.state, LeadershipState::NotLeader);
         if is_elected {
             debug_assert!(term > self.last_led_term, "a node leads each term at most once");
-            (self.state, self.last_led_term) = (LeadershipState::Elected, term);
+            self.state = LeadershipState::Elected;
+            self.last_led_term = term;
             self.ticks_since_leading = 0;
         }
         is_elected

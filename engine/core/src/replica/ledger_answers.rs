@@ -16,7 +16,8 @@ use crate::request::{ReplicaOperation, ReplicaRequest, ReplyItems};
 
 /// Answers a query from the current state of the ledger.
 pub(super) fn answer_query(ledger: &Ledger, request: &mut ReplicaRequest) {
-    let (at, texts) = (ledger.position(), &request.texts);
+    let at = ledger.position();
+    let texts = &request.texts;
     request.reply_items = match &request.operation {
         ReplicaOperation::ReadReservations(_) | ReplicaOperation::ListReservations(_)
             if ledger.awaits_takeover() =>
@@ -77,9 +78,11 @@ pub(super) fn answer_query(ledger: &Ledger, request: &mut ReplicaRequest) {
 
 fn product<'a>(ledger: &'a Ledger, id: ProductId, name: &[u8]) -> (ProductReply, TextFields<'a>) {
     let id = if name.is_empty() { Some(id) } else { ledger.find_name(name) };
-    let unknown = Answer::status_only(ledger.position(), Status::UnknownProduct);
-    let view = id.and_then(|id| ledger.product(id));
-    view.map_or(((unknown, None).into(), TextFields::NONE), |view| product_row(ledger, view))
+    let Some(view) = id.and_then(|id| ledger.product(id)) else {
+        let unknown = Answer::status_only(ledger.position(), Status::UnknownProduct);
+        return ((unknown, None).into(), TextFields::NONE);
+    };
+    product_row(ledger, view)
 }
 
 fn product_row(ledger: &Ledger, view: ProductView) -> (ProductReply, TextFields<'_>) {
@@ -103,18 +106,20 @@ fn product_page(
     products: impl Iterator<Item = ProductView>,
     limit: usize,
 ) -> ReplyItems {
-    invalid_limit(ledger, limit, limits::ITEMS_MAX).unwrap_or_else(|| {
-        ReplyItems::from_named_rows(products.take(limit).map(|view| product_row(ledger, view)))
-    })
+    if let Some(reply) = invalid_limit(ledger, limit, limits::ITEMS_MAX) {
+        return reply;
+    }
+    ReplyItems::from_named_rows(products.take(limit).map(|view| product_row(ledger, view)))
 }
 
 fn sales(ledger: &Ledger, item: &SalePageItem) -> ReplyItems {
     let limit = item.limit() as usize;
     let found = |name| Answer::sale_found(ledger.position(), ledger.limit_of_sale(name));
-    invalid_limit(ledger, limit, limits::SALES_PAGE_MAX).unwrap_or_else(|| {
-        let page = ledger.sales_from(item.name).take(limit);
-        ReplyItems::from_rows(page.map(|view| SaleReply::new(found(view.name), Some(&view))))
-    })
+    if let Some(reply) = invalid_limit(ledger, limit, limits::SALES_PAGE_MAX) {
+        return reply;
+    }
+    let page = ledger.sales_from(item.name).take(limit);
+    ReplyItems::from_rows(page.map(|view| SaleReply::new(found(view.name), Some(&view))))
 }
 
 fn draws(ledger: &Ledger, drawing: ProductId) -> ReplyItems {
@@ -139,18 +144,21 @@ fn tiers(ledger: &Ledger, product: ProductId) -> ReplyItems {
 }
 
 fn bans(ledger: &Ledger, item: &ListBansItem) -> ReplyItems {
-    let (done, limit) = (Answer::done(ledger.position(), 0), item.limit() as usize);
-    invalid_limit(ledger, limit, limits::ITEMS_MAX).unwrap_or_else(|| {
-        let page = ledger.bans_from(item.first_user()).take(limit);
-        ReplyItems::from_named_rows(page.map(|view| {
-            let texts = TextFields { user: ledger.banned_name(view.user), ..TextFields::NONE };
-            (BanReply::new(done, Some(view)), texts)
-        }))
-    })
+    let done = Answer::done(ledger.position(), 0);
+    let limit = item.limit() as usize;
+    if let Some(reply) = invalid_limit(ledger, limit, limits::ITEMS_MAX) {
+        return reply;
+    }
+    let page = ledger.bans_from(item.first_user()).take(limit);
+    ReplyItems::from_named_rows(page.map(|view| {
+        let texts = TextFields { user: ledger.banned_name(view.user), ..TextFields::NONE };
+        (BanReply::new(done, Some(view)), texts)
+    }))
 }
 
 fn groups(ledger: &Ledger, name: GroupName) -> ReplyItems {
-    let (at, last) = (ledger.position(), ledger.sequence());
+    let at = ledger.position();
+    let last = ledger.sequence();
     let replies =
         ledger.groups().iter().filter(|group| name == GroupName::NONE || group.name() == name);
     let replies = ReplyItems::from_rows(replies.map(|group| {

@@ -233,7 +233,8 @@ impl LedgerClock {
     /// Moves a running clock a small step towards the median clock of the voters.
     pub(super) fn slew(&mut self, now: Moment, readings: impl FnOnce() -> ClockReadings) {
         let ClockState::Running(clock) = &mut self.state else { return };
-        let (elapsed_ms, clock_ms) = (clock.base.age_ms(now), clock.base.read(now));
+        let elapsed_ms = clock.base.age_ms(now);
+        let clock_ms = clock.base.read(now);
         if elapsed_ms < SLEW_EVERY_MS && clock.voters_offset_ms.is_some() {
             return;
         }
@@ -242,7 +243,8 @@ impl LedgerClock {
             ..=CLOCK_TOLERANCE_MS => 0,
             _ => median_ms.wrapping_sub(clock_ms) as i64,
         });
-        clock.voters_offset_ms = offset_ms.or(clock.voters_offset_ms).or(Some(0));
+        let last_offset_ms = clock.voters_offset_ms.unwrap_or(0);
+        clock.voters_offset_ms = Some(offset_ms.unwrap_or(last_offset_ms));
         if elapsed_ms >= SLEW_EVERY_MS {
             let step_ms = elapsed_ms / SLEW_DIVISOR;
             let target_ms = median_ms.unwrap_or(clock_ms);

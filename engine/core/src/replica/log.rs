@@ -195,7 +195,8 @@ impl Storage for LogCache {
         // Stop at the size limit. A follower that lacks a gigabyte of the log receives it in
         // thousands of messages. Without this limit, the leader would copy the whole rest of the
         // log for each of them.
-        let (mut entries, mut bytes) = (Vec::new(), 0);
+        let mut entries = Vec::new();
+        let mut bytes = 0;
         for position in from..to {
             if max.is_some_and(|max| bytes > max) {
                 break;
@@ -240,7 +241,8 @@ impl Storage for LogCache {
         }
         let mut snapshot = Snapshot::default();
         let meta = snapshot.mut_metadata();
-        (meta.index, meta.term) = (newest.index, newest.term);
+        meta.index = newest.index;
+        meta.term = newest.term;
         meta.set_conf_state(newest.membership.to_conf_state());
         Ok(snapshot)
     }

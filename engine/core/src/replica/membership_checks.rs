@@ -90,9 +90,10 @@ impl<'a> MembershipChecks<'a> {
 
     /// Returns the error for an id that no member has.
     fn unknown_node(&self, node: u64) -> MembershipChangeError {
-        match self.members.was_removed(node) {
-            true => MembershipChangeError::Removed { node },
-            false => MembershipChangeError::UnknownNode { node },
+        if self.members.was_removed(node) {
+            MembershipChangeError::Removed { node }
+        } else {
+            MembershipChangeError::UnknownNode { node }
         }
     }
 
@@ -114,7 +115,8 @@ impl<'a> MembershipChecks<'a> {
     ) -> Result<(), MembershipChangeError> {
         let remaining =
             self.members.voters.iter().copied().filter(|node| *node != removed).chain(added);
-        let (mut voters, mut reachable) = (0, 0);
+        let mut voters = 0;
+        let mut reachable = 0;
         for node in remaining {
             voters += 1;
             reachable += usize::from(node == self.own_node || self.peers.is_reachable(node));
@@ -125,9 +127,10 @@ impl<'a> MembershipChecks<'a> {
     /// Checks that a node is a learner, is reachable, and has caught up.
     fn check_learner(&self, node: u64) -> Result<(), MembershipChangeError> {
         if !self.members.learners.contains(&node) {
-            return Err(match self.members.contains(node) {
-                true => MembershipChangeError::AlreadyVoter { node },
-                false => self.unknown_node(node),
+            return Err(if self.members.contains(node) {
+                MembershipChangeError::AlreadyVoter { node }
+            } else {
+                self.unknown_node(node)
             });
         }
         if !self.peers.is_reachable(node) {

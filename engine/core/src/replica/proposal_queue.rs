@@ -49,11 +49,14 @@ fn encoded_len(request: &ReplicaRequest) -> usize {
 
 /// Adds the commands of a request to an entry. Their texts are a batch before them.
 fn append(batches: &mut Vec<CommandBatch>, request: &ReplicaRequest) {
-    let (commands, has_texts) = (command_batch(request), !request.texts.is_empty());
+    let commands = command_batch(request);
+    let has_texts = !request.texts.is_empty();
     let last_has_texts = matches!(batches[..], [.., CommandBatch::Texts(_), _]);
     if has_texts != last_has_texts || !batches.last_mut().is_some_and(|it| it.try_append(commands))
     {
-        batches.extend(has_texts.then(|| CommandBatch::Texts(Vec::new())));
+        if has_texts {
+            batches.push(CommandBatch::Texts(Vec::new()));
+        }
         batches.push(commands.clone());
     }
     if let [.., CommandBatch::Texts(bytes), _] = &mut batches[..] {
@@ -64,12 +67,15 @@ fn append(batches: &mut Vec<CommandBatch>, request: &ReplicaRequest) {
 /// Removes the texts of a request if they are only traces, and product numbers with leading zeros.
 /// Before the log can have texts, the request has the meaning that it had in earlier releases.
 fn remove_needless_texts(request: &mut ReplicaRequest) {
-    let number = |texts: TextFields<'_>| match (TextFields { product: &[], trace: None, ..texts })
-        .is_empty()
-    {
-        true if texts.product.is_empty() => Some(None),
-        true => ProductKey::padded_number(texts.product).map(Some),
-        false => None,
+    let number = |texts: TextFields<'_>| {
+        let others = TextFields { product: &[], trace: None, ..texts };
+        if !others.is_empty() {
+            return None;
+        }
+        if texts.product.is_empty() {
+            return Some(None);
+        }
+        ProductKey::padded_number(texts.product).map(Some)
     };
     let Some(numbers) = request.command_texts().map(number).collect::<Option<Vec<_>>>() else {
         return;

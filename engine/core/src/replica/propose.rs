@@ -97,9 +97,12 @@ impl Replica {
     /// Proposes to remove members of consumer groups whose session has timed out, and to
     /// acknowledge the events that pools have passed.
     pub(super) fn expire_sessions(&mut self, now: Moment, actions: &mut ReplicaActions) {
-        let Some(clock_ms) = self.ledger_clock.read(now).filter(|_| self.is_gate_open()) else {
+        let Some(clock_ms) = self.ledger_clock.read(now) else {
             return;
         };
+        if !self.is_gate_open() {
+            return;
+        }
         let stream = &self.applied.published().stream;
         let may_ack = self.applied.published().write_level() >= WriteLevel::ExistingReservations;
         for batch in self.session_timeouts.check(now.mono_ms, self.applied.ledger(), stream) {
@@ -119,7 +122,9 @@ impl Replica {
         requests: Vec<Box<ReplicaRequest>>,
         actions: &mut ReplicaActions,
     ) -> bool {
-        batches.extend(self.pauses_lines().then_some(CommandBatch::PauseLines));
+        if self.pauses_lines() {
+            batches.push(CommandBatch::PauseLines);
+        }
         let format = self.shared_formats().entries;
         if format < Formats::SINGLE_USE_FROM {
             batches.iter_mut().for_each(replace_single_use_verdicts);
@@ -135,10 +140,9 @@ impl Replica {
         match self.node.propose(Vec::new(), data) {
             Ok(()) => {
                 actions.proposed_sizes.push(sizes);
-                actions.time_jump = self
-                    .ledger_clock
-                    .record_proposal(self.accepts_confirms())
-                    .or(actions.time_jump);
+                if let Some(jump) = self.ledger_clock.record_proposal(self.accepts_confirms()) {
+                    actions.time_jump = Some(jump);
+                }
                 let index = self.node.raft.raft_log.last_index();
                 self.pending_entries.push(index, self.node.raft.term, requests);
                 true
@@ -210,9 +214,12 @@ impl Replica {
         let is_idle = self.durability.is_idle()
             && self.pending_entries.is_empty()
             && !self.ledger_clock.is_unset();
-        let Some(lag_ms_max) = self.lag_ms_max().filter(|_| is_idle && self.is_gate_open()) else {
+        let Some(lag_ms_max) = self.lag_ms_max() else {
             return TIME_ENTRY_EVERY_MS;
         };
+        if !is_idle || !self.is_gate_open() {
+            return TIME_ENTRY_EVERY_MS;
+        }
         if self.applied.ledger().has_due_holds() || self.applied.ledger().has_due_records() {
             return 0;
         }

@@ -178,7 +178,8 @@ impl Publisher {
         // With one sum for each product, the units that a change keeps never appear as tokens.
         available_changes.sort_unstable_by_key(|(product, _)| *product);
         for changes in available_changes.chunk_by(|change, next| change.0 == next.0) {
-            let (product, units) = (changes[0].0, changes.iter().map(|it| it.1).sum::<i64>());
+            let product = changes[0].0;
+            let units = changes.iter().map(|it| it.1).sum::<i64>();
             let Some(product_gate) = gate.product_gate(product) else { continue };
             match u64::try_from(units) {
                 Ok(units) => product_gate.tokens.put_back(RETURN_STRIPE, units),
@@ -266,7 +267,9 @@ impl Publisher {
             cell.publish(published_state);
         }
         // A net thread must not find a new product without its rules, so the gate gets it last.
-        if let Some(gate) = gate.filter(|_| is_new) {
+        if let Some(gate) = gate
+            && is_new
+        {
             gate.add(state.product, Arc::clone(cell), initial_tokens(&state));
         }
         if is_new {
@@ -345,9 +348,10 @@ pub(super) fn reconcile_tokens(
                     };
                     let units = u64::from(item.quantity);
                     mutant!(TokenNotReturned if has_tokens => continue);
-                    match has_tokens {
-                        true => product_gate.tokens.put_back(RETURN_STRIPE, units),
-                        false => product_gate.tokens.debit(units),
+                    if has_tokens {
+                        product_gate.tokens.put_back(RETURN_STRIPE, units);
+                    } else {
+                        product_gate.tokens.debit(units);
                     }
                 }
             }

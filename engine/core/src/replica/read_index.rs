@@ -28,7 +28,10 @@ pub(super) fn read_index_number(context: &[u8], node: NodeId, term: u64) -> Opti
     let mut parts = context
         .chunks_exact(8)
         .map(|part| u64::from_le_bytes(part.try_into().expect("each part has eight bytes")));
-    (parts.next()? == node.0 && parts.next()? == term).then(|| parts.next()).flatten()
+    if parts.next()? != node.0 || parts.next()? != term {
+        return None;
+    }
+    parts.next()
 }
 
 /// A request from another node, which this node must answer as the leader.

@@ -162,7 +162,8 @@ impl Replica {
     /// there are other members.
     fn freeze_for_digest(&mut self, applied: &EntryChange, actions: &mut ReplicaActions) {
         let ledger = self.applied.ledger();
-        let (index, now_ms) = (ledger.index(), ledger.now_ms());
+        let index = ledger.index();
+        let now_ms = ledger.now_ms();
         if self.digests.update_and_check_due(applied.previous_ms, now_ms, applied.has_changed)
             && self.members.others().next().is_some()
         {

@@ -231,7 +231,8 @@ impl Replica {
             self.leader_commit = message.commit;
         }
         self.removed_nodes.record_raft_message();
-        let (is_rejected, is_append_response) = (message.reject, kind == MsgAppendResponse);
+        let is_rejected = message.reject;
+        let is_append_response = kind == MsgAppendResponse;
         // Raft returns an error if it cannot use a message, for example from a node that is not a
         // member.
         let _ = self.node.step(message);
@@ -275,7 +276,9 @@ impl Replica {
         };
         mutant!(MessageUnchecked => return Ok(()));
         let raft = &self.node.raft;
-        let (term, own_term, last_index) = (message.term, raft.term, raft.raft_log.last_index());
+        let term = message.term;
+        let own_term = raft.term;
+        let last_index = raft.raft_log.last_index();
         // A new node may join a cluster with any term.
         if !self.members.applied().is_empty() && term > own_term.saturating_add(TERM_LEAP_MAX) {
             return Err(Rejection::TermLeap { term, own: own_term });
@@ -335,8 +338,12 @@ impl Replica {
     fn request_leader_snapshot(&mut self, append: &Message) {
         let mut message = Message::default();
         message.set_msg_type(MessageType::MsgAppendResponse);
-        (message.from, message.to, message.term) = (append.to, append.from, append.term);
-        (message.index, message.reject, message.request_snapshot) = (append.index, true, 1);
+        message.from = append.to;
+        message.to = append.from;
+        message.term = append.term;
+        message.index = append.index;
+        message.reject = true;
+        message.request_snapshot = 1;
         self.outbox.send(append.from, PeerMessage::Raft(Box::new(message)));
     }
 }

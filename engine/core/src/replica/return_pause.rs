@@ -37,7 +37,8 @@ impl Replica {
     /// clock runs.
     pub(super) fn pause_returns(&mut self, now: Moment) -> Option<u64> {
         use ReturnPause::{Off, On};
-        let (published, running_ms) = (self.applied.published(), self.ledger_clock.read(now));
+        let published = self.applied.published();
+        let running_ms = self.ledger_clock.read(now);
         let before = self.return_pause;
         // The clock is that of all products, and no opening or closing may wait for it.
         let is_window_near = |clock_ms: u64| {

@@ -10,7 +10,8 @@ impl Replica {
     /// the old leadership, and then begins the new one.
     pub(super) fn handle_role_change(&mut self, actions: &mut ReplicaActions) {
         let raft = &self.node.raft;
-        let (term, leads) = (raft.term, raft.state == StateRole::Leader);
+        let term = raft.term;
+        let leads = raft.state == StateRole::Leader;
         self.applied.published().set_leader(raft.leader_id);
         if self.leadership.end_if_lost(term, leads) {
             self.stop_leading(actions);

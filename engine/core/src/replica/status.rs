@@ -129,7 +129,8 @@ impl Replica {
     }
 
     fn role(&self) -> NodeRole {
-        let (own, members) = (self.config.identity.node, self.members.applied());
+        let own = self.config.identity.node;
+        let members = self.members.applied();
         match self.node.raft.state {
             StateRole::Leader => NodeRole::Leader,
             StateRole::Candidate | StateRole::PreCandidate => NodeRole::Candidate,

@@ -30,7 +30,8 @@ impl Replica {
         if self.removed_nodes.tick_and_check_may_stop() {
             self.stop_reason = Some(StopReason::Removed);
         }
-        let (leads, leader) = (self.node.raft.state == StateRole::Leader, self.node.raft.leader_id);
+        let leads = self.node.raft.state == StateRole::Leader;
+        let leader = self.node.raft.leader_id;
         let applied = self.applied.ledger().index();
         self.hello_sender.tick(&self.members, applied, leads, &mut self.outbox);
         let failed = self.snapshot_transfers.tick(applied, &mut self.outbox);

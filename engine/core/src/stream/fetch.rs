@@ -99,8 +99,8 @@ impl EventFetch {
 
     /// Returns an error answer if a field of the request is invalid.
     pub(crate) fn invalid_field_answer(&self, at: LedgerPosition) -> Option<Answer> {
-        let (events_max, wait_ms) =
-            (u64::from(self.item.events_max()), u64::from(self.item.wait_ms()));
+        let events_max = u64::from(self.item.events_max());
+        let wait_ms = u64::from(self.item.wait_ms());
         if !(1..=EVENTS_MAX as u64).contains(&events_max) {
             return Some(Answer::invalid(
                 at,
@@ -111,8 +111,10 @@ impl EventFetch {
             ));
         }
         let wait_ms_max = u64::from(FETCH_WAIT_MS_MAX);
-        (wait_ms > wait_ms_max)
-            .then(|| Answer::invalid(at, RefusedField::WaitMs, wait_ms, 0, wait_ms_max))
+        if wait_ms > wait_ms_max {
+            return Some(Answer::invalid(at, RefusedField::WaitMs, wait_ms, 0, wait_ms_max));
+        }
+        None
     }
 
     /// Searches for events, in memory and in `file_blocks`, which were read from files.
@@ -292,8 +294,10 @@ pub(super) fn scan_for_pool(
     count: usize,
 ) -> (SelectedEvents, u64, Result<ScanEnd, EventsExpired>) {
     let item = FetchItem::new(MemberItem::new(pool.id(), 0), 0).with_events_max(count as u32);
-    let (mut fetch, groups) = (EventFetch { item, scanned_upto: after }, stream.groups());
-    let (mut events, skipped) = (SelectedEvents::default(), groups.skipped());
+    let mut fetch = EventFetch { item, scanned_upto: after };
+    let groups = stream.groups();
+    let mut events = SelectedEvents::default();
+    let skipped = groups.skipped();
     let reader = FetchingMember { group: Some(pool), partitions: u64::MAX, epoch: 0, skipped };
     let end = fetch.scan(stream, file_blocks, reader, &mut events);
     (events, fetch.scanned_upto, end)

@@ -43,7 +43,8 @@ impl MemberHeartbeats {
         now_ms: u64,
     ) -> Vec<(u32, u64)> {
         let last_seen = self.last_seen_ms.pin();
-        let (mut expired, mut current) = (Vec::new(), Vec::new());
+        let mut expired = Vec::new();
+        let mut current = Vec::new();
         for (group, member, session_timeout_ms) in members {
             let seen_ms = last_seen.get_or_insert_with((group, member), || AtomicU64::new(now_ms));
             if now_ms.saturating_sub(seen_ms.load(Ordering::Relaxed)) > session_timeout_ms {

@@ -220,7 +220,8 @@ impl PoolDeliveries {
     /// Continues after a gap, now that a worker knows of it.
     pub(crate) fn pass_gap(&mut self, next: u64) {
         if next <= self.gap_next && next > self.scanned_upto + 1 {
-            (self.scanned_upto, self.has_passed) = (self.group.acked_after(next - 1), true);
+            self.scanned_upto = self.group.acked_after(next - 1);
+            self.has_passed = true;
         }
     }
 
@@ -238,7 +239,8 @@ impl PoolDeliveries {
         {
             let owner = (!item.has(TAKE_WITHOUT_ACK)).then_some(worker);
             let event = self.assign(sequence, owner, now_ms);
-            (event.receipt, event.deliveries) = (receipt, event.deliveries.saturating_add(1));
+            event.receipt = receipt;
+            event.deliveries = event.deliveries.saturating_add(1);
             event.add_to(&mut events);
             self.unconfirmed.insert((receipt, sequence));
             self.last_delivered = self.last_delivered.max(sequence);
@@ -255,7 +257,8 @@ impl PoolDeliveries {
         worker: &WorkerName,
         now_ms: u64,
     ) -> (SelectedEvents, [u64; 2]) {
-        let (mut events, mut selection) = (SelectedEvents::default(), item.selection);
+        let mut events = SelectedEvents::default();
+        let mut selection = item.selection;
         let count = selection.count.get() as usize;
         for _ in 0..count * EXAMINED_PER_CLAIM {
             let next = self.select(&selection, worker).next().filter(|_| !events.is_full(count));
@@ -356,7 +359,8 @@ impl PoolDeliveries {
         let row = |event: &'a OpenEvent| {
             let [sequence, time_ms] = event.position().map(Into::into);
             let idle_ms = event.idle_ms(now_ms).into();
-            let (answer, deliveries) = (done(at, [0; 3]), u64::from(event.deliveries).into());
+            let answer = done(at, [0; 3]);
+            let deliveries = u64::from(event.deliveries).into();
             let name = name_text(event.worker.as_deref().unwrap_or_default());
             (PendingReply { answer, sequence, time_ms, idle_ms, deliveries }, name)
         };
@@ -375,7 +379,8 @@ impl PoolDeliveries {
                 ends.map(|event| event.map_or([0; 2], OpenEvent::position).map(Into::into));
             PoolReply { answer: done(at, numbers), first_pending, last_pending }
         };
-        let (groups, last) = (stream.groups(), stream.recent.last());
+        let groups = stream.groups();
+        let last = stream.recent.last();
         let unscanned =
             |after: u64, last| groups.events_between(after.max(self.scanned_upto), last);
         let acked = acked_ranges(&self.group).iter().map(|(after, last)| unscanned(*after, *last));
@@ -399,7 +404,8 @@ impl PoolDeliveries {
         selection: &SelectionItem,
         worker: &'a [u8],
     ) -> impl Iterator<Item = &'a OpenEvent> + use<'a> {
-        let (last, is_any) = (selection.last.get(), selection.flags.get() & SELECT_OWN == 0);
+        let last = selection.last.get();
+        let is_any = selection.flags.get() & SELECT_OWN == 0;
         let events = self.open.range(selection.first.get()..).map(|(_, event)| event);
         events
             .take_while(move |event| event.record.sequence() <= last)
@@ -407,7 +413,8 @@ impl PoolDeliveries {
     }
 
     fn command(&self, sequence: u64, (after, last): (u64, u64)) -> PoolAckCommand {
-        let (group_id, epoch) = (self.group.id(), self.group.epoch());
+        let group_id = self.group.id();
+        let epoch = self.group.epoch();
         PoolAckCommand { group_id, epoch, sequence, after, last }
     }
 
@@ -422,7 +429,9 @@ impl PoolDeliveries {
         }
         self.ready.remove(&sequence);
         self.unconfirmed.remove(&(event.receipt, sequence));
-        (event.receipt, event.delivered_ms, event.initial_idle_ms) = (0, now_ms, 0);
+        event.receipt = 0;
+        event.delivered_ms = now_ms;
+        event.initial_idle_ms = 0;
         event
     }
 

@@ -57,7 +57,8 @@ impl EventStream {
         action: impl FnOnce(&mut PoolDeliveries) -> Result<T, Answer>,
     ) -> Result<T, Answer> {
         // The groups are loaded under the lock, so that a pool never sees an older state again.
-        let (mut pools, groups) = (self.pools.lock(), self.groups());
+        let mut pools = self.pools.lock();
+        let groups = self.groups();
         match groups.by_name(name) {
             None => Err(Answer::status_only(at, Status::UnknownGroup)),
             Some(group) if !group.is_pool() => Err(not_a_pool(at)),
@@ -68,7 +69,8 @@ impl EventStream {
     /// One command for each item. Even one without an effect goes through the log, because only a
     /// commit shows that this node still leads.
     pub(crate) fn pool_acks(&self, items: &[PoolAckItem]) -> Vec<PoolAckCommand> {
-        let (mut pools, groups) = (self.pools.lock(), self.groups());
+        let mut pools = self.pools.lock();
+        let groups = self.groups();
         let command = |item: &PoolAckItem| match groups.by_name(item.name) {
             Some(group) if group.is_pool() => current(&mut pools, group).ack(item.sequence.get()),
             other => PoolAckCommand {
@@ -82,7 +84,9 @@ impl EventStream {
     /// Ends the deliveries whose receipt is overdue. Returns the commands for new deliveries, and
     /// for the events that no worker will acknowledge.
     pub(crate) fn check_pools(&self, now_ms: u64) -> Vec<PoolAckCommand> {
-        let (mut pools, groups, mut commands) = (self.pools.lock(), self.groups(), Vec::new());
+        let mut pools = self.pools.lock();
+        let groups = self.groups();
+        let mut commands = Vec::new();
         pools.retain(|id, pool| {
             let Some(group) = groups.get(*id) else { return false };
             pool.follow(group);

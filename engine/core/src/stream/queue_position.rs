@@ -117,7 +117,8 @@ impl<'a> GroupBacklog<'a> {
         sequence: u64,
         reads_left: &mut u64,
     ) -> u64 {
-        let (from, to) = (self.counted_from, sequence / PAGE_SEQUENCES * PAGE_SEQUENCES);
+        let from = self.counted_from;
+        let to = sequence / PAGE_SEQUENCES * PAGE_SEQUENCES;
         if from >= to {
             return self.count_in_page_parts(recent_events, self.first, sequence, reads_left);
         }
@@ -158,7 +159,8 @@ impl<'a> GroupBacklog<'a> {
             // that the group needs all of them.
             return to - from;
         }
-        let (mut from, mut sum) = (from, 0);
+        let mut from = from;
+        let mut sum = 0;
         while from < to {
             let page = from / PAGE_SEQUENCES * PAGE_SEQUENCES;
             let end = to.min(page + PAGE_SEQUENCES);

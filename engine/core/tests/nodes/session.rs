@@ -13,6 +13,7 @@ use sluice_protocol::operation::Operation;
 use sluice_protocol::request::ReserveItem;
 use sluice_protocol::{
     Answer, ClusterId, FaultCode, FrameKind, FrameType, NodeId, PROTOCOL_VERSION,
+    PROTOCOL_VERSION_MAX,
 };
 use zerocopy::IntoBytes;
 
@@ -180,6 +181,10 @@ fn protocol_violations_end_with_one_fault_frame() {
         let fault = ProtocolFault::decode(body).unwrap();
         assert_eq!((*kind, fault.code), (FrameKind::Fault, *code as u16));
         assert!(!fault.text.is_empty());
+        if *code == FaultCode::NoCommonVersion {
+            let versions = format!("{PROTOCOL_VERSION} to {PROTOCOL_VERSION_MAX}");
+            assert!(fault.text.contains(&versions), "{}", fault.text);
+        }
         assert!(
             events(&mut session, &hello()).is_empty(),
             "an ended session must not read requests"

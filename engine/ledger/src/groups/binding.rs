@@ -73,7 +73,8 @@ impl<E: EffectSink> EntryApplier<'_, E> {
         if item.flags.get() & BIND_IF_IDLE != 0 && !group.members.is_empty() {
             return Answer::status_only(self.at, Status::InUse);
         }
-        let (id, version) = (group.id(), group.binding.version + 1);
+        let id = group.id();
+        let version = group.binding.version + 1;
         self.ledger.groups.get_mut(id).binding =
             GroupBinding { version, destination: item.destination };
         Answer::done(self.at, 0)

@@ -67,14 +67,16 @@ impl<E: EffectSink> EntryApplier<'_, E> {
 
     /// The mask of the kinds of events that every reader of this entry knows.
     fn known_kinds(&self) -> u32 {
-        match self.format >= Formats::OWN_DEADLINES_FROM {
-            true => EventType::all_bits(),
-            false => EventKind::all_bits(),
+        if self.format >= Formats::OWN_DEADLINES_FROM {
+            EventType::all_bits()
+        } else {
+            EventKind::all_bits()
         }
     }
 
     fn put_group(&mut self, put: &ArchivedPutGroupCommand) -> Answer {
-        let (name, requested) = (GroupName::from(put.name), GroupSettings::from(&put.settings));
+        let name = GroupName::from(put.name);
+        let requested = GroupSettings::from(&put.settings);
         if !name.is_valid() {
             return Answer::invalid(self.at, RefusedField::GroupName, 0, 0, 0);
         }
@@ -126,8 +128,10 @@ impl<E: EffectSink> EntryApplier<'_, E> {
     }
 
     pub(crate) fn ack_in_pool(&mut self, command: &ArchivedPoolAckCommand) -> Answer {
-        let (id, sequence) = (command.group_id.to_native(), command.sequence.to_native());
-        let (after, last) = (command.after.to_native(), command.last.to_native());
+        let id = command.group_id.to_native();
+        let sequence = command.sequence.to_native();
+        let after = command.after.to_native();
+        let last = command.last.to_native();
         let Some(group) = self.ledger.groups.get(id) else { return self.unknown_group_answer() };
         if !group.is_pool() {
             return pool::not_a_pool(self.at);
@@ -214,14 +218,16 @@ impl<E: EffectSink> EntryApplier<'_, E> {
     }
 
     fn ack(&mut self, command: &ArchivedAckCommand) -> Answer {
-        let (id, upto) = (command.group_id.to_native(), command.upto.to_native());
-        let (member, epoch) = (command.member_id.to_native(), command.epoch.to_native());
+        let id = command.group_id.to_native();
+        let upto = command.upto.to_native();
+        let member = command.member_id.to_native();
+        let epoch = command.epoch.to_native();
         let Some(group) = self.ledger.groups.get(id) else { return self.unknown_group_answer() };
         if upto > self.ledger.sequence {
             return self.sequence_too_high_answer(upto);
         }
-        let (requested, owned) =
-            (command.partitions.to_native(), group.partitions_owned_since(member, epoch));
+        let requested = command.partitions.to_native();
+        let owned = group.partitions_owned_since(member, epoch);
         if requested == 0 {
             return self.ack_dead_letter(id, member, owned, upto);
         }
@@ -260,7 +266,8 @@ impl<E: EffectSink> EntryApplier<'_, E> {
         let Some(group) = self.ledger.groups.get(id) else { return self.unknown_group_answer() };
         let event = EventRecord::read_from_bytes(&command.event)
             .expect("the logged event has the size of an event record");
-        let (sequence, last) = (event.sequence(), self.ledger.sequence);
+        let sequence = event.sequence();
+        let last = self.ledger.sequence;
         let is_possible =
             (1..=last).contains(&sequence) && event.kind_bit() & self.known_kinds() != 0;
         let Some(reported) = event.event().filter(|_| is_possible) else {
@@ -271,7 +278,8 @@ impl<E: EffectSink> EntryApplier<'_, E> {
         // do not replace it.
         let event =
             dead_letter.map_or(EventRecord::from(reported), |dead_letter| dead_letter.event);
-        let (member, partition) = (command.member_id.to_native(), partition_of(event.product()));
+        let member = command.member_id.to_native();
+        let partition = partition_of(event.product());
         if group.partitions_owned_since(member, command.epoch.to_native()) >> partition & 1 == 0 {
             return self.not_member_answer(group, member);
         }

@@ -325,7 +325,8 @@ impl ConsumerGroup {
     pub(super) fn seek(&mut self, after: u64) {
         self.epoch += 1;
         for partition in &mut self.partitions {
-            (partition.cursor, partition.owned_since) = (after, self.epoch);
+            partition.cursor = after;
+            partition.owned_since = self.epoch;
         }
         self.failing.clear();
         self.acked = self.is_pool().then(AckedRanges::default);

@@ -96,7 +96,8 @@ impl ConsumerGroups {
         index: u64,
     ) -> impl Iterator<Item = (GroupSection, Vec<u8>)> + Send + 'static {
         (0..self.rows.len().max(1)).map(move |position| {
-            let (group, mut appendix) = (self.rows.get(position), Vec::new());
+            let group = self.rows.get(position);
+            let mut appendix = Vec::new();
             if let Some(group) = group {
                 group.binding.encode(&mut appendix);
             }
@@ -108,7 +109,8 @@ impl ConsumerGroups {
                 acked.encode(&mut appendix);
             }
             let rows = group.map(|group| StoredGroup::from(&**group)).into_iter().collect();
-            let (first, len) = (position as u32, self.rows.len() as u32);
+            let first = position as u32;
+            let len = self.rows.len() as u32;
             (GroupSection { index, first, len, last_id: self.last_id, rows }, appendix)
         })
     }
@@ -120,7 +122,8 @@ impl ConsumerGroups {
         appendix: &[u8],
         bounds: ImageBounds,
     ) -> Result<(), ImageError> {
-        let (len, last_id) = (section.len.to_native() as usize, section.last_id.to_native());
+        let len = section.len.to_native() as usize;
+        let last_id = section.last_id.to_native();
         if len > GROUPS_MAX || (!self.rows.is_empty() && self.last_id != last_id) {
             return Err(Damaged("the group sections contradict each other"));
         }
@@ -206,17 +209,18 @@ impl ArchivedStoredGroup {
     /// Restores the group if its state is valid, which means that a sequence of commands can
     /// produce it.
     fn restore(&self, texts: &TextList, bounds: ImageBounds) -> Result<ConsumerGroup, ImageError> {
-        let (name, settings) = (GroupName::from(self.name), GroupSettings::from(&self.settings));
-        let (cancels_held, cancel_reason) =
-            (self.settings.cancels_held, self.settings.cancel_reason.to_native());
+        let name = GroupName::from(self.name);
+        let settings = GroupSettings::from(&self.settings);
+        let cancels_held = self.settings.cancels_held;
+        let cancel_reason = self.settings.cancel_reason.to_native();
         if !name.is_valid()
             || settings_rules::first_out_of_range(&settings, EventType::all_bits()).is_some()
             || (!cancels_held && cancel_reason != 0)
         {
             return Err(Damaged("a group's name or settings are out of range"));
         }
-        let (epoch, failed_deliveries) =
-            (self.epoch.to_native(), self.failed_deliveries.to_native());
+        let epoch = self.epoch.to_native();
+        let failed_deliveries = self.failed_deliveries.to_native();
         if [epoch, failed_deliveries, self.last_redrive.to_native()]
             .into_iter()
             .any(|counter| counter > IMAGE_COUNTER_MAX)
@@ -276,8 +280,8 @@ impl ArchivedStoredGroup {
     ) -> Result<(), ImageError> {
         let latest_ms = bounds.now_ms.saturating_add(u64::from(RETRY_DELAY_MS_MAX));
         for stored in self.failing.iter() {
-            let (partition, failing) =
-                (stored.partition.to_native(), FailingDelivery::from(&stored.failing));
+            let partition = stored.partition.to_native();
+            let failing = FailingDelivery::from(&stored.failing);
             let is_next = group.failing.last_key_value().is_none_or(|(last, _)| *last < partition);
             let is_unacknowledged = (partition as usize) < PARTITION_COUNT
                 && (group.cursor(partition) + 1..=bounds.sequence).contains(&failing.sequence)
@@ -302,7 +306,8 @@ impl ArchivedStoredDeadLetter {
         // a single delivery.
         let has_only_event_fields =
             event.event().is_some_and(|fields| EventRecord::from(fields) == event);
-        let (attempts, parked_ms) = (self.attempts.to_native(), self.parked_ms.to_native());
+        let attempts = self.attempts.to_native();
+        let parked_ms = self.parked_ms.to_native();
         let is_past =
             (1..=bounds.sequence).contains(&event.sequence()) && parked_ms <= bounds.now_ms;
         (has_only_event_fields && is_past && attempts != 0).then_some(GroupDeadLetter {

@@ -173,7 +173,10 @@ impl ConsumerGroups {
 
     /// The id for a new group. `None` if there are too many groups.
     fn next_id(&self) -> Option<u32> {
-        (self.rows.len() < GROUPS_MAX).then(|| self.last_id.checked_add(1)).flatten()
+        if self.rows.len() >= GROUPS_MAX {
+            return None;
+        }
+        self.last_id.checked_add(1)
     }
 
     /// Adds a group, whose id comes from [`ConsumerGroups::next_id`].

@@ -68,7 +68,8 @@ pub(super) fn assign_partitions(
     }
     for (partition, owner) in partitions.iter_mut().zip(owners) {
         if partition.owner != owner {
-            (partition.owner, partition.owned_since) = (owner, epoch);
+            partition.owner = owner;
+            partition.owned_since = epoch;
         }
     }
 }
@@ -96,7 +97,10 @@ pub(super) fn partitions_of(partitions: &[GroupPartition; PARTITION_COUNT], memb
 /// The partition numbers in a bit mask, in ascending order.
 pub(super) fn partitions_in(mut mask: u64) -> impl Iterator<Item = u32> {
     std::iter::from_fn(move || {
-        let number = (mask != 0).then(|| mask.trailing_zeros())?;
+        if mask == 0 {
+            return None;
+        }
+        let number = mask.trailing_zeros();
         mask &= mask - 1;
         Some(number)
     })

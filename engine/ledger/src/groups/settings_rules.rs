@@ -12,10 +12,6 @@ pub(super) fn first_out_of_range(
     settings: &GroupSettings,
     known_kinds: u32,
 ) -> Option<(RefusedField, u64, u64, u64)> {
-    let out_of_range = |field, value: u32, low: u32, high: u32| {
-        let is_in_range = (low..=high).contains(&value);
-        (!is_in_range).then_some((field, u64::from(value), u64::from(low), u64::from(high)))
-    };
     if settings.kinds & !known_kinds != 0 {
         return Some((
             RefusedField::EventKinds,
@@ -24,23 +20,27 @@ pub(super) fn first_out_of_range(
             u64::from(known_kinds),
         ));
     }
-    out_of_range(
-        RefusedField::SessionTimeoutMs,
-        settings.session_timeout_ms,
-        SESSION_TIMEOUT_MS_MIN,
-        SESSION_TIMEOUT_MS_MAX,
-    )
-    .or_else(|| {
-        out_of_range(RefusedField::RetryDelayMs, settings.retry_delay_ms, 1, RETRY_DELAY_MS_MAX)
-    })
-    .or_else(|| {
-        out_of_range(
+    let ranges = [
+        (
+            RefusedField::SessionTimeoutMs,
+            settings.session_timeout_ms,
+            SESSION_TIMEOUT_MS_MIN,
+            SESSION_TIMEOUT_MS_MAX,
+        ),
+        (RefusedField::RetryDelayMs, settings.retry_delay_ms, 1, RETRY_DELAY_MS_MAX),
+        (
             RefusedField::RetryDelayMs,
             settings.retry_delay_ms_max,
             settings.retry_delay_ms,
             RETRY_DELAY_MS_MAX,
-        )
-    })
+        ),
+    ];
+    for (field, value, low, high) in ranges {
+        if !(low..=high).contains(&value) {
+            return Some((field, value.into(), low.into(), high.into()));
+        }
+    }
+    None
 }
 
 /// The delay before the next delivery after `attempts` failures. It doubles with each failure, up

@@ -29,9 +29,11 @@ impl Image {
     /// Removes everything that has a secret. The sales still require their tickets.
     pub fn remove_keys_and_lines(&mut self) {
         for sale in self.sales.iter_mut().map(Arc::make_mut) {
-            (sale.keys, sale.line_key) = (Vec::new(), None);
+            sale.keys = Vec::new();
+            sale.line_key = None;
         }
-        (self.lines, self.header.lines_len) = (Vec::new(), 0);
+        self.lines = Vec::new();
+        self.header.lines_len = 0;
     }
 
     fn secrets_mut(&mut self) -> impl Iterator<Item = &mut KeySecret> {

@@ -126,8 +126,12 @@ impl Ledger {
         tier: u8,
     ) -> impl Iterator<Item = UserAllowance> {
         let of_parts = self.parts_of(product, tier).filter_map(move |part| {
-            let (key, limit) = (part.product.id, part.product.per_user_limit(part.tier));
-            let used = (limit != 0).then(|| self.user_units(ProductId(key), user.into()))?;
+            let key = part.product.id;
+            let limit = part.product.per_user_limit(part.tier);
+            if limit == 0 {
+                return None;
+            }
+            let used = self.user_units(ProductId(key), user.into());
             Some(UserAllowance { key, each: part.each, limit, used })
         });
         let limit = self.sale_limit(product.sale);
@@ -160,7 +164,8 @@ impl Ledger {
 
     /// The units of a wish that a line can promise now.
     pub(super) fn grantable_units(&self, line: &LedgerLine, wish: &LineWish) -> u32 {
-        let (sale, settings) = (line.state.sale, self.settings_of_sale(line.state.sale));
+        let sale = line.state.sale;
+        let settings = self.settings_of_sale(line.state.sale);
         // A user who is called only for set-aside units must leave the others to earlier users.
         let is_too_far = wish.position >= line.state.wave.common_below;
         let free = wish.wanted.count_within(|id| {
@@ -168,7 +173,8 @@ impl Ledger {
                 .unclosed_product(sale, id)
                 .filter(|product| self.is_open_for(product, settings, wish.tier));
             let Some(product) = product else { return vec![NO_UNITS] };
-            let (mut bounds, mut has_set_aside) = (Vec::new(), false);
+            let mut bounds = Vec::new();
+            let mut has_set_aside = false;
             for part in self.parts_of(product, wish.tier) {
                 let (own, common) = self.unpromised_units(line, part.product, part.tier);
                 let room = if is_too_far && own > 0 { own } else { own + common };
@@ -200,10 +206,14 @@ impl Ledger {
         let mut promises = Vec::new();
         for (id, wanted) in wish.wanted.items() {
             let granted = wanted.min(units);
-            let Some(slot) = self.products.find(id.0).filter(|_| granted > 0) else { break };
+            let Some(slot) = self.products.find(id.0) else { break };
+            if granted == 0 {
+                break;
+            }
             units -= granted;
             promises.extend(self.parts_of(self.products.get(slot), wish.tier).map(|part| {
-                let (product, units) = (part.product.id, granted * part.each as u32);
+                let product = part.product.id;
+                let units = granted * part.each as u32;
                 ProductPromise { user: wish.user, product, units, tier: part.tier }
             }));
         }
@@ -211,18 +221,18 @@ impl Ledger {
     }
 
     pub(super) fn free_for(&self, product: &LedgerProduct, tier: u8) -> u64 {
-        match product.is_unlimited() {
-            true => UNLIMITED_UNITS,
-            false => {
-                product.free().saturating_sub(product.tiers.set_aside_for_others(tier, self.now_ms))
-            }
+        if product.is_unlimited() {
+            UNLIMITED_UNITS
+        } else {
+            product.free().saturating_sub(product.tiers.set_aside_for_others(tier, self.now_ms))
         }
     }
 
     /// The free units of a product that no ticket names: those of this tier, and the common ones.
     fn unpromised_units(&self, line: &LedgerLine, product: &LedgerProduct, tier: u8) -> (u64, u64) {
         let free = self.free_for(product, 0);
-        let (mut own, mut common) = (self.free_for(product, tier) - free, free);
+        let mut own = self.free_for(product, tier) - free;
+        let mut common = free;
         for (other, promised) in line.admissions.promised_of(product.id) {
             let covered = promised.min(self.free_for(product, other) - free);
             common = common.saturating_sub(promised - covered);

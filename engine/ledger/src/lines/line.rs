@@ -176,8 +176,12 @@ impl LedgerLine {
     }
 
     fn with_state(state: LineState) -> Self {
-        let (admissions, wishes) = Default::default();
-        Self { state, admissions, wishes, survey: None }
+        Self {
+            state,
+            admissions: LineAdmissions::default(),
+            wishes: LineWishes::default(),
+            survey: None,
+        }
     }
 
     /// The index of a tier whose users have joined.
@@ -377,7 +381,8 @@ impl LedgerLine {
 /// Returns the first invalid setting: the field, its value, and the lowest and highest allowed
 /// value.
 pub(super) fn first_out_of_range(settings: &LineSettings) -> Option<(RefusedField, u64, u64, u64)> {
-    let (period_min, period_max) = (LINE_PERIOD_MS_MIN.into(), LINE_PERIOD_MS_MAX.into());
+    let period_min = LINE_PERIOD_MS_MIN.into();
+    let period_max = LINE_PERIOD_MS_MAX.into();
     let mut ranges = vec![
         (RefusedField::LineRate, settings.rate_per_minute.into(), 1, u32::MAX.into()),
         (RefusedField::WaveMs, settings.wave_ms.into(), period_min, period_max),

@@ -40,7 +40,8 @@ const WIDENING_FACTOR: u32 = 8;
 impl LedgerLine {
     /// Does everything that depends on time and on the stock.
     pub(super) fn step(&mut self, ledger: &Ledger) {
-        let (supply, now_ms) = (&ledger.supply_of(self), ledger.now_ms);
+        let supply = &ledger.supply_of(self);
+        let now_ms = ledger.now_ms;
         self.survey = ledger.survey(self, supply);
         let gap_ms = now_ms.saturating_sub(self.state.stepped_ms);
         // The disk can have filled up at any time since the last step.
@@ -120,7 +121,8 @@ impl LedgerLine {
 
     /// Changes the settings. A shorter wave and a higher rate also apply to the current wave.
     pub(super) fn set_settings(&mut self, new: LineSettings) {
-        let (old, line_ms) = (self.settings(), self.line_ms());
+        let old = self.settings();
+        let line_ms = self.line_ms();
         let wave = &mut self.state.wave;
         if new.wave_ms < old.wave_ms {
             wave.widens_ms = wave.widens_ms.min(line_ms.saturating_add(new.wave_ms.into()));
@@ -138,7 +140,8 @@ impl LedgerLine {
     /// The places of the other tiers then count as ahead of this user. The tier expects one user up
     /// to the end of the line, so its first call reaches the user if units are set aside.
     pub(super) fn move_to_front(&mut self, index: usize) {
-        let (end, crowd) = (self.end(), self.state.early_list.crowd());
+        let end = self.end();
+        let crowd = self.state.early_list.crowd();
         let front = self.state.tiers.iter().map(|cursor| cursor.passed_below).fold(end, u64::min);
         let cursor = &mut self.state.tiers[index];
         cursor.passed_below = front;
@@ -169,7 +172,8 @@ impl LedgerLine {
         if now_ms < supply.start_ms {
             return;
         }
-        (self.state.is_drawn, self.state.start_ms) = (true, now_ms);
+        self.state.is_drawn = true;
+        self.state.start_ms = now_ms;
         // At first, the line expects that all users come.
         let joins = self.state.early_list.len;
         for cursor in self.state.tiers.iter_mut().filter(|cursor| cursor.early_joins > 0) {
@@ -227,7 +231,8 @@ impl LedgerLine {
         let order = |admission: &LineAdmission| (admission.expires_ms, admission.position);
         let keeps_set_aside = supply.entry.protects_buyers;
         mutant!(LineRateIgnoresSetAside => let keeps_set_aside = false);
-        let (mut last_for_rate, mut last_with_common) = (None, None);
+        let mut last_for_rate = None;
+        let mut last_with_common = None;
         for (cursor, units) in self.state.tiers.iter().zip(&supply.tiers) {
             let Some(last) = self.admissions.last_of(cursor.tier) else { continue };
             let common = self.admissions.units_of(cursor.tier).saturating_sub(units.own);
@@ -270,8 +275,8 @@ impl LedgerLine {
     /// The set-aside and the common units that the line can still promise to the tier with this
     /// index.
     pub(super) fn spare_units(&self, supply: &SaleSupply, index: usize) -> (u64, u64) {
-        let (units, promised) =
-            (supply.tiers[index], self.admissions.units_of(self.state.tiers[index].tier));
+        let units = supply.tiers[index];
+        let promised = self.admissions.units_of(self.state.tiers[index].tier);
         let common = supply.common().saturating_sub(self.promised_common_units(supply));
         let open_common = units.common.saturating_sub(promised.saturating_sub(units.own));
         (units.own.saturating_sub(promised), common.min(open_common))
@@ -296,7 +301,8 @@ impl LedgerLine {
 
     /// Gives all applicants their tickets, and raises the thresholds.
     fn end_wave(&mut self, line_ms: u64) {
-        let (settings, crowd) = (self.settings(), self.state.early_list.crowd());
+        let settings = self.settings();
+        let crowd = self.state.early_list.crowd();
         let expires_ms = line_ms.saturating_add(settings.ticket_ms.into()).min(u64::MAX - 1);
         let issued = self.admissions.applicants();
         let lasts =
@@ -329,7 +335,8 @@ impl LedgerLine {
     fn call(&mut self, supply: &SaleSupply, is_paused: bool, line_ms: u64) {
         self.widen(line_ms);
         let may_call = !is_paused && line_ms >= self.state.wave.opens_ms;
-        let (crowd, end) = (self.state.early_list.crowd(), self.end());
+        let crowd = self.state.early_list.crowd();
+        let end = self.end();
         let calls_all = self.state.wave.widenings == WIDENINGS_MAX;
         let users_max = if may_call { self.applicants_max() } else { 0 };
         let range_end = |from: u64, units: u64, turnout_ppm: u64| match units.min(users_max) {
@@ -371,7 +378,8 @@ impl LedgerLine {
 
     /// Lowers the expected turnout after each period in which no called user has come.
     fn widen(&mut self, line_ms: u64) {
-        let (end, wave_ms) = (self.end(), self.settings().wave_ms);
+        let end = self.end();
+        let wave_ms = self.settings().wave_ms;
         let LineState { tiers, wave, .. } = &mut self.state;
         let can_grow =
             |cursor: &TierCursor| (cursor.passed_below + 1..end).contains(&cursor.called_below);

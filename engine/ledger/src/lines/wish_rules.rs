@@ -149,9 +149,10 @@ impl LedgerLine {
 
     /// Ends a wish that the line cannot store. Its user keeps the place.
     fn drop_wish(&mut self, wish: &LineWish, ledger: &Ledger) {
-        match ledger.lines.entry.keeps_places {
-            true => self.keep_place(wish.user, wish.tier, wish.position, wish.seen_ms),
-            false => self.wishes.remove(wish.user),
+        if ledger.lines.entry.keeps_places {
+            self.keep_place(wish.user, wish.tier, wish.position, wish.seen_ms);
+        } else {
+            self.wishes.remove(wish.user);
         }
     }
 

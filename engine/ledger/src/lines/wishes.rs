@@ -59,9 +59,10 @@ impl LineWish {
     }
 
     pub(super) fn is_valid(&self) -> bool {
-        match self.names_products() {
-            true => self.wanted.invalid_answer(LedgerPosition::default(), self.units_min).is_none(),
-            false => self.units_min <= QUANTITY_MAX,
+        if self.names_products() {
+            self.wanted.invalid_answer(LedgerPosition::default(), self.units_min).is_none()
+        } else {
+            self.units_min <= QUANTITY_MAX
         }
     }
 
@@ -115,8 +116,10 @@ impl LineWishes {
     /// The last rank in the queue of a wish, if the wish would make it longer than `len_max`.
     pub(super) fn last_of_full_queue(&self, wish: &LineWish, len_max: u64) -> Option<(u64, u64)> {
         let queue = self.queues.get(&wish.queue_key())?;
-        let is_full = queue.len() as u64 >= len_max && !queue.contains(&wish.rank());
-        queue.last().copied().filter(|_| is_full)
+        if (queue.len() as u64) < len_max || queue.contains(&wish.rank()) {
+            return None;
+        }
+        queue.last().copied()
     }
 
     /// Adds a wish, or replaces that of the same user. With too many kept places, the last one
@@ -135,8 +138,10 @@ impl LineWishes {
         }
         self.by_rank.insert(wish.rank(), wish);
         self.queues.entry(wish.queue_key()).or_default().insert(wish.rank());
-        for (product, units) in wish.wanted.items().filter(|_| wish.is_overtaken) {
-            *self.owed.entry(product.0).or_default() += u64::from(units);
+        if wish.is_overtaken {
+            for (product, units) in wish.wanted.items() {
+                *self.owed.entry(product.0).or_default() += u64::from(units);
+            }
         }
     }
 
@@ -151,8 +156,10 @@ impl LineWishes {
         if queue.is_empty() {
             self.queues.remove(&wish.queue_key());
         }
-        for (product, units) in wish.wanted.items().filter(|_| wish.is_overtaken) {
-            *self.owed.entry(product.0).or_default() -= u64::from(units);
+        if wish.is_overtaken {
+            for (product, units) in wish.wanted.items() {
+                *self.owed.entry(product.0).or_default() -= u64::from(units);
+            }
         }
     }
 }

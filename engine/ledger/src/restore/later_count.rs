@@ -26,7 +26,8 @@ impl EntryApplier<'_, &mut dyn EffectSink> {
 
     /// The slot and the unsold units of each product of this run that was counted after it.
     pub(super) fn counted_units(&self, run: &[TakeOverItem]) -> Vec<(u32, u64)> {
-        let (restore, products) = (&self.ledger.restore, &self.ledger.products);
+        let restore = &self.ledger.restore;
+        let products = &self.ledger.products;
         let time_ms = match run[0].is_listed() {
             // Such an order has no time, but it is older than the restore.
             true => restore.missing_from_ms.max(restore.gap_end() / SEQUENCES_PER_MS),
@@ -62,7 +63,9 @@ impl EntryApplier<'_, &mut dyn EffectSink> {
 
     /// Stores only the id of a count that a later one has replaced.
     pub(super) fn remember_count(&mut self, slot: u32, count: &CountItem) -> Answer {
-        let (id, product, quantity) = (count.id().0, count.product().0, count.units());
+        let id = count.id().0;
+        let product = count.product().0;
+        let quantity = count.units();
         let payload =
             IdPayload { kind: IdUse::Count, id, product, user: count.taken_ms(), quantity };
         if let Err(answer) = self.find_for_stock_change(&payload) {
@@ -71,7 +74,8 @@ impl EntryApplier<'_, &mut dyn EffectSink> {
         if let Some(answer) = self.check_new_record(id) {
             return answer;
         }
-        let (state, sequence) = (ReservationState::Applied, self.ledger.sequence + 1);
+        let state = ReservationState::Applied;
+        let sequence = self.ledger.sequence + 1;
         let record = OutcomeRecord::new(&payload, state, slot, sequence, self.at.time_ms);
         let record_slot = self.insert_record(record);
         self.ledger.records.push_ended(record_slot);

@@ -59,7 +59,8 @@ impl EntryApplier<'_, &mut dyn EffectSink> {
     }
 
     fn listed_head(&mut self, run: &[TakeOverItem]) -> Result<ListedHead, Answer> {
-        let (first, items) = (&run[0], run.len() as u64);
+        let first = &run[0];
+        let items = run.len() as u64;
         if run.len() != usize::from(first.lines()) || run.len() > BASKET_LINES_MAX {
             let high = BASKET_LINES_MAX as u64;
             return Err(Answer::invalid(self.at, RefusedField::Limit, items, 1, high));
@@ -103,7 +104,8 @@ impl EntryApplier<'_, &mut dyn EffectSink> {
         order: &ListedHead,
         lines: &[OrderLine],
     ) -> Result<OrderStanding, Answer> {
-        let (ledger, is_sold) = (&*self.ledger, order.state == Confirmed);
+        let ledger = &*self.ledger;
+        let is_sold = order.state == Confirmed;
         let conflict = Answer::status_only(self.at, Status::IdConflict);
         // A record beside a purchase is from a request that was repeated after the folding.
         let purchases = ledger.records.find_purchases(order.id.0);
@@ -165,7 +167,8 @@ impl EntryApplier<'_, &mut dyn EffectSink> {
         order: &ListedHead,
         lines: &[OrderLine],
     ) -> Result<Vec<TakeOverItem>, Answer> {
-        let (ledger, mut unsold) = (&*self.ledger, Vec::new());
+        let ledger = &*self.ledger;
+        let mut unsold = Vec::new();
         for item in order.items(lines) {
             let slot = ledger.records.find(line_id(order.id, order.version, item.line()).0);
             let record = slot.map(|slot| ledger.records.get(slot));
@@ -196,7 +199,8 @@ impl EntryApplier<'_, &mut dyn EffectSink> {
             };
             return self.insert_listed(ListedHead { version, ..order }, lines);
         }
-        let (first, known) = (order.items(lines)[0], self.ledger.lines_of(head));
+        let first = order.items(lines)[0];
+        let known = self.ledger.lines_of(head);
         self.end_known_lines(&first, &known, order.state)?;
         Ok((true, false))
     }

@@ -31,7 +31,8 @@ impl EntryApplier<'_, &mut dyn EffectSink> {
         run: &[TakeOverItem],
         state: ReservationState,
     ) -> Result<(bool, bool), Answer> {
-        let (first, known) = (&run[0], self.known_lines(run));
+        let first = &run[0];
+        let known = self.known_lines(run);
         // A list has no versions, so its sale can have other ids than these lines.
         if self.is_listed_sale(first.id()) {
             return Ok((false, false));
@@ -107,13 +108,18 @@ impl EntryApplier<'_, &mut dyn EffectSink> {
         let lines: Vec<u32> =
             items.iter().map(|it| self.insert_hold(first, it, is_whole)).collect();
         let forbids = |item: &TakeOverItem| {
-            let slot = self.ledger.products.find(item.product().0).filter(|_| !item.is_drawn());
+            if item.is_drawn() {
+                return false;
+            }
+            let slot = self.ledger.products.find(item.product().0);
             slot.is_some_and(|slot| !self.ledger.products.get(slot).allows_late_confirms())
         };
         if items.iter().any(forbids) {
             self.forbid_confirm(lines[0]);
         }
-        if let Some(anchor) = anchor.filter(|_| is_whole) {
+        if let Some(anchor) = anchor
+            && is_whole
+        {
             let records = &mut self.ledger.records;
             if records.get(anchor).anchored_head().is_none() {
                 records.remove_ended(anchor);
@@ -138,7 +144,8 @@ impl EntryApplier<'_, &mut dyn EffectSink> {
 
     /// The slots of all lines, if the ledger has this version of this order. Otherwise none.
     fn known_lines(&self, run: &[TakeOverItem]) -> Vec<u32> {
-        let (ledger, first) = (&*self.ledger, &run[0]);
+        let ledger = &*self.ledger;
+        let first = &run[0];
         let head = ledger.records.find(line_id(first.id(), first.version(), 1).0);
         let lines = head.map(|head| ledger.lines_of(head)).unwrap_or_default();
         let is_same = |item: &TakeOverItem| {
@@ -156,7 +163,8 @@ impl EntryApplier<'_, &mut dyn EffectSink> {
     fn check_units(&self, first: &TakeOverItem, mut lines: Vec<(u32, u32)>) -> Result<(), Answer> {
         lines.sort_unstable();
         for same in lines.chunk_by(|line, next| line.0 == next.0) {
-            let (slot, units) = (same[0].0, same.iter().map(|it| u64::from(it.1)).sum::<u64>());
+            let slot = same[0].0;
+            let units = same.iter().map(|it| u64::from(it.1)).sum::<u64>();
             let product = self.ledger.products.get(slot);
             if product.retired {
                 return Err(Answer::status_only(self.at, Status::Retired));
@@ -176,7 +184,8 @@ impl EntryApplier<'_, &mut dyn EffectSink> {
     fn end_earlier_version(&mut self, first: &TakeOverItem) -> Option<u32> {
         let anchor = self.ledger.records.find(first.id().0)?;
         let head = self.ledger.head_of(anchor);
-        let (earlier, link) = (*self.ledger.records.get(head), self.ledger.link_of(head));
+        let earlier = *self.ledger.records.get(head);
+        let link = self.ledger.link_of(head);
         if (earlier.user, link.order()) != (first.user().0, first.id())
             || link.version() >= first.version()
             || earlier.sequence >= first.sequence()
@@ -193,14 +202,17 @@ impl EntryApplier<'_, &mut dyn EffectSink> {
 
     /// The deadline and the length of a hold, within the limits of the ledger.
     fn hold_time(&self, first: &TakeOverItem) -> (u64, u32) {
-        let (now_ms, age_ms_max) = (self.ledger.now_ms, u64::from(HOLD_AGE_MS_MAX));
+        let now_ms = self.ledger.now_ms;
+        let age_ms_max = u64::from(HOLD_AGE_MS_MAX);
         let deadline_ms = first.time_ms().clamp(1, now_ms.saturating_add(age_ms_max));
         let length_ms = deadline_ms.saturating_sub(now_ms).max(first.detail().into());
         (deadline_ms, length_ms.clamp(1, age_ms_max.min(deadline_ms)) as u32)
     }
 
     fn insert_hold(&mut self, first: &TakeOverItem, item: &TakeOverItem, is_whole: bool) -> u32 {
-        let (id, user, quantity) = (id_of(item), first.user().0, item.quantity());
+        let id = id_of(item);
+        let user = first.user().0;
+        let quantity = item.quantity();
         let product_slot = self.ledger.products.find(item.product().0).expect("it was checked");
         let (deadline_ms, length_ms) = self.hold_time(first);
         self.provide(product_slot, quantity);
@@ -232,13 +244,15 @@ impl EntryApplier<'_, &mut dyn EffectSink> {
     /// Repeats an extension. Returns whether there was one.
     fn move_deadline(&mut self, lines: &[u32], first: &TakeOverItem) -> bool {
         let (deadline_ms, length_ms) = self.hold_time(first);
-        let is_later = deadline_ms > self.ledger.records.get(lines[0]).time_ms;
-        for slot in lines.iter().copied().filter(|_| is_later) {
+        if deadline_ms <= self.ledger.records.get(lines[0]).time_ms {
+            return false;
+        }
+        for slot in lines.iter().copied() {
             let product_slot = self.unschedule(slot);
             self.ledger.records.get_mut(slot).time_ms = deadline_ms;
             self.schedule_hold(product_slot, slot, length_ms, false);
         }
-        is_later
+        true
     }
 
     /// Removes the deadline of a hold, and returns the slot of its product.

@@ -25,7 +25,8 @@ pub(super) const BOOT_TEMP_FILE: &str = "BOOT.tmp";
 /// # Errors
 /// [`DataDirError`] if the file is damaged or cannot be written.
 pub(super) fn increment(dir: &DiskPath) -> Result<u64, DataDirError> {
-    let (file, temp_file) = (dir.join(BOOT_FILE), dir.join(BOOT_TEMP_FILE));
+    let file = dir.join(BOOT_FILE);
+    let temp_file = dir.join(BOOT_TEMP_FILE);
     let before = match file.read() {
         Ok(bytes) => parse(&bytes, &file, dir)?,
         Err(e) if e.kind() == io::ErrorKind::NotFound => 0,

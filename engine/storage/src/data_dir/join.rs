@@ -22,7 +22,8 @@ pub(super) const JOIN_TEMP_FILE: &str = "JOIN.tmp";
 /// Returns the stored incarnation. If there is none, stores `new` and returns it. The file is
 /// durable when this function returns.
 pub(super) fn load_or_store(dir: &DiskPath, new: u64) -> Result<u64, DataDirError> {
-    let (file, temp_file) = (dir.join(JOIN_FILE), dir.join(JOIN_TEMP_FILE));
+    let file = dir.join(JOIN_FILE);
+    let temp_file = dir.join(JOIN_TEMP_FILE);
     match file.read() {
         Ok(bytes) => return parse(&bytes, &file, dir),
         Err(e) if e.kind() == io::ErrorKind::NotFound => {}

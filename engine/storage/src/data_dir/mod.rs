@@ -218,7 +218,8 @@ impl DataDir {
     /// If the directory already has an identity, because an identity never changes.
     pub fn complete_creation(&mut self, identity: DataDirIdentity) -> Result<(), DataDirError> {
         assert!(self.identity.is_none(), "the identity of a data directory never changes");
-        let (file, temp_file) = (self.path.join(IDENTITY_FILE), self.path.join(IDENTITY_TEMP_FILE));
+        let file = self.path.join(IDENTITY_FILE);
+        let temp_file = self.path.join(IDENTITY_TEMP_FILE);
         let points = [Point::CreateIdentityRename, Point::CreateIdentityRenamed];
         let result = failpoint::check(Point::CreateIdentity).and_then(|()| {
             files::replace_atomically(&file, &temp_file, encode(&identity).as_bytes(), Some(points))

@@ -33,7 +33,8 @@ const _: () = assert!(size_of::<RowWithTexts>() as u64 == RowLayout::WithTexts.r
 impl RowWithTexts {
     /// The bytes of the file of texts that belong to this row. `None` if there cannot be any such.
     pub(super) fn texts_range(&self) -> Option<Range<u64>> {
-        let (at, len) = (self.at.get(), self.len.get());
+        let at = self.at.get();
+        let len = self.len.get();
         (len as usize <= TEXTS_LEN_MAX).then_some(at..at.checked_add(len.into())?)
     }
 
@@ -83,7 +84,8 @@ impl RowBuffer {
             return count;
         }
         for (count, event) in events.iter().enumerate() {
-            let (texts, at) = (texts_of(event), self.texts_end());
+            let texts = texts_of(event);
+            let at = self.texts_end();
             let len = if texts.is_empty() { 0 } else { texts.encoded_len() };
             match free_bytes.checked_sub(self.layout.row_len() + len as u64) {
                 Some(remaining) => free_bytes = remaining,

@@ -98,7 +98,8 @@ pub(super) fn reach(point: Point, before_kill: impl FnOnce()) {
 
 pub(super) fn check(point: Point, before_kill: impl FnOnce()) -> io::Result<()> {
     let Some(armed) = triggered(point) else { return Ok(()) };
-    let (name, hit) = (armed.info.name, armed.at_hit);
+    let name = armed.info.name;
+    let hit = armed.at_hit;
     match &armed.action {
         FailAction::Kill(delay) => {
             thread::sleep(*delay);

@@ -144,7 +144,8 @@ pub(crate) fn convert_only_snapshot(
 fn prepare(dir: &DiskPath, options: LogOptions) -> Result<(), ConversionError> {
     let identity = read_identity(dir).map_err(StorageError::from)?;
     let identity = identity.expect("the locked directory has an identity");
-    let (new_dir, temp_dir) = (dir.join(NEW_DIR), dir.join(NEW_TEMP_DIR));
+    let new_dir = dir.join(NEW_DIR);
+    let temp_dir = dir.join(NEW_TEMP_DIR);
     // The first release may have run since an earlier attempt, so its result is not used.
     let created = remove(&new_dir).and_then(|()| remove(&temp_dir));
     created.and_then(|()| temp_dir.create_dir()).map_err(io_error(&temp_dir))?;
@@ -268,7 +269,8 @@ fn copy_dir(source: &DiskPath, target: &DiskPath) -> io::Result<()> {
 }
 
 fn copy_file(source: &DiskPath, target: &DiskPath) -> io::Result<()> {
-    let (input, output) = (source.open(OpenMode::Read)?, target.open(OpenMode::Truncate)?);
+    let input = source.open(OpenMode::Read)?;
+    let output = target.open(OpenMode::Truncate)?;
     let len = input.size()?;
     let mut buffer = vec![0; len.min(COPY_BYTES) as usize];
     for at in (0..len).step_by(COPY_BYTES as usize) {

@@ -105,7 +105,8 @@ impl OldLog {
         let mut files = dir.list().map_err(io_error(dir))?;
         files.retain(|file| file.name().ends_with(".segment"));
         files.sort_by(|file, other| file.name().cmp(other.name()));
-        let (mut log, mut last_crc) = (Self::default(), None);
+        let mut log = Self::default();
+        let mut last_crc = None;
         for file in &files {
             let bytes = file.read().map_err(io_error(file))?;
             let (number, salt) = parse_segment_header(&bytes).ok_or_else(|| {
@@ -124,7 +125,8 @@ impl OldLog {
                 if log.state.step == fence.step && crc != fence.last_crc {
                     return Err(ConversionError::damaged(file, "it does not match wal.fence"));
                 }
-                (last_crc, at) = (Some(crc), at + len);
+                last_crc = Some(crc);
+                at = at + len;
             }
         }
         log.check_complete(dir, fence)
@@ -200,7 +202,8 @@ impl OldLog {
     }
 
     fn check_complete(self, dir: &DiskPath, fence: SyncMark) -> Result<Self, ConversionError> {
-        let (found, acknowledged) = (self.state.step, fence.step);
+        let found = self.state.step;
+        let acknowledged = fence.step;
         if found < acknowledged {
             let what =
                 format!("it ends with step {found}, but step {acknowledged} was acknowledged");

@@ -110,7 +110,8 @@ impl<W: Write> BackupWriter<W> {
     /// Writes the header.
     pub fn start(mut output: W, header: &BackupHeader) -> io::Result<Self> {
         let format = if header.members.is_some() { FORMAT } else { 1 };
-        let (start, mut crc) = ([&MAGIC[..], &format.to_le_bytes()].concat(), Hasher::new());
+        let start = [&MAGIC[..], &format.to_le_bytes()].concat();
+        let mut crc = Hasher::new();
         crc.update(&start);
         output.write_all(&start)?;
         let mut writer = Self { output, crc };
@@ -130,7 +131,8 @@ impl<W: Write> BackupWriter<W> {
         match record {
             BackupRecord::Section(bytes) => self.write_record(SECTION, &[bytes]),
             BackupRecord::Events(block) => {
-                let (events, mut texts) = (block.events(), Vec::new());
+                let events = block.events();
+                let mut texts = Vec::new();
                 if !block.texts().is_empty() {
                     block.texts().encode(events.len(), &mut texts);
                 }
@@ -210,7 +212,8 @@ impl<R: Read> BackupReader<R> {
     }
 
     fn read_record(&mut self) -> Result<(u32, Vec<u8>), BackupFileError> {
-        let (kind, len) = (self.read_u32()?, self.read_u32()? as usize);
+        let kind = self.read_u32()?;
+        let len = self.read_u32()? as usize;
         if len > SECTION_LEN_MAX || kind < std::mem::replace(&mut self.last_kind, kind) {
             return Err(self.damaged("a record has a wrong kind or length"));
         }
@@ -269,7 +272,8 @@ fn parse_header(bytes: &[u8], format: u32) -> Option<BackupHeader> {
         ..=1 => (None, rest),
         _ => parse_members(rest).map(|(members, rest)| (Some(members), rest))?,
     };
-    let (cluster, sealed_secrets) = (ClusterId(cluster.get()), rest.to_vec());
+    let cluster = ClusterId(cluster.get());
+    let sealed_secrets = rest.to_vec();
     let header = BackupHeader {
         cluster,
         node,

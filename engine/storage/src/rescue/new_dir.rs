@@ -34,7 +34,8 @@ pub struct NewClusterDir {
 impl NewClusterDir {
     /// Prepares a directory that has no data.
     pub fn create(path: &Path, identity: DataDirIdentity) -> Result<Self, StorageError> {
-        let (failed, path) = (io_error(path, "preparing the restore"), DiskPath::from(path));
+        let failed = io_error(path, "preparing the restore");
+        let path = DiskPath::from(path);
         let marker = path.join(RESTORE_MARKER);
         if marker.exists() && !is_created(&path) {
             let _lock = lock_dir(&path)?;
@@ -93,10 +94,12 @@ impl NewClusterDir {
         progress: impl FnMut(u64),
     ) -> Result<(), StorageError> {
         let DataDirIdentity { cluster, node, incarnation } = self.identity;
-        let (path, index) = (self.dir.path().clone(), image.index());
+        let path = self.dir.path().clone();
+        let index = image.index();
         assert!(index > 0, "a restored ledger has applied an entry");
         self.events.as_mut().expect("the events were started").sync()?;
-        let (voters, incarnations) = (vec![node.0], vec![(node.0, incarnation)]);
+        let voters = vec![node.0];
+        let incarnations = vec![(node.0, incarnation)];
         let membership = Membership { voters, incarnations, ..Membership::default() };
         let meta = SnapshotMeta { index, term: TERM, membership };
         SnapshotStore::open(&path, cluster)?.save(&meta, image.sections(), progress)?;

@@ -168,10 +168,13 @@ impl SnapshotStore {
         let path = self.path(meta.index);
         let temp_path = self.dir.join(format!("{}{SUFFIX_TEMP}", path.name()));
         let result = format::write_file(&temp_path, self.cluster, meta, sections, progress)
-            .and_then(|len| failpoint::check(Point::SnapshotRename).map(|()| len))
-            .and_then(|len| temp_path.rename_to(&path).map(|()| len))
-            .and_then(|len| failpoint::check(Point::SnapshotRenamed).map(|()| len))
-            .and_then(|len| sync_dir(&self.dir).map(|()| len));
+            .and_then(|len| {
+                failpoint::check(Point::SnapshotRename)?;
+                temp_path.rename_to(&path)?;
+                failpoint::check(Point::SnapshotRenamed)?;
+                sync_dir(&self.dir)?;
+                Ok(len)
+            });
         match result {
             Ok(len) => {
                 if self.indexes.last() != Some(&meta.index) {

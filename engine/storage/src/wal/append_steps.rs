@@ -147,7 +147,8 @@ impl StoredKeys {
     /// batch. Entries are removed from the end, so that the remaining ones are always a prefix of
     /// the old log.
     fn truncation_step<'a>(&mut self, progress: &AppendProgress<'a>) -> AppendStep<'a> {
-        let (end, commit) = (self.state.end_index, self.state.hard.commit);
+        let end = self.state.end_index;
+        let commit = self.state.hard.commit;
         let keep = end - STEP_REMOVES_MAX as u64;
         self.truncate_after(keep);
         advance_state(&mut self.state, progress.append, &[]);
@@ -214,7 +215,9 @@ pub(super) fn state_before_entries(state: &LogState, append: &LogStep) -> LogSta
             "a reset to {index} cannot compact up to {}",
             append.compact_to
         );
-        (new_state.reset_index, new_state.end_index, new_state.compact_to) = (index, index, index);
+        new_state.reset_index = index;
+        new_state.end_index = index;
+        new_state.compact_to = index;
     }
     new_state.compact_to = new_state.compact_to.max(append.compact_to);
     // If the snapshot is newer than the whole log, the next entry follows the snapshot.

@@ -69,7 +69,9 @@ impl MemoryDiskContents {
             let last_committed = self.hard_state.commit.max(self.compact_to);
             assert!(index >= last_committed, "a reset to {index} would remove committed entries");
             self.entries.clear();
-            (self.reset_index, self.end_index, self.compact_to) = (index, index, index);
+            self.reset_index = index;
+            self.end_index = index;
+            self.compact_to = index;
         }
         self.compact_to = self.compact_to.max(step.compact_to);
         self.end_index = self.end_index.max(self.compact_to);

@@ -239,7 +239,8 @@ fn is_plausible_record(
     kind: LogRecordKind,
     data: &[u8],
 ) -> bool {
-    let (index, term) = (header.index.get(), header.term.get());
+    let index = header.index.get();
+    let term = header.term.get();
     let matches_kind = match kind {
         LogRecordKind::State => index == state.end_index && term == 0 && data.is_empty(),
         LogRecordKind::Entry(_) => {

@@ -3,6 +3,7 @@
 //! - `wire`: encodes and decodes messages. The format is our own. The only protobuf data in it are
 //!   the log entries that change the membership.
 //! - `message_parts`: the encoded bytes, ready to be sent
+//! - `message_reader`: reads the values of a received message
 //! - `rejection`: checks the values in a message
 //! - [`mod@peer_identity`]: decides from which process messages are accepted
 //!
@@ -12,6 +13,7 @@
 //! delay and reorder messages, and does not need connections.
 
 mod message_parts;
+mod message_reader;
 pub mod peer_identity;
 mod rejection;
 mod wire;

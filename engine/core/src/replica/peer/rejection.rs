@@ -254,7 +254,8 @@ fn check_raft(message: &Message) -> Result<(), Rejection> {
 /// Checks that the entries directly follow `message.index`, that their terms do not decrease, and
 /// that each entry can be applied.
 fn check_entries(message: &Message) -> Result<(), Rejection> {
-    let (mut index, mut term) = (message.index, message.log_term);
+    let mut index = message.index;
+    let mut term = message.log_term;
     for entry in &message.entries {
         index += 1;
         ensure(entry.index == index, "its entries do not follow each other")?;

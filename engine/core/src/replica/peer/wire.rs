@@ -25,6 +25,7 @@ use sluice_protocol::ids::ClusterId;
 use thiserror::Error;
 
 use super::message_parts::{MessageParts, SHARED_BYTES_MIN};
+use super::message_reader::MessageReader;
 use super::{
     ClockReport, Envelope, PeerHello, PeerIdentity, PeerMessage, PeerRefusal, SnapshotChunk,
     SnapshotFileId,
@@ -169,7 +170,8 @@ impl Envelope {
         if bytes[0] < Formats::OLDEST.messages || bytes[2..4] != [0, 0] {
             return Err(PeerMessageError::Damaged("invalid header"));
         }
-        let (format, kind) = (bytes[0], bytes[1]);
+        let format = bytes[0];
+        let kind = bytes[1];
         let mut reader = MessageReader(bytes);
         reader.0.advance(PREFIX_LEN);
         let from = PeerIdentity {
@@ -288,7 +290,8 @@ fn decode_message(kind: u8, reader: &mut MessageReader) -> Result<PeerMessage, P
         1 => PeerMessage::Welcome { nonce: reader.u64()? },
         2 => PeerMessage::IdentityRequest { nonce: reader.u64()? },
         3 => {
-            let (nonce, quorum) = (reader.u64()?, reader.u64()?);
+            let nonce = reader.u64()?;
+            let quorum = reader.u64()?;
             let refusal = REFUSALS.get(usize::from(reader.u8()?)).copied();
             let refusal = refusal.ok_or(PeerMessageError::Damaged("unknown refusal"))?;
             PeerMessage::Refused { nonce, refusal, quorum }
@@ -296,7 +299,9 @@ fn decode_message(kind: u8, reader: &mut MessageReader) -> Result<PeerMessage, P
         4 => PeerMessage::Raft(Box::new(decode_raft(reader)?)),
         5 => {
             let file = decode_file_id(reader)?;
-            let (index, term, offset) = (reader.u64()?, reader.u64()?, reader.u64()?);
+            let index = reader.u64()?;
+            let term = reader.u64()?;
+            let offset = reader.u64()?;
             let membership = decode_membership(reader)?;
             let bytes = reader.bytes()?;
             PeerMessage::SnapshotChunk(SnapshotChunk {
@@ -377,10 +382,12 @@ fn decode_raft(reader: &mut MessageReader) -> Result<Message, PeerMessageError> 
     message.commit_term = reader.u64()?;
     message.reject_hint = reader.u64()?;
     message.request_snapshot = reader.u64()?;
-    let (index, term) = (reader.u64()?, reader.u64()?);
+    let index = reader.u64()?;
+    let term = reader.u64()?;
     if index != 0 {
         let meta = message.mut_snapshot().mut_metadata();
-        (meta.index, meta.term) = (index, term);
+        meta.index = index;
+        meta.term = term;
     }
     message.context = reader.bytes()?;
     let count = reader.u32()? as usize;
@@ -446,52 +453,4 @@ fn decode_membership(reader: &mut MessageReader) -> Result<Membership, PeerMessa
     }
     let auto_leave = reader.bool()?;
     Ok(Membership { voters, learners, outgoing, learners_next, auto_leave, incarnations, removed })
-}
-
-/// Decodes values from the front of the buffer. Returns an error if the buffer is too short.
-struct MessageReader(Bytes);
-
-const ENDS_TOO_EARLY: PeerMessageError = PeerMessageError::Damaged("unexpected end");
-
-impl MessageReader {
-    fn u8(&mut self) -> Result<u8, PeerMessageError> {
-        self.0.try_get_u8().map_err(|_| ENDS_TOO_EARLY)
-    }
-
-    fn bool(&mut self) -> Result<bool, PeerMessageError> {
-        match self.u8()? {
-            0 => Ok(false),
-            1 => Ok(true),
-            _ => Err(PeerMessageError::Damaged("invalid boolean")),
-        }
-    }
-
-    fn u32(&mut self) -> Result<u32, PeerMessageError> {
-        self.0.try_get_u32_le().map_err(|_| ENDS_TOO_EARLY)
-    }
-
-    fn u64(&mut self) -> Result<u64, PeerMessageError> {
-        self.0.try_get_u64_le().map_err(|_| ENDS_TOO_EARLY)
-    }
-
-    fn u128(&mut self) -> Result<u128, PeerMessageError> {
-        self.0.try_get_u128_le().map_err(|_| ENDS_TOO_EARLY)
-    }
-
-    /// Reads a count of items that have at least `item_len_min` bytes, and checks that the buffer
-    /// is long enough.
-    fn count(&mut self, item_len_min: usize) -> Result<usize, PeerMessageError> {
-        let count = self.u32()? as usize;
-        if count > self.0.len() / item_len_min { Err(ENDS_TOO_EARLY) } else { Ok(count) }
-    }
-
-    fn u64s(&mut self) -> Result<Vec<u64>, PeerMessageError> {
-        let count = self.count(8)?;
-        (0..count).map(|_| self.u64()).collect()
-    }
-
-    fn bytes(&mut self) -> Result<Bytes, PeerMessageError> {
-        let len = self.count(1)?;
-        Ok(self.0.split_to(len))
-    }
 }

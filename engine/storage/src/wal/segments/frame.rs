@@ -272,7 +272,8 @@ fn read_entries(body: &[u8], header: &LogFrameHeader) -> Option<Vec<LogEntry>> {
     // The entries share one copy of the bytes, because all of them stay in memory until a snapshot
     // contains them.
     let body = Bytes::copy_from_slice(body);
-    let (mut entries, mut at) = (Vec::new(), 0);
+    let mut entries = Vec::new();
+    let mut at = 0;
     for number in 0..u64::from(header.entries.get()) {
         let (entry, _) = EntryHeader::read_from_prefix(body.get(at..)?).ok()?;
         if entry.reserved != [0; 3] {

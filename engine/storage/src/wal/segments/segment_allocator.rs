@@ -67,7 +67,8 @@ impl SegmentAllocator {
         options: SegmentOptions,
     ) -> Result<Self, StoreError> {
         let (segment_sender, allocated) = channel();
-        let (dir, is_urgent) = (dir.clone(), Arc::<AtomicBool>::default());
+        let dir = dir.clone();
+        let is_urgent = Arc::<AtomicBool>::default();
         let mut worker = AllocatorWorker {
             dir: dir.clone(),
             salt,
@@ -93,7 +94,8 @@ impl SegmentAllocator {
             .map_err(|e| {
                 StoreError::from_io(&dir, "starting the thread that creates segments", e)
             })?;
-        let (jobs, thread) = (Some(jobs), Some(thread));
+        let jobs = Some(jobs);
+        let thread = Some(thread);
         Ok(Self { dir, jobs, allocated, thread, is_urgent, inline_worker: None })
     }
 
