@@ -61,21 +61,19 @@ pub(super) struct EntryApplier<'a, E> {
 impl<'a, E: EffectSink> EntryApplier<'a, E> {
     pub(super) fn new(ledger: &'a mut Ledger, effects: &'a mut E, format: u8) -> Self {
         let at = ledger.position();
-        let (sweeps_left, changed_sales) = (COMMAND_SWEEPS_PER_ENTRY_MAX, BTreeSet::new());
-        let (texts, later_texts) = (TextFields::NONE, &[]);
-        let (demand, link_buffer) = Default::default();
+
         Self {
             busy_sequence: ledger.sequence + ORDER_EVENTS_PER_ENTRY_MAX,
             ledger,
             effects,
             at,
-            sweeps_left,
-            changed_sales,
+            sweeps_left: COMMAND_SWEEPS_PER_ENTRY_MAX,
+            changed_sales: BTreeSet::new(),
             format,
-            texts,
-            later_texts,
-            demand,
-            link_buffer,
+            texts: TextFields::NONE,
+            later_texts: &[],
+            demand: BasketDemand::default(),
+            link_buffer: Vec::new(),
             defined_texts: Texts::default(),
             ban_events: 0,
         }
@@ -195,8 +193,10 @@ impl<'a, E: EffectSink> EntryApplier<'a, E> {
         {
             return Some(busy);
         }
-        (self.ledger.belongs_to_other_text(id, self.texts.id))
-            .then(|| Answer::status_only(self.at, Status::IdConflict))
+        if self.ledger.belongs_to_other_text(id, self.texts.id) {
+            return Some(Answer::status_only(self.at, Status::IdConflict));
+        }
+        None
     }
 
     /// Returns `Busy` if the entry has too many events for a further order.
@@ -230,9 +230,10 @@ impl<'a, E: EffectSink> EntryApplier<'a, E> {
     /// The creation time in an id, as this entry understands it.
     #[inline]
     pub(super) fn id_time_ms(&self, id: u128) -> Option<u64> {
-        match self.format >= Formats::RANDOM_IDS_FROM {
-            true => ReservationId(id).plausible_created_ms(self.at.time_ms),
-            false => ReservationId(id).created_ms(),
+        if self.format >= Formats::RANDOM_IDS_FROM {
+            ReservationId(id).plausible_created_ms(self.at.time_ms)
+        } else {
+            ReservationId(id).created_ms()
         }
     }
 
@@ -260,19 +261,28 @@ impl<'a, E: EffectSink> EntryApplier<'a, E> {
     /// full ledger still answers "sold out".
     #[inline]
     pub(super) fn check_new_record(&self, id: u128) -> Option<Answer> {
-        self.id_time_ms(id)
-            .and_then(|created_ms| self.ledger.horizon.evicted_answer(self.at, created_ms))
-            .or_else(|| (!self.has_capacity()).then(|| self.full_answer()))
+        if let Some(created_ms) = self.id_time_ms(id)
+            && let Some(too_old) = self.ledger.horizon.evicted_answer(self.at, created_ms)
+        {
+            return Some(too_old);
+        }
+        if !self.has_capacity() {
+            return Some(self.full_answer());
+        }
+        None
     }
 
     /// Like [`Self::check_new_record`], for a reservation. The buyer with a single-use ticket
     /// cannot choose another id, so the refusals of other buyers must not make this id too old.
     #[inline]
     pub(super) fn check_new_hold(&self, id: u128, is_single_use: bool) -> Option<Answer> {
-        match is_single_use {
-            true => (!self.has_capacity()).then(|| self.full_answer()),
-            false => self.check_new_record(id),
+        if !is_single_use {
+            return self.check_new_record(id);
         }
+        if !self.has_capacity() {
+            return Some(self.full_answer());
+        }
+        None
     }
 
     /// Whether the ticket is valid and single-use, as this entry understands it.

@@ -167,7 +167,8 @@ impl<E: EffectSink> EntryApplier<'_, E> {
         is_queued: bool,
     ) {
         let product = self.ledger.products.rows.get_mut(product_slot);
-        let (records, deadlines) = (&mut self.ledger.records, &mut self.ledger.deadlines);
+        let records = &mut self.ledger.records;
+        let deadlines = &mut self.ledger.deadlines;
         if is_queued {
             let previous_ms = product.holds.first_deadline_ms();
             product.holds.push(records, length_ms, slot);
@@ -180,7 +181,8 @@ impl<E: EffectSink> EntryApplier<'_, E> {
     /// Expires due holds of all products, earliest deadline first, until this many lines have
     /// ended. Returns how many more could have.
     pub(super) fn expire_due(&mut self, mut lines_left: usize) -> usize {
-        let (mut last_product_slot, mut prefetched) = (NO_ROW, 0);
+        let mut last_product_slot = NO_ROW;
+        let mut prefetched = 0;
         while lines_left > 0 {
             let due = self
                 .ledger
@@ -193,7 +195,8 @@ impl<E: EffectSink> EntryApplier<'_, E> {
             // So the ledger prefetches these. `prefetched` is the number of the following holds
             // that are already prefetched.
             if product_slot != last_product_slot {
-                (last_product_slot, prefetched) = (product_slot, 0);
+                last_product_slot = product_slot;
+                prefetched = 0;
             } else if prefetched == 0 {
                 self.ledger.prefetch_holds(first);
                 prefetched = PREFETCH_BATCH - 1;
@@ -246,9 +249,12 @@ impl<E: EffectSink> EntryApplier<'_, E> {
     }
 
     pub(super) fn first_hold_of(&self, product_slot: u32) -> u32 {
-        let first = self.ledger.products.get(product_slot).holds.first_to_expire();
-        let own = || self.ledger.deadlines.own_holds(product_slot).next().map(|(_, slot)| slot);
-        first.or_else(own).expect("a product in the deadline index has a hold")
+        if let Some(slot) = self.ledger.products.get(product_slot).holds.first_to_expire() {
+            return slot;
+        }
+        let own = self.ledger.deadlines.own_holds(product_slot).next();
+        let (_, slot) = own.expect("a product in the deadline index has a hold");
+        slot
     }
 
     /// Ends a hold because its deadline has passed. Returns the number of its lines.

@@ -408,7 +408,8 @@ impl LedgerProduct {
     /// Marks the product as retired, seals it, and closes it. Net threads do not know which
     /// products are retired. They refuse requests because the product is closed.
     pub(super) fn retire(&mut self, now_ms: u64) {
-        (self.retired, self.sealed) = (true, true);
+        self.retired = true;
+        self.sealed = true;
         if self.closes_ms == 0 || self.closes_ms > now_ms {
             self.closes_ms = now_ms;
             self.opens_ms = self.opens_ms.min(now_ms.saturating_sub(1));

@@ -67,10 +67,14 @@ impl<E: EffectSink> EntryApplier<'_, E> {
         let products = &self.ledger.products;
         let owner = products.find_name(self.texts.product);
         let retired = owner.filter(|slot| products.get(*slot).retired);
-        let answer = self.put_into(owner.filter(|_| retired.is_none()), put, Some(hold_age_ms));
+        let existing = if retired.is_some() { None } else { owner };
+        let answer = self.put_into(existing, put, Some(hold_age_ms));
         // An earlier count is one of the retired product.
         let owner = self.ledger.products.find_name(self.texts.product);
-        if let Some(slot) = owner.filter(|_| retired.is_some() && owner != retired) {
+        if let Some(slot) = owner
+            && retired.is_some()
+            && owner != retired
+        {
             let extras = self.ledger.products.get_mut(slot).extras.get_or_insert_default();
             extras.counted_ms = self.at.time_ms;
         }
@@ -165,7 +169,8 @@ impl<E: EffectSink> EntryApplier<'_, E> {
         let current = product.terms();
         let requested = terms_of(put);
         if stock.is_some() && requested.unlimited != current.unlimited {
-            let (value, allowed) = (u64::from(requested.unlimited), u64::from(current.unlimited));
+            let value = u64::from(requested.unlimited);
+            let allowed = u64::from(current.unlimited);
             return Answer::invalid(self.at, RefusedField::Unlimited, value, allowed, allowed);
         }
         let kept = u32::from(put.flags);
@@ -297,7 +302,8 @@ impl<E: EffectSink> EntryApplier<'_, E> {
         let product = self.ledger.products.get(slot);
         self.changed_sales.insert(product.sale);
         self.ledger.deadlines.remove_windows(slot, product);
-        let (product, records) = (self.ledger.products.get_mut(slot), &mut self.ledger.records);
+        let product = self.ledger.products.get_mut(slot);
+        let records = &mut self.ledger.records;
         product.retire(self.at.time_ms);
         records.list_heads.ended.append(&mut records.rows, take(&mut product.stock_changes));
         let buyer_totals = take(&mut product.buyer_totals);
@@ -404,5 +410,8 @@ pub(super) fn first_out_of_range(
     if terms.unlimited && stock != 0 {
         return Some((RefusedField::Unlimited, stock, 0, 0));
     }
-    (stock > STOCK_MAX).then_some((RefusedField::Stock, stock, 0, STOCK_MAX))
+    if stock > STOCK_MAX {
+        return Some((RefusedField::Stock, stock, 0, STOCK_MAX));
+    }
+    None
 }

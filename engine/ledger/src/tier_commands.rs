@@ -16,7 +16,8 @@ use crate::tiers::{ProductTiers, is_in_use};
 
 impl<E: EffectSink> EntryApplier<'_, E> {
     pub(super) fn put_tier(&mut self, item: &PutTierItem) -> Answer {
-        let (tier, terms) = (item.tier, item.terms());
+        let tier = item.tier;
+        let terms = item.terms();
         let slot = match self.check_tier(item) {
             Ok(slot) => slot,
             Err(answer) => return answer,
@@ -34,7 +35,8 @@ impl<E: EffectSink> EntryApplier<'_, E> {
 
     /// Returns the slot of the product. An error is the answer to an item that changes nothing.
     pub(super) fn check_tier(&self, item: &PutTierItem) -> Result<u32, Answer> {
-        let (tier, terms) = (item.tier, item.terms());
+        let tier = item.tier;
+        let terms = item.terms();
         let slot = self.find_changeable_product(item.product().0)?;
         let product = self.ledger.products.get(slot);
         if let Some((field, value, low, high)) = first_out_of_range(product, tier, &terms) {
@@ -65,9 +67,10 @@ impl<E: EffectSink> EntryApplier<'_, E> {
     /// Finds a product that is not retired. Returns an error with the answer if there is none.
     pub(super) fn find_changeable_product(&self, id: u64) -> Result<u32, Answer> {
         let slot = self.find_product(id)?;
-        match self.ledger.products.get(slot).retired {
-            true => Err(Answer::status_only(self.at, Status::Retired)),
-            false => Ok(slot),
+        if self.ledger.products.get(slot).retired {
+            Err(Answer::status_only(self.at, Status::Retired))
+        } else {
+            Ok(slot)
         }
     }
 }
@@ -95,9 +98,10 @@ fn first_out_of_range(
     terms: &TierTerms,
 ) -> Option<(RefusedField, u64, u64, u64)> {
     let set_aside = terms.set_aside;
-    let (stock_field, stock_max) = match product.is_unlimited() {
-        true => (RefusedField::Unlimited, 0),
-        false => (RefusedField::Stock, STOCK_MAX),
+    let (stock_field, stock_max) = if product.is_unlimited() {
+        (RefusedField::Unlimited, 0)
+    } else {
+        (RefusedField::Stock, STOCK_MAX)
     };
     // A retired product forgets its buyers, and its tiers keep their limits.
     let limit_max = if product.has_forgotten_buyers && !product.retired { 0 } else { u32::MAX };

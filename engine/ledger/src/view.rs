@@ -219,7 +219,8 @@ impl Ledger {
     }
 
     fn state_and_view(&self, record: &OutcomeRecord) -> (ReservationState, ReservationView) {
-        let (state, view) = (record.state_at(self.cutoff_ms()), self.reservation_view(record));
+        let state = record.state_at(self.cutoff_ms());
+        let view = self.reservation_view(record);
         let ended = ReservationView { ended_ms: record.time_ms, ..view };
         let view = match state {
             ReservationState::Held => ReservationView { deadline_ms: record.time_ms, ..view },
@@ -266,9 +267,10 @@ impl Ledger {
         if state == ReservationState::Refused {
             found = found.with_refusal(record.refusal_status());
         }
-        match state.took_nothing() {
-            true => (self.horizon.add_to_answer(found, record.id), Some(view)).into(),
-            false => (found.with_returned(record.returned_units().into()), Some(view)).into(),
+        if state.took_nothing() {
+            (self.horizon.add_to_answer(found, record.id), Some(view)).into()
+        } else {
+            (found.with_returned(record.returned_units().into()), Some(view)).into()
         }
     }
 

@@ -138,7 +138,9 @@ impl AccessCheck<'_> {
         &self,
         attempt: &mut ReserveAttempt,
     ) -> Result<(), AccessRejection> {
-        if let Some(bucket) = self.user_bucket(attempt).filter(|_| !attempt.has_user_token) {
+        if let Some(bucket) = self.user_bucket(attempt)
+            && !attempt.has_user_token
+        {
             bucket.take().map_err(limited)?;
             attempt.has_user_token = true;
         }

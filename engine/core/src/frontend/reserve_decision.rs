@@ -90,7 +90,9 @@ impl DecisionContext<'_> {
             return decision;
         }
         let Some(other) = self.begin_flight(attempt, ticket) else { return decision };
-        if let Some(product_gate) = product_gate.filter(|_| decision == Admit) {
+        if let Some(product_gate) = product_gate
+            && decision == Admit
+        {
             product_gate.tokens.put_back(self.stripe, attempt.command.quantity.into());
         }
         other

@@ -50,7 +50,8 @@ impl<E: EffectSink> EntryApplier<'_, E> {
     }
 
     fn put_line(&mut self, sale: LedgerSale, item: &PutLineItem) -> Answer {
-        let (sale_id, now_ms) = (sale.id, self.at.time_ms);
+        let sale_id = sale.id;
+        let now_ms = self.at.time_ms;
         let line = self.ledger.lines.lines.get(&sale_id);
         let old = line.map_or_else(LineSettings::default, LedgerLine::settings);
         let new = item.change().settings(&old);
@@ -129,7 +130,8 @@ impl<E: EffectSink> EntryApplier<'_, E> {
     }
 
     pub(crate) fn join_line(&mut self, item: &JoinLineItem) -> Answer {
-        let (at, user) = (self.at, item.user());
+        let at = self.at;
+        let user = item.user();
         let (sale, key) = match self.find_line_for(item.name, user.0) {
             Ok(found) => found,
             Err(answer) => return answer,
@@ -157,8 +159,8 @@ impl<E: EffectSink> EntryApplier<'_, E> {
         }
         line.state.tiers[index].early_joins += 1;
         line.state.early_list.push(user, self.ledger.sequence + 1, &key.secret.0);
-        let (number, change) =
-            (line.state.early_list.len, LedgerChange::Joined { line_id: key.line_id });
+        let number = line.state.early_list.len;
+        let change = LedgerChange::Joined { line_id: key.line_id };
         self.emit(change, slot, (user, 0, ReservationId(0)), TextSource::Command);
         Answer::joined_line(at, key.line_id, number, false)
     }
@@ -170,7 +172,8 @@ impl<E: EffectSink> EntryApplier<'_, E> {
             Err(answer) => return answer,
         };
         if !(1..=QUANTITY_MAX).contains(&claim.quantity) {
-            let (value, high) = (claim.quantity.into(), QUANTITY_MAX.into());
+            let value = claim.quantity.into();
+            let high = QUANTITY_MAX.into();
             return Answer::invalid(at, RefusedField::Quantity, value, 1, high);
         }
         let line = &self.ledger.lines.lines[&sale];
@@ -199,7 +202,8 @@ impl<E: EffectSink> EntryApplier<'_, E> {
     }
 
     pub(crate) fn claim_items(&mut self, &WishCommand { claim, wanted }: &WishCommand) -> Answer {
-        let (at, ClaimCommand { user, quantity: units_min, .. }) = (self.at, claim);
+        let at = self.at;
+        let ClaimCommand { user, quantity: units_min, .. } = claim;
         let sale = match self.find_line_of_claim(&claim) {
             Ok(sale) => sale,
             Err(answer) => return answer,
@@ -207,16 +211,22 @@ impl<E: EffectSink> EntryApplier<'_, E> {
         let line = &self.ledger.lines.lines[&sale];
         let ticket = line.admissions.ticket(user).copied();
         // Like an applicant, a user with two places keeps the one that was presented first.
-        let old = line.wishes.get(user).map(|it| (it.tier, it.position));
-        let old = old.or(ticket.map(|it| (it.tier, it.position)));
-        let standing =
-            || self.ledger.answer_without_applying(line, &claim).filter(|_| old.is_none());
-        if let Some(answer) = wanted.invalid_answer(at, units_min).or_else(standing) {
+        let old = match line.wishes.get(user) {
+            Some(wish) => Some((wish.tier, wish.position)),
+            None => ticket.map(|ticket| (ticket.tier, ticket.position)),
+        };
+        if let Some(answer) = wanted.invalid_answer(at, units_min) {
+            return answer;
+        }
+        if old.is_none()
+            && let Some(answer) = self.ledger.answer_without_applying(line, &claim)
+        {
             return answer;
         }
         let blocked_ms = blocked_poll_ms(&line.settings());
         let (tier, position) = old.unwrap_or((claim.tier, claim.position));
-        let (seen_ms, is_overtaken) = (line.line_ms(), position < line.cursor(tier).passed_below);
+        let seen_ms = line.line_ms();
+        let is_overtaken = position < line.cursor(tier).passed_below;
         let wish = LineWish { user, position, seen_ms, wanted, units_min, tier, is_overtaken };
         if let Some(answer) = self.ledger.refusal_of_wish(sale, &wish, blocked_ms) {
             if ticket.is_none() && self.ledger.lines.entry.keeps_places {
@@ -251,9 +261,12 @@ impl<E: EffectSink> EntryApplier<'_, E> {
         if claim.position == ClaimCommand::BEFORE_DRAW && line.state.is_drawn {
             return Answer::busy(SWEEP_RETRY_MS);
         }
-        let position = line.admissions.get(claim.user).map(|it| it.position);
-        let position = position.or(line.wishes.get(claim.user).map(|it| it.position));
-        let (sale, has_changed) = (line.state.sale, position == Some(claim.position));
+        let position = match line.admissions.get(claim.user) {
+            Some(admission) => Some(admission.position),
+            None => line.wishes.get(claim.user).map(|wish| wish.position),
+        };
+        let sale = line.state.sale;
+        let has_changed = position == Some(claim.position);
         if has_changed {
             self.ledger.change_line(sale, |line, _| line.withdraw(claim.user));
         }
@@ -263,7 +276,8 @@ impl<E: EffectSink> EntryApplier<'_, E> {
     /// If the line has passed the place of a plain claim and still keeps it, makes it an open wish.
     /// An error is the refusal of the claim.
     fn renew_kept_place(&mut self, sale: u64, claim: &ClaimCommand) -> Result<(), Answer> {
-        let (line, entry) = (&self.ledger.lines.lines[&sale], self.ledger.lines.entry);
+        let line = &self.ledger.lines.lines[&sale];
+        let entry = self.ledger.lines.entry;
         let Some(&LineWish { tier, position, .. }) = line.wishes.get(claim.user) else {
             return Ok(());
         };
@@ -340,7 +354,8 @@ impl Ledger {
     /// The answer to a claim that changes nothing. `None` if the position is called, and its user
     /// has neither applied nor a ticket.
     fn answer_without_applying(&self, line: &LedgerLine, claim: &ClaimCommand) -> Option<Answer> {
-        let (at, state) = (self.position(), &line.state);
+        let at = self.position();
+        let state = &line.state;
         let poll_ms = line_poll_ms(&line.settings());
         let cursor = state.tiers.iter().find(|cursor| cursor.tier == claim.tier);
         let Some(cursor) = cursor.filter(|_| state.is_drawn) else {

@@ -31,9 +31,10 @@ impl<E: EffectSink> EntryApplier<'_, E> {
                 return Err(Answer::busy(SWEEP_RETRY_MS));
             }
         }
-        match self.ledger.breaks_promise(holds) {
-            true => Err(Answer::expired(self.at, holds[0].sequence)),
-            false => Ok(()),
+        if self.ledger.breaks_promise(holds) {
+            Err(Answer::expired(self.at, holds[0].sequence))
+        } else {
+            Ok(())
         }
     }
 }

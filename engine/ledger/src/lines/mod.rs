@@ -231,7 +231,8 @@ impl Ledger {
         section: &ArchivedRowSection<'_, LineRow>,
         appendix: &[u8],
     ) -> Result<(), ImageError> {
-        let (index, first) = (section.index.to_native(), section.first.to_native());
+        let index = section.index.to_native();
+        let first = section.first.to_native();
         check_section_position(self.index, self.lines.len(), index, first)?;
         for row in section.rows.iter() {
             let row = rkyv::deserialize::<LineRow, rkyv::rancor::Failure>(row).ok();

@@ -69,7 +69,8 @@ impl Ledger {
 
     /// `None` if claims can read all products of the sale.
     pub(super) fn survey(&self, line: &LedgerLine, supply: &SaleSupply) -> Option<SaleSurvey> {
-        let (sale, settings) = (line.state.sale, self.settings_of_sale(line.state.sale));
+        let sale = line.state.sale;
+        let settings = self.settings_of_sale(line.state.sale);
         if !supply.entry.protects_buyers || self.sales.products(sale).len() <= CLAIM_PRODUCTS_MAX {
             return None;
         }
@@ -103,7 +104,9 @@ impl Ledger {
         counts_unopened: bool,
         free_for: impl Fn(&LedgerProduct, u8) -> u64,
     ) -> SaleSupply {
-        let (sale, now_ms, entry) = (line.state.sale, self.now_ms, self.lines.entry);
+        let sale = line.state.sale;
+        let now_ms = self.now_ms;
+        let entry = self.lines.entry;
         let mut supply = SaleSupply {
             entry,
             must_wait: entry.protects_buyers && self.records.len() >= self.settings.records_max,
@@ -172,7 +175,8 @@ impl Ledger {
         line: &LedgerLine,
         claim: &ClaimCommand,
     ) -> Result<u32, (u32, u64)> {
-        let (sale, settings) = (line.state.sale, self.settings_of_sale(line.state.sale));
+        let sale = line.state.sale;
+        let settings = self.settings_of_sale(line.state.sale);
         if let Some(survey) = line.survey() {
             let (_, ids) = &survey.tiers[line.tier_index(claim.tier)];
             let best = ids.iter().filter_map(|id| self.unclosed_product(sale, ProductId(*id)));
@@ -222,9 +226,12 @@ impl Ledger {
 
     /// The units of a product that a user of this tier could take now.
     fn open_units(&self, product: &LedgerProduct, settings: SaleSettings, tier: u8) -> u64 {
+        if !self.is_open_for(product, settings, tier) {
+            return 0;
+        }
         let free =
             self.parts_of(product, tier).map(|it| self.free_for(it.product, it.tier) / it.each);
-        free.min().filter(|_| self.is_open_for(product, settings, tier)).unwrap_or(0)
+        free.min().unwrap_or(0)
     }
 
     fn most_units<'a>(
@@ -233,7 +240,8 @@ impl Ledger {
         settings: SaleSettings,
         &ClaimCommand { user, tier, quantity, .. }: &ClaimCommand,
     ) -> Result<u32, (u32, u64)> {
-        let (mut most, mut reached_limit) = (0, None);
+        let mut most = 0;
+        let mut reached_limit = None;
         for product in products {
             let free = self.open_units(product, settings, tier);
             if free == 0 {
@@ -314,7 +322,8 @@ fn shared_units<'a>(
     products: impl Iterator<Item = Vec<ProductPart<'a>>>,
     free: impl Fn(&ProductPart<'a>) -> u64,
 ) -> u64 {
-    let (mut sum, mut left) = (0_u64, BTreeMap::new());
+    let mut sum = 0_u64;
+    let mut left = BTreeMap::new();
     for parts in products {
         let fitting =
             parts.iter().map(|it| *left.entry(it.product.id).or_insert(free(it)) / it.each);

@@ -68,9 +68,12 @@ impl Ledger {
     /// The ordered units of this confirmed head's order that have come back, and the others.
     pub(crate) fn returned_and_sold(&self, head: &OutcomeRecord) -> (u64, u64) {
         let units = |line: &OutcomeRecord| (line.returned_units().into(), line.sold_units().into());
-        let Some(slot) = self.records.find(head.id).filter(|_| head.is_line()) else {
+        let Some(slot) = self.records.find(head.id) else {
             return units(head);
         };
+        if !head.is_line() {
+            return units(head);
+        }
         let ordered = self.lines_of(slot).into_iter().filter(|it| !self.link_of(*it).is_drawn());
         let lines = ordered.map(|slot| units(self.records.get(slot)));
         lines.fold((0, 0), |sums, line| (sums.0 + line.0, sums.1 + line.1))

@@ -59,7 +59,8 @@ fn has_event(answer: Answer) -> Result<bool, Answer> {
 impl EntryApplier<'_, &mut dyn EffectSink> {
     /// Returns whether anything has changed.
     pub(super) fn take_over_change(&mut self, item: &TakeOverItem) -> Result<bool, Answer> {
-        let (sequence, high) = (item.sequence(), self.ledger.restore.gap_end());
+        let sequence = item.sequence();
+        let high = self.ledger.restore.gap_end();
         let Some(definition) = Definition::decode(self.texts.note) else {
             return Err(Answer::invalid(self.at, RefusedField::Event, sequence, 0, high));
         };
@@ -75,7 +76,9 @@ impl EntryApplier<'_, &mut dyn EffectSink> {
 
         self.go_back_to(sequence, item.time_ms());
         let has_changed = self.repeat_change(item, &definition)?;
-        if let Some(slot) = self.ledger.products.find(item.product().0).filter(|_| has_changed) {
+        if let Some(slot) = self.ledger.products.find(item.product().0)
+            && has_changed
+        {
             self.balance(slot);
             // A change can take several commands, whose events would have later sequences.
             let product = self.ledger.products.get_mut(slot);
@@ -117,7 +120,8 @@ impl EntryApplier<'_, &mut dyn EffectSink> {
                 }
             }
             Definition::ReturnTerms(terms) => {
-                let (period_ms, unverified) = (terms.period_ms(), terms.allows_unverified());
+                let period_ms = terms.period_ms();
+                let unverified = terms.allows_unverified();
                 let terms = ReturnTermsItem::new(product, period_ms, unverified);
                 has_event(self.set_return_terms(&terms))
             }
@@ -143,8 +147,10 @@ impl EntryApplier<'_, &mut dyn EffectSink> {
         item: &TakeOverItem,
         definition: &ProductDefinition,
     ) -> Result<bool, Answer> {
-        let (id, name) = (item.product().0, self.texts.product);
-        let (stock, terms) = (definition.first_stock(), definition.terms());
+        let id = item.product().0;
+        let name = self.texts.product;
+        let stock = definition.first_stock();
+        let terms = definition.terms();
         if id == 0 {
             return Err(self.invalid_product_answer());
         }
@@ -204,9 +210,10 @@ impl EntryApplier<'_, &mut dyn EffectSink> {
 
     fn repeat_terms(&mut self, id: u64, definition: &ProductDefinition) -> Result<bool, Answer> {
         let terms = definition.terms();
-        let flags = match definition.allows_late_confirms() {
-            true => PUT_ALLOW_LATE_CONFIRMS,
-            false => PUT_FORBID_LATE_CONFIRMS,
+        let flags = if definition.allows_late_confirms() {
+            PUT_ALLOW_LATE_CONFIRMS
+        } else {
+            PUT_FORBID_LATE_CONFIRMS
         };
         let put = ArchivedPutProductCommand {
             product: id.into(),
@@ -253,7 +260,8 @@ impl EntryApplier<'_, &mut dyn EffectSink> {
     /// Returns the id of the sale, and whether it has changed.
     fn repeat_sale(&mut self, definition: &SaleDefinition) -> Result<(u64, bool), Answer> {
         let sale = self.defined_sale(definition)?;
-        let (id, old_limit) = (sale.id, self.ledger.sale_limit(sale.id));
+        let id = sale.id;
+        let old_limit = self.ledger.sale_limit(sale.id);
         self.ledger.sales.last_id = self.ledger.sales.last_id.max(id);
         if sale.line_key.is_none() {
             self.ledger.lines.remove(id);
@@ -294,7 +302,9 @@ impl EntryApplier<'_, &mut dyn EffectSink> {
     }
 
     fn repeat_stock_change(&mut self, item: &TakeOverItem, kind: IdUse) -> Result<bool, Answer> {
-        let (id, product, quantity) = (item.id().0, item.product().0, item.quantity());
+        let id = item.id().0;
+        let product = item.product().0;
+        let quantity = item.quantity();
         self.find_product(product)?;
         if self.has_seen(id, item.sequence()) {
             return Ok(false);
@@ -322,7 +332,8 @@ impl EntryApplier<'_, &mut dyn EffectSink> {
             Ok(slot) => slot,
             Err(answer) => return answer,
         };
-        let (stock, units) = (self.ledger.products.get(slot).stock(), payload.quantity);
+        let stock = self.ledger.products.get(slot).stock();
+        let units = payload.quantity;
         if stock + u64::from(units) > STOCK_MAX {
             return self.ledger.state_for_tier(slot, 0).insufficient_answer(self.at);
         }
