@@ -114,7 +114,7 @@ impl Client {
     ) -> Result<Vec<Result<Product, Answer>>, Error> {
         let texts: Vec<TextFields<'_>> =
             products.iter().map(product_texts).collect::<Result<_, _>>()?;
-        let kind: _ = Operation::QueryProduct;
+        let kind = Operation::QueryProduct;
         let indexes: Vec<usize> = (0..products.len()).collect();
         let encode = |index: usize, body: &mut Vec<u8>| {
             body.extend_from_slice(ProductIdItem::new(products[index].id()).as_bytes());

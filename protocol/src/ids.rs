@@ -200,7 +200,7 @@ fn parse_hexadecimal(text: &str) -> Result<u128, IdError> {
     for found in text.chars().filter(|c| *c != '-') {
         let digit = found.to_digit(16).ok_or(IdError::Character { found })?;
         value = value << 4 | u128::from(digit);
-        digits = digits + 1;
+        digits += 1;
     }
     if digits != HEXADECIMAL_DIGITS {
         return Err(IdError::Digits { got: digits });

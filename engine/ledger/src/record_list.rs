@@ -52,7 +52,7 @@ impl RecordList {
         } else if other.len > 0 {
             rows.link_after(self.tail, other.head);
             self.tail = other.tail;
-            self.len = self.len + other.len;
+            self.len += other.len;
         }
     }
 

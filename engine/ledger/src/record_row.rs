@@ -244,7 +244,7 @@ impl OutcomeRecord {
     }
 
     pub(super) fn anchor_to(&mut self, head: u32) {
-        self.kind = self.kind | IS_ANCHOR;
+        self.kind |= IS_ANCHOR;
         self.next = head;
     }
 

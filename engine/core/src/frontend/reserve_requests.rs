@@ -18,7 +18,6 @@ use super::routing::{RoutedItems, RoutedRequests};
 use super::{BUSY_RETRY_MS, Frontend};
 use crate::fault::mutant;
 use crate::gate::LentTokens;
-use crate::ledger::command::CommandBatch;
 use crate::request::{ReplicaOperation, ReplicaRequest, ReplyItems, RequestOrigin};
 use crate::time::Moment;
 

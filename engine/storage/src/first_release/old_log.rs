@@ -126,7 +126,7 @@ impl OldLog {
                     return Err(ConversionError::damaged(file, "it does not match wal.fence"));
                 }
                 last_crc = Some(crc);
-                at = at + len;
+                at += len;
             }
         }
         log.check_complete(dir, fence)
