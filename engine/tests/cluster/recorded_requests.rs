@@ -4,6 +4,7 @@
 //! recorded wrongly, or not at all, fails these tests.
 
 use std::collections::BTreeSet;
+use std::mem::offset_of;
 use std::time::Duration;
 
 use sluice_checker::recorded_run::ClientEvent;
@@ -13,9 +14,13 @@ use sluice_client::{
     UserId,
 };
 use sluice_model::log_command::CommandKind;
+use sluice_protocol::basket::{BasketItem, ReturnItem};
+use sluice_protocol::operation::{Effect, Operation, RequestItems};
+use sluice_protocol::text::TextList;
 use sluice_testkit::TestServer;
 
 use crate::harness::evidence::check_and_report;
+use crate::harness::frames::calls_in;
 use crate::harness::recorder::TrafficRecorder;
 use crate::harness::{ClusterHarness, run, seed};
 
@@ -52,6 +57,7 @@ fn the_checkers_judge_the_requests_of_a_whole_shop() {
             CommandKind::SetReturnTerms,
             CommandKind::Count,
             CommandKind::ReuseName,
+            CommandKind::RaiseLimits,
             CommandKind::Access,
             CommandKind::Line,
             CommandKind::Group,
@@ -59,6 +65,28 @@ fn the_checkers_judge_the_requests_of_a_whole_shop() {
             assert!(recorded.contains(&kind), "{kind:?} was not recorded");
         }
     });
+}
+
+#[test]
+fn each_request_that_changes_the_ledger_is_recorded_as_itself() {
+    for &operation in Operation::ALL.iter().filter(|it| **it != Operation::Ping) {
+        let mut item = vec![0; operation.declaration().item_len];
+        match operation {
+            Operation::ReserveBasket | Operation::ReserveBasketWithTicket => {
+                item[offset_of!(BasketItem, lines)] = 1;
+            }
+            Operation::Return => item[offset_of!(ReturnItem, lines)] = 1,
+            _ => {}
+        }
+        let items = RequestItems::parse(operation, &item).unwrap();
+        let Some(calls) = calls_in(items, &TextList::new()) else {
+            let is_write = matches!(operation.declaration().effect, Effect::Write(_));
+            assert!(!is_write, "{operation:?} is not recorded");
+            continue;
+        };
+        let recorded: Vec<Operation> = calls.iter().map(|call| call.request.encode().0).collect();
+        assert_eq!(recorded, [operation]);
+    }
 }
 
 #[test]
@@ -92,6 +120,7 @@ async fn keep_stock(client: &Client) -> Result<(), Error> {
     let _ = client.seal("OLD").await?;
     let _ = client.retire("OLD").await?;
     assert!(client.put_product_with(ProductPut::new("OLD", 3).reusing_name()).await?.is_done());
+    let _ = client.raise_limits(0, 48 * HOUR).await?;
     assert!(!client.list_products(0, 10).await?.is_empty());
     Ok(())
 }

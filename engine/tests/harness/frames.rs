@@ -12,6 +12,7 @@ use sluice_model::group_operation::GroupOperation;
 use sluice_model::history::{RecordedReply, RecordedRequest};
 use sluice_model::line_request::LineRequest;
 use sluice_protocol::basket::{BasketItem, ReturnItem};
+use sluice_protocol::consumer_response::DeliveryHeader;
 use sluice_protocol::operation::{Operation, RequestItems};
 use sluice_protocol::response::parse_items;
 use sluice_protocol::text::{TextFields, TextList};
@@ -72,6 +73,7 @@ pub fn calls_in(items: RequestItems<'_>, texts: &TextList) -> Option<Vec<FrameCa
             one(Call::Group(put))
         }
         R::RemoveGroup(item) => one(Call::Group(GroupOperation::Remove(item.name()))),
+        R::BindGroup(item) => one(Call::Group(GroupOperation::Bind(*item))),
         R::SeekGroup(item) => {
             one(Call::Group(GroupOperation::Seek(item.name(), item.member_or_sequence())))
         }
@@ -120,15 +122,21 @@ pub fn calls_in(items: RequestItems<'_>, texts: &TextList) -> Option<Vec<FrameCa
         R::LeaveLine(items) => each(items, texts, |item| Call::Line(LineRequest::Leave(item))),
         R::QueryLine(name) => one(Call::Line(LineRequest::Query(*name))),
 
-        R::RaiseLimits(_)
-        | R::TakeOver(_)
-        | R::Resume(_)
-        | R::ImportBuyers(_)
-        | R::CreatePool(_)
-        | R::AckEvents(_)
-        | R::BindGroup(_)
-        | R::RecordCatalogue(_) => return None,
+        R::CreatePool(item) => {
+            let (name, after) = (item.name(), item.start_after());
+            one(Call::Group(GroupOperation::CreatePool(name, after, item.settings(), item.kept())))
+        }
+        R::TakeEvents(item) => one(Call::TakeEvents(*item)),
+        R::AckEvents(items) => each(items, texts, Call::AckEvent),
+        R::ChangePool(item) => one(Call::ChangePool(*item)),
 
+        R::RaiseLimits(item) => one(Call::RaiseLimits(*item)),
+        R::ImportBuyers(items) => each(items, texts, Call::ImportBuyer),
+        R::RecordCatalogue(_) => one(Call::RecordCatalogue),
+        R::TakeOver(items) => each(items, texts, Call::TakeOver),
+        R::Resume(item) => one(Call::Resume(*item)),
+
+        // None of these changes the ledger.
         R::QueryRestore(_)
         | R::CheckOldNodes(_)
         | R::QueryReturnTerms(_)
@@ -140,8 +148,6 @@ pub fn calls_in(items: RequestItems<'_>, texts: &TextList) -> Option<Vec<FrameCa
         | R::QueryStream(_)
         | R::QueryQueuePosition(_)
         | R::Fetch(_)
-        | R::TakeEvents(_)
-        | R::ChangePool(_)
         | R::QueryPool(_)
         | R::ListPending(_) => return None,
     })
@@ -163,6 +169,10 @@ pub fn replies_in(
         Operation::ListReservations => vec![RecordedReply::Reservations(parse_rows(rows))],
         Operation::ListProducts | Operation::ListSaleProducts | Operation::ListDraws => {
             vec![RecordedReply::Products(parse_rows(rows))]
+        }
+        Operation::TakeEvents => {
+            let (head, events) = DeliveryHeader::read_from_prefix(rows).expect("it has a header");
+            vec![RecordedReply::PoolEvents(head.answer, parse_rows(events))]
         }
         Operation::ListSales => vec![RecordedReply::Sales(parse_rows(rows))],
         Operation::ListTiers => vec![RecordedReply::Tiers(parse_rows(rows))],

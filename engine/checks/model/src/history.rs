@@ -3,7 +3,7 @@
 //! Requests are stored in the order in which they were sent. Times are in microseconds of the run's
 //! own clock. Deliberately not here: checking the replies.
 
-use std::collections::BTreeMap;
+use std::collections::{BTreeMap, BTreeSet};
 
 use sluice_protocol::ban::BanReply;
 use sluice_protocol::consumer_request::FetchItem;
@@ -162,18 +162,20 @@ pub fn reserve_requests_by_id(calls: &[RecordedCall]) -> BTreeMap<u128, ReserveI
         };
         *first = first.filter(is_same).filter(|_| call.texts.product().is_none());
     }
+    // The return of a folded order can take the units of any other.
+    let mut returned_products = BTreeSet::new();
     for call in calls {
         match call.request {
             RecordedRequest::Basket(basket) => drop(requests.remove(&basket.shared.reserve.id().0)),
-            // The return of a folded order can take the units of any other.
-            RecordedRequest::Return(shared, items) => requests.retain(|id, item| {
-                let product = item.map(|item| item.product());
-                *id != shared.order().0 && items.iter().all(|it| Some(it.product) != product)
-            }),
+            RecordedRequest::Return(shared, items) => {
+                requests.remove(&shared.order().0);
+                returned_products.extend(items.iter().map(|item| item.product));
+            }
             _ => {}
         }
     }
-    requests.into_iter().filter_map(|(id, item)| Some((id, item?))).collect()
+    let known = requests.into_iter().filter_map(|(id, item)| Some((id, item?)));
+    known.filter(|(_, item)| !returned_products.contains(&item.product())).collect()
 }
 
 /// All calls of a run, in the order in which they were sent.
