@@ -19,6 +19,7 @@ use sluice_protocol::{
 };
 
 use crate::ledger_support::commands::{entry_at, put_command, reserve_command};
+use crate::ledger_support::sale_with_line::wish_command;
 use crate::ledger_support::{ObservedLedger, TERM, fix_checksum, load, sections};
 
 const SETTINGS: LedgerSettings = LedgerSettings { records_max: 100_000, retention_ms: 1_000_000 };
@@ -97,10 +98,7 @@ fn the_largest_frames_fit_into_an_entry() {
             most(FrameKind::JoinLine)
         ]),
         CommandBatch::Claim(vec![claim; most(FrameKind::ClaimTicket)]),
-        CommandBatch::Wish(vec![
-            crate::line_support::wish_command(claim, &[]);
-            most(FrameKind::ClaimTicket)
-        ]),
+        CommandBatch::Wish(vec![wish_command(claim, &[]); most(FrameKind::ClaimTicket)]),
     ] {
         let predicted_len = empty + batch.encoded_len();
         assert_eq!(entry_at(1000, vec![batch]).encode().len(), predicted_len);

@@ -8,8 +8,8 @@ use sluice_ledger::command::{CancelCommand, CommandBatch, PutProductCommand};
 use sluice_ledger::hash_key::HashKey;
 use sluice_ledger::settings::LedgerSettings;
 
-use crate::ledger_support::commands::{entry_at, put_command, reserve_command};
-use crate::ledger_support::{RecordedEffects, TERM, sections};
+use crate::ledger_support::commands::{put_command, reserve_command};
+use crate::ledger_support::{apply_unobserved, sections};
 
 /// Some fast hash functions give all ids with this upper half the same hash, even if their seeds
 /// differ.
@@ -43,12 +43,9 @@ fn ledgers_with_different_hash_keys_have_equal_effects_and_images() {
         ]);
     }
     for (index, batches) in (1..).zip(batches) {
-        let entry = entry_at(1_000_000 + 200 * index, batches).encode();
-        let [one, other] = ledgers.each_mut().map(|ledger| {
-            let mut effects = RecordedEffects::default();
-            ledger.apply(index, TERM, &entry, &mut effects).unwrap();
-            effects
-        });
+        let time_ms = 1_000_000 + 200 * index;
+        let [one, other] =
+            ledgers.each_mut().map(|ledger| apply_unobserved(ledger, time_ms, batches.clone()));
         assert_eq!(one, other, "at index {index}");
     }
     let [one, other] = &mut ledgers;

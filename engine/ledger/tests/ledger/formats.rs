@@ -18,7 +18,8 @@ use crate::ledger_support::commands::{
     entry_at, join, nak, put_command, put_group, remove_group, reserve_command,
 };
 use crate::ledger_support::{
-    ObservedLedger, RecordedEffects, TERM, fix_checksum, group_name, load, sections,
+    ObservedLedger, RecordedEffects, TERM, apply_unobserved, fix_checksum, group_name, load,
+    sections,
 };
 
 const SETTINGS: LedgerSettings = LedgerSettings { records_max: 100, retention_ms: 1000 };
@@ -339,11 +340,8 @@ fn flipped_bits_with_a_correct_checksum_never_load_as_an_impossible_group() {
                 name: group_name("orders"),
                 argument: 2,
             })));
-            let entry = entry_at(1005, vec![CommandBatch::ConsumerGroups(items)]).encode();
             if ledger.index() < u64::MAX / 4 {
-                ledger
-                    .apply(ledger.index() + 1, TERM, &entry, &mut RecordedEffects::default())
-                    .unwrap();
+                apply_unobserved(&mut ledger, 1005, vec![CommandBatch::ConsumerGroups(items)]);
                 let after = sections(&mut ledger);
                 assert!(
                     load(&after, 2).is_ok(),

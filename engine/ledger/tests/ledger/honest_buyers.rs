@@ -16,7 +16,7 @@ use sluice_protocol::tier::{PutTierItem, TierTerms};
 use sluice_protocol::{ProductId, Status, UserId};
 
 use crate::ledger_support::commands::reserve_command;
-use crate::line_support::{
+use crate::ledger_support::sale_with_line::{
     HOLD_MS, ORDERING_KEY, SaleWithLine, TICKET_MS, WATCHED_RECORDS_MAX, WAVE_MS, sale_name,
 };
 
@@ -67,7 +67,7 @@ fn a_busy_line_calls_a_user_with_set_aside_units_at_any_distance() {
         assert_eq!(sale.run_wave(&[place]).len(), 1);
     }
     // The model would be too slow for so many joins.
-    sale.watcher = None;
+    sale.observed.model_check = None;
     let absent = vec![JoinLineItem::new(sale_name(), UserId(1), 0); 50_000];
     (0..42).for_each(|_| sale.expect_done(CommandBatch::JoinLine(absent.clone())));
     let member = sale.join(100, 1);
@@ -320,7 +320,7 @@ fn run_random_sale(stock: u64, format_1_entries: usize, entries: &[(u64, bool, V
     let products = vec![put_product(1, None, 0), put_product(2, Some(3), 0)];
     sale.expect_done(CommandBatch::PutProduct(products));
     sale.change_sale(SaleChange { opens_ms: Some(5000), ..SaleChange::default() });
-    sale.watcher.as_mut().unwrap().excuse_format_1();
+    sale.excuse_format_1();
     let (mut places, mut ids) = (Vec::new(), Vec::new());
     for (number, (delay_ms, is_disk_full, actions)) in entries.iter().enumerate() {
         sale.observed.format = if number < format_1_entries { 1 } else { FORMAT };

@@ -12,8 +12,8 @@ use sluice_protocol::sale::{SaleChange, SaleProductItem};
 use sluice_protocol::tier::TierTerms;
 use sluice_protocol::{Answer, ProductId, RefusedField, Status, UserId};
 
+use crate::ledger_support::sale_with_line::{ORDERING_KEY, START_MS, SaleWithLine, sale_name};
 use crate::ledger_support::{fix_checksum, load, sections};
-use crate::line_support::{ORDERING_KEY, START_MS, SaleWithLine, sale_name};
 
 const LIST_CLOSES_MS: u64 = 10_000;
 
@@ -183,7 +183,7 @@ fn a_damaged_line_in_an_image_is_rejected_or_keeps_working() {
     let image = sections(&mut sale.observed.ledger);
     let at = image.iter().position(|section| section[1] == 7).unwrap();
     assert!(load(&[&image[..at], &image[at + 1..]].concat(), 1).is_err());
-    let (index, mut rejected) = (sale.observed.index, 0);
+    let mut rejected = 0;
     for (byte, value) in (12..image[at].len()).flat_map(|byte| [(byte, 0), (byte, 0xff)]) {
         let mut damaged = image.clone();
         damaged[at][byte] = value;
@@ -192,7 +192,7 @@ fn a_damaged_line_in_an_image_is_rejected_or_keeps_working() {
             rejected += 1;
             continue;
         };
-        (sale.observed.ledger, sale.observed.index) = (ledger, index);
+        sale.observed.ledger = ledger;
         sale.wait(2500);
         sale.claim(&late, 1);
     }

@@ -13,8 +13,9 @@ use sluice_protocol::tier::TierTerms;
 use sluice_protocol::{Answer, Status, UserId};
 
 use crate::ledger_support::commands::put_command;
-use crate::line_support::{HOLD_MS, SaleWithLine, WAVE_MS, sale_name, wish_command};
-use crate::line_wishes::WishedItems;
+use crate::ledger_support::sale_with_line::{
+    HOLD_MS, SaleWithLine, WAVE_MS, WishedItems, sale_name, wish_command,
+};
 
 const OLD_FORMAT: u8 = Formats::KEPT_PLACES_FROM - 1;
 const EARLY: WishedItems<'_> = &[(1, 1)];

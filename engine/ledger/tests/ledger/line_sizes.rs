@@ -7,9 +7,9 @@ use sluice_ledger::command::{ClaimCommand, CommandBatch, ReserveCommand, TicketV
 use sluice_protocol::line::{JoinLineItem, LineChange, WishObstacle};
 use sluice_protocol::{Answer, Status, UserId};
 
-use crate::ledger_support::commands::{entry_at, reserve_command};
-use crate::ledger_support::{RecordedEffects, TERM};
-use crate::line_support::{START_MS, SaleWithLine, sale_name, wish_command};
+use crate::ledger_support::apply_unobserved;
+use crate::ledger_support::commands::reserve_command;
+use crate::ledger_support::sale_with_line::{START_MS, SaleWithLine, sale_name, wish_command};
 
 const USERS: u64 = 4096;
 const STOCK: u64 = 200;
@@ -41,9 +41,7 @@ impl CrowdedSale {
     }
 
     fn apply(&mut self, batch: CommandBatch) -> Vec<Answer> {
-        let (entry, mut effects) = (entry_at(self.now_ms, vec![batch]), RecordedEffects::default());
-        self.ledger.apply(self.ledger.index() + 1, TERM, &entry.encode(), &mut effects).unwrap();
-        effects.answers
+        apply_unobserved(&mut self.ledger, self.now_ms, vec![batch]).answers
     }
 }
 

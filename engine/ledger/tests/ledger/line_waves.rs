@@ -13,7 +13,9 @@ use sluice_protocol::tier::TierTerms;
 use sluice_protocol::{Answer, ProductId, Status, UserId};
 
 use crate::ledger_support::group_name;
-use crate::line_support::{HOLD_MS, START_MS, SaleWithLine, TICKET_MS, WAVE_MS, sale_name};
+use crate::ledger_support::sale_with_line::{
+    HOLD_MS, START_MS, SaleWithLine, TICKET_MS, WAVE_MS, sale_name,
+};
 
 fn fault(answer: Answer) -> Option<TicketFault> {
     answer.ticket_fault().filter(|_| answer.status() == Some(Status::BadTicket))

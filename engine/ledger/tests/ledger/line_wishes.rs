@@ -3,22 +3,21 @@
 
 use proptest::prelude::*;
 use sluice_ledger::command::{
-    BasketLine, CommandBatch, FORMAT, RaiseLimitsCommand, ReserveCommand, SaleCommand,
-    StockChangeCommand, TicketVerdict,
+    CommandBatch, FORMAT, RaiseLimitsCommand, SaleCommand, StockChangeCommand,
 };
-use sluice_protocol::basket::{DrawsItem, SaleLimitItem};
-use sluice_protocol::line::{LineChange, LinePhase, PlaceClaims, WishObstacle};
+use sluice_protocol::basket::DrawsItem;
+use sluice_protocol::line::{LineChange, LinePhase, WishObstacle};
 use sluice_protocol::ticket::TicketFault;
 use sluice_protocol::tier::TierTerms;
-use sluice_protocol::{Answer, ProductId, Status};
+use sluice_protocol::{ProductId, Status};
 
-use crate::ledger_support::commands::{put_command, reserve_command};
-use crate::line_support::{HOLD_MS, SaleWithLine, TICKET_MS, WAVE_MS, sale_name, wish_command};
+use crate::ledger_support::commands::put_command;
+use crate::ledger_support::sale_with_line::{
+    HOLD_MS, SaleWithLine, TICKET_MS, WishedItems, sale_name,
+};
 
 /// A product outside the sale.
 const POOL: u64 = 99;
-
-pub(crate) type WishedItems<'a> = &'a [(u64, u32)];
 
 /// A sale with the products 1, 2, … and these stocks.
 fn sale_of(stocks: &[u64]) -> SaleWithLine {
@@ -27,60 +26,12 @@ fn sale_of(stocks: &[u64]) -> SaleWithLine {
     sale
 }
 
-impl SaleWithLine {
-    /// Lets these products draw on [`POOL`].
-    fn share_pool(&mut self, stock: u64, draws: WishedItems<'_>) {
-        self.expect_done(CommandBatch::PutProduct(vec![put_command(POOL, stock, 1000)]));
-        for (product, units) in draws {
-            let item = DrawsItem::new(ProductId(*product), &[(ProductId(POOL), *units)]).unwrap();
-            self.expect_done(CommandBatch::SetDraws(vec![item]));
-        }
-    }
-
-    pub(crate) fn limit_sale(&mut self, limit: u32) {
-        let command = SaleCommand::SetLimit(SaleLimitItem::new(sale_name(), limit));
-        self.expect_done(CommandBatch::Sales(vec![command]));
-    }
-
-    pub(crate) fn wish(
-        &mut self,
-        place: &PlaceClaims,
-        items: WishedItems<'_>,
-        units_min: u32,
-    ) -> Answer {
-        let wish = wish_command(self.claim_command(place, units_min), items);
-        self.apply(CommandBatch::Wish(vec![wish]))
-    }
-
-    /// Each user wishes, the last one first. Returns the units of their tickets after the wave.
-    fn wave_of(&mut self, places: &[PlaceClaims], wishes: &[(WishedItems<'_>, u32)]) -> Vec<u64> {
-        self.wait(250);
-        let users = places.iter().zip(wishes);
-        users.clone().rev().for_each(|(place, (items, min))| _ = self.wish(place, items, *min));
-        self.observed.reload();
-        self.wait(self.view().wave_ends_ms.saturating_sub(self.now_ms).max(WAVE_MS));
-        self.observed.reload();
-        let answers = users.map(|(place, (items, min))| self.wish(place, items, *min));
-        answers
-            .map(|it| if it.status() == Some(Status::Done) { it.numbers()[1] } else { 0 })
-            .collect()
-    }
-
-    fn leave(&mut self, place: &PlaceClaims) -> bool {
-        self.apply(CommandBatch::LeaveLine(vec![self.claim_command(place, 0)])).has_changed()
-    }
-
-    fn order(&mut self, place: &PlaceClaims, key: (u128, u16), items: WishedItems<'_>) -> Answer {
-        let line = |(product, units): &(u64, u32)| {
-            let reserve = reserve_command(key.0, *product, place.user.0, *units);
-            let reserve = ReserveCommand { ticket: TicketVerdict::Valid(place.tier), ..reserve };
-            BasketLine { version: key.1, lines: items.len() as u8, ..reserve.into() }
-        };
-        self.apply(CommandBatch::Basket(items.iter().map(line).collect()))
-    }
-
-    fn confirm(&mut self, id: u128) -> Option<Status> {
-        self.apply(CommandBatch::Confirm(vec![id])).status()
+/// Lets these products draw on [`POOL`].
+fn share_pool(sale: &mut SaleWithLine, stock: u64, draws: WishedItems<'_>) {
+    sale.expect_done(CommandBatch::PutProduct(vec![put_command(POOL, stock, 1000)]));
+    for (product, units) in draws {
+        let item = DrawsItem::new(ProductId(*product), &[(ProductId(POOL), *units)]).unwrap();
+        sale.expect_done(CommandBatch::SetDraws(vec![item]));
     }
 }
 
@@ -138,7 +89,7 @@ fn a_claim_for_another_size_exchanges_the_ticket_or_says_that_it_cannot() {
 #[test]
 fn adults_and_children_share_the_places_of_their_pool() {
     let mut sale = sale_of(&[100, 1]);
-    sale.share_pool(4, &[(1, 1), (2, 1)]);
+    share_pool(&mut sale, 4, &[(1, 1), (2, 1)]);
     let places = sale.start_with_crowd(5);
     assert_eq!(sale.view().tiers[0].spare_units, 4);
     let wishes = [(BOTH, 2), (BOTH, 2), (BOTH, 1), (&[(1, 3)], 1), FIRST];
@@ -204,7 +155,7 @@ fn random_sale(features: u8) -> SaleWithLine {
     let mut sale = sale_of(&[[3, 2, 4].as_slice(), if has(0) { &[0; 14] } else { &[] }].concat());
     let limits = RaiseLimitsCommand { records_max: 1000, retention_ms: 0 };
     sale.apply(CommandBatch::RaiseLimits(vec![limits]));
-    sale.share_pool(6, if has(1) { &[(1, 1), (2, 2)] } else { &[] });
+    share_pool(&mut sale, 6, if has(1) { &[(1, 1), (2, 2)] } else { &[] });
     if has(2) && !has(1) {
         let item = DrawsItem::new(ProductId(3), &[(ProductId(1), 1)]).unwrap();
         sale.expect_done(CommandBatch::SetDraws(vec![item]));

@@ -5,7 +5,7 @@ use std::collections::{BTreeMap, BTreeSet};
 
 use proptest::prelude::ProptestConfig;
 use sluice_ledger::Ledger;
-use sluice_ledger::command::{CommandBatch as Batch, RaiseLimitsCommand};
+use sluice_ledger::command::CommandBatch as Batch;
 use sluice_ledger::effect::{LedgerChange, LedgerEvent};
 use sluice_protocol::ReservationState::{Cancelled, Confirmed, Expired, Held};
 use sluice_protocol::restore::ResumeItem;
@@ -13,18 +13,12 @@ use sluice_protocol::restore::listed::{ListedHead, OrderStanding};
 use sluice_protocol::text::TextFields;
 use sluice_protocol::{Answer, ProductId, ReservationId, ReservationState, Status, Texts};
 
-use crate::checkout_model::RandomShop;
 use crate::ledger_support::ObservedLedger;
 use crate::ledger_support::commands::texts_batch;
-use crate::ledger_support::model_comparison::{ModelStep, USERS};
+use crate::ledger_support::model_comparison::USERS;
+use crate::ledger_support::restores::{LATER_MS, LostShop};
 
-const LATER_MS: u64 = 2_000_000;
-
-/// The step before which the backup is taken.
-const BACKUP_STEP: usize = 16;
-
-const HIGH_LIMITS: RaiseLimitsCommand =
-    RaiseLimitsCommand { records_max: 9999, retention_ms: 9_000_000 };
+const STEPS: usize = 60;
 
 /// The newest version of an order, as its shop knows it.
 #[derive(Clone, Debug)]
@@ -34,10 +28,8 @@ struct ShopOrder {
     lines: Vec<(ProductId, u32, bool)>,
 }
 
-/// A shop that has sold on after its backup.
-struct LostShop {
-    shop: RandomShop,
-    restored: ObservedLedger,
+/// The list that a lost shop has of its orders.
+struct OrderList {
     /// The orders that have changed since the backup.
     orders: Vec<ShopOrder>,
     /// For each product, the units that were sold under the id of a folded order. A list cannot
@@ -45,38 +37,24 @@ struct LostShop {
     repeated_units: BTreeMap<ProductId, u64>,
 }
 
-impl LostShop {
-    fn new(seed: u64) -> Self {
-        println!("seed {seed}");
-        let (mut shop, mut restored, mut orders) = (RandomShop::new(seed), None, BTreeMap::new());
-        let (mut sold_before, mut repeated_units) = (BTreeSet::new(), BTreeMap::new());
-        for number in 0..60 {
-            let mut step = shop.step();
-            if number == BACKUP_STEP - 1 {
-                step = ModelStep::Entry(0, vec![Batch::RaiseLimits(vec![HIGH_LIMITS])]);
-            } else if number == BACKUP_STEP {
-                restored = Some(shop.comparison.restored());
-            }
-            if let (ModelStep::Entry(_, batches), Some(_)) = (&mut step, &restored) {
-                remove_what_no_list_has(batches);
-            }
-            let effects = shop.comparison.apply_step(&step);
-            for (nth, event) in effects.events.iter().enumerate() {
-                let texts = effects.event_texts.get(nth);
-                let order = texts.link().map_or(event.id, |(link, _)| link.order());
-                let is_sale = event.change == LedgerChange::Confirmed;
-                if restored.is_none() {
-                    sold_before.extend(is_sale.then_some(order));
-                } else if !sold_before.contains(&order) {
-                    add_event(&mut orders, event, texts);
-                } else if is_sale {
-                    *repeated_units.entry(event.product).or_default() += event.quantity;
-                }
+impl OrderList {
+    fn of(lost: &LostShop) -> Self {
+        let mut sold_before = BTreeSet::new();
+        let mut orders = BTreeMap::new();
+        let mut repeated_units = BTreeMap::new();
+        for (nth, (event, texts)) in lost.events.iter().enumerate() {
+            let texts = texts.fields();
+            let order = texts.link().map_or(event.id, |(link, _)| link.order());
+            let is_sale = event.change == LedgerChange::Confirmed;
+            if nth < lost.events_in_backup {
+                sold_before.extend(is_sale.then_some(order));
+            } else if !sold_before.contains(&order) {
+                add_event(&mut orders, event, texts);
+            } else if is_sale {
+                *repeated_units.entry(event.product).or_default() += event.quantity;
             }
         }
-        let mut restored = restored.unwrap();
-        restored.apply(LATER_MS, vec![Batch::RaiseLimits(vec![HIGH_LIMITS])]);
-        Self { shop, restored, orders: orders.into_values().collect(), repeated_units }
+        Self { orders: orders.into_values().collect(), repeated_units }
     }
 }
 
@@ -130,7 +108,9 @@ fn seeds() -> std::ops::Range<u64> {
 fn a_backup_and_a_list_give_the_sales_of_the_lost_shop_once() {
     let mut standings = Vec::new();
     for seed in seeds() {
-        let LostShop { shop, mut restored, orders, repeated_units } = LostShop::new(seed);
+        let lost = LostShop::new(seed, STEPS, Some(remove_what_no_list_has));
+        let OrderList { orders, repeated_units } = OrderList::of(&lost);
+        let LostShop { shop, mut restored, .. } = lost;
         let before = sold_units(&restored.ledger);
         for order in &orders {
             let answer = send(&mut restored, order, order.head.as_question());
@@ -156,7 +136,9 @@ fn a_backup_and_a_list_give_the_sales_of_the_lost_shop_once() {
 #[test]
 fn a_list_with_wrong_ids_users_items_and_states_leaves_a_valid_ledger() {
     for seed in seeds() {
-        let LostShop { mut shop, mut restored, orders, .. } = LostShop::new(seed);
+        let lost = LostShop::new(seed, STEPS, Some(remove_what_no_list_has));
+        let orders = OrderList::of(&lost).orders;
+        let LostShop { mut shop, mut restored, .. } = lost;
         let ids: Vec<ReservationId> = orders.iter().map(|order| order.head.id).collect();
         for mut order in orders.iter().cycle().take(4 * orders.len()).cloned() {
             let states =

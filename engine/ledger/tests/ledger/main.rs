@@ -28,7 +28,6 @@ mod limits;
 mod line_draw;
 mod line_places;
 mod line_sizes;
-mod line_support;
 mod line_waves;
 mod line_wishes;
 mod listed_orders;

@@ -1,153 +1,31 @@
 //! A restored ledger: its pause, and its takeover. A random shop sells on after its backup, and is
 //! then the model for a ledger that has only the backup and an order table.
 
-use std::collections::BTreeMap;
-
-use proptest::prelude::ProptestConfig;
-use sluice_ledger::Ledger;
-use sluice_ledger::command::{CommandBatch as Batch, RaiseLimitsCommand, StockChangeCommand};
-use sluice_ledger::effect::{LedgerChange, LedgerEvent};
+use sluice_ledger::command::{CommandBatch as Batch, StockChangeCommand};
+use sluice_ledger::effect::LedgerChange;
 use sluice_ledger::settings::LedgerSettings;
-use sluice_protocol::ReservationState::{Applied, Cancelled, Confirmed, Expired, Held};
+use sluice_protocol::ReservationState::{Confirmed, Held};
 use sluice_protocol::group::GroupSettings;
 use sluice_protocol::restore::ResumeItem;
 use sluice_protocol::restore::rows::{SavedRow, TakeOverRun, into_runs};
 use sluice_protocol::stock::CountItem;
-use sluice_protocol::text::TextFields;
 use sluice_protocol::{Answer, ProductId, ReservationState, Status, Texts};
 use zerocopy::IntoBytes;
 
-use crate::checkout_model::RandomShop;
-use crate::ledger_support::commands::{join, put_command, put_group, reserve_command, texts_batch};
-use crate::ledger_support::model_comparison::{ModelStep, USERS};
+use crate::ledger_support::commands::{join, put_command, put_group, reserve_command};
+use crate::ledger_support::restores::{LATER_MS, LostShop, resume, seeds, send, take_over, units};
 use crate::ledger_support::{GAP, ObservedLedger};
 
-const LATER_MS: u64 = 2_000_000;
+const STEPS: usize = 40;
 
-pub(crate) const HIGH_LIMITS: RaiseLimitsCommand =
-    RaiseLimitsCommand { records_max: 9999, retention_ms: 9_000_000 };
-
-/// A shop that has sold on after its backup.
-struct LostShop {
-    shop: RandomShop,
-    events: Vec<(LedgerEvent, Texts)>,
-    restored: ObservedLedger,
-}
-
-impl LostShop {
-    /// With `is_exact`, nothing happens after the backup that an order table cannot show.
-    fn new(seed: u64, is_exact: bool) -> Self {
-        println!("seed {seed}");
-        let (mut shop, mut events, mut restored) = (RandomShop::new(seed), Vec::new(), None);
-        for number in 0..40 {
-            let mut step = shop.step();
-            if number == 15 && is_exact {
-                step = ModelStep::Entry(0, vec![Batch::RaiseLimits(vec![HIGH_LIMITS])]);
-            } else if number == 16 {
-                restored = Some(shop.comparison.restored());
-            }
-            if let (ModelStep::Entry(_, batches), true) = (&mut step, is_exact && number > 15) {
-                batches.retain(|it| {
-                    !matches!(it, Batch::Restock(_) | Batch::SetDraws(_) | Batch::Retire(_))
-                });
-            }
-            let effects = shop.comparison.apply_step(&step);
-            let with_texts = |(nth, event): (usize, &LedgerEvent)| {
-                (*event, Texts::from(effects.event_texts.get(nth)))
-            };
-            events.extend(effects.events.iter().enumerate().map(with_texts));
-        }
-        let mut restored = restored.unwrap();
-        send(&mut restored, Batch::RaiseLimits(vec![HIGH_LIMITS]));
-        Self { shop, events, restored }
-    }
-
-    fn table(&self, is_stored: impl Fn(&LedgerEvent) -> bool) -> Vec<SavedRow> {
-        table_of(self.events.iter().filter(|(event, _)| is_stored(event)))
-    }
-}
-
-/// The rows that a sink makes of these events.
-pub(crate) fn table_of<'a>(
-    events: impl Iterator<Item = &'a (LedgerEvent, Texts)>,
-) -> Vec<SavedRow> {
-    let mut rows: BTreeMap<(u8, u128), SavedRow> = BTreeMap::new();
-    for (event, texts) in events {
-        let LedgerEvent { id, product, mut user, sequence, mut time_ms, .. } = *event;
-        let (key, state, detail) = match event.change {
-            LedgerChange::Reserved { deadline_ms } => {
-                time_ms = deadline_ms;
-                ((0, id.0), Held, 100)
-            }
-            LedgerChange::Extended { deadline_ms } => {
-                rows.entry((0, id.0)).and_modify(|row| row.time_ms = deadline_ms);
-                continue;
-            }
-            LedgerChange::Confirmed => ((0, id.0), Confirmed, 0),
-            LedgerChange::Cancelled { reason } => ((0, id.0), Cancelled, reason),
-            LedgerChange::Expired => ((0, id.0), Expired, 0),
-            LedgerChange::Returned(units) => {
-                ((1, sequence.into()), Applied, units.detail() as u32 & 3)
-            }
-            LedgerChange::Counted { moment_ms } => {
-                user = moment_ms.into();
-                ((2, sequence.into()), Applied, 0)
-            }
-            _ => continue,
-        };
-        let (quantity, texts) = (event.quantity as u32, texts.clone());
-        rows.insert(
-            key,
-            SavedRow { id, product, user, quantity, state, sequence, time_ms, detail, texts },
-        );
-    }
-    rows.into_values().collect()
-}
-
-pub(crate) fn send(ledger: &mut ObservedLedger, batch: Batch) -> Status {
-    let time_ms = ledger.ledger.now_ms().max(LATER_MS) + 1;
-    ledger.apply(time_ms, vec![batch]).answers[0].status().unwrap()
-}
-
-/// Also checks that there is no event, and that the image stays valid.
-pub(crate) fn take_over(ledger: &mut ObservedLedger, runs: &[TakeOverRun]) -> Vec<Answer> {
-    let texts = runs.iter().flat_map(|run| {
-        (0..run.items.len())
-            .map(move |nth| if nth == 0 { run.texts.fields() } else { TextFields::NONE })
-    });
-    let items = runs.iter().flat_map(|run| run.items.clone()).collect();
-    let effects = ledger.apply(LATER_MS, vec![texts_batch(texts), Batch::TakeOver(items)]);
-    assert_eq!(effects.events, []);
-    ledger.reload();
-    effects.answers
-}
-
-pub(crate) fn resume(
-    ledger: &mut ObservedLedger,
-    skips_catch_up: bool,
-    accepts_risk: bool,
-) -> Status {
-    send(ledger, Batch::Resume(vec![ResumeItem::new(50, skips_catch_up, accepts_risk)]))
-}
-
-pub(crate) fn seeds() -> std::ops::Range<u64> {
-    0..u64::from(ProptestConfig::default().cases / 10).max(24)
-}
-
-/// The held, the sold and the unsold units of each product, and those of each user.
-pub(crate) fn units(ledger: &Ledger) -> Vec<([u64; 3], Vec<u64>)> {
-    let all = ledger.products_from(ProductId(0)).map(|it| {
-        let shortfall = ledger.product_reply(it).answer.numbers()[1];
-        let users = (0..USERS).map(|user| ledger.user_units(it.product, user.into()));
-        ([it.held, it.sold, it.free + it.held - shortfall], users.collect())
-    });
-    all.collect()
+fn remove_what_no_table_shows(batches: &mut Vec<Batch>) {
+    batches.retain(|it| !matches!(it, Batch::Restock(_) | Batch::SetDraws(_) | Batch::Retire(_)));
 }
 
 #[test]
 fn a_backup_and_a_whole_table_give_the_orders_and_the_units_of_the_lost_shop() {
     for seed in seeds() {
-        let mut lost = LostShop::new(seed, true);
+        let mut lost = LostShop::new(seed, STEPS, Some(remove_what_no_table_shows));
         let rows = lost.table(|_| true);
         let runs = into_runs(rows.clone());
         take_over(&mut lost.restored, &runs[..runs.len() * (seed as usize % 8) / 8]);
@@ -175,7 +53,7 @@ fn a_backup_and_a_whole_table_give_the_orders_and_the_units_of_the_lost_shop() {
 fn each_sale_in_a_table_with_lagging_partitions_stays_sold() {
     let mut split = 0;
     for seed in seeds() {
-        let mut lost = LostShop::new(seed, true);
+        let mut lost = LostShop::new(seed, STEPS, Some(remove_what_no_table_shows));
         let last = lost.shop.comparison.ledger().sequence();
         let rows = lost.table(|it| it.sequence <= last * (2 + (it.product.0 + seed) % 4) / 5);
         let runs = into_runs(rows.clone());
@@ -195,7 +73,7 @@ fn each_sale_in_a_table_with_lagging_partitions_stays_sold() {
 #[test]
 fn reused_ids_and_damaged_rows_leave_a_valid_ledger() {
     for seed in seeds() {
-        let mut lost = LostShop::new(seed, false);
+        let mut lost = LostShop::new(seed, STEPS, None);
         let mut runs = into_runs(lost.table(|_| true));
         for _ in 0..6 {
             take_over(&mut lost.restored, &runs);

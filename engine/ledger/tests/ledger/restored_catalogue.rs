@@ -13,6 +13,7 @@ use sluice_ledger::settings::LedgerSettings;
 use sluice_protocol::ban::{AddBanItem, BanTerms};
 use sluice_protocol::basket::DrawsItem;
 use sluice_protocol::definition::Definition;
+use sluice_protocol::event::EventRecord;
 use sluice_protocol::restore::ResumeItem;
 use sluice_protocol::restore::rows::{SavedChange, TakeOverRun, into_runs};
 use sluice_protocol::returns::ReturnTerms;
@@ -22,11 +23,13 @@ use sluice_protocol::text::TextFields;
 use sluice_protocol::ticket::KeySecret;
 use sluice_protocol::{Answer, ProductId, Status, Texts};
 
-use crate::checkout_model::RandomShop;
+use crate::ledger_support::ObservedLedger;
 use crate::ledger_support::commands::{put_command, reserve_command, texts_batch};
 use crate::ledger_support::model_comparison::ModelStep;
-use crate::ledger_support::{ObservedLedger, to_event_record};
-use crate::restore::{HIGH_LIMITS, resume, seeds, send, table_of, take_over, units};
+use crate::ledger_support::random_shop::RandomShop;
+use crate::ledger_support::restores::{
+    HIGH_LIMITS, resume, seeds, send, table_of, take_over, units,
+};
 
 /// A ledger whose events have definitions, with these events.
 struct RecordedLedger {
@@ -54,9 +57,7 @@ impl RecordedLedger {
                 continue;
             }
             let effects = self.observed.apply(time_ms, request.clone());
-            for (nth, event) in effects.events.iter().enumerate() {
-                self.events.push((*event, effects.event_texts.get(nth).into()));
-            }
+            self.events.extend(effects.events_with_texts());
             if has_id(request.last().unwrap()) && effects.answers.iter().all(has_taken_effect) {
                 self.done.push(request.clone());
             }
@@ -88,7 +89,7 @@ impl RecordedLedger {
 
     fn changes(&self) -> Vec<SavedChange> {
         let change = |(event, texts): &(LedgerEvent, Texts)| {
-            SavedChange::of(&to_event_record(event).event().unwrap(), texts)
+            SavedChange::of(&EventRecord::from(*event).event().unwrap(), texts)
         };
         self.events.iter().filter_map(change).collect()
     }

@@ -2,10 +2,9 @@
 //! must agree with each answer, also after the ledger was loaded from an image.
 
 use sluice_ledger::command::{
-    BasketLine, CancelCommand, CommandBatch as Batch, EntryPayload, PutProductCommand,
-    RaiseLimitsCommand,
+    BasketLine, CancelCommand, CommandBatch as Batch, PutProductCommand, RaiseLimitsCommand,
 };
-use sluice_ledger::effect::{DiscardEffects, LedgerChange};
+use sluice_ledger::effect::LedgerChange;
 use sluice_ledger::hash_key::HashKey;
 use sluice_ledger::settings::LedgerSettings;
 use sluice_ledger::{Ledger, LedgerTotals};
@@ -14,37 +13,33 @@ use sluice_protocol::returns::{RETURN_PERIOD_MS_DEFAULT, ReturnTerms, ReturnTerm
 use sluice_protocol::{Answer, ProductId, ReservationId, Status, UserId};
 
 use crate::ledger_support::commands::{put_command, reserve_command};
-use crate::ledger_support::model_comparison::{ModelComparison, ModelStep, SETTINGS};
+use crate::ledger_support::model_comparison::{SETTINGS, START_MS};
+use crate::ledger_support::{ObservedLedger, apply_unobserved};
 
 const TEE: u64 = 1;
 const CAP: u64 = 2;
 const KIT: u64 = 3;
 const NOT_SOLD: Status = Status::WrongPhase;
 
+/// The orders and the returns of a shop with three products.
 struct Shop {
-    comparison: ModelComparison,
+    observed: ObservedLedger,
     last_return: u128,
 }
 
 impl Shop {
     fn new(per_user_limit: u32) -> Self {
-        let mut shop = Self { comparison: ModelComparison::new(), last_return: 1000 };
+        let mut observed = ObservedLedger::with_model(SETTINGS);
+        let limits = RaiseLimitsCommand { records_max: 60, retention_ms: 0 };
+        observed.expect_after(START_MS, Batch::RaiseLimits(vec![limits]), Status::Done);
         let put = |product| PutProductCommand { per_user_limit, ..put_command(product, 50, 100) };
-        shop.send(Batch::RaiseLimits(vec![RaiseLimitsCommand {
-            records_max: 60,
-            retention_ms: 0,
-        }]));
-        shop.send(Batch::PutProduct([TEE, CAP, KIT].map(put).to_vec()));
-        shop
-    }
-
-    fn send(&mut self, batch: Batch) -> Answer {
-        self.comparison.apply_step(&ModelStep::Entry(0, vec![batch])).answers[0]
+        observed.expect(Batch::PutProduct([TEE, CAP, KIT].map(put).to_vec()), Status::Done);
+        Self { observed, last_return: 1000 }
     }
 
     fn wait(&mut self, ms: u64) {
-        self.comparison.apply_step(&ModelStep::Entry(ms as i64, Vec::new()));
-        self.comparison.apply_step(&ModelStep::Reload);
+        self.observed.wait(ms);
+        self.observed.reload();
     }
 
     fn fold(&mut self) {
@@ -58,7 +53,7 @@ impl Shop {
             confirms,
             ..reserve_command(id, product, user, units).into()
         };
-        self.send(Batch::Basket(items.iter().map(line).collect()))
+        self.observed.send(Batch::Basket(items.iter().map(line).collect()))
     }
 
     #[track_caller]
@@ -67,12 +62,12 @@ impl Shop {
     }
 
     fn cancel(&mut self, id: u128) {
-        self.send(Batch::Cancel(vec![CancelCommand { id, reason: 0 }]));
+        self.observed.send(Batch::Cancel(vec![CancelCommand { id, reason: 0 }]));
     }
 
     fn set_terms(&mut self, product: u64, period_ms: Option<u64>, unverified: Option<bool>) {
         let item = ReturnTermsItem::new(ProductId(product), period_ms, unverified);
-        assert_eq!(self.send(Batch::SetReturnTerms(vec![item])).status(), Some(Status::Done));
+        self.observed.expect(Batch::SetReturnTerms(vec![item]), Status::Done);
     }
 
     /// A return with a new id. Without items, it names no user either.
@@ -89,13 +84,13 @@ impl Shop {
     /// The status, and whether the answer is marked as unverified.
     fn take_back(&mut self, order: u128, user: u64, items: &[(u64, u32)]) -> (Status, bool) {
         let batch = self.new_return(order, user, items);
-        let answer = self.send(batch);
+        let answer = self.observed.send(batch);
         (answer.status().unwrap(), answer.is_unverified())
     }
 
     /// The verifiable and the unverifiable sold units.
     fn sold(&self, product: u64) -> (u64, u64) {
-        let answer = self.comparison.ledger().return_terms(ProductId(product));
+        let answer = self.observed.ledger.return_terms(ProductId(product));
         let terms = ReturnTerms::from_answer(&answer).unwrap();
         (terms.verifiable_units, terms.unverifiable_units)
     }
@@ -128,7 +123,7 @@ fn only_what_was_sold_comes_back_once() {
 fn returns_before_and_after_the_folding_add_up_with_their_drawn_units() {
     let mut shop = Shop::new(0);
     let draws = DrawsItem::new(ProductId(KIT), &[(ProductId(CAP), 2)]).unwrap();
-    shop.send(Batch::SetDraws(vec![draws]));
+    shop.observed.send(Batch::SetDraws(vec![draws]));
     shop.sell(1, 1, &[(KIT, 3), (CAP, 1)]);
     assert_eq!(shop.take_back(1, 1, &[(KIT, 1)]), VERIFIED);
     shop.fold();
@@ -182,7 +177,8 @@ fn after_the_period_a_return_is_marked_and_takes_no_unit_of_a_known_order() {
         assert_eq!(shop.take_back(1, 1, &[(TEE, 2)]).0, NOT_SOLD);
 
         let batch = shop.new_return(1, 1, &[(TEE, 1)]);
-        let effects = shop.comparison.apply_step(&ModelStep::Entry(0, vec![batch.clone(), batch]));
+        let now_ms = shop.observed.ledger.now_ms();
+        let effects = shop.observed.apply(now_ms, vec![batch.clone(), batch]);
         assert!(effects.answers.iter().all(Answer::is_unverified), "also the repeat is marked");
         assert!(matches!(effects.events[0].change, LedgerChange::Returned(it) if it.is_unverified));
         assert_eq!(shop.take_back(1, 1, &[(TEE, 1)]).0, NOT_SOLD);
@@ -209,10 +205,10 @@ fn a_forbidden_return_leaves_its_id_unused() {
     assert_eq!(shop.take_back(1, 1, &[(TEE, 1)]), VERIFIED, "it is not folded yet");
     shop.fold();
     let batch = shop.new_return(1, 1, &[(TEE, 1)]);
-    let answer = shop.send(batch.clone());
+    let answer = shop.observed.send(batch.clone());
     assert_eq!((answer.status(), answer.is_unverified()), (Some(Status::Gap), true));
     shop.set_terms(TEE, None, Some(true));
-    assert_eq!(shop.send(batch).status(), Some(Status::Done));
+    assert_eq!(shop.observed.send(batch).status(), Some(Status::Done));
 }
 
 #[test]
@@ -237,7 +233,7 @@ fn purchase_records_give_way_to_new_reservations_the_oldest_first() {
     shop.fold();
     (41..=70).for_each(|id| shop.sell(id, 1, &[(CAP, 1)]));
     assert_eq!(shop.sold(TEE), (30, 10));
-    shop.send(Batch::ForgetPurchases(vec![5]));
+    shop.observed.send(Batch::ForgetPurchases(vec![5]));
     assert_eq!(shop.sold(TEE), (25, 15));
     assert_eq!(shop.take_back(15, 1, &[(TEE, 1)]), UNVERIFIED);
     assert_eq!(shop.take_back(40, 1, &[(TEE, 1)]), VERIFIED);
@@ -247,11 +243,14 @@ fn purchase_records_give_way_to_new_reservations_the_oldest_first() {
 fn a_repeated_request_says_what_has_come_back_of_its_order() {
     let mut shop = Shop::new(0);
     shop.sell(1, 1, &[(TEE, 1), (CAP, 3)]);
-    assert_eq!(shop.send(Batch::Confirm(vec![1])).order_returns(), None);
+    assert_eq!(shop.observed.send(Batch::Confirm(vec![1])).order_returns(), None);
     shop.take_back(1, 1, &[(CAP, 1)]);
     let repeated = shop.order(1, 1, &[(TEE, 1), (CAP, 3)], true);
-    for answer in [repeated, shop.send(Batch::Confirm(vec![1])), shop.send(Batch::Resolve(vec![1]))]
-    {
+    for answer in [
+        repeated,
+        shop.observed.send(Batch::Confirm(vec![1])),
+        shop.observed.send(Batch::Resolve(vec![1])),
+    ] {
         assert_eq!(answer.order_returns(), Some((1, 3)));
     }
 }
@@ -262,11 +261,7 @@ fn a_purchase_record_takes_about_75_bytes() {
     const ORDERS: u64 = 25 * 4096;
     let settings = LedgerSettings { retention_ms: 1, ..LedgerSettings::default() };
     let mut ledger = Ledger::new(settings, HashKey::new(1));
-    let mut apply = |time_ms, batches| {
-        let payload =
-            EntryPayload { proposer_term: 1, proposer_time_ms: time_ms, grace_ms: 0, batches };
-        ledger.apply(ledger.index() + 1, 1, &payload.encode(), &mut DiscardEffects).unwrap();
-    };
+    let mut apply = |time_ms, batches| apply_unobserved(&mut ledger, time_ms, batches);
     apply(1, vec![Batch::PutProduct(vec![put_command(TEE, ORDERS, 100)])]);
     for first in (0..ORDERS).step_by(1024) {
         let ids = (first + 1..=first + 1024).map(u128::from);

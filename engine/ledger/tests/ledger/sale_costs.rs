@@ -11,9 +11,9 @@ use sluice_protocol::request::PUT_UNLIMITED;
 use sluice_protocol::sale::{PutSaleItem, SaleChange, SaleName, SaleProductItem};
 use sluice_protocol::{ProductId, Status, UserId};
 
-use crate::ledger_support::commands::{entry_at, put_command, reserve_command};
-use crate::ledger_support::{RecordedEffects, TERM, load, sections};
-use crate::line_support::{HOLD_MS, SaleWithLine};
+use crate::ledger_support::commands::{put_command, reserve_command};
+use crate::ledger_support::sale_with_line::{HOLD_MS, SaleWithLine};
+use crate::ledger_support::{apply_unobserved, load, sections};
 
 /// The ids of the two sales.
 const SALES: [u64; 2] = [1, 2];
@@ -54,8 +54,7 @@ impl TwoSales {
     }
 
     fn apply(&mut self, batch: CommandBatch) -> Vec<Status> {
-        let (entry, mut effects) = (entry_at(1000, vec![batch]), RecordedEffects::default());
-        self.ledger.apply(self.ledger.index() + 1, TERM, &entry.encode(), &mut effects).unwrap();
+        let effects = apply_unobserved(&mut self.ledger, 1000, vec![batch]);
         effects.answers.iter().map(|answer| answer.status().unwrap()).collect()
     }
 

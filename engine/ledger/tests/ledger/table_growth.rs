@@ -7,12 +7,11 @@
 
 use sluice_ledger::Ledger;
 use sluice_ledger::command::{CancelCommand, CommandBatch, PutProductCommand, ReserveCommand};
-use sluice_ledger::effect::DiscardEffects;
 use sluice_ledger::hash_key::HashKey;
 use sluice_ledger::settings::LedgerSettings;
 
-use crate::ledger_support::TERM;
-use crate::ledger_support::commands::{entry_at, put_command, reserve_command};
+use crate::ledger_support::apply_unobserved;
+use crate::ledger_support::commands::{put_command, reserve_command};
 
 /// Commands in one log entry. This is about the largest number of reserve commands that fits.
 const COMMANDS_PER_ENTRY: u64 = 1800;
@@ -25,7 +24,6 @@ const MOVED_MAX: u64 = 40_000;
 
 struct GrowingLedger {
     ledger: Ledger,
-    index: u64,
     /// The largest number of rows that one entry has moved.
     max_moved: u64,
 }
@@ -33,18 +31,12 @@ struct GrowingLedger {
 impl GrowingLedger {
     fn new(capacity: usize) -> Self {
         let settings = LedgerSettings { records_max: u32::MAX / 2, ..LedgerSettings::default() };
-        Self {
-            ledger: Ledger::with_capacity(settings, HashKey::new(5), capacity),
-            index: 0,
-            max_moved: 0,
-        }
+        Self { ledger: Ledger::with_capacity(settings, HashKey::new(5), capacity), max_moved: 0 }
     }
 
     fn apply(&mut self, batch: CommandBatch) {
-        let payload = entry_at(1_000_000, vec![batch]);
-        self.index += 1;
         let before = self.ledger.moved_entries();
-        self.ledger.apply(self.index, TERM, &payload.encode(), &mut DiscardEffects).unwrap();
+        apply_unobserved(&mut self.ledger, 1_000_000, vec![batch]);
         self.max_moved = self.max_moved.max(self.ledger.moved_entries() - before);
     }
 }

@@ -10,7 +10,8 @@ use sluice_protocol::group::GroupSettings;
 use sluice_protocol::text::TextFields;
 use zerocopy::IntoBytes;
 
-use super::{TERM, group_name};
+/// The Raft term in which all entries are proposed and committed.
+pub(crate) const TERM: u64 = 7;
 
 /// An entry of [`TERM`] that starts no grace period.
 pub(crate) fn entry_at(time_ms: u64, batches: Vec<CommandBatch>) -> EntryPayload {
@@ -40,6 +41,13 @@ pub(crate) fn texts_batch<'a>(texts: impl IntoIterator<Item = TextFields<'a>>) -
     let mut bytes = Vec::new();
     texts.into_iter().for_each(|texts| texts.encode(&mut bytes));
     CommandBatch::Texts(bytes)
+}
+
+/// The bytes of the name of a consumer group. The name may be invalid.
+pub(crate) fn group_name(text: &str) -> [u8; 32] {
+    let mut name = [0; 32];
+    name[..text.len()].copy_from_slice(text.as_bytes());
+    name
 }
 
 /// Creates a group that starts at the first event, or replaces all its settings.

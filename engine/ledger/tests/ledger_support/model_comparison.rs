@@ -1,26 +1,25 @@
-//! Two ledgers and the reference model of the package `sluice-model`, which execute the same
-//! steps and must agree after each of them.
+//! Executes the steps of a property test on a ledger that is compared with the model. Besides
+//! entries, the steps are reloads, frozen images, and lookups whose pages are read between entries.
 //!
 //! Deliberately not here: the choice of the steps. Each test generates its own.
 
 use sluice_ledger::command::{CommandBatch, ConsumerGroupCommand, EntryPayload, ReserveCommand};
 use sluice_ledger::groups::ConsumerGroups;
-use sluice_ledger::hash_key::HashKey;
-use sluice_ledger::log_entry::{EntryKind, LogEntry};
 use sluice_ledger::settings::LedgerSettings;
-use sluice_ledger::{ApplyResult, Image, Ledger};
+use sluice_ledger::{Image, Ledger};
 use sluice_model::model::{PageChecker, Timeline};
 use sluice_protocol::response::ReservationView;
 use sluice_protocol::stock::ListReservationsItem;
 use sluice_protocol::{ProductId, ReservationState, UserId};
 use zerocopy::IntoBytes;
 
-use super::commands::{entry_at, reserve_command};
-use super::{ObservedLedger, RecordedEffects, TERM, to_event_record};
+use super::commands::{TERM, entry_at, reserve_command};
+use super::images::load;
+use super::model_check::ModelCheck;
+pub(crate) use super::model_check::{IDS, PRODUCTS, USERS};
+use super::observed_ledger::ObservedLedger;
+use super::recorded_effects::RecordedEffects;
 
-pub(crate) const IDS: u128 = 24;
-pub(crate) const PRODUCTS: u64 = 4;
-pub(crate) const USERS: u64 = 3;
 pub(crate) const START_MS: u64 = 1_000_000;
 
 /// The limits are small, so that the table of records is often full, and its rows are reused often.
@@ -59,8 +58,6 @@ pub(crate) struct PagedLookup {
 
 pub(crate) struct ModelComparison {
     observed: ObservedLedger,
-    second_ledger: Ledger,
-    model: Timeline,
     proposer_time_ms: u64,
     next_grace_ms: u32,
     /// A frozen image: the number of steps until its check, its digest, and the image.
@@ -74,9 +71,7 @@ pub(crate) struct ModelComparison {
 impl ModelComparison {
     pub(crate) fn new() -> Self {
         Self {
-            observed: ObservedLedger::new(SETTINGS, 1),
-            second_ledger: Ledger::with_capacity(SETTINGS, HashKey::new(99), 100),
-            model: Timeline::new(SETTINGS),
+            observed: ObservedLedger::with_model(SETTINGS),
             proposer_time_ms: START_MS,
             next_grace_ms: 0,
             frozen_image: None,
@@ -88,44 +83,34 @@ impl ModelComparison {
 
     /// Executes a step, and returns the effects of its entry.
     pub(crate) fn apply_step(&mut self, step: &ModelStep) -> RecordedEffects {
-        let mut entry_effects = RecordedEffects::default();
+        let mut effects = RecordedEffects::default();
         match step {
             ModelStep::Entry(change_ms, batches) => {
-                self.proposer_time_ms = self.proposer_time_ms.saturating_add_signed(*change_ms);
-                let time_ms = self.proposer_time_ms;
-                let batches = self.with_events(batches);
+                let time_ms = self.proposer_time_ms.saturating_add_signed(*change_ms);
                 let grace_ms = std::mem::take(&mut self.next_grace_ms);
-                let effects = self.observed.apply_with_grace(time_ms, grace_ms, batches.clone());
-                let payload = EntryPayload { grace_ms, ..entry_at(time_ms, batches) };
-                let data = payload.encode_as(self.observed.format);
-                let mut second_effects = RecordedEffects::default();
-                let index = self.observed.index;
-                self.second_ledger.apply(index, TERM, &data, &mut second_effects).unwrap();
-                assert_eq!(effects, second_effects, "two ledgers with different hash keys differ");
-                self.apply_to_model(&data, &effects);
-                entry_effects = effects;
+                let batches = self.with_events(batches);
+                effects = self.observed.apply_with_grace(time_ms, grace_ms, batches);
                 // The next proposer starts from ledger time, even if this clock was far off.
                 self.proposer_time_ms = self.observed.ledger.now_ms();
             }
             ModelStep::Voided(batches) => {
                 let payload =
                     EntryPayload { proposer_term: TERM - 1, ..entry_at(u64::MAX, batches.clone()) };
-                self.apply_without_effect(&payload.encode(), true);
+                self.observed.apply_without_effect(&payload.encode(), true);
             }
             ModelStep::Outage(grace_ms) => self.next_grace_ms = *grace_ms,
             ModelStep::Format(format) => self.observed.format = *format,
-            ModelStep::NoOp => self.apply_without_effect(&[], false),
+            ModelStep::NoOp => self.observed.apply_without_effect(&[], false),
             ModelStep::Reload => self.observed.reload(),
             ModelStep::LookUp(lookup) => self.lookups.push(*lookup),
             ModelStep::FreezeFor(steps) => {
-                let digest = self.second_ledger.digest();
-                self.frozen_image = Some((*steps, digest, self.second_ledger.freeze()));
+                let ledger = &mut self.observed.model_check.as_mut().unwrap().second_ledger;
+                self.frozen_image = Some((*steps, ledger.digest(), ledger.freeze()));
             }
         }
         self.check_frozen_image();
-        self.compare();
         std::mem::take(&mut self.lookups).into_iter().for_each(|lookup| self.read_page(lookup));
-        entry_effects
+        effects
     }
 
     /// The consumer groups of the observed ledger.
@@ -135,7 +120,7 @@ impl ModelComparison {
 
     /// The model after the last step.
     pub(crate) fn model(&self) -> &Timeline {
-        &self.model
+        &self.observed.model_check.as_ref().unwrap().model
     }
 
     /// A ledger that is restored from a backup of the observed one.
@@ -151,18 +136,19 @@ impl ModelComparison {
     /// Reads a page from both ledgers, of which only the observed one has the index.
     fn read_page(&mut self, lookup: PagedLookup) {
         let PagedLookup { user, product, state, limit, cursor } = lookup;
+        let ModelCheck { model, second_ledger, .. } = self.observed.model_check.as_ref().unwrap();
         let text = user.map_or("", |(_, text)| text).as_bytes();
         let user = user.map(|(user, _)| UserId(user));
         let item = ListReservationsItem::new(user, ProductId(product), state, cursor, limit);
         let page = self.observed.ledger.reservation_page(&item, text);
-        assert_eq!(page, self.second_ledger.reservation_page(&item, text));
+        assert_eq!(page, second_ledger.reservation_page(&item, text));
         let (rows, texts) =
             page.unwrap_or_else(|refusal| (vec![(refusal, None).into()], Default::default()));
-        self.model.check_lookup((&item, text), &rows).unwrap();
-        self.pages.check_page((&item, text), &rows, &self.model).unwrap();
+        model.check_lookup((&item, text), &rows).unwrap();
+        self.pages.check_page((&item, text), &rows, model).unwrap();
         for (nth, row) in rows.iter().enumerate() {
             let id = ReservationView::from(row.record).id.0;
-            assert_eq!(texts.get(nth), self.model.record_texts(id, self.observed.index));
+            assert_eq!(texts.get(nth), model.record_texts(id, self.observed.ledger.index()));
         }
         self.later_pages += u32::from(cursor != 0 && rows.len() > 1);
         let [cursor, ..] = rows[0].answer.numbers();
@@ -194,40 +180,6 @@ impl ModelComparison {
         batches
     }
 
-    /// Applies an entry that changes only the index.
-    fn apply_without_effect(&mut self, data: &[u8], voided: bool) {
-        self.observed.index += 1;
-        for ledger in [&mut self.observed.ledger, &mut self.second_ledger] {
-            let mut effects = RecordedEffects::default();
-            let applied = ledger.apply(self.observed.index, TERM, data, &mut effects).unwrap();
-            assert_eq!(
-                (applied, effects),
-                (ApplyResult { voided, commands: 0 }, RecordedEffects::default())
-            );
-        }
-        self.apply_to_model(data, &RecordedEffects::default());
-    }
-
-    /// Applies the last entry to the model too. The answers and the events must equal those of the
-    /// ledger.
-    fn apply_to_model(&mut self, data: &[u8], effects: &RecordedEffects) {
-        let index = self.observed.index;
-        let first_event = self.model.last_event() + 1;
-        let data = data.to_vec().into();
-        let entry = LogEntry { index, term: TERM, kind: EntryKind::Normal, data };
-        self.model.replay(&entry).unwrap();
-        let applied = self.model.applied_entry(index).unwrap();
-        let answers: Vec<_> = applied.answers.iter().map(|(_, answer)| *answer).collect();
-        assert_eq!(effects.answers, answers, "the answers of the ledger and of the model differ");
-        let events = effects.events.iter().map(|event| to_event_record(event).event());
-        let expected = (first_event..=applied.sequence).map(|at| self.model.event(at).copied());
-        assert_eq!(events.collect::<Vec<_>>(), expected.collect::<Vec<_>>());
-        for (nth, event) in effects.events.iter().enumerate() {
-            let (_, expected) = self.model.event_with_texts(event.sequence).unwrap();
-            assert_eq!(effects.event_texts.get(nth), expected.fields(), "{event:?}");
-        }
-    }
-
     /// Counts down the steps of `FreezeFor`, and then checks the frozen image. The entries since
     /// the freeze must not have changed it.
     fn check_frozen_image(&mut self) {
@@ -237,47 +189,7 @@ impl ModelComparison {
             return;
         }
         let sections: Vec<Vec<u8>> = image.sections().collect();
-        assert_eq!(super::load(&sections, 3).unwrap().digest(), digest);
-    }
-
-    fn compare(&self) {
-        let Self { observed, second_ledger, model, .. } = self;
-        let ledger = &observed.ledger;
-        assert_eq!(
-            ledger.digest(),
-            second_ledger.digest(),
-            "the two ledgers are not byte-identical"
-        );
-        model.compare_ledger(ledger).unwrap();
-        assert!(!ledger.has_due_holds(), "one sweep must expire all due holds");
-        // The loops include products, users, ids and events that do not exist.
-        let index = observed.index;
-        for product in 0..=PRODUCTS {
-            assert_eq!(ledger.product(ProductId(product)), model.product(product, index).copied());
-            for user in 0..USERS {
-                let units = ledger.user_units(ProductId(product), UserId(user));
-                assert_eq!(units, model.units(product, user, index));
-            }
-        }
-        for user in 0..USERS {
-            let ban = ledger.ban(UserId(user)).map(|ban| ban.terms);
-            assert_eq!(ban, model.state().access().ban(user, ledger.now_ms()));
-        }
-        for id in 0..=IDS {
-            model.compare_record(id, ledger).unwrap();
-            let expected = model.reservation_reply(id, &[], ledger.position());
-            assert_eq!(ledger.reservation_reply(id.into()), expected);
-        }
-        for (group, expected) in ledger.groups().iter().zip(model.groups_at(index)) {
-            for sequence in 0..=ledger.sequence() {
-                let skips_as_dead_letter = group.skips_as_dead_letter(sequence);
-                assert_eq!(
-                    skips_as_dead_letter,
-                    expected.skips_as_dead_letter(sequence),
-                    "event {sequence}"
-                );
-            }
-        }
+        assert_eq!(load(&sections, 3).unwrap().digest(), digest);
     }
 }
 

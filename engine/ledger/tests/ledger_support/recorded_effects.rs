@@ -5,7 +5,7 @@
 
 use sluice_ledger::effect::{EffectSink, LedgerEvent};
 use sluice_protocol::text::{TextFields, TextList};
-use sluice_protocol::{Answer, ProductId, ReservationId, UserId};
+use sluice_protocol::{Answer, ProductId, ReservationId, Texts, UserId};
 
 /// The effects of one entry.
 #[derive(Clone, Debug, Default, PartialEq)]
@@ -23,6 +23,14 @@ pub struct RecordedEffects {
     pub buyers: Vec<(u64, u64, bool)>,
     /// The id, and whether it is remembered.
     pub known_ids: Vec<(u128, bool)>,
+}
+
+impl RecordedEffects {
+    /// Each event with its texts.
+    pub fn events_with_texts(&self) -> impl Iterator<Item = (LedgerEvent, Texts)> {
+        let events = self.events.iter().enumerate();
+        events.map(|(nth, event)| (*event, self.event_texts.get(nth).into()))
+    }
 }
 
 impl EffectSink for RecordedEffects {

@@ -1,14 +1,13 @@
 //! A sale with a line, and its users, for the tests of lines.
 
 use sluice_ledger::command::{
-    CancelCommand, ClaimCommand, CommandBatch, EntryPayload, LineCommand, PutProductCommand,
+    BasketLine, CancelCommand, ClaimCommand, CommandBatch, LineCommand, PutProductCommand,
     ReserveCommand, SaleCommand, TicketVerdict, WishCommand,
 };
-use sluice_ledger::log_entry::{EntryKind, LogEntry};
 use sluice_ledger::settings::LedgerSettings;
 use sluice_model::honest_buyers::HonestBuyerChecker;
-use sluice_model::model::Timeline;
 use sluice_model::violation::Violation;
+use sluice_protocol::basket::SaleLimitItem;
 use sluice_protocol::line::{
     JoinLineItem, LineChange, LineView, PlaceClaims, PutLineItem, WantedUnits,
 };
@@ -17,8 +16,8 @@ use sluice_protocol::ticket::KeySecret;
 use sluice_protocol::tier::{PutTierItem, TierTerms};
 use sluice_protocol::{Answer, ProductId, Status, UserId};
 
-use crate::ledger_support::commands::{entry_at, put_command, reserve_command};
-use crate::ledger_support::{ObservedLedger, TERM};
+use super::commands::{put_command, reserve_command};
+use super::observed_ledger::ObservedLedger;
 
 pub(crate) const START_MS: u64 = 20_000;
 pub(crate) const WAVE_MS: u64 = 2000;
@@ -27,11 +26,14 @@ pub(crate) const HOLD_MS: u64 = 30_000;
 pub(crate) const ORDERING_KEY: KeySecret = KeySecret([2; 32]);
 pub(crate) const WATCHED_RECORDS_MAX: u32 = 60;
 
+/// Products, each with its units.
+pub(crate) type WishedItems<'a> = &'a [(u64, u32)];
+
 pub(crate) fn sale_name() -> SaleName {
     SaleName::new("drop").unwrap()
 }
 
-pub(crate) fn wish_command(claim: ClaimCommand, items: &[(u64, u32)]) -> WishCommand {
+pub(crate) fn wish_command(claim: ClaimCommand, items: WishedItems<'_>) -> WishCommand {
     let items: Vec<_> = items.iter().map(|(id, units)| (ProductId(*id), *units)).collect();
     WishCommand { claim, wanted: WantedUnits::new(&items).unwrap() }
 }
@@ -42,60 +44,28 @@ pub(crate) struct SaleWithLine {
     pub(crate) now_ms: u64,
     /// The id of the last reserve request.
     pub(crate) last_id: u128,
-    pub(crate) watcher: Option<SaleWatcher>,
-}
-
-/// The model, which must agree with the ledger, and the first loss of an honest buyer.
-pub(crate) struct SaleWatcher {
-    model: Timeline,
-    checker: HonestBuyerChecker,
-    violation: Option<Violation>,
-}
-
-impl SaleWatcher {
-    pub(crate) fn excuse_format_1(&mut self) {
-        self.checker = HonestBuyerChecker::default();
-    }
-
-    fn check(&mut self, observed: &ObservedLedger, payload: &EntryPayload, answers: &[Answer]) {
-        let (index, data) = (observed.index, payload.encode_as(observed.format).into());
-        self.model.replay(&LogEntry { index, term: TERM, kind: EntryKind::Normal, data }).unwrap();
-        let expected = &self.model.applied_entry(index).unwrap().answers;
-        assert_eq!(answers, expected.iter().map(|(_, answer)| *answer).collect::<Vec<_>>());
-        self.model.compare_ledger(&observed.ledger).unwrap();
-        let violation = self.checker.check_entry(&self.model).err();
-        self.violation = self.violation.take().or(violation);
-    }
 }
 
 impl SaleWithLine {
     pub(crate) fn new(stock: u64, per_user_limit: u32) -> Self {
         let settings = LedgerSettings { records_max: 10_000, retention_ms: 10_000_000 };
-        Self::prepare(ObservedLedger::new(settings, 1), None, stock, per_user_limit)
+        Self::prepare(ObservedLedger::new(settings, 1), stock, per_user_limit)
     }
 
-    /// A sale whose entries have this format, and go to the model too.
+    /// A sale whose entries have this format. It is compared with the model, and watched for a
+    /// loss of an honest buyer.
     pub(crate) fn watched(stock: u64, per_user_limit: u32, format: u8) -> Self {
         let settings =
             LedgerSettings { records_max: WATCHED_RECORDS_MAX, retention_ms: 10_000_000 };
-        let (mut observed, model) = (ObservedLedger::new(settings, 1), Timeline::new(settings));
+        let mut observed = ObservedLedger::with_model(settings);
         observed.format = format;
-        let checker = HonestBuyerChecker::from_format(1);
-        Self::prepare(
-            observed,
-            Some(SaleWatcher { model, checker, violation: None }),
-            stock,
-            per_user_limit,
-        )
+        observed.model_check.as_mut().unwrap().honest_buyers =
+            Some(HonestBuyerChecker::from_format(1));
+        Self::prepare(observed, stock, per_user_limit)
     }
 
-    fn prepare(
-        observed: ObservedLedger,
-        watcher: Option<SaleWatcher>,
-        stock: u64,
-        per_user_limit: u32,
-    ) -> Self {
-        let mut sale = Self { observed, now_ms: 1000, last_id: 0, watcher };
+    fn prepare(observed: ObservedLedger, stock: u64, per_user_limit: u32) -> Self {
+        let mut sale = Self { observed, now_ms: 1000, last_id: 0 };
         let product = PutProductCommand { per_user_limit, ..put_command(1, stock, HOLD_MS as u32) };
         sale.expect_done(CommandBatch::PutProduct(vec![product]));
         sale.change_sale(SaleChange { opens_ms: Some(START_MS), ..SaleChange::default() });
@@ -112,17 +82,18 @@ impl SaleWithLine {
     }
 
     pub(crate) fn apply_entry(&mut self, batches: Vec<CommandBatch>) -> Vec<Answer> {
-        let Some(watcher) = &mut self.watcher else {
-            return self.observed.apply(self.now_ms, batches).answers;
-        };
-        let answers = self.observed.apply(self.now_ms, batches.clone()).answers;
-        let payload = entry_at(self.now_ms, batches);
-        watcher.check(&self.observed, &payload, &answers);
-        answers
+        self.observed.apply(self.now_ms, batches).answers
     }
 
+    /// The first loss of an honest buyer in a watched sale.
     pub(crate) fn violation(&self) -> Option<&Violation> {
-        self.watcher.as_ref().unwrap().violation.as_ref()
+        self.observed.model_check.as_ref().unwrap().first_loss.as_ref()
+    }
+
+    /// From now on, a loss in an entry of format 1 is no violation.
+    pub(crate) fn excuse_format_1(&mut self) {
+        self.observed.model_check.as_mut().unwrap().honest_buyers =
+            Some(HonestBuyerChecker::default());
     }
 
     pub(crate) fn expect_done(&mut self, batch: CommandBatch) {
@@ -242,5 +213,60 @@ impl SaleWithLine {
 
     pub(crate) fn cancel(&mut self, id: u128) -> Answer {
         self.apply(CommandBatch::Cancel(vec![CancelCommand { id, reason: 0 }]))
+    }
+
+    pub(crate) fn limit_sale(&mut self, limit: u32) {
+        let command = SaleCommand::SetLimit(SaleLimitItem::new(sale_name(), limit));
+        self.expect_done(CommandBatch::Sales(vec![command]));
+    }
+
+    pub(crate) fn wish(
+        &mut self,
+        place: &PlaceClaims,
+        items: WishedItems<'_>,
+        units_min: u32,
+    ) -> Answer {
+        let wish = wish_command(self.claim_command(place, units_min), items);
+        self.apply(CommandBatch::Wish(vec![wish]))
+    }
+
+    /// Each user wishes, the last one first. Returns the units of their tickets after the wave.
+    pub(crate) fn wave_of(
+        &mut self,
+        places: &[PlaceClaims],
+        wishes: &[(WishedItems<'_>, u32)],
+    ) -> Vec<u64> {
+        self.wait(250);
+        let users = places.iter().zip(wishes);
+        users.clone().rev().for_each(|(place, (items, min))| _ = self.wish(place, items, *min));
+        self.observed.reload();
+        self.wait(self.view().wave_ends_ms.saturating_sub(self.now_ms).max(WAVE_MS));
+        self.observed.reload();
+        let answers = users.map(|(place, (items, min))| self.wish(place, items, *min));
+        answers
+            .map(|it| if it.status() == Some(Status::Done) { it.numbers()[1] } else { 0 })
+            .collect()
+    }
+
+    pub(crate) fn leave(&mut self, place: &PlaceClaims) -> bool {
+        self.apply(CommandBatch::LeaveLine(vec![self.claim_command(place, 0)])).has_changed()
+    }
+
+    pub(crate) fn order(
+        &mut self,
+        place: &PlaceClaims,
+        key: (u128, u16),
+        items: WishedItems<'_>,
+    ) -> Answer {
+        let line = |(product, units): &(u64, u32)| {
+            let reserve = reserve_command(key.0, *product, place.user.0, *units);
+            let reserve = ReserveCommand { ticket: TicketVerdict::Valid(place.tier), ..reserve };
+            BasketLine { version: key.1, lines: items.len() as u8, ..reserve.into() }
+        };
+        self.apply(CommandBatch::Basket(items.iter().map(line).collect()))
+    }
+
+    pub(crate) fn confirm(&mut self, id: u128) -> Option<Status> {
+        self.apply(CommandBatch::Confirm(vec![id])).status()
     }
 }
