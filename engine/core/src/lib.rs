@@ -36,6 +36,7 @@ pub mod replica;
 pub mod request;
 pub mod session;
 pub mod stream;
+mod sync;
 pub mod time;
 
 pub use sluice_ledger::{self as ledger, fault, formats, hash_key, join};

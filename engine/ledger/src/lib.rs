@@ -48,7 +48,8 @@
 //! - [`first_release`]: converts an image of the first release
 //! - `wire_bytes`: items of the protocol in entries and images
 //! - `sharded_table`: hash tables that grow in small steps; `table_shard`: the lines of a shard;
-//!   `shard_lines`: their memory; [`key_reader`]: how other threads read them
+//!   `shard_lines`: the lines of all shards; `table_memory`: their pages and atomics
+//! - [`key_reader`]: how other threads read the tables
 //! - [`hash_key`]: the hash function of all tables
 //! - [`bulk_load`]: fills a large hash table quickly; [`join`]: runs two jobs of a load at once
 //! - `view`: read access for queries; `hold_ages`: counts holds by their age
@@ -125,6 +126,7 @@ pub mod settings;
 mod shard_lines;
 mod sharded_table;
 mod stored_outcome;
+mod table_memory;
 mod table_shard;
 #[cfg(test)]
 mod tests;

@@ -1,4 +1,4 @@
-//! The memory of a hash table. One thread writes it, and others read it without a lock.
+//! The cache lines of a hash table. One thread writes it, and others read it without a lock.
 //!
 //! Lines never move and are never freed, so a reader needs no protection against a growing shard.
 //! *Slab* `n` has the lines from 2ⁿ − 1 to 2ⁿ⁺¹ − 2 of every shard. The operating system provides
@@ -9,15 +9,10 @@
 //! no other one.
 
 use std::sync::OnceLock;
-use std::sync::atomic::{AtomicU64, Ordering, fence};
 
-use memmap2::{MmapMut, MmapRaw};
 use prefetch_index::prefetch_index;
 
-pub(super) const LINE_WORDS: usize = 8;
-
-/// One cache line. It is empty if all words are 0.
-pub(super) type LineWords = [AtomicU64; LINE_WORDS];
+use crate::table_memory::{AtomicU64, LineSlab, LineWords, Ordering, fence};
 
 /// One step of the version in the state of a shard. The version is odd during a change.
 const VERSION_STEP: u64 = 1 << u32::BITS;
@@ -29,25 +24,6 @@ pub(super) struct ShardLines {
     states: Box<[AtomicU64]>,
 }
 
-/// A mapping of its own, because the allocator might write to all its pages at once.
-struct LineSlab(MmapRaw);
-
-impl LineSlab {
-    fn new(lines: usize) -> Self {
-        let pages = MmapMut::map_anon(lines * size_of::<LineWords>());
-        Self(pages.expect("cannot allocate memory for a table").into())
-    }
-
-    #[inline]
-    #[allow(unsafe_code, reason = "a mapping has no safe view as atomics")]
-    fn lines(&self) -> &[LineWords] {
-        let (start, len) = (self.0.as_mut_ptr(), self.0.len() / size_of::<LineWords>());
-        // SAFETY: The private mapping is zeroed, starts at a page, and lives as long as `self`.
-        // It is accessed only through these atomics.
-        unsafe { std::slice::from_raw_parts(start.cast(), len) }
-    }
-}
-
 impl ShardLines {
     pub(super) fn new(shards: usize) -> Self {
         Self { slabs: Default::default(), states: (0..shards).map(|_| AtomicU64::new(0)).collect() }
@@ -57,9 +33,7 @@ impl ShardLines {
     /// the page tables. They make a whole slab resident, so it must be used to at least a third.
     pub(super) fn expect_len(&self, len: usize) {
         for slab in 0..(len * 3 / 2).ilog2() as usize {
-            // Without huge pages, the table is only slower.
-            #[cfg(target_os = "linux")]
-            let _ = self.slab(slab).0.advise(memmap2::Advice::HugePage);
+            self.slab(slab).ask_for_huge_pages();
         }
     }
 

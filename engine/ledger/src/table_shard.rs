@@ -10,10 +10,11 @@
 //! line with several places rarely overflows.
 
 use std::marker::PhantomData;
-use std::sync::atomic::Ordering::Relaxed;
 
 use crate::hash_key::HashKey;
-use crate::shard_lines::{LINE_WORDS, LineWords, ShardLines};
+use crate::shard_lines::ShardLines;
+use crate::table_memory::Ordering::Relaxed;
+use crate::table_memory::{LINE_WORDS, LineWords};
 
 /// An entry of a table. It has one word if a line has 8 entries, and two if it has 4.
 pub(super) trait TableEntry: Copy {

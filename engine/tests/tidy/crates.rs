@@ -19,7 +19,7 @@ const UNSAFE_FILES: &[(&str, &str)] = &[
         "engine/launcher/src/lib.rs",
         "between fork and exec, a child requests a signal for the death of its parent",
     ),
-    ("engine/ledger/src/shard_lines.rs", "mapped pages as the atomic words of a table"),
+    ("engine/ledger/src/table_memory.rs", "mapped pages as the atomic words of a table"),
     ("fuzz/src/allocations.rs", "an allocator that counts allocations, only for the fuzz targets"),
 ];
 

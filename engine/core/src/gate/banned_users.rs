@@ -12,7 +12,7 @@
 use std::fmt;
 use std::hash::BuildHasher;
 use std::sync::Arc;
-use std::sync::atomic::{AtomicU32, AtomicU64, AtomicUsize, Ordering, fence};
+use std::sync::atomic::{AtomicUsize, Ordering};
 
 use arc_swap::ArcSwap;
 use prefetch_index::prefetch_index;
@@ -20,6 +20,7 @@ use sluice_protocol::ban::BanTerms;
 use sluice_protocol::response::LedgerPosition;
 use sluice_protocol::{Answer, UserId};
 
+use super::ban_place::{BanPlace, PublishedBan};
 use crate::hash_key::HashKey;
 
 /// The table has 2 to the power of `SHARD_BITS` shards, and only one shard grows at a time. With a
@@ -161,57 +162,6 @@ struct BanShard {
     len: AtomicUsize,
 }
 
-/// A ban that the ledger had at the log index `index`, which is never 0.
-#[derive(Clone, Copy, Debug, Default)]
-struct PublishedBan {
-    user: UserId,
-    until_ms: u64,
-    reason: u32,
-    index: u64,
-}
-
-/// A place for one ban. It is a seqlock whose readers do not wait: see [`super::seqlock`] for the
-/// memory orderings.
-#[derive(Default)]
-#[repr(align(32))]
-struct BanPlace {
-    /// Odd while the writer changes the other fields.
-    version: AtomicU32,
-    reason: AtomicU32,
-    user: AtomicU64,
-    until_ms: AtomicU64,
-    /// 0 if the place is free.
-    index: AtomicU64,
-}
-
-impl BanPlace {
-    /// The ban in this place. `None` if the place is free, or the writer is changing it.
-    #[inline]
-    fn read(&self) -> Option<PublishedBan> {
-        let version = self.version.load(Ordering::Acquire);
-        let ban = PublishedBan {
-            user: UserId(self.user.load(Ordering::Relaxed)),
-            until_ms: self.until_ms.load(Ordering::Relaxed),
-            reason: self.reason.load(Ordering::Relaxed),
-            index: self.index.load(Ordering::Relaxed),
-        };
-        fence(Ordering::Acquire);
-        let is_whole = version.is_multiple_of(2) && self.version.load(Ordering::Relaxed) == version;
-        (is_whole && ban.index != 0).then_some(ban)
-    }
-
-    fn write(&self, ban: Option<PublishedBan>) {
-        let (ban, version) = (ban.unwrap_or_default(), self.version.load(Ordering::Relaxed));
-        self.version.store(version.wrapping_add(1), Ordering::Relaxed);
-        fence(Ordering::Release);
-        self.user.store(ban.user.0, Ordering::Relaxed);
-        self.until_ms.store(ban.until_ms, Ordering::Relaxed);
-        self.reason.store(ban.reason, Ordering::Relaxed);
-        self.index.store(ban.index, Ordering::Relaxed);
-        self.version.store(version.wrapping_add(2), Ordering::Release);
-    }
-}
-
 /// The place at which the search for this hash starts.
 #[inline]
 fn home(places: &[BanPlace], hash: u64) -> usize {
@@ -232,7 +182,7 @@ fn find(places: &[BanPlace], hash: u64, user: UserId) -> Result<(usize, Publishe
     Err(at)
 }
 
-#[cfg(all(test, not(loom)))]
+#[cfg(test)]
 mod tests {
     use std::collections::BTreeMap;
 

@@ -12,12 +12,13 @@
 //!
 //! The folder also contains the state that the replica publishes: [`ProductStateCell`],
 //! [`AppliedCell`], the bans, and the buckets of the rate limits. All of it
-//! is lock-free and has no `unsafe` code. `tests/gate_loom.rs` checks the tokens and the cells
-//! with loom.
+//! is lock-free and has no `unsafe` code. The test `interleavings` checks the tokens and the
+//! seqlocks with loom.
 //!
 //! Deliberately not here: refusing and deferring requests (`frontend`), and opening and shutting
 //! the gate (`replica`).
 
+mod ban_place;
 mod banned_users;
 mod lent_tokens;
 mod product_rules;
@@ -25,7 +26,6 @@ pub mod product_state;
 mod published_line;
 mod rate_buckets;
 pub mod seqlock;
-mod sync;
 pub mod tokens;
 
 use std::fmt;
@@ -107,12 +107,19 @@ impl Gate {
     }
 }
 
-#[cfg(all(test, not(loom)))]
+#[cfg(test)]
 mod tests {
     use super::*;
 
     fn state_cell() -> Arc<ProductStateCell> {
         Arc::new(ProductStateCell::new(PublishedProductState::default()))
+    }
+
+    #[test]
+    fn units_are_distributed_evenly_and_the_first_stripes_get_the_remainder() {
+        assert_eq!(Tokens::new(3, Some(10)).shares(), [3, 3, 2, 2]);
+        assert_eq!(Tokens::new(4, Some(2)).shares(), [1, 1, 0, 0]);
+        assert_eq!(Tokens::new(0, Some(7)).shares(), [7]);
     }
 
     #[test]

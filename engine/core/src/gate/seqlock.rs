@@ -14,7 +14,7 @@
 
 use std::array;
 
-use super::sync::{AtomicU64, Ordering, fence, spin_loop};
+use crate::sync::{AtomicU64, Ordering, fence, spin_loop};
 
 /// `N` words with a version. There is one writer and any number of readers, and neither waits for
 /// the other.

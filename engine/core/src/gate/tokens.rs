@@ -34,7 +34,7 @@
 
 use crossbeam_utils::CachePadded;
 
-use super::sync::{AtomicU64, Ordering, fence};
+use crate::sync::{AtomicU64, Ordering, fence};
 
 /// The striped token counters of one product. Any thread may call any method.
 #[derive(Debug)]
@@ -129,6 +129,12 @@ impl Tokens {
         self.debt.load(Ordering::Relaxed)
     }
 
+    /// The number of tokens in each stripe.
+    #[cfg(test)]
+    pub(super) fn shares(&self) -> Vec<u64> {
+        self.stripes.iter().map(|stripe| stripe.load(Ordering::Relaxed)).collect()
+    }
+
     fn is_unlimited(&self) -> bool {
         self.stripes.is_empty()
     }
@@ -201,20 +207,5 @@ fn take_between(counter: &AtomicU64, least: u64, most: u64) -> u64 {
             Ok(_) => return taken,
             Err(actual) => current = actual,
         }
-    }
-}
-
-#[cfg(all(test, not(loom)))]
-mod tests {
-    use super::*;
-
-    #[test]
-    fn units_are_distributed_evenly_and_the_first_stripes_get_the_remainder() {
-        let shares = |tokens: &Tokens| -> Vec<u64> {
-            tokens.stripes.iter().map(|stripe| stripe.load(Ordering::Relaxed)).collect()
-        };
-        assert_eq!(shares(&Tokens::new(3, Some(10))), [3, 3, 2, 2]);
-        assert_eq!(shares(&Tokens::new(4, Some(2))), [1, 1, 0, 0]);
-        assert_eq!(shares(&Tokens::new(0, Some(7))), [7]);
     }
 }

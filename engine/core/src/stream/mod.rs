@@ -27,6 +27,8 @@ mod pool_deliveries;
 mod pools;
 mod queue_position;
 mod recent_events;
+#[cfg(test)]
+mod tests;
 
 use std::sync::Arc;
 

@@ -1,6 +1,6 @@
 //! Compares the gate with simple models, and tests it with real threads and large numbers.
 //!
-//! Deliberately not here: interleavings and memory orderings, which `tests/gate_loom.rs` explores.
+//! Deliberately not here: interleavings and memory orderings, which `tests/interleavings` explores.
 
 use std::hash::BuildHasher;
 use std::sync::atomic::{AtomicBool, Ordering};

@@ -9,14 +9,12 @@
 mod mutants;
 mod support;
 
-#[cfg(not(loom))]
 mod access;
 mod baskets;
 mod clocks;
 mod digests;
 mod follower_reads;
 mod full_disk;
-#[cfg(not(loom))]
 mod gate;
 mod hand_over;
 mod hostile_peers;

@@ -1,7 +1,7 @@
 //! Tests with ids that a malicious client has chosen to collide. They compare two ledgers with
 //! different hash keys.
 //!
-//! Deliberately not here: the hash tables of the ledger, which `src/tests.rs` tests.
+//! Deliberately not here: the hash tables of the ledger, which `src/tests/chosen_keys.rs` tests.
 
 use sluice_ledger::Ledger;
 use sluice_ledger::command::{CancelCommand, CommandBatch, PutProductCommand};

@@ -3,7 +3,7 @@
 //!
 //! The tests count moved rows instead of measuring time. A table moves rows when it grows, and this
 //! delays the log entry that is being applied. Deliberately not here: the filters (`nodes/gate.rs`)
-//! and the hash table alone (tested in its own file).
+//! and the hash table alone (`src/tests/sharded_table.rs`).
 
 use sluice_ledger::Ledger;
 use sluice_ledger::command::{CancelCommand, CommandBatch, PutProductCommand, ReserveCommand};

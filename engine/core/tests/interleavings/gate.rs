@@ -1,75 +1,14 @@
-//! Tests of the gate with loom. For small scenarios, loom explores all thread interleavings and all
-//! values that a relaxed load may return.
-//!
-//! ```text
-//! RUSTFLAGS="--cfg loom" cargo test -p sluice-core --test gate_loom --release
-//! ```
-//!
-//! The tests require that `gate/sync.rs` passes loom's atomics to the gate. Scenarios with three
-//! threads are explored with up to [`PREEMPTIONS`] preemptions, and those with two threads without
-//! a limit.
-//!
-//! Each scenario with two threads runs twice, with a different thread starting first. The reason is
-//! a limitation of loom 0.7: it remembers only the last access to an atomic. Suppose that thread A
-//! loads a word, and then thread B loads it and stores to it. Loom has forgotten the load of A when
-//! B stores, so it does not try the order in which A loads after the store. The run in which B
-//! starts first covers this order.
-//!
-//! Deliberately not here: the product table, whose atomics are not loom's, and scenarios with many
-//! operations (`tests/nodes/gate.rs`).
+//! The tokens of the gate, and the seqlocks in which the replica publishes the applied index, the
+//! states of products, and the bans.
 
-#![cfg(loom)]
+use std::rc::Rc;
 
-use std::sync::Arc;
+use sluice_protocol::UserId;
 
-use loom::model::Builder;
-use loom::thread::{self, JoinHandle};
-use sluice_core::gate::seqlock::Seqlock;
-use sluice_core::gate::{AppliedCell, AppliedPosition, Tokens};
-
-/// Most concurrency bugs need at most two preemptions. The third adds some safety.
-const PREEMPTIONS: usize = 3;
-
-/// Explores a scenario with two threads, with each of them starting first.
-fn explore(scenario: impl Fn(bool) + Copy + Sync + Send + 'static) {
-    for swapped in [false, true] {
-        loom::model(move || scenario(swapped));
-    }
-}
-
-/// Explores a scenario with three threads.
-fn explore_bounded(scenario: impl Fn() + Sync + Send + 'static) {
-    let mut builder = Builder::new();
-    builder.preemption_bound = Some(PREEMPTIONS);
-    builder.check(scenario);
-}
-
-/// Runs `one` and `other` at the same time, and returns their results. `swapped` selects which of
-/// them runs on the current thread, and so starts first.
-fn race<T: Send + Sync + 'static, A: 'static, B: 'static>(
-    swapped: bool,
-    shared: &Arc<T>,
-    one: impl FnOnce(&T) -> A + 'static,
-    other: impl FnOnce(&T) -> B + 'static,
-) -> (A, B) {
-    if swapped {
-        let one = spawn_with(shared, one);
-        let other = other(shared);
-        (one.join().expect("loom reports panics itself"), other)
-    } else {
-        let other = spawn_with(shared, other);
-        let one = one(shared);
-        (one, other.join().expect("loom reports panics itself"))
-    }
-}
-
-fn spawn_with<T: Send + Sync + 'static, R: 'static>(
-    shared: &Arc<T>,
-    operation: impl FnOnce(&T) -> R + 'static,
-) -> JoinHandle<R> {
-    let shared = Arc::clone(shared);
-    thread::spawn(move || operation(&shared))
-}
+use crate::ban_place::{BanPlace, PublishedBan};
+use crate::explorer::{explore, explore_bounded, explore_long, race, spawn_with};
+use crate::seqlock::Seqlock;
+use crate::tokens::Tokens;
 
 /// Checks the invariants of a gate that no thread is using: no unit was created or lost, tokens and
 /// debt do not exist at the same time, and every stripe can reach all units. `balance` is the
@@ -89,7 +28,7 @@ fn assert_sound(tokens: &Tokens, balance: i64) {
 #[test]
 fn two_takes_of_the_last_unit() {
     explore(|swapped| {
-        let tokens = Arc::new(Tokens::new(2, Some(1)));
+        let tokens = Rc::new(Tokens::new(2, Some(1)));
         let (one, other) =
             race(swapped, &tokens, |tokens| tokens.try_take(0, 1), |tokens| tokens.try_take(1, 1));
         assert!(one ^ other, "exactly one thread gets the only unit");
@@ -100,7 +39,7 @@ fn two_takes_of_the_last_unit() {
 #[test]
 fn two_takes_of_all_units_of_two_stripes() {
     explore(|swapped| {
-        let tokens = Arc::new(Tokens::new(2, Some(2)));
+        let tokens = Rc::new(Tokens::new(2, Some(2)));
         let (one, other) =
             race(swapped, &tokens, |tokens| tokens.try_take(0, 2), |tokens| tokens.try_take(1, 2));
         assert!(!(one && other), "two units were sold twice");
@@ -112,7 +51,7 @@ fn two_takes_of_all_units_of_two_stripes() {
 #[test]
 fn a_small_take_beside_a_failing_large_one() {
     explore(|swapped| {
-        let tokens = Arc::new(Tokens::new(2, Some(2)));
+        let tokens = Rc::new(Tokens::new(2, Some(2)));
         let (small, large) =
             race(swapped, &tokens, |tokens| tokens.try_take(0, 1), |tokens| tokens.try_take(1, 2));
         assert_sound(&tokens, 2 - i64::from(small) - 2 * i64::from(large));
@@ -122,7 +61,7 @@ fn a_small_take_beside_a_failing_large_one() {
 #[test]
 fn a_take_and_a_return() {
     explore(|swapped| {
-        let tokens = Arc::new(Tokens::new(2, Some(1)));
+        let tokens = Rc::new(Tokens::new(2, Some(1)));
         let (taken, ()) =
             race(swapped, &tokens, |tokens| tokens.try_take(0, 2), |tokens| tokens.put_back(1, 1));
         assert_sound(&tokens, 2 - 2 * i64::from(taken));
@@ -132,7 +71,7 @@ fn a_take_and_a_return() {
 #[test]
 fn a_debit_and_a_return() {
     explore(|swapped| {
-        let tokens = Arc::new(Tokens::new(2, Some(0)));
+        let tokens = Rc::new(Tokens::new(2, Some(0)));
         race(swapped, &tokens, |tokens| tokens.debit(1), |tokens| tokens.put_back(1, 1));
         assert_sound(&tokens, 0);
     });
@@ -143,7 +82,7 @@ fn a_debit_and_a_return() {
 #[test]
 fn two_debits_and_a_return() {
     explore_bounded(|| {
-        let tokens = Arc::new(Tokens::new(2, Some(1)));
+        let tokens = Rc::new(Tokens::new(2, Some(1)));
         let return_thread = spawn_with(&tokens, |tokens| tokens.put_back(1, 1));
         let debit_thread = spawn_with(&tokens, |tokens| tokens.debit(1));
         tokens.debit(1);
@@ -156,7 +95,7 @@ fn two_debits_and_a_return() {
 #[test]
 fn a_debit_and_two_returns() {
     explore_bounded(|| {
-        let tokens = Arc::new(Tokens::new(2, Some(0)));
+        let tokens = Rc::new(Tokens::new(2, Some(0)));
         let first = spawn_with(&tokens, |tokens| tokens.put_back(0, 2));
         let second = spawn_with(&tokens, |tokens| tokens.put_back(1, 1));
         tokens.debit(2);
@@ -169,7 +108,7 @@ fn a_debit_and_two_returns() {
 #[test]
 fn a_debit_a_return_and_a_take() {
     explore_bounded(|| {
-        let tokens = Arc::new(Tokens::new(2, Some(1)));
+        let tokens = Rc::new(Tokens::new(2, Some(1)));
         let return_thread = spawn_with(&tokens, |tokens| tokens.put_back(1, 1));
         let take_thread = spawn_with(&tokens, |tokens| tokens.try_take(0, 1));
         tokens.debit(1);
@@ -182,7 +121,7 @@ fn a_debit_a_return_and_a_take() {
 #[test]
 fn a_debit_beside_two_takes_of_all_units() {
     explore_bounded(|| {
-        let tokens = Arc::new(Tokens::new(2, Some(2)));
+        let tokens = Rc::new(Tokens::new(2, Some(2)));
         let first = spawn_with(&tokens, |tokens| tokens.try_take(0, 2));
         let second = spawn_with(&tokens, |tokens| tokens.try_take(1, 2));
         tokens.debit(1);
@@ -195,14 +134,13 @@ fn a_debit_beside_two_takes_of_all_units() {
 #[test]
 fn a_reader_of_the_index_finds_the_units_that_were_returned_before() {
     explore(|swapped| {
-        let shared =
-            Arc::new((Tokens::new(2, Some(0)), AppliedCell::new(AppliedPosition::default())));
-        let replica = |(tokens, applied): &(Tokens, AppliedCell)| {
+        let shared = Rc::new((Tokens::new(2, Some(0)), Seqlock::new([0])));
+        let replica = |(tokens, applied): &(Tokens, Seqlock<1>)| {
             tokens.put_back(1, 1);
-            applied.publish(AppliedPosition { index: 1, time_ms: 1 });
+            applied.publish([1]);
         };
-        let net = |(tokens, applied): &(Tokens, AppliedCell)| {
-            if applied.read().index == 1 {
+        let net = |(tokens, applied): &(Tokens, Seqlock<1>)| {
+            if applied.read() == [1] {
                 assert!(
                     tokens.try_take(0, 1),
                     "the tokens must be visible before the applied index"
@@ -216,7 +154,7 @@ fn a_reader_of_the_index_finds_the_units_that_were_returned_before() {
 #[test]
 fn a_seqlock_never_shows_a_torn_pair() {
     explore(|swapped| {
-        let cell = Arc::new(Seqlock::new([0, 0]));
+        let cell = Rc::new(Seqlock::new([0, 0]));
         let write =
             |cell: &Seqlock<2>| (1..=3).for_each(|version| cell.publish([version, version]));
         let read = |cell: &Seqlock<2>| {
@@ -228,5 +166,41 @@ fn a_seqlock_never_shows_a_torn_pair() {
         };
         race(swapped, &cell, write, read);
         assert_eq!(cell.read(), [3, 3]);
+    });
+}
+
+/// A ban with this number in each field.
+fn ban(number: u32) -> PublishedBan {
+    let wide = u64::from(number);
+    PublishedBan { user: UserId(wide), until_ms: wide, reason: number, index: wide }
+}
+
+#[test]
+fn a_place_never_shows_parts_of_two_bans() {
+    explore_long(2, |swapped| {
+        let place = Rc::new(BanPlace::default());
+        place.write(Some(ban(1)));
+        let replace = |place: &BanPlace| place.write(Some(ban(2)));
+        let ((), found) = race(swapped, &place, replace, BanPlace::read);
+        assert!([None, Some(ban(1)), Some(ban(2))].contains(&found), "{found:?}");
+        assert_eq!(place.read(), Some(ban(2)));
+    });
+}
+
+#[test]
+fn a_reader_of_the_index_finds_no_ban_that_was_removed_before() {
+    explore_long(2, |swapped| {
+        let shared = Rc::new((BanPlace::default(), Seqlock::new([1])));
+        shared.0.write(Some(ban(1)));
+        let replica = |(place, applied): &(BanPlace, Seqlock<1>)| {
+            place.write(None);
+            applied.publish([2]);
+        };
+        let net = |(place, applied): &(BanPlace, Seqlock<1>)| {
+            if applied.read() == [2] {
+                assert_eq!(place.read(), None);
+            }
+        };
+        race(swapped, &shared, replica, net);
     });
 }
