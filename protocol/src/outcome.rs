@@ -25,6 +25,7 @@ mod access;
 mod count_report;
 mod declaration;
 mod details;
+mod hold_outcome;
 mod invalid_field;
 mod products;
 mod reservations;
@@ -37,11 +38,12 @@ pub use self::count_report::CountReport;
 #[doc(hidden)]
 pub use self::declaration::{Outcome, ReceivedAnswer};
 pub use self::details::{Detailed, OutcomeDetails};
+pub use self::hold_outcome::HoldOutcome;
 pub use self::invalid_field::InvalidField;
 pub use self::products::{
     DeadLetterOutcome, DrawsOutcome, GroupOutcome, LimitsOutcome, PutProductOutcome, RetireOutcome,
     ReturnOutcome, SealOutcome, StockChangeOutcome,
 };
 pub use self::reservations::{
-    CancelOutcome, ConfirmOutcome, ExtendOutcome, HoldOutcome, ReserveOutcome, Resolution,
+    CancelOutcome, ConfirmOutcome, ExtendOutcome, ReserveOutcome, Resolution,
 };

@@ -9,9 +9,9 @@ use sluice_protocol::{ProductId, ProductKey, ReservationId};
 use zerocopy::little_endian::{U32, U64, U128};
 use zerocopy::{FromBytes, Immutable, IntoBytes, KnownLayout, Unaligned};
 
-use super::encoding::{RECORD_LEN, parse};
 use super::error::StatementIntegrityError;
 use super::purchases::{PURCHASE, PurchaseRecord, StatementPurchase};
+use super::record::{RECORD_LEN, parse};
 use super::returns::{RETIRED, RETURN, RETURNED, ReturnRecord, StatementReturn};
 
 /// A part of the texts of the next record that has another kind.

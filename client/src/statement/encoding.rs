@@ -25,10 +25,9 @@ use super::entry::StatementEntry;
 use super::error::StatementIntegrityError;
 use super::merge::{ProductTotals, StatementTotals};
 use super::purchases::{PURCHASE, PurchaseRecord};
+pub use super::record::RECORD_LEN;
+use super::record::parse;
 use super::returns::ReturnRecord;
-
-/// The size of each record in bytes.
-pub const RECORD_LEN: usize = 64;
 
 const MAGIC: [u8; 8] = *b"SLUSTMT1";
 const MAGIC_DETAILED: [u8; 8] = *b"SLUSTMT2";
@@ -397,10 +396,6 @@ fn read_record(source: &mut impl Read) -> Result<[u8; RECORD_LEN], StatementInte
         }
         Err(error) => Err(error.into()),
     }
-}
-
-pub(super) fn parse<T: FromBytes + Unaligned>(bytes: &[u8; RECORD_LEN]) -> T {
-    T::read_from_bytes(bytes).expect("each record type has RECORD_LEN bytes")
 }
 
 fn parse_header(

@@ -22,6 +22,7 @@ mod entry;
 mod error;
 mod merge;
 mod purchases;
+mod record;
 mod returns;
 #[cfg(test)]
 mod tests;

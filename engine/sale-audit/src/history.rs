@@ -18,8 +18,9 @@ use std::collections::{BTreeMap, HashMap};
 
 use sluice_client::{ProductId, ReservationId, ReservationState, Status, UserId};
 
-use super::checks::{Findings, answers_of, hold_of, product_label};
+use super::answers::{answers_of, hold_of};
 use super::final_state::{FinalReservation, FinalState};
+use super::findings::{Findings, product_label};
 use super::outcome_claim::OutcomeClaim;
 use super::{AuditLog, AuditedAnswer, AuditedRequest, RequestIndex, RequestPurpose};
 

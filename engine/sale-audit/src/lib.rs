@@ -14,13 +14,16 @@
 //! - [`AuditLog`]: the recorded requests and answers; [`outcome_claim`]: what an answer claims
 //! - [`RecordingClient`]: calls through the client crate, recorded in an audit log
 //! - `checks`: the answers about one id; `history`: all events in the order of their sequences
+//! - `answers`: finds the answers about an id for both; [`Findings`]: what they have found
 //!
 //! Deliberately not here: what the clients of a sale do. The demo and the crash test decide that.
 //!
 //! This crate is internal to Sluice. Its Rust API promises nothing, and can change in any release.
 
+mod answers;
 mod checks;
 mod final_state;
+mod findings;
 mod history;
 pub mod outcome_claim;
 mod recording_client;
@@ -31,8 +34,8 @@ use std::collections::BTreeMap;
 
 use sluice_client::{LedgerPosition, ProductId, ReservationId, UserId};
 
-pub use checks::{Contradiction, Findings, ProductFinding};
 pub use final_state::{FinalProduct, FinalReservation, FinalState, read_final_state};
+pub use findings::{Contradiction, Findings, ProductFinding};
 pub use outcome_claim::OutcomeClaim;
 pub use recording_client::RecordingClient;
 

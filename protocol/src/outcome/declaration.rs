@@ -13,7 +13,7 @@
 
 use std::time::Duration;
 
-use super::HoldOutcome;
+use super::hold_outcome::HoldOutcome;
 use crate::line::{LinePhase, Place, SignedReply, WaitStage, WishObstacle};
 use crate::report::Report;
 use crate::response::LedgerPosition;

@@ -3,35 +3,13 @@
 use std::time::Duration;
 
 use super::declaration::outcomes;
+use super::hold_outcome::HoldOutcome;
 use crate::report::ReportStatus as Is;
 use crate::report::{refusal, success};
 use crate::response::LedgerPosition;
 use crate::sale::RateScope;
 use crate::ticket::TicketFault;
 use crate::{ReservationId, ReservationState as State, Status, Status::*};
-
-/// How a hold ended.
-#[derive(Clone, Copy, Debug, PartialEq, Eq)]
-pub enum HoldOutcome {
-    /// The units were sold.
-    Confirmed,
-    /// The reservation was cancelled.
-    Cancelled,
-    /// The hold expired. A late confirm may still sell the units, so cancel the reservation before
-    /// you refund its payment.
-    Expired,
-}
-
-#[doc(hidden)]
-impl From<HoldOutcome> for Is {
-    fn from(outcome: HoldOutcome) -> Self {
-        match outcome {
-            HoldOutcome::Confirmed => Self::Confirmed,
-            HoldOutcome::Cancelled => Self::Cancelled,
-            HoldOutcome::Expired => Self::Expired,
-        }
-    }
-}
 
 outcomes! {
     /// The outcome of a request to reserve units.

@@ -9,13 +9,15 @@ use std::sync::Arc;
 
 use sluice_protocol::consumer_request::{DeadLetterItem, FetchItem, QueryStreamItem};
 use sluice_protocol::event::partition_of;
+use sluice_protocol::pool::TakeItem;
 use sluice_protocol::text::TextList;
 use sluice_protocol::{Answer, RefusedField, Status};
 
-use super::pool_requests::WaitingTake;
 use super::{BUSY_RETRY_MS, FrameReply, Frontend, ReplyTarget};
 use crate::request::ReplyItems;
-use crate::stream::{EventBlock, EventFetch, FetchProgress, QueuePositions, SelectedEvents};
+use crate::stream::{
+    EventBlock, EventFetch, FetchProgress, QueuePositions, SelectedEvents, WorkerName,
+};
 use crate::time::Moment;
 
 /// The maximum number of fetches that wait in one frontend at the same time. Further ones are
@@ -78,6 +80,17 @@ struct WaitingFetch {
     /// The first sequence that the fetch needs from the event files. `None` if it waits for new
     /// events.
     file_sequence: Option<u64>,
+}
+
+/// A request of a pool's worker that waits for new events.
+#[derive(Debug)]
+pub(super) struct WaitingTake {
+    pub(super) target: ReplyTarget,
+    pub(super) item: TakeItem,
+    pub(super) worker: WorkerName,
+    pub(super) deadline_ms: u64,
+    /// The last sequence of the stream and the time at the last attempt.
+    pub(super) tried_at: (u64, u64),
 }
 
 /// The fetches and time lookups of one frontend that are not answered yet, and the events that were

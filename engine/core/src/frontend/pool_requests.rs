@@ -12,7 +12,7 @@ use sluice_protocol::pool::{
 use sluice_protocol::response::LedgerPosition;
 use sluice_protocol::{Answer, RefusedField};
 
-use super::event_fetches::FETCHES_MAX;
+use super::event_fetches::{FETCHES_MAX, WaitingTake};
 use super::pending_frames::NewFrame;
 use super::{
     BUSY_RETRY_MS, EventFileRead, EventFileReadFailure, FrameReply, Frontend, ReplyTarget,
@@ -20,17 +20,6 @@ use super::{
 use crate::request::ReplyItems;
 use crate::stream::{PoolDeliveries, PoolShortage, SelectedEvents, WorkerName};
 use crate::time::Moment;
-
-/// A request for new events.
-#[derive(Debug)]
-pub(super) struct WaitingTake {
-    target: ReplyTarget,
-    item: TakeItem,
-    worker: WorkerName,
-    deadline_ms: u64,
-    /// The last sequence of the stream and the time at the last attempt.
-    tried_at: (u64, u64),
-}
 
 /// The first sequence of a read of the event files, and why it has failed.
 type FailedRead = Option<(u64, EventFileReadFailure)>;

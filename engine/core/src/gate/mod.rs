@@ -26,6 +26,7 @@ pub mod product_state;
 mod published_line;
 mod rate_buckets;
 pub mod seqlock;
+mod state_cells;
 pub mod tokens;
 
 use std::fmt;
@@ -37,9 +38,10 @@ use sluice_protocol::ProductId;
 pub use banned_users::BannedUsers;
 pub use lent_tokens::LentTokens;
 pub(crate) use product_rules::{ProductRules, PublishedSale};
-pub use product_state::{AppliedCell, AppliedPosition, ProductStateCell, PublishedProductState};
+pub use product_state::PublishedProductState;
 pub(crate) use published_line::{PublishedLine, PublishedLines};
 pub use rate_buckets::{BucketEmpty, SaleBucket, UserBucket, UserBuckets};
+pub use state_cells::{AppliedCell, AppliedPosition, ProductStateCell};
 pub use tokens::Tokens;
 
 use crate::hash_key::HashKey;

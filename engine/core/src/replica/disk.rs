@@ -2,11 +2,13 @@
 
 pub use sluice_ledger::log_entry::{EntryKind, LogEntry};
 
-use super::membership::CLUSTER_MEMBERS_MAX;
-
 /// Upper limit for terms, indexes, node ids and boot counters. Log stores cannot store much larger
 /// numbers, and no cluster reaches this limit within a thousand years.
 pub const COUNT_MAX: u64 = 1 << 62;
+
+/// Maximum number of voters and learners in a cluster. Each node keeps connections to all others,
+/// and a learner costs the leader as much as a voter.
+pub const CLUSTER_MEMBERS_MAX: usize = 32;
 
 /// The maximum number of removed nodes that a membership lists. If there are more, only the newest
 /// are listed: see [`Membership::was_removed`].

@@ -7,13 +7,10 @@ use protobuf::Message as _;
 use raft::prelude::{ConfChangeSingle, ConfChangeType, ConfChangeV2, ConfState};
 use thiserror::Error;
 
+pub use super::disk::CLUSTER_MEMBERS_MAX;
 use super::disk::{COUNT_MAX, EntryKind, LogEntry, Membership, REMOVED_MAX, SnapshotMeta};
 use super::recovery::RecoveredState;
 use crate::fault::mutant;
-
-/// Maximum number of voters and learners in a cluster. Each node keeps connections to all others,
-/// and a learner costs the leader as much as a voter.
-pub const CLUSTER_MEMBERS_MAX: usize = 32;
 
 /// A change of the membership.
 #[derive(Clone, Copy, Debug, PartialEq, Eq)]

@@ -2,8 +2,19 @@
 
 use super::peer::{Envelope, PeerIdentity, PeerMessage, SnapshotChunk};
 use super::peer_formats::PeerFormats;
-use super::snapshot_transfer::SnapshotChunkRead;
 use crate::formats::Formats;
+
+/// A read of a chunk of a snapshot file, to be sent to a peer.
+#[derive(Clone, Copy, Debug, PartialEq, Eq)]
+pub struct SnapshotChunkRead {
+    /// The node id of the peer.
+    pub to: u64,
+    /// The index of the snapshot.
+    pub index: u64,
+    /// Position in the file. The caller reads at most [`CHUNK_LEN`](super::CHUNK_LEN) bytes from
+    /// there.
+    pub offset: u64,
+}
 
 /// Messages to peers, and reads and writes of snapshot files, in the order in which the parts of
 /// the replica added them. Each message contains the identity of this process.

@@ -5,8 +5,9 @@ use bytes::Bytes;
 use raft::{SnapshotStatus, StateRole};
 
 use super::disk::SnapshotMeta;
+use super::outbox::SnapshotChunkRead;
 use super::peer::{PeerMessage, SnapshotFileId};
-use super::snapshot_transfer::{FinishedTransfer, SnapshotChunkRead};
+use super::snapshot_transfer::FinishedTransfer;
 use super::{Replica, ReplicaActions, StopReason};
 use crate::ledger::image::DIGEST_FORMAT;
 use crate::ledger::{Image, Ledger};

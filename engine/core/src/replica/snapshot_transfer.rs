@@ -16,7 +16,7 @@ use raft::SnapshotStatus;
 use raft::prelude::Message;
 
 use super::disk::SnapshotMeta;
-use super::outbox::ReplicaOutbox;
+use super::outbox::{ReplicaOutbox, SnapshotChunkRead};
 use super::peer::{PeerMessage, SnapshotChunk, SnapshotFileId};
 use super::ticks::ticks_for_ms;
 use crate::fault::mutant;
@@ -29,17 +29,6 @@ pub const CHUNK_LEN: usize = 64 * 1024;
 const RESEND_TICKS: u32 = ticks_for_ms(500);
 /// Ticks without an answer after which a transfer fails.
 const TRANSFER_TIMEOUT_TICKS: u32 = ticks_for_ms(4_000);
-
-/// A read of a chunk of a snapshot file, to be sent to a peer.
-#[derive(Clone, Copy, Debug, PartialEq, Eq)]
-pub struct SnapshotChunkRead {
-    /// The node id of the peer.
-    pub to: u64,
-    /// The index of the snapshot.
-    pub index: u64,
-    /// Position in the file. The caller reads at most [`CHUNK_LEN`] bytes from there.
-    pub offset: u64,
-}
 
 /// A snapshot that is being sent to a peer.
 #[derive(Debug)]

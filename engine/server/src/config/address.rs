@@ -6,6 +6,9 @@
 use std::io;
 use std::net::{Ipv6Addr, SocketAddr, ToSocketAddrs};
 
+use sluice_core::replica::membership::CLUSTER_MEMBERS_MAX;
+use sluice_protocol::limits::ADDRESS_MAX;
+
 /// Splits `host:port`. Returns `None` if the text does not have this form. The port may be 0.
 pub fn split_host_and_port(text: &str) -> Option<(&str, u16)> {
     let (host, port) = text.rsplit_once(':')?;
@@ -37,6 +40,24 @@ pub(super) fn look_up(text: &str) -> io::Result<SocketAddr> {
     let addresses: Vec<SocketAddr> = text.to_socket_addrs()?.collect();
     let first = addresses.iter().find(|address| address.is_ipv4()).or(addresses.first());
     first.copied().ok_or_else(|| io::Error::new(io::ErrorKind::NotFound, "it has no IP address"))
+}
+
+/// Parses `peers.list`. Returns the addresses in lower case and sorted, so that equal lists have
+/// equal texts.
+pub(super) fn parse_peer_list(text: &str) -> Option<String> {
+    let text = text.to_ascii_lowercase();
+    let words = text.split(|c: char| c == ',' || c.is_whitespace());
+    let mut list: Vec<_> = words.filter(|word| !word.is_empty()).map(without_scheme).collect();
+    list.sort_unstable();
+    let is_address = |entry: &&str| {
+        entry.len() <= ADDRESS_MAX
+            && split_host_and_port(entry).is_some_and(|(_, port)| port != 0)
+            && !entry.parse::<SocketAddr>().is_ok_and(|address| address.ip().is_unspecified())
+    };
+    let is_valid = (1..=CLUSTER_MEMBERS_MAX).contains(&list.len())
+        && list.iter().all(is_address)
+        && list.windows(2).all(|pair| pair[0] != pair[1]);
+    is_valid.then(|| list.join(","))
 }
 
 #[cfg(test)]

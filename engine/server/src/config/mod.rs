@@ -5,7 +5,7 @@
 //! 1. `source` reads the flags, the variables of the `environment`, and the file. Each of them
 //!    takes precedence over the later ones.
 //! 2. `value` parses the text into a typed value and checks its range, as declared in `settings`.
-//!    `address`, `peer_list` and `log_filter` parse their kinds of values.
+//!    `address` and `log_filter` parse their kinds of values.
 //! 3. `checks` finds values that contradict each other, and ports that lack protection.
 //! 4. `error` collects all errors, each with its key, its value, where it was set, and what is
 //!    allowed.

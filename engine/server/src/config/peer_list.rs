@@ -1,14 +1,12 @@
-//! Reads `peers.list` and the file of `peers.secret_file`, and finds a node's own entry.
+//! Finds a node's own entry in `peers.list`, and reads the file of `peers.secret_file`.
 
 use std::net::{SocketAddr, ToSocketAddrs, UdpSocket};
 use std::path::Path;
 
-use sluice_core::replica::membership::CLUSTER_MEMBERS_MAX;
 use sluice_input::{read_secret, read_text_file, trim};
-use sluice_protocol::limits::ADDRESS_MAX;
 
 use super::Config;
-use super::address::{split_host_and_port, without_scheme};
+use super::address::split_host_and_port;
 
 /// The minimum length of a secret. A shorter one could be guessed from a recorded handshake.
 const SECRET_LEN_MIN: usize = 32;
@@ -58,23 +56,6 @@ pub(crate) fn read_secret_lines(path: &Path) -> Result<Vec<String>, String> {
         "it must have 1 to {SECRETS_MAX} lines with a secret of at least {SECRET_LEN_MIN} \
          characters without spaces, such as the output of `openssl rand -hex 32`"
     ))
-}
-
-/// Returns the addresses in lower case and sorted, so that equal lists have equal texts.
-pub(super) fn parse_list(text: &str) -> Option<String> {
-    let text = text.to_ascii_lowercase();
-    let words = text.split(|c: char| c == ',' || c.is_whitespace());
-    let mut list: Vec<_> = words.filter(|word| !word.is_empty()).map(without_scheme).collect();
-    list.sort_unstable();
-    let is_address = |entry: &&str| {
-        entry.len() <= ADDRESS_MAX
-            && split_host_and_port(entry).is_some_and(|(_, port)| port != 0)
-            && !entry.parse::<SocketAddr>().is_ok_and(|address| address.ip().is_unspecified())
-    };
-    let is_valid = (1..=CLUSTER_MEMBERS_MAX).contains(&list.len())
-        && list.iter().all(is_address)
-        && list.windows(2).all(|pair| pair[0] != pair[1]);
-    is_valid.then(|| list.join(","))
 }
 
 /// Whether an entry can be that of a node with this listener, on any machine and with any DNS.

@@ -17,10 +17,9 @@ use sluice_protocol::DEFAULT_PORT;
 use sluice_protocol::limits::ADDRESS_MAX;
 use sluice_storage::wal::Backend;
 
-use super::address::{look_up, split_host_and_port, without_scheme};
+use super::address::{look_up, parse_peer_list, split_host_and_port, without_scheme};
 use super::error::SettingProblem;
 use super::log_filter::read_log_filter;
-use super::peer_list::parse_list;
 
 /// Units in bytes. The largest is first, so that the formatter finds the largest unit that divides
 /// a value.
@@ -177,7 +176,7 @@ impl SettingKind {
                 Ok(SettingValue::Text(AUTO.to_owned()))
             }
             Self::KeyPatterns => parse_key_patterns(text).ok_or_else(unreadable),
-            Self::PeerList => parse_list(text).map(SettingValue::Text).ok_or_else(unreadable),
+            Self::PeerList => parse_peer_list(text).map(SettingValue::Text).ok_or_else(unreadable),
             Self::HostNames => {
                 let names: Vec<&str> = text.split(',').map(trim).collect();
                 let is_name = |name: &&str| split_host_and_port(&format!("{name}:1")).is_some();

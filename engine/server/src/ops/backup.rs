@@ -25,8 +25,8 @@ use tokio::task::spawn_blocking;
 use super::bounded::TimeExtension;
 use super::dashboard::Dashboard;
 use super::guard::{self, OpsGuard};
-use super::server::error_response;
-use super::statement::{PIECE_LEN, PIECES_MAX, PieceSender, PieceStream, send};
+use super::paths::error_response;
+use super::pieces::{PIECE_LEN, PIECES_MAX, PieceSender, PieceStream, send};
 use crate::backup::source::{BackupContents, BackupSource};
 
 /// Maximum time for one backup. The node gives up much earlier if the client does not read.

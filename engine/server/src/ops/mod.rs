@@ -6,7 +6,8 @@
 //! - `guard`: checks the headers and the token of each request
 //! - `dashboard`: the page for operators, with its data and its changes
 //! - `statement`: the responses to auditors
-//! - `backup`: streams a backup
+//! - `backup`: streams a backup; `pieces`: how both send a long response
+//! - `paths`: the list of paths, and the response to an error
 //! - `reports`: receives and lists the reports of a shop
 //!
 //! Deliberately not here: the metrics themselves ([`crate::metrics`]).
@@ -16,6 +17,8 @@ mod bounded;
 mod dashboard;
 mod guard;
 pub mod metrics_port;
+mod paths;
+mod pieces;
 mod reports;
 pub mod server;
 mod statement;

@@ -8,7 +8,7 @@
 
 use std::io;
 use std::net::SocketAddr;
-use std::sync::{Arc, OnceLock};
+use std::sync::Arc;
 use std::thread::JoinHandle;
 
 use axum::Router;
@@ -30,7 +30,8 @@ use super::backup::BackupSourceSlot;
 use super::bounded::BoundedListener;
 use super::dashboard::Dashboard;
 use super::guard::{self, OpsGuard};
-use super::statement;
+use super::paths::{PATHS, error_response};
+use super::statement::{self, StatementBuilderSlot};
 use super::stream::OpsListener;
 use crate::backup::source::BackupSource;
 use crate::config::OpsConfig;
@@ -40,8 +41,6 @@ use crate::metrics::stats::Stats;
 use crate::metrics::{FrontMetrics, Metrics};
 use crate::statement::StatementBuilder;
 
-const PATHS: [&str; 8] =
-    ["/healthz", "/readyz", "/servez", "/metrics", "/stats", "/digest", "/statement", "/dashboard"];
 pub(super) const OPENMETRICS: &str = "application/openmetrics-text; version=1.0.0; charset=utf-8";
 
 /// Why the ops port could not be opened.
@@ -81,17 +80,13 @@ pub struct OpsServer {
     backup_source: BackupSourceSlot,
 }
 
-/// The builder of stock statements. It is empty until the node has loaded its state.
-type StatementBuilderSlot = Arc<OnceLock<Arc<StatementBuilder>>>;
-
 /// The state that all HTTP handlers of the ops port share.
 #[derive(Clone, Debug)]
-pub(super) struct OpsState {
+struct OpsState {
     guard: OpsGuard,
     registry: Arc<Registry>,
     metrics: Arc<Metrics>,
     health: Arc<NodeHealth>,
-    pub(super) statement_builder: StatementBuilderSlot,
 }
 
 impl OpsServer {
@@ -210,7 +205,7 @@ fn router(
         OpsScope::Front => Box::new(FrontMetrics(Arc::clone(&metrics))),
     });
     let registry = Arc::new(registry);
-    let state = OpsState { guard: guard.clone(), registry, metrics, health, statement_builder };
+    let state = OpsState { guard: guard.clone(), registry, metrics, health };
     let needs = |permission| from_fn_with_state((guard.clone(), permission), guard::require);
     // A statement names the user of each reservation, as the whole event stream does.
     let read_all_events = Permission::Consume(ALL_GROUPS);
@@ -218,8 +213,18 @@ fn router(
         OpsScope::Member => Router::new()
             .merge(super::reports::routes(&guard))
             .route(PATHS[4], get(stats).route_layer(needs(Permission::Observe)))
-            .route(PATHS[5], get(statement::digest).route_layer(needs(Permission::Observe)))
-            .route(PATHS[6], get(statement::statement).route_layer(needs(read_all_events)))
+            .route(
+                PATHS[5],
+                get(statement::digest)
+                    .with_state(Arc::clone(&statement_builder))
+                    .route_layer(needs(Permission::Observe)),
+            )
+            .route(
+                PATHS[6],
+                get(statement::statement)
+                    .with_state(statement_builder)
+                    .route_layer(needs(read_all_events)),
+            )
             .merge(super::backup::routes(&guard, backup_source, dashboard))
             .merge(dashboard.router())
             .fallback(unknown_path),
@@ -302,10 +307,6 @@ async fn unknown_front_path(uri: Uri) -> Response {
 
 async fn method_not_allowed() -> Response {
     error_response(StatusCode::METHOD_NOT_ALLOWED, "this path does not allow this method")
-}
-
-pub(super) fn error_response(status: StatusCode, error: &str) -> Response {
-    (status, Json(json!({ "error": error, "paths": PATHS }))).into_response()
 }
 
 /// Closes the connection after one response, so that the limits of the connection apply to one

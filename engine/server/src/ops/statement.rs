@@ -6,17 +6,13 @@
 //! Deliberately not here: the contents of stock statements ([`crate::statement`]).
 
 use std::io;
-use std::pin::Pin;
-use std::sync::Arc;
-use std::task::{Context, Poll};
-use std::time::{Duration, Instant};
+use std::sync::{Arc, OnceLock};
+use std::time::Duration;
 
 use axum::body::Body;
 use axum::extract::{ConnectInfo, State};
 use axum::http::{StatusCode, Uri, header};
 use axum::response::{IntoResponse, Json, Response};
-use bytes::Bytes;
-use futures_core::Stream;
 use percent_encoding::percent_decode_str;
 use serde_json::json;
 use sluice_client::statement::encoding::StatementWriter;
@@ -25,7 +21,8 @@ use sluice_protocol::text::TextFields;
 use tokio::sync::{OwnedSemaphorePermit, mpsc, oneshot};
 
 use super::bounded::TimeExtension;
-use super::server::{OpsState, error_response};
+use super::paths::error_response;
+use super::pieces::{PIECE_LEN, PIECES_MAX, PieceSender, PieceStream, send};
 use crate::first_release;
 use crate::statement::digest::StatementDigest;
 use crate::statement::{
@@ -42,23 +39,15 @@ const WAIT_AFTER_INPUT_END: Duration = Duration::from_millis(500);
 /// Maximum time to build and send a statement, in addition to the wait.
 const BUILD_TIME_MAX: Duration = Duration::from_secs(600);
 
-/// How long the node waits for a client that does not read. After this time, it aborts the
-/// response.
-const STALLED_READER_MAX: Duration = Duration::from_secs(30);
-
-/// Interval between attempts to send to a slow client.
-const SEND_POLL_INTERVAL: Duration = Duration::from_millis(2);
-
-/// Bytes of one piece of the response, and the number of pieces that can be queued.
-pub(super) const PIECE_LEN: usize = 64 * 1024;
-pub(super) const PIECES_MAX: usize = 8;
-
 /// Value of the `Retry-After` header if another request is being processed, in seconds.
 const RETRY_AFTER_SECONDS: u32 = 1;
 
 /// What a statement of version 2 contains.
 const VERSION_2: StatementParts =
     StatementParts { has_counts: true, has_texts: true, has_purchases: false };
+
+/// The builder of stock statements. It is empty until the node has loaded its state.
+pub(super) type StatementBuilderSlot = Arc<OnceLock<Arc<StatementBuilder>>>;
 
 /// The format of the response.
 #[derive(Clone, Debug, PartialEq, Eq)]
@@ -68,26 +57,26 @@ enum ResponseFormat {
 }
 
 pub(super) async fn digest(
-    State(state): State<OpsState>,
+    State(builder): State<StatementBuilderSlot>,
     ConnectInfo(time_extension): ConnectInfo<TimeExtension>,
     uri: Uri,
 ) -> Response {
     match parse_query(uri.query().unwrap_or(""), true) {
         Ok((request, product)) => {
-            respond(&state, &time_extension, request, ResponseFormat::Digest(product)).await
+            respond(&builder, &time_extension, request, ResponseFormat::Digest(product)).await
         }
         Err(error) => error_response(StatusCode::BAD_REQUEST, &error),
     }
 }
 
 pub(super) async fn statement(
-    State(state): State<OpsState>,
+    State(builder): State<StatementBuilderSlot>,
     ConnectInfo(time_extension): ConnectInfo<TimeExtension>,
     uri: Uri,
 ) -> Response {
     match parse_query(uri.query().unwrap_or(""), false) {
         Ok((request, _)) => {
-            respond(&state, &time_extension, request, ResponseFormat::FullStatement).await
+            respond(&builder, &time_extension, request, ResponseFormat::FullStatement).await
         }
         Err(error) => error_response(StatusCode::BAD_REQUEST, &error),
     }
@@ -144,12 +133,12 @@ fn parse_query(
 }
 
 async fn respond(
-    state: &OpsState,
+    builder: &StatementBuilderSlot,
     time_extension: &TimeExtension,
     request: StatementRequest,
     format: ResponseFormat,
 ) -> Response {
-    let Some(builder) = state.statement_builder.get().map(Arc::clone) else {
+    let Some(builder) = builder.get().map(Arc::clone) else {
         return error_response(
             StatusCode::SERVICE_UNAVAILABLE,
             "this node has not loaded its state yet",
@@ -229,8 +218,6 @@ fn make_digest(
     }
 }
 
-pub(super) type PieceSender = mpsc::Sender<io::Result<Bytes>>;
-
 fn stream_statement(
     builder: &StatementBuilder,
     request: StatementRequest,
@@ -279,26 +266,6 @@ fn write_statement(
     Ok(())
 }
 
-/// Sends a piece to the client. Fails if the client has disconnected or does not read.
-pub(super) fn send(
-    pieces: &PieceSender,
-    mut piece: io::Result<Bytes>,
-) -> Result<(), ReaderDisconnected> {
-    let started = Instant::now();
-    loop {
-        piece = match pieces.try_send(piece) {
-            Ok(()) => return Ok(()),
-            Err(mpsc::error::TrySendError::Full(piece))
-                if started.elapsed() < STALLED_READER_MAX =>
-            {
-                piece
-            }
-            Err(_) => return Err(ReaderDisconnected),
-        };
-        std::thread::sleep(SEND_POLL_INTERVAL);
-    }
-}
-
 fn statement_error_response(error: &StatementError) -> Response {
     let status = match error {
         StatementError::NotRetained { .. } => StatusCode::GONE,
@@ -318,17 +285,6 @@ fn statement_error_response(error: &StatementError) -> Response {
     }
     first_release::add_old_fields(&mut body, first_release::DIGEST_ERROR_FIELDS);
     (status, Json(body)).into_response()
-}
-
-/// The body of the response, as a stream of pieces.
-pub(super) struct PieceStream(pub(super) mpsc::Receiver<io::Result<Bytes>>);
-
-impl Stream for PieceStream {
-    type Item = io::Result<Bytes>;
-
-    fn poll_next(mut self: Pin<&mut Self>, context: &mut Context<'_>) -> Poll<Option<Self::Item>> {
-        self.0.poll_recv(context)
-    }
 }
 
 #[cfg(test)]

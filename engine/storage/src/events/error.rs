@@ -11,7 +11,7 @@ use sluice_protocol::ids::ClusterId;
 use thiserror::Error;
 
 use super::FORMAT;
-use super::sequence_index::EventGap;
+use super::stored_sequences::EventGap;
 use crate::files::is_disk_full;
 
 /// Why events cannot be written. The caller ends the process. After a restart, the replica creates

@@ -8,8 +8,8 @@
 //!
 //! - `format`: the header of a segment, and the names of files
 //! - `rows`: the row of an event, and its texts
-//! - `sequence_index`: which events are stored, missing, or dropped (deleted by retention); shared
-//!   by the writer and the readers
+//! - `stored_sequences`: which events are stored, missing, or dropped (deleted by retention)
+//! - `sequence_index`: shares this between the writer and the readers
 //! - `retention_mark`: the small file that separates dropped events from missing ones
 //! - `open`: builds the index from the files, and removes events that the log will create again
 //! - [`store`]: appends, syncs and deletes events
@@ -30,14 +30,16 @@ mod rows;
 mod segment_writer;
 mod sequence_index;
 pub mod store;
+mod stored_sequences;
 mod unavailable;
 
 use std::time::Duration;
 
 pub use error::{EventReadError, StreamError};
 pub use reader::EventReader;
-pub use sequence_index::{EventGap, SequenceIndex};
+pub use sequence_index::SequenceIndex;
 pub use store::EventStore;
+pub use stored_sequences::EventGap;
 pub use unavailable::EventsToFetch;
 
 /// The newest format version. Segments without texts have version 1.

@@ -14,7 +14,7 @@ use sluice_protocol::ids::ClusterId;
 use zerocopy::IntoBytes;
 
 use super::format::{self, EventSegmentHeader, HeaderCheck, RowLayout};
-use super::sequence_index::{EventGap, EventSegment, StoredSequences};
+use super::stored_sequences::{EventGap, EventSegment, StoredSequences};
 use super::{DIR, StreamError, retention_mark};
 use crate::failpoint::{self, Point};
 use crate::file_system::{DiskPath, FileHandle, OpenMode, SyncScope};

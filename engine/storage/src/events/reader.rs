@@ -15,7 +15,8 @@ use zerocopy::{FromBytes, IntoBytes};
 
 use super::format::{self, RowLayout};
 use super::rows::RowWithTexts;
-use super::sequence_index::{EventSegment, SequenceIndex, SequenceLocation, StoredSequences};
+use super::sequence_index::SequenceIndex;
+use super::stored_sequences::{EventSegment, SequenceLocation, StoredSequences};
 use super::{EventGap, EventReadError, READ_EVENTS_MAX};
 use crate::file_system::{DiskPath, OpenMode};
 

@@ -12,7 +12,7 @@ use zerocopy::IntoBytes;
 use super::StreamError;
 use super::format::{self, EventSegmentHeader, HEADER_LEN, RowLayout};
 use super::rows::RowBuffer;
-use super::sequence_index::EventSegment;
+use super::stored_sequences::EventSegment;
 use crate::failpoint::{self, Point};
 use crate::file_system::{DiskPath, FileHandle, OpenMode, SyncScope};
 use crate::files;

@@ -20,7 +20,8 @@ use sluice_protocol::ids::ClusterId;
 
 use super::format::{self, RowLayout};
 use super::segment_writer::{self, OpenSegment};
-use super::sequence_index::{EventSegment, SequenceIndex, SequenceLocation};
+use super::sequence_index::SequenceIndex;
+use super::stored_sequences::{EventSegment, SequenceLocation};
 use super::{
     DIR, EventGap, EventReader, EventRetention, EventsToFetch, StreamError, open, retention_mark,
 };

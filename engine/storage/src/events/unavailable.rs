@@ -12,7 +12,7 @@ use std::collections::BTreeSet;
 
 use parking_lot::Mutex;
 
-use super::sequence_index::{EventGap, StoredSequences};
+use super::stored_sequences::{EventGap, StoredSequences};
 
 /// Maximum number of damaged events that are remembered. The others are reported again when they
 /// are read the next time.
@@ -151,7 +151,7 @@ impl Inner {
 
 #[cfg(test)]
 mod tests {
-    use super::super::sequence_index::EventSegment;
+    use super::super::stored_sequences::EventSegment;
     use super::*;
 
     fn range(from: u64, to: u64) -> EventGap {

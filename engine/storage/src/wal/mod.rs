@@ -24,6 +24,7 @@ mod error;
 pub mod guard;
 mod memory;
 mod merge;
+mod open;
 pub mod record;
 mod scan;
 pub mod segments;

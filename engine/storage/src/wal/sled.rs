@@ -24,7 +24,7 @@ use rustix::io::retry_on_intr;
 use sluice_core::replica::disk::LogStep;
 
 use super::append_steps::{AppendStep, StoredKeys};
-use super::backend::{open_sync_mark, prepare_creation};
+use super::backend::{Backend, open_sync_mark, prepare_creation};
 use super::guard::{self, GuardError};
 use super::record::{self, STATE_KEY};
 use super::scan::{self, CheckedLog};
@@ -50,7 +50,7 @@ const CACHE_BYTES: u64 = 32 << 20;
 const STAT_BLOCK_LEN: u64 = 512;
 
 /// Names in the data directory.
-pub(super) const STORE_DIR: &str = "wal";
+const STORE_DIR: &str = Backend::Sled.dir_name();
 const STORE_DIR_TEMP: &str = "wal.tmp";
 
 /// The content of sled's `conf` file for these settings, without its checksum. sled only logs a

@@ -3,41 +3,17 @@
 //! Each step can be repeated, and the cluster counts as caught up only after the last one. So the
 //! process may be killed at any moment.
 
-use sluice_client::{Client, ClusterId, Error, ProductId, ProductKey, RestoreStatus};
+use sluice_client::{Client, Error, ProductId, RestoreStatus};
 use sluice_protocol::restore::ResumeItem;
 use sluice_protocol::restore::rows::{TakeOverRun, into_runs};
 
+pub use super::catch_up_error::CatchUpError;
 pub use super::catch_up_report::CatchUpReport;
-use super::error::ComparisonError;
 use super::lost_catalogue::{change_runs, implied_draws, lost_secrets};
 use super::lost_products::FoundProducts;
 use super::record::Record;
 use super::saved_orders::adopt;
 use super::session::OrderDatabase;
-use crate::shard::Shard;
-
-/// Why a catch-up has stopped.
-#[derive(Debug)]
-pub enum CatchUpError {
-    /// The cluster was never restored.
-    NotRestored,
-    /// The tables belong to this cluster, which the restored one does not continue.
-    OtherCluster(Shard, ClusterId),
-    /// The tables have orders of these products, which the cluster lacks. Nothing was changed.
-    MissingProducts(Vec<ProductKey>),
-    /// A sink of the lost cluster still writes.
-    StillWritten,
-    /// A request to the servers has failed.
-    Server(Error),
-    /// The database has failed.
-    Database(Shard, ComparisonError),
-}
-
-impl From<Error> for CatchUpError {
-    fn from(error: Error) -> Self {
-        Self::Server(error)
-    }
-}
 
 /// Takes over what the sink has stored, and gives its tables to the restored cluster. A
 /// cluster that sells again only gets the tables. `progress` gets the finished and all orders.

@@ -8,6 +8,7 @@ use sluice_protocol::definition::Definition;
 use sluice_protocol::restore::rows::TakeOverRun;
 use sluice_protocol::sale::SaleName;
 
+pub use super::catalogue_doubt::CatalogueDoubt;
 use super::database::NewNumbers;
 use super::lost_products::FoundProducts;
 
@@ -41,29 +42,6 @@ pub struct CatchUpReport {
     /// No sale before this time is missing. 0 if the record cannot say.
     pub complete_until_ms: u64,
     pub(super) numbers: NewNumbers,
-}
-
-/// A reason why the operator has to check the catalogue.
-#[derive(Clone, Copy, Debug, PartialEq, Eq, PartialOrd, Ord)]
-pub enum CatalogueDoubt {
-    /// The source of the record has stored no changes, at least for some time.
-    OnlyOrders,
-    /// At the time of the backup, the events did not describe changes.
-    NotRecorded,
-    /// The record ends before the backup.
-    OlderThanBackup,
-    /// The record lacks events between the backup and its end.
-    Holes,
-    /// An earlier catch-up had doubts, and its record reached further than this one.
-    ShorterThanOther,
-    /// A list of bans was too long for events.
-    ManyBans,
-    /// Buyers were imported from another system.
-    ImportedBuyers,
-    /// A definition is damaged, or is from a newer release.
-    Unreadable,
-    /// The ledger has refused a change.
-    Refused,
 }
 
 /// A secret of a sale. No event has it.

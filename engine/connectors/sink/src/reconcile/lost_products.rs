@@ -9,7 +9,7 @@ use sluice_client::{Client, Product, ProductId, ProductKey, RestoreStatus};
 use sluice_protocol::definition::{Definition, ProductDefinition};
 use sluice_protocol::restore::rows::SavedChange;
 
-use super::catch_up::CatchUpError;
+use super::catch_up_error::CatchUpError;
 use super::database::NewNumbers;
 use super::record::Record;
 

@@ -38,13 +38,16 @@
 //! - `live_sinks`, `older_tables`: what precedes and follows a catch-up
 //! - `take_back`: undoes a catch-up that was a mistake
 //! - `record`: what is known of a lost cluster; `saved_orders` reads it from the tables
-//! - `catch_up`: brings a restored cluster up to date from a record; `catch_up_report`: the result
+//! - `catch_up`: brings a restored cluster up to date from a record
+//! - `catch_up_report`, `catalogue_doubt`, `catch_up_error`: its results
 //! - `lost_products`, `lost_catalogue`: find the products of a record, and prepare its changes
 //!
 //! Deliberately not here: the request for a stock statement.
 
+mod catalogue_doubt;
 #[doc(hidden)]
 pub mod catch_up;
+mod catch_up_error;
 #[doc(hidden)]
 pub mod catch_up_report;
 mod checkout;

@@ -9,7 +9,7 @@ use sluice_client::statement::StatementReturn;
 use sluice_client::{Event, EventType, ReservationId, ReservationState, RestoreStatus, Texts};
 use sluice_protocol::restore::rows::{SavedChange, SavedRow};
 
-use super::catch_up_report::CatalogueDoubt;
+use super::catalogue_doubt::CatalogueDoubt;
 use crate::cursors::Cursors;
 
 /// What a lost cluster has done after the backup, as far as it is known.

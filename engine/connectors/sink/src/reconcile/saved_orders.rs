@@ -7,7 +7,7 @@ use sluice_protocol::limits::NAME_MAX;
 use sluice_protocol::restore::rows::{SavedChange, SavedRow};
 use sluice_protocol::text::TextFields;
 
-use super::catch_up::CatchUpError;
+use super::catch_up_error::CatchUpError;
 use super::database::{NewNumbers, RecordedCount};
 use super::error::ComparisonError;
 use super::record::{Record, saved_return};

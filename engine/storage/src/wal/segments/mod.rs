@@ -26,7 +26,7 @@ use self::frame::{FramePosition, PAGE_LEN};
 use self::replay::{Replay, ReplayedLog, UsedSegment};
 use self::segment_allocator::SegmentAllocator;
 use self::segment_file::LogSegment;
-use super::backend::{open_sync_mark, prepare_creation};
+use super::backend::{Backend, open_sync_mark, prepare_creation};
 use super::record::LogState;
 use super::store_common::{HasStoreCommon, StoreCommon};
 use super::sync_mark::SyncMark;
@@ -40,7 +40,7 @@ use crate::files::{sync_dir, sync_tree, write_durably};
 pub const FRAME_LEN_MAX: usize = 1 << 20;
 
 /// Names in the data directory.
-pub(super) const STORE_DIR: &str = "segments";
+const STORE_DIR: &str = Backend::Segments.dir_name();
 const STORE_DIR_TEMP: &str = "segments.tmp";
 
 /// The settings of a [`SegmentStore`]. Servers always use [`Self::DEFAULT`]. The simulator uses no

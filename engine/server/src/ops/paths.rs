@@ -1,0 +1,12 @@
+//! The paths of the ops port, and its error response, which lists them.
+
+use axum::http::StatusCode;
+use axum::response::{IntoResponse, Json, Response};
+use serde_json::json;
+
+pub(super) const PATHS: [&str; 8] =
+    ["/healthz", "/readyz", "/servez", "/metrics", "/stats", "/digest", "/statement", "/dashboard"];
+
+pub(super) fn error_response(status: StatusCode, error: &str) -> Response {
+    (status, Json(json!({ "error": error, "paths": PATHS }))).into_response()
+}
