@@ -15,6 +15,7 @@
 //! - `server_client` and `ops_client` connect to the client port and the ops port, with
 //!   `credentials`
 //! - `connector`: the flags, the progress and the metrics of sinks and relays
+//! - `nats_login`: the flags with which the relay and a catch-up log in to NATS
 //! - `first_release`: the old names of commands and flags
 
 mod admission;
@@ -25,6 +26,7 @@ pub mod demo;
 mod first_release;
 mod help;
 mod input;
+mod nats_login;
 mod ops_client;
 mod output;
 mod relay;

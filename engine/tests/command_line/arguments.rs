@@ -156,6 +156,10 @@ fn valid_arguments_of_stream_commands_are_accepted_and_others_refused() {
         ("postgres-sink", false),
         ("relay --nats a --nats-certificate c", false),
         ("relay --nats a --nats-key k", false),
+        ("relay --webhook http://a --creds c", false),
+        ("relay --webhook http://a --stream s", false),
+        ("reconcile --catch-up --nats a --creds c --nats-certificate c --nats-key k", true),
+        ("reconcile --catch-up --messages m --nats-trust t", false),
         ("relay --nats nats://host --payload xml", false),
         ("group list", true),
         (

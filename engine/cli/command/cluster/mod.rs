@@ -5,6 +5,7 @@
 //! - `bootstrap`: `sluice init` and `join`
 //! - `backup`: `sluice backup`, `restore` and `recover`
 //! - `node`: `sluice node`, with `promotion` for `promote` and `replace`, and `rollout`
+//! - `peer_client`: how these commands reach a cluster on its peer ports
 //! - `status`: `sluice status`, with `diagnosis` for what counts as a problem
 
 pub(super) mod account;
@@ -17,6 +18,7 @@ pub(super) mod digest;
 pub(super) mod front;
 pub(super) mod limits;
 pub(super) mod node;
+mod peer_client;
 mod promotion;
 mod rollout;
 pub(super) mod serve;

@@ -13,7 +13,7 @@ use sluice_server::peers::operator::{
 };
 use sluice_server::tls_mismatch::TlsMismatch;
 
-use super::node::{ClusterArgs, RETRY_INTERVAL, failed_change};
+use super::peer_client::{ClusterArgs, RETRY_INTERVAL, failed_change};
 use crate::command::output::{CommandError, Exit, printer};
 
 /// Maximum time for one request to the leader. After each request, the command checks the progress

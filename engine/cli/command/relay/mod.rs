@@ -120,7 +120,7 @@ impl RelayArgs {
             return Err(CommandError::new(Exit::Usage, "usage", why));
         }
         Ok(match kind {
-            ConnectorKind::Nats => RelayTarget::Nats(self.nats.target(address)?),
+            ConnectorKind::Nats => RelayTarget::Nats(self.nats.login.target(address)?),
             #[cfg(feature = "rabbitmq")]
             ConnectorKind::Rabbitmq => RelayTarget::Rabbitmq(self.rabbitmq.target(address)?),
             #[cfg(feature = "kafka")]

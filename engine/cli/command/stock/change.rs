@@ -10,7 +10,7 @@ use sluice_client::{Client, Error, ProductKey, ReservationKey, StockChange, Stoc
 use sluice_input::trim;
 use sluice_protocol::report::Report;
 
-use super::product::as_stored;
+use super::product_output::as_stored;
 use crate::command::input::arguments::{parse_product_key, parse_quantity, parse_reservation_key};
 use crate::command::input::time::{TimeArg, read_absolute_ms};
 use crate::command::output::{CommandError, CommandOutput, Exit, product_json};

@@ -9,7 +9,7 @@ use sluice_protocol::limits::QUANTITY_MAX;
 use sluice_protocol::report::{Report, ReportStatus, refusal, success};
 
 use super::change::{StockRequestArgs, parse_moment};
-use super::product::with_shortfall_note;
+use super::product_output::with_shortfall_note;
 use crate::command::input::arguments::{parse_small, without_units};
 use crate::command::input::file::usage_error;
 use crate::command::input::question::QuestionArgs;

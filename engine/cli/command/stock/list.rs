@@ -5,7 +5,7 @@ use serde_json::{Value as Json, json};
 use sluice_client::{Client, Product, ProductId, ProductKey};
 use sluice_json::views::ProductJson;
 
-use super::product::unknown_product;
+use super::product_output::unknown_product;
 use crate::command::input::arguments::{parse_count, parse_product_key};
 use crate::command::output::{CommandError, CommandOutput, Exit};
 use crate::command::server_client::ServerArgs;

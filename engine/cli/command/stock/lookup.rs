@@ -12,7 +12,7 @@ use sluice_json::lookup::{CSV_COLUMNS, csv_rows, time_cell};
 use sluice_json::views::cause_of;
 use sluice_protocol::limits::RESERVATIONS_PAGE_MAX;
 
-use super::product::unknown_product;
+use super::product_output::unknown_product;
 use super::reservation::reservation_output;
 use crate::command::input::arguments::{parse_number, parse_product_key, parse_user_key};
 use crate::command::output::layout::wrap;

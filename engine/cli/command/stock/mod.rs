@@ -7,6 +7,7 @@
 //! - `import`, `export`: `sluice product import` and `export`
 //! - `lookup`: `sluice reservations`
 //! - `reservation`: `sluice reserve`, `extend`, `confirm`, `cancel`, `resolve` and `show`
+//! - `product_output`: what several of them print about a product
 
 mod change;
 pub(super) mod checkout;
@@ -16,6 +17,7 @@ mod import;
 pub(super) mod list;
 pub(super) mod lookup;
 pub(super) mod product;
+mod product_output;
 pub(super) mod reservation;
 mod return_terms;
 mod tier;

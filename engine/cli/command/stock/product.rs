@@ -11,7 +11,6 @@ use sluice_client::{
 };
 use sluice_json::views::{DrawListJson, ProductJson};
 use sluice_protocol::limits::HOLD_AGE_MS_MAX;
-use sluice_protocol::report::ReportStatus;
 
 use super::change::ProductStockArgs;
 use super::checkout::ProductDrawArgs;
@@ -20,6 +19,7 @@ use super::export::ProductExportArgs;
 use super::import::ProductImportArgs;
 use super::import::redis::RedisImportArgs;
 use super::list::ProductListArgs;
+use super::product_output::{as_stored, id_field, unknown_product, with_shortfall_note};
 use super::return_terms::ProductReturnsArgs;
 use super::tier::{TierSubcommand, with_tiers};
 use crate::command::input::arguments::{parse_product_key, parse_stock, parse_user_limit};
@@ -27,7 +27,7 @@ use crate::command::input::file::usage_error;
 use crate::command::input::question::QuestionArgs;
 use crate::command::input::time::{TimeArg, millis_saturating, now_ms, parse_duration, parse_time};
 use crate::command::output::{
-    CommandError, CommandOutput, Exit, count_of, grouped, printable, product_json, shell_word,
+    CommandError, CommandOutput, Exit, count_of, grouped, printable, shell_word,
 };
 use crate::command::server_client::ServerArgs;
 
@@ -358,31 +358,6 @@ async fn show(client: &Client, key: &ProductKey) -> Result<CommandOutput, Comman
     Ok(with_tiers(output, &client.tiers(product.id).await?.unwrap_or_default()))
 }
 
-pub(super) fn with_shortfall_note(output: CommandOutput, shortfall: u64) -> CommandOutput {
-    let note = "More units are held than exist. The first confirms win, and a confirm beyond the \
-        count cancels its hold. Units that return or are restocked pay the shortfall first.";
-    output.note_if(shortfall > 0, note)
-}
-
-/// The product as an output names it. A text such as `01234` can find the product 1234 of an
-/// earlier release, whose scripts expect a number. Only such a text costs a read.
-pub(crate) async fn as_stored(client: &Client, key: &ProductKey) -> ProductKey {
-    if key.text().and_then(|text| ProductKey::padded_number(text.as_bytes())).is_some()
-        && let Ok(Some(product)) = client.product(key).await
-    {
-        return product.key();
-    }
-    key.clone()
-}
-
-pub(super) fn unknown_product(product: &ProductKey) -> CommandOutput {
-    CommandOutput::missing(ReportStatus::UnknownProduct, id_field(product))
-}
-
-fn id_field(product: &ProductKey) -> Json {
-    json!({ "product": product_json(product) })
-}
-
 fn terms_fields(terms: &ProductTerms) -> Json {
     json!({
         "per_user_limit": terms.per_user_limit,
@@ -394,7 +369,7 @@ fn terms_fields(terms: &ProductTerms) -> Json {
 
 #[cfg(test)]
 mod tests {
-    use sluice_protocol::report::success;
+    use sluice_protocol::report::{ReportStatus, success};
 
     use super::*;
 

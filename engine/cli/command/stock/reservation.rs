@@ -15,7 +15,7 @@ use sluice_json::views::{
 };
 use sluice_protocol::report::{Report, ReportStatus};
 
-use super::product::as_stored;
+use super::product_output::as_stored;
 use crate::command::input::arguments::{
     parse_note, parse_product_key, parse_quantity, parse_reason, parse_reservation_key,
     parse_ticket, parse_user_key, parse_version,

@@ -7,7 +7,7 @@ use serde_json::{Value as Json, json};
 use sluice_client::outcome::Outcome;
 use sluice_client::{Client, ProductKey, Tier, TierTerms};
 
-use super::product::as_stored;
+use super::product_output::as_stored;
 use crate::command::input::arguments::{
     parse_product_key, parse_stock, parse_tier, parse_user_limit,
 };

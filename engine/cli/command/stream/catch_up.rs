@@ -13,6 +13,7 @@ use super::lost_catalogue;
 use super::reconcile_databases::in_shard;
 use super::record_files::SavedRecords;
 use super::records::messages;
+use super::restore_output::{missing_from, not_restored};
 use crate::command::output::{CommandError, CommandOutput, Exit, grouped, printer, product_json};
 
 /// A catch-up with more orders prints a line for each tenth of them.
@@ -170,13 +171,4 @@ fn summary(
 
 fn row(finding: &str, of: impl std::fmt::Display, detail: &str) -> Json {
     json!({ "finding": finding, "of": of.to_string(), "detail": detail })
-}
-
-pub(super) fn missing_from(status: &RestoreStatus) -> Json {
-    json!({ "missing_from_ms": status.missing_from_ms() })
-}
-
-pub(super) fn not_restored() -> CommandError {
-    let message = "this cluster was not restored from a backup, and is not paused. Check --server";
-    CommandError::new(Exit::Usage, "not_restored", message)
 }

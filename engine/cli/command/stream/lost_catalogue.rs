@@ -5,7 +5,7 @@ use serde_json::{Value as Json, json};
 use sluice_client::{Client, Error, RestoreStatus};
 use sluice_sink::reconcile::catch_up_report::{CatalogueDoubt, CatchUpReport, LostSecret};
 
-use super::catch_up::missing_from;
+use super::restore_output::missing_from;
 use super::uncounted::uncounted;
 use crate::command::output::CommandOutput;
 

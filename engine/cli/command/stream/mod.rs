@@ -9,6 +9,7 @@
 //! - `catch_up`: `sluice reconcile --catch-up`
 //! - `record_files`: its flags for a shop without an order table; `records`: reads what they name
 //! - `resume`: `sluice resume`, with `old_nodes` for its check of the old cluster
+//! - `restore_output`: what several commands say about a restored cluster
 //! - `drill`: `sluice drill`
 //! - `dead_letter`: `sluice dead`
 //! - `position`: `sluice position` and `watch`
@@ -31,6 +32,7 @@ mod reconcile_output;
 mod reconcile_repair;
 pub(super) mod record_files;
 mod records;
+mod restore_output;
 pub(super) mod resume;
 mod table_owner;
 pub(super) mod tail;

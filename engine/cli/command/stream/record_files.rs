@@ -9,11 +9,11 @@ use serde_json::Value as Json;
 use sluice_client::Client;
 use sluice_sink::reconcile::record::Record;
 
-use super::catch_up::not_restored;
 use super::records::message_files::read_path;
 use super::records::messages::SavedMessages;
 use super::records::nats::NatsStreamArgs;
 use super::records::order_list::{OrderList, OrderListArgs};
+use super::restore_output::not_restored;
 use crate::command::input::file::{is_standard_input, usage_error};
 use crate::command::output::CommandError;
 

@@ -8,10 +8,10 @@ use clap::Args;
 use sluice_client::{Error, Status};
 use sluice_protocol::restore::ResumeItem;
 
-use super::catch_up::{missing_from, not_restored};
 use super::lost_catalogue;
 use super::old_nodes::{GoneArgs, OldNodeVerdict};
 use super::records::risks::ResumeRisks;
+use super::restore_output::{missing_from, not_restored};
 use super::uncounted::uncounted;
 use crate::command::input::time::parse_duration;
 use crate::command::output::{CommandOutput, Exit};

@@ -13,7 +13,7 @@ use sluice_client::{ClusterId, TailEvents};
 use sluice_json::event::EventJson;
 use sluice_storage::rescue::backup_file::BackupReader;
 
-use super::target::{BACKUP_EXTENSION, cluster_in_name, files_in, short_id};
+use super::file_names::{BACKUP_EXTENSION, cluster_in_name, files_in, short_id};
 use crate::command::output::ShellCommand;
 
 pub(super) const EXTENSION: &str = "jsonl";

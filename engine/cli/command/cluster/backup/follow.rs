@@ -13,7 +13,8 @@ use std::time::{Duration, Instant};
 use sluice_client::{Client, ClusterId, Error, ServerAttempt, ServerFailure, Start, Tail};
 
 use super::event_file::{EXTENSION, EventFile, start_of};
-use super::target::{BackupTarget, delete_old, files_in, short_id};
+use super::file_names::{files_in, short_id};
+use super::target::{BackupTarget, delete_old};
 use super::{BackupArgs, StoredBackup};
 use crate::command::input::file::usage_error;
 use crate::command::input::signals::stop_signal;

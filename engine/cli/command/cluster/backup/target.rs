@@ -1,28 +1,18 @@
 //! Where backups are stored. A file gets its name only when it is whole and durable.
-//!
-//! In a folder, the name has the time and the cluster. After a disaster, an empty cluster may form
-//! and be backed up on schedule. Its backups must neither delete nor hide those of the lost one.
 
-use std::collections::BTreeMap;
 use std::fs::{self, File};
 use std::io::{self, IsTerminal, Read};
 use std::os::fd::AsFd;
 use std::path::{Path, PathBuf};
 use std::time::Duration;
 
-use sluice_client::ClusterId;
 use sluice_storage::rescue::backup_file::{BackupHeader, MAGIC};
 use tempfile::TempPath;
 
 use super::event_file;
+use super::file_names::{BACKUP_EXTENSION, backup_name, cluster_in_name, files_in};
 use crate::command::input::file::{is_standard_input, usage_error};
-use crate::command::input::time::Utc;
 use crate::command::output::{CommandError, Exit};
-
-/// The names in a folder, without their extension. Each `#` is a decimal or hexadecimal digit.
-const NAME_PATTERN: &str = "sluice-########T######.###Z-########";
-
-pub(super) const BACKUP_EXTENSION: &str = "backup";
 
 const TEMP_PREFIX: &str = ".sluice-backup-part-";
 
@@ -88,10 +78,8 @@ impl BackupTarget {
         let (Some(folder), Some(temp_path)) = (&self.folder, temp_path) else {
             return Ok((self.path.clone(), 0));
         };
-        let time = Utc(header.taken_ms).to_string().replace(['-', ':'], "");
-        let cluster = short_id(header.cluster);
         let path = match *folder == self.path {
-            true => folder.join(format!("sluice-{time}-{cluster}.{BACKUP_EXTENSION}")),
+            true => folder.join(backup_name(header)),
             false => self.path.clone(),
         };
         temp_path.persist(&path).map_err(|error| failed(error.error))?;
@@ -159,39 +147,6 @@ pub(super) fn delete_old(newest: &Path, keep: u64) -> Result<usize, CommandError
         let why = format!("{name} is complete, but older backups cannot be deleted: {error}");
         CommandError::new(Exit::Internal, "output", why)
     })
-}
-
-/// The part of a cluster's id that is in the names of its files.
-pub(super) fn short_id(cluster: ClusterId) -> String {
-    format!("{:08x}", cluster.0 >> 96)
-}
-
-/// The short id in the name of a file. `None` if it has another kind of name.
-pub(super) fn cluster_in_name<'a>(path: &'a Path, extension: &str) -> Option<&'a str> {
-    let stem = path.file_name()?.to_str()?.strip_suffix(extension)?.strip_suffix('.')?;
-    let fits = |(byte, wanted): (u8, u8)| {
-        if wanted == b'#' { byte.is_ascii_hexdigit() } else { byte == wanted }
-    };
-    if stem.len() != NAME_PATTERN.len() || !stem.bytes().zip(NAME_PATTERN.bytes()).all(fits) {
-        return None;
-    }
-    stem.rsplit('-').next()
-}
-
-/// The files of each cluster with this extension, the oldest first.
-pub(super) fn files_in(
-    folder: &Path,
-    extension: &str,
-) -> io::Result<BTreeMap<String, Vec<PathBuf>>> {
-    let mut files = BTreeMap::<_, Vec<_>>::new();
-    for entry in fs::read_dir(folder)? {
-        let path = entry?.path();
-        if let Some(cluster) = cluster_in_name(&path, extension).map(str::to_owned) {
-            files.entry(cluster).or_default().push(path);
-        }
-    }
-    files.values_mut().for_each(|files| files.sort());
-    Ok(files)
 }
 
 /// Whether the file is a backup, or empty.

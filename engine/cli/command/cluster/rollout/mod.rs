@@ -20,7 +20,7 @@ use serde_json::json;
 
 use self::kubernetes::KubernetesApi;
 use self::plan::{LeaderView, RolloutStep};
-use super::node::ClusterArgs;
+use super::peer_client::ClusterArgs;
 use super::serve::log_to_stderr;
 use crate::command::input::signals::stop_signal;
 use crate::command::output::{CommandError, CommandOutput, Exit, printer};

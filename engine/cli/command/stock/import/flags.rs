@@ -6,7 +6,7 @@ use clap::Args;
 use sluice_client::{Name, TermsChange};
 use sluice_protocol::limits::HOLD_MS_MAX;
 
-use super::plan::ImportTarget;
+use super::target::ImportTarget;
 use crate::command::input::arguments::{parse_sale, parse_user_limit};
 use crate::command::input::file::usage_error;
 use crate::command::input::time::{TimeArg, millis_saturating, parse_duration, parse_time};

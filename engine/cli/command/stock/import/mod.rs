@@ -1,6 +1,7 @@
 //! `sluice product import`: creates the products of a stock file, and sets their counts.
 //!
 //! - `attempt`: the id and the moment of an import, which a repeat keeps
+//! - `target`: the sale and the terms that the products get
 //! - `plan`: compares the file with the ledger, before anything changes
 //! - `rules`: the refusals that both imports foresee; `changes`: what both show of each product
 //! - `steps`: creates the products, sets their terms and their sale, and then their counts
@@ -20,6 +21,7 @@ pub(super) mod redis;
 mod rules;
 mod steps;
 mod summary;
+mod target;
 
 use std::io;
 use std::path::PathBuf;

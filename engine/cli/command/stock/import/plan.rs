@@ -4,9 +4,7 @@
 use std::collections::HashMap;
 
 use sluice_client::outcome::Outcome;
-use sluice_client::{
-    Client, CountEffect, Error, NOT_SCHEDULED, ProductId, ProductKey, TermsChange,
-};
+use sluice_client::{Client, CountEffect, Error, ProductId, ProductKey};
 use sluice_protocol::report::{Report, ReportStatus};
 use sluice_protocol::stock::CountItem;
 use sluice_stock_file::{RowRemarks, StockFile, StockRow};
@@ -16,27 +14,9 @@ use super::attempt::{AttemptOrigin, ImportAttempt};
 use super::changes::ProductChange;
 use super::progress::{CHUNK_LEN, ImportProgress};
 use super::rules::{KnownProduct, TargetRules, check_room};
+use super::target::ImportTarget;
 use crate::command::input::time::Utc;
 use crate::command::output::{CommandError, grouped};
-
-/// The opening time of a new unlimited product until it is in its sale. It has no count that would
-/// keep buyers away meanwhile. No other product has this time, so a repeat recognises it.
-pub(super) const AWAITING_SALE_MS: u64 = NOT_SCHEDULED - 1;
-
-/// What all products of an import get beside their counts.
-#[derive(Clone, Copy, Debug)]
-pub(super) struct ImportTarget<'a> {
-    pub(super) sale: Option<&'a str>,
-    pub(super) terms: TermsChange,
-}
-
-impl ImportTarget<'_> {
-    /// The terms to set on a product that has this opening time.
-    pub(super) fn terms_for(&self, opens_ms: u64) -> TermsChange {
-        let opens_ms = self.terms.opens_ms.or((opens_ms == AWAITING_SALE_MS).then_some(0));
-        TermsChange { opens_ms, ..self.terms }
-    }
-}
 
 /// What an import does with one product.
 #[derive(Debug)]

@@ -12,7 +12,7 @@ use sluice_protocol::limits::SALE_PRODUCTS_MAX;
 use sluice_protocol::stock::CountItem;
 use sluice_stock_file::FILE_PRODUCTS_MAX;
 
-use super::plan::ImportTarget;
+use super::target::ImportTarget;
 use crate::command::input::file::usage_error;
 use crate::command::output::{CommandError, grouped};
 

@@ -10,9 +10,10 @@ use sluice_client::{
 use sluice_stock_file::{RowRemarks, StockRow};
 
 use super::attempt::ImportAttempt;
-use super::plan::{AWAITING_SALE_MS, ImportPlan, ImportTarget};
+use super::plan::ImportPlan;
 use super::progress::{CHUNK_LEN, ImportProgress};
 use super::rules::KnownProduct;
+use super::target::{AWAITING_SALE_MS, ImportTarget};
 use crate::command::output::CommandError;
 
 /// The answers of the ledger, if each request has a final one.

@@ -4,7 +4,7 @@ use serde_json::{Value as Json, json};
 use sluice_client::{Client, Error, RestoreStatus};
 
 use crate::command::output::{CommandError, CommandOutput};
-use crate::command::stream::catch_up::{missing_from, not_restored};
+use crate::command::stream::restore_output::{missing_from, not_restored};
 use crate::command::stream::uncounted::uncounted;
 
 const NO_RECORD_NOTE: &str = "Only the backup was tested. To rehearse the catch-up too, add \

@@ -1,14 +1,13 @@
 //! Reads the messages that a backup lacks from the stream of `sluice relay --nats`.
 
-use std::path::PathBuf;
-
-use clap::{Args, ValueHint};
+use clap::Args;
 use sluice_json::saved_messages::{MessagePart, read_messages};
 use sluice_relay::DestinationError;
 use sluice_relay::nats::history::{StoredMessage, StreamHistory};
-use sluice_relay::nats::{NatsError, NatsTarget, STREAM_DEFAULT};
+use sluice_relay::nats::{NatsError, STREAM_DEFAULT};
 
 use super::messages::SavedMessages;
+use crate::command::nats_login::NatsLoginArgs;
 use crate::command::output::{CommandError, Exit, printable};
 
 /// The flags of the relay that find its stream.
@@ -20,28 +19,8 @@ pub(crate) struct NatsStreamArgs {
     /// JetStream stream of --nats [default: SLUICE]
     #[arg(long, value_name = "NAME", requires = "nats")]
     stream: Option<String>,
-    /// File with the credentials of a NATS user
-    #[arg(long, value_name = "FILE", value_hint = ValueHint::FilePath, requires = "nats")]
-    creds: Option<PathBuf>,
-    /// Use TLS to NATS, and trust only the certificate authorities in this file
-    #[arg(long, value_name = "FILE", value_hint = ValueHint::FilePath, requires = "nats")]
-    nats_trust: Option<PathBuf>,
-    /// Use TLS to NATS, and send the client certificate in this file
-    #[arg(
-        long,
-        value_name = "FILE",
-        value_hint = ValueHint::FilePath,
-        requires_all = ["nats", "nats_key"]
-    )]
-    nats_certificate: Option<PathBuf>,
-    /// File with the private key of --nats-certificate
-    #[arg(
-        long,
-        value_name = "FILE",
-        value_hint = ValueHint::FilePath,
-        requires = "nats_certificate"
-    )]
-    nats_key: Option<PathBuf>,
+    #[command(flatten)]
+    login: NatsLoginArgs,
 }
 
 impl NatsStreamArgs {
@@ -54,7 +33,7 @@ impl NatsStreamArgs {
         let Some(address) = &self.nats else { return Ok(()) };
         let stream = self.stream.as_deref().unwrap_or(STREAM_DEFAULT);
         let name = format!("the stream {}", printable(stream));
-        let history = StreamHistory::open(&self.target(address)?, stream).await;
+        let history = StreamHistory::open(&self.login.target(address)?, stream).await;
         let Some(mut history) = history.map_err(nats_error)? else {
             return Err(messages.error(&name, "NATS does not have it. Check --stream"));
         };
@@ -73,20 +52,6 @@ impl NatsStreamArgs {
             return Err(messages.error(&name, "it has no message of Sluice. Check --stream"));
         }
         Ok(())
-    }
-
-    fn target(&self, address: &str) -> Result<NatsTarget, CommandError> {
-        let mut target = NatsTarget::parse(address)?;
-        if let Some(path) = &self.creds {
-            target = target.credentials(path);
-        }
-        if let Some(path) = &self.nats_trust {
-            target = target.trust(path);
-        }
-        if let (Some(certificate), Some(key)) = (&self.nats_certificate, &self.nats_key) {
-            target = target.client_certificate(certificate, key);
-        }
-        Ok(target)
     }
 }
 

@@ -11,8 +11,8 @@ use sluice_protocol::limits::ITEMS_MAX;
 use sluice_protocol::stock::BuyerItem;
 
 use super::super::changes::ProductChange;
-use super::super::plan::ImportTarget;
 use super::super::rules::{KnownProduct, TargetRules, check_room};
+use super::super::target::ImportTarget;
 use super::layout::RedisLayoutArgs;
 use super::source::{KeyRemarks, SourceBuyers, SourceSale};
 use crate::command::input::file::usage_error;

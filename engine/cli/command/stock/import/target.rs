@@ -1,0 +1,22 @@
+//! The sale and the terms that both imports give their products.
+
+use sluice_client::{NOT_SCHEDULED, TermsChange};
+
+/// The opening time of a new unlimited product until it is in its sale. It has no count that would
+/// keep buyers away meanwhile. No other product has this time, so a repeat recognises it.
+pub(super) const AWAITING_SALE_MS: u64 = NOT_SCHEDULED - 1;
+
+/// What all products of an import get beside their counts.
+#[derive(Clone, Copy, Debug)]
+pub(super) struct ImportTarget<'a> {
+    pub(super) sale: Option<&'a str>,
+    pub(super) terms: TermsChange,
+}
+
+impl ImportTarget<'_> {
+    /// The terms to set on a product that has this opening time.
+    pub(super) fn terms_for(&self, opens_ms: u64) -> TermsChange {
+        let opens_ms = self.terms.opens_ms.or((opens_ms == AWAITING_SALE_MS).then_some(0));
+        TermsChange { opens_ms, ..self.terms }
+    }
+}
