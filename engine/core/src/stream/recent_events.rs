@@ -6,7 +6,9 @@
 //! the memory limit is exceeded. Events that all groups have acknowledged have a smaller limit.
 //!
 //! A reader may find a newer block in a slot than it expected, because the replica thread has
-//! reused the slot in the meantime. The reader then gets the events of the old block from files.
+//! reused the slot in the meantime. The reader then searches again, and gets the events of the old
+//! block from files.
+//!
 //! Deliberately not here: files.
 
 use std::sync::Arc;
@@ -193,10 +195,7 @@ impl RecentEvents {
         if sequence > self.last() {
             return Some(Vec::new());
         }
-        let (number, back) = self.search_blocks(|block| block.last() < sequence);
-        let oldest = self
-            .block(number)
-            .filter(|block| block.first() <= sequence && sequence <= block.last())?;
+        let (oldest, number, back) = self.find_block(sequence)?;
         let (mut event_count, mut next) = (oldest.last() + 1 - sequence, oldest.last() + 1);
         let mut blocks = vec![oldest];
         for number in number + 1..back.min(number + BLOCKS_PER_READ_MAX) {
@@ -225,6 +224,24 @@ impl RecentEvents {
         let previous = self.block(number.checked_sub(1)?).filter(|block| ends_before(block))?;
         let next = previous.last() + 1;
         found.is_none_or(|block| block.first() == next).then_some(next)
+    }
+
+    /// Returns the block that contains `sequence`, its number, and the number after the last block.
+    fn find_block(&self, sequence: u64) -> Option<(Arc<EventBlock>, u64, u64)> {
+        loop {
+            let front = self.front.load(Ordering::Relaxed);
+            let (number, back) = self.search_blocks(|block| block.last() < sequence);
+            if let Some(block) = self.block(number)
+                && (block.first()..=block.last()).contains(&sequence)
+            {
+                return Some((block, number, back));
+            }
+            // A reused slot can lead the search past an event that is not in the files yet. But
+            // `front` moves before a slot is reused, so a reader that has met such a slot sees it.
+            if self.front.load(Ordering::Relaxed) == front {
+                return None;
+            }
+        }
     }
 
     /// Binary search. Returns the number of the first block for which `is_before` is false, and the
