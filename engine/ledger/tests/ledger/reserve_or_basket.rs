@@ -23,7 +23,9 @@ use sluice_protocol::tier::{PutTierItem, TierTerms};
 use sluice_protocol::{Answer, ProductId, Status};
 
 use crate::ledger_support::commands::{put_command, reserve_command};
-use crate::line_support::{HOLD_MS, SaleWithLine, WAVE_MS, sale_name, wish_command};
+use crate::ledger_support::sale_with_line::{
+    HOLD_MS, SaleWithLine, WAVE_MS, sale_name, wish_command,
+};
 
 /// The products 1 and 2 are in a sale with a line. 3 and 4 have no sale, and 4 draws on 3.
 const PRODUCTS: [u64; 4] = [1, 2, 3, 4];
