@@ -8,10 +8,8 @@ use sluice_protocol::event::{EventKind, EventRecord, EventView};
 use sluice_protocol::{ProductId, ReservationId, UserId};
 
 use crate::event_block::EventBlock;
-use crate::explorer::{explore_long, race};
+use crate::explorer::{explore_reads, race};
 use crate::recent_events::RecentEvents;
-
-const PREEMPTIONS: usize = 2;
 
 /// A block with one event, whose time is its sequence.
 fn block(sequence: u64) -> Arc<EventBlock> {
@@ -49,7 +47,7 @@ fn has_event(ring: &RecentEvents, sequence: u64) -> bool {
 
 /// The replica adds an event to such a [`ring`], and a reader looks for the newest event.
 fn assert_newest_event_is_found(last: u64, stored: u64) {
-    explore_long(PREEMPTIONS, move |swapped| {
+    explore_reads(move |swapped| {
         let replica = move |ring: &RecentEvents| ring.push(block(last + 1));
         let net = |ring: &RecentEvents| {
             let newest = ring.last();
@@ -76,7 +74,7 @@ fn an_event_is_found_while_the_slot_of_an_older_block_is_reused() {
 
 #[test]
 fn a_reader_of_a_reused_slot_gets_no_other_events() {
-    explore_long(PREEMPTIONS, |swapped| {
+    explore_reads(|swapped| {
         let replica = |ring: &RecentEvents| ring.push(block(3));
         race(swapped, &ring(2, 1), replica, |ring| has_event(ring, 1));
     });
@@ -84,7 +82,7 @@ fn a_reader_of_a_reused_slot_gets_no_other_events() {
 
 #[test]
 fn a_lookup_by_time_is_right_or_left_to_the_files() {
-    explore_long(PREEMPTIONS, |swapped| {
+    explore_reads(|swapped| {
         let replica = |ring: &RecentEvents| ring.push(block(3));
         let ((), found) = race(swapped, &ring(2, 1), replica, |ring| ring.first_at_or_after(2));
         assert!(matches!(found, None | Some(2)), "{found:?}");

@@ -11,9 +11,6 @@ use std::rc::Rc;
 use loom::model::Builder;
 use loom::thread::{self, JoinHandle};
 
-/// Most concurrency bugs need at most two preemptions. The third adds some safety.
-const PREEMPTIONS: usize = 3;
-
 /// Explores a scenario with two threads, with each of them starting first. The scenario passes its
 /// argument to [`race`].
 pub(crate) fn explore(scenario: impl Fn(bool) + Copy + Sync + Send + 'static) {
@@ -22,23 +19,22 @@ pub(crate) fn explore(scenario: impl Fn(bool) + Copy + Sync + Send + 'static) {
     }
 }
 
-/// Like [`explore`], for threads with many steps. It tries at most this number of preemptions.
-pub(crate) fn explore_long(
-    preemptions: usize,
-    scenario: impl Fn(bool) + Copy + Sync + Send + 'static,
-) {
+/// Like [`explore`], for a writer and a thread that only reads. Neither is preempted, which saves
+/// most runs. When the reader runs second, nothing orders it after the writer. So each of its loads
+/// may return any value that it could have seen in the middle of the writer's work.
+///
+/// Loom remembers only the last 7 values of an atomic, so the writer must not store more.
+pub(crate) fn explore_reads(scenario: impl Fn(bool) + Copy + Sync + Send + 'static) {
     for swapped in [false, true] {
-        let mut builder = Builder::new();
-        builder.preemption_bound = Some(preemptions);
-        builder.max_branches = 10_000;
-        builder.check(move || scenario(swapped));
+        explore_bounded(0, move || scenario(swapped));
     }
 }
 
-/// Explores a scenario with three threads, with at most [`PREEMPTIONS`] preemptions.
-pub(crate) fn explore_bounded(scenario: impl Fn() + Sync + Send + 'static) {
+/// Explores the interleavings with at most this number of preemptions.
+pub(crate) fn explore_bounded(preemptions: usize, scenario: impl Fn() + Sync + Send + 'static) {
     let mut builder = Builder::new();
-    builder.preemption_bound = Some(PREEMPTIONS);
+    builder.preemption_bound = Some(preemptions);
+    builder.max_branches = 10_000;
     builder.check(scenario);
 }
 

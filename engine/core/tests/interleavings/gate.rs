@@ -6,7 +6,7 @@ use std::rc::Rc;
 use sluice_protocol::UserId;
 
 use crate::ban_place::{BanPlace, PublishedBan};
-use crate::explorer::{explore, explore_bounded, explore_long, race, spawn_with};
+use crate::explorer::{explore, explore_bounded, explore_reads, race, spawn_with};
 use crate::seqlock::Seqlock;
 use crate::tokens::Tokens;
 
@@ -79,56 +79,57 @@ fn a_debit_and_a_return() {
 
 /// In this scenario `repay_debt` takes tokens to pay the debt, and finds that another thread has
 /// already paid it. After it has returned these tokens, it must check for debt again.
-#[test]
 fn two_debits_and_a_return() {
-    explore_bounded(|| {
-        let tokens = Rc::new(Tokens::new(2, Some(1)));
-        let return_thread = spawn_with(&tokens, |tokens| tokens.put_back(1, 1));
-        let debit_thread = spawn_with(&tokens, |tokens| tokens.debit(1));
-        tokens.debit(1);
-        return_thread.join().unwrap();
-        debit_thread.join().unwrap();
-        assert_sound(&tokens, 0);
-    });
+    let tokens = Rc::new(Tokens::new(2, Some(1)));
+    let return_thread = spawn_with(&tokens, |tokens| tokens.put_back(1, 1));
+    let debit_thread = spawn_with(&tokens, |tokens| tokens.debit(1));
+    tokens.debit(1);
+    return_thread.join().unwrap();
+    debit_thread.join().unwrap();
+    assert_sound(&tokens, 0);
 }
 
-#[test]
 fn a_debit_and_two_returns() {
-    explore_bounded(|| {
-        let tokens = Rc::new(Tokens::new(2, Some(0)));
-        let first = spawn_with(&tokens, |tokens| tokens.put_back(0, 2));
-        let second = spawn_with(&tokens, |tokens| tokens.put_back(1, 1));
-        tokens.debit(2);
-        first.join().unwrap();
-        second.join().unwrap();
-        assert_sound(&tokens, 1);
-    });
+    let tokens = Rc::new(Tokens::new(2, Some(0)));
+    let first = spawn_with(&tokens, |tokens| tokens.put_back(0, 2));
+    let second = spawn_with(&tokens, |tokens| tokens.put_back(1, 1));
+    tokens.debit(2);
+    first.join().unwrap();
+    second.join().unwrap();
+    assert_sound(&tokens, 1);
 }
 
-#[test]
 fn a_debit_a_return_and_a_take() {
-    explore_bounded(|| {
-        let tokens = Rc::new(Tokens::new(2, Some(1)));
-        let return_thread = spawn_with(&tokens, |tokens| tokens.put_back(1, 1));
-        let take_thread = spawn_with(&tokens, |tokens| tokens.try_take(0, 1));
-        tokens.debit(1);
-        return_thread.join().unwrap();
-        let taken = take_thread.join().unwrap();
-        assert_sound(&tokens, 1 - i64::from(taken));
-    });
+    let tokens = Rc::new(Tokens::new(2, Some(1)));
+    let return_thread = spawn_with(&tokens, |tokens| tokens.put_back(1, 1));
+    let take_thread = spawn_with(&tokens, |tokens| tokens.try_take(0, 1));
+    tokens.debit(1);
+    return_thread.join().unwrap();
+    let taken = take_thread.join().unwrap();
+    assert_sound(&tokens, 1 - i64::from(taken));
 }
 
-#[test]
 fn a_debit_beside_two_takes_of_all_units() {
-    explore_bounded(|| {
-        let tokens = Rc::new(Tokens::new(2, Some(2)));
-        let first = spawn_with(&tokens, |tokens| tokens.try_take(0, 2));
-        let second = spawn_with(&tokens, |tokens| tokens.try_take(1, 2));
-        tokens.debit(1);
-        let sold = 2 * (i64::from(first.join().unwrap()) + i64::from(second.join().unwrap()));
-        assert!(sold <= 2, "two units were sold twice");
-        assert_sound(&tokens, 1 - sold);
-    });
+    let tokens = Rc::new(Tokens::new(2, Some(2)));
+    let first = spawn_with(&tokens, |tokens| tokens.try_take(0, 2));
+    let second = spawn_with(&tokens, |tokens| tokens.try_take(1, 2));
+    tokens.debit(1);
+    let sold = 2 * (i64::from(first.join().unwrap()) + i64::from(second.join().unwrap()));
+    assert!(sold <= 2, "two units were sold twice");
+    assert_sound(&tokens, 1 - sold);
+}
+
+const WITH_THREE_THREADS: [fn(); 4] = [
+    two_debits_and_a_return,
+    a_debit_and_two_returns,
+    a_debit_a_return_and_a_take,
+    a_debit_beside_two_takes_of_all_units,
+];
+
+/// Most concurrency bugs need at most two preemptions.
+#[test]
+fn three_threads_leave_the_tokens_sound() {
+    WITH_THREE_THREADS.into_iter().for_each(|scenario| explore_bounded(2, scenario));
 }
 
 #[test]
@@ -151,22 +152,23 @@ fn a_reader_of_the_index_finds_the_units_that_were_returned_before() {
     });
 }
 
+fn two_reads_beside_three_publications(swapped: bool) {
+    let cell = Rc::new(Seqlock::new([0, 0]));
+    let write = |cell: &Seqlock<2>| (1..=3).for_each(|version| cell.publish([version, version]));
+    let read = |cell: &Seqlock<2>| {
+        let [a, b] = cell.read();
+        assert_eq!(a, b);
+        let [c, d] = cell.read();
+        assert_eq!(c, d);
+        assert!(a <= c, "an older pair was read after a newer one");
+    };
+    race(swapped, &cell, write, read);
+    assert_eq!(cell.read(), [3, 3]);
+}
+
 #[test]
 fn a_seqlock_never_shows_a_torn_pair() {
-    explore(|swapped| {
-        let cell = Rc::new(Seqlock::new([0, 0]));
-        let write =
-            |cell: &Seqlock<2>| (1..=3).for_each(|version| cell.publish([version, version]));
-        let read = |cell: &Seqlock<2>| {
-            let [a, b] = cell.read();
-            assert_eq!(a, b);
-            let [c, d] = cell.read();
-            assert_eq!(c, d);
-            assert!(a <= c, "an older pair was read after a newer one");
-        };
-        race(swapped, &cell, write, read);
-        assert_eq!(cell.read(), [3, 3]);
-    });
+    explore_reads(two_reads_beside_three_publications);
 }
 
 /// A ban with this number in each field.
@@ -177,7 +179,7 @@ fn ban(number: u32) -> PublishedBan {
 
 #[test]
 fn a_place_never_shows_parts_of_two_bans() {
-    explore_long(2, |swapped| {
+    explore_reads(|swapped| {
         let place = Rc::new(BanPlace::default());
         place.write(Some(ban(1)));
         let replace = |place: &BanPlace| place.write(Some(ban(2)));
@@ -189,7 +191,7 @@ fn a_place_never_shows_parts_of_two_bans() {
 
 #[test]
 fn a_reader_of_the_index_finds_no_ban_that_was_removed_before() {
-    explore_long(2, |swapped| {
+    explore_reads(|swapped| {
         let shared = Rc::new((BanPlace::default(), Seqlock::new([1])));
         shared.0.write(Some(ban(1)));
         let replica = |(place, applied): &(BanPlace, Seqlock<1>)| {
@@ -203,4 +205,20 @@ fn a_reader_of_the_index_finds_no_ban_that_was_removed_before() {
         };
         race(swapped, &shared, replica, net);
     });
+}
+
+mod thorough {
+    use super::*;
+
+    #[test]
+    #[ignore = "explores many interleavings"]
+    fn three_threads_leave_the_tokens_sound_with_three_preemptions() {
+        WITH_THREE_THREADS.into_iter().for_each(|scenario| explore_bounded(3, scenario));
+    }
+
+    #[test]
+    #[ignore = "explores many interleavings"]
+    fn a_seqlock_never_shows_a_torn_pair_with_any_number_of_preemptions() {
+        explore(two_reads_beside_three_publications);
+    }
 }

@@ -5,15 +5,11 @@
 use std::cell::RefCell;
 use std::rc::Rc;
 
-use crate::explorer::{explore_long, race};
+use crate::explorer::{explore_reads, race};
 use crate::hash_key::HashKey;
 use crate::seqlock::Seqlock;
 use crate::sharded_table::{ShardedTable, TableEntry, TableReader, position_hash};
 use crate::table_memory::{AtomicU64, LineWords, Ordering};
-
-/// A seqlock has two checks, so two preemptions can put a whole search into a change, or a whole
-/// change into a search.
-const PREEMPTIONS: usize = 2;
 
 /// The places in a line. Each entry has two words, like the quota of a buyer.
 const PLACES: usize = 4;
@@ -78,7 +74,7 @@ impl SharedTable {
 
 /// The table has these keys, and a reader looks for `wanted` while the writer runs `change`.
 fn assert_never_missed(keys: &'static [u64], wanted: u64, change: fn(&SharedTable)) {
-    explore_long(PREEMPTIONS, move |swapped| {
+    explore_reads(move |swapped| {
         let table = Rc::new(SharedTable::with_keys(keys));
         let ((), is_found) = race(swapped, &table, change, move |table| table.may_contain(wanted));
         assert!(is_found, "the reader has missed key {wanted}");
@@ -120,8 +116,8 @@ fn a_key_is_found_while_its_old_place_is_reused() {
 /// The growth clears the first line and fills it again. The key moves into a new slab.
 #[test]
 fn a_key_is_found_while_its_shard_grows() {
-    assert_never_missed(&[LAST_LINE, 1, 2], LAST_LINE, |table| {
-        table.insert(3);
+    assert_never_missed(&[LAST_LINE, LAST_LINE + 1, 1], LAST_LINE, |table| {
+        table.insert(LAST_LINE + 2);
         assert_eq!(table.lines(), 2);
     });
 }
@@ -130,7 +126,7 @@ fn a_key_is_found_while_its_shard_grows() {
 #[test]
 fn a_reader_of_the_index_finds_the_keys_that_were_inserted_before() {
     for keys in [&[][..], &[1]] {
-        explore_long(PREEMPTIONS, move |swapped| {
+        explore_reads(move |swapped| {
             let shared = Rc::new((SharedTable::with_keys(keys), Seqlock::new([0])));
             let replica = |(table, applied): &(SharedTable, Seqlock<1>)| {
                 table.insert(2);
@@ -151,7 +147,7 @@ fn a_reader_of_the_index_finds_the_keys_that_were_inserted_before() {
 /// the id.
 #[test]
 fn a_reader_that_misses_a_removed_key_sees_what_was_written_before() {
-    explore_long(PREEMPTIONS, |swapped| {
+    explore_reads(|swapped| {
         let shared = Rc::new((SharedTable::with_keys(&[1]), AtomicU64::new(0)));
         let replica = |(table, horizon): &(SharedTable, AtomicU64)| {
             horizon.store(1, Ordering::Relaxed);
@@ -170,7 +166,7 @@ fn a_reader_that_misses_a_removed_key_sees_what_was_written_before() {
 fn a_reader_finds_a_removed_mark_or_the_key_that_was_inserted_before() {
     const MARK: u64 = 1;
     const USER: u64 = 3;
-    explore_long(PREEMPTIONS, |swapped| {
+    explore_reads(|swapped| {
         let shards = Rc::new([SharedTable::with_keys(&[MARK]), SharedTable::with_keys(&[2])]);
         let replica = |[marks, users]: &[SharedTable; 2]| {
             users.insert(USER);

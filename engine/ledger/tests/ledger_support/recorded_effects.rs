@@ -1,7 +1,6 @@
 //! Records all effects of one applied entry, in order.
 //!
-//! The fuzz targets, which belong to a separate workspace, also use this file. Deliberately not
-//! here: checking the effects.
+//! The fuzz targets also use this file. Deliberately not here: checking the effects.
 
 use sluice_ledger::effect::{EffectSink, LedgerEvent};
 use sluice_protocol::text::{TextFields, TextList};
