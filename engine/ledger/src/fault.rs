@@ -189,9 +189,9 @@ mutants! {
     AnswerAtAppend = "answer_at_append", Replaced, Proves("quorum");
     /// A new leader moves ledger time to its own system clock.
     OwnClockTrusted = "own_clock_trusted", Occurred, Proves("true time");
-    /// A proposal that a later term has cut off is answered only when its index is applied again.
-    /// In a quiet cluster, this never happens.
-    OutdatedProposalWaits = "outdated_proposal_waits", Occurred;
+    /// Proposals are matched by index alone. After a change of leader, they wait for an index that
+    /// may never come, or get the answers of another entry.
+    IndexWithoutTerm = "index_without_term", Occurred, Proves("liveness");
     /// A deposed leader keeps the reserve requests that wait for a check against its ledger, and
     /// treats them as reads.
     LedgerCheckTakenForRead = "ledger_check_taken_for_read", Occurred;
@@ -208,7 +208,7 @@ mutants! {
     AcknowledgeBeforeSync = "acknowledge_before_sync", Proves("promise");
     /// A deposed leader reports that its proposed requests were not done, although they may be
     /// committed.
-    UnknownBecomesNotDone = "unknown_becomes_not_done", Proves("finality");
+    ProposedReportedAsNotDone = "proposed_reported_as_not_done", Proves("finality");
     /// A voter votes immediately after it has started.
     QuarantineSkipped = "quarantine_skipped", Proves("quarantine");
     /// A node with a wiped disk is accepted as the node that it was before.
@@ -281,14 +281,10 @@ pub fn reach_stage(stage: ApplyStage) {
     let _ = stage;
 }
 
-/// Whether this mutant is switched on.
+/// Whether this mutant is switched on. Only [`mutant!`] calls it.
+#[cfg(feature = "failpoints")]
+#[doc(hidden)]
 #[inline(always)]
 pub fn is_on(mutant: Mutant) -> bool {
-    #[cfg(feature = "failpoints")]
-    return ENABLED[mutant as usize].load(Ordering::Relaxed);
-    #[cfg(not(feature = "failpoints"))]
-    {
-        let _ = mutant;
-        false
-    }
+    ENABLED[mutant as usize].load(Ordering::Relaxed)
 }

@@ -156,7 +156,7 @@ const BANK: &[(&str, BugCheck)] = &[
         ),
     ),
     (
-        "outdated_proposal_waits",
+        "index_without_term",
         Test("nodes", "replication::entries_truncated_by_a_later_term_are_answered_at_once"),
     ),
     (
@@ -189,7 +189,7 @@ const BANK: &[(&str, BugCheck)] = &[
         ),
     ),
     ("acknowledge_before_sync", Simulator),
-    ("unknown_becomes_not_done", Simulator),
+    ("proposed_reported_as_not_done", Simulator),
     ("quarantine_skipped", Simulator),
     ("wiped_disk_accepted", Simulator),
     (

@@ -17,6 +17,7 @@ mod messages;
 mod modules;
 mod outcomes;
 mod scan;
+mod switches;
 mod tables;
 
 use commands::KnownCommands;

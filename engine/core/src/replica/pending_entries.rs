@@ -48,6 +48,7 @@ impl PendingEntries {
     /// result is now known, and returns their requests. These are the entries up to `index`, and
     /// all entries of earlier terms.
     pub(super) fn resolve(&mut self, index: u64, term: u64) -> ResolvedRequests {
+        mutant!(IndexWithoutTerm => let term = self.entries.front().map_or(term, |it| it.term));
         let mut resolved = ResolvedRequests::default();
         if self.entries.front().is_some_and(|first| first.index == index && first.term == term) {
             let first = self.entries.pop_front().expect("the queue is not empty");
@@ -62,7 +63,6 @@ impl PendingEntries {
         // new leader may need time entries to open its gate.
         for entry in std::mem::take(&mut self.entries) {
             let is_outdated = entry.term < term;
-            mutant!(OutdatedProposalWaits => let is_outdated = false);
             if entry.index > index && !is_outdated {
                 self.entries.push_back(entry);
             } else if entry.index == index && entry.term == term {

@@ -7,7 +7,6 @@ use sluice_protocol::Answer;
 use super::ledger_clock::{TIME_ENTRY_EVERY_MS, TIME_ENTRY_RARELY_EVERY_MS};
 use super::ticks::ticks_for_ms;
 use super::{ENTRY_BYTES_MAX, Replica, ReplicaActions};
-use crate::fault::mutant;
 use crate::formats::Formats;
 use crate::frontend::BUSY_RETRY_MS;
 use crate::ledger::command::{CommandBatch, EntryPayload, TicketVerdict};
@@ -238,11 +237,9 @@ impl Replica {
         {
             return;
         }
-        let answer = Answer::outcome_unknown();
-        mutant!(UnknownBecomesNotDone => let answer = self.applied.published().gate_shut_answer());
         for mut request in self.pending_entries.take_up_to(u64::MAX) {
             request.gate = None;
-            request.answer_all(answer);
+            request.answer_all(Answer::outcome_unknown());
             actions.completed.push(request);
         }
     }

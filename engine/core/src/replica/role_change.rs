@@ -3,6 +3,7 @@
 use raft::StateRole;
 
 use super::{Replica, ReplicaActions};
+use crate::fault::mutant;
 
 impl Replica {
     /// Compares Raft's role with the leadership of this node, and reacts to a change. The node may
@@ -26,6 +27,7 @@ impl Replica {
         self.applied.published().stream.ack_rates.reset();
         self.applied.published().stream.forget_pools();
         self.reject_unproposed(actions);
+        mutant!(ProposedReportedAsNotDone => self.reject_proposed(actions));
         self.snapshot_transfers.cancel_outgoing();
         self.members.abandon_proposed();
         self.read_indexes.abandon();
@@ -35,6 +37,15 @@ impl Replica {
         let read_indexes = &self.applied.published().read_indexes;
         if read_indexes.last_confirmed() < read_indexes.last_started() {
             actions.read_indexes.abandoned = read_indexes.last_started();
+        }
+    }
+
+    /// Rejects requests that may still be committed. Only a mutant does this.
+    #[cfg(feature = "failpoints")]
+    fn reject_proposed(&mut self, actions: &mut ReplicaActions) {
+        for mut request in self.pending_entries.take_up_to(u64::MAX) {
+            request.answer_all(self.applied.published().gate_shut_answer());
+            actions.completed.push(request);
         }
     }
 

@@ -4,6 +4,7 @@
 
 use sluice_core::replica::membership::MembershipChange;
 use sluice_core::replica::peer::{Envelope, PeerMessage};
+use sluice_core::request::ReplicaOperation;
 use sluice_core::session::RequestItems;
 use sluice_protocol::request::{ListProductsItem, ProductIdItem, ReservationIdItem};
 use sluice_protocol::response::{ProductReply, ProductView, ReservationReply};
@@ -269,13 +270,15 @@ fn the_leader_does_not_reuse_an_earlier_read_index_for_a_follower_read() {
 #[test]
 fn a_ledger_check_at_a_deposed_leader_is_answered_not_leader() {
     let (mut cluster, leader, follower) = new_cluster();
-    assert_eq!(cluster.reserve(leader, 7).status(), Some(Status::Reserved));
-    // The id is already known, so the frontend passes the request to the replica for a check
-    // against the ledger. The test holds the request back until the leadership has changed.
-    let items = [reserve_item(7, 1, 7, 1)];
+    let items = [reserve_item(7, 1, 7, 100)];
+    let answer = cluster.request(leader, RequestItems::Reserve(&items));
+    assert_eq!(answer.status(), Some(Status::Reserved));
+    // No unit is left, but the id is known. So the frontend passes a copy to the replica for a
+    // check against the ledger. The test holds it back until the leadership has changed.
     let sent = cluster.node(leader).send(RequestItems::Reserve(&items));
     let outgoing: Vec<_> = cluster.node(leader).frontend.drain_outgoing().collect();
     assert_eq!(outgoing.len(), 1);
+    assert!(matches!(outgoing[0].operation, ReplicaOperation::CheckThenPropose(_)));
     cluster.node(leader).replica.transfer_leadership(follower).unwrap();
     cluster.pass_ticks(20);
     assert_eq!(cluster.leader(), follower);
