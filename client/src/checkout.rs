@@ -210,7 +210,8 @@ impl Client {
         request: &impl IdempotentRequest,
         items: &[(ProductKey, u32)],
     ) -> Result<Itemised<O>, Error> {
-        let (id, reply) = (request.id(), self.reply_or_resolve(request).await?);
+        let id = request.id();
+        let reply = self.reply_or_resolve(request).await?;
         let outcome = outcome_of(request, reply.answer().ok_or(Error::Unresolved { id })?)?;
         let items = items.iter().map(|(product, quantity)| (product, *quantity));
         Ok(Itemised::new(outcome, id, items, reply.rows()))

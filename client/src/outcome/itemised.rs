@@ -77,14 +77,17 @@ impl<O: Outcome> Itemised<O> {
 impl<O: Outcome> FailedItem<O> {
     fn report(&self) -> ItemReport {
         let Report { status, limit, returnable, .. } = self.outcome.report();
-        let (item, product, free) = (self.item, as_named(&self.product), self.free);
+        let item = self.item;
+        let product = as_named(&self.product);
+        let free = self.free;
         let drawn_product = self.drawn_product.as_ref().map(as_named);
         ItemReport { item, product, status, free, limit, returnable, drawn_product }
     }
 
     /// Adds to the report of the whole request what its status and its numbers do not show.
     fn explain(&self, report: Report) -> Report {
-        let (own, product) = (self.outcome.report(), as_named(&self.product));
+        let own = self.outcome.report();
+        let product = as_named(&self.product);
         if let Some(drawn) = &self.drawn_product {
             return report.with_drawn_product(&product, as_named(drawn));
         }

@@ -165,7 +165,8 @@ pub(super) struct NumberRecord {
 
 impl NumberRecord {
     fn new(kind: u8, product: ProductId, number: u64) -> Self {
-        let (product, number) = (product.0.into(), number.into());
+        let product = product.0.into();
+        let number = number.into();
         Self { product, number, reserved: [0; 40], kind, more_reserved: [0; 7] }
     }
 

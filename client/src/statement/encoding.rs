@@ -329,12 +329,15 @@ fn read_with_magic(
     let header_bytes = read_record(&mut source)?;
     checksum.update(&header_bytes);
     let header = parse_header(&header_bytes, magic)?;
-    let (mut details, mut texts) = (StatementDetails::default(), TextParts::default());
-    let (mut entries, mut totals) = (0_u64, StatementTotals::default());
+    let mut details = StatementDetails::default();
+    let mut texts = TextParts::default();
+    let mut entries = 0_u64;
+    let mut totals = StatementTotals::default();
     // The hash of a product is the sum of the hashes of its reservations. So if the hashes of all
     // reservations, listed or folded, are added here, and those of all products are subtracted, the
     // result must be 0.
-    let (mut hash_difference, has_details) = (0_u128, magic == MAGIC_DETAILED);
+    let mut hash_difference = 0_u128;
+    let has_details = magic == MAGIC_DETAILED;
     loop {
         let bytes = read_record(&mut source)?;
         match bytes[KIND_AT] {

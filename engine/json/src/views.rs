@@ -328,8 +328,16 @@ pub fn reservation_report(found: &NamedReservation) -> Report {
 /// The report of a whole order: what all its items have in common.
 pub fn order_report(order: &WholeOrder) -> Report {
     let first = reservation_report(&order.items[0]).order(order.id.to_string());
-    let (product, quantity, returned, item, item_count, drawn) = Default::default();
-    Report { product, quantity, returned, item, item_count, drawn, ..first }.version(order.version)
+    Report {
+        product: None,
+        quantity: None,
+        returned: None,
+        item: None,
+        item_count: None,
+        drawn: Default::default(),
+        ..first
+    }
+    .version(order.version)
 }
 
 /// Completes the report of a basket or of a change that has asked for this version, and perhaps

@@ -18,7 +18,9 @@ const PRODUCTS_CHECKED_MAX: usize = 64;
 
 impl<E: EffectSink> EntryApplier<'_, E> {
     pub(super) fn add_ban(&mut self, item: &AddBanItem) -> Answer {
-        let (user, terms, now_ms) = (item.user(), item.terms(), self.at.time_ms);
+        let user = item.user();
+        let terms = item.terms();
+        let now_ms = self.at.time_ms;
         if !terms.is_in_force(now_ms) {
             let low = now_ms.saturating_add(1);
             return Answer::invalid(
@@ -37,8 +39,10 @@ impl<E: EffectSink> EntryApplier<'_, E> {
             return self.full_answer();
         }
         // A ban that is changed by its number keeps its name.
-        let earlier = bans.find(user.0).map(|slot| Texts::from(bans.texts.get(slot)));
-        let earlier = earlier.filter(|_| self.texts.is_empty());
+        let earlier = match bans.find(user.0) {
+            Some(slot) if self.texts.is_empty() => Some(Texts::from(bans.texts.get(slot))),
+            _ => None,
+        };
         bans.remove(user.0);
         bans.texts.insert(bans.rows.len(), earlier.as_ref().map_or(self.texts, Texts::fields));
         let item = AddBanItem::new(user, terms);
@@ -90,7 +94,8 @@ impl<E: EffectSink> EntryApplier<'_, E> {
     /// Cancels the revoked holds among the next records, in the order of their events.
     fn cancel_revoked_holds(&mut self) {
         let Ledger { bans, records, .. } = &*self.ledger;
-        let (first, cutoff_ms) = (bans.sweep.next_slot, self.ledger.cutoff_ms());
+        let first = bans.sweep.next_slot;
+        let cutoff_ms = self.ledger.cutoff_ms();
         let end = first.saturating_add(BAN_SWEEP_ROWS_PER_ENTRY).min(records.rows.len());
         let rows = (first..end).map(|slot| (slot, records.get(slot)));
         let mut revoked: Vec<(u64, u32, u32)> = rows
@@ -102,9 +107,10 @@ impl<E: EffectSink> EntryApplier<'_, E> {
             .collect();
         revoked.sort_unstable();
         let passes_left = bans.sweep.passes_left;
-        self.ledger.bans.sweep = match end == records.rows.len() {
-            true => BanSweep { next_slot: 0, passes_left: passes_left - 1 },
-            false => BanSweep { next_slot: end, passes_left },
+        self.ledger.bans.sweep = if end == records.rows.len() {
+            BanSweep { next_slot: 0, passes_left: passes_left - 1 }
+        } else {
+            BanSweep { next_slot: end, passes_left }
         };
         for (_, slot, reason) in revoked {
             // An earlier line of its order may have ended it.

@@ -151,7 +151,8 @@ impl BanTable {
     }
 
     pub(super) fn insert(&mut self, row: BanRow) {
-        let (user, until_ms) = (row.item.user().0, row.item.terms().until_ms);
+        let user = row.item.user().0;
+        let until_ms = row.item.terms().until_ms;
         let slot = self.rows.push(row);
         self.slots.insert(self.slots.hash(user), KeySlot { key: user, slot });
         self.sorted_users.insert(user);

@@ -112,7 +112,8 @@ impl Ledger {
         let sold_before = self.sales_history.sold_before(product_slot, moment_ms);
         mutant!(CountIgnoresSales => let sold_before = None);
         let mut removed = product.ever_sold() - sold_before.unwrap_or(product.ever_sold());
-        let (mut added, mut slot) = (u64::from(units), product.stock_changes.tail);
+        let mut added = u64::from(units);
+        let mut slot = product.stock_changes.tail;
         // A takeover appends old changes to those of the pause.
         let may_follow_newer = |change: &OutcomeRecord| {
             format >= Formats::SETTLED_TAKEOVERS_FROM && self.restore.has_skipped(change.sequence)
@@ -148,7 +149,9 @@ impl<E: EffectSink> EntryApplier<'_, E> {
         if let Some(units) = item.previewed_units() {
             return self.preview_count(item, units).unwrap_or_else(|refusal| refusal);
         }
-        let (id, product, taken_ms) = (item.id().0, item.product().0, item.taken_ms());
+        let id = item.id().0;
+        let product = item.product().0;
+        let taken_ms = item.taken_ms();
         let payload =
             IdPayload { kind: IdUse::Count, id, product, user: taken_ms, quantity: item.units() };
         let slot = match self.find_for_stock_change(&payload) {
@@ -183,7 +186,8 @@ impl<E: EffectSink> EntryApplier<'_, E> {
         units: u32,
         taken_ms: u64,
     ) -> Result<(u64, CountEffect), Answer> {
-        let (now_ms, earliest_ms) = (self.at.time_ms, self.ledger.earliest_count_ms(slot));
+        let now_ms = self.at.time_ms;
+        let earliest_ms = self.ledger.earliest_count_ms(slot);
         let latest_ms = now_ms.saturating_add(COUNT_LEAD_MS_MAX);
         let (moment_ms, unsold) = match taken_ms {
             0 => (now_ms, units.into()),
@@ -216,13 +220,17 @@ impl<E: EffectSink> EntryApplier<'_, E> {
     ) -> Answer {
         self.ledger.restore.added_units.remove(&slot);
         let product = self.ledger.products.get_mut(slot);
-        let (change, shortfall) = (effect.free as i64 - product.free() as i64, effect.shortfall);
+        let change = effect.free as i64 - product.free() as i64;
+        let shortfall = effect.shortfall;
         product.change_stock(change);
         let extras = product.extras.get_or_insert_default();
-        (extras.shortfall, extras.counted_ms) = (shortfall, moment_ms);
+        extras.shortfall = shortfall;
+        extras.counted_ms = moment_ms;
 
-        let (id, source) = (ReservationId(count.id), TextSource::Command);
-        let (counted, units) = (LedgerChange::Counted { moment_ms }, count.quantity.into());
+        let id = ReservationId(count.id);
+        let source = TextSource::Command;
+        let counted = LedgerChange::Counted { moment_ms };
+        let units = count.quantity.into();
         let sequence = self.emit(counted, slot, (UserId(shortfall), units, id), source);
         if change != 0 {
             let kind = if change > 0 { LedgerChange::Restocked } else { LedgerChange::WrittenOff };
@@ -264,7 +272,8 @@ impl<E: EffectSink> EntryApplier<'_, E> {
 
     /// Lowers the set-aside units of the tiers to the free units, the highest tier first.
     pub(super) fn fit_tiers(&mut self, slot: u32) {
-        let (product, now_ms) = (self.ledger.products.get_mut(slot), self.at.time_ms);
+        let product = self.ledger.products.get_mut(slot);
+        let now_ms = self.at.time_ms;
         let excess = product.tiers.set_aside_for_others(0, now_ms).saturating_sub(product.free());
         if excess > 0 {
             product.tiers.lower_set_aside(excess, now_ms);

@@ -72,7 +72,8 @@ impl<E: EffectSink> EntryApplier<'_, E> {
         }
         self.ledger.change_queue(slot, |ledger| {
             let terms = ledger.products.rows.get_mut(slot).returns_mut();
-            (terms.period_ms, terms.allows_unverified) = (period_ms, allows_unverified);
+            terms.period_ms = period_ms;
+            terms.allows_unverified = allows_unverified;
         });
         let terms = ReturnTermsItem::new(item.product(), Some(period_ms), Some(allows_unverified));
         Answer::done(self.at, self.announce_terms(slot, &Definition::ReturnTerms(terms)))
@@ -89,7 +90,8 @@ impl<E: EffectSink> EntryApplier<'_, E> {
     /// each before its row is freed.
     pub(super) fn purchase_of(&mut self, slot: u32) -> Option<NewPurchase> {
         let ledger = &mut *self.ledger;
-        let (sale, link) = (*ledger.records.get(slot), ledger.link_of(slot));
+        let sale = *ledger.records.get(slot);
+        let link = ledger.link_of(slot);
         if link.line() == 1 {
             let keeps_records = self.format >= Formats::PURCHASES_FROM;
             let queue = ledger.queue_of_sale(slot);
@@ -119,8 +121,10 @@ impl Ledger {
             return Answer::status_only(self.position(), Status::UnknownProduct);
         };
         let product = self.products.get(slot);
-        let (terms, unverifiable) = (product.returns(), product.unverifiable_units());
-        let (at, verifiable) = (self.position(), product.sold() - unverifiable);
+        let terms = product.returns();
+        let unverifiable = product.unverifiable_units();
+        let at = self.position();
+        let verifiable = product.sold() - unverifiable;
         Answer::return_terms(at, terms.period_ms, terms.allows_unverified, verifiable, unverifiable)
     }
 

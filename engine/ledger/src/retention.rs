@@ -88,8 +88,8 @@ impl<E: EffectSink> EntryApplier<'_, E> {
 
     pub(super) fn raise_limits(&mut self, command: &ArchivedRaiseLimitsCommand) -> Answer {
         let current = self.ledger.settings;
-        let (records_max, retention_ms) =
-            (command.records_max.to_native(), command.retention_ms.to_native());
+        let records_max = command.records_max.to_native();
+        let retention_ms = command.retention_ms.to_native();
         for (field, value, low, high) in [
             (RefusedField::RecordsMax, records_max, current.records_max.into(), RECORDS_MAX.into()),
             (RefusedField::RetentionMs, retention_ms, current.retention_ms, RETENTION_MS_MAX),

@@ -182,7 +182,8 @@ impl<E: TableEntry, const N: usize> ShardedTable<E, N> {
     pub(super) fn insert(&mut self, hash: u64, entry: E) {
         let number = self.reader.0.shard_of(hash);
         if self.free_places[number] == 0 {
-            let (lines, step) = (self.reader.0.len(number), number % GROWTH_STEPS);
+            let lines = self.reader.0.len(number);
+            let step = number % GROWTH_STEPS;
             self.resize(number, lines + 1 + lines * (GROWTH_STEPS + 2 * step) / (4 * GROWTH_STEPS));
         }
         self.free_places[number] -= 1;
@@ -244,7 +245,8 @@ impl<E: TableEntry, const N: usize> ShardedTable<E, N> {
 
     #[inline(never)]
     fn resize(&mut self, number: usize, len: usize) {
-        let (lines, old) = (&*self.reader.0, self.reader.shard(number));
+        let lines = &*self.reader.0;
+        let old = self.reader.shard(number);
         let mut entries = Vec::with_capacity(old.len * N);
         old.entries().for_each(|entry| entries.push((entry.position_hash(&self.hash_key), entry)));
         self.moved_entries += entries.len() as u64;

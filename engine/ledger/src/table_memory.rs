@@ -25,7 +25,8 @@ impl LineSlab {
     #[inline]
     #[allow(unsafe_code, reason = "a mapping has no safe view as atomics")]
     pub(super) fn lines(&self) -> &[LineWords] {
-        let (start, len) = (self.0.as_mut_ptr(), self.0.len() / size_of::<LineWords>());
+        let start = self.0.as_mut_ptr();
+        let len = self.0.len() / size_of::<LineWords>();
         // SAFETY: The private mapping is zeroed, starts at a page, and lives as long as `self`.
         // It is accessed only through these atomics.
         unsafe { std::slice::from_raw_parts(start.cast(), len) }

@@ -166,7 +166,8 @@ impl<'a, E: TableEntry, const N: usize> TableShard<'a, E, N> {
         let mut number = self.next_line(open_line);
         // The loop ends, because a shard always has a line that is not full.
         while was_full && number != open_line {
-            let (line, steps) = (self.line(number), self.distance(open_line, number));
+            let line = self.line(number);
+            let steps = self.distance(open_line, number);
             was_full = line.is_used(N - 1);
             // An entry can move if a search from its home line reaches the open line first.
             let can_move = |entry: E| {

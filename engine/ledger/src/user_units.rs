@@ -27,7 +27,8 @@ impl Ledger {
     /// Puts a product into a sale, or applies a new limit, new draws, new tiers or its retirement.
     pub(super) fn assign_sale(&mut self, slot: u32, sale: u64) {
         let product = self.products.get(slot);
-        let (earlier, is_source) = (product.sale, product.drawn_by() > 0);
+        let earlier = product.sale;
+        let is_source = product.drawn_by() > 0;
         self.assign_product(slot, sale, !product.has_buyers());
         if is_source && earlier != sale {
             self.reassign_drawing(earlier, slot);
@@ -55,17 +56,20 @@ impl Ledger {
 
     /// `is_unsummed` says that no sum has units of the product, so that none must move.
     fn assign_product(&mut self, slot: u32, sale: u64, is_unsummed: bool) {
-        let (product, is_limited) = (self.products.get(slot), self.sale_limit(sale) != 0);
+        let product = self.products.get(slot);
+        let is_limited = self.sale_limit(sale) != 0;
         let mut sources = product.draws().iter();
         let draws_in_sale = sources.any(|(source, _)| self.products.get(*source).sale == sale);
         self.sales.index_product(product, slot, sale);
         self.products.mark_changed(slot);
         self.change_summed(slot, |product| {
-            (product.sale, product.is_sale_limited) = (sale, is_limited && !product.retired);
+            product.sale = sale;
+            product.is_sale_limited = is_limited && !product.retired;
             product.counts_by_draws = product.is_sale_limited && draws_in_sale;
             if is_unsummed {
                 let key = sum_key(product.limiting_sale());
-                (product.summed_sale, product.next_summed_sale) = (key, key);
+                product.summed_sale = key;
+                product.next_summed_sale = key;
             }
         });
     }
@@ -82,8 +86,8 @@ impl Ledger {
         if (units, returned) == (0, 0) {
             return;
         }
-        let (totals, records) =
-            (&mut self.products.rows.get_mut(product).buyer_totals, &mut self.records);
+        let totals = &mut self.products.rows.get_mut(product).buyer_totals;
+        let records = &mut self.records;
         let mut empty = OutcomeRecord::buyer_total(product, user);
         let slot = records.find_key(empty.id, true).unwrap_or_else(|| {
             // The last total tells an import when the newest one has started.
@@ -136,9 +140,10 @@ impl<E: EffectSink> EntryApplier<'_, E> {
     #[inline(never)]
     fn change_sale_sum(&mut self, user: u64, product_slot: u32, units: u64, adds: bool) {
         let key = self.ledger.sum_with(user, product_slot);
-        match adds {
-            true => self.ledger.sale_sums.add(user, key, units),
-            false => self.ledger.sale_sums.release(user, key, units),
+        if adds {
+            self.ledger.sale_sums.add(user, key, units);
+        } else {
+            self.ledger.sale_sums.release(user, key, units);
         }
     }
 
@@ -161,7 +166,9 @@ impl<E: EffectSink> EntryApplier<'_, E> {
     /// Returns the answer if a product cannot come under this limit of a sale.
     pub(super) fn check_buyers_known(&self, slot: u32, limit: u32) -> Option<Answer> {
         let product = self.ledger.products.get(slot);
-        (limit != 0 && product.has_forgotten_buyers && !product.retired)
-            .then(|| Answer::invalid(self.at, RefusedField::PerUserLimit, limit.into(), 0, 0))
+        if limit != 0 && product.has_forgotten_buyers && !product.retired {
+            return Some(Answer::invalid(self.at, RefusedField::PerUserLimit, limit.into(), 0, 0));
+        }
+        None
     }
 }

@@ -232,7 +232,8 @@ impl EventHistory {
                 (level.taken_min..=level.taken_max).contains(&(figures.1 as i64))
             }
             _ => {
-                let (free, held) = (figures.0 as i64, figures.1 as i64);
+                let free = figures.0 as i64;
+                let held = figures.1 as i64;
                 let taken = level.stock - free;
                 (level.taken_min..=level.taken_max).contains(&taken) && held == taken - level.sold
             }
@@ -288,7 +289,8 @@ fn add_events(
         _ => return UnitLevels::default(),
     };
     let change = UnitLevels { stock, ..UnitLevels::default() };
-    let (sequence, index) = (reservation.sequence, end_index(answers));
+    let sequence = reservation.sequence;
+    let index = end_index(answers);
     events.push(HistoryEvent { sequence, index, request: request_index, change });
     UnitLevels::default()
 }
@@ -325,17 +327,18 @@ fn add_reservation_events(
         OutcomeClaim::Held { first: true, .. } => Some(answer.at.index),
         _ => None,
     });
-    let hold = hold_of(answers).or_else(|| {
-        (reservation.state == ReservationState::Held)
-            .then_some((reservation.sequence, reservation.deadline_ms))
-    });
+    let mut hold = hold_of(answers);
+    if hold.is_none() && reservation.state == ReservationState::Held {
+        hold = Some((reservation.sequence, reservation.deadline_ms));
+    }
     let initial_change = if hold.is_none() { change(0, units, 0) } else { UnitLevels::default() };
     // If a reservation was confirmed at or after its deadline, its hold had expired before, and
     // other users may have had its units in between. The sequence of this expiry is unknown. So
     // until the confirmation, the units count only towards the maximum.
     let has_reached_deadline =
         hold.is_some_and(|(_, deadline_ms)| reservation.ended_ms >= deadline_ms);
-    let (sequence, end_index) = (reservation.sequence, end_index(answers));
+    let sequence = reservation.sequence;
+    let end_index = end_index(answers);
     match (reservation.state, hold) {
         (ReservationState::Confirmed, Some((hold_sequence, _))) if has_reached_deadline => {
             add_event(hold_sequence, hold_index, change(0, units, 0));

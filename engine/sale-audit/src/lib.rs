@@ -168,7 +168,8 @@ impl AuditLog {
     /// outcome.
     pub fn record_cancel_sent(&mut self, index: RequestIndex) {
         let request = &mut self.requests[index.0 as usize];
-        (request.was_cancel_sent, request.was_tombstone_sent) = (true, true);
+        request.was_cancel_sent = true;
+        request.was_tombstone_sent = true;
     }
 
     /// Records that a resolve may have been sent, which writes a tombstone if the id has no

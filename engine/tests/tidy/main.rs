@@ -16,6 +16,7 @@ mod layers;
 mod messages;
 mod modules;
 mod outcomes;
+mod packing;
 mod scan;
 mod switches;
 mod tables;

@@ -74,7 +74,8 @@ impl ClusterArgs {
         let mut follower_status: Option<ClusterStatus> = None;
         let mut last_error = String::new();
         let mut last_refusal = None;
-        let (mut next, mut mismatches) = (0, 0);
+        let mut next = 0;
+        let mut mismatches = 0;
         while let Some(address) = addresses.get(next).cloned() {
             next += 1;
             match self.operator.send_request(

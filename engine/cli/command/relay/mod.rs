@@ -165,7 +165,8 @@ impl RelayArgs {
         monitor: &ConnectorMonitor,
     ) -> Result<(), CommandError> {
         let group = self.group.as_deref().unwrap_or(default_group);
-        let (report, stop) = (monitor.watch(group), monitor.stop_signal()?);
+        let report = monitor.watch(group);
+        let stop = monitor.stop_signal()?;
         let relay = Relay::new(client, destination).group(group).progress_every(COUNT_INTERVAL);
         report.count(relay.run(stop, |notice| report_notice(&report, group, &notice)).await?);
         Ok(())
@@ -179,7 +180,8 @@ impl RelayArgs {
         monitor: &ConnectorMonitor,
     ) -> Result<(), CommandError> {
         let group = self.group.as_deref().unwrap_or(destination.default_group());
-        let (report, stop) = (monitor.watch(group), monitor.stop_signal()?);
+        let report = monitor.watch(group);
+        let stop = monitor.stop_signal()?;
         let relay = PushRelay::new(client, destination).group(group).kinds(&self.kinds);
         let relay = relay.accept_gaps(self.accept_gap).progress_every(Duration::ZERO);
         report.count(relay.run(stop, |notice| report_notice(&report, group, &notice)).await?);

@@ -89,7 +89,8 @@ impl ProductStockArgs {
             && report.is_success
             && let Ok(Some(after)) = client.product(&self.request.product).await
         {
-            (report.free, report.stock) = (Some(after.free), Some(after.stock));
+            report.free = Some(after.free);
+            report.stock = Some(after.stock);
         }
         self.request.output(client, command, self.quantity, result).await
     }

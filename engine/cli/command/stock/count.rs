@@ -63,9 +63,12 @@ pub struct ProductCountArgs {
 
 impl ProductCountArgs {
     pub(super) fn run(&self) -> Exit {
-        self.remote.run_with(self.to_count(), async |client, count| match self.dry_run {
-            true => self.preview(&client, count).await,
-            false => self.count(&client, count).await,
+        self.remote.run_with(self.to_count(), async |client, count| {
+            if self.dry_run {
+                self.preview(&client, count).await
+            } else {
+                self.count(&client, count).await
+            }
         })
     }
 
@@ -141,7 +144,8 @@ impl ProductCountArgs {
 
     /// Reads the product for the report. The count is certain even if this read fails.
     async fn complete(&self, client: &Client, counted: CountReport) -> (Report, Option<Product>) {
-        let (report, unshipped) = (counted.report(), self.unshipped.unwrap_or(0));
+        let report = counted.report();
+        let unshipped = self.unshipped.unwrap_or(0);
         match client.product(&self.request.product).await {
             Ok(Some(product)) if report.is_success => {
                 (count_report(report, counted.effect, &product, unshipped), Some(product))
@@ -164,7 +168,8 @@ impl ProductCountArgs {
         };
         let (report, product) = self.complete(client, counted).await;
         let advice = if self.dry_run { ADVICE_BEFORE } else { ADVICE_AFTER };
-        let (warning, shortfall) = (warning(&report, advice), report.shortfall.unwrap_or(0));
+        let warning = warning(&report, advice);
+        let shortfall = report.shortfall.unwrap_or(0);
         let mut output =
             self.request.output(client, "product count", self.units, Ok(report)).await?;
         output = output.hide(&["free_before", "may_be_sold"]);

@@ -43,7 +43,9 @@ impl ProductListArgs {
             return Ok(unknown_product(&self.first));
         }
         let mut remaining = self.limit.unwrap_or(u64::MAX);
-        while let Some(first) = next.filter(|_| remaining > 0) {
+        while let Some(first) = next
+            && remaining > 0
+        {
             let page_max = u64::from(Client::PAGE_MAX).min(remaining) as u32;
             let page = client.list_products(first, page_max).await?;
             remaining -= page.len() as u64;

@@ -75,8 +75,10 @@ impl ReservationsArgs {
 
     async fn print(&self, client: &Client) -> Result<Exit, CommandError> {
         let Some(lookup) = self.lookup(client).await? else { return Ok(self.print_unknown()) };
-        let (limit, mut widths) = (self.limit.unwrap_or(u64::MAX), [0; TABLE_COLUMNS.len()]);
-        let (mut listed, mut cursor) = (0, 0);
+        let limit = self.limit.unwrap_or(u64::MAX);
+        let mut widths = [0; TABLE_COLUMNS.len()];
+        let mut listed = 0;
+        let mut cursor = 0;
         let mut text =
             if self.csv { [BYTE_ORDER_MARK, CSV_COLUMNS, "\n"].concat() } else { String::new() };
         loop {
@@ -136,12 +138,11 @@ impl ReservationsArgs {
     /// With `--csv`, standard output has nothing but CSV.
     fn print_unknown(&self) -> Exit {
         let product = self.product.as_ref().expect("only a product can be unknown");
-        match self.csv {
-            true => {
-                let message = format!("the product {} does not exist", printable(product));
-                printer::print_error(&message, Exit::Refused)
-            }
-            false => printer::print_result(Ok(unknown_product(product)), self.remote.is_json()),
+        if self.csv {
+            let message = format!("the product {} does not exist", printable(product));
+            printer::print_error(&message, Exit::Refused)
+        } else {
+            printer::print_result(Ok(unknown_product(product)), self.remote.is_json())
         }
     }
 

@@ -143,9 +143,10 @@ impl ProductEndArgs {
         if self.question.must_ask()
             && let Some(product) = client.product(id).await?.filter(|product| !is_done(product))
         {
-            let units = match product.terms.unlimited {
-                true => "unlimited stock".to_owned(),
-                false => format!("{} free units", grouped(product.free)),
+            let units = if product.terms.unlimited {
+                "unlimited stock".to_owned()
+            } else {
+                format!("{} free units", grouped(product.free))
             };
             self.question.ask(&format!("Product {} has {units}. {effect}", printable(id)))?;
         }
@@ -315,10 +316,12 @@ async fn retire(client: &Client, product: &ProductKey) -> Result<CommandOutput, 
             )
         }
         (Some(_), _) => {
-            let (word, flags) = (shell_word(&product.to_string()), "--keep-stock --closes +1s");
-            let arguments = match word.trim_start_matches('\'').starts_with('-') {
-                true => format!("{flags} -- {word}"),
-                false => format!("{word} {flags}"),
+            let word = shell_word(&product.to_string());
+            let flags = "--keep-stock --closes +1s";
+            let arguments = if word.trim_start_matches('\'').starts_with('-') {
+                format!("{flags} -- {word}")
+            } else {
+                format!("{word} {flags}")
             };
             output.note(format!(
                 "Units are still held. Wait until the holds have ended. If the product is still \
@@ -342,7 +345,8 @@ async fn show(client: &Client, key: &ProductKey) -> Result<CommandOutput, Comman
     };
     output = output.hide(&["draw_count"]).json_only(json!(DrawListJson::from(&draws)));
     for (source, units) in &draws {
-        let (name, units) = (printable(source.key()), count_of((*units).into(), "unit"));
+        let name = printable(source.key());
+        let units = count_of((*units).into(), "unit");
         let free = if source.terms.unlimited { "unlimited".into() } else { grouped(source.free) };
         let limits = [source.terms.per_user_limit, source.sale_limit].into_iter();
         let limit = limits.filter(|limit| *limit > 0).min();

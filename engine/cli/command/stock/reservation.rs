@@ -86,7 +86,8 @@ impl ReserveArgs {
         client: &Client,
         order: &NamedReserve,
     ) -> Result<CommandOutput, CommandError> {
-        let (id, report) = (order.key(), client.reserve_with_details(order).await?.report());
+        let id = order.key();
+        let report = client.reserve_with_details(order).await?.report();
         let fields = json!({
             "id": id.to_string(),
             "product": product_json(&as_stored(client, &self.product).await),
@@ -112,7 +113,8 @@ impl ReserveArgs {
         report: &Report,
     ) -> CommandOutput {
         let lookup = Lookup::of_user(&self.user).product(&self.product).limit(OWN_RESERVATIONS_MAX);
-        let (mut rows, mut units) = (Vec::new(), 0);
+        let mut rows = Vec::new();
+        let mut units = 0;
         for state in [ReservationState::Held, ReservationState::Confirmed] {
             let Ok(Some(page)) = client.look_up(&lookup.clone().state(state)).await else { break };
             units += page.reservations.iter().map(|found| u64::from(found.quantity)).sum::<u64>();

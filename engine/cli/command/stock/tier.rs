@@ -64,7 +64,8 @@ impl TierIdArgs {
     ) -> Result<CommandOutput, CommandError> {
         let outcome = client.put_tier(&self.product, self.tier, terms.unwrap_or_default()).await?;
         let product = product_json(&as_stored(client, &self.product).await);
-        let (report, fields) = (outcome.report(), json!({ "product": product, "tier": self.tier }));
+        let report = outcome.report();
+        let fields = json!({ "product": product, "tier": self.tier });
         let Some(terms) = terms else {
             return CommandOutput::of("product tier remove", fields, &report);
         };

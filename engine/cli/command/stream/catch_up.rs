@@ -54,7 +54,9 @@ async fn complete(
 ) -> Result<CommandOutput, CommandError> {
     let status = client.restore_status().await?.ok_or_else(not_restored)?;
     let mut listed = None;
-    if let Some(list) = saved.list.filter(|_| !status.is_selling()) {
+    if let Some(list) = saved.list
+        && !status.is_selling()
+    {
         let taken_before = report.taken_over;
         let result = list.take_over(client, &status, &mut report).await;
         if report.taken_over > taken_before {
@@ -127,7 +129,8 @@ fn summary(
     limit: usize,
 ) -> CommandOutput {
     let CatchUpReport { taken_over, known, split, refused, left_out, added, .. } = report;
-    let (fields, is_done) = (missing_from(status), status.is_caught_up() && refused.is_empty());
+    let fields = missing_from(status);
+    let is_done = status.is_caught_up() && refused.is_empty();
     if status.is_selling() {
         return CommandOutput::refusal("already_selling", fields).note(
             "A cluster that sells takes no orders over. A sink can continue with its table, and \
@@ -143,9 +146,10 @@ fn summary(
     rows.extend(added.iter().map(|(key, units)| row("stock_raised", key, &format!("+{units}"))));
     rows.extend(different.iter().map(|id| row("different", id, "stays sold")));
     rows.extend(lost_catalogue::findings(report));
-    let output = match is_done {
-        true => CommandOutput::success("caught_up", fields),
-        false => CommandOutput::refusal("not_caught_up", fields),
+    let output = if is_done {
+        CommandOutput::success("caught_up", fields)
+    } else {
+        CommandOutput::refusal("not_caught_up", fields)
     };
     let output = output
         .fields(json!({ "taken_over": taken_over, "known": known, "all_findings": rows.len() }));

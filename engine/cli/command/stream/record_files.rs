@@ -69,7 +69,8 @@ impl RecordFiles {
         self.nats.read(&mut messages).await?;
         messages.check(client).await?;
         let (record, fields) = messages.into_record();
-        (saved.record, saved.message_fields) = (Some(record), Some(fields));
+        saved.record = Some(record);
+        saved.message_fields = Some(fields);
         Ok(saved)
     }
 }

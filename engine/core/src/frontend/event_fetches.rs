@@ -225,7 +225,8 @@ impl Frontend {
     /// Answers each item with the number of events that the consumer group must process before the
     /// item's event.
     pub(super) fn answer_queue_positions(&mut self, target: ReplyTarget, items: &[DeadLetterItem]) {
-        let (stream, at) = (&self.published.stream, self.published.applied());
+        let stream = &self.published.stream;
+        let at = self.published.applied();
         let groups = stream.groups();
         let last = stream.recent.last();
         let mut positions = QueuePositions::new(&stream.recent);
@@ -268,7 +269,9 @@ impl Frontend {
         for waiting in std::mem::take(&mut self.event_fetches.waiting) {
             // Only the leader answers fetches of a consumer group. A fetch without a group has the
             // group id 0, and any node answers it.
-            if let Some(answer) = gate_shut_answer.filter(|_| waiting.fetch.member().0 != 0) {
+            if let Some(answer) = gate_shut_answer
+                && waiting.fetch.member().0 != 0
+            {
                 self.reply_all(waiting.target, 1, answer);
                 continue;
             }

@@ -80,7 +80,8 @@ impl Frontend {
         worker: WorkerName,
         now_ms: u64,
     ) -> Result<(), Answer> {
-        let (at, wait_ms) = (self.published.applied(), u64::from(item.wait_ms.get()));
+        let at = self.published.applied();
+        let wait_ms = u64::from(item.wait_ms.get());
         check_count(&item.selection, at)?;
         let wait_ms_max = u64::from(FETCH_WAIT_MS_MAX);
         if wait_ms > wait_ms_max {
@@ -107,10 +108,11 @@ impl Frontend {
         let Some(term) = self.gate.as_ref().map(|gate| gate.term()) else {
             return self.reply_all(take.target, 1, self.published.gate_shut_answer());
         };
-        let (stream, at) = (&self.published.stream, self.published.applied());
+        let stream = &self.published.stream;
+        let at = self.published.applied();
         take.tried_at = (stream.recent.last(), now_ms);
-        let (blocks, selection) =
-            (self.event_fetches.file_blocks.make_contiguous(), take.item.selection);
+        let blocks = self.event_fetches.file_blocks.make_contiguous();
+        let selection = take.item.selection;
         let attempt = stream.with_pool(selection.name, at, |pool| {
             match (pool.prepare(stream, blocks, selection.count.get() as usize), failed) {
                 (Ok(()), _) => {
@@ -196,9 +198,10 @@ fn meet(
 }
 
 fn check_count(selection: &SelectionItem, at: LedgerPosition) -> Result<(), Answer> {
-    let (count, high) = (u64::from(selection.count.get()), EVENTS_MAX as u64);
-    match (1..=high).contains(&count) {
-        true => Ok(()),
-        false => Err(Answer::invalid(at, RefusedField::EventsMax, count, 1, high)),
+    let count = u64::from(selection.count.get());
+    let high = EVENTS_MAX as u64;
+    if !(1..=high).contains(&count) {
+        return Err(Answer::invalid(at, RefusedField::EventsMax, count, 1, high));
     }
+    Ok(())
 }

@@ -44,7 +44,8 @@ impl BanPlace {
     }
 
     pub(super) fn write(&self, ban: Option<PublishedBan>) {
-        let (ban, version) = (ban.unwrap_or_default(), self.version.load(Ordering::Relaxed));
+        let ban = ban.unwrap_or_default();
+        let version = self.version.load(Ordering::Relaxed);
         self.version.store(version.wrapping_add(1), Ordering::Relaxed);
         fence(Ordering::Release);
         self.user.store(ban.user.0, Ordering::Relaxed);

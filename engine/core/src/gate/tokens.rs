@@ -69,7 +69,8 @@ impl Tokens {
         if self.is_unlimited() {
             return true;
         }
-        let (own_stripe, units) = (self.stripe_index(stripe), u64::from(units));
+        let own_stripe = self.stripe_index(stripe);
+        let units = u64::from(units);
         if take_between(&self.stripes[own_stripe], units, units) == units {
             return true;
         }

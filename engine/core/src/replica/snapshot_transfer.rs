@@ -133,7 +133,8 @@ impl SnapshotTransfers {
         // Remove the membership (Raft's `ConfState`) from the message. The peer takes it from the
         // snapshot file, and puts it back into the message before it passes the message to Raft.
         message.mut_snapshot().mut_metadata().clear_conf_state();
-        let (to, index) = (message.to, message.get_snapshot().get_metadata().index);
+        let to = message.to;
+        let index = message.get_snapshot().get_metadata().index;
         let transfer = OutgoingTransfer { message, file: None, offset: 0, unanswered_ticks: 0 };
         self.outgoing.insert(to, transfer);
         outbox.read_chunk(SnapshotChunkRead { to, index, offset: 0 });
@@ -268,7 +269,8 @@ impl SnapshotTransfers {
         if transfer.loaded.is_none() {
             transfer.received_len = received_len;
         }
-        let (from, received_len) = (transfer.from, transfer.received_len);
+        let from = transfer.from;
+        let received_len = transfer.received_len;
         outbox.send(from, PeerMessage::SnapshotChunkAck { file, received_len });
     }
 
@@ -297,7 +299,8 @@ impl SnapshotTransfers {
             return;
         }
         let Some(transfer) = self.incoming(file) else { return };
-        (transfer.received_len, transfer.is_chunk_being_written) = (file.len, false);
+        transfer.received_len = file.len;
+        transfer.is_chunk_being_written = false;
         let from = transfer.from;
         let was_loaded = transfer.loaded.replace((meta, ledger)).is_some();
         self.counts.received += u64::from(!was_loaded);

@@ -122,7 +122,8 @@ impl RecentEvents {
     /// earlier events may still be in files, and consumers must not get the answer `Gap` for them.
     /// The thread that writes the event files updates `first_stored` later.
     pub(crate) fn reset(&self, next: u64) {
-        let (front, back) = (self.front.load(Ordering::Relaxed), self.back.load(Ordering::Relaxed));
+        let front = self.front.load(Ordering::Relaxed);
+        let back = self.back.load(Ordering::Relaxed);
         self.front.store(back, Ordering::Release);
         (front..back).for_each(|number| self.slot(number).store(None));
         self.bytes.store(0, Ordering::Relaxed);
@@ -196,13 +197,15 @@ impl RecentEvents {
             return Some(Vec::new());
         }
         let (oldest, number, back) = self.find_block(sequence)?;
-        let (mut event_count, mut next) = (oldest.last() + 1 - sequence, oldest.last() + 1);
+        let mut event_count = oldest.last() + 1 - sequence;
+        let mut next = oldest.last() + 1;
         let mut blocks = vec![oldest];
         for number in number + 1..back.min(number + BLOCKS_PER_READ_MAX) {
             let next_block =
                 self.block(number).filter(|block| event_count < events && block.first() == next);
             let Some(block) = next_block else { break };
-            (event_count, next) = (event_count + block.events().len() as u64, block.last() + 1);
+            event_count += block.events().len() as u64;
+            next = block.last() + 1;
             blocks.push(block);
         }
         Some(blocks)
@@ -248,7 +251,8 @@ impl RecentEvents {
     /// number after the last block.
     fn search_blocks(&self, is_before: impl Fn(&EventBlock) -> bool) -> (u64, u64) {
         let back = self.back.load(Ordering::Acquire);
-        let (mut low, mut high) = (self.front.load(Ordering::Acquire).min(back), back);
+        let mut low = self.front.load(Ordering::Acquire).min(back);
+        let mut high = back;
         while low < high {
             let middle = low + (high - low) / 2;
             // An empty slot contained a block that was removed in the meantime. Blocks are removed

@@ -276,9 +276,10 @@ impl Ledger {
             (IdUse::None, _) | (IdUse::Return, ReservationState::Refused) => true,
             (kind, _) => kind == IdUse::Return && is_same_return(),
         };
-        match is_repeat && !self.belongs_to_other_text(record.id, texts.id) {
-            true => self.outcome_answer(record),
-            false => Answer::status_only(self.position(), Status::IdConflict),
+        if is_repeat && !self.belongs_to_other_text(record.id, texts.id) {
+            self.outcome_answer(record)
+        } else {
+            Answer::status_only(self.position(), Status::IdConflict)
         }
     }
 }

@@ -52,14 +52,18 @@ impl Ledger {
         }
         // A backup of a paused ledger still lacks what the first backup has lacked.
         if !state.is_paused {
-            (state.last_known, state.missing_from_ms) = (self.sequence, self.now_ms);
+            state.last_known = self.sequence;
+            state.missing_from_ms = self.now_ms;
             state.catalogue.was_recorded = state.catalogue.is_recorded;
         }
         state.catalogue.is_complete = false;
         state.skipped.push((self.sequence + 1, resume_after));
-        (self.sequence, self.now_ms) = (resume_after, now_ms.max(self.now_ms + 1));
-        (state.previous, state.counts_from_ms) = (previous.0, self.now_ms);
-        (state.is_paused, state.is_caught_up) = (true, false);
+        self.sequence = resume_after;
+        self.now_ms = now_ms.max(self.now_ms + 1);
+        state.previous = previous.0;
+        state.counts_from_ms = self.now_ms;
+        state.is_paused = true;
+        state.is_caught_up = false;
         self.groups.set_skipped(&state.skipped);
         self.groups.remove_all_members();
         self.keep_holds();
@@ -187,7 +191,8 @@ impl<E: EffectSink> EntryApplier<'_, E> {
             return Answer::done_without_event(self.at, false);
         }
         if item.is_caught_up() {
-            let (state, until_ms) = (&mut ledger.restore, item.complete_until_ms());
+            let state = &mut ledger.restore;
+            let until_ms = item.complete_until_ms();
             state.is_caught_up = true;
             state.catalogue.is_complete |= item.has_catalogue() && state.catalogue.was_recorded;
             state.missing_from_ms = state.missing_from_ms.max(until_ms.min(self.at.time_ms));

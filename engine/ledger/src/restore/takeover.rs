@@ -78,7 +78,9 @@ impl<E: EffectSink> EntryApplier<'_, E> {
         let Some(added) = self.ledger.restore.added_units.remove(&slot) else { return };
         let product = self.ledger.products.get_mut(slot);
         let units = added.min(product.free());
-        self.ledger.restore.added_units.extend((added > units).then(|| (slot, added - units)));
+        if added > units {
+            self.ledger.restore.added_units.insert(slot, added - units);
+        }
         if units > 0 {
             product.change_stock(-(units as i64));
             self.effects.on_available_change(product.id.into(), -(units as i64));
@@ -90,13 +92,17 @@ impl<E: EffectSink> EntryApplier<'_, E> {
 
 impl<'a> EntryApplier<'a, &mut dyn EffectSink> {
     fn take_over_all(&mut self, items: &[TakeOverItem], texts: &[TextFields<'a>]) {
-        let (at, sequence, mut start, mut is_full) = (self.at, self.ledger.sequence, 0, false);
+        let at = self.at;
+        let sequence = self.ledger.sequence;
+        let mut start = 0;
+        let mut is_full = false;
         for run in items.chunk_by(TakeOverItem::is_followed_by) {
             self.texts = texts.get(start).copied().unwrap_or_default();
             let counted = self.counted_units(run);
             // Later rows can depend on one that has found no space.
             let result = if is_full { Err(self.full_answer()) } else { self.take_over(run) };
-            (self.at, self.ledger.sequence) = (at, sequence);
+            self.at = at;
+            self.ledger.sequence = sequence;
             if let Ok((true, _)) = result {
                 for (slot, unsold) in counted {
                     self.keep_counted_units(slot, unsold);
@@ -120,7 +126,8 @@ impl<'a> EntryApplier<'a, &mut dyn EffectSink> {
     /// Returns whether anything has changed, and whether an order was split into its lines.
     fn take_over(&mut self, run: &[TakeOverItem]) -> Result<(bool, bool), Answer> {
         use ReservationState::{Applied, Cancelled, Confirmed, Expired, Held};
-        let (first, lines) = (&run[0], run[0].lines());
+        let first = &run[0];
+        let lines = run[0].lines();
         let high = self.ledger.restore.gap_end().saturating_sub(lines.into());
         if !self.ledger.is_paused() {
             return Err(Answer::status_only(self.at, Status::WrongPhase));
@@ -150,7 +157,9 @@ impl<'a> EntryApplier<'a, &mut dyn EffectSink> {
     }
 
     fn take_over_stock_change(&mut self, run: &[TakeOverItem]) -> Result<bool, Answer> {
-        let (first, id, at) = (&run[0], run[0].id().0, self.at);
+        let first = &run[0];
+        let id = run[0].id().0;
+        let at = self.at;
         if first.sequence() <= self.ledger.restore.last_known || self.has_seen(id, first.sequence())
         {
             return Ok(false);
@@ -177,7 +186,8 @@ impl<'a> EntryApplier<'a, &mut dyn EffectSink> {
     }
 
     fn repeat_return(&mut self, run: &[TakeOverItem], order: ReservationId) -> Answer {
-        let (first, terms) = (&run[0], ReturnedUnits::from_detail(run[0].detail().into()));
+        let first = &run[0];
+        let terms = ReturnedUnits::from_detail(run[0].detail().into());
         let whole = ReturnItem::new(first.id(), order, Some(first.user()))
             .with_terms(terms.is_written_off, terms.keeps_limit);
         let ordered = run.iter().filter(|item| !item.is_drawn());
@@ -186,7 +196,10 @@ impl<'a> EntryApplier<'a, &mut dyn EffectSink> {
         if !(1..=BASKET_LINES_MAX).contains(&items.len()) {
             return self.invalid_product_answer();
         }
-        self.take_back(&items, &[self.texts]).map_or_else(|answer| answer, |answers| answers[0])
+        match self.take_back(&items, &[self.texts]) {
+            Ok(answers) => answers[0],
+            Err(refusal) => refusal,
+        }
     }
 
     fn repeat_count(&mut self, item: &TakeOverItem) -> Answer {
@@ -221,7 +234,8 @@ impl<'a> EntryApplier<'a, &mut dyn EffectSink> {
     pub(super) fn free_id(&mut self, id: u128) -> Result<(), Answer> {
         while let Some(slot) = self.ledger.records.find(id) {
             let head = self.ledger.head_of(slot);
-            let (record, lines) = (*self.ledger.records.get(head), self.ledger.lines_of(head));
+            let record = *self.ledger.records.get(head);
+            let lines = self.ledger.lines_of(head);
             match record.state() {
                 ReservationState::Applied if record.kind() == IdUse::Count => {}
                 ReservationState::Applied | ReservationState::Confirmed => {
@@ -263,13 +277,15 @@ impl<'a> EntryApplier<'a, &mut dyn EffectSink> {
 
     /// Restores the rules for shortfalls and tiers after units of a product have moved.
     pub(super) fn balance(&mut self, slot: u32) {
-        let (sequence, at) = (self.ledger.sequence, self.at);
+        let sequence = self.ledger.sequence;
+        let at = self.at;
         let last_sequence = self.ledger.products.get(slot).last_sequence;
         self.at = self.ledger.position();
         self.replace_added_units(slot);
         self.pay_shortfall(slot);
         self.fit_tiers(slot);
-        (self.ledger.sequence, self.at) = (sequence, at);
+        self.ledger.sequence = sequence;
+        self.at = at;
         let product = self.ledger.products.get_mut(slot);
         product.last_sequence = last_sequence;
         // Only a restock can have allowed the sale of units that a count had not found.

@@ -82,7 +82,8 @@ pub(super) async fn serve<S: AsyncRead + AsyncWrite + Unpin, F: Future<Output = 
     respond: impl Fn(Parts, Vec<u8>) -> F,
 ) -> Option<(Bytes, S)> {
     let (stream, flags) = TimedStream::new(stream, timeout, deadline.into());
-    let (respond, flags) = (&respond, &flags);
+    let respond = &respond;
+    let flags = &flags;
     let has_refused = &AtomicBool::new(false);
     let answer = move |request: Request<Incoming>| async move {
         // The stream does not notice the start of a request that hyper has already buffered. So
@@ -127,10 +128,8 @@ pub(super) async fn serve<S: AsyncRead + AsyncWrite + Unpin, F: Future<Output = 
         (parts.read_buf, parts.io.into_inner())
     };
     let Some(result) = end else { return Some((unread, timed.stream)) };
-    let is_cut_off =
-        |error: &hyper::Error| error.is_incomplete_message() && !unread.trim_ascii().is_empty();
     let refusal = match result {
-        Err(error) if timed.has_dropped_refusal || is_cut_off(&error) => {
+        Err(error) if timed.has_dropped_refusal || is_cut_off(&error, &unread) => {
             Some(rules.refusal_text(rules.fault_of_head(&error, &unread)))
         }
         _ if has_refused.load(Ordering::Relaxed) => Some(String::new()),
@@ -143,6 +142,11 @@ pub(super) async fn serve<S: AsyncRead + AsyncWrite + Unpin, F: Future<Output = 
     // An error here concerns only a client that has left.
     let _ = tokio::time::timeout(CLOSE_TIME_MAX, close(timed.stream, refusal)).await;
     None
+}
+
+/// Whether the input has ended in the middle of a request.
+fn is_cut_off(error: &hyper::Error, unread: &[u8]) -> bool {
+    error.is_incomplete_message() && !unread.trim_ascii().is_empty()
 }
 
 fn settings(rules: &RequestRules) -> Builder {

@@ -77,7 +77,9 @@ async fn try_respond(
     if !reply.report.is_success {
         return Err(problem_of(reply, &command));
     }
-    if let Some(page) = reply.reservation_page().filter(|_| wants_csv(&command)) {
+    if let Some(page) = reply.reservation_page()
+        && wants_csv(&command)
+    {
         return Ok(lookup_csv::respond(page));
     }
     let mut response = response(JSON, sluice_json::port::to_string(&reply));

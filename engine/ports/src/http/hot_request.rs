@@ -143,7 +143,9 @@ fn read_command(
         return None;
     }
     fields.push((name, Argument::Text(&text)));
-    if let Some(trace) = trace.filter(|_| route.command.is_traced()) {
+    if let Some(trace) = trace
+        && route.command.is_traced()
+    {
         fields.push((TRACE_HEADER, Argument::Word(trace)));
     }
     (route.command.parse)(&Argument::Object(fields)).ok()

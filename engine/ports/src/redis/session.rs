@@ -153,7 +153,10 @@ impl<'a> RedisSession<'a> {
 
     /// The commands to execute, and the account that has sent them. `None` if there are none.
     pub fn batch(&self) -> Option<(&Login, &[AdapterCommand])> {
-        let login = self.client.login.as_ref().ok().filter(|_| !self.commands.is_empty())?;
+        if self.commands.is_empty() {
+            return None;
+        }
+        let login = self.client.login.as_ref().ok()?;
         Some((login, &self.commands))
     }
 
@@ -238,7 +241,10 @@ impl<'a> RedisSession<'a> {
     /// Returns `false` if the command must wait for earlier ones, or must get an error.
     fn add_stream_command(&mut self, entry: &CatalogEntry, words: &[&[u8]]) -> bool {
         let may_add = self.commands.is_empty() && self.is_logged_in();
-        let Some(streams) = self.streams.as_mut().filter(|_| may_add) else { return false };
+        let Some(streams) = self.streams.as_mut() else { return false };
+        if !may_add {
+            return false;
+        }
         let is_added = StreamRequest::parse(&entry.name, words)
             .is_ok_and(|request| streams.push(request, self.is_in_transaction));
         if is_added && self.is_in_transaction {

@@ -21,7 +21,10 @@ pub fn split_host_and_port(text: &str) -> Option<(&str, u16)> {
     };
     // The number parser accepts a sign, so the digits are checked first.
     let is_number = port.bytes().all(|byte| byte.is_ascii_digit());
-    Some((host, port.parse().ok()?)).filter(|_| is_host && is_number)
+    if !is_host || !is_number {
+        return None;
+    }
+    Some((host, port.parse().ok()?))
 }
 
 /// Returns the `host:port` of a URL without TLS, as `sluice serve` prints it. A scheme with TLS

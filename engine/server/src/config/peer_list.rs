@@ -67,9 +67,12 @@ pub(super) fn may_lead_to(entry: &str, listen: SocketAddr) -> bool {
 
 fn leads_to(entry: &str, listen: SocketAddr) -> bool {
     // Only an address of this machine can be bound.
-    let is_own = |address: SocketAddr| match listen.ip().is_unspecified() {
-        true => UdpSocket::bind((address.ip(), 0)).is_ok(),
-        false => address == listen,
+    let is_own = |address: SocketAddr| {
+        if listen.ip().is_unspecified() {
+            UdpSocket::bind((address.ip(), 0)).is_ok()
+        } else {
+            address == listen
+        }
     };
     may_lead_to(entry, listen) && entry.to_socket_addrs().is_ok_and(|mut found| found.any(is_own))
 }

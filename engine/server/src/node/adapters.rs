@@ -76,7 +76,8 @@ pub(super) fn start(
     ops: &OpsServer,
 ) -> Result<(AdapterPorts, Vec<PortLink>), NodeError> {
     let listeners = listen(config)?;
-    let (metrics, threads) = (&shared.metrics, config.adapters.threads);
+    let metrics = &shared.metrics;
+    let threads = config.adapters.threads;
     let published = Arc::clone(&shared.published);
     let upstream = AdapterUpstream::Member(local_connect(Arc::clone(shared)));
     let node = AdapterNode {
@@ -89,7 +90,8 @@ pub(super) fn start(
     let address = |socket: &Option<TcpListener>| {
         socket.as_ref().map(TcpListener::local_addr).transpose().map_err(NodeError::Thread)
     };
-    let (redis_address, http_address) = (address(&listeners.redis)?, address(&listeners.http)?);
+    let redis_address = address(&listeners.redis)?;
+    let http_address = address(&listeners.http)?;
     if let Some(address) = redis_address {
         let own = shared.sentinel.own_address.get_or_init(|| own_address(config, address, true));
         if shared.peer_inbox.is_none() {

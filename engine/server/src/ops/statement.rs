@@ -88,7 +88,8 @@ fn parse_query(
     query: &str,
     is_digest: bool,
 ) -> Result<(StatementRequest, Option<ProductKey>), String> {
-    let (mut request, mut product) = (StatementRequest::default(), None);
+    let mut request = StatementRequest::default();
+    let mut product = None;
     let mut has_purchases = false;
     for pair in query.split('&').filter(|pair| !pair.is_empty()) {
         let (name, value) = pair.split_once('=').unwrap_or((pair, ""));
@@ -210,7 +211,9 @@ fn make_digest(
             let product = product.map(|product| builder.resolve(product, &details)).transpose()?;
             let mut digest =
                 StatementDigest::new(&statement_header, &sums, &details, product.as_ref());
-            digest.counts = digest.counts.filter(|_| request.parts.has_counts);
+            if !request.parts.has_counts {
+                digest.counts = None;
+            }
             Ok(Some(Box::new(digest)))
         }
         // The client does not receive this error, because it has disconnected.
@@ -256,9 +259,10 @@ fn write_statement(
     })?;
     drop(slot);
     if let WriteOutcome::Completed(sums, details) = outcome {
-        let end = match is_version_2 {
-            true => writer.finish_with_details(&sums, &details),
-            false => writer.finish(&sums),
+        let end = if is_version_2 {
+            writer.finish_with_details(&sums, &details)
+        } else {
+            writer.finish(&sums)
         };
         // The client may have disconnected.
         let _ = send(pieces, Ok(end.into()));

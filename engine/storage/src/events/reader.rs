@@ -176,7 +176,8 @@ impl EventReader {
             .iter()
             .map(|segment| segment.next_sequence - segment.first_sequence)
             .sum();
-        let (mut low, mut high) = (0, count);
+        let mut low = 0;
+        let mut high = count;
         while low < high {
             let middle = low + (high - low) / 2;
             match self.first_intact(middle, high, sequence_of)? {
@@ -228,8 +229,8 @@ impl EventReader {
     ) -> Result<(), EventReadError> {
         let before = found.events.len();
         let count = (segment.next_sequence - from).min((max - before) as u64) as usize;
-        let (mut path, at) =
-            (format::path_of(&self.dir, segment.first_sequence), segment.offset_of(from));
+        let mut path = format::path_of(&self.dir, segment.first_sequence);
+        let at = segment.offset_of(from);
         let result = match segment.layout {
             RowLayout::Plain => read_rows(&path, at, from..from + count as u64, |event| event)
                 .map(|events| found.events.extend_from_slice(&events)),
@@ -245,7 +246,8 @@ impl EventReader {
                 })
             }
         };
-        let (valid, file) = (found.events.len() - before, || path.as_path().into());
+        let valid = found.events.len() - before;
+        let file = || path.as_path().into();
         match result {
             // Retention has deleted the file after the index was read. The caller looks up the
             // location again.
@@ -290,7 +292,8 @@ fn read_texts(path: &DiskPath, rows: &[RowWithTexts], found: &mut IntactEvents) 
     let mut bytes = Vec::new();
     // The texts of consecutive rows are adjacent, except after a restart or a repair.
     for run in located.chunk_by(|(_, left), (_, right)| left.end == right.start) {
-        let (start, end) = (run[0].1.start, run[run.len() - 1].1.end);
+        let start = run[0].1.start;
+        let end = run[run.len() - 1].1.end;
         bytes.resize((end - start) as usize, 0);
         if start < end {
             file.read_exact_at(&mut bytes, start)?;

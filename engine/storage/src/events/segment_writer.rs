@@ -75,7 +75,9 @@ impl OpenSegment {
     /// Writes the buffered events. Returns the number of bytes, and what the segment contains now.
     pub(super) fn write(&mut self) -> Result<(u64, EventSegment), StreamError> {
         let RowBuffer { layout, rows, texts, texts_at } = &self.buffer;
-        if let Some((file, path)) = self.texts.as_ref().filter(|_| !texts.is_empty()) {
+        if let Some((file, path)) = self.texts.as_ref()
+            && !texts.is_empty()
+        {
             file.write_all_at(texts, *texts_at)
                 .map_err(|e| StreamError::io(path, "writing events", e))?;
         }
@@ -155,7 +157,8 @@ pub(super) fn create_atomically(
     block: &EventBlock,
     events: &[EventRecord],
 ) -> Result<EventSegment, StreamError> {
-    let (first, layout) = (events[0].sequence(), RowLayout::of(block));
+    let first = events[0].sequence();
+    let layout = RowLayout::of(block);
     let mut buffer = RowBuffer::new(layout, 0);
     buffer.rows.reserve(HEADER_LEN as usize + events.len() * layout.row_len() as usize);
     buffer.rows.extend_from_slice(EventSegmentHeader::new(cluster, first, layout).as_bytes());
@@ -168,7 +171,8 @@ pub(super) fn create_atomically(
         create(format::texts_path_of(dir, first), &buffer.texts)?;
     }
     create(format::path_of(dir, first), &buffer.rows)?;
-    let (next_sequence, texts_len) = (first + events.len() as u64, buffer.texts_end());
+    let next_sequence = first + events.len() as u64;
+    let texts_len = buffer.texts_end();
     Ok(EventSegment { first_sequence: first, next_sequence, layout, texts_len })
 }
 

@@ -60,7 +60,8 @@ impl SequenceIndex {
 
     /// Replaces the last segment, which has grown, or adds a new one after it.
     pub(super) fn extend(&self, written: EventSegment) {
-        let (mut stored, next) = (self.stored.lock(), written.next_sequence);
+        let mut stored = self.stored.lock();
+        let next = written.next_sequence;
         stored.segments.pop_if(|last| last.first_sequence == written.first_sequence);
         stored.segments.push(written);
         stored.next_sequence = next;

@@ -193,7 +193,8 @@ impl EventStore {
     ///
     /// If the events and the last written event do not have consecutive sequences.
     pub fn append(&mut self, blocks: &[impl Borrow<EventBlock>]) -> Result<(), StreamError> {
-        let (mut next, len_max) = (self.last() + 1, self.retention.segment_len_max());
+        let mut next = self.last() + 1;
+        let len_max = self.retention.segment_len_max();
         for block in blocks {
             let block = block.borrow();
             let mut rest = block.events();
@@ -235,7 +236,8 @@ impl EventStore {
             })?;
         }
         self.full_segments.clear();
-        (self.unsynced, self.is_dir_unsynced) = (0, false);
+        self.unsynced = 0;
+        self.is_dir_unsynced = false;
         self.write_stats.syncs.push(started.elapsed());
         Ok(())
     }

@@ -104,7 +104,8 @@ impl UnavailableEvents {
         let mut ranges = self.0.lock().lost.clone();
         ranges.sort_unstable_by_key(|range| range.from);
         // Ranges may overlap, and each event counts once.
-        let (mut count, mut counted_up_to) = (0, dropped_up_to);
+        let mut count = 0;
+        let mut counted_up_to = dropped_up_to;
         for range in ranges {
             count += range.to.saturating_sub(counted_up_to.max(range.from - 1));
             counted_up_to = counted_up_to.max(range.to);
@@ -119,16 +120,13 @@ impl UnavailableEvents {
         let mut inner = self.0.lock();
         // Retention may have deleted some of the damaged events.
         inner.damaged.retain(|sequence| stored.end_of(*sequence).is_some());
-        let missing =
-            gaps.into_iter().find_map(|gap| inner.part_after_lost(gap)).map(EventsToFetch::Missing);
-        missing.or_else(|| {
-            let from = *inner.damaged.first()?;
-            let next = stored.end_of(from)?;
-            Some(EventsToFetch::Damaged(EventGap {
-                from,
-                to: (next - 1).min(from + REPAIR_EVENTS_MAX - 1),
-            }))
-        })
+        if let Some(missing) = gaps.into_iter().find_map(|gap| inner.part_after_lost(gap)) {
+            return Some(EventsToFetch::Missing(missing));
+        }
+        let from = *inner.damaged.first()?;
+        let next = stored.end_of(from)?;
+        let to = (next - 1).min(from + REPAIR_EVENTS_MAX - 1);
+        Some(EventsToFetch::Damaged(EventGap { from, to }))
     }
 }
 

@@ -124,7 +124,8 @@ impl SledStore {
         failpoint::reach(Point::StartSyncMark);
         check_not_lost(&dir, &db_file)?;
         let mark = mark_file.mark();
-        let (thread_dir, thread_db_file) = (dir.clone(), db_file.clone());
+        let thread_dir = dir.clone();
+        let thread_db_file = db_file.clone();
         let (db, sync_file, log) = guard::run(options.open_timeout, move || {
             open_and_scan(&thread_dir, &thread_db_file, &mark)
         })

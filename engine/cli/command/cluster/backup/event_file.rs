@@ -80,7 +80,8 @@ impl EventFile {
         if batch.events.is_empty() {
             return Ok(());
         }
-        let (mut lines, end) = (Vec::new(), format!(",\"source\":\"{source}\"}}\n"));
+        let mut lines = Vec::new();
+        let end = format!(",\"source\":\"{source}\"}}\n");
         for (event, texts) in batch.with_texts() {
             serde_json::to_writer(&mut lines, &EventJson::new(event, texts))?;
             // The source takes the place of the closing brace.

@@ -157,7 +157,8 @@ impl<'a> BackupFollower<'a> {
     fn start_backup(&mut self) -> BackupPhase {
         self.needs_backup = false;
         self.last_start = self.last_start.map(|_| Instant::now());
-        let (args, (sender, result)) = (self.args.clone(), mpsc::channel());
+        let args = self.args.clone();
+        let (sender, result) = mpsc::channel();
         std::thread::spawn(move || {
             let target = BackupTarget::new(&args.target, None);
             // The receiver is gone if the command is ending.
@@ -245,7 +246,9 @@ impl<'a> BackupFollower<'a> {
         let attempts = self.client.server_failures();
         let is_other =
             |it: &ServerAttempt| matches!(it.failure, ServerFailure::WrongCluster { .. });
-        if let Some(attempt) = attempts.first().filter(|_| attempts.iter().all(is_other)) {
+        if let Some(attempt) = attempts.first()
+            && attempts.iter().all(is_other)
+        {
             let message = format!("{attempt}. After a restore, start this command again");
             return Err(CommandError::new(Exit::Usage, "clusters", message));
         }

@@ -238,9 +238,10 @@ fn request_backup(
     node: &OpsClient<'_>,
     has_all_events: bool,
 ) -> Result<impl Read + use<>, CommandError> {
-    let (newest, first) = match has_all_events {
-        true => ("/backup?events=all&format=2", "/backup?events=all"),
-        false => ("/backup?format=2", "/backup"),
+    let (newest, first) = if has_all_events {
+        ("/backup?events=all&format=2", "/backup?events=all")
+    } else {
+        ("/backup?format=2", "/backup")
     };
     match node.get_as_of(newest, Duration::ZERO) {
         Err(error) if error.json()["status"] == 400 => node.get_as_of(first, Duration::ZERO),
@@ -250,7 +251,8 @@ fn request_backup(
 
 /// Reads a whole backup, and counts its events.
 fn check(input: impl Read) -> Result<(BackupHeader, usize), BackupFileError> {
-    let ((mut reader, header), mut events) = (BackupReader::start(input)?, 0);
+    let (mut reader, header) = BackupReader::start(input)?;
+    let mut events = 0;
     while let Some(record) = reader.read()? {
         if let BackupRecord::Events(block) = record {
             events += block.events().len();

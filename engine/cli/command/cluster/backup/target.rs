@@ -28,16 +28,16 @@ pub(super) struct BackupTarget {
 
 impl BackupTarget {
     pub(super) fn new(path: &Path, keep: Option<u64>) -> Result<Self, CommandError> {
-        let (name, is_folder) = (path.display(), path.is_dir() && !is_standard_input(path));
+        let name = path.display();
+        let is_folder = path.is_dir() && !is_standard_input(path);
         if !is_folder && (keep.is_some() || name.to_string().ends_with('/')) {
             return Err(usage_error(format!("{name} must be an existing folder")));
         }
         if is_standard_input(path) {
-            return match io::stdout().is_terminal() {
-                true => {
-                    Err(usage_error("standard output is a terminal: redirect it, or name a file"))
-                }
-                false => Ok(Self { path: path.into(), folder: None, keep }),
+            return if io::stdout().is_terminal() {
+                Err(usage_error("standard output is a terminal: redirect it, or name a file"))
+            } else {
+                Ok(Self { path: path.into(), folder: None, keep })
             };
         }
         if !is_folder && path.exists() && !is_replaceable(path) {
@@ -78,10 +78,8 @@ impl BackupTarget {
         let (Some(folder), Some(temp_path)) = (&self.folder, temp_path) else {
             return Ok((self.path.clone(), 0));
         };
-        let path = match *folder == self.path {
-            true => folder.join(backup_name(header)),
-            false => self.path.clone(),
-        };
+        let path =
+            if *folder == self.path { folder.join(backup_name(header)) } else { self.path.clone() };
         temp_path.persist(&path).map_err(|error| failed(error.error))?;
         File::open(folder).and_then(|folder| folder.sync_all()).map_err(failed)?;
         let Some(keep) = self.keep else { return Ok((path, 0)) };

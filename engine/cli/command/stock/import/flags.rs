@@ -37,20 +37,23 @@ pub(super) struct ImportTargetArgs {
 impl ImportTargetArgs {
     pub(super) fn resolve(&self, now_ms: u64) -> Result<ImportTarget<'_>, CommandError> {
         let resolve = |when: Option<TimeArg>| when.map(|when| when.resolve_ms(now_ms));
-        let (opens_ms, closes_ms) = (resolve(self.opens), resolve(self.closes));
+        let opens_ms = resolve(self.opens);
+        let closes_ms = resolve(self.closes);
         if closes_ms.is_some_and(|closes_ms| (1..=opens_ms.unwrap_or(0)).contains(&closes_ms)) {
             return Err(usage_error("--closes must be after --opens; nothing was done"));
         }
-        let (per_user_limit, hold_ms) = (self.per_user_limit, self.hold.map(millis_saturating));
+        let per_user_limit = self.per_user_limit;
+        let hold_ms = self.hold.map(millis_saturating);
         let terms = TermsChange { opens_ms, closes_ms, per_user_limit, hold_ms };
         Ok(ImportTarget { sale: self.sale.as_deref(), terms })
     }
 }
 
 pub(super) fn parse_import_id(text: &str) -> Result<String, String> {
-    match text.len() <= ID_LEN_MAX && Name::from_bytes(text.as_bytes()).is_some() {
-        true => Ok(text.to_owned()),
-        false => Err(format!("an import has an id of 1 to {ID_LEN_MAX} bytes, such as stock-1127")),
+    if text.len() <= ID_LEN_MAX && Name::from_bytes(text.as_bytes()).is_some() {
+        Ok(text.to_owned())
+    } else {
+        Err(format!("an import has an id of 1 to {ID_LEN_MAX} bytes, such as stock-1127"))
     }
 }
 

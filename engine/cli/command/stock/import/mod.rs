@@ -135,7 +135,8 @@ impl ProductImportArgs {
         }
         // The time is read first, so that sales count as later ones while the file is read.
         let start_ms = client.stream_bounds().await?.at.time_ms;
-        let (file, name) = (self.read_file().await?, printable(input_name(&self.file)));
+        let file = self.read_file().await?;
+        let name = printable(input_name(&self.file));
         let attempt =
             ImportAttempt::find(client, &file, start_ms, self.id.as_deref(), self.taken_at)?;
         let target = self.target.resolve(attempt.started_ms)?;
@@ -156,7 +157,8 @@ impl ProductImportArgs {
     }
 
     async fn read_file(&self) -> Result<StockFile, CommandError> {
-        let (path, mut options) = (self.file.clone(), StockOptions::default());
+        let path = self.file.clone();
+        let mut options = StockOptions::default();
         options.key_columns.clone_from(&self.key_column);
         options.count_column.clone_from(&self.count_column);
         options.location_column.clone_from(&self.location_column);
@@ -170,9 +172,12 @@ impl ProductImportArgs {
         let name = printable(input_name(&path));
         let _progress = progress::ImportProgress::reading(&name);
         // The connection stays alive meanwhile.
-        let reading = tokio::task::spawn_blocking(move || match is_standard_input(&path) {
-            true => read_stock_file(&mut io::stdin().lock(), &options),
-            false => open_stock_file(&path, &options),
+        let reading = tokio::task::spawn_blocking(move || {
+            if is_standard_input(&path) {
+                read_stock_file(&mut io::stdin().lock(), &options)
+            } else {
+                open_stock_file(&path, &options)
+            }
         });
         reading.await.expect("a panic ends the process").map_err(|error| match error {
             StockFileError::File(cause) => {

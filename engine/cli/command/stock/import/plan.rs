@@ -116,7 +116,8 @@ pub(super) async fn check<'a>(
         rows: HashMap::new(),
         notes: file.notes.clone(),
     };
-    let (mut steps, mut faults) = (Vec::with_capacity(known.len()), RowRemarks::default());
+    let mut steps = Vec::with_capacity(known.len());
+    let mut faults = RowRemarks::default();
     for (row, known) in file.products.iter().zip(known) {
         match known.map(|product| rules.step(row, product)) {
             None => steps.push(ProductStep::new(row, None, row.supply.units())),
@@ -173,7 +174,8 @@ impl<'a> LedgerRules<'a, '_> {
         row: &'a StockRow,
         product: KnownProduct,
     ) -> Result<Option<ProductStep<'a>>, String> {
-        let (key, units) = (&row.product, row.supply.units());
+        let key = &row.product;
+        let units = row.supply.units();
         if key.text().is_none() && product.has_name {
             return Err("is the ledger's number for a product with a name: write that name, or \
                 give this product another SKU"
@@ -214,7 +216,8 @@ impl<'a> LedgerRules<'a, '_> {
     }
 
     fn needs_count(&mut self, row: u32, product: &KnownProduct) -> Result<bool, String> {
-        let (moment_ms, counted_ms) = (self.attempt.moment_ms, product.counted_ms);
+        let moment_ms = self.attempt.moment_ms;
+        let counted_ms = product.counted_ms;
         if counted_ms > moment_ms && self.attempt.has_chosen_moment() && !self.is_repeat {
             return Err(format!(
                 "was counted at {}, which is after --taken-at: use a newer file, or delete the row",

@@ -106,7 +106,9 @@ impl<'a> TargetRules<'a> {
     /// about it.
     pub(super) fn check_product(&self, product: &KnownProduct) -> Result<(), String> {
         let sale = self.sale_of.get(&product.id).map(String::as_str);
-        if let Some(other) = sale.filter(|_| sale != self.target.sale) {
+        if let Some(other) = sale
+            && sale != self.target.sale
+        {
             return Err(format!(
                 "is in the sale {other}: leave it out, or use `sluice sale product remove`"
             ));
@@ -171,7 +173,8 @@ pub(super) async fn check_room(
 }
 
 async fn check_ledger_size(client: &Client, new_products: usize) -> Result<(), CommandError> {
-    let (mut total, mut products) = (new_products, client.products());
+    let mut total = new_products;
+    let mut products = client.products();
     while new_products > 0 && products.next().await?.is_some() {
         total += 1;
     }

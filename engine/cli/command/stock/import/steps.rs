@@ -54,7 +54,10 @@ pub(super) async fn apply(
             let (id, opens_ms) = step
                 .known
                 .map_or_else(Default::default, |product| (product.id, product.terms.opens_ms));
-            let (row, known, units, effect) = (step.row, step.known, step.units, &mut step.effect);
+            let row = step.row;
+            let known = step.known;
+            let units = step.units;
+            let effect = &mut step.effect;
             OpenStep { row, known, units, effect, id, opens_ms, is_refused: false }
         });
         let mut open: Vec<OpenStep<'_>> = open.collect();
@@ -80,8 +83,8 @@ impl StepSender<'_> {
             (Some(_), _) => ProductPut::new(&it.row.product, 0).terms(self.target.terms),
             (None, None) => ProductPut::unlimited(&it.row.product).terms(self.target.terms),
             (None, Some(_)) => {
-                let (opens_ms, closes_ms) = (Some(AWAITING_SALE_MS), None);
-                let terms = TermsChange { opens_ms, closes_ms, ..self.target.terms };
+                let opens_ms = Some(AWAITING_SALE_MS);
+                let terms = TermsChange { opens_ms, closes_ms: None, ..self.target.terms };
                 ProductPut::unlimited(&it.row.product).terms(terms)
             }
         };
@@ -91,7 +94,8 @@ impl StepSender<'_> {
         let keys: Vec<ProductKey> = new.iter().map(|it| it.row.product.clone()).collect();
         for (it, product) in new.into_iter().zip(self.client.find_products(&keys).await?) {
             let product = product.ok_or(Error::Unanswered)?;
-            (it.id, it.opens_ms) = (product.id, product.terms.opens_ms);
+            it.id = product.id;
+            it.opens_ms = product.terms.opens_ms;
         }
         Ok(())
     }
@@ -150,7 +154,8 @@ impl StepSender<'_> {
                 let cause =
                     format!("{:?} is refused: {}", row.product.to_string(), report.explanation());
                 self.result.refused.push(row.row, cause);
-                (it.is_refused, *it.effect) = (true, KnownProduct::effect(it.known, None));
+                it.is_refused = true;
+                *it.effect = KnownProduct::effect(it.known, None);
             }
         }
         Ok(())

@@ -67,7 +67,8 @@ fn resume_needs(status: &RestoreStatus, products_to_count: usize) -> Vec<&'stati
 }
 
 async fn stock(client: &Client) -> Result<Json, Error> {
-    let (mut products, mut count) = (client.products(), 0_u64);
+    let mut products = client.products();
+    let mut count = 0_u64;
     let [mut free, mut held, mut sold] = [0_u64; 3];
     while let Some(product) = products.next().await? {
         count += 1;

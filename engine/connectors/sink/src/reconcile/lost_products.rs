@@ -46,7 +46,8 @@ impl FoundProducts {
         let first_uses = first_uses(record, status);
         let candidates = read_candidates(client, status, &first_uses).await?;
         let creations = creations(record);
-        let (mut found, mut missing) = (Self::default(), Vec::new());
+        let mut found = Self::default();
+        let mut missing = Vec::new();
         for (((number, name), first_use), candidates) in first_uses.into_iter().zip(candidates) {
             let key = ProductKey::from_parts(number, name.as_deref());
             let Candidates { by_number, by_name, is_replacement } = candidates;

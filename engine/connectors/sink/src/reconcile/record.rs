@@ -157,7 +157,8 @@ impl Record {
             row.detail = earlier.detail.saturating_add(narrow(added_ms));
             *earlier = SavedRow { sequence: earlier.sequence, ..row };
         } else {
-            (*earlier, *time_ms) = (row, event.time_ms);
+            *earlier = row;
+            *time_ms = event.time_ms;
         }
     }
 }

@@ -74,7 +74,8 @@ impl Record {
         status: &RestoreStatus,
         coverage: &mut ChangeCoverage,
     ) -> Result<(), ComparisonError> {
-        let (progress, unstored) = (&tables.progress, &mut self.unstored);
+        let progress = &tables.progress;
+        let unstored = &mut self.unstored;
         unstored.extend(progress.gaps.iter().map(|gap| (gap.from, gap.to)));
         unstored.extend(progress.skipped.iter().map(|event| (event.sequence, event.sequence)));
         unstored.extend(progress.cursors.began_after.map(|sequence| (1, sequence)));
@@ -92,7 +93,9 @@ impl Record {
         tables: &mut OpenTables<'_>,
         status: &RestoreStatus,
     ) -> Result<(), ComparisonError> {
-        let (sql, timeout, rows) = (&mut tables.sql, tables.timeout, &mut self.rows);
+        let sql = &mut tables.sql;
+        let timeout = tables.timeout;
+        let rows = &mut self.rows;
         let newer = format!("WHERE sequence > {}", status.last_known());
         let lost = format!("{newer} AND sequence <= {}", status.gap_end());
         let add = |count: RecordedCount| rows.push((saved_count(&count), count.applied_ms));
@@ -114,7 +117,8 @@ impl Record {
         status: &RestoreStatus,
         coverage: &mut ChangeCoverage,
     ) -> Result<(), ComparisonError> {
-        let (first, last) = (status.last_known() + 1, status.gap_end());
+        let first = status.last_known() + 1;
+        let last = status.gap_end();
         let lost = format!("WHERE sequence = 0 OR sequence BETWEEN {first} AND {last}");
         let mut span = None;
         let add = |change: SavedChange| match change.sequence {
@@ -170,7 +174,8 @@ pub(super) async fn adopt(
     status: &RestoreStatus,
     numbers: &NewNumbers,
 ) -> Result<bool, ComparisonError> {
-    let (group, timeout) = (database.group.clone(), database.timeout);
+    let group = database.group.clone();
+    let timeout = database.timeout;
     let mut tables = database.lock().await?;
     if tables.progress.cursors.done_through != *cursors && tables.cluster != cluster {
         return Ok(false);

@@ -121,7 +121,8 @@ impl SegmentStore {
         options: SegmentOptions,
     ) -> Result<(), StoreError> {
         let data_dir = &data_dir.into();
-        let (dir, temp_dir) = (data_dir.join(STORE_DIR), data_dir.join(STORE_DIR_TEMP));
+        let dir = data_dir.join(STORE_DIR);
+        let temp_dir = data_dir.join(STORE_DIR_TEMP);
         let io = |e| StoreError::from_io(&temp_dir, "creating the log", e);
         prepare_creation(data_dir, &dir)?;
         if dir.exists() {

@@ -52,7 +52,8 @@ pub(super) async fn check<'a>(
         plan.steps.extend(steps);
     }
     let is_shared = layout.shares_buyers() && (plan.steps.len() > 1 || !layout.product.is_empty());
-    let (mut faults, mut seen) = (KeyRemarks::default(), HashSet::new());
+    let mut faults = KeyRemarks::default();
+    let mut seen = HashSet::new();
     if let Some((name, sale)) = target.sale.zip(plan.rules.sale.as_ref()) {
         if !is_open(sale.settings.opens_ms, sale.settings.closes_ms, sale.at.time_ms) {
             plan.notes.push(name, "is not open: use `sluice sale open`");
@@ -126,7 +127,11 @@ impl MovePlan<'_> {
         (product, units): &(ProductKey, u32),
         known: Option<Product>,
     ) -> Result<MoveStep, CommandError> {
-        let number = known.map(|it| it.id).or(product.text().is_none().then(|| product.id()));
+        let number = match known {
+            Some(known) => Some(known.id),
+            None if product.text().is_none() => Some(product.id()),
+            None => None,
+        };
         let earlier = match number {
             Some(number) => match client.reservation(self.restock_id(number).id()).await {
                 // The ledger forgets only the restocks of retired products.
@@ -155,8 +160,14 @@ impl MovePlan<'_> {
                 Err(CommandError::new(Exit::Refused, "already_imported", message))
             }
             _ => {
-                let (buyers, is_done) = (SourceBuyers::default(), earlier.is_some());
-                Ok(MoveStep { product: product.clone(), units: *units, buyers, known, is_done })
+                let is_done = earlier.is_some();
+                Ok(MoveStep {
+                    product: product.clone(),
+                    units: *units,
+                    buyers: SourceBuyers::default(),
+                    known,
+                    is_done,
+                })
             }
         }
     }
