@@ -99,8 +99,14 @@ macro_rules! report_fields {
             /// Creates a report without fields.
             #[inline]
             pub fn succeeds_if(self, is_success: bool) -> Report {
-                let (at, id, refusing_draw) = (None, None, None);
-                Report { status: self, is_success, at, id, refusing_draw, $($field: None,)* }
+                Report {
+                    status: self,
+                    is_success,
+                    at: None,
+                    id: None,
+                    refusing_draw: None,
+                    $($field: None,)*
+                }
             }
         }
 

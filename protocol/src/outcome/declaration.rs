@@ -59,7 +59,8 @@ macro_rules! sources {
             #[inline]
             #[allow(unused_variables, reason = "a field needs only one of the two")]
             pub(super) fn $field(self) -> Option<$type> {
-                let ($received, $answer) = (self, self.answer);
+                let $received = self;
+                let $answer = self.answer;
                 Some($value)
             }
         )*}

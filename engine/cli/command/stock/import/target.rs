@@ -16,7 +16,9 @@ pub(super) struct ImportTarget<'a> {
 impl ImportTarget<'_> {
     /// The terms to set on a product that has this opening time.
     pub(super) fn terms_for(&self, opens_ms: u64) -> TermsChange {
-        let opens_ms = self.terms.opens_ms.or((opens_ms == AWAITING_SALE_MS).then_some(0));
-        TermsChange { opens_ms, ..self.terms }
+        if self.terms.opens_ms.is_none() && opens_ms == AWAITING_SALE_MS {
+            return TermsChange { opens_ms: Some(0), ..self.terms };
+        }
+        self.terms
     }
 }
