@@ -6,12 +6,14 @@ use sluice_core::replica::membership::MembershipChange;
 use sluice_core::replica::peer::{Envelope, PeerMessage};
 use sluice_core::request::ReplicaOperation;
 use sluice_core::session::RequestItems;
-use sluice_protocol::request::{ListProductsItem, ProductIdItem, ReservationIdItem};
+use sluice_protocol::request::{
+    ListProductsItem, ProductIdItem, ProductTerms, PutProductItem, ReservationIdItem,
+};
 use sluice_protocol::response::{ProductReply, ProductView, ReservationReply};
 use sluice_protocol::{ProductId, ReservationId, ReservationState, Status};
 
 use crate::support::cluster::TestCluster;
-use crate::support::{TestDisk, reserve_item};
+use crate::support::{TERMS, TestDisk, reserve_item};
 
 /// Starts three nodes with a product of 100 units. Returns the cluster, the leader and one
 /// follower.
@@ -270,11 +272,16 @@ fn the_leader_does_not_reuse_an_earlier_read_index_for_a_follower_read() {
 #[test]
 fn a_ledger_check_at_a_deposed_leader_is_answered_not_leader() {
     let (mut cluster, leader, follower) = new_cluster();
-    let items = [reserve_item(7, 1, 7, 100)];
-    let answer = cluster.request(leader, RequestItems::Reserve(&items));
-    assert_eq!(answer.status(), Some(Status::Reserved));
-    // No unit is left, but the id is known. So the frontend passes a copy to the replica for a
-    // check against the ledger. The test holds it back until the leadership has changed.
+    let terms = ProductTerms { per_user_limit: 2, ..TERMS };
+    let put = [PutProductItem::new(ProductId(1), Some(100), terms)];
+    assert_eq!(
+        cluster.request(leader, RequestItems::PutProduct(&put)).status(),
+        Some(Status::Done)
+    );
+    assert_eq!(cluster.reserve(leader, 7).status(), Some(Status::Reserved));
+    // The user may have reached the limit, so the frontend passes the request to the replica for a
+    // check against the ledger. The test holds the request back until the leadership has changed.
+    let items = [reserve_item(8, 1, 7, 1)];
     let sent = cluster.node(leader).send(RequestItems::Reserve(&items));
     let outgoing: Vec<_> = cluster.node(leader).frontend.drain_outgoing().collect();
     assert_eq!(outgoing.len(), 1);
