@@ -3,9 +3,9 @@
 
 use sluice_core::hash_key::HashKey;
 use sluice_core::ledger::Image;
+use sluice_core::replica::CHUNK_LEN;
 use sluice_core::replica::disk::SnapshotMeta;
 use sluice_core::replica::peer::SnapshotChunk;
-use sluice_core::replica::CHUNK_LEN;
 use sluice_storage::recovery::load_ledger;
 use sluice_storage::snapshot::ReceiveProgress;
 
