@@ -16,11 +16,13 @@ mod shop;
 
 use std::collections::BTreeSet;
 
-use sluice_ledger::command::CommandBatch as Batch;
+use sluice_ledger::command::{CommandBatch as Batch, ConsumerGroupCommand};
 use sluice_model::log_command::CommandKind as Kind;
 use sluice_protocol::Status;
 use sluice_protocol::ban::{AddBanItem, BanTerms};
+use sluice_protocol::binding::{BindGroupItem, DestinationRecord};
 use sluice_protocol::definition::Definition;
+use sluice_protocol::group::{GroupName, GroupSettings, JoinOrSeekItem, PutGroupItem};
 use sluice_protocol::restore::ResumeItem;
 
 use self::pair::LedgerAndModel;
@@ -68,7 +70,7 @@ fn imports_pools_bindings_and_definitions_follow_the_model() {
     seen.require(&[
         (Kind::ImportBuyer, &[Done, InUse, WrongPhase, Invalid]),
         (Kind::AckEvents, &[Done, UnknownGroup, NotMember, Invalid]),
-        (Kind::Group, &[Done, IdConflict, InUse, Invalid]),
+        (Kind::Group, &[Done, IdConflict, Invalid]),
         (Kind::TakeOver, &[WrongPhase]),
     ]);
     assert_eq!(definitions, (1..=15).collect());
@@ -107,4 +109,16 @@ fn a_long_list_of_bans_gets_the_events_of_the_model() {
     let before = shop.pair.model.last_event();
     shop.pair.apply(1, vec![Batch::AddBan((100..220).map(ban).collect())]);
     assert_eq!(shop.pair.model.last_event(), before + 100);
+}
+
+#[test]
+fn a_group_with_a_member_is_not_idle() {
+    let mut shop = RandomShop::with_limits(1, 500, 3);
+    let name = GroupName::new("orders").unwrap();
+    let put = ConsumerGroupCommand::put(&PutGroupItem::new(name, 0, &GroupSettings::default()));
+    let join = ConsumerGroupCommand::join(&JoinOrSeekItem::new(name, 5));
+    shop.pair.apply(1, vec![Batch::ConsumerGroups(vec![put, join])]);
+    let bind = BindGroupItem::new(name, 0, DestinationRecord::new(1, "table")).if_idle();
+    let answers = shop.pair.apply(1, vec![Batch::BindGroup(vec![bind])]);
+    assert_eq!(answers[0].status(), Some(Status::InUse));
 }

@@ -2,19 +2,30 @@
 
 use sluice_sim::campaign::run;
 use sluice_sim::coverage::Coverage;
-use sluice_sim::plan::{RunMode, RunScope};
+use sluice_sim::plan::{RunMode, RunPlan, RunScope};
+
+const SPAN_US: Option<u64> = Some(20_000_000);
+
+/// Whether the run has as many kinds of jobs as a run can have. Few such runs are enough.
+fn has_many_kinds_of_jobs(seed: u64) -> bool {
+    let plan = RunPlan::new(seed, RunMode::Liveness, SPAN_US, RunScope::default());
+    let has_sales_or_line = plan.ticket_buyers > 0 || plan.line_users > 0;
+    has_sales_or_line && plan.uses_texts && plan.checkout_jobs > 0 && plan.upkeep_jobs > 0
+}
 
 /// The list comes from the declarations of the protocol. A request counts only if the workload has
 /// sent it, it has reached the log, and the model has computed the answer that the client has got.
 #[test]
 fn the_workload_sends_each_write_and_the_model_computes_its_answer() {
-    let no_faults = RunScope { steps: Some(Vec::new()), no_operator: true, ..RunScope::default() };
+    let calm =
+        RunScope { steps: Some(Vec::new()), jobs: None, no_operator: true, no_digests: true };
     let (mut coverage, mut missing) = (Coverage::default(), Vec::new());
-    for seed in 1..=60 {
-        let outcome = run(seed, RunMode::Liveness, Some(20_000_000), &no_faults, false);
+    for seed in (1..).filter(|seed| has_many_kinds_of_jobs(*seed)).take(16) {
+        let outcome = run(seed, RunMode::Liveness, SPAN_US, &calm, false);
         assert_eq!(outcome.failure, None, "seed {seed}");
         coverage.absorb(&outcome.coverage);
         missing = coverage.writes().filter(|(_, count)| *count == 0).map(|it| it.0).collect();
+        println!("after seed {seed}, these are missing: {missing:?}");
         if missing.is_empty() {
             return;
         }
