@@ -64,6 +64,8 @@ after_tests_have_begun() {
 lint() {
     renice -n 19 -p "$BASHPID" >/dev/null
     with_kafka clippy --all-targets -- -D warnings
+    # The tests switch on fail points. Without them, this is the code that is shipped.
+    with_kafka clippy --lib --bins -- -D warnings
 }
 
 # with_kafka COMMAND ARGUMENT…: runs cargo with all connectors, and an unoptimised librdkafka.

@@ -15,10 +15,14 @@ use crate::process::ServingProcess;
 use crate::run;
 
 with_each_store! {
-    after_two_restores_of_one_backup_the_order_table_has_exactly_the_stock,
-    a_count_covers_the_sales_of_a_sink_that_stopped_before_the_backup,
     a_count_covers_the_sales_of_a_sink_that_stopped_after_the_backup,
     baskets_returns_counts_and_products_from_after_the_backup_come_back two_of_mariadb,
+}
+
+with_each_store! {
+    thorough:
+    after_two_restores_of_one_backup_the_order_table_has_exactly_the_stock,
+    a_count_covers_the_sales_of_a_sink_that_stopped_before_the_backup,
     half_written_baskets_are_reported_and_a_foreign_table_is_refused,
 }
 

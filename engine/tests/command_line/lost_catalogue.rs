@@ -8,6 +8,10 @@ use crate::order_store::{OrderStore, with_each_store};
 
 with_each_store! {
     the_whole_catalogue_comes_back two_of_mariadb,
+}
+
+with_each_store! {
+    thorough:
     a_table_without_changes_keeps_the_cluster_paused_and_shows_what_it_can,
     secrets_and_long_lists_are_named,
     the_time_after_a_stopped_sink_needs_a_decision_and_any_order_of_the_steps_is_exact,

@@ -11,7 +11,7 @@ use serde_json::{Value, json};
 use crate::command::run_sluice_text;
 use crate::disaster::{DisasterDrill, restart_after, wait_for};
 use crate::order_store::{OrderStore, StoreServer};
-use crate::process::ServingProcess;
+use crate::process::{FREE_PORTS, ServingProcess, spawn_server};
 
 const PRODUCTS: [&str; 5] = ["PHONE", "CASE", "KIT", "CAP", "7"];
 const USERS: [&str; 4] = ["ann", "bob@example.com", "12", "dee"];
@@ -233,7 +233,9 @@ fn run_history(store: &OrderStore, seed: u64) {
     live_and_lose(&mut drill, &mut shop, points);
     recover(&mut drill, points, seed % 4 == 2);
 
-    let twin = ServingProcess::start(&drill.path("twin"));
+    // If the recovery was slow, the twin has had an outage, after which no hold would expire.
+    let flags = [FREE_PORTS, &["--outage-grace", "1ms"]].concat();
+    let twin = ServingProcess::wait_until_ready(spawn_server(&drill.path("twin"), &flags));
     assert_eq!(stock_of(&drill.node), stock_of(&twin));
     for line in shop.done.clone() {
         let names = ["outcome", "repeated", "sequence", "version", "returned"];
@@ -266,13 +268,13 @@ fn run_histories(seeds: std::ops::Range<u64>) {
 #[test]
 #[ignore = "needs a database: .ci/run only connector_servers"]
 fn a_recovered_shop_answers_like_the_lost_one() {
-    run_histories(0..4);
+    run_histories(0..1);
 }
 
 mod thorough {
     #[test]
     #[ignore = "needs PostgreSQL, and is slow"]
     fn a_recovered_shop_answers_like_the_lost_one_in_many_histories() {
-        super::run_histories(4..44);
+        super::run_histories(1..44);
     }
 }

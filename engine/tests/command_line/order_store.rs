@@ -8,8 +8,19 @@ use tempfile::TempDir;
 use crate::command_process::CommandProcess;
 
 /// Runs each of these functions with all stores. The gate runs it with PostgreSQL, and also with
-/// two databases of MariaDB if a name for that test follows.
+/// two databases of MariaDB if a name for that test follows. After `thorough:`, the gate runs none.
 macro_rules! with_each_store {
+    (thorough: $($scenario:ident $($gate:ident)?,)+) => {
+        mod slow {
+            mod thorough {
+                use crate::order_store::{OrderStore, with_each_store};
+
+                $(use super::super::$scenario;)+
+
+                with_each_store! { $($scenario $($gate)?,)+ }
+            }
+        }
+    };
     ($($scenario:ident $($gate:ident)?,)+) => {$(
         mod $scenario {
             use sluice_testkit::MysqlFlavour::{Mariadb, Mysql};

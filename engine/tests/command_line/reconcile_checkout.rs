@@ -12,8 +12,12 @@ use crate::run;
 
 with_each_store! {
     missing_changed_and_invented_returns_are_found_and_repaired two_of_mariadb,
-    returns_of_folded_orders_are_compared_and_those_of_retired_products_by_their_sum,
     a_late_sink_stores_the_return_of_an_order_that_it_has_never_seen,
+}
+
+with_each_store! {
+    thorough:
+    returns_of_folded_orders_are_compared_and_those_of_retired_products_by_their_sum,
 }
 
 const CONTENTS: &str =

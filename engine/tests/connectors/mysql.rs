@@ -9,7 +9,8 @@ use crate::tables::{CREATE_WRITES, queries};
 
 connector_suite!(
     |setup| start(MysqlFlavour::Mysql, setup),
-    #[ignore = "needs MySQL: .ci/run only connector_servers"]
+    #[ignore = "needs MySQL: .ci/run only connector_servers"],
+    failover in thorough
 );
 
 mod mariadb {

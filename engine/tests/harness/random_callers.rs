@@ -97,8 +97,15 @@ impl RandomCallers {
                 }
             })
         };
-        let customers = (0..CUSTOMERS).map(|nth| self.start_customer(format!("{sale}-user-{nth}")));
-        (0..CALLERS).map(call_repeatedly).chain(customers).collect()
+        let mut tasks: Vec<_> = (0..CALLERS).map(call_repeatedly).collect();
+        if self.has_customers() {
+            tasks.extend((0..CUSTOMERS).map(|n| self.start_customer(format!("{sale}-user-{n}"))));
+        }
+        tasks
+    }
+
+    fn has_customers(&self) -> bool {
+        !self.checkouts.borrow().products.is_empty()
     }
 
     fn start_customer(self: &Rc<Self>, name: String) -> JoinHandle<()> {
@@ -123,6 +130,9 @@ impl RandomCallers {
         // A notification for an earlier target may still be pending, so the count is checked again.
         while self.client.log().answer_count() < target {
             self.reached.notified().await;
+        }
+        if !self.has_customers() {
+            return;
         }
         let check_out = async {
             while !self.checkouts.borrow().successes.has_each_kind_since(successes) {

@@ -153,6 +153,15 @@ impl SaleHarness {
         RunningSale { audit_log, callers, tasks }
     }
 
+    /// Starts a sale without customers. So no event has a text, and all have the same size.
+    pub async fn start_sale_without_texts(&self, initial_terms: &[InitialTerms]) -> RunningSale {
+        let client = self.client_reading(ReadFrom::Any).await;
+        let audit_log = self.open_sale(&client, initial_terms).await;
+        let callers = RandomCallers::new(self.rng.next(), client, &audit_log);
+        let tasks = callers.start("");
+        RunningSale { audit_log, callers, tasks }
+    }
+
     /// Sells a new product in large frames until `is_done` returns true. This fills the log much
     /// faster than callers do.
     pub async fn fill_log_until(&self, mut is_done: impl FnMut() -> bool) {

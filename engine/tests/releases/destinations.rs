@@ -111,6 +111,14 @@ impl RecordedSink {
         consume(&self.nodes, &self.line("postgres-sink"), self.group, dead_letters).await
     }
 
+    /// Runs the sink until a query has a result, and returns this result.
+    pub async fn run_until(&self, query: &str) -> Vec<String> {
+        let mut command = self.nodes.command(&self.line("postgres-sink"));
+        let _sink = ConsumerProcess(command.stdout(Stdio::null()).spawn().unwrap());
+        until(query, async || !self.column(query).await.is_empty()).await;
+        self.column(query).await
+    }
+
     /// Checks that the sink applies exactly the events that the tables lack, and that the orders
     /// then equal those of the node.
     pub async fn assert_continues(&self) {

@@ -97,7 +97,9 @@ async fn deleted_events_that_the_group_has_acknowledged_are_no_gap() {
     fs::write(events.join("DROPPED"), with_checksum(format!("format=1\ndropped={last}\n")))
         .unwrap();
     sink.nodes.start().await;
+    // The group passes a gap before the sink records it. So a sink that is stopped at a lag of 0
+    // may leave this to its next start.
     sink.catch_up(1).await;
-    let gaps = sink.column("SELECT (from_sequence, to_sequence) FROM sluice_gaps").await;
+    let gaps = sink.run_until("SELECT (from_sequence, to_sequence) FROM sluice_gaps").await;
     assert_eq!(gaps, [format!("({next},{last})")]);
 }

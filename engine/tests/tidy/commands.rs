@@ -29,8 +29,8 @@ const CARGO_FLAGS: &[&str] = &[
 
 /// Subcommands that the documents may use: those of cargo itself, and some that must be installed.
 const CARGO_COMMANDS: &[&str] = &[
-    "add", "bench", "build", "clippy", "deny", "doc", "fmt", "fuzz", "install", "miri", "package",
-    "run", "test",
+    "add", "bench", "build", "check", "clippy", "deny", "doc", "fmt", "fuzz", "install", "miri",
+    "package", "run", "test",
 ];
 
 /// The names against which commands are checked.

@@ -79,53 +79,58 @@ fn a_consumer_receives_each_event_while_leaders_are_killed() {
     });
 }
 
-#[test]
-fn a_leader_with_missing_events_does_not_skip_them() {
-    run(async {
-        let mut harness = ClusterHarness::start(seed(), &FLAGS).await;
-        let load = harness.start_sale(&PRODUCTS).await;
-        let stopped = harness.cluster.ids().find(|id| *id != 1).unwrap();
-        harness.kill(stopped);
-        let old_commit =
-            harness.wait_for_status(1, "the commit index of node 1", |_| true).await.commit;
-        let data = harness.cluster.node(1).launch().data.clone();
-        // The leader keeps its log back to the older of its two snapshots. When both are newer than
-        // `old_commit`, the stopped node can catch up only with a snapshot.
-        while snapshots_in(&data).into_iter().min().unwrap() <= old_commit {
-            let answers = load.callers.wait_for_answers(ANSWERS_MAX as usize);
-            harness.wait("answers of two nodes", answers).await;
-        }
-        let log_offset = harness.node_log(stopped).len();
-        harness.restart(stopped).await;
-        let reports_missing_events = || {
-            harness.node_log(stopped)[log_offset..]
-                .contains("events are missing on this node")
-                .then_some(())
-        };
-        harness.wait_until("the node to report missing events", reports_missing_events).await;
-        harness.wait_until_caught_up().await;
-        harness.transfer_leadership(stopped).await;
+mod thorough {
+    use super::*;
 
-        let consumer = RecordingConsumer::start(harness.client().await.consume("orders")).await;
-        let answers = load.callers.wait_for_answers(ANSWERS_MAX as usize);
-        harness.wait("answers of a leader with missing events", answers).await;
-        // The node may have fetched the events from its peers, or may answer that it is busy. It
-        // must not report the events as lost.
-        assert_eq!(
-            (consumer.gaps(), consumer.has_no_missing_events()),
-            (Vec::new(), true),
-            "{}",
-            harness.log_output()
-        );
-        harness.transfer_leadership(1).await;
-        let audit_log = harness.wait("all calls to be answered", load.finish()).await;
-        let client = harness.client().await;
-        let (stock, last) = harness.stock_after_short_holds(&client, &audit_log).await;
-        harness
-            .wait("the consumer to receive all events", consumer.wait_until_received(last))
-            .await;
-        assert_eq!(consumer.gaps(), Vec::new());
-        assert_events_match_stock(&consumer.stop().await, last, &stock);
-        eprintln!("{last} events");
-    });
+    #[test]
+    #[ignore = "takes half a minute"]
+    fn a_leader_with_missing_events_does_not_skip_them() {
+        run(async {
+            let mut harness = ClusterHarness::start(seed(), &FLAGS).await;
+            let load = harness.start_sale(&PRODUCTS).await;
+            let stopped = harness.cluster.ids().find(|id| *id != 1).unwrap();
+            harness.kill(stopped);
+            let old_commit =
+                harness.wait_for_status(1, "the commit index of node 1", |_| true).await.commit;
+            let data = harness.cluster.node(1).launch().data.clone();
+            // The leader keeps its log back to the older of its two snapshots. When both are newer
+            // than `old_commit`, the stopped node can catch up only with a snapshot.
+            while snapshots_in(&data).into_iter().min().unwrap() <= old_commit {
+                let answers = load.callers.wait_for_answers(ANSWERS_MAX as usize);
+                harness.wait("answers of two nodes", answers).await;
+            }
+            let log_offset = harness.node_log(stopped).len();
+            harness.restart(stopped).await;
+            let reports_missing_events = || {
+                harness.node_log(stopped)[log_offset..]
+                    .contains("events are missing on this node")
+                    .then_some(())
+            };
+            harness.wait_until("the node to report missing events", reports_missing_events).await;
+            harness.wait_until_caught_up().await;
+            harness.transfer_leadership(stopped).await;
+
+            let consumer = RecordingConsumer::start(harness.client().await.consume("orders")).await;
+            let answers = load.callers.wait_for_answers(ANSWERS_MAX as usize);
+            harness.wait("answers of a leader with missing events", answers).await;
+            // The node may have fetched the events from its peers, or may answer that it is busy.
+            // It must not report the events as lost.
+            assert_eq!(
+                (consumer.gaps(), consumer.has_no_missing_events()),
+                (Vec::new(), true),
+                "{}",
+                harness.log_output()
+            );
+            harness.transfer_leadership(1).await;
+            let audit_log = harness.wait("all calls to be answered", load.finish()).await;
+            let client = harness.client().await;
+            let (stock, last) = harness.stock_after_short_holds(&client, &audit_log).await;
+            harness
+                .wait("the consumer to receive all events", consumer.wait_until_received(last))
+                .await;
+            assert_eq!(consumer.gaps(), Vec::new());
+            assert_events_match_stock(&consumer.stop().await, last, &stock);
+            eprintln!("{last} events");
+        });
+    }
 }

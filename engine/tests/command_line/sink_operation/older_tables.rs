@@ -10,6 +10,10 @@ use crate::run;
 
 with_each_store! {
     an_old_dump_and_a_new_database_get_all_orders_and_returns_from_the_ledger two_of_mariadb,
+}
+
+with_each_store! {
+    thorough:
     folded_orders_come_from_their_purchase_records_and_the_rest_is_counted,
 }
 
