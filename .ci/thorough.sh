@@ -23,7 +23,7 @@ declare -A parts=(
 )
 
 # These tests need another build or a server from outside, so their own checks run them.
-needs_set_up='test(/thorough::(two_builds|gaps)::|by_address::/) | binary(releases)'
+needs_set_up='test(/thorough::(two_builds::|gaps::|upgrade::|the_lists_of)|by_address::/)'
 of_connectors='binary(connectors) | binary(postgres_sink) | binary(nats_relay)'
 
 # thorough PART…: runs these parts, or all.
@@ -169,7 +169,7 @@ upgrade_from() {
     fi
     SLUICE_RELEASE=$1 SLUICE_RELEASE_BINARY=$folder/target/debug/sluice \
         SLUICE_RELEASED_BINARY=$folder/target/debug/sluice \
-        cargo test --workspace --test releases -- --ignored thorough:: --skip "$2"
+        cargo test --workspace --test releases -- --ignored upgrade:: the_lists_of --skip "$2"
 }
 
 packed_client() { .ci/install client "$built"/sluice; }

@@ -2,7 +2,7 @@
 //! files.
 //!
 //! A target is a function of the form `fn target(data: &[u8])`, which panics if a property does not
-//! hold. libFuzzer calls it through a binary in `fuzz_targets/`. `cargo test` calls it with every
+//! hold. libFuzzer calls it through a binary in `fuzz_targets/`. A test calls it with every
 //! stored input (see the module `tests`). `targets.txt` lists all targets, and README.md says how
 //! to run them.
 //!

@@ -32,26 +32,6 @@ const PACKAGES: &[&str] = &[
     "sluice-relay",
 ];
 
-#[test]
-#[ignore = "needs Rust 1.95, and runs rustdoc in its own target directory"]
-fn the_public_api_only_grows() {
-    let target = Path::new(env!("CARGO_TARGET_TMPDIR")).join("rust-api");
-    let api = current_api(&target);
-    let current: BTreeSet<String> = api.lines.iter().map(|line| api.fact(line)).collect();
-    let released = RELEASED.iter().flat_map(|list| list.lines());
-    let promised: BTreeSet<String> = released.clone().map(|line| api.fact(line)).collect();
-    let lines = api.lines.iter().map(String::as_str);
-    let unreleased: Vec<&str> = lines.filter(|line| !promised.contains(&api.fact(line))).collect();
-    fs::write(target.join("unreleased.txt"), unreleased.join("\n") + "\n").unwrap();
-
-    let lost = released.filter(|line| !current.contains(&api.fact(line)));
-    let lost = lost.map(|line| format!("removed or changed: {line}"));
-    let frozen = unreleased.iter().filter(|line| line.contains(listing::FROZEN));
-    let frozen = frozen.map(|line| format!("not released, so it must be non_exhaustive: {line}"));
-    let complaints: Vec<String> = lost.chain(frozen).collect();
-    assert!(complaints.is_empty(), "\n  {}\n", complaints.join("\n  "));
-}
-
 /// This test does not compile if one of the most used frozen types gets a variant or a field.
 #[test]
 fn the_frozen_types_have_their_released_variants_and_fields() {
@@ -103,4 +83,30 @@ fn current_api(target: &Path) -> ApiListing {
         serde_json::from_slice(&fs::read(file).unwrap()).unwrap()
     };
     ApiListing::new(&PACKAGES.iter().map(describe).collect::<Vec<_>>())
+}
+
+mod thorough {
+    use super::*;
+
+    #[test]
+    #[ignore = "needs Rust 1.95, and runs rustdoc in its own target directory"]
+    fn the_public_api_only_grows() {
+        let target = Path::new(env!("CARGO_TARGET_TMPDIR")).join("rust-api");
+        let api = current_api(&target);
+        let current: BTreeSet<String> = api.lines.iter().map(|line| api.fact(line)).collect();
+        let released = RELEASED.iter().flat_map(|list| list.lines());
+        let promised: BTreeSet<String> = released.clone().map(|line| api.fact(line)).collect();
+        let lines = api.lines.iter().map(String::as_str);
+        let unreleased: Vec<&str> =
+            lines.filter(|line| !promised.contains(&api.fact(line))).collect();
+        fs::write(target.join("unreleased.txt"), unreleased.join("\n") + "\n").unwrap();
+
+        let lost = released.filter(|line| !current.contains(&api.fact(line)));
+        let lost = lost.map(|line| format!("removed or changed: {line}"));
+        let frozen = unreleased.iter().filter(|line| line.contains(listing::FROZEN));
+        let frozen =
+            frozen.map(|line| format!("not released, so it must be non_exhaustive: {line}"));
+        let complaints: Vec<String> = lost.chain(frozen).collect();
+        assert!(complaints.is_empty(), "\n  {}\n", complaints.join("\n  "));
+    }
 }

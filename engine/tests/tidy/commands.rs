@@ -163,8 +163,12 @@ fn unknown_module(word: &str, known: &KnownCommands) -> Option<String> {
     let module = word.strip_suffix("::")?;
     let path = module.replace("::", "/");
     let files = [format!("/{path}.rs"), format!("/{path}/mod.rs")];
-    let is_inline = known.sources.values().any(|text| text.contains(&format!("mod {module} {{")));
-    (!is_inline && !has_file(known, "", &files)).then(|| format!("no module {module}"))
+    if has_file(known, "", &files) {
+        return None;
+    }
+    let inline = format!("mod {module} {{");
+    let is_inline = known.sources.values().any(|text| text.contains(&inline));
+    (!is_inline).then(|| format!("no module {module}"))
 }
 
 fn cargo(words: &[&str], known: &KnownCommands) -> Option<String> {

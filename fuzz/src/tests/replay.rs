@@ -116,25 +116,6 @@ fn stored_inputs_do_not_exceed_the_limits() {
 }
 
 #[test]
-fn every_target_holds_for_its_stored_inputs() {
-    let mut failures = Vec::new();
-    for (name, _, _) in listed_targets().into_iter().filter(|(_, _, result)| *result == "holds") {
-        let (_, function): (_, TargetFunction) =
-            TARGETS.into_iter().find(|(target, _)| *target == name).unwrap();
-        function(b"");
-        for (path, bytes) in inputs(name) {
-            if panic::catch_unwind(|| function(&bytes)).is_err() {
-                failures.push(format!(
-                    "{} fails. To repeat this: fuzz/run {name} FILE",
-                    path.display()
-                ));
-            }
-        }
-    }
-    assert!(failures.is_empty(), "\n  {}\n", failures.join("\n  "));
-}
-
-#[test]
 fn the_canary_fails() {
     // A frame with three items, which does not trigger the bug.
     let mut frame = vec![0; 104];
@@ -144,4 +125,29 @@ fn the_canary_fails() {
     frame[72..76].copy_from_slice(&0x0bad_cafe_u32.to_le_bytes());
     let result = panic::catch_unwind(|| crate::canary::target(&frame));
     assert!(result.is_err(), "the planted bug was not triggered");
+}
+
+mod thorough {
+    use super::*;
+
+    #[test]
+    #[ignore = "takes half a minute"]
+    fn every_target_holds_for_its_stored_inputs() {
+        let mut failures = Vec::new();
+        for (name, _, _) in listed_targets().into_iter().filter(|(_, _, result)| *result == "holds")
+        {
+            let (_, function): (_, TargetFunction) =
+                TARGETS.into_iter().find(|(target, _)| *target == name).unwrap();
+            function(b"");
+            for (path, bytes) in inputs(name) {
+                if panic::catch_unwind(|| function(&bytes)).is_err() {
+                    failures.push(format!(
+                        "{} fails. To repeat this: fuzz/run {name} FILE",
+                        path.display()
+                    ));
+                }
+            }
+        }
+        assert!(failures.is_empty(), "\n  {}\n", failures.join("\n  "));
+    }
 }

@@ -121,6 +121,15 @@ impl SimDisk {
             SegmentStore::create_with(data_dir.path(), seed, SEGMENTS)?;
             self.write_initial_state(&mut data_dir)?;
         }
+        if let Some(gap_end) = self.gap_end
+            && self.boot_count == 0
+        {
+            // An unfinished creation may leave no event files. So they follow it, at each start
+            // until one has succeeded.
+            let cluster = self.identity.cluster;
+            EventStore::open(data_dir.path(), cluster, gap_end, RETENTION)?
+                .mark_dropped(gap_end)?;
+        }
         // The log uses only differences of times, so the real time does not affect the run.
         let origin = Instant::now();
         let clock =
@@ -137,11 +146,10 @@ impl SimDisk {
     /// A real restore creates one node, which the others join. Here all nodes start with its image.
     fn write_initial_state(&self, data_dir: &mut DataDir) -> Result<(), StorageError> {
         let (membership, settings) = self.initial_state.clone();
-        let Some(gap_end) = self.gap_end else {
+        if self.gap_end.is_none() {
             return recovery::write_initial_state(data_dir, self.identity, membership, settings);
-        };
+        }
         let (path, cluster) = (data_dir.path(), self.identity.cluster);
-        EventStore::open(path, cluster, gap_end, RETENTION)?.mark_dropped(gap_end)?;
         let meta = SnapshotMeta { index: 0, term: 0, membership };
         let image = first_ledger(settings, self.gap_end).freeze();
         SnapshotStore::open(path, cluster)?.save(&meta, image.sections(), |_| {})?;

@@ -126,7 +126,7 @@ fn prepare_line(plan: &RunPlan, random: &mut SimRng) -> JobSteps {
 fn draw_change(plan: &RunPlan, random: &mut SimRng, at_us: u64, users: usize) -> JobSteps {
     let (id, units) = (plan.new_id(random, at_us), random.between(1, 6) as u32);
     let stock_change = StockChangeItem::new(id, LINE_PRODUCT, units);
-    let request = match random.weighted(&[50, 8, 6, 8, 30, 4, 1]) {
+    let request = match random.weighted(&[50, 8, 6, 8, 30, 4, 5]) {
         0 => RecordedRequest::Restock(stock_change),
         1 => RecordedRequest::WriteOff(stock_change),
         2 => put_line(random, None),

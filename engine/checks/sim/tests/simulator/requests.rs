@@ -22,7 +22,9 @@ fn the_workload_sends_each_write_and_the_model_computes_its_answer() {
     let (mut coverage, mut missing) = (Coverage::default(), Vec::new());
     for seed in (1..).filter(|seed| has_many_kinds_of_jobs(*seed)).take(16) {
         let outcome = run(seed, RunMode::Liveness, SPAN_US, &calm, false);
-        assert_eq!(outcome.failure, None, "seed {seed}");
+        // The simulator's hook hides the message of a panic.
+        println!("seed {seed}: {:?}", outcome.failure);
+        assert_eq!(outcome.failure, None);
         coverage.absorb(&outcome.coverage);
         missing = coverage.writes().filter(|(_, count)| *count == 0).map(|it| it.0).collect();
         println!("after seed {seed}, these are missing: {missing:?}");
