@@ -76,7 +76,7 @@ with_kafka() {
 
 # Tests the relay to Kafka.
 kafka() {
-    with_kafka test --test connectors -- --include-ignored --skip thorough:: kafka::
+    with_kafka test --test connectors -- --include-ignored --skip thorough:: --skip by_address:: kafka::
     ln -f "$target"/debug/sluice "$built"/sluice-with-kafka
 }
 

@@ -48,9 +48,8 @@ impl Replica {
         if self.stop_after_log_step.is_some() {
             return;
         }
-        let number = ready.number();
         self.node.advance_append_async(ready);
-        mutant!(AnswerAtAppend => self.node.on_persist_ready(number));
+        mutant!(AnswerAtAppend => self.node.on_persist_ready(u64::MAX));
         if let Some(number) = self.durability.take_unreported_ready() {
             self.node.on_persist_ready(number);
         }
