@@ -2,8 +2,8 @@
 # The slow checks, which run each night and before a release. `.ci/run` reads this file.
 : "${target:?}" "${libraries:?}" "${built:?}" "${is_thorough:?}" "${postgres_folder:?}"
 
-# The checks of each part. A part works in a clean clone, and is cut to take less than 45 minutes
-# on two cores. Each test in a module `thorough` belongs to one of them.
+# The checks of each part. A part builds what it needs. Split one that takes more than 45 minutes
+# from a clean clone. Each test in a module `thorough` belongs to one of them.
 declare -A parts=(
     [clusters]="build cluster_tests"
     [disks]="build disk_tests power_with_sled"

@@ -1,8 +1,7 @@
 //! A gap in the retained events is recorded and reported, never skipped silently.
 //!
 //! The test needs the feature `sluice-engine/failpoints`: only such builds accept a retention limit
-//! that is small enough for a test to exceed. Without the feature, leave it out with `--skip
-//! gaps::`.
+//! that is small enough for a test to exceed. `.ci/run thorough fail-points` runs it.
 
 use std::time::Duration;
 
