@@ -26,7 +26,7 @@ use crate::machine::Machine;
 use crate::measure::{LatencyPercentiles, Measurement, median};
 use crate::process::ProcessStats;
 use crate::protocol::sluice::SluiceAdapter;
-use crate::server::cluster::SluiceCluster;
+use crate::server::cluster::{SluiceCluster, measure_with_one_leader};
 use crate::workload::{Workload, WorkloadKind};
 
 /// If a measurement of this length has no outcome, the report shows a rate of 0.
@@ -169,8 +169,22 @@ impl NodesResult {
         settings: &[String],
         effort: &RoundPlan,
     ) -> Result<(), BenchError> {
-        let cluster = SluiceCluster::start(folder, usize::from(self.nodes), settings)?;
-        let leader = cluster.leader()?;
+        let round = measure_with_one_leader(
+            || SluiceCluster::start(folder, usize::from(self.nodes), settings),
+            |cluster, leader| self.measure_round(cluster, leader, effort),
+        )?;
+        self.rates.push(round.measured.rate);
+        self.no_outcome += round.measured.answers.busy + round.measured.answers.other;
+        self.rounds.push(round);
+        Ok(())
+    }
+
+    fn measure_round(
+        &self,
+        cluster: &SluiceCluster,
+        leader: u64,
+        effort: &RoundPlan,
+    ) -> Result<NodesRound, BenchError> {
         let address = cluster.address(leader);
         let mut adapter = SluiceAdapter::new(Workload::new(self.kind));
         adapter.prepare(&mut connect(address)?)?;
@@ -198,10 +212,7 @@ impl NodesResult {
             meters.iter().partition(|meter| meter.node == leader);
         let leader = leader_meters.first().map(|meter| processor_use(meter)).unwrap_or_default();
         let follower = mean(&follower_meters.into_iter().map(processor_use).collect::<Vec<_>>());
-        self.rates.push(measured.rate);
-        self.no_outcome += measured.answers.busy + measured.answers.other;
-        self.rounds.push(NodesRound { measured, leader, follower });
-        Ok(())
+        Ok(NodesRound { measured, leader, follower })
     }
 
     /// Computes the medians after the last round. The median round is the one with the median rate

@@ -25,6 +25,31 @@ const CATCH_UP_TIMEOUT: Duration = Duration::from_secs(600);
 /// Interval between two attempts to find the leader.
 const LEADER_POLL_INTERVAL: Duration = Duration::from_millis(10);
 
+/// A measurement that loses its leader this many times fails.
+const LEADER_LOSSES_MAX: usize = 5;
+
+/// Starts a cluster, and calls `measure` with the id of its leader. An overloaded machine can cause
+/// an election. The load then goes to a node that refuses it, so the result is discarded, and
+/// `measure` gets a new cluster.
+///
+/// # Errors
+/// Those of `start` and `measure`, or if the leader changes each time.
+pub fn measure_with_one_leader<T>(
+    start: impl Fn() -> Result<SluiceCluster, BenchError>,
+    mut measure: impl FnMut(&mut SluiceCluster, u64) -> Result<T, BenchError>,
+) -> Result<T, BenchError> {
+    for _ in 0..LEADER_LOSSES_MAX {
+        let mut cluster = start()?;
+        let (leader, term) = cluster.leader_and_term()?;
+        let result = measure(&mut cluster, leader);
+        if cluster.leader_and_term()? == (leader, term) {
+            return result;
+        }
+        eprintln!("The leader has changed during a measurement, which therefore does not count.");
+    }
+    Err(BenchError::CheckFailed("the leader changed in each measurement: is the machine busy?"))
+}
+
 /// Finds the leader of a cluster, and returns its client address.
 #[derive(Debug)]
 pub struct LeaderFinder {
@@ -71,7 +96,11 @@ impl SluiceCluster {
         Self::start_binary(&binary()?, parent, nodes, settings)
     }
 
-    pub(crate) fn start_binary(
+    /// Like [`Self::start`], with the server's binary at this path.
+    ///
+    /// # Errors
+    /// If the nodes do not form a cluster.
+    pub fn start_binary(
         binary: &Path,
         parent: &Path,
         nodes: usize,
@@ -113,6 +142,14 @@ impl SluiceCluster {
     /// If no node does so in time.
     pub fn leader(&self) -> Result<u64, BenchError> {
         Ok(self.runtime.block_on(self.cluster.wait_for_leader())?)
+    }
+
+    fn leader_and_term(&self) -> Result<(u64, u64), BenchError> {
+        let has_leader = |view: &ClusterView| view.leader().is_some();
+        let wait = ClusterView::wait_until(self.cluster.peer_ports(), STEP_TIMEOUT, has_leader);
+        let view = self.runtime.block_on(wait)?;
+        let leader = view.leader().expect("the view has a leader");
+        Ok((leader.node, leader.term))
     }
 
     /// Returns a value that finds the leader from another thread. The value does not know nodes

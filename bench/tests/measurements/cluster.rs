@@ -1,6 +1,10 @@
 //! Measures clusters of real processes: the time until a new leader answers, the cost of three
 //! nodes, and nodes that catch up.
 
+use std::path::Path;
+
+use sluice_bench::server::cluster::{SluiceCluster, measure_with_one_leader};
+
 use crate::report::report;
 
 #[test]
@@ -34,6 +38,23 @@ fn one_node_and_three_nodes_get_the_same_load() {
         assert_eq!(row["follower"].is_null(), row["nodes"] == 1, "{row}");
     }
     assert!(report["reserve_ratio"].as_f64() > Some(0.0), "{report}");
+}
+
+#[test]
+fn a_measurement_that_loses_its_leader_does_not_count() {
+    let binary = Path::new(env!("CARGO_BIN_EXE_sluice-bench")).with_file_name("sluice");
+    let folder = Path::new(env!("CARGO_TARGET_TMPDIR"));
+    let settings = ["--disk-free-min", "0"].map(str::to_owned);
+    let start = || SluiceCluster::start_binary(&binary, folder, 3, &settings);
+    let mut is_first = true;
+    let has_killed = measure_with_one_leader(start, |cluster, leader| {
+        let kills = std::mem::take(&mut is_first);
+        if kills {
+            cluster.kill(leader)?;
+        }
+        Ok(kills)
+    });
+    assert!(!has_killed.unwrap());
 }
 
 mod thorough {

@@ -18,7 +18,7 @@ use crate::protocol::ports::{PortAdapter, PortDialect};
 use crate::protocol::redis::RedisAdapter;
 use crate::protocol::sluice::SluiceAdapter;
 use crate::protocol::{ProtocolAdapter, ResponseCounts};
-use crate::server::cluster::SluiceCluster;
+use crate::server::cluster::{SluiceCluster, measure_with_one_leader};
 use crate::server::redis::{RedisDurability, RedisServer};
 use crate::server::sluice::{SluiceServer, binary};
 use crate::workload::{FEW, Workload, WorkloadKind};
@@ -115,12 +115,14 @@ impl TrialSetup<'_> {
     }
 
     fn run_cluster(&self, trial: Trial, binary: &Path) -> Result<TrialSample, BenchError> {
-        let cluster = SluiceCluster::start_binary(binary, self.folder, 3, self.settings)?;
-        let address = cluster.address(cluster.leader()?);
-        let mut adapter = SluiceAdapter::new(Workload::new(trial.workload));
-        adapter.prepare(&mut connect(address)?)?;
-        let nodes: Vec<_> = cluster.ids().filter_map(|id| cluster.process(id)).collect();
-        self.load(trial, adapter, address, &nodes, None)
+        let start = || SluiceCluster::start_binary(binary, self.folder, 3, self.settings);
+        measure_with_one_leader(start, |cluster, leader| {
+            let address = cluster.address(leader);
+            let mut adapter = SluiceAdapter::new(Workload::new(trial.workload));
+            adapter.prepare(&mut connect(address)?)?;
+            let nodes: Vec<_> = cluster.ids().filter_map(|id| cluster.process(id)).collect();
+            self.load(trial, adapter, address, &nodes, None)
+        })
     }
 
     fn run_node(&self, trial: Trial) -> Result<TrialSample, BenchError> {
