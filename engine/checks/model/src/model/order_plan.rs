@@ -81,15 +81,25 @@ impl OrderPlan {
         items: &[BasketLine],
         format: u8,
     ) -> Result<Self, Answer> {
-        let ReserveCommand { id, user, .. } = items[0].reserve;
-        let units = items.iter().map(|item| (item.reserve.product, item.reserve.quantity));
-        let mut lines = plan_lines(shop, &units.collect::<Vec<_>>())?;
-        let knows_a_product = lines.iter().any(|line| shop.product(line.product).is_some());
-        if let Some(ban) = shop.access().ban(user, shop.at().time_ms)
+        let plan = Self::without_ban(shop, items, format)?;
+        let knows_a_product = plan.lines.iter().any(|line| shop.product(line.product).is_some());
+        if let Some(ban) = shop.access().ban(plan.user, shop.at().time_ms)
             && (knows_a_product || format < 3)
         {
             return Err(Answer::banned(shop.at(), &ban));
         }
+        Ok(plan)
+    }
+
+    /// Like [`Self::of_basket`], as if the user had no ban.
+    pub(super) fn without_ban(
+        shop: &dyn ShopState,
+        items: &[BasketLine],
+        format: u8,
+    ) -> Result<Self, Answer> {
+        let ReserveCommand { id, user, .. } = items[0].reserve;
+        let units = items.iter().map(|item| (item.reserve.product, item.reserve.quantity));
+        let mut lines = plan_lines(shop, &units.collect::<Vec<_>>())?;
         let held = as_planned(shop, &shop.lines(id));
         for line in &mut lines {
             let is_in_sale = |product| line.sale.is_some() && sale_of(shop, product) == line.sale;

@@ -111,7 +111,13 @@ impl Timeline {
         {
             return Ok(());
         }
-        let plan = match OrderPlan::of_basket(shop, items, FORMAT) {
+        // A net thread leaves a ban to the log if it may have ended. It can still give the other
+        // refusals that apply.
+        let plan = match answers[0].status() {
+            Some(Status::Banned) => OrderPlan::of_basket(shop, items, FORMAT),
+            _ => OrderPlan::without_ban(shop, items, FORMAT),
+        };
+        let plan = match plan {
             Ok(plan) => plan,
             Err(whole) => return self.check_all_equal(answers, whole),
         };

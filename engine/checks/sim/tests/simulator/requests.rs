@@ -6,6 +6,9 @@ use sluice_sim::plan::{RunMode, RunPlan, RunScope};
 
 const SPAN_US: Option<u64> = Some(20_000_000);
 
+const CALM: RunScope =
+    RunScope { steps: Some(Vec::new()), jobs: None, no_operator: true, no_digests: true };
+
 /// Whether the run has as many kinds of jobs as a run can have. Few such runs are enough.
 fn has_many_kinds_of_jobs(seed: u64) -> bool {
     let plan = RunPlan::new(seed, RunMode::Liveness, SPAN_US, RunScope::default());
@@ -17,11 +20,9 @@ fn has_many_kinds_of_jobs(seed: u64) -> bool {
 /// sent it, it has reached the log, and the model has computed the answer that the client has got.
 #[test]
 fn the_workload_sends_each_write_and_the_model_computes_its_answer() {
-    let calm =
-        RunScope { steps: Some(Vec::new()), jobs: None, no_operator: true, no_digests: true };
     let (mut coverage, mut missing) = (Coverage::default(), Vec::new());
     for seed in (1..).filter(|seed| has_many_kinds_of_jobs(*seed)).take(16) {
-        let outcome = run(seed, RunMode::Liveness, SPAN_US, &calm, false);
+        let outcome = run(seed, RunMode::Liveness, SPAN_US, &CALM, false);
         // The simulator's hook hides the message of a panic.
         println!("seed {seed}: {:?}", outcome.failure);
         assert_eq!(outcome.failure, None);
@@ -33,4 +34,12 @@ fn the_workload_sends_each_write_and_the_model_computes_its_answer() {
         }
     }
     panic!("give {missing:?} a job in src/workload, and a rule in the model");
+}
+
+/// In this run, a basket gets `NotOpen` without the log, while the ban of its user is ending.
+#[test]
+fn the_model_accepts_another_true_refusal_for_a_banned_user() {
+    let outcome = run(568, RunMode::Liveness, SPAN_US, &CALM, false);
+    println!("{:?}", outcome.failure);
+    assert_eq!(outcome.failure, None);
 }
