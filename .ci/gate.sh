@@ -10,12 +10,14 @@
 is_thorough='test(/(^|::)thorough::/)'
 
 # The arguments of one `side_by_side` run at the same time, so that a test that waits leaves its
-# core to another check.
+# core to another check. More lanes would save nothing, because both cores are busy, and starved
+# nodes would start elections.
 gate() {
-    in_order compilers format
+    in_order compilers format nightly_parts
     side_by_side build "tools scripts install_clients dependencies"
-    side_by_side tests tests_with_tools "after_tests_have_begun lint"
-    side_by_side "instructions kafka packages" "client_scenarios browser demo short_simulations"
+    side_by_side tests "after_tests_have_begun lint"
+    side_by_side tests_with_tools short_simulations
+    side_by_side "instructions kafka packages" "client_scenarios browser demo"
 }
 
 format() { cargo fmt --all --check; }
@@ -55,10 +57,7 @@ ignored_tests() { cargo nextest run --workspace --run-ignored only --filterset "
 # The linter locks the target directory, so the tests would wait for it if it came first. From then
 # on, it gets only the time in which they wait for disks and clients.
 after_tests_have_begun() {
-    local check
-    for check in tests tests_with_tools; do
-        until grep -q -s -E 'Finished|error' "$logs/$check.log"; do sleep 1; done
-    done
+    until grep -q -s -E 'Finished|error' "$logs"/tests.log; do sleep 1; done
 }
 
 lint() {
@@ -115,4 +114,4 @@ demo() {
     python3 -c 'import json, sys; sys.exit(json.loads(sys.argv[1]).get("ok") is not True)' "$report"
 }
 
-short_simulations() { "$built"/sluice-sim run --seeds 20; }
+short_simulations() { nice -n 19 "$built"/sluice-sim run --seeds 20; }

@@ -40,6 +40,12 @@ thorough() {
     done
 }
 
+# The nightly workflow must name each part of the slow checks.
+nightly_parts() {
+    diff <(printf '%s\n' "${!parts[@]}" | sort) \
+        <(sed -n '/^ *part:$/,/^ *steps:$/s/^ *- //p' .github/workflows/ci.yml | sort)
+}
+
 # slow_tests FILTER OPTION…: runs the thorough tests that a filter of nextest selects.
 slow_tests() { ignored_tests "$is_thorough & ($1) - ($needs_set_up)" "${@:2}"; }
 
@@ -168,7 +174,6 @@ upgrade_from() {
         (cd "$folder" && CARGO_TARGET_DIR=target cargo build --locked)
     fi
     SLUICE_RELEASE=$1 SLUICE_RELEASE_BINARY=$folder/target/debug/sluice \
-        SLUICE_RELEASED_BINARY=$folder/target/debug/sluice \
         cargo test --workspace --test releases -- --ignored upgrade:: the_lists_of --skip "$2"
 }
 

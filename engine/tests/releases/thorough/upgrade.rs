@@ -1,5 +1,5 @@
 //! Upgrades a cluster from a released binary to this build, node by node, while callers buy and a
-//! consumer reads. `.ci/run thorough` passes the path of this binary in SLUICE_RELEASED_BINARY.
+//! consumer reads. `.ci/run thorough` passes the path of this binary in SLUICE_RELEASE_BINARY.
 //!
 //! No call may fail, and the audit must hold on each node. Deliberately not here: a return to the
 //! release after the last node is upgraded, which the formats may forbid.
@@ -169,9 +169,9 @@ fn a_pool_needs_all_nodes_upgraded_and_the_second_release_can_list_it() {
 
 /// The released binary, and that of this build.
 fn binaries() -> (PathBuf, &'static Path) {
-    let old = std::env::var_os("SLUICE_RELEASED_BINARY");
+    let old = std::env::var_os("SLUICE_RELEASE_BINARY");
     let old =
-        PathBuf::from(old.expect("SLUICE_RELEASED_BINARY is the path of a released `sluice`"));
+        PathBuf::from(old.expect("SLUICE_RELEASE_BINARY is the path of a released `sluice`"));
     let new = Path::new(env!("CARGO_BIN_EXE_sluice"));
     assert!(std::fs::read(&old).unwrap() != std::fs::read(new).unwrap(), "both are one build");
     (old, new)
