@@ -3,6 +3,7 @@
 //! The checker `finality` fails if a command in the log has no recorded call. So a request that is
 //! recorded wrongly, or not at all, fails these tests.
 
+use std::cmp::Reverse;
 use std::collections::BTreeSet;
 use std::mem::offset_of;
 use std::time::Duration;
@@ -41,7 +42,9 @@ fn the_checkers_judge_the_requests_of_a_whole_shop() {
         run_a_sale(&client).await.unwrap();
         change_a_group(&client).await.unwrap();
         harness.wait_until_caught_up().await;
-        let evidence = harness.stop_for_evidence().await;
+        let mut evidence = harness.stop_for_evidence().await;
+        // The newest image has the raised limits. The replay must not start with them.
+        evidence.images.sort_by_key(|image| Reverse(image.index));
         check_and_report(&evidence, || harness.log_output());
 
         let recorded = evidence.events.iter().filter_map(|event| match event {

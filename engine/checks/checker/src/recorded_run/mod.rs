@@ -136,8 +136,10 @@ impl RunEvidence {
                 Err(error) => invalid_images.push((image, error)),
             }
         }
+        // Requests can raise the settings, so the oldest image is nearest to the first ones.
         let settings = ledgers
-            .first()
+            .iter()
+            .min_by_key(|(_, ledger)| ledger.index())
             .map(|(_, ledger)| ledger.settings())
             .ok_or("no snapshot with a valid image was found")?;
         let committed = self.committed_log()?;
