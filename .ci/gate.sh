@@ -1,8 +1,7 @@
 # shellcheck shell=bash
 # The checks that must pass before a merge. `.ci/run` reads this file.
 #
-# The workspace is compiled once, for the README's test command. Only the packages that contain the
-# relay are compiled again with Kafka, because that needs more than Rust. The other checks use these
+# The workspace is compiled once, for the README's test command. The other checks use these
 # binaries: `cargo run` would build many dependencies again, with other features.
 : "${target:?}" "${libraries:?}" "${built:?}" "${logs:?}" "${clients_folder:?}"
 
@@ -16,8 +15,7 @@ gate() {
     in_order compilers format nightly_parts
     side_by_side build "tools scripts install_clients dependencies"
     side_by_side tests "after_tests_have_begun lint"
-    side_by_side tests_with_tools short_simulations
-    side_by_side "instructions kafka packages" "client_scenarios browser demo"
+    side_by_side tests_with_tools "instructions client_scenarios browser demo"
 }
 
 format() { cargo fmt --all --check; }
@@ -62,25 +60,15 @@ after_tests_have_begun() {
 
 lint() {
     renice -n 19 -p "$BASHPID" >/dev/null
-    with_kafka clippy --all-targets -- -D warnings
-    # The tests switch on fail points. Without them, this is the code that is shipped.
-    with_kafka clippy --lib --bins -- -D warnings
+    clippy --all-targets
 }
 
-# with_kafka COMMAND ARGUMENT…: runs cargo with all connectors, and an unoptimised librdkafka.
-# The variable CFLAGS would also rebuild all other C code.
-with_kafka() {
-    GNUMAKEFLAGS='CFLAGS=-O0\ -g0' cargo "$1" --workspace --features sluice-engine/connectors "${@:2}"
+# clippy OPTION…: lints with all connectors. It links nothing, so the setting replaces the script
+# that would build librdkafka.
+clippy() {
+    cargo clippy --workspace --features sluice-engine/connectors "$@" \
+        --config "target.$(rustc --print host-tuple).rdkafka.rustc-link-lib=[]" -- -D warnings
 }
-
-# Tests the relay to Kafka.
-kafka() {
-    with_kafka test --test connectors -- --include-ignored --skip thorough:: --skip by_address:: kafka::
-    ln -f "$target"/debug/sluice "$built"/sluice-with-kafka
-}
-
-# Runs the demo on a cluster in the image, and checks the Debian package. It needs `kafka` first.
-packages() { as_root engine/deploy/checks/packages "$built"/sluice-with-kafka; }
 
 # Counts the instructions of a reservation.
 instructions() { cargo test --workspace --bench instructions; }
@@ -113,5 +101,3 @@ demo() {
     printf '%s\n' "$report"
     python3 -c 'import json, sys; sys.exit(json.loads(sys.argv[1]).get("ok") is not True)' "$report"
 }
-
-short_simulations() { nice -n 19 "$built"/sluice-sim run --seeds 20; }

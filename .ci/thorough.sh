@@ -8,13 +8,13 @@ declare -A parts=(
     [clusters]="build cluster_tests"
     [disks]="build disk_tests power_with_sled"
     [commands]="build other_slow_tests shop_in_browser benchmarks packed_client"
-    [connectors]="build connector_tests kafka_faults newer_nats newest_postgres"
+    [connectors]="build connector_tests kafka newer_nats newest_postgres"
     [simulations]="build simulations new_simulations"
     [simulated-bugs]="build simulated_bugs"
     [fail-points]="fail_points"
     [bug-bank]="bug_bank"
-    [fuzzing]="lint_fuzz_targets fuzzing documentation"
-    [deployments]="build deployments"
+    [fuzzing]="lint_shipped_code lint_fuzz_targets fuzzing documentation"
+    [deployments]="build deployments packages"
     [two-builds]="two_builds"
     [upgrade-71fa258f]="upgrade_from_71fa258f"
     [upgrade-856d6e24]="upgrade_from_856d6e24"
@@ -66,8 +66,18 @@ other_slow_tests() { slow_tests "not (binary(cluster) | binary(faults) | $of_con
 
 shop_in_browser() { in_browser engine/shop/tests/browser/buyer.test.mjs; }
 
-kafka_faults() {
-    with_kafka test --test connectors -- --include-ignored --skip by_address:: kafka::
+# with_kafka COMMAND ARGUMENT…: runs cargo with all connectors, and an unoptimised librdkafka.
+# The variable CFLAGS would also rebuild all other C code.
+with_kafka() {
+    GNUMAKEFLAGS='CFLAGS=-O0\ -g0' cargo "$1" --workspace --features sluice-engine/connectors "${@:2}"
+}
+
+kafka() { with_kafka test --test connectors -- --include-ignored --skip by_address:: kafka::; }
+
+# Runs the demo on a cluster in the image, and checks the Debian package.
+packages() {
+    with_kafka test --test connectors --no-run
+    as_root engine/deploy/checks/packages "$target"/debug/sluice
 }
 
 # Runs the suite of the connectors against the broker at SLUICE_TEST_KAFKA. It is in no part.
@@ -124,6 +134,9 @@ new_simulations() {
 
 # The simulator must find each known bug. A search ends when it succeeds, so the limit can be generous.
 simulated_bugs() { "$built"/sluice-sim bugs --seconds 600; }
+
+# The tests switch on fail points. Without them, this is the code that is shipped.
+lint_shipped_code() { clippy --lib --bins; }
 
 lint_fuzz_targets() { cargo clippy --package sluice-fuzz --features libfuzzer --bins -- -D warnings; }
 

@@ -83,45 +83,6 @@ fn a_paused_follower_fails_no_call() {
     });
 }
 
-#[test]
-fn a_node_with_a_full_disk_stops_and_can_restart_when_space_is_free() {
-    run(async {
-        let mut harness = ClusterHarness::start_checked(seed(), &FLAGS, &[]).await;
-        let load = harness.start_sale(&PRODUCTS).await;
-        let node = 1 + harness.leader().await % 3;
-        let binary = harness.launch.binary.clone();
-        let limited = harness.dir.path().join("limited");
-        // A write beyond the limit fails as on a full disk.
-        let script = "#!/bin/bash\ntrap '' XFSZ\nulimit -f";
-        fs::write(
-            &limited,
-            format!("{script} {FILE_SIZE_MAX_KIB}\nexec {} \"$@\"\n", binary.display()),
-        )
-        .unwrap();
-        fs::set_permissions(&limited, fs::Permissions::from_mode(0o755)).unwrap();
-        harness.stop(node).await;
-        harness.cluster.node_mut(node).launch_mut().binary = limited;
-        harness.restart(node).await;
-        // The node becomes the leader, so that its failure also causes an election.
-        harness.transfer_leadership(node).await;
-        let mut process = harness.cluster.node_mut(node).take_process().unwrap();
-        harness.fill_log_until(|| process.try_wait().unwrap().is_some()).await;
-        assert_eq!(
-            process.wait_for_exit(TIMEOUT).await.unwrap().code(),
-            Some(EXIT_LOG_ERROR),
-            "{}",
-            harness.log_output()
-        );
-        harness.collect_log(node);
-        harness.wait("answers of the other nodes", load.callers.wait_for_answers(ANSWERS)).await;
-        harness.cluster.node_mut(node).launch_mut().binary = binary;
-        harness.restart(node).await;
-        let audit_log = harness.wait("all calls to be answered", load.finish()).await;
-        harness.audit_on_every_node(&[audit_log]).await;
-        harness.stop_and_compare().await;
-    });
-}
-
 /// Runs only in builds with fail points.
 #[cfg(feature = "failpoints")]
 #[test]
@@ -151,4 +112,50 @@ fn a_node_with_a_log_error_stops_and_can_restart() {
         }
         harness.stop_and_compare().await;
     });
+}
+
+mod thorough {
+    use super::*;
+
+    #[test]
+    #[ignore = "takes many seconds"]
+    fn a_node_with_a_full_disk_stops_and_can_restart_when_space_is_free() {
+        run(async {
+            let mut harness = ClusterHarness::start_checked(seed(), &FLAGS, &[]).await;
+            let load = harness.start_sale(&PRODUCTS).await;
+            let node = 1 + harness.leader().await % 3;
+            let binary = harness.launch.binary.clone();
+            let limited = harness.dir.path().join("limited");
+            // A write beyond the limit fails as on a full disk.
+            let script = "#!/bin/bash\ntrap '' XFSZ\nulimit -f";
+            fs::write(
+                &limited,
+                format!("{script} {FILE_SIZE_MAX_KIB}\nexec {} \"$@\"\n", binary.display()),
+            )
+            .unwrap();
+            fs::set_permissions(&limited, fs::Permissions::from_mode(0o755)).unwrap();
+            harness.stop(node).await;
+            harness.cluster.node_mut(node).launch_mut().binary = limited;
+            harness.restart(node).await;
+            // The node becomes the leader, so that its failure also causes an election.
+            harness.transfer_leadership(node).await;
+            let mut process = harness.cluster.node_mut(node).take_process().unwrap();
+            harness.fill_log_until(|| process.try_wait().unwrap().is_some()).await;
+            assert_eq!(
+                process.wait_for_exit(TIMEOUT).await.unwrap().code(),
+                Some(EXIT_LOG_ERROR),
+                "{}",
+                harness.log_output()
+            );
+            harness.collect_log(node);
+            harness
+                .wait("answers of the other nodes", load.callers.wait_for_answers(ANSWERS))
+                .await;
+            harness.cluster.node_mut(node).launch_mut().binary = binary;
+            harness.restart(node).await;
+            let audit_log = harness.wait("all calls to be answered", load.finish()).await;
+            harness.audit_on_every_node(&[audit_log]).await;
+            harness.stop_and_compare().await;
+        });
+    }
 }

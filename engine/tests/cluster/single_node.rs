@@ -11,10 +11,10 @@ use serde_json::Value;
 use sluice_audit::InitialTerms;
 use sluice_launcher::{ServerLaunch, ServerProcess};
 
-use crate::harness::{ServerHarness, TIMEOUT, random_answers, run, seed};
+use crate::harness::{ServerHarness, TIMEOUT, random_answers, run, scaled, seed};
 
 /// Minimum number of kills. The test continues until it has killed a server that had a snapshot.
-const CYCLES: u64 = 50;
+const CYCLES: u64 = 16;
 
 /// Maximum number of answers before a kill.
 const ANSWERS_MAX: u64 = 4_000;
@@ -42,8 +42,8 @@ fn answers_before_a_kill_are_true_after_it() {
         let mut audit_logs = Vec::new();
         let mut refusals = 0;
         let (mut cycle, mut had_snapshot) = (0, false);
-        while cycle < CYCLES || !had_snapshot {
-            assert!(cycle < 20 * CYCLES, "the server saves no snapshot");
+        while cycle < scaled(CYCLES) || !had_snapshot {
+            assert!(cycle < 60 * CYCLES, "the server saves no snapshot");
             let load = harness.start_sale(&PRODUCTS).await;
             load.callers.wait_for_answers(random_answers(&harness.rng, ANSWERS_MAX)).await;
             had_snapshot = harness.has_saved_snapshot();

@@ -19,16 +19,6 @@ pub(crate) fn take_sequences(server: &RabbitmqServer, queue: &str) -> Vec<u64> {
     server.take_messages(queue).iter().map(sequence).collect()
 }
 
-#[test]
-#[ignore = "needs RabbitMQ: .ci/run only connector_servers"]
-fn an_event_is_acknowledged_only_after_a_queue_has_taken_it() {
-    let server = RabbitmqServer::start();
-    unbound_kinds(&server);
-    full_queue(&server);
-    virtual_host_and_permissions(&server);
-    queues_lose_nothing(&server);
-}
-
 fn unbound_kinds(server: &RabbitmqServer) {
     let mut shop = shop_with_events();
     server.declare_queue("paid", "sluice", "reserved", json!({}));
@@ -125,5 +115,15 @@ mod thorough {
         server.resume();
         sell(&mut shop);
         catch_up(&shop, &mut relay);
+    }
+
+    #[test]
+    #[ignore = "needs RabbitMQ: .ci/run only connector_servers"]
+    fn an_event_is_acknowledged_only_after_a_queue_has_taken_it() {
+        let server = RabbitmqServer::start();
+        unbound_kinds(&server);
+        full_queue(&server);
+        virtual_host_and_permissions(&server);
+        queues_lose_nothing(&server);
     }
 }

@@ -53,8 +53,12 @@ pub fn seed() -> u64 {
 /// A random number of answers to wait for between two kills. It is at most `answers_max`,
 /// multiplied by SLUICE_TEST_LOAD if this variable is set.
 pub fn random_answers(rng: &SeededRng, answers_max: u64) -> usize {
-    let factor = env::var("SLUICE_TEST_LOAD").map_or(1, |factor| factor.parse().unwrap());
-    1 + rng.below(answers_max * factor) as usize
+    1 + rng.below(scaled(answers_max)) as usize
+}
+
+/// Multiplies a number of kills or answers by SLUICE_TEST_LOAD, if this variable is set.
+pub fn scaled(number: u64) -> u64 {
+    number * env::var("SLUICE_TEST_LOAD").map_or(1, |factor| factor.parse().unwrap())
 }
 
 /// The log backend under test: SLUICE_TEST_BACKEND, or the server's default.

@@ -62,13 +62,6 @@ async fn the_audit_holds_when_the_leader_the_gateway_and_the_workers_are_killed(
     sell_with_kills(None, &["leader", "gateway", "workers"]).await;
 }
 
-#[tokio::test]
-#[ignore = "needs postgres"]
-async fn the_audit_holds_when_postgres_is_killed_too() {
-    let postgres = PostgresServer::start();
-    sell_with_kills(Some(postgres), &["postgres", "leader", "gateway", "workers"]).await;
-}
-
 #[test]
 fn without_a_data_directory_the_crowd_says_how_to_find_it() {
     let output = Command::new(env!("CARGO_BIN_EXE_sluice-shop")).arg("crowd").output().unwrap();
@@ -200,4 +193,15 @@ async fn kill(settings: &ShopSettings, name: &str) {
     let killed = pid();
     kill_process(Pid::from_raw(killed).unwrap(), Signal::KILL).unwrap();
     until(&format!("the restart of {name}"), async || pid() != killed).await;
+}
+
+mod thorough {
+    use super::*;
+
+    #[tokio::test]
+    #[ignore = "needs postgres"]
+    async fn the_audit_holds_when_postgres_is_killed_too() {
+        let postgres = PostgresServer::start();
+        sell_with_kills(Some(postgres), &["postgres", "leader", "gateway", "workers"]).await;
+    }
 }

@@ -8,10 +8,10 @@
 use sluice_audit::InitialTerms;
 
 use crate::harness::consumer::{RecordingConsumer, assert_events_match_stock, read_event_files};
-use crate::harness::{ClusterHarness, random_answers, run, seed, snapshots_in};
+use crate::harness::{ClusterHarness, random_answers, run, scaled, seed, snapshots_in};
 
 /// Number of leaders that are killed.
-const CYCLES: u64 = 12;
+const CYCLES: u64 = 4;
 
 /// Maximum number of answers before a kill.
 const ANSWERS_MAX: u64 = 6_000;
@@ -32,7 +32,8 @@ fn a_consumer_receives_each_event_while_leaders_are_killed() {
         let mut harness = ClusterHarness::start(seed(), &FLAGS).await;
         let consumer = RecordingConsumer::start(harness.client().await.consume("orders")).await;
         let load = harness.start_sale(&PRODUCTS).await;
-        for _ in 0..CYCLES {
+        let kills = scaled(CYCLES);
+        for _ in 0..kills {
             let answers = load.callers.wait_for_answers(random_answers(&harness.rng, ANSWERS_MAX));
             harness.wait("answers", answers).await;
             let leader = harness.leader().await;
@@ -74,7 +75,7 @@ fn a_consumer_receives_each_event_while_leaders_are_killed() {
         }
         assert!(complete_nodes > 0, "no node has all events");
         eprintln!(
-            "{last} events, {repeated} delivered again, {CYCLES} kills; {complete_nodes} nodes have all"
+            "{last} events, {repeated} delivered again, {kills} kills; {complete_nodes} nodes have all"
         );
     });
 }

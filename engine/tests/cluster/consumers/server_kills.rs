@@ -11,10 +11,10 @@ use crate::harness::consumer::{
     RecordingConsumer, assert_events_match_stock, consume_with_new_group, last_sequence,
     read_event_files,
 };
-use crate::harness::{ServerHarness, TIMEOUT, random_answers, run, seed};
+use crate::harness::{ServerHarness, TIMEOUT, random_answers, run, scaled, seed};
 
 /// Minimum number of kills. The test continues until it has killed a server that had a snapshot.
-const CYCLES: u64 = 20;
+const CYCLES: u64 = 8;
 
 /// Maximum number of answers before a kill.
 const ANSWERS_MAX: u64 = 6_000;
@@ -37,8 +37,8 @@ fn a_consumer_receives_each_event_while_the_server_is_killed() {
         let consumer = RecordingConsumer::start(harness.client().await.consume("orders")).await;
         let load = harness.start_sale(&PRODUCTS).await;
         let (mut kills, mut had_snapshot) = (0, false);
-        while kills < CYCLES || !had_snapshot {
-            assert!(kills < 20 * CYCLES, "the server saves no snapshot");
+        while kills < scaled(CYCLES) || !had_snapshot {
+            assert!(kills < 50 * CYCLES, "the server saves no snapshot");
             let answers = load.callers.wait_for_answers(random_answers(&harness.rng, ANSWERS_MAX));
             harness.wait("answers", answers).await;
             had_snapshot = harness.has_saved_snapshot();

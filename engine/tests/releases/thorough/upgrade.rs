@@ -170,8 +170,7 @@ fn a_pool_needs_all_nodes_upgraded_and_the_second_release_can_list_it() {
 /// The released binary, and that of this build.
 fn binaries() -> (PathBuf, &'static Path) {
     let old = std::env::var_os("SLUICE_RELEASE_BINARY");
-    let old =
-        PathBuf::from(old.expect("SLUICE_RELEASE_BINARY is the path of a released `sluice`"));
+    let old = PathBuf::from(old.expect("SLUICE_RELEASE_BINARY is the path of a released `sluice`"));
     let new = Path::new(env!("CARGO_BIN_EXE_sluice"));
     assert!(std::fs::read(&old).unwrap() != std::fs::read(new).unwrap(), "both are one build");
     (old, new)
