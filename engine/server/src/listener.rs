@@ -6,6 +6,8 @@ use std::io;
 use std::net::{SocketAddr, TcpListener};
 use std::time::{Duration, Instant};
 
+use socket2::{Domain, Socket, Type};
+
 /// How many connections may wait until the node accepts them. The operating system may have a lower
 /// limit.
 const BACKLOG: i32 = 4096;
@@ -26,8 +28,15 @@ const PORT_RETRY_INTERVAL: Duration = Duration::from_millis(2);
 /// # Errors
 /// The I/O error: the address is in use, or it does not belong to this machine.
 pub(crate) fn listen(address: SocketAddr) -> io::Result<TcpListener> {
-    let socket =
-        socket2::Socket::new(socket2::Domain::for_address(address), socket2::Type::STREAM, None)?;
+    let socket = bind(address)?;
+    socket.listen(BACKLOG)?;
+    Ok(socket.into())
+}
+
+/// Takes an address, with the errors of [`listen`]. The port still refuses connections, so that no
+/// client gets one that is then reset.
+pub(crate) fn bind(address: SocketAddr) -> io::Result<Socket> {
+    let socket = Socket::new(Domain::for_address(address), Type::STREAM, None)?;
     // A restarted node can use the port at once, although the kernel still remembers connections of
     // the previous process.
     socket.set_reuse_address(true)?;
@@ -42,6 +51,20 @@ pub(crate) fn listen(address: SocketAddr) -> io::Result<TcpListener> {
         }
         std::thread::sleep(PORT_RETRY_INTERVAL);
     }
-    socket.listen(BACKLOG)?;
-    Ok(socket.into())
+    Ok(socket)
+}
+
+#[cfg(test)]
+mod tests {
+    use std::net::TcpStream;
+
+    use super::*;
+
+    #[test]
+    fn a_port_that_is_only_bound_refuses_connections() {
+        let socket = bind("127.0.0.1:0".parse().unwrap()).unwrap();
+        let address = socket.local_addr().unwrap().as_socket().unwrap();
+        let error = TcpStream::connect(address).unwrap_err();
+        assert_eq!(error.kind(), io::ErrorKind::ConnectionRefused);
+    }
 }

@@ -49,22 +49,29 @@ impl ReplicaStock for PublishedStock {
 
 /// Opens both ports, unless they are off.
 pub(super) fn listen(config: &Config) -> Result<AdapterListeners, NodeError> {
-    let listen = |setting: AdapterAddress, default_port, flag| {
-        let open = |address| {
-            listener::listen(address).map_err(|source| NodeError::Listen { address, flag, source })
-        };
+    let (redis, http) = open_both(config, listener::listen)?;
+    Ok(AdapterListeners { redis, http })
+}
+
+/// Calls `open` for the Redis port and for the HTTP port, unless the port is off.
+fn open_both<T>(
+    config: &Config,
+    open: fn(SocketAddr) -> io::Result<T>,
+) -> Result<(Option<T>, Option<T>), NodeError> {
+    let open_one = |setting: AdapterAddress, default_port, flag| {
+        let open =
+            |address| open(address).map_err(|source| NodeError::Listen { address, flag, source });
         setting.resolve(config.node.listen, default_port).map(open).transpose()
     };
-    Ok(AdapterListeners {
-        redis: listen(config.adapters.redis_listen, AdapterAddress::REDIS_PORT, "redis-listen")?,
-        http: listen(config.adapters.http_listen, AdapterAddress::HTTP_PORT, "http-listen")?,
-    })
+    let redis = open_one(config.adapters.redis_listen, AdapterAddress::REDIS_PORT, "redis-listen")?;
+    let http = open_one(config.adapters.http_listen, AdapterAddress::HTTP_PORT, "http-listen")?;
+    Ok((redis, http))
 }
 
 /// Checks the addresses before the node loads its data. The ports stay closed during the load, so
 /// that a load balancer without probes tries another node at once.
 pub(super) fn check_addresses(config: &Config) -> Result<(), NodeError> {
-    listen(config).map(drop)
+    open_both(config, listener::bind).map(drop)
 }
 
 /// Opens both ports, starts their threads, and gives the dashboard its adapter. Returns a link for

@@ -117,7 +117,12 @@ impl ListedHosts {
 
     pub fn stop(&mut self, host: u8, signal: Signal) -> ExitStatus {
         kill_process(Pid::from_child(&self.running[&host]), signal).unwrap();
-        wait("the end of a node", || self.exit_status(host))
+        let status = wait("the end of a node", || self.exit_status(host));
+        // The kernel closes the sockets of io_uring after the process. Until then, it accepts
+        // connections that are meant for the next process, and resets them.
+        let is_closed = |port| TcpStream::connect(self.address(host, port)).is_err();
+        wait("closed ports", || (is_closed(CLIENT_PORT) && is_closed(HTTP_PORT)).then_some(()));
+        status
     }
 
     pub fn exit_status(&mut self, host: u8) -> Option<ExitStatus> {
