@@ -22,8 +22,9 @@ use crate::history::{RecordedCall, RecordedReply, RecordedRequest};
 pub struct PageChecker {
     /// The number of checked pages.
     pub checks: u64,
-    /// The possible positions of each reservation, by the sequence of its reserve.
-    positions: BTreeMap<u64, Range<u32>>,
+    /// The possible positions of each reservation, by the sequence of its reserve and its id.
+    /// Orders that were taken over from a list all have the sequence 0.
+    positions: BTreeMap<(u64, u128), Range<u32>>,
 }
 
 impl PageChecker {
@@ -67,7 +68,7 @@ impl PageChecker {
         };
         for (id, record) in timeline.selected(item, user_text, head.answer.as_of().index) {
             let is_listed = rows.iter().any(|row| ReservationView::from(row.record).id.0 == id);
-            let known = self.positions.entry(record.expiry_order.1).or_insert(0..u32::MAX);
+            let known = self.positions.entry((record.expiry_order.1, id)).or_insert(0..u32::MAX);
             if is_listed {
                 *known = known.start.max(item.cursor())..known.end.min(end);
             } else if known.start >= item.cursor() {
