@@ -16,6 +16,7 @@ use sluice_client::{
 };
 use sluice_model::log_command::CommandKind;
 use sluice_protocol::basket::{BasketItem, ReturnItem};
+use sluice_protocol::consumer_request::{FetchItem, MemberItem};
 use sluice_protocol::operation::{Effect, Operation, RequestItems};
 use sluice_protocol::text::TextList;
 use sluice_testkit::TestServer;
@@ -90,6 +91,12 @@ fn each_request_that_changes_the_ledger_is_recorded_as_itself() {
         let recorded: Vec<Operation> = calls.iter().map(|call| call.request.encode().0).collect();
         assert_eq!(recorded, [operation]);
     }
+}
+
+#[test]
+fn a_node_that_fetches_its_missing_events_is_no_client() {
+    let fetch = FetchItem::new(MemberItem::new(0, FetchItem::LOCAL_ONLY), 0);
+    assert!(calls_in(RequestItems::Fetch(&fetch), &TextList::new()).unwrap().is_empty());
 }
 
 #[test]

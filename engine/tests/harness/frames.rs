@@ -12,6 +12,7 @@ use sluice_model::group_operation::GroupOperation;
 use sluice_model::history::{RecordedReply, RecordedRequest};
 use sluice_model::line_request::LineRequest;
 use sluice_protocol::basket::{BasketItem, ReturnItem};
+use sluice_protocol::consumer_request::{FetchItem, MemberItem};
 use sluice_protocol::consumer_response::DeliveryHeader;
 use sluice_protocol::operation::{Operation, RequestItems};
 use sluice_protocol::response::parse_items;
@@ -38,6 +39,8 @@ pub fn calls_in(items: RequestItems<'_>, texts: &TextList) -> Option<Vec<FrameCa
     let line = |command| Call::Line(LineRequest::Change(command));
     Some(match items {
         R::Ping(()) => Vec::new(),
+        // Nodes copy missing events from each other through the port for clients.
+        R::Fetch(item) if item.member == MemberItem::new(0, FetchItem::LOCAL_ONLY) => Vec::new(),
 
         R::Reserve(items) => each(items, texts, Call::Reserve),
         R::ReserveWithTicket(items) => each(items, texts, Call::TicketReserve),
