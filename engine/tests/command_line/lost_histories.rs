@@ -271,10 +271,22 @@ fn a_recovered_shop_answers_like_the_lost_one() {
     run_histories(0..1);
 }
 
+/// A history takes about 20 seconds, and mostly waits. So several tests share the seeds.
 mod thorough {
-    #[test]
-    #[ignore = "needs PostgreSQL, and is slow"]
-    fn a_recovered_shop_answers_like_the_lost_one_in_many_histories() {
-        super::run_histories(1..44);
+    macro_rules! histories {
+        ($($name:ident: $seeds:expr,)+) => {$(
+            #[test]
+            #[ignore = "needs PostgreSQL, and is slow"]
+            fn $name() {
+                super::run_histories($seeds);
+            }
+        )+};
+    }
+
+    histories! {
+        histories_1_to_11: 1..12,
+        histories_12_to_22: 12..23,
+        histories_23_to_33: 23..34,
+        histories_34_to_43: 34..44,
     }
 }

@@ -39,8 +39,9 @@ fn start_with_disk_delays(
             &format!("inject=fdatasync:delay_enter=2000000:{when}"),
             "-o",
         ])
-        .arg(directory.join("trace"))
-        .arg(env!("CARGO_BIN_EXE_sluice"));
+        .arg(directory.join("trace"));
+    // A killed strace would leave the server running.
+    command.args(["setpriv", "--pdeathsig", "KILL", env!("CARGO_BIN_EXE_sluice")]);
     let server = ServingProcess::wait_until_ready(spawn_server_with(
         command,
         &data,

@@ -62,7 +62,6 @@ async fn events_deleted_by_retention_are_recorded_as_a_gap() {
     let cursor = async || client.group(GROUP).await.unwrap().unwrap().cursor;
     until("the sink to catch up", async || cursor().await == last().await).await;
     let counts = second.stop().await;
-    assert_eq!(counts.gaps, 1, "{counts:?}");
     let (mut db, connection) = postgres
         .url()
         .parse::<tokio_postgres::Config>()
@@ -73,6 +72,8 @@ async fn events_deleted_by_retention_are_recorded_as_a_gap() {
     tokio::spawn(connection);
     let table = TableName::new("sluice_orders");
     let snapshot = read_snapshot(&mut db, &SinkTables::default(), &table, GROUP).await.unwrap();
-    let [MissingEvents { from, to }] = snapshot.gaps[..] else { panic!("{:?}", snapshot.gaps) };
+    // Retention can delete more events while the sink starts, which makes a second gap.
+    assert_eq!(snapshot.gaps.len() as u64, counts.gaps, "{counts:?}, {:?}", snapshot.gaps);
+    let MissingEvents { from, to } = *snapshot.gaps.first().expect("a gap is recorded");
     assert!(from > 1 && from <= to && to >= 100, "{from} to {to}");
 }
