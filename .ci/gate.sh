@@ -60,7 +60,7 @@ after_tests_have_begun() {
 
 lint() {
     renice -n 19 -p "$BASHPID" >/dev/null
-    clippy --all-targets
+    clippy --all-targets --features sluice-engine/failpoints
 }
 
 # clippy OPTION…: lints with all connectors. It links nothing, so the setting replaces the script

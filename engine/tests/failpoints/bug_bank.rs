@@ -244,6 +244,12 @@ fn build(targets: &BTreeSet<&str>) -> BTreeMap<String, Target> {
     let mut cargo = Command::new(env!("CARGO"));
     cargo.args(["test", "--workspace", "--features", "sluice-engine/failpoints", "--no-run"]);
     cargo.args(["--message-format", "json"]).current_dir(env!("CARGO_MANIFEST_DIR"));
+    // The build script of ring watches these variables of the test, and would rebuild everything.
+    let describes_test =
+        |name: &str| name.starts_with("CARGO_PKG_") || name.starts_with("CARGO_MANIFEST_");
+    for (name, _) in std::env::vars().filter(|(name, _)| describes_test(name)) {
+        cargo.env_remove(name);
+    }
     for target in targets {
         cargo.args(["--test", target]);
     }
