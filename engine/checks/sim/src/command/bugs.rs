@@ -24,6 +24,7 @@ const UNDETECTABLE: &[(&str, &str)] = &[
     ("chunk_failure_ignored", "simulated leaders soon replace the blocked snapshot"),
     ("ids_age_by_ledger_time", "the checkers measure the age of an id by ledger time"),
     ("returns_never_pause", "the bug only delays answers"),
+    ("pool_strands_lost_delivery", "no checker waits until a pool has delivered each event"),
     ("message_unchecked", "simulated nodes never send invalid messages"),
     (
         "new_members_not_greeted",
@@ -34,7 +35,8 @@ const UNDETECTABLE: &[(&str, &str)] = &[
 /// Bugs that show only while the users of a line compete for the products that they name. One run
 /// in twelve has such users, and in a long run they rarely meet. So the command searches only with
 /// these runs, and makes them short, unless the user has chosen a kind of run.
-const FOUND_AMONG_WISHES: &[&str] = &["ticket_takes_promised_units"];
+const FOUND_AMONG_WISHES: &[&str] =
+    &["ticket_takes_promised_units", "late_confirm_takes_promised_units"];
 const WISHES_SPAN_MINUTES: f64 = 0.5;
 
 /// The runs with which the command searches for a bug.
