@@ -62,6 +62,8 @@ async fn events_deleted_by_retention_are_recorded_as_a_gap() {
     let cursor = async || client.group(GROUP).await.unwrap().unwrap().cursor;
     until("the sink to catch up", async || cursor().await == last().await).await;
     let counts = second.stop().await;
+    // If a check of the database finds that the record is lost, it reports the same gap again.
+    assert!((1..=2).contains(&counts.gaps), "{counts:?}");
     let (mut db, connection) = postgres
         .url()
         .parse::<tokio_postgres::Config>()
@@ -72,8 +74,6 @@ async fn events_deleted_by_retention_are_recorded_as_a_gap() {
     tokio::spawn(connection);
     let table = TableName::new("sluice_orders");
     let snapshot = read_snapshot(&mut db, &SinkTables::default(), &table, GROUP).await.unwrap();
-    // Retention can delete more events while the sink starts, which makes a second gap.
-    assert_eq!(snapshot.gaps.len() as u64, counts.gaps, "{counts:?}, {:?}", snapshot.gaps);
-    let MissingEvents { from, to } = *snapshot.gaps.first().expect("a gap is recorded");
+    let [MissingEvents { from, to }] = snapshot.gaps[..] else { panic!("{:?}", snapshot.gaps) };
     assert!(from > 1 && from <= to && to >= 100, "{from} to {to}");
 }
