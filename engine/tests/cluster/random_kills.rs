@@ -19,6 +19,10 @@ use crate::harness::{ClusterHarness, RandomCallers, SeededRng, random_answers, r
 /// Number of kills, if SLUICE_KILL_CYCLES is not set.
 const CYCLES: u64 = 15;
 
+/// How many nodes the kills hit, in turn. With random numbers, a short run would often lack a kill
+/// of all nodes.
+const VICTIMS: [usize; 7] = [1, 2, 1, 1, 3, 1, 1];
+
 /// Kills of one cluster. After these a new cluster is started.
 const KILLS_PER_CLUSTER: u64 = 50;
 
@@ -61,25 +65,28 @@ struct KillCounts {
     compared: usize,
 }
 
+impl KillCounts {
+    /// Chance and timing decide this, so a run goes on until it is true.
+    fn has_each_situation(&self) -> bool {
+        self.two_dead > 0 && self.all_dead > 0 && self.leaders > CYCLES / 3 && self.compared > 0
+    }
+}
+
 #[test]
 fn answers_before_kills_are_true_on_every_node_after_them() {
     let cycles = env::var("SLUICE_KILL_CYCLES").map_or(CYCLES, |cycles| cycles.parse().unwrap());
     let rng = SeededRng::new(seed());
     let (mut counts, started) = (KillCounts::default(), Instant::now());
-    while counts.cycles < cycles {
-        let more = KILLS_PER_CLUSTER.min(cycles - counts.cycles);
+    while counts.cycles < cycles || cycles >= CYCLES && !counts.has_each_situation() {
+        assert!(counts.cycles < cycles + 5 * CYCLES, "a situation does not occur: {counts:?}");
+        let more = match cycles.saturating_sub(counts.cycles) {
+            0 => CYCLES,
+            left => left.min(KILLS_PER_CLUSTER),
+        };
         run(kill_one_cluster(rng.next(), more, &mut counts));
         eprintln!("{} s: {counts:?}", started.elapsed().as_secs());
     }
     assert!(counts.refusals > 0, "no refusal was checked");
-    assert!(
-        cycles < CYCLES
-            || counts.two_dead > 0 && counts.all_dead > 0 && counts.leaders > cycles / 3
-    );
-    assert!(
-        cycles < CYCLES || counts.compared > 0,
-        "no two nodes had a snapshot at the same index"
-    );
 }
 
 async fn kill_one_cluster(seed: u64, cycles: u64, counts: &mut KillCounts) {
@@ -134,12 +141,7 @@ impl Killer {
             self.harness.cluster.ids().filter(|id| !self.dead.contains(id)).collect();
         let prefers_leader = self.harness.rng.below(100) < 60;
         living.sort_by_key(|id| (prefers_leader && leader != Some(*id), self.harness.rng.next()));
-        let victims = match self.harness.rng.below(100) {
-            0..70 => 1,
-            70..85 => 2,
-            _ => 3,
-        };
-        living.truncate(victims);
+        living.truncate(VICTIMS[counts.cycles as usize % VICTIMS.len()]);
         for id in &living {
             self.harness.kill(*id);
         }
