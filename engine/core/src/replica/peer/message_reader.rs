@@ -2,7 +2,7 @@
 
 use bytes::{Buf, Bytes};
 
-use super::wire::PeerMessageError;
+use super::message_error::PeerMessageError;
 
 /// Decodes values from the front of the buffer. Returns an error if the buffer is too short.
 pub(super) struct MessageReader(pub(super) Bytes);

@@ -4,6 +4,7 @@
 //!   the log entries that change the membership.
 //! - `message_parts`: the encoded bytes, ready to be sent
 //! - `message_reader`: reads the values of a received message
+//! - `message_error`: why bytes are no message
 //! - `rejection`: checks the values in a message
 //! - [`mod@peer_identity`]: decides from which process messages are accepted
 //!
@@ -12,6 +13,7 @@
 //! process after a valid [`PeerMessage::Hello`]. For this reason, the transport may lose, repeat,
 //! delay and reorder messages, and does not need connections.
 
+mod message_error;
 mod message_parts;
 mod message_reader;
 pub mod peer_identity;
@@ -26,9 +28,10 @@ use thiserror::Error;
 use super::disk::SnapshotMeta;
 use crate::formats::Formats;
 
+pub use self::message_error::PeerMessageError;
 pub use self::rejection::Rejection;
+pub use self::wire::MESSAGE_LEN_MAX;
 pub(super) use self::wire::is_sent_to_peers;
-pub use self::wire::{MESSAGE_LEN_MAX, PeerMessageError};
 
 /// Identifies a process to its peers.
 #[derive(Clone, Copy, Debug, PartialEq, Eq)]

@@ -22,8 +22,8 @@ use std::iter::once;
 use bytes::{Buf, Bytes};
 use raft::prelude::{Entry, EntryType, Message, MessageType};
 use sluice_protocol::ids::ClusterId;
-use thiserror::Error;
 
+use super::message_error::{FORMAT, PeerMessageError};
 use super::message_parts::{MessageParts, SHARED_BYTES_MIN};
 use super::message_reader::MessageReader;
 use super::{
@@ -33,9 +33,6 @@ use super::{
 use crate::formats::Formats;
 use crate::replica::disk::{Membership, SnapshotMeta};
 use crate::replica::{CHUNK_LEN, ENTRY_BYTES_MAX, MESSAGE_BYTES_MAX};
-
-/// The newest format that this build reads.
-const FORMAT: u8 = Formats::NEWEST.messages;
 
 const CHECKSUM_AT: usize = 4;
 const PREFIX_LEN: usize = 8;
@@ -95,20 +92,6 @@ const RAFT_KINDS: [MessageType; 10] = [
     MessageType::MsgRequestPreVote,
     MessageType::MsgRequestPreVoteResponse,
 ];
-
-/// The reason why bytes cannot be decoded as a message.
-#[derive(Clone, Copy, Debug, PartialEq, Eq, Error)]
-pub enum PeerMessageError {
-    /// The message was written by a newer version of Sluice.
-    #[error("the peer uses format {got}, this node {FORMAT}: install the same version on both")]
-    Newer {
-        /// The format of the message.
-        got: u8,
-    },
-    /// The message was damaged in transit.
-    #[error("damaged peer message: {0}")]
-    Damaged(&'static str),
-}
 
 /// Whether messages of this type are sent to peers.
 pub(in crate::replica) fn is_sent_to_peers(kind: MessageType) -> bool {
