@@ -5,16 +5,18 @@
 //! valid head. With a valid head, the fuzzer reaches the checks of the fields. Deliberately not
 //! here: tokens, and the execution of a request.
 
-use sluice_adapter::http::{parse_connection, parse_hot};
+use serde_json::Value;
+use sluice_adapter::http::{answer_batch, parse_connection, parse_hot};
 
 /// The fuzz target.
 pub fn target(data: &[u8]) {
     let Some((mode, bytes)) = data.split_first() else { return };
+    check_batch(bytes);
     let bytes = if mode & 1 == 1 { with_valid_head(bytes) } else { bytes.to_vec() };
     let results = parse_connection(&bytes);
     for problem in results.iter().filter_map(|result| result.as_ref().err()) {
         let document = problem.document();
-        assert!(matches!(document["status"].as_u64(), Some(400 | 404 | 405)), "{document}");
+        assert!(matches!(document["status"].as_u64(), Some(400 | 404 | 405 | 415)), "{document}");
         assert_eq!(document["code"], "invalid");
         let detail = document["detail"].as_str().expect("a problem has a detail");
         assert!((1..1000).contains(&detail.len()), "a problem quotes little of the request");
@@ -27,6 +29,16 @@ pub fn target(data: &[u8]) {
     // A request that is cut off must never become another valid request.
     let cut = bytes.len().saturating_sub(usize::from(mode >> 1) + 1);
     assert!(results.starts_with(&parse_connection(&bytes[..cut])));
+}
+
+/// If the bytes are the body of a batch, each of its calls must get one answer.
+fn check_batch(bytes: &[u8]) {
+    let Ok(Ok(response)) = str::from_utf8(bytes).map(answer_batch) else { return };
+    let response: Value = serde_json::from_str(&response).expect("the response is JSON");
+    // This fails for a call with a huge number, or with half of a surrogate pair.
+    let Ok(request) = serde_json::from_slice::<Value>(bytes) else { return };
+    let len = |list: &Value| list.as_array().expect("this is a list").len();
+    assert_eq!(len(&response["answers"]), len(&request["calls"]));
 }
 
 /// Converts `METHOD TARGET`, a line feed and a body to a request.

@@ -65,6 +65,10 @@ pub struct ReturnInput {
 }
 
 impl ReturnInput {
+    pub(crate) fn order_id(&self) -> sluice_client::ReservationId {
+        self.order.0.id()
+    }
+
     pub(super) fn to_return(&self) -> Return {
         let request = Return::new(&self.order.0)
             .with_id(&self.id.0)

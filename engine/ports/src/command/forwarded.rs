@@ -37,13 +37,7 @@ impl ForwardedBatch {
         } else {
             Box::pin(self.retry(context)).await
         };
-        for reply in &replies {
-            if let BatchReply::Other(reply) = reply
-                && matches!(reply.report.status.class(), StatusClass::Unanswered)
-            {
-                context.node.metrics.requests_unanswered.inc();
-            }
-        }
+        count_unanswered(context, &replies);
         (connection, replies)
     }
 
@@ -69,6 +63,27 @@ impl ForwardedBatch {
             });
         }
         join_all(replies).await
+    }
+}
+
+/// Executes commands concurrently. Returns their replies in the order of the commands.
+pub(crate) async fn execute_batch(
+    context: &AdapterContext,
+    login: &Login,
+    commands: &[AdapterCommand],
+) -> Vec<BatchReply> {
+    let replies = execute_all(context, context.client(), login.account(), commands).await;
+    count_unanswered(context, &replies);
+    replies
+}
+
+fn count_unanswered(context: &AdapterContext, replies: &[BatchReply]) {
+    for reply in replies {
+        if let BatchReply::Other(reply) = reply
+            && matches!(reply.report.status.class(), StatusClass::Unanswered)
+        {
+            context.node.metrics.requests_unanswered.inc();
+        }
     }
 }
 

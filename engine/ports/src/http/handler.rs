@@ -14,12 +14,14 @@ use sluice_access::accounts::Login;
 use sluice_access::web_guard::{WebGuardError, WebRequest};
 use sluice_protocol::report::ReportStatus;
 
+use super::batch::{BATCH_PATH, CallBatch};
 use super::openapi::{OPENAPI, OPENAPI_PATH};
-use super::problem::{CACHEABLE, HttpProblem, JSON, response};
-use super::request::{find_route, parse_request};
-use super::text_forms::{query_part, segment};
+use super::problem::{CACHEABLE, HttpProblem, JSON, problem_of, response};
+use super::request::{body_text, find_route, parse_request};
 use super::{event_stream, lookup_csv};
-use crate::command::{AdapterCommand, AdapterReply, ReplyDelivery, authorize_again, execute};
+use crate::command::{
+    AdapterCommand, AdapterReply, ReplyDelivery, authorize_again, execute, execute_batch,
+};
 use crate::context::AdapterContext;
 
 pub(crate) async fn respond(
@@ -61,14 +63,12 @@ async fn try_respond(
         };
     }
     // A wrong path or method is reported first, because no other correction would help.
+    if head.uri.path() == BATCH_PATH {
+        return respond_to_batch(&context, &head, is_json, &body).await;
+    }
     let route = find_route(&head)?;
     let login = log_in(&context, &head)?;
-    if !is_json {
-        return Err(HttpProblem::invalid(
-            StatusCode::UNSUPPORTED_MEDIA_TYPE,
-            WebGuardError::NotJson,
-        ));
-    }
+    require_json(is_json)?;
     let command = parse_request(route, &head, &body)?;
     if let AdapterCommand::StreamEvents(input) = command {
         return event_stream::open(context, login, input).await;
@@ -89,12 +89,33 @@ async fn try_respond(
     Ok(response)
 }
 
-/// The problem for a reply that is no success.
-pub(super) fn problem_of(reply: AdapterReply, command: &AdapterCommand) -> HttpProblem {
-    let is_at_limit = reply.report.status == ReportStatus::LimitReached;
-    let mut problem = HttpProblem::from(reply);
-    problem.lookup = is_at_limit.then(|| lookup_target(command)).flatten();
-    problem
+async fn respond_to_batch(
+    context: &AdapterContext,
+    head: &Parts,
+    is_json: bool,
+    body: &[u8],
+) -> Result<Response<Body>, HttpProblem> {
+    if head.method != Method::POST {
+        return Err(HttpProblem::wrong_method(&["POST"]));
+    }
+    let login = log_in(context, head)?;
+    require_json(is_json)?;
+    if head.uri.query().is_some_and(|query| !query.is_empty()) {
+        return Err(HttpProblem::invalid(StatusCode::BAD_REQUEST, "this path takes no query"));
+    }
+    let mut batch = CallBatch::parse(&body_text(body)?)?;
+    while !batch.group().is_empty() {
+        let replies = execute_batch(context, &login, batch.group()).await;
+        batch.complete_group(&mut replies.into_iter());
+    }
+    Ok(response(JSON, batch.into_body()))
+}
+
+fn require_json(is_json: bool) -> Result<(), HttpProblem> {
+    if is_json {
+        return Ok(());
+    }
+    Err(HttpProblem::invalid(StatusCode::UNSUPPORTED_MEDIA_TYPE, WebGuardError::NotJson))
 }
 
 /// The token in the header `Authorization`. Empty without the header, and `None` if it has another
@@ -110,22 +131,6 @@ fn wants_csv(command: &AdapterCommand) -> bool {
         AdapterCommand::ListUserReservations(input) => input.wants_csv(),
         AdapterCommand::ListProductReservations(input) => input.wants_csv(),
         _ => false,
-    }
-}
-
-/// The lookup of the reservations that count towards the limit of the command's user. The port only
-/// names it, because a refusal must cost the engine no work.
-fn lookup_target(command: &AdapterCommand) -> Option<String> {
-    let path = |user| format!("/v1/users/{}/reservations", segment(user));
-    match command {
-        AdapterCommand::Reserve(input) => {
-            let (user, product) = input.user_and_product()?;
-            Some(format!("{}?product={}", path(user), query_part(product)))
-        }
-        AdapterCommand::ReserveBasket(input) => Some(path(input.user.0.clone())),
-        AdapterCommand::ChangeItems(input) => Some(path(input.user.0.clone())),
-        AdapterCommand::ClaimTicket(input) => Some(path(input.user.0.clone())),
-        _ => None,
     }
 }
 

@@ -10,12 +10,16 @@ use std::sync::LazyLock;
 use sluice_access::web_guard::WebRequest;
 use sluice_input::plain_digits;
 
+use super::batch::BATCH_PATH;
 use super::routes::{HttpRoute, ID_FIELD, ID_HEADER, ROUTES, TRACE_HEADER, path_field};
 use super::text_forms::{read_id_header, read_segment};
 use crate::command::{AdapterCommand, Argument};
 
 /// The most bytes of a head, and of a body. An incomplete request is parsed again after each read.
 const PART_BYTES_MAX: usize = 4 * 1024;
+
+/// The most bytes of the body of a batch. With its head, it must fit into the input of a connection.
+const BATCH_BYTES_MAX: usize = 24 * 1024;
 
 const HEADERS_MAX: usize = 48;
 
@@ -28,11 +32,17 @@ static HOT_ROUTES: LazyLock<[&HttpRoute; 6]> = LazyLock::new(|| {
 
 /// A complete request. The caller must check `web` and `authorization`.
 pub(super) struct HotRequest<'a> {
-    pub(super) command: AdapterCommand,
+    pub(super) content: HotContent<'a>,
     pub(super) web: WebRequest<'a>,
     pub(super) authorization: Option<&'a [u8]>,
     /// The bytes of the head and the body.
     pub(super) len: usize,
+}
+
+pub(super) enum HotContent<'a> {
+    Command(AdapterCommand),
+    /// The body of a batch. It is worth parsing only if the request is allowed.
+    Batch(&'a str),
 }
 
 /// Why the bytes do not start with a hot request.
@@ -42,10 +52,13 @@ pub(super) enum HotMiss {
     Unusual,
 }
 
-/// The command and the length of the first request, if it is hot. The fuzz target `http_request`
-/// compares them with those of hyper.
+/// The command and the length of the first request, if it is hot and no batch. The fuzz target
+/// `http_request` compares them with those of hyper.
 pub fn parse_hot(bytes: &[u8]) -> Option<(AdapterCommand, usize)> {
-    parse(bytes).ok().map(|request| (request.command, request.len))
+    match parse(bytes).ok()? {
+        HotRequest { content: HotContent::Command(command), len, .. } => Some((command, len)),
+        HotRequest { content: HotContent::Batch(_), .. } => None,
+    }
 }
 
 pub(super) fn parse(bytes: &[u8]) -> Result<HotRequest<'_>, HotMiss> {
@@ -61,21 +74,29 @@ pub(super) fn parse(bytes: &[u8]) -> Result<HotRequest<'_>, HotMiss> {
         Ok(httparse::Status::Partial) if start.len() < PART_BYTES_MAX => return Err(Incomplete),
         _ => return Err(Unusual),
     };
-    let (route, in_path) = head.path.and_then(find_route).ok_or(Unusual)?;
+    let (route, body_len_max) = match head.path.ok_or(Unusual)? {
+        BATCH_PATH => (None, BATCH_BYTES_MAX),
+        path => (Some(find_route(path).ok_or(Unusual)?), PART_BYTES_MAX),
+    };
     let [host, origin, content_type, authorization, length, key, trace] =
         read_headers(head.headers).ok_or(Unusual)?;
     let body_len = match length {
         Some(digits) => plain_digits(digits).ok_or(Unusual)?,
         None => 0,
     };
-    if body_len > PART_BYTES_MAX as u64 {
+    if body_len > body_len_max as u64 {
         return Err(Unusual);
     }
     let len = head_len + body_len as usize;
     let body = bytes.get(head_len..len).ok_or(Incomplete)?;
-    let command = read_command(route, in_path, key, trace, body).ok_or(Unusual)?;
+    let content = match route {
+        Some((route, in_path)) => {
+            HotContent::Command(read_command(route, in_path, key, trace, body).ok_or(Unusual)?)
+        }
+        None => HotContent::Batch(str::from_utf8(body).map_err(|_| Unusual)?),
+    };
     let web = WebRequest { method: "POST", host, origin, content_type };
-    Ok(HotRequest { command, web, authorization, len })
+    Ok(HotRequest { content, web, authorization, len })
 }
 
 /// The name of a field in a path, and its encoded value.
@@ -181,8 +202,8 @@ mod tests {
                 for byte in *b" \n\"%+,/?#0\\\xff" {
                     let mut changed = request.clone();
                     changed[at] = byte;
-                    if let Ok(hot) = parse(&changed) {
-                        assert_eq!(parse_connection(&changed[..hot.len]), [Ok(hot.command)]);
+                    if let Some((command, len)) = parse_hot(&changed) {
+                        assert_eq!(parse_connection(&changed[..len]), [Ok(command)]);
                     }
                 }
             }

@@ -4,16 +4,18 @@
 //! - `session`: a connection on a net thread; `hot_request`: the requests that it parses itself
 //! - `tunnel`: passes all other requests to hyper
 //! - `handler`: answers one request; `event_stream`: the body with server-sent events
-//! - `request`: converts a request to its command
 //! - `openapi`: generates `/openapi.json` from the routes
+//! - `batch`: many calls in one request
+//! - `request`: converts a request to its command
 //! - `lookup_csv`: a page of reservations as CSV
-//! - `text_forms`: texts in paths, queries and headers
 //! - `routes`: all routes, from the table of commands
 //! - `schema`: the schemas of requests and responses
 //! - `connection`: runs hyper on a connection; `timed_stream`: its timeouts and its end
 //! - `framing`: the size and the form of a request
 //! - `problem`: the responses for errors and refusals
+//! - `text_forms`: texts in paths, queries and headers
 
+mod batch;
 mod connection;
 mod event_stream;
 mod framing;
@@ -30,6 +32,7 @@ mod text_forms;
 mod timed_stream;
 mod tunnel;
 
+pub use self::batch::answer_batch;
 pub use self::connection::serve_routes;
 pub use self::framing::{RequestFault, RequestRules, explain_json};
 pub(crate) use self::handler::respond;

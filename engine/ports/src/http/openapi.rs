@@ -6,6 +6,7 @@ use schemars::JsonSchema;
 use serde_json::{Value as Json, json};
 use sluice_protocol::report::{Report, ReportStatus};
 
+use super::batch::{BATCH_PATH, CALL_FIELD, CALLS_MAX, is_batched};
 use super::lookup_csv::{CSV, HORIZON_HEADER, NEXT_HEADER};
 use super::problem::{CACHEABLE, EVENT_STREAM, JSON, PROBLEM_JSON};
 use super::routes::{HttpRoute, ID_FIELD, ID_HEADER, ROUTES, path_field};
@@ -18,6 +19,9 @@ pub(super) const OPENAPI_PATH: &str = "/openapi.json";
 
 /// The document as text.
 pub(super) static OPENAPI: LazyLock<String> = LazyLock::new(|| document().to_string());
+
+/// Marks the operations that a batch can have.
+const BATCHED_MARK: &str = "x-batched";
 
 /// The HTTP statuses of problems.
 const PROBLEM_STATUSES: [(&str, &str); 9] = [
@@ -64,6 +68,7 @@ fn document() -> Json {
         document["paths"][route.path][route.method.to_ascii_lowercase()] =
             operation(route, &report);
     }
+    document["paths"][BATCH_PATH]["post"] = batch_operation(&report);
     document
 }
 
@@ -73,17 +78,16 @@ fn operation(route: &HttpRoute, report: &Json) -> Json {
     let named = path.chain(route.query.iter().map(|name| (*name, "query")));
     let parameters = named.map(|(name, place)| parameter(name, place, &route.fields[name]));
     let header = route.has_id_header.then(|| id_header(&route.fields[ID_FIELD]));
-    let (initial, rest) = route.command.name.split_at(1);
     let mut operation = json!({
-        "operationId": initial.to_ascii_lowercase() + rest,
+        "operationId": route.operation,
         "summary": route.command.summary,
         "tags": [route.path.split('/').nth(2)],
         "parameters": parameters.chain(header).collect::<Json>(),
         "responses": { "200": success_response(route.command.reply, report) },
     });
-    for (status, _) in PROBLEM_STATUSES {
-        operation["responses"][status]["$ref"] =
-            format!("#/components/responses/Problem{status}").into();
+    add_problems(&mut operation);
+    if is_batched(route) {
+        operation[BATCHED_MARK] = true.into();
     }
     if route.command.reply.delivery == ReplyDelivery::Cacheable {
         operation["responses"]["200"]["headers"]["Cache-Control"] =
@@ -99,6 +103,48 @@ fn operation(route: &HttpRoute, report: &Json) -> Json {
         operation["requestBody"] = json!({ "required": true, "content": content });
     }
     operation
+}
+
+/// A call has no schema, because the batch succeeds even if the call is invalid.
+fn batch_operation(report: &Json) -> Json {
+    let call = format!(
+        "An object. `{CALL_FIELD}` is the id of an operation with `{BATCHED_MARK}`. The other \
+         fields are those of its path and its body, `id` for `{ID_HEADER}`, and `traceparent`."
+    );
+    let calls = json!({ "type": "array", "maxItems": CALLS_MAX, "items": { "description": call } });
+    let request = json!({
+        "type": "object",
+        "properties": { "calls": calls },
+        "required": ["calls"],
+        "additionalProperties": false,
+    });
+    let answer = "The body that the route of the call would send. A problem has a `code`.";
+    let answers = json!({ "type": "array", "items": { "description": answer } });
+    let response = json!({
+        "type": "object",
+        "properties": { "status": report["status"], "answers": answers },
+        "required": ["status", "answers"],
+    });
+    let mut operation = json!({
+        "operationId": "batch",
+        "summary": "Make many calls in one request",
+        "tags": ["batch"],
+        "parameters": [],
+        "requestBody": { "required": true, "content": { JSON: { "schema": request } } },
+        "responses": { "200": {
+            "description": "Each call has its answer, in the order of the calls.",
+            "content": { JSON: { "schema": response } },
+        } },
+    });
+    add_problems(&mut operation);
+    operation
+}
+
+fn add_problems(operation: &mut Json) {
+    for (status, _) in PROBLEM_STATUSES {
+        operation["responses"][status]["$ref"] =
+            format!("#/components/responses/Problem{status}").into();
+    }
 }
 
 fn id_header(field: &Json) -> Json {

@@ -11,7 +11,8 @@ use serde_json::Value as Json;
 use sluice_json::unmet::explanation;
 use sluice_protocol::report::{ReportStatus, StatusClass, refusal};
 
-use crate::command::{AdapterReply, ArgumentError};
+use super::text_forms::{query_part, segment};
+use crate::command::{AdapterCommand, AdapterReply, ArgumentError};
 
 /// The media types of responses.
 pub(super) const JSON: &str = "application/json";
@@ -119,10 +120,34 @@ impl From<ArgumentError> for HttpProblem {
     }
 }
 
+/// The problem for a reply that is no success.
+pub(super) fn problem_of(reply: AdapterReply, command: &AdapterCommand) -> HttpProblem {
+    let is_at_limit = reply.report.status == ReportStatus::LimitReached;
+    let mut problem = HttpProblem::from(reply);
+    problem.lookup = is_at_limit.then(|| lookup_target(command)).flatten();
+    problem
+}
+
 /// Creates a response with the status 200 that no cache may store.
 pub(super) fn response(media_type: &'static str, body: impl Into<Body>) -> Response<Body> {
     let mut response = Response::new(body.into());
     response.headers_mut().insert(CONTENT_TYPE, HeaderValue::from_static(media_type));
     response.headers_mut().insert(CACHE_CONTROL, HeaderValue::from_static("no-store"));
     response
+}
+
+/// The lookup of the reservations that count towards the limit of the command's user. The port only
+/// names it, because a refusal must cost the engine no work.
+fn lookup_target(command: &AdapterCommand) -> Option<String> {
+    let path = |user| format!("/v1/users/{}/reservations", segment(user));
+    match command {
+        AdapterCommand::Reserve(input) => {
+            let (user, product) = input.user_and_product()?;
+            Some(format!("{}?product={}", path(user), query_part(product)))
+        }
+        AdapterCommand::ReserveBasket(input) => Some(path(input.user.0.clone())),
+        AdapterCommand::ChangeItems(input) => Some(path(input.user.0.clone())),
+        AdapterCommand::ClaimTicket(input) => Some(path(input.user.0.clone())),
+        _ => None,
+    }
 }

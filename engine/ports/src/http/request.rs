@@ -141,7 +141,7 @@ fn parameters(
     Ok(found)
 }
 
-fn parse_body(body: &[u8]) -> Result<Map<String, Json>, HttpProblem> {
+pub(super) fn parse_body(body: &[u8]) -> Result<Map<String, Json>, HttpProblem> {
     let invalid = |detail: String| HttpProblem::invalid(StatusCode::BAD_REQUEST, detail);
     if body.is_empty() {
         return Ok(Map::new());
@@ -149,13 +149,7 @@ fn parse_body(body: &[u8]) -> Result<Map<String, Json>, HttpProblem> {
     if let Ok(RequestObject(object)) = serde_json::from_slice(body) {
         return Ok(object);
     }
-    if body.starts_with(GZIP_START) {
-        let detail = "the body is compressed: send it without Content-Encoding";
-        return Err(HttpProblem::invalid(StatusCode::UNSUPPORTED_MEDIA_TYPE, detail));
-    }
-    // The body may be a file, with a byte order mark or in UTF-16.
-    let text = sluice_input::decode(body)
-        .map_err(|error| invalid(format!("the body cannot be read: {error}")))?;
+    let text = body_text(body)?;
     match serde_json::from_str(&text) {
         Ok(RequestObject(object)) => Ok(object),
         Err(_) if text.trim().is_empty() => Ok(Map::new()),
@@ -164,6 +158,17 @@ fn parse_body(body: &[u8]) -> Result<Map<String, Json>, HttpProblem> {
         }
         Err(error) => Err(invalid(format!("the body is not valid JSON: {error}"))),
     }
+}
+
+/// The body may be a file, with a byte order mark or in UTF-16.
+pub(super) fn body_text(body: &[u8]) -> Result<String, HttpProblem> {
+    if body.starts_with(GZIP_START) {
+        let detail = "the body is compressed: send it without Content-Encoding";
+        return Err(HttpProblem::invalid(StatusCode::UNSUPPORTED_MEDIA_TYPE, detail));
+    }
+    sluice_input::decode(body).map_err(|error| {
+        HttpProblem::invalid(StatusCode::BAD_REQUEST, format!("the body cannot be read: {error}"))
+    })
 }
 
 /// The object in a body. Unlike a [`Map`], it refuses a field with two different values.

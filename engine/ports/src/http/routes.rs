@@ -21,6 +21,8 @@ pub(super) static ROUTES: LazyLock<Vec<HttpRoute>> =
 /// One method of one path.
 pub(super) struct HttpRoute {
     pub(super) command: &'static CommandDeclaration,
+    /// The name of the command with a small first letter.
+    pub(super) operation: String,
     pub(super) method: &'static str,
     pub(super) path: &'static str,
     pub(super) query: Vec<&'static str>,
@@ -43,7 +45,9 @@ impl HttpRoute {
         }
         let has_id_header = body.iter().any(|name| name == ID_FIELD);
         body.retain(|name| name != ID_FIELD);
-        Self { command, method, path, query, has_id_header, body, fields }
+        let (initial, rest) = command.name.split_at(1);
+        let operation = initial.to_ascii_lowercase() + rest;
+        Self { command, operation, method, path, query, has_id_header, body, fields }
     }
 
     /// Whether a request of this route has a JSON body.

@@ -8,10 +8,11 @@ use bytes::Buf;
 use hyper::StatusCode;
 use sluice_access::accounts::Login;
 
+use super::batch::CallBatch;
 use super::connection::PORT_RULES;
-use super::handler::{bearer_token, problem_of};
-use super::hot_request::{self, HotMiss};
-use super::problem::{JSON, PROBLEM_JSON};
+use super::handler::bearer_token;
+use super::hot_request::{self, HotContent, HotMiss};
+use super::problem::{JSON, PROBLEM_JSON, problem_of};
 use super::tunnel::HyperTunnel;
 use crate::command::{AdapterCommand, AdapterReply, BatchReply};
 use crate::link::PortLink;
@@ -22,10 +23,16 @@ thread_local! {
     static DATE: RefCell<(u64, String)> = const { RefCell::new((u64::MAX, String::new())) };
 }
 
+/// The commands of a hot request that lacks its response.
+enum HotWork {
+    Command([AdapterCommand; 1]),
+    Batch(CallBatch),
+}
+
 pub(crate) struct HttpSession<'a> {
     link: &'a PortLink,
     connection: u64,
-    request: Option<(Login, [AdapterCommand; 1])>,
+    request: Option<(Login, HotWork)>,
     tunnel: Option<HyperTunnel>,
     /// A new connection must send its first request within the timeout of a request.
     is_new: bool,
@@ -54,8 +61,20 @@ impl<'a> HttpSession<'a> {
         access.web_guard.check(&request.web).map_err(|_| HotMiss::Unusual)?;
         let token = bearer_token(request.authorization).ok_or(HotMiss::Unusual)?;
         let login = access.accounts.log_in(token).map_err(|_| HotMiss::Unusual)?;
-        self.request = Some((login, [request.command]));
+        let work = match request.content {
+            HotContent::Command(command) => HotWork::Command([command]),
+            HotContent::Batch(body) => match CallBatch::parse(body) {
+                Ok(batch) if !batch.group().is_empty() => HotWork::Batch(batch),
+                Ok(_) | Err(_) => return Err(HotMiss::Unusual),
+            },
+        };
+        self.request = Some((login, work));
         Ok(request.len)
+    }
+
+    /// Whether the request needs another step after the replies to its present commands.
+    fn has_later_group(&self) -> bool {
+        matches!(&self.request, Some((_, HotWork::Batch(batch))) if batch.has_later_group())
     }
 
     /// Writes the same headers as hyper does, in the same order. Returns whether the connection
@@ -89,7 +108,7 @@ impl<'a> HttpSession<'a> {
 impl PortSession for HttpSession<'_> {
     fn step(&mut self, mut input: SessionInput<'_>) -> SessionNeed {
         use SessionNeed::{NextRequest, RestOfRequest, Step};
-        if self.tunnel.is_none() {
+        if self.tunnel.is_none() && self.request.is_none() {
             // Some clients send an empty line after a body.
             while input.bytes.starts_with(b"\r\n") {
                 input.bytes.advance(2);
@@ -119,15 +138,28 @@ impl PortSession for HttpSession<'_> {
             return need;
         }
         self.tunnel = None;
-        if input.bytes.is_empty() { NextRequest } else { Step }
+        if input.bytes.is_empty() && !self.has_later_group() { NextRequest } else { Step }
     }
 
     fn batch(&self) -> Option<(&Login, &[AdapterCommand])> {
-        self.request.as_ref().map(|(login, command)| (login, &command[..]))
+        self.request.as_ref().map(|(login, work)| match work {
+            HotWork::Command(command) => (login, &command[..]),
+            HotWork::Batch(batch) => (login, batch.group()),
+        })
     }
 
     fn complete(&mut self, replies: &mut dyn Iterator<Item = BatchReply>) -> bool {
-        let (_, [command]) = self.request.take().expect("a reply has a request");
+        let command = match self.request.take().expect("a reply has a request") {
+            (_, HotWork::Command([command])) => command,
+            (login, HotWork::Batch(mut batch)) => {
+                batch.complete_group(replies);
+                if batch.group().is_empty() {
+                    return self.respond(StatusCode::OK, None, &batch.into_body());
+                }
+                self.request = Some((login, HotWork::Batch(batch)));
+                return true;
+            }
+        };
         let reply = AdapterReply::from(replies.next().expect("each command has a reply"));
         if reply.report.is_success {
             return self.respond(StatusCode::OK, None, &sluice_json::port::to_string(&reply));

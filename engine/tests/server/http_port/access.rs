@@ -13,7 +13,7 @@ use super::{start_with, with_new_key};
 
 pub const ROLES: [&str; 5] = ["buy", "consume", "issue", "observe", "operate"];
 
-fn token_of(role: &str) -> AccessToken {
+pub fn token_of(role: &str) -> AccessToken {
     AccessToken::from_secret(&[ROLES.iter().position(|other| *other == role).unwrap() as u8; 32])
 }
 
@@ -32,7 +32,7 @@ pub fn write_accounts(path: &Path, roles: &[&str]) {
     std::fs::rename(path.with_extension("new"), path).unwrap();
 }
 
-fn start_with_accounts(file: &Path) -> (TestServer, HttpClient) {
+pub fn start_with_accounts(file: &Path) -> (TestServer, HttpClient) {
     write_accounts(file, &ROLES);
     start_with(|config| config.with("access.accounts", file.display()))
 }
@@ -79,6 +79,10 @@ fn each_route_needs_a_token_and_its_role() {
         });
         let path = segments.collect::<Vec<_>>().join("/").replace("/take", "/take?wait_ms=0");
         for (method, operation) in methods.as_object().unwrap() {
+            if operation["operationId"] == "batch" {
+                // Its calls have the roles. The module `batch` tests them.
+                continue;
+            }
             let schema = &operation["requestBody"]["content"]["application/json"]["schema"];
             let required = schema["required"].as_array().into_iter().flatten();
             let body: serde_json::Value = required

@@ -2,6 +2,7 @@
 //! The client compares each response with `/openapi.json`.
 
 mod access;
+mod batch;
 #[path = "../../harness/http_client.rs"]
 pub mod client;
 mod consumers;

@@ -1,0 +1,242 @@
+//! `POST /v1/batch`: many calls in one request. Each call gets the document that its own route
+//! would send, and an invalid call fails alone.
+//!
+//! The calls run concurrently, in *groups*. A call starts a new group if the present one has a call
+//! for the same reservation, so the calls for one id take effect in their order.
+
+use std::collections::{HashSet, VecDeque};
+use std::ops::Range;
+use std::sync::LazyLock;
+
+use hyper::StatusCode;
+use serde::Deserialize;
+use serde_json::Value as Json;
+use serde_json::value::RawValue;
+use sluice_client::{ReservationId, ReserveOutcome};
+use sluice_protocol::report::{ReportStatus, success};
+
+use super::problem::{HttpProblem, problem_of};
+use super::request::parse_body;
+use super::routes::{HttpRoute, ROUTES, TRACE_HEADER};
+use crate::command::{
+    AdapterCommand, AdapterReply, Argument, ArgumentError, BatchReply, CommandSubject, check_names,
+};
+
+pub(super) const BATCH_PATH: &str = "/v1/batch";
+
+/// The most calls in a batch. A net thread parses them without a pause.
+pub(super) const CALLS_MAX: usize = 256;
+
+/// The field of a call that names its operation.
+pub(super) const CALL_FIELD: &str = "call";
+
+/// What buyers and consumers cause. A long poll would delay the other calls, and pages of lists
+/// would make a response huge. A proxy can still keep the routes of operators from a shop.
+const BATCHED_COMMANDS: [&str; 19] = [
+    "Reserve",
+    "Confirm",
+    "ReserveBasket",
+    "Cancel",
+    "Extend",
+    "ChangeItems",
+    "Resolve",
+    "ReturnUnits",
+    "ShowReservation",
+    "ShowOrder",
+    "ShowProduct",
+    "ShowAvailable",
+    "IssueTicket",
+    "JoinLine",
+    "ClaimTicket",
+    "LeaveLine",
+    "Ack",
+    "Nak",
+    "AckEvents",
+];
+
+/// The routes of these commands, each with the names of its fields.
+static BATCHED_ROUTES: LazyLock<[(&HttpRoute, Vec<&str>); 19]> = LazyLock::new(|| {
+    BATCHED_COMMANDS.map(|name| {
+        let route = ROUTES.iter().find(|route| route.command.name == name);
+        let route = route.expect("the table has the command");
+        (route, route.fields.keys().map(String::as_str).collect())
+    })
+});
+
+/// The calls of one request, and its response so far. While [`Self::group`] has commands, execute
+/// them and call [`Self::complete_group`]. Then call [`Self::into_body`].
+pub(super) struct CallBatch {
+    commands: Vec<AdapterCommand>,
+    /// The invalid calls, each with the number of the commands before it.
+    problems: VecDeque<(usize, HttpProblem)>,
+    group: Range<usize>,
+    body: String,
+}
+
+#[derive(Deserialize)]
+#[serde(deny_unknown_fields)]
+struct BatchBody<'a> {
+    #[serde(borrow)]
+    calls: Vec<&'a RawValue>,
+}
+
+impl CallBatch {
+    pub(super) fn parse(body: &str) -> Result<Self, HttpProblem> {
+        let calls = split(body)?;
+        let mut batch = Self {
+            commands: Vec::with_capacity(calls.len()),
+            problems: VecDeque::new(),
+            group: 0..0,
+            body: String::with_capacity(96 * calls.len() + 32),
+        };
+        batch.body.push_str(r#"{"status":"done","answers":["#);
+        for call in calls {
+            match parse_call(call.get()) {
+                Ok(command) => batch.commands.push(command),
+                Err(problem) => batch.problems.push_back((batch.commands.len(), problem)),
+            }
+        }
+        batch.start_group();
+        Ok(batch)
+    }
+
+    /// The commands to execute now. It is empty when all have their replies.
+    pub(super) fn group(&self) -> &[AdapterCommand] {
+        &self.commands[self.group.clone()]
+    }
+
+    pub(super) fn has_later_group(&self) -> bool {
+        self.group.end < self.commands.len()
+    }
+
+    /// Takes one reply for each command of the group.
+    pub(super) fn complete_group(&mut self, replies: &mut dyn Iterator<Item = BatchReply>) {
+        for index in self.group.clone() {
+            self.write_problems_before(index);
+            let reply = replies.next().expect("each command has a reply");
+            write_reply(reply, &self.commands[index], &mut self.body);
+            self.body.push(',');
+        }
+        self.start_group();
+    }
+
+    pub(super) fn into_body(mut self) -> String {
+        self.write_problems_before(self.commands.len());
+        self.body.truncate(self.body.trim_end_matches(',').len());
+        self.body + "]}"
+    }
+
+    fn start_group(&mut self) {
+        let start = self.group.end;
+        let rest = &self.commands[start..];
+        let mut ids = HashSet::with_capacity(rest.len());
+        let is_repeated = |command| reservation_of(command).is_some_and(|id| !ids.insert(id));
+        self.group = start..start + rest.iter().position(is_repeated).unwrap_or(rest.len());
+    }
+
+    fn write_problems_before(&mut self, command: usize) {
+        while let Some((_, problem)) = self.problems.pop_front_if(|(at, _)| *at <= command) {
+            self.body.push_str(&problem.into_body());
+            self.body.push(',');
+        }
+    }
+}
+
+/// The response to this body if each valid call is `done`. The fuzz target `http_request` calls it.
+pub fn answer_batch(body: &str) -> Result<String, HttpProblem> {
+    let mut batch = CallBatch::parse(body)?;
+    let done = BatchReply::Other(success(ReportStatus::Done).into());
+    while !batch.group().is_empty() {
+        batch.complete_group(&mut std::iter::repeat(done.clone()));
+    }
+    Ok(batch.into_body())
+}
+
+/// Whether a batch can have calls of this route.
+pub(super) fn is_batched(route: &HttpRoute) -> bool {
+    BATCHED_COMMANDS.contains(&route.command.name)
+}
+
+/// Returns the text of each call.
+fn split(body: &str) -> Result<Vec<&RawValue>, HttpProblem> {
+    let invalid = |cause: &str| {
+        let detail = format!(r#"the body must have the form {{"calls": [...]}}: {cause:.200}"#);
+        HttpProblem::invalid(StatusCode::BAD_REQUEST, detail)
+    };
+    // serde would also read a struct from an array.
+    if !body.trim_start().starts_with('{') {
+        return Err(invalid("it is no JSON object"));
+    }
+    let BatchBody { calls } = serde_json::from_str(body).map_err(|it| invalid(&it.to_string()))?;
+    if calls.len() > CALLS_MAX {
+        let why = format!("must have at most {CALLS_MAX} calls");
+        return Err(ArgumentError { field: "calls".into(), why }.into());
+    }
+    Ok(calls)
+}
+
+fn parse_call(text: &str) -> Result<AdapterCommand, HttpProblem> {
+    if !text.starts_with('{') {
+        return Err(HttpProblem::invalid(StatusCode::BAD_REQUEST, "a call must be a JSON object"));
+    }
+    if let Ok(Argument::Object(fields)) = serde_json::from_str(text) {
+        return Ok(read_command(fields)?);
+    }
+    // A string has an escape, or a field is repeated.
+    let object = parse_body(text.as_bytes())?;
+    let fields = object.iter().map(|(name, value): (_, &Json)| (name.as_str(), value.into()));
+    Ok(read_command(fields.collect())?)
+}
+
+fn read_command(mut fields: Vec<(&str, Argument<'_>)>) -> Result<AdapterCommand, ArgumentError> {
+    let mut take = |name| {
+        let at = fields.iter().position(|(other, _)| *other == name)?;
+        Some(fields.swap_remove(at).1)
+    };
+    let operation = take(CALL_FIELD);
+    let trace = take(TRACE_HEADER);
+    let is_named = |(route, _): &&(&HttpRoute, _)| matches!(operation, Some(Argument::Text(name)) if name == route.operation);
+    let (route, names) = BATCHED_ROUTES.iter().find(is_named).ok_or_else(unknown_operation)?;
+    check_names(fields.iter().map(|(name, _)| *name), names)?;
+    if let Some(Argument::Text(trace)) = trace
+        && route.command.is_traced()
+    {
+        fields.push((TRACE_HEADER, Argument::Word(trace.as_bytes())));
+    }
+    (route.command.parse)(&Argument::Object(fields))
+}
+
+fn unknown_operation() -> ArgumentError {
+    let known: Vec<_> = BATCHED_ROUTES.iter().map(|(route, _)| route.operation.as_str()).collect();
+    ArgumentError {
+        field: CALL_FIELD.into(),
+        why: format!("must be one of [{}]", known.join(", ")),
+    }
+}
+
+fn reservation_of(command: &AdapterCommand) -> Option<ReservationId> {
+    match (command, command.subject()) {
+        (AdapterCommand::ReturnUnits(input), _) => Some(input.order_id()),
+        (_, CommandSubject::Reservation(id)) => Some(id),
+        _ => None,
+    }
+}
+
+fn write_reply(reply: BatchReply, command: &AdapterCommand, body: &mut String) {
+    // The most frequent reply needs no report.
+    if let BatchReply::Reserve(ReserveOutcome::Reserved {
+        sequence, deadline_ms, repeated, ..
+    }) = reply
+    {
+        body.extend([r#"{"status":"reserved","sequence":""#, itoa::Buffer::new().format(sequence)]);
+        body.extend([r#"","deadline_ms":""#, itoa::Buffer::new().format(deadline_ms)]);
+        body.extend([r#"","repeated":"#, if repeated { "true}" } else { "false}" }]);
+        return;
+    }
+    let reply = AdapterReply::from(reply);
+    if reply.report.is_success {
+        body.push_str(&sluice_json::port::to_string(&reply));
+    } else {
+        body.push_str(&problem_of(reply, command).into_body());
+    }
+}

@@ -1,0 +1,170 @@
+//! Many calls in one request. A net thread serves a usual batch. hyper serves a chunked one, and
+//! those of `HttpClient`, which closes its connection.
+
+use serde_json::{Value, json};
+use sluice_testkit::TestServer;
+
+use super::access::{start_with_accounts, token_of, with_role};
+use super::client::HttpClient;
+use super::start;
+use crate::shared_frames::{connect_http, exchange, metric, post};
+
+const TRACE: &str = "00-4bf92f3577b34da6a3ce929d0e0e4736-00f067aa0ba902b7-01";
+
+fn reserve(id: &str, product: &str, user: &str) -> Value {
+    json!({ "call": "reserve", "id": id, "product": product, "user": user, "quantity": 1 })
+}
+
+fn answers_to(
+    server: &TestServer,
+    headers: &str,
+    calls: &[String],
+    is_chunked: bool,
+) -> Vec<Value> {
+    let body = format!(r#"{{"calls":[{}]}}"#, calls.join(","));
+    let request = post("/v1/batch", "unused", headers, &body, is_chunked);
+    let response = exchange(&mut connect_http(server), &request);
+    assert!(response.starts_with("HTTP/1.1 200"), "{response}");
+    let document: Value = serde_json::from_str(&response[response.find('{').unwrap()..]).unwrap();
+    document["answers"].as_array().unwrap().clone()
+}
+
+fn send(http: &HttpClient, calls: &[Value]) -> Vec<Value> {
+    let answer = http.send_unchecked(&format!("POST /v1/batch {}", json!({ "calls": calls })));
+    assert_eq!(answer.status, 200, "{answer:?}");
+    answer.json["answers"].as_array().unwrap().clone()
+}
+
+/// The status of each answer, and the field of an invalid call.
+fn statuses(answers: &[Value]) -> String {
+    let words = answers.iter().map(|answer| {
+        let status = answer.get("code").unwrap_or(&answer["status"]).as_str().unwrap();
+        answer["field"].as_str().map_or(status.to_owned(), |field| format!("{status}:{field}"))
+    });
+    words.collect::<Vec<_>>().join(" ")
+}
+
+#[test]
+fn each_call_gets_the_document_of_its_own_route() {
+    let (_server, http) = start();
+    http.done(r#"PUT /v1/products/SNK {"stock":"3","per_user_limit":1}"#);
+    let items = json!([{ "product": "SNK", "quantity": 1 }]);
+    let calls = [
+        reserve("a", "SNK", "ada"),
+        json!({ "call": "reserveBasket", "id": "b", "user": "bob", "items": items }),
+        reserve("c", "other", "eve"),
+        reserve("d", "SNK", "ada"),
+    ];
+    let first: Vec<_> = calls.chunks(1).flat_map(|call| send(&http, call)).collect();
+    assert_eq!(statuses(&first), "reserved reserved unknown_product limit_reached");
+    assert_eq!(first[0]["repeated"], false);
+    for (call, answer) in calls.iter().zip(send(&http, &calls)) {
+        let mut body = call.as_object().unwrap().clone();
+        let path =
+            if body.remove("call").unwrap() == "reserve" { "reservations" } else { "baskets" };
+        let http = http.with("Idempotency-Key", body.remove("id").unwrap().as_str().unwrap());
+        assert_eq!(answer, http.send(&format!("POST /v1/{path} {}", json!(body))).json);
+    }
+}
+
+#[test]
+fn a_bad_call_fails_alone_and_the_calls_for_one_id_keep_their_order() {
+    let (server, http) = start();
+    for (product, is_chunked) in [("usual", false), ("chunked", true)] {
+        http.done(&format!(r#"PUT /v1/products/{product} {{"stock":"10"}}"#));
+        let [a, b] = ["a", "b"].map(|id| format!("{product}-{id}"));
+        let calls = [
+            ("7".to_owned(), "invalid"),
+            (reserve(&a, product, "ä \"quoted\"").to_string(), "reserved"),
+            (reserve("", product, "ada").to_string(), "invalid:id"),
+            (json!({ "call": "confirm", "id": a }).to_string(), "confirmed"),
+            (json!({ "call": "returnUnits", "id": b.repeat(2), "order": a }).to_string(), "done"),
+            (json!({ "call": "cancel", "id": b }).to_string(), "tombstone"),
+            (reserve(&b, product, "bob").to_string(), "tombstone"),
+            (json!({ "call": "confirm", "id": a, "product": 1 }).to_string(), "invalid:product"),
+            (json!({ "call": "poll", "group": "g", "member": "1" }).to_string(), "invalid:call"),
+            (json!({ "call": "retire", "product": product }).to_string(), "invalid:call"),
+            (r#"{"call":"cancel","id":"x","id":"y"}"#.to_owned(), "invalid"),
+            (r#"{"call":"cancel","id":"\ud800"}"#.to_owned(), "invalid"),
+            (r#"{"call":"cancel","id":"x","reason":1e999}"#.to_owned(), "invalid"),
+        ];
+        let (calls, expected): (Vec<_>, Vec<_>) = calls.into_iter().unzip();
+        assert_eq!(statuses(&answers_to(&server, "", &calls, is_chunked)), expected.join(" "));
+        let stock = http.done(&format!("GET /v1/products/{product}"));
+        assert_eq!([&stock["free"], &stock["returned"]], ["10", "1"]);
+        assert_eq!(statuses(&answers_to(&server, "", &calls[..1], is_chunked)), "invalid");
+        assert_eq!(statuses(&answers_to(&server, "", &[], is_chunked)), "");
+    }
+}
+
+#[test]
+fn a_usual_batch_needs_no_adapter_thread_and_each_event_has_the_trace_of_its_call() {
+    let (server, http) = start();
+    http.done(r#"PUT /v1/groups/orders {"kinds":["reserved"]}"#);
+    http.done(r#"PUT /v1/products/SNK {"stock":"150"}"#);
+    let mut calls: Vec<_> = (0..200).map(|n| reserve(&format!("o-{n}"), "SNK", "ada")).collect();
+    calls[1]["traceparent"] = TRACE.into();
+    calls[2]["traceparent"] = 7.into();
+    let direct = || metric(&server, "sluice_port_requests_direct_total");
+    let before = direct();
+    let expected = [["reserved"].repeat(150), ["insufficient"].repeat(50)].concat();
+    let calls: Vec<_> = calls.iter().map(Value::to_string).collect();
+    assert_eq!(statuses(&answers_to(&server, "", &calls, false)), expected.join(" "));
+    assert_eq!(direct() - before, 200);
+    let batch = http.done("POST /v1/groups/orders/members/1/poll?limit=3");
+    let events = batch["events"].as_array().unwrap();
+    let traces: Vec<_> = events.iter().map(|event| event["traceparent"].as_str()).collect();
+    assert_eq!(traces, [None, Some(TRACE), None]);
+}
+
+#[test]
+fn a_malformed_batch_does_nothing() {
+    let (_server, http) = start();
+    http.done(r#"PUT /v1/products/SNK {"stock":"1000"}"#);
+    let call = reserve("a", "SNK", "ada");
+    for body in [
+        json!({ "calls": vec![&call; 257] }),
+        json!({ "calls": [call], "atomic": true }),
+        json!({ "calls": call }),
+        json!([[call]]),
+        json!({}),
+    ] {
+        http.expect(&format!("POST /v1/batch {body}"), 400, "invalid");
+    }
+    let body = json!({ "calls": [call] });
+    http.expect(&format!("POST /v1/batch?atomic=1 {body}"), 400, "invalid");
+    http.expect(&format!("PUT /v1/batch {body}"), 405, "invalid");
+    http.with("Content-Type", "text/plain").expect(
+        &format!("POST /v1/batch {body}"),
+        415,
+        "invalid",
+    );
+    let from_page = http.with("Origin", "https://example.com");
+    from_page.expect(&format!("POST /v1/batch {body}"), 403, "forbidden");
+    assert_eq!(http.done("GET /v1/products/SNK")["held"], "0");
+    let saved = http.send_unchecked(&format!("POST /v1/batch \u{feff}{body:#}\r\n"));
+    assert_eq!(saved.json["answers"][0]["status"], "reserved");
+}
+
+#[test]
+fn a_batch_needs_a_token_and_each_call_its_role() {
+    let directory = tempfile::tempdir().unwrap();
+    let (server, http) = start_with_accounts(&directory.path().join("accounts.toml"));
+    with_role(&http, "operate").done(r#"PUT /v1/products/SNK {"stock":"10"}"#);
+    let calls = [
+        reserve("a", "SNK", "ada"),
+        json!({ "call": "issueTicket", "sale": "drop", "user": "ada" }),
+        json!({ "call": "returnUnits", "id": "r", "order": "a" }),
+    ];
+    http.expect(&format!("POST /v1/batch {}", json!({ "calls": calls })), 401, "unauthenticated");
+    let calls = calls.map(|call| call.to_string());
+    for is_chunked in [false, true] {
+        let statuses_for = |role, calls| {
+            let header = format!("Authorization: Bearer {}\r\n", token_of(role).reveal());
+            statuses(&answers_to(&server, &header, calls, is_chunked))
+        };
+        assert_eq!(statuses_for("issue", &calls[..1]), "forbidden");
+        assert_eq!(statuses_for("issue", &calls), "forbidden unknown_sale forbidden");
+        assert_eq!(statuses_for("buy", &calls), "reserved forbidden forbidden");
+    }
+}
