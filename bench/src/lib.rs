@@ -12,8 +12,8 @@
 //! - [`measure`]: the results of a measurement; [`machine`]: the machine on which it ran;
 //!   [`chart`]: draws the results
 //! - [`load`], [`restart`], [`idle`], [`soak`], [`failover`], [`catch_up`], [`stream`],
-//!   [`connectors`], [`compare`], [`line`](mod@line), [`names`], [`sweep`]: the commands of the
-//!   binary; [`args`]: the arguments that they share
+//!   [`connectors`], [`compare`], [`packages`], [`line`](mod@line), [`names`], [`sweep`]: the
+//!   commands of the binary; [`args`]: the arguments that they share
 //!
 //! Benchmarks of single stages (codec, ticket, gate, ledger, log) are in `benches/`. Deliberately
 //! not here: the correctness of the answers, which other tests check. The rates of a system that
@@ -38,6 +38,7 @@ pub mod load;
 pub mod machine;
 pub mod measure;
 pub mod names;
+pub mod packages;
 pub mod process;
 pub mod protocol;
 pub mod restart;

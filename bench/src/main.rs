@@ -12,6 +12,7 @@ use sluice_bench::idle::IdleArgs;
 use sluice_bench::line::LineBenchCommand;
 use sluice_bench::load::LoadArgs;
 use sluice_bench::names::NamesArgs;
+use sluice_bench::packages::PackagesArgs;
 use sluice_bench::restart::RestartArgs;
 use sluice_bench::soak::SoakArgs;
 use sluice_bench::stream::StreamArgs;
@@ -64,6 +65,8 @@ enum BenchCommand {
         #[command(flatten)]
         goals: GoalsArgs,
     },
+    /// Compare the packages for Python, Node and Java with the Redis libraries
+    Packages(PackagesArgs),
     /// Measure the fairness and the costs of a waiting room
     #[command(subcommand)]
     Line(LineBenchCommand),
@@ -87,6 +90,7 @@ fn main() -> ExitCode {
         BenchCommand::Backlog(args) => args.run(),
         BenchCommand::Compare { command: Some(command), .. } => command.run(),
         BenchCommand::Compare { command: None, goals } => goals.run(),
+        BenchCommand::Packages(args) => args.run(),
         BenchCommand::Line(command) => command.run(),
     };
     match result {

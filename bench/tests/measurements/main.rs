@@ -15,6 +15,7 @@ mod connectors;
 mod goals;
 mod line;
 mod names;
+mod packages;
 mod redis_port;
 mod soak;
 mod stream;

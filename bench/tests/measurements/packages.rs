@@ -1,0 +1,24 @@
+//! Runs `sluice-bench packages` once, with all libraries. Redis stands in for Valkey.
+
+use crate::report::report_alone;
+
+mod thorough {
+    use super::*;
+
+    #[test]
+    #[ignore = "needs redis-server, pip, npm and Maven"]
+    fn each_package_is_compared_with_its_fastest_redis_library() {
+        let command = "packages --valkey redis-server --rounds 1 --seconds 0.1";
+        let report = report_alone(&command.split(' ').collect::<Vec<_>>());
+        let rows = report["rows"].as_array().unwrap();
+        assert_eq!(rows.len(), 4 * 3);
+        for row in rows {
+            let libraries = row["libraries"].as_array().unwrap();
+            assert_eq!(libraries[0]["library"], "sluice");
+            let mut rates = libraries.iter().map(|library| library["rate"].as_f64().unwrap());
+            let package = rates.next().unwrap();
+            let ratio = package / rates.reduce(f64::max).unwrap();
+            assert!((row["ratio"].as_f64().unwrap() / ratio - 1.0).abs() < 1e-9, "{row}");
+        }
+    }
+}
