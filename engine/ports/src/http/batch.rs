@@ -3,6 +3,8 @@
 //!
 //! The calls run concurrently, in *groups*. A call starts a new group if the present one has a call
 //! for the same reservation, so the calls for one id take effect in their order.
+//!
+//! If no call has an answer, the whole batch gets a 503. A load balancer then tries another node.
 
 use std::collections::{HashSet, VecDeque};
 use std::ops::Range;
@@ -13,7 +15,7 @@ use serde::Deserialize;
 use serde_json::Value as Json;
 use serde_json::value::RawValue;
 use sluice_client::{ReservationId, ReserveOutcome};
-use sluice_protocol::report::{ReportStatus, success};
+use sluice_protocol::report::{ReportStatus, StatusClass, success};
 
 use super::problem::{HttpProblem, problem_of};
 use super::request::parse_body;
@@ -66,11 +68,15 @@ static BATCHED_ROUTES: LazyLock<[(&HttpRoute, Vec<&str>); 19]> = LazyLock::new(|
 /// The calls of one request, and its response so far. While [`Self::group`] has commands, execute
 /// them and call [`Self::complete_group`]. Then call [`Self::into_body`].
 pub(super) struct CallBatch {
+    call_count: usize,
     commands: Vec<AdapterCommand>,
     /// The invalid calls, each with the number of the commands before it.
     problems: VecDeque<(usize, HttpProblem)>,
     group: Range<usize>,
     body: String,
+    /// How many calls lack an answer of the leader, and the problem that is true for all of them.
+    unanswered: usize,
+    outage: Option<HttpProblem>,
 }
 
 #[derive(Deserialize)]
@@ -84,10 +90,13 @@ impl CallBatch {
     pub(super) fn parse(body: &str) -> Result<Self, HttpProblem> {
         let calls = split(body)?;
         let mut batch = Self {
+            call_count: calls.len(),
             commands: Vec::with_capacity(calls.len()),
             problems: VecDeque::new(),
             group: 0..0,
             body: String::with_capacity(96 * calls.len() + 32),
+            unanswered: 0,
+            outage: None,
         };
         batch.body.push_str(r#"{"status":"done","answers":["#);
         for call in calls {
@@ -114,16 +123,31 @@ impl CallBatch {
         for index in self.group.clone() {
             self.write_problems_before(index);
             let reply = replies.next().expect("each command has a reply");
+            if let BatchReply::Other(reply) = &reply
+                && reply.report.status.class() == StatusClass::Unanswered
+            {
+                self.count_unanswered(reply);
+            }
             write_reply(reply, &self.commands[index], &mut self.body);
             self.body.push(',');
         }
         self.start_group();
     }
 
-    pub(super) fn into_body(mut self) -> String {
+    pub(super) fn into_body(mut self) -> Result<String, HttpProblem> {
+        if let Some(outage) = self.outage.take().filter(|_| self.unanswered == self.call_count) {
+            return Err(outage);
+        }
         self.write_problems_before(self.commands.len());
         self.body.truncate(self.body.trim_end_matches(',').len());
-        self.body + "]}"
+        Ok(self.body + "]}")
+    }
+
+    fn count_unanswered(&mut self, reply: &AdapterReply) {
+        self.unanswered += 1;
+        if self.outage.is_none() || reply.report.status == ReportStatus::OutcomeUnknown {
+            self.outage = Some(reply.clone().into());
+        }
     }
 
     fn start_group(&mut self) {
@@ -149,7 +173,7 @@ pub fn answer_batch(body: &str) -> Result<String, HttpProblem> {
     while !batch.group().is_empty() {
         batch.complete_group(&mut std::iter::repeat(done.clone()));
     }
-    Ok(batch.into_body())
+    batch.into_body()
 }
 
 /// Whether a batch can have calls of this route.
@@ -238,5 +262,29 @@ fn write_reply(reply: BatchReply, command: &AdapterCommand, body: &mut String) {
         body.push_str(&sluice_json::port::to_string(&reply));
     } else {
         body.push_str(&problem_of(reply, command).into_body());
+    }
+}
+
+#[cfg(test)]
+mod tests {
+    use sluice_protocol::report::ReportStatus::{OutcomeUnknown, SoldOut, Unavailable};
+
+    use super::*;
+
+    /// The status of the whole batch, unless it succeeds.
+    fn problem_after(calls: &str, statuses: &[ReportStatus]) -> Option<ReportStatus> {
+        let mut batch = CallBatch::parse(&format!(r#"{{"calls":[{calls}]}}"#)).unwrap();
+        batch.complete_group(&mut statuses.iter().map(|it| BatchReply::Other((*it).into())));
+        batch.into_body().err().map(|problem| problem.reply.report.status)
+    }
+
+    #[test]
+    fn a_batch_fails_as_a_whole_only_if_no_call_has_an_answer() {
+        let calls = r#"{"call":"cancel","id":"a"},{"call":"cancel","id":"b"}"#;
+        assert_eq!(problem_after(calls, &[Unavailable, Unavailable]), Some(Unavailable));
+        assert_eq!(problem_after(calls, &[Unavailable, OutcomeUnknown]), Some(OutcomeUnknown));
+        assert_eq!(problem_after(calls, &[OutcomeUnknown, Unavailable]), Some(OutcomeUnknown));
+        assert_eq!(problem_after(calls, &[Unavailable, SoldOut]), None);
+        assert_eq!(problem_after(&format!("7,{calls}"), &[Unavailable, Unavailable]), None);
     }
 }

@@ -108,7 +108,7 @@ async fn respond_to_batch(
         let replies = execute_batch(context, &login, batch.group()).await;
         batch.complete_group(&mut replies.into_iter());
     }
-    Ok(response(JSON, batch.into_body()))
+    Ok(response(JSON, batch.into_body()?))
 }
 
 fn require_json(is_json: bool) -> Result<(), HttpProblem> {

@@ -12,7 +12,7 @@ use super::batch::CallBatch;
 use super::connection::PORT_RULES;
 use super::handler::bearer_token;
 use super::hot_request::{self, HotContent, HotMiss};
-use super::problem::{JSON, PROBLEM_JSON, problem_of};
+use super::problem::{HttpProblem, JSON, PROBLEM_JSON, problem_of};
 use super::tunnel::HyperTunnel;
 use crate::command::{AdapterCommand, AdapterReply, BatchReply};
 use crate::link::PortLink;
@@ -75,6 +75,10 @@ impl<'a> HttpSession<'a> {
     /// Whether the request needs another step after the replies to its present commands.
     fn has_later_group(&self) -> bool {
         matches!(&self.request, Some((_, HotWork::Batch(batch))) if batch.has_later_group())
+    }
+
+    fn refuse(&mut self, problem: HttpProblem) -> bool {
+        self.respond(problem.status, problem.retry_after_s(), &problem.into_body())
     }
 
     /// Writes the same headers as hyper does, in the same order. Returns whether the connection
@@ -154,7 +158,10 @@ impl PortSession for HttpSession<'_> {
             (login, HotWork::Batch(mut batch)) => {
                 batch.complete_group(replies);
                 if batch.group().is_empty() {
-                    return self.respond(StatusCode::OK, None, &batch.into_body());
+                    return match batch.into_body() {
+                        Ok(body) => self.respond(StatusCode::OK, None, &body),
+                        Err(problem) => self.refuse(problem),
+                    };
                 }
                 self.request = Some((login, HotWork::Batch(batch)));
                 return true;
@@ -164,8 +171,7 @@ impl PortSession for HttpSession<'_> {
         if reply.report.is_success {
             return self.respond(StatusCode::OK, None, &sluice_json::port::to_string(&reply));
         }
-        let problem = problem_of(reply, &command);
-        self.respond(problem.status, problem.retry_after_s(), &problem.into_body())
+        self.refuse(problem_of(reply, &command))
     }
 
     fn outgoing(&self) -> &[u8] {

@@ -111,6 +111,9 @@ fn nginx_limits_each_address_and_caches_the_state_of_a_line() {
         order("a").expect(RESERVE, 200, "reserved");
         order("b").expect(RESERVE, 200, "reserved");
         order("c").expect(RESERVE, 429, "limited");
+        let batch = r#"POST /v1/batch {"calls":[]}"#;
+        http.expect(batch, 429, "limited");
+        http.with("Sluice-Lane", "settle").done(batch);
         http.expect("POST /v1/reservations/a/confirm", 200, "confirmed");
         http.expect("POST /v1/reservations/b/cancel", 200, "cancelled");
 
