@@ -162,7 +162,10 @@ mod thorough {
         );
         run(async {
             let flags = ["--handshake-timeout", "1m"];
-            let (harness, security) = ClusterHarness::start_secured(seed(), &flags).await;
+            // On one disk, all nodes would stall together while the kernel writes other files. That
+            // causes an election too.
+            let dir = sluice_testkit::memory_dir();
+            let (harness, security) = ClusterHarness::start_secured_in(dir, seed(), &flags).await;
             let (tls, token) = (security.client_tls.clone(), security.token(Role::Buy).to_owned());
             let buyer = harness.client().await;
             let _ = buyer.put_product(1, 1 << 40, TERMS).await.unwrap();

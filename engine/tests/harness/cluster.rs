@@ -60,7 +60,15 @@ impl ClusterHarness {
 
     /// Starts a new cluster of three nodes with mutual TLS, and with an account for each role.
     pub async fn start_secured(seed: u64, flags: &[&str]) -> (Self, ClusterSecurity) {
-        let dir = tempfile::tempdir().unwrap();
+        Self::start_secured_in(tempfile::tempdir().unwrap(), seed, flags).await
+    }
+
+    /// Like [`start_secured`](Self::start_secured), with the data of the nodes in this directory.
+    pub async fn start_secured_in(
+        dir: tempfile::TempDir,
+        seed: u64,
+        flags: &[&str],
+    ) -> (Self, ClusterSecurity) {
         let security = ClusterSecurity::create(&dir.path().join("security")).unwrap();
         let mut launch = new_launch(env!("CARGO_BIN_EXE_sluice").into(), dir.path(), flags, &[]);
         launch.flags.extend(security.flags());
