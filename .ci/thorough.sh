@@ -14,7 +14,10 @@ declare -A parts=(
     [fail-points]="fail_points"
     [bug-bank]="bug_bank"
     [fuzzing]="lint_shipped_code lint_fuzz_targets fuzzing documentation"
-    [deployments]="build deployments packages"
+    [deployments]="build deployments"
+    [rollouts]="build rollouts"
+    [oldest-kubernetes]="build oldest_kubernetes"
+    [packages]="build packages with_gradle"
     [two-builds]="two_builds"
     [upgrade-71fa258f]="upgrade_from_71fa258f"
     [upgrade-856d6e24]="upgrade_from_856d6e24"
@@ -147,20 +150,44 @@ fuzzing() {
         SLUICE_FUZZ_SECONDS=${SLUICE_FUZZ_SECONDS:-20} fuzz/run smoke
 }
 
+# with_kubernetes FOLDER SCRIPT: runs a check of the deployments with the programs in this folder.
+with_kubernetes() {
+    [ -x /usr/sbin/dnsmasq ] || install_packages dnsmasq-base
+    as_root env PATH="$1/bin:$PATH" python3 -B "engine/deploy/checks/$2.py" "$built"/sluice
+}
+
+newest_kubernetes() {
+    [ -x "$libraries"/kubernetes/bin/helm ] || micromamba create --quiet --yes \
+        --prefix "$libraries"/kubernetes --channel conda-forge kubernetes-{server,client}=1.34.3 \
+        kubernetes-helm=4.2.0 etcd=3.4.16 docker-compose=5.5.1 actionlint=1.7.12
+}
+
 # Lints the workflows, and runs the compose file and the Helm chart.
 deployments() {
-    local script folder=$libraries/kubernetes
-    [ -x /usr/sbin/dnsmasq ] || install_packages dnsmasq-base
-    [ -x "$folder"/bin/helm ] || micromamba create --quiet --yes --prefix "$folder" --channel conda-forge \
-        kubernetes-{server,client}=1.34.3 kubernetes-helm=4.2.0 etcd=3.4.16 docker-compose=5.5.1 actionlint=1.7.12
-    "$folder"/bin/actionlint
-    for script in compose chart rollouts; do
-        as_root env PATH="$folder/bin:$PATH" python3 -B engine/deploy/checks/$script.py "$built"/sluice
-    done
-    # The chart allows 1.27. This is the newest package that is not newer.
-    [ -x "$folder"-oldest/bin/helm ] || micromamba create --quiet --yes --prefix "$folder"-oldest \
+    newest_kubernetes
+    "$libraries"/kubernetes/bin/actionlint
+    with_kubernetes "$libraries"/kubernetes compose
+    with_kubernetes "$libraries"/kubernetes chart
+}
+
+rollouts() {
+    newest_kubernetes
+    with_kubernetes "$libraries"/kubernetes rollouts
+}
+
+# The chart allows 1.27. This is the newest package that is not newer.
+oldest_kubernetes() {
+    local folder=$libraries/kubernetes-oldest
+    [ -x "$folder"/bin/helm ] || micromamba create --quiet --yes --prefix "$folder" \
         --channel conda-forge kubernetes-{server,client}=1.25.3 kubernetes-helm=3.14.4 etcd=3.4.16
-    as_root env PATH="$folder-oldest/bin:$PATH" python3 -B engine/deploy/checks/rollouts.py "$built"/sluice
+    with_kubernetes "$folder" rollouts
+}
+
+# A Gradle project uses the package that Maven has installed.
+with_gradle() {
+    [ -x "$libraries"/gradle/bin/gradle ] || micromamba create --quiet --yes --no-deps \
+        --prefix "$libraries"/gradle --channel conda-forge gradle=9.2.0
+    PATH=$libraries/gradle/bin:$PATH SLUICE_BINARY=$built/sluice client/java/tests/gradle/run
 }
 
 # Runs a cluster of this build and of one that knows newer formats.

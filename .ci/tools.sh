@@ -99,6 +99,7 @@ tools() {
     need curl curl
     need jq jq
     need javac default-jdk-headless
+    need mvn maven
     redis_libraries
     schemathesis
     need chromium chromium

@@ -43,6 +43,9 @@ jobs:
           - bug-bank
           - fuzzing
           - deployments
+          - rollouts
+          - oldest-kubernetes
+          - packages
           - two-builds
           - upgrade-71fa258f
           - upgrade-856d6e24

@@ -7,6 +7,11 @@
     <property name="fileNamePattern" value="module-info\.java$"/>
   </module>
   <module name="FileLength"><property name="max" value="500"/></module>
+  <!-- This is a generated table. -->
+  <module name="SuppressionSingleFilter">
+    <property name="checks" value="FileLength"/>
+    <property name="files" value="Calls\.java$"/>
+  </module>
   <module name="LineLength"><property name="max" value="110"/></module>
   <module name="TreeWalker">
     <module name="MethodLength"><property name="max" value="70"/></module>

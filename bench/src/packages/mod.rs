@@ -33,7 +33,7 @@ pub struct PackagesArgs {
     /// Let this many callers share a client; each shop is also measured with a single one
     #[arg(long, value_name = "N", default_value_t = 50, value_parser = value_parser!(u16).range(2..))]
     callers: u16,
-    /// Measure each library this many times, after one more round that warms it up
+    /// Measure each library this many times, after rounds that warm it up
     #[arg(long, value_name = "N", default_value_t = 3, value_parser = value_parser!(u16).range(1..))]
     rounds: u16,
     /// Measure for this many seconds each time

@@ -28,9 +28,10 @@ const PRODUCTS: [&str; 3] = ["SNK-AIR-42", "LACES", "SOCKS"];
 
 const STOCK: &str = "1000000000";
 
-/// A runtime that compiles hot code needs about this many calls before it is fast.
-const WARM_UP_CALLS: u64 = 100_000;
-const WARM_UP_ROUNDS_MAX: usize = 3;
+/// A runtime is warm when this many rounds in a row have not lowered its CPU time by a tenth. The
+/// compiler of a JVM needs many seconds on a busy machine.
+const STEADY_ROUNDS: usize = 2;
+const WARM_UP_ROUNDS_MAX: usize = 10;
 
 /// What each caller does again and again, for a new buyer.
 #[derive(Clone, Copy, Debug, Serialize)]
@@ -123,10 +124,14 @@ impl ShopProcess {
         callers: u16,
         seconds: f64,
     ) -> Result<(), BenchError> {
-        let goal = self.calls + WARM_UP_CALLS;
-        for _ in 0..if callers == 1 { 1 } else { WARM_UP_ROUNDS_MAX } {
-            if self.calls < goal {
-                self.measure(job, callers, seconds)?;
+        let mut lowest_us = f64::INFINITY;
+        let mut steady_rounds = 0;
+        for _ in 0..WARM_UP_ROUNDS_MAX {
+            let us = self.measure(job, callers, seconds)?.shop_cpu_us;
+            steady_rounds = if us < 0.9 * lowest_us { 0 } else { steady_rounds + 1 };
+            lowest_us = lowest_us.min(us);
+            if steady_rounds == STEADY_ROUNDS {
+                break;
             }
         }
         Ok(())

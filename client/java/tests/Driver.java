@@ -5,6 +5,7 @@ import java.io.IOException;
 import java.io.InputStreamReader;
 import java.io.PrintStream;
 import java.lang.reflect.Method;
+import java.lang.reflect.Modifier;
 import java.math.BigDecimal;
 import java.nio.charset.StandardCharsets;
 import java.nio.file.Path;
@@ -14,11 +15,18 @@ import java.util.List;
 import java.util.Locale;
 import java.util.Map;
 import java.util.Objects;
+import java.util.Optional;
+import java.util.concurrent.CompletableFuture;
+import java.util.concurrent.CompletionException;
 import java.util.concurrent.ConcurrentHashMap;
+import java.util.concurrent.Executor;
 import java.util.concurrent.Executors;
 import java.util.concurrent.atomic.AtomicBoolean;
 import java.util.concurrent.atomic.AtomicLong;
+import java.util.function.Consumer;
+import java.util.function.Supplier;
 import java.util.logging.LogManager;
+import java.util.stream.Collectors;
 import java.util.stream.Stream;
 import sluice.client.SluiceException.Rejected;
 
@@ -26,6 +34,12 @@ import sluice.client.SluiceException.Rejected;
 final class Driver extends View {
     private static final Map<String, Client> CLIENTS = new ConcurrentHashMap<>();
     private static final Map<String, AtomicBoolean> STOPS = new ConcurrentHashMap<>();
+    private static final Map<String, String> SNAKE_NAMES = new ConcurrentHashMap<>();
+    private static final Executor THREADS = Executors.newCachedThreadPool();
+    /** The overloads that take options. */
+    private static final Map<String, Method> CALLS = Stream.of(Calls.class.getMethods())
+        .filter(method -> List.of(method.getParameterTypes()).contains(Consumer.class))
+        .collect(Collectors.toMap(method -> snake(method.getName()), method -> method));
     private static final PrintStream OUT = new PrintStream(System.out, true, StandardCharsets.UTF_8);
 
     private Driver(Map<?, ?> command) {
@@ -35,28 +49,32 @@ final class Driver extends View {
     public static void main(String[] args) {
         // The scenarios cause failures on purpose.
         LogManager.getLogManager().reset();
-        var threads = Executors.newCachedThreadPool();
         new BufferedReader(new InputStreamReader(System.in, StandardCharsets.UTF_8)).lines()
-            .forEach(line -> threads.execute(new Driver(Json.read(line))::reply));
+            .forEach(line -> THREADS.execute(new Driver(Json.read(line))::reply));
         System.exit(0);
     }
 
     private void reply() {
+        print(outcomeOf(() -> run(CLIENTS.get(text("client")))));
+    }
+
+    private static Map<?, ?> outcomeOf(Supplier<Object> call) {
         try {
-            print(run(CLIENTS.get(text("client"))));
-        } catch (SluiceException error) {
+            return (Map<?, ?>) describe(call.get());
+        } catch (RuntimeException thrown) {
+            if (!(Outcomes.causeOf(thrown) instanceof SluiceException error)) {
+                return Map.of("error", "other", "message", thrown.toString());
+            }
             var fields = new LinkedHashMap<>(Map.of("id", error.id(), "message", error.getMessage()));
             fields.put("error", snake(error.getClass().getSimpleName()));
             if (error instanceof Rejected rejected) {
                 fields.put("status", rejected.answer().status().toString());
             }
-            print(fields);
-        } catch (RuntimeException error) {
-            print(Map.of("error", "other", "message", error.toString()));
+            return fields;
         }
     }
 
-    private Map<?, ?> run(Client client) {
+    private Object run(Client client) {
         switch (text("call")) {
             case "open" -> open();
             case "close" -> client.close();
@@ -65,11 +83,20 @@ final class Driver extends View {
             case "new_id" -> {
                 return Map.of("id", client.newId());
             }
+            case "together" -> {
+                var calls = list("calls", Driver::new).stream().map(it -> start(it, client)).toList();
+                return Map.of("replies", calls.stream().map(it -> outcomeOf(it::join)).toList());
+            }
             default -> {
-                return (Map<?, ?>) describe(call(client));
+                return call(client, "");
             }
         }
         return Map.of();
+    }
+
+    private CompletableFuture<?> start(Driver command, Client client) {
+        return isSet("threads") ? CompletableFuture.supplyAsync(() -> command.call(client, ""), THREADS)
+            : (CompletableFuture<?>) command.call(client, "_async");
     }
 
     private void open() {
@@ -77,25 +104,10 @@ final class Driver extends View {
         CLIENTS.put(text("client"), new Client(String.join(",", nodes), this::fill));
     }
 
-    private Answer call(Client client) {
-        String id = text("id");
-        String user = text("user");
-        long quantity = Objects.requireNonNullElse(number("quantity"), 1L);
-        return switch (text("call")) {
-            case "reserve" -> client.reserve(text("product"), user, quantity, this::fill);
-            case "basket" -> client.basket(user, items(), this::fill);
-            case "extend" -> client.extend(id, number("deadline_ms"));
-            case "change" -> client.change(id, user, items(), number("version"), this::fill);
-            case "confirm" -> client.confirm(id, this::fill);
-            case "cancel" -> client.cancel(id, this::fill);
-            case "resolve" -> client.resolve(id);
-            case "return_units" -> client.returnUnits(text("order"), this::fill);
-            case "ticket" -> client.ticket(text("sale"), user, this::fill);
-            case "join" -> client.join(text("sale"), user, this::fill);
-            case "claim" -> client.claim(text("sale"), user, text("place"), this::fill);
-            case "leave" -> client.leave(text("sale"), user, text("place"));
-            default -> throw new IllegalArgumentException(text("call"));
-        };
+    private Object call(Client client, String suffix) {
+        var method = CALLS.get(text("call") + suffix);
+        var arguments = Stream.of(method.getParameters()).map(it -> valueOf(snake(it.getName()), it.getType()));
+        return invoke(method, client, arguments.toArray());
     }
 
     private AtomicBoolean stop() {
@@ -128,39 +140,57 @@ final class Driver extends View {
         print(Map.of("event", gap));
     }
 
-    private List<Item> items() {
-        return list("items", Driver::new).stream()
-            .map(item -> new Item(item.text("product"), item.number("quantity"))).toList();
-    }
-
     /** Calls each public setter for which the command has a value. */
     private void fill(Object options) {
-        for (var setter : methods(options)) {
+        for (var setter : methods(options, 1)) {
             var type = setter.getParameterTypes()[0];
             String name = snake(setter.getName()) + (type == Duration.class ? "_ms" : "");
             if (text(name) != null) {
-                Object value = switch (type.getSimpleName()) {
-                    case "long" -> number(name);
-                    case "boolean" -> flag(name);
-                    case "List" -> items();
-                    case "Path" -> Path.of(text(name));
-                    case "Duration" -> Duration.ofMillis(number(name));
-                    default -> text(name);
-                };
-                invoke(setter, options, value);
+                invoke(setter, options, valueOf(name, type));
             }
         }
+    }
+
+    private Object valueOf(String name, Class<?> type) {
+        if (View.class.isAssignableFrom(type)) {
+            var start = Stream.of(type.getMethods()).filter(it -> it.getName().equals("builder"));
+            Object builder = invoke(start.findAny().orElseThrow(), null);
+            record(name, Driver::new).fill(builder);
+            return invoke(methods(builder, 0).get(0), builder);
+        }
+        return switch (type.getSimpleName()) {
+            case "Consumer" -> (Consumer<Object>) this::fill;
+            case "long" -> Objects.requireNonNullElse(number(name), 1L);
+            case "int" -> number(name).intValue();
+            case "boolean" -> flag(name);
+            case "List" -> ((List<?>) with(Map.of()).get(name)).stream().map(it -> element(name, it)).toList();
+            case "Path" -> Path.of(text(name));
+            case "Duration" -> Duration.ofMillis(number(name));
+            default -> text(name);
+        };
+    }
+
+    private static Object element(String name, Object json) {
+        if (json instanceof Map<?, ?> fields) {
+            return new Item(fields.get("product").toString(), new Driver(fields).number("quantity"));
+        }
+        String text = json.toString();
+        return name.equals("kinds") ? EventKind.valueOf(text.toUpperCase(Locale.ROOT)) : Long.valueOf(text);
     }
 
     /** Calls each public getter. */
     private static Object describe(Object value) {
         if (value instanceof View) {
             var fields = new LinkedHashMap<>();
-            for (var getter : methods(value)) {
+            for (var getter : methods(value, 0)) {
                 fields.put(snake(getter.getName()), describe(invoke(getter, value)));
             }
             fields.values().removeIf(Objects::isNull);
             return fields;
+        } else if (value instanceof Optional<?> found) {
+            return found.isPresent() ? describe(found.get()) : Map.of();
+        } else if (value instanceof Listing<?> listing) {
+            return Map.of("entries", describe(listing.stream().toList()));
         } else if (value instanceof List<?> list) {
             return list.stream().map(Driver::describe).toList();
         } else if (value instanceof Long number) {
@@ -169,21 +199,21 @@ final class Driver extends View {
         return value instanceof Enum<?> ? value.toString() : value;
     }
 
-    private static List<Method> methods(Object object) {
-        return Stream.of(object.getClass().getMethods())
-            .filter(method -> method.getDeclaringClass() == object.getClass() && !method.isBridge()).toList();
+    private static List<Method> methods(Object object, int parameters) {
+        return Stream.of(object.getClass().getDeclaredMethods())
+            .filter(it -> it.getModifiers() == Modifier.PUBLIC && it.getParameterCount() == parameters).toList();
     }
 
     private static Object invoke(Method method, Object object, Object... arguments) {
         try {
             return method.invoke(object, arguments);
         } catch (ReflectiveOperationException error) {
-            throw new IllegalStateException(error.getCause());
+            throw new CompletionException(error.getCause());
         }
     }
 
     private static String snake(String name) {
-        return name.replaceAll("(?<=.)[A-Z]", "_$0").toLowerCase(Locale.ROOT);
+        return SNAKE_NAMES.computeIfAbsent(name, it -> it.replaceAll("\\B[A-Z]", "_$0").toLowerCase(Locale.ROOT));
     }
 
     private void print(Map<?, ?> fields) {

@@ -67,7 +67,7 @@ final class InputTest {
         Set<String> seen = ConcurrentHashMap.newKeySet();
         server.createContext("/v1/groups", exchange -> {
             String body = new String(exchange.getRequestBody().readAllBytes(), StandardCharsets.UTF_8);
-            seen.add(exchange.getRequestMethod() + " " + Json.read(body));
+            seen.add(exchange.getRequestMethod() + " " + Json.read(body.isEmpty() ? "{}" : body));
             exchange.sendResponseHeaders(200, 0);
             exchange.getResponseBody().write("""
                 {"status": "done", "receipt": "r", "events": [{"sequence": "1"}, {"sequence": "2"}]}

@@ -1,9 +1,15 @@
 // Do not edit: engine/client-generator/main.py writes this file from /openapi.json.
+/* oxlint-disable max-lines -- this is a generated table */
 
-import type { Fields, Item, Name, Route } from "./request.js";
-import type { Answer } from "./types.js";
+import type { Listing, Paging } from "./listing.js";
+import type { CallOptions, Fields, Item, Name, Route } from "./request.js";
+import * as routes from "./routes.js";
+import type {
+  Announcement, Answer, Availability, Ban, Draw, EventBatch, EventKind, Group, Line, Order, Product,
+  Rate, Reservation, ReturnTerms, Sale, TakenEvents,
+} from "./types.js";
 
-export interface ReserveOptions {
+export interface ReserveOptions extends CallOptions {
   /** Your own id. Default: a new one. */
   id?: string | undefined;
   /** An admission ticket. */
@@ -16,7 +22,17 @@ export interface ReserveOptions {
   noteBase64?: string | undefined;
 }
 
-export interface BasketOptions {
+export interface ConfirmOptions extends CallOptions {
+  /** The version that was paid. If the order has another one, nothing is sold. Default: any. */
+  version?: number | undefined;
+}
+
+export interface CancelOptions extends CallOptions {
+  /** A code that your application defines. */
+  reason?: number | undefined;
+}
+
+export interface BasketOptions extends CallOptions {
   /** Your own id. Default: a new one. */
   id?: string | undefined;
   /** An admission ticket. */
@@ -31,7 +47,7 @@ export interface BasketOptions {
   confirm?: boolean | undefined;
 }
 
-export interface ChangeOptions {
+export interface ChangeOptions extends CallOptions {
   /** An admission ticket. */
   ticket?: string | undefined;
   /** Up to 256 bytes that each event of the reservation has. */
@@ -42,17 +58,7 @@ export interface ChangeOptions {
   confirm?: boolean | undefined;
 }
 
-export interface ConfirmOptions {
-  /** The version that was paid. If the order has another one, nothing is sold. Default: any. */
-  version?: number | undefined;
-}
-
-export interface CancelOptions {
-  /** A code that your application defines. */
-  reason?: number | undefined;
-}
-
-export interface ReturnUnitsOptions {
+export interface ReturnUnitsOptions extends CallOptions {
   /** Your own id. Default: a new one. */
   id?: string | undefined;
   /** What comes back. Default: all units that are left. */
@@ -65,7 +71,129 @@ export interface ReturnUnitsOptions {
   keepLimit?: boolean | undefined;
 }
 
-export interface TicketOptions {
+export interface ListUserReservationsOptions extends CallOptions {
+  /** The number of the product, or its name of up to 128 bytes, such as a SKU. */
+  product?: Name | undefined;
+  /** Only the reservations in this state. `held` and `reserved` are the same. */
+  state?: string | undefined;
+  /** How many entries one request fetches. */
+  pageSize?: number | undefined;
+}
+
+export interface ListProductsOptions extends CallOptions {
+  /** How many entries one request fetches. */
+  pageSize?: number | undefined;
+}
+
+export interface PutProductOptions extends CallOptions {
+  /** The most units for one user. 0 = no limit. */
+  perUserLimit?: number | undefined;
+  /** How long a hold lasts. */
+  holdMs?: number | undefined;
+  /** When selling starts. */
+  opensMs?: number | undefined;
+  /** When selling ends. 0 = never. */
+  closesMs?: number | undefined;
+  /** Whether a new hold can be confirmed after it has expired. */
+  lateConfirms?: boolean | undefined;
+  /** The longest time from a reserve to its deadline. 0 = twice `hold_ms`. */
+  holdAgeMsMax?: number | undefined;
+}
+
+export interface ChangeTermsOptions extends CallOptions {
+  /** The most units for one user. 0 = no limit. */
+  perUserLimit?: number | undefined;
+  /** How long a hold lasts. */
+  holdMs?: number | undefined;
+  /** When selling starts. */
+  opensMs?: number | undefined;
+  /** When selling ends. 0 = never. */
+  closesMs?: number | undefined;
+  /** Whether a new hold can be confirmed after it has expired. */
+  lateConfirms?: boolean | undefined;
+  /** The longest time from a reserve to its deadline. 0 = twice `hold_ms`. */
+  holdAgeMsMax?: number | undefined;
+}
+
+export interface RestockOptions extends CallOptions {
+  /** Your own id. Default: a new one. */
+  id?: string | undefined;
+}
+
+export interface WriteOffOptions extends CallOptions {
+  /** Your own id. Default: a new one. */
+  id?: string | undefined;
+}
+
+export interface SetCountOptions extends CallOptions {
+  /** Your own id. Default: a new one. */
+  id?: string | undefined;
+  /** When the units were counted. Later sales are subtracted. Default: now. */
+  takenMs?: number | undefined;
+  /** How many of the counted units were sold, but not shipped. They do not become free. */
+  unshipped?: number | undefined;
+}
+
+export interface PreviewCountOptions extends CallOptions {
+  /** When the units were counted. Later sales are subtracted. Default: now. */
+  takenMs?: number | undefined;
+  /** How many of the counted units were sold, but not shipped. They do not become free. */
+  unshipped?: number | undefined;
+}
+
+export interface ReuseNameOptions extends CallOptions {
+  /** The most units for one user. 0 = no limit. */
+  perUserLimit?: number | undefined;
+  /** How long a hold lasts. */
+  holdMs?: number | undefined;
+  /** When selling starts. */
+  opensMs?: number | undefined;
+  /** When selling ends. 0 = never. */
+  closesMs?: number | undefined;
+  /** Whether a new hold can be confirmed after it has expired. */
+  lateConfirms?: boolean | undefined;
+  /** The longest time from a reserve to its deadline. 0 = twice `hold_ms`. */
+  holdAgeMsMax?: number | undefined;
+}
+
+export interface SetDrawsOptions extends CallOptions {
+  /** What each unit of the product also takes. Default: nothing. */
+  draws?: readonly Item[] | undefined;
+}
+
+export interface SetReturnTermsOptions extends CallOptions {
+  /** How long after its confirm the return of an order is checked against it. */
+  periodMs?: number | undefined;
+  /** Whether units can come back although their order is forgotten. */
+  allowUnverified?: boolean | undefined;
+}
+
+export interface ListProductReservationsOptions extends CallOptions {
+  /** Only the reservations in this state. `held` and `reserved` are the same. */
+  state?: string | undefined;
+  /** How many entries one request fetches. */
+  pageSize?: number | undefined;
+}
+
+export interface PutSaleOptions extends CallOptions {
+  /** When selling starts. */
+  opensMs?: number | undefined;
+  /** When selling ends. 0 = never. */
+  closesMs?: number | undefined;
+  /** Whether each reservation needs a ticket. */
+  requiresTicket?: boolean | undefined;
+  /** The limit for each user. All 0 = no limit. */
+  userRate?: Rate | undefined;
+  /** The limit for all users. All 0 = no limit. */
+  saleRate?: Rate | undefined;
+}
+
+export interface ListSaleProductsOptions extends CallOptions {
+  /** How many entries one request fetches. */
+  pageSize?: number | undefined;
+}
+
+export interface TicketOptions extends CallOptions {
   /** The tier of the user. 0 = none. */
   tier?: number | undefined;
   /** How long the ticket is valid. */
@@ -76,12 +204,28 @@ export interface TicketOptions {
   key?: number | undefined;
 }
 
-export interface JoinOptions {
+export interface ListBansOptions extends CallOptions {
+  /** Only the ban of this user. */
+  user?: Name | undefined;
+  /** How many entries one request fetches. */
+  pageSize?: number | undefined;
+}
+
+export interface PutBanOptions extends CallOptions {
+  /** When the ban ends. Default: 0 = never. */
+  untilMs?: number | undefined;
+  /** A code that your application defines. */
+  reason?: number | undefined;
+  /** Whether the ban cancels the holds of the user. */
+  cancelsHolds?: boolean | undefined;
+}
+
+export interface JoinOptions extends CallOptions {
   /** The tier of the user. 0 = none. */
   tier?: number | undefined;
 }
 
-export interface ClaimOptions {
+export interface ClaimOptions extends CallOptions {
   /** The wanted units of any products, if there are no items. */
   quantity?: number | undefined;
   /** The wanted products. The units of the ticket are the first ones of this list. */
@@ -90,8 +234,72 @@ export interface ClaimOptions {
   all?: boolean | undefined;
 }
 
+export interface PutLineOptions extends CallOptions {
+  /** The most users who get a ticket in a minute. */
+  ratePerMinute?: number | undefined;
+  /** The time in which called users must claim their tickets. */
+  waveMs?: number | undefined;
+  /** The time in which a user must use a ticket. */
+  ticketMs?: number | undefined;
+  /** When and how the order is drawn. It replaces the whole earlier announcement. */
+  announcement?: Announcement | undefined;
+}
+
+export interface CreateGroupOptions extends CallOptions {
+  /** The group gets the events after this sequence. Default: 0. */
+  startAfter?: number | bigint | undefined;
+  /** The kinds of events for the group. Default: all. */
+  kinds?: readonly EventKind[] | undefined;
+  /** The failed deliveries that make a dead letter. 0 = never. */
+  attemptsMax?: number | undefined;
+  /** The delay after the first failed delivery. */
+  retryDelayMs?: number | undefined;
+  /** The longest delay after a failed delivery. */
+  retryDelayMsMax?: number | undefined;
+  /** The group removes a member that is silent for this time. */
+  sessionTimeoutMs?: number | undefined;
+}
+
+export interface PollOptions extends CallOptions {
+  /** The most events in a batch. */
+  limit?: number | undefined;
+  /** How long to wait if there is no event. */
+  waitMs?: number | undefined;
+}
+
+export interface AckOptions extends CallOptions {
+  /** Acknowledge only the events up to this sequence. */
+  upto?: number | bigint | undefined;
+}
+
+export interface NakOptions extends CallOptions {
+  /** A code of your own for the dead letter. */
+  cause?: number | undefined;
+  /** Whether the event becomes a dead letter at once. */
+  permanent?: boolean | undefined;
+}
+
+export interface CreatePoolOptions extends CallOptions {
+  /** The pool gets the events after this sequence. Default: 0. */
+  startAfter?: number | bigint | undefined;
+  /** The kinds of events for the pool. Default: all. */
+  kinds?: readonly EventKind[] | undefined;
+}
+
+export interface TakeEventsOptions extends CallOptions {
+  /** The most events. */
+  limit?: number | undefined;
+  /** How long to wait if there is no event. */
+  waitMs?: number | undefined;
+  /** First take over the events that any worker has had for this time. */
+  claimAfterMs?: number | undefined;
+}
+
 export abstract class Calls {
   protected abstract call(route: Route, fields: Fields, options?: object): Promise<Answer>;
+  protected abstract record<T>(type: string, route: Route, fields: Fields, options?: object): Promise<T>;
+  protected abstract read<T>(type: string, route: Route, fields: Fields, options?: object): Promise<T | undefined>;
+  protected abstract list<T>(paging: Paging, route: Route, fields: Fields, options?: object): Listing<T>;
 
   /**
    * Hold units of a product for a user.
@@ -100,8 +308,48 @@ export abstract class Calls {
    * @param quantity A number of units.
    */
   reserve(product: Name, user: Name, quantity: number = 1, options?: ReserveOptions): Promise<Answer> {
-    const route = { method: "POST", path: "/v1/reservations", takesId: true };
-    return this.call(route, { product, user, quantity }, options);
+    return this.call(routes.RESERVE, { product, user, quantity }, options);
+  }
+
+  /**
+   * Move the deadline of a hold to a later time.
+   * @param id The id of the reservation: a UUID, or a text of up to 128 bytes.
+   * @param deadlineMs When the hold expires at the earliest.
+   */
+  extend(id: string, deadlineMs: number, options?: CallOptions): Promise<Answer> {
+    return this.call(routes.EXTEND, { id, deadlineMs }, options);
+  }
+
+  /**
+   * Sell the units of a reservation.
+   * @param id The id of the reservation: a UUID, or a text of up to 128 bytes.
+   */
+  confirm(id: string, options?: ConfirmOptions): Promise<Answer> {
+    return this.call(routes.CONFIRM, { id }, options);
+  }
+
+  /**
+   * Free the units of a reservation.
+   * @param id The id of the reservation: a UUID, or a text of up to 128 bytes.
+   */
+  cancel(id: string, options?: CancelOptions): Promise<Answer> {
+    return this.call(routes.CANCEL, { id }, options);
+  }
+
+  /**
+   * Return the outcome of an id, or block an id that has none.
+   * @param id The id of a reservation or of a stock change: a UUID, or a text of up to 128 bytes.
+   */
+  resolve(id: string, options?: CallOptions): Promise<Answer> {
+    return this.call(routes.RESOLVE, { id }, options);
+  }
+
+  /**
+   * Read a reservation.
+   * @param id The id of a reservation or of a stock change: a UUID, or a text of up to 128 bytes.
+   */
+  showReservation(id: string, options?: CallOptions): Promise<Answer> {
+    return this.call(routes.SHOW_RESERVATION, { id }, options);
   }
 
   /**
@@ -110,47 +358,27 @@ export abstract class Calls {
    * @param items All items of the order. Items of one product count together.
    */
   basket(user: Name, items: readonly Item[], options?: BasketOptions): Promise<Answer> {
-    const route = { method: "POST", path: "/v1/baskets", takesId: true };
-    return this.call(route, { user, items }, options);
-  }
-
-  /**
-   * Move the deadline of a hold to a later time.
-   * @param deadlineMs When the hold expires at the earliest.
-   */
-  extend(id: string, deadlineMs: number): Promise<Answer> {
-    const route = { method: "POST", path: "/v1/reservations/{id}/extend" };
-    return this.call(route, { id, deadlineMs });
+    return this.call(routes.BASKET, { user, items }, options);
   }
 
   /**
    * Replace the items of a hold.
+   * @param id The id of the order: a UUID of version 7, or a text such as an order number.
    * @param user The number of the user, or a name of up to 128 bytes.
    * @param items All items of the order. Items of one product count together.
    * @param version Higher than that of each earlier change, also a refused one. A new basket has
    * version 1.
    */
   change(id: string, user: Name, items: readonly Item[], version: number, options?: ChangeOptions): Promise<Answer> {
-    const route = { method: "PUT", path: "/v1/reservations/{id}/items" };
-    return this.call(route, { id, user, items, version }, options);
+    return this.call(routes.CHANGE, { id, user, items, version }, options);
   }
 
-  /** Sell the units of a reservation. */
-  confirm(id: string, options?: ConfirmOptions): Promise<Answer> {
-    const route = { method: "POST", path: "/v1/reservations/{id}/confirm" };
-    return this.call(route, { id }, options);
-  }
-
-  /** Free the units of a reservation. */
-  cancel(id: string, options?: CancelOptions): Promise<Answer> {
-    const route = { method: "POST", path: "/v1/reservations/{id}/cancel" };
-    return this.call(route, { id }, options);
-  }
-
-  /** Return the outcome of an id, or block an id that has none. */
-  resolve(id: string): Promise<Answer> {
-    const route = { method: "POST", path: "/v1/reservations/{id}/resolve" };
-    return this.call(route, { id });
+  /**
+   * Read an order with all its items. `undefined` if it does not exist.
+   * @param id The id of a reservation or of a stock change: a UUID, or a text of up to 128 bytes.
+   */
+  showOrder(id: string, options?: CallOptions): Promise<Order | undefined> {
+    return this.read("Order", routes.SHOW_ORDER, { id }, options);
   }
 
   /**
@@ -158,45 +386,440 @@ export abstract class Calls {
    * @param order The id of the confirmed reservation or basket.
    */
   returnUnits(order: string, options?: ReturnUnitsOptions): Promise<Answer> {
-    const route = { method: "POST", path: "/v1/returns", takesId: true };
-    return this.call(route, { order }, options);
+    return this.call(routes.RETURN_UNITS, { order }, options);
+  }
+
+  /**
+   * List the reservations of a user.
+   * @param user The number of the user, or a name of up to 128 bytes.
+   */
+  listUserReservations(user: Name, options?: ListUserReservationsOptions): Listing<Reservation> {
+    const paging = { type: "Reservation", entries: "reservations", cursor: "cursor" };
+    return this.list(paging, routes.LIST_USER_RESERVATIONS, { user }, options);
+  }
+
+  /** List products. */
+  listProducts(options?: ListProductsOptions): Listing<Product> {
+    const paging = { type: "Product", entries: "products", cursor: "from" };
+    return this.list(paging, routes.LIST_PRODUCTS, {}, options);
+  }
+
+  /**
+   * Read a product. `undefined` if it does not exist.
+   * @param product The number of the product, or its name of up to 128 bytes, such as a SKU.
+   */
+  showProduct(product: Name, options?: CallOptions): Promise<Product | undefined> {
+    return this.read("Product", routes.SHOW_PRODUCT, { product }, options);
+  }
+
+  /**
+   * Create a product, or change its terms.
+   * @param product The number of the product, or its name of up to 128 bytes, such as a SKU.
+   * @param stock The units of a new product.
+   */
+  putProduct(product: Name, stock: number | bigint, options?: PutProductOptions): Promise<Answer> {
+    return this.call(routes.PUT_PRODUCT, { product, stock }, options);
+  }
+
+  /**
+   * Change the terms of a product.
+   * @param product The number of the product, or its name of up to 128 bytes, such as a SKU.
+   */
+  changeTerms(product: Name, options?: ChangeTermsOptions): Promise<Answer> {
+    return this.call(routes.CHANGE_TERMS, { product }, options);
+  }
+
+  /**
+   * Read the available units for display, at most 1 s old. `undefined` if it does not exist.
+   * @param product The number of the product, or its name of up to 128 bytes, such as a SKU.
+   */
+  showAvailable(product: Name, options?: CallOptions): Promise<Availability | undefined> {
+    return this.read("Availability", routes.SHOW_AVAILABLE, { product }, options);
+  }
+
+  /**
+   * Add units.
+   * @param product The number of the product, or its name of up to 128 bytes, such as a SKU.
+   * @param quantity A number of units.
+   */
+  restock(product: Name, quantity: number, options?: RestockOptions): Promise<Answer> {
+    return this.call(routes.RESTOCK, { product, quantity }, options);
+  }
+
+  /**
+   * Remove free units.
+   * @param product The number of the product, or its name of up to 128 bytes, such as a SKU.
+   * @param quantity A number of units.
+   */
+  writeOff(product: Name, quantity: number, options?: WriteOffOptions): Promise<Answer> {
+    return this.call(routes.WRITE_OFF, { product, quantity }, options);
+  }
+
+  /**
+   * Set the unsold units.
+   * @param product The number of the product, or its name of up to 128 bytes, such as a SKU.
+   * @param units The counted units, including the held ones.
+   */
+  setCount(product: Name, units: number, options?: SetCountOptions): Promise<Answer> {
+    return this.call(routes.SET_COUNT, { product, units }, options);
+  }
+
+  /**
+   * Return what a count would do, and change nothing.
+   * @param product The number of the product, or its name of up to 128 bytes, such as a SKU.
+   * @param units The counted units, including the held ones.
+   */
+  previewCount(product: Name, units: number, options?: PreviewCountOptions): Promise<Answer> {
+    return this.call(routes.PREVIEW_COUNT, { product, units }, options);
+  }
+
+  /**
+   * Promise that a product is never restocked.
+   * @param product The number of the product, or its name of up to 128 bytes, such as a SKU.
+   */
+  seal(product: Name, options?: CallOptions): Promise<Answer> {
+    return this.call(routes.SEAL, { product }, options);
+  }
+
+  /**
+   * Stop selling a product permanently.
+   * @param product The number of the product, or its name of up to 128 bytes, such as a SKU.
+   */
+  retire(product: Name, options?: CallOptions): Promise<Answer> {
+    return this.call(routes.RETIRE, { product }, options);
+  }
+
+  /**
+   * Create a product with the name of a retired one.
+   * @param product The number of the product, or its name of up to 128 bytes, such as a SKU.
+   * @param stock The units of a new product.
+   */
+  reuseName(product: Name, stock: number | bigint, options?: ReuseNameOptions): Promise<Answer> {
+    return this.call(routes.REUSE_NAME, { product, stock }, options);
+  }
+
+  /**
+   * Set the products on which a product draws.
+   * @param product The number of the product, or its name of up to 128 bytes, such as a SKU.
+   */
+  setDraws(product: Name, options?: SetDrawsOptions): Promise<Answer> {
+    return this.call(routes.SET_DRAWS, { product }, options);
+  }
+
+  /**
+   * List the products on which a product draws.
+   * @param product The number of the product, or its name of up to 128 bytes, such as a SKU.
+   */
+  listDraws(product: Name, options?: CallOptions): Listing<Draw> {
+    const paging = { type: "Draw", entries: "draws", cursor: "" };
+    return this.list(paging, routes.LIST_DRAWS, { product }, options);
+  }
+
+  /**
+   * Change how long the returns of a product are checked.
+   * @param product The number of the product, or its name of up to 128 bytes, such as a SKU.
+   */
+  setReturnTerms(product: Name, options?: SetReturnTermsOptions): Promise<Answer> {
+    return this.call(routes.SET_RETURN_TERMS, { product }, options);
+  }
+
+  /**
+   * Read the return terms of a product. `undefined` if it does not exist.
+   * @param product The number of the product, or its name of up to 128 bytes, such as a SKU.
+   */
+  showReturnTerms(product: Name, options?: CallOptions): Promise<ReturnTerms | undefined> {
+    return this.read("ReturnTerms", routes.SHOW_RETURN_TERMS, { product }, options);
+  }
+
+  /**
+   * List the reservations of a product.
+   * @param product The number of the product, or its name of up to 128 bytes, such as a SKU.
+   */
+  listProductReservations(product: Name, options?: ListProductReservationsOptions): Listing<Reservation> {
+    const paging = { type: "Reservation", entries: "reservations", cursor: "cursor" };
+    return this.list(paging, routes.LIST_PRODUCT_RESERVATIONS, { product }, options);
+  }
+
+  /** List all sales. */
+  listSales(options?: CallOptions): Listing<Sale> {
+    const paging = { type: "Sale", entries: "sales", cursor: "" };
+    return this.list(paging, routes.LIST_SALES, {}, options);
+  }
+
+  /**
+   * Read a sale. `undefined` if it does not exist.
+   * @param sale The name of the sale.
+   */
+  showSale(sale: string, options?: CallOptions): Promise<Sale | undefined> {
+    return this.read("Sale", routes.SHOW_SALE, { sale }, options);
+  }
+
+  /**
+   * Create a sale, or change its settings.
+   * @param sale The name of the sale.
+   */
+  putSale(sale: string, options?: PutSaleOptions): Promise<Answer> {
+    return this.call(routes.PUT_SALE, { sale }, options);
+  }
+
+  /**
+   * Remove a sale with its keys.
+   * @param sale The name of the sale.
+   */
+  removeSale(sale: string, options?: CallOptions): Promise<Answer> {
+    return this.call(routes.REMOVE_SALE, { sale }, options);
+  }
+
+  /**
+   * Limit the units of each user over all products of a sale.
+   * @param sale The name of the sale.
+   * @param perUserLimit The most units that one user may have of all products of the sale. 0 = no
+   * limit.
+   */
+  setSaleLimit(sale: string, perUserLimit: number, options?: CallOptions): Promise<Answer> {
+    return this.call(routes.SET_SALE_LIMIT, { sale, perUserLimit }, options);
+  }
+
+  /**
+   * Open a sale now.
+   * @param sale The name of the sale.
+   */
+  openSale(sale: string, options?: CallOptions): Promise<Answer> {
+    return this.call(routes.OPEN_SALE, { sale }, options);
+  }
+
+  /**
+   * Close a sale now.
+   * @param sale The name of the sale.
+   */
+  closeSale(sale: string, options?: CallOptions): Promise<Answer> {
+    return this.call(routes.CLOSE_SALE, { sale }, options);
+  }
+
+  /**
+   * List the products of a sale.
+   * @param sale The name of the sale.
+   */
+  listSaleProducts(sale: string, options?: ListSaleProductsOptions): Listing<Product> {
+    const paging = { type: "Product", entries: "products", cursor: "from" };
+    return this.list(paging, routes.LIST_SALE_PRODUCTS, { sale }, options);
+  }
+
+  /**
+   * Add a product to a sale.
+   * @param sale The name of the sale.
+   * @param product The number of the product, or its name of up to 128 bytes, such as a SKU.
+   */
+  addSaleProduct(sale: string, product: Name, options?: CallOptions): Promise<Answer> {
+    return this.call(routes.ADD_SALE_PRODUCT, { sale, product }, options);
+  }
+
+  /**
+   * Remove a product from a sale.
+   * @param sale The name of the sale.
+   * @param product The number of the product, or its name of up to 128 bytes, such as a SKU.
+   */
+  removeSaleProduct(sale: string, product: Name, options?: CallOptions): Promise<Answer> {
+    return this.call(routes.REMOVE_SALE_PRODUCT, { sale, product }, options);
+  }
+
+  /**
+   * Add a ticket key.
+   * @param sale The name of the sale.
+   * @param key The id of a ticket key.
+   * @param secret 32 random bytes.
+   */
+  addSaleKey(sale: string, key: number, secret: string, options?: CallOptions): Promise<Answer> {
+    return this.call(routes.ADD_SALE_KEY, { sale, key, secret }, options);
+  }
+
+  /**
+   * Remove a ticket key.
+   * @param sale The name of the sale.
+   * @param key The id of a ticket key.
+   */
+  removeSaleKey(sale: string, key: number, options?: CallOptions): Promise<Answer> {
+    return this.call(routes.REMOVE_SALE_KEY, { sale, key }, options);
   }
 
   /**
    * Issue a ticket for a sale that has no line.
+   * @param sale The name of the sale.
    * @param user The number of the user, or a name of up to 128 bytes.
    */
   ticket(sale: string, user: Name, options?: TicketOptions): Promise<Answer> {
-    const route = { method: "POST", path: "/v1/sales/{sale}/tickets" };
-    return this.call(route, { sale, user }, options);
+    return this.call(routes.TICKET, { sale, user }, options);
+  }
+
+  /** List the bans in force. */
+  listBans(options?: ListBansOptions): Listing<Ban> {
+    const paging = { type: "Ban", entries: "bans", cursor: "from" };
+    return this.list(paging, routes.LIST_BANS, {}, options);
+  }
+
+  /**
+   * Ban a user, or replace the terms of the ban.
+   * @param user The number of the user, or a name of up to 128 bytes.
+   */
+  putBan(user: Name, options?: PutBanOptions): Promise<Answer> {
+    return this.call(routes.PUT_BAN, { user }, options);
+  }
+
+  /**
+   * Remove the ban of a user.
+   * @param user The number of the user, or a name of up to 128 bytes.
+   */
+  removeBan(user: Name, options?: CallOptions): Promise<Answer> {
+    return this.call(routes.REMOVE_BAN, { user }, options);
   }
 
   /**
    * Add a user to the line of a sale.
+   * @param sale The name of the sale.
    * @param user The number of the user, or a name of up to 128 bytes.
    */
   join(sale: string, user: Name, options?: JoinOptions): Promise<Answer> {
-    const route = { method: "POST", path: "/v1/sales/{sale}/line/join" };
-    return this.call(route, { sale, user }, options);
+    return this.call(routes.JOIN, { sale, user }, options);
   }
 
   /**
    * Present a place: the status is admitted, or queueing while the user waits.
+   * @param sale The name of the sale.
    * @param user The number of the user, or a name of up to 128 bytes.
    * @param place The signed proof of a join.
    */
   claim(sale: string, user: Name, place: string, options?: ClaimOptions): Promise<Answer> {
-    const route = { method: "POST", path: "/v1/sales/{sale}/line/claim" };
-    return this.call(route, { sale, user, place }, options);
+    return this.call(routes.CLAIM, { sale, user, place }, options);
   }
 
   /**
    * Give back the unused ticket of a place, or withdraw its claim.
+   * @param sale The name of the sale.
    * @param user The number of the user, or a name of up to 128 bytes.
    * @param place The signed proof of a join.
    */
-  leave(sale: string, user: Name, place: string): Promise<Answer> {
-    const route = { method: "POST", path: "/v1/sales/{sale}/line/leave" };
-    return this.call(route, { sale, user, place });
+  leave(sale: string, user: Name, place: string, options?: CallOptions): Promise<Answer> {
+    return this.call(routes.LEAVE, { sale, user, place }, options);
+  }
+
+  /**
+   * Read the public state of a line from the cache of the node. `undefined` if it does not exist.
+   * @param sale The name of the sale.
+   */
+  showLine(sale: string, options?: CallOptions): Promise<Line | undefined> {
+    return this.read("Line", routes.SHOW_LINE, { sale }, options);
+  }
+
+  /**
+   * Give a sale a line, or change the settings of its line.
+   * @param sale The name of the sale.
+   */
+  putLine(sale: string, options?: PutLineOptions): Promise<Answer> {
+    return this.call(routes.PUT_LINE, { sale }, options);
+  }
+
+  /**
+   * Remove a line with its places and tickets.
+   * @param sale The name of the sale.
+   */
+  removeLine(sale: string, options?: CallOptions): Promise<Answer> {
+    return this.call(routes.REMOVE_LINE, { sale }, options);
+  }
+
+  /**
+   * Pass the value of the announced beacon to a line.
+   * @param sale The name of the sale.
+   * @param value The value that the beacon's source has published.
+   */
+  putBeaconValue(sale: string, value: string, options?: CallOptions): Promise<Answer> {
+    return this.call(routes.PUT_BEACON_VALUE, { sale, value }, options);
+  }
+
+  /**
+   * Read a consumer group. `undefined` if it does not exist.
+   * @param group The name of the consumer group.
+   */
+  showGroup(group: string, options?: CallOptions): Promise<Group | undefined> {
+    return this.read("Group", routes.SHOW_GROUP, { group }, options);
+  }
+
+  /**
+   * Create a consumer group, unless it exists.
+   * @param group The name of the consumer group.
+   */
+  createGroup(group: string, options?: CreateGroupOptions): Promise<Group> {
+    return this.record("Group", routes.CREATE_GROUP, { group }, options);
+  }
+
+  /**
+   * Join a consumer group.
+   * @param group The name of the consumer group.
+   * @param member A number that only this process uses in the group.
+   */
+  joinGroup(group: string, member: number | bigint, options?: CallOptions): Promise<Answer> {
+    return this.call(routes.JOIN_GROUP, { group, member }, options);
+  }
+
+  /**
+   * Leave a consumer group.
+   * @param group The name of the consumer group.
+   * @param member A number that only this process uses in the group.
+   */
+  leaveGroup(group: string, member: number | bigint, options?: CallOptions): Promise<Answer> {
+    return this.call(routes.LEAVE_GROUP, { group, member }, options);
+  }
+
+  /**
+   * Wait for the first events that are not acknowledged.
+   * @param group The name of the consumer group.
+   * @param member A number that only this process uses in the group.
+   */
+  poll(group: string, member: number | bigint, options?: PollOptions): Promise<EventBatch> {
+    return this.record("EventBatch", routes.POLL, { group, member }, options);
+  }
+
+  /**
+   * Acknowledge a batch.
+   * @param group The name of the consumer group.
+   * @param receipt Identifies a batch.
+   */
+  ack(group: string, receipt: string, options?: AckOptions): Promise<Answer> {
+    return this.call(routes.ACK, { group, receipt }, options);
+  }
+
+  /**
+   * Report that an event could not be processed.
+   * @param group The name of the consumer group.
+   * @param receipt Identifies a batch.
+   * @param sequence The sequence of the event.
+   */
+  nak(group: string, receipt: string, sequence: number | bigint, options?: NakOptions): Promise<Answer> {
+    return this.call(routes.NAK, { group, receipt, sequence }, options);
+  }
+
+  /**
+   * Create a pool, unless it exists.
+   * @param group The name of the consumer group.
+   */
+  createPool(group: string, options?: CreatePoolOptions): Promise<Answer> {
+    return this.call(routes.CREATE_POOL, { group }, options);
+  }
+
+  /**
+   * Wait for the next events of a pool.
+   * @param group The name of the consumer group.
+   * @param worker The name of the worker, such as that of its host.
+   */
+  takeEvents(group: string, worker: string, options?: TakeEventsOptions): Promise<TakenEvents> {
+    return this.record("TakenEvents", routes.TAKE_EVENTS, { group, worker }, options);
+  }
+
+  /**
+   * Acknowledge single events of a pool.
+   * @param group The name of the consumer group.
+   * @param sequences The sequences of the events.
+   */
+  ackEvents(group: string, sequences: readonly (number | bigint)[], options?: CallOptions): Promise<Answer> {
+    return this.call(routes.ACK_EVENTS, { group, sequences }, options);
   }
 }

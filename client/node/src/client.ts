@@ -1,8 +1,10 @@
 import { Calls } from "./calls.js";
 import { type ClientOptions, Cluster } from "./cluster.js";
 import { type ConsumeOptions, Consumer } from "./consumer.js";
-import { UnavailableError } from "./errors.js";
+import { RejectedError, UnavailableError } from "./errors.js";
+import { type Listing, Pages, type Paging } from "./listing.js";
 import { call } from "./outcome.js";
+import { convert, type Reply } from "./reply.js";
 import type { Fields, Route } from "./request.js";
 import type { Answer, Event } from "./types.js";
 
@@ -10,6 +12,7 @@ import type { Answer, Event } from "./types.js";
  * The client of a cluster. Share one in your process; it connects at the first call.
  *
  * A refusal is an `Answer`, so always check `ok`. A call without an answer throws a `SluiceError`.
+ * A call that returns a record or a list throws a `RejectedError` if it is refused.
  */
 export class Client extends Calls {
   readonly #cluster: Cluster;
@@ -44,9 +47,34 @@ export class Client extends Calls {
     this.#cluster.close();
   }
 
-  protected override async call(route: Route, fields: Fields, options: object = {}): Promise<Answer> {
+  protected override async call(route: Route, fields: Fields, options?: object): Promise<Answer> {
+    return (await this.#call(route, fields, options)).answer;
+  }
+
+  protected override async record<T>(type: string, route: Route, fields: Fields, options?: object) {
+    return convert(type, documentOf(await this.#call(route, fields, options))) as T;
+  }
+
+  protected override async read<T>(type: string, route: Route, fields: Fields, options?: object) {
+    const reply = await this.#call(route, fields, options);
+    return reply.code === 404 ? undefined : (convert(type, documentOf(reply)) as T);
+  }
+
+  protected override list<T>(paging: Paging, route: Route, fields: Fields, options?: object): Listing<T> {
+    const { pageSize, ...others } = (options ?? {}) as Fields;
+    return new Pages(paging, async (position) =>
+      documentOf(await this.#call(route, fields, { ...others, limit: pageSize, ...position })),
+    );
+  }
+
+  #call(route: Route, fields: Fields, options: object = {}): Promise<Reply> {
     if (typeof options !== "object") throw new TypeError("the options must be an object");
     if (this.#cluster.isClosed) throw new UnavailableError("the client is closed");
-    return call(this.#cluster, route, { ...options, ...fields });
+    return call(this.#cluster, route, fields, (options ?? {}) as Fields);
   }
+}
+
+function documentOf({ answer, document }: Reply): Fields {
+  if (!answer.ok) throw new RejectedError(answer);
+  return document;
 }

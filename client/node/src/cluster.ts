@@ -1,13 +1,18 @@
 import { readFileSync } from "node:fs";
 import { setTimeout as sleep } from "node:timers/promises";
 
-import { Endpoint, type Failure } from "./endpoint.js";
+import { Endpoint } from "./endpoint.js";
 import { OutcomeUnknownError, UnavailableError } from "./errors.js";
+import { IdOrder } from "./id_order.js";
 import { Ids } from "./ids.js";
-import type { Reply } from "./reply.js";
-import type { Request } from "./request.js";
-import { Turns } from "./turns.js";
+import { Attempt, Lane } from "./lane.js";
+import { Nodes } from "./nodes.js";
+import type { Failure, Reply } from "./reply.js";
+import { duration, type LaneName, Request } from "./request.js";
+import { NAK, SHOW_RESERVATION } from "./routes.js";
+import { ofActiveSpan } from "./trace.js";
 import { STATUSES } from "./types.js";
+import { type Terms, Turn } from "./waiting.js";
 
 /** The first and the longest pause after all nodes have failed. */
 const PAUSE_MS = 25;
@@ -15,7 +20,8 @@ const PAUSE_MS_MAX = 500;
 /** Calls still fail for this long after the nodes are back. */
 const PROBE_PAUSE_MS = 200;
 /** A cheap request that needs a leader. */
-const PROBE: Request = { method: "GET", path: "/v1/reservations/probe", id: "", body: "" };
+const PROBE = new Request({ ...SHOW_RESERVATION, lane: "probe" }, { id: "probe" });
+const KNOWN_STATUSES = new Set<string>(STATUSES);
 
 export interface ClientOptions {
   /** The token of an account. */
@@ -28,96 +34,120 @@ export interface ClientOptions {
   attemptTimeoutMs?: number | undefined;
   /** The further time for finding out what an unanswered call has done. Default: 5,000. */
   resolveTimeoutMs?: number | undefined;
+  /** How many calls of one kind may wait. Further ones are unavailable. Default: 100,000. */
+  callsMax?: number | undefined;
+  /** Returns the `traceparent` of a call. Default: that of the active span of OpenTelemetry. */
+  trace?: (() => string | undefined) | undefined;
 }
 
 /** Sends a request to one node after the other, and knows whether any of them answers. */
 export class Cluster {
   readonly ids = new Ids();
-  readonly turns = new Turns();
+  readonly idOrder = new IdOrder();
+  readonly lanes: Record<LaneName, Lane>;
   readonly timeoutMs: number;
   readonly resolveTimeoutMs: number;
+  readonly callsMax: number;
+  readonly trace: () => string | undefined;
   isClosed = false;
-  readonly #attemptTimeoutMs: number;
-  readonly #endpoints: Endpoint[];
-  #current: number;
-  /** Exists from a call that has run out of time until the next answer. */
-  #outage: { cause?: string } | undefined;
+  readonly #nodes: Nodes;
 
-  constructor(nodes: readonly string[], options: ClientOptions) {
+  constructor(urls: readonly string[], options: ClientOptions) {
     const token = options.token?.trim();
     if (token && /[^!-~]/.test(token)) throw new TypeError("the token has an invalid character");
     const ca = options.caFile === undefined ? undefined : readFileSync(options.caFile, "utf8");
     if (ca?.includes("CERTIFICATE-----") === false) {
       throw new TypeError(`${options.caFile} contains no PEM certificate`);
     }
-    this.#endpoints = nodes.map((node) => new Endpoint(node.trim(), token, ca));
-    const secure = nodes.filter((node) => node.includes("https://")).length;
-    if ((ca || secure > 0) && secure < nodes.length) {
+    const endpoints = urls.map((url) => new Endpoint(url.trim(), token, ca));
+    const secure = urls.filter((url) => url.includes("https://")).length;
+    if ((ca || secure > 0) && secure < urls.length) {
       throw new TypeError("with caFile or an https:// node, each URL needs https://");
     }
-    this.#current = Math.floor(Math.random() * nodes.length);
     this.timeoutMs = duration("timeoutMs", options.timeoutMs ?? 5000);
-    this.#attemptTimeoutMs = duration("attemptTimeoutMs", options.attemptTimeoutMs ?? 2500);
+    const attemptTimeoutMs = duration("attemptTimeoutMs", options.attemptTimeoutMs ?? 2500);
     this.resolveTimeoutMs = duration("resolveTimeoutMs", options.resolveTimeoutMs ?? 5000);
+    this.callsMax = options.callsMax ?? 100_000;
+    if (!(this.callsMax >= 1)) throw new RangeError("callsMax must be at least 1");
+    this.trace = options.trace ?? ofActiveSpan;
+    const nodes = (this.#nodes = new Nodes(endpoints, this.timeoutMs, attemptTimeoutMs));
+    this.lanes = {
+      take: new Lane(nodes, true),
+      settle: new Lane(nodes, true),
+      ask: new Lane(nodes, true),
+      alone: new Lane(nodes, false),
+      wait: new Lane(nodes, false),
+      probe: new Lane(nodes, false),
+    };
   }
 
   failFast({ id }: Request): void {
-    if (this.#outage?.cause) throw unavailable(this.#outage.cause, id);
+    const cause = this.#nodes.outage?.cause;
+    if (cause) throw unavailable(`no node answers: ${cause}`, id);
   }
 
-  /** `inDoubt` says that an earlier copy of the request may have arrived, or may still arrive. */
-  async retry(request: Request, ms: number, inDoubt = false): Promise<Reply & { inDoubt: boolean }> {
-    const deadline = performance.now() + ms + (request.waitMs ?? 0);
-    const left = () => Math.max(deadline - performance.now(), 0);
-    let cause = "no time is left";
-    for (let attempts = 1, pauseMs = PAUSE_MS; left() > 0; attempts++) {
-      const result = await this.once(request, left());
-      if ("cause" in result) {
-        // An attempt that the deadline has cut short says less than the one before it.
-        if (attempts === 1 || left() > PAUSE_MS) cause = result.cause;
-        inDoubt ||= result.wasSent;
-        if (attempts % this.#endpoints.length !== 0) continue;
-      } else if (!STATUSES.includes(result.answer.status)) {
-        throw new OutcomeUnknownError(`the status ${result.answer.status} is unknown`, request.id);
-      } else if (result.code === 429 && inDoubt) {
-        cause = `a retry was ${result.answer.status}`;
-      } else {
-        return { ...result, inDoubt };
+  attempt(request: Request, terms: Terms, isFirst = false): Promise<Reply | Failure> {
+    return this.lanes[request.route.lane].send(new Attempt(request, terms, isFirst));
+  }
+
+  /** Goes on after the result of a first attempt, until the request has a reply. */
+  async retry(request: Request, terms: Terms, result: Reply | Failure, inDoubt = false): Promise<Reply> {
+    const left = () => terms.deadline - performance.now();
+    let cause: string | undefined;
+    for (let attempts = 1, pauseMs = PAUSE_MS; ; attempts++) {
+      if ("answer" in result) {
+        const { status, serverTimeMs, retryAfterMs } = result.answer;
+        if (serverTimeMs) this.ids.correct(serverTimeMs);
+        if (!KNOWN_STATUSES.has(status)) {
+          throw new OutcomeUnknownError(`the status ${status} is unknown`, request.id);
+        }
+        // "Later" says nothing about the earlier attempt.
+        if (!inDoubt || result.code !== 429) return { ...result, inDoubt };
+        result = { cause: `a retry was ${status}`, wasSent: true, retryAfterMs };
       }
-      const { retryAfterMs = 0 } = "cause" in result ? result : result.answer;
-      const waitMs = Math.max((pauseMs * (1 + Math.random())) / 2, retryAfterMs);
-      if (waitMs >= left()) break;
-      await sleep(waitMs);
-      pauseMs = Math.min(2 * pauseMs, PAUSE_MS_MAX);
+      inDoubt ||= result.wasSent;
+      if (result.isLocal || terms.signal?.aborted) break;
+      // An attempt that the deadline has cut short says less than the one before it.
+      if (attempts === 1 || left() > PAUSE_MS) cause = result.cause;
+      // Each copy of a nak would count as a failed delivery.
+      if (left() <= 0 || (inDoubt && request.route === NAK)) break;
+      if (attempts % this.#nodes.endpoints.length === 0) {
+        const waitMs = Math.max((pauseMs * (1 + Math.random())) / 2, result.retryAfterMs ?? 0);
+        if (waitMs >= left()) break;
+        await new Turn({ ...terms, deadline: performance.now() + waitMs }).result;
+        pauseMs = Math.min(2 * pauseMs, PAUSE_MS_MAX);
+      }
+      result = await this.attempt(request, terms);
     }
-    if (!this.#outage) void this.#watch();
+    if (terms.signal?.aborted) cause = "the call was aborted";
+    // A call that has only waited in the client knows nothing about the nodes.
+    else if (cause === undefined) cause = result.cause;
+    else if (!this.#nodes.outage) void this.#watch();
     throw inDoubt ? new OutcomeUnknownError(cause, request.id) : unavailable(cause, request.id);
   }
 
-  async once(request: Request, ms = Infinity, node = this.#current): Promise<Reply | Failure> {
-    const timeoutMs = Math.min(ms, this.#attemptTimeoutMs + (request.waitMs ?? 0));
-    const result = await this.#endpoints[node]!.send(request, timeoutMs);
-    if ("answer" in result) {
-      this.#outage = undefined;
-      if (result.answer.serverTimeMs) this.ids.correct(result.answer.serverTimeMs);
-    } else if (this.#current === node) {
-      this.#current = (node + 1) % this.#endpoints.length;
-    }
-    return result;
+  once(request: Request, node?: number): Promise<Reply | Failure> {
+    const attempt = new Attempt(request, termsOf(this.#nodes.attemptTimeoutMs), false);
+    attempt.node = node;
+    return this.lanes[request.route.lane].send(attempt);
   }
 
   close(): void {
     this.isClosed = true;
-    for (const endpoint of this.#endpoints) endpoint.close();
+    for (const endpoint of this.#nodes.endpoints) endpoint.close();
   }
 
   /** Probes the nodes until one answers. Calls fail fast once each of them has failed. */
   async #watch(): Promise<void> {
-    const outage: { cause?: string } = (this.#outage = {});
-    const [first, count] = [this.#current, this.#endpoints.length];
-    for (let probes = 0; this.#outage === outage && !this.isClosed; ) {
-      const result = await this.once(PROBE, Infinity, (first + probes) % count);
-      if ("cause" in result && ++probes % count === 0) {
+    const nodes = this.#nodes;
+    const outage: { cause?: string } = (nodes.outage = {});
+    const [first, count] = [nodes.preferred, nodes.endpoints.length];
+    for (let probes = 0; nodes.outage === outage && !this.isClosed; ) {
+      const node = (first + probes) % count;
+      const result = await this.once(PROBE, node);
+      if ("answer" in result) {
+        nodes.preferred = node;
+      } else if (!result.isLocal && ++probes % count === 0) {
         outage.cause = result.cause;
         await sleep(PROBE_PAUSE_MS, undefined, { ref: false });
       }
@@ -125,11 +155,10 @@ export class Cluster {
   }
 }
 
-function unavailable(cause: string, id: string): UnavailableError {
-  return new UnavailableError(`no node answers, and nothing was sent: ${cause}`, id);
+export function termsOf(timeoutMs: number, signal?: AbortSignal, waitMs = 0): Terms {
+  return { deadline: performance.now() + timeoutMs + waitMs, timeoutMs, signal };
 }
 
-function duration(name: string, ms: number): number {
-  if (Number.isFinite(ms) && ms > 0 && ms <= 86_400_000) return ms;
-  throw new RangeError(`${name} must be a positive number, and at most a day`);
+export function unavailable(cause: string, id: string): UnavailableError {
+  return new UnavailableError(`nothing was done: ${cause}`, id);
 }

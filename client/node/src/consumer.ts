@@ -4,14 +4,12 @@ import { setTimeout as sleep } from "node:timers/promises";
 import type { Cluster } from "./cluster.js";
 import { GapError, OutcomeUnknownError, RejectedError, UnavailableError } from "./errors.js";
 import { call } from "./outcome.js";
-import type { Batch } from "./reply.js";
-import { encode, type Fields, type Route } from "./request.js";
-import type { Answer, Event } from "./types.js";
+import { convert, type Reply } from "./reply.js";
+import { type Fields, Request, type Route } from "./request.js";
+import { ACK, LEAVE_GROUP, NAK, POLL } from "./routes.js";
+import type { Answer, Event, EventBatch } from "./types.js";
 
-const LEAVE: Route = { method: "DELETE", path: "/v1/groups/{group}/members/{member}" };
-const POLL: Route = { method: "POST", path: `${LEAVE.path}/poll?wait_ms=1000`, waitMs: 1000 };
-const ACK: Route = { method: "POST", path: "/v1/groups/{group}/ack" };
-const NAK: Route = { method: "POST", path: "/v1/groups/{group}/nak" };
+const POLL_WAIT_MS = 1000;
 /** Must be well below the session timeout of the group. */
 const HEARTBEAT_MS = 500;
 const PAUSE_MS = 200;
@@ -47,8 +45,9 @@ export class Consumer {
     try {
       let idleReceipt: string | undefined;
       while (!this.#stops()) {
-        const batch = (await this.#insist(POLL, { member })) as Batch | undefined;
-        if (!batch?.ok) continue;
+        const reply = await this.#insist(POLL, { member, waitMs: POLL_WAIT_MS });
+        if (!reply?.answer.ok) continue;
+        const batch = convert("EventBatch", reply.document) as unknown as EventBatch;
         const isIdle = batch.status === "done" && batch.events.length === 0;
         // An idle group need not write the same acknowledgement each second.
         if (!isIdle || batch.receipt !== idleReceipt) await this.#process(batch);
@@ -56,15 +55,15 @@ export class Consumer {
       }
     } finally {
       this.#hasEnded = true;
-      await this.#once(LEAVE, { member });
+      await this.#once(LEAVE_GROUP, { member });
     }
   }
 
-  async #process({ status, receipt, events, gapFrom, gapTo }: Batch): Promise<void> {
+  async #process({ status, receipt, events, gapFrom, gapTo }: EventBatch): Promise<void> {
     const progress = (this.#progress = { receipt, upto: 0n });
     if (status === "gap") {
-      if (!this.options.onGap) throw new GapError(BigInt(gapFrom), BigInt(gapTo));
-      await this.options.onGap(BigInt(gapFrom), BigInt(gapTo));
+      if (!this.options.onGap) throw new GapError(gapFrom!, gapTo!);
+      await this.options.onGap(gapFrom!, gapTo!);
     }
     for (const event of events) {
       const { sequence } = event;
@@ -101,13 +100,13 @@ export class Consumer {
   }
 
   /** Sends a request until it has an answer, or until the loop stops. */
-  async #insist(route: Route, fields: Fields): Promise<Answer | undefined> {
+  async #insist(route: Route, fields: Fields): Promise<Reply | undefined> {
     let nextWarning = 0;
     do {
       try {
-        const answer = await call(this.cluster, route, { group: this.group, ...fields });
-        if (answer.status === "unknown_group") throw new RejectedError(answer);
-        return answer;
+        const reply = await call(this.cluster, route, { group: this.group, ...fields });
+        if (reply.answer.status === "unknown_group") throw new RejectedError(reply.answer);
+        return reply;
       } catch (error) {
         if (!(error instanceof UnavailableError || error instanceof OutcomeUnknownError)) throw error;
         if (performance.now() >= nextWarning) {
@@ -121,7 +120,7 @@ export class Consumer {
   }
 
   async #once(route: Route, fields: Fields): Promise<Answer | undefined> {
-    const result = await this.cluster.once(encode(route, { group: this.group, ...fields }));
+    const result = await this.cluster.once(new Request(route, { group: this.group, ...fields }));
     return "answer" in result ? result.answer : undefined;
   }
 

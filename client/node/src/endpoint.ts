@@ -1,28 +1,24 @@
-import * as http from "node:http";
-import * as https from "node:https";
+import { createSecureContext, type SecureContext } from "node:tls";
 
-import { decode, type Reply } from "./reply.js";
-import { idempotencyKey, type Request } from "./request.js";
+import { Connection } from "./connection.js";
+import type { Response } from "./http.js";
+import { decode, type Failure, type Reply } from "./reply.js";
+import { type Fields, idempotencyKey, type LaneName, type Request } from "./request.js";
 
-/** Shorter than the idle timeouts of a node and of usual load balancers. */
-const IDLE_MS = 30_000;
-/** Far more than a batch of events. */
-const BODY_LENGTH_MAX = 16 << 20;
+/** After this time, a node that has refused a batch may have been upgraded. */
+const WITHOUT_BATCHES_MS = 60_000;
+/** With these codes, a node refuses all calls of a batch, and not the batch. */
+const REFUSALS_OF_CALLS: unknown[] = ["unauthenticated", "forbidden"];
 
-/** An attempt without an answer. */
-export interface Failure {
-  readonly cause: string;
-  /** False only if the node cannot have received the request. */
-  readonly wasSent: boolean;
-  readonly retryAfterMs?: number;
-}
-
-/** The HTTP port of one node. It does not use `fetch`, which hides whether a request was sent. */
+/** The HTTP port of one node: its connections, the texts that carry calls to it, and their results. */
 export class Endpoint {
   readonly #url: URL;
-  readonly #transport: typeof http | typeof https;
-  readonly #agent: http.Agent;
-  readonly #token: string | undefined;
+  readonly #trusted: SecureContext | undefined;
+  readonly #prefix: string;
+  readonly #head: string;
+  readonly #idle: Connection[] = [];
+  #batchesFrom = 0;
+  #isClosed = false;
 
   constructor(address: string, token: string | undefined, ca: string | undefined) {
     // The message omits the address, which may contain a secret.
@@ -30,64 +26,83 @@ export class Endpoint {
       throw new TypeError("each node needs the URL of its HTTP port, such as http://127.0.0.1:7380");
     }
     this.#url = new URL(address);
-    this.#transport = this.#url.protocol === "https:" ? https : http;
-    const options = { keepAlive: true, timeout: IDLE_MS, ca };
-    this.#agent = new this.#transport.Agent(options);
-    this.#token = token;
+    this.#trusted = this.#url.protocol === "https:" ? createSecureContext({ ca }) : undefined;
+    this.#prefix = this.#url.pathname.replace(/(\/v1)?\/?$/, "");
+    const login = token ? `authorization: Bearer ${token}\r\n` : "";
+    this.#head = ` HTTP/1.1\r\nhost: ${this.#url.host}\r\n${login}`;
   }
 
-  send(request: Request, timeoutMs: number): Promise<Reply | Failure> {
-    return new Promise((resolve) => {
-      const outgoing = this.#open(request);
-      let wasSent = false;
-      const fail = (cause: string, retryAfterMs?: number) => {
-        clearTimeout(timer);
-        outgoing.destroy();
-        resolve({ cause: `${this.#url.origin}: ${cause}`, wasSent, retryAfterMs });
-      };
-      const timer = setTimeout(() => fail("no answer in time"), Math.max(timeoutMs, 1));
-      outgoing.on("error", (error: NodeJS.ErrnoException) => fail(error.message || `${error.code}`));
-      outgoing.on("socket", (socket) => {
-        const connected = this.#transport === https ? "secureConnect" : "connect";
-        if (socket.connecting) socket.once(connected, () => (wasSent = true));
-        else wasSent = true;
-      });
-      outgoing.on("response", (incoming) => {
-        let body = "";
-        incoming.on("error", (error) => fail(error.message));
-        incoming.setEncoding("utf8").on("data", (part: string) => {
-          body += part;
-          if (body.length > BODY_LENGTH_MAX) fail("the response is too long");
-        });
-        incoming.on("end", () => {
-          const reply = decode(incoming.statusCode ?? 0, body, request.id);
-          if (!reply) return fail(`HTTP ${incoming.statusCode} without an answer of Sluice`);
-          if (reply.code >= 500) return fail(`${reply.answer.detail}`, reply.answer.retryAfterMs);
-          clearTimeout(timer);
-          resolve(reply);
-        });
-      });
-      outgoing.end(request.body);
-    });
+  get origin(): string {
+    return this.#url.origin;
+  }
+
+  takesBatches(): boolean {
+    return this.#batchesFrom === 0 || this.#batchesFrom <= performance.now();
+  }
+
+  /** Returns an idle connection, or one that is still opening. Pass it to `giveBack`. */
+  connection(): Connection {
+    for (let idle; (idle = this.#idle.pop()); ) {
+      if (idle.isUsable()) return idle;
+      idle.fail("it is idle");
+    }
+    return new Connection(this.#url, this.#trusted);
+  }
+
+  giveBack(connection: Connection): void {
+    if (connection.isUsable() && !this.#isClosed) this.#idle.push(connection);
+    else connection.fail("it is not needed");
   }
 
   /** Closes each connection as soon as it is idle. */
   close(): void {
-    this.#agent.maxFreeSockets = 0;
-    for (const socket of Object.values(this.#agent.freeSockets).flat()) socket?.destroy();
+    this.#isClosed = true;
+    for (const connection of this.#idle.splice(0)) connection.fail("the client is closed");
   }
 
-  #open({ method, path, body, id, takesId }: Request): http.ClientRequest {
-    return this.#transport.request(this.#url, {
-      agent: this.#agent,
-      method,
-      path: this.#url.pathname.replace(/(\/v1)?\/?$/, "") + path,
-      headers: {
-        "content-type": "application/json",
-        "content-length": Buffer.byteLength(body),
-        ...(this.#token && { authorization: `Bearer ${this.#token}` }),
-        ...(takesId && { "idempotency-key": idempotencyKey(id) }),
-      },
-    });
+  encodeAlone({ route, path, body, id, trace }: Request): string {
+    const key = route.takesId ? `idempotency-key: ${idempotencyKey(id)}\r\n` : "";
+    const headers = trace ? `${key}traceparent: ${trace}\r\n` : key;
+    const hasBody = route.method !== "GET" && route.method !== "DELETE";
+    return this.#encode(route.method, path, headers, hasBody ? `{${body.slice(1)}}` : "");
+  }
+
+  /** With the lane, a load balancer can spare confirms from its rate limit. */
+  encodeBatch(lane: LaneName, calls: readonly string[]): string {
+    return this.#encode("POST", "/v1/batch", `sluice-lane: ${lane}\r\n`, `{"calls":[${calls.join(",")}]}`);
+  }
+
+  /** Returns nothing if the node knows no batches, and so has done nothing. */
+  decode({ code, body }: Response, requests: readonly Request[]): (Reply | Failure)[] | undefined {
+    const document = parse(body);
+    if (requests.length > 1 && code === 200) {
+      const answers: unknown = document?.answers;
+      const isComplete = Array.isArray(answers) && answers.length === requests.length;
+      return requests.map((request, index) => {
+        const answer = isComplete ? (answers[index] as Fields | null) : null;
+        // The `status` of a problem is its HTTP status.
+        return decode(typeof answer?.status === "number" ? answer.status : 200, answer, request);
+      });
+    }
+    const isRefused = code >= 400 && code < 500 && code !== 429;
+    if (requests.length > 1 && isRefused && !REFUSALS_OF_CALLS.includes(document?.code)) {
+      this.#batchesFrom = performance.now() + WITHOUT_BATCHES_MS;
+      if (document?.code === "invalid") return undefined;
+      return requests.map(() => ({ cause: `a proxy has answered a batch with HTTP ${code}`, wasSent: true }));
+    }
+    return requests.map((request) => decode(code, document, request));
+  }
+
+  #encode(method: string, path: string, headers: string, body: string): string {
+    if (body) headers += `content-type: application/json\r\ncontent-length: ${Buffer.byteLength(body)}\r\n`;
+    return `${method} ${this.#prefix}${path}${this.#head}${headers}\r\n${body}`;
+  }
+}
+
+function parse(body: string): Fields | null {
+  try {
+    return JSON.parse(body) as Fields | null;
+  } catch {
+    return null;
   }
 }

@@ -13,7 +13,7 @@ export class SluiceError extends Error {
   }
 }
 
-/** No node has answered, and this call has done nothing. */
+/** This call has done nothing. Try again later. */
 export class UnavailableError extends SluiceError {
   override name = "UnavailableError";
 }

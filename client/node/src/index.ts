@@ -3,5 +3,30 @@ export { Client } from "./client.js";
 export type { ClientOptions } from "./cluster.js";
 export type { ConsumeOptions } from "./consumer.js";
 export * from "./errors.js";
-export type { Item, Name } from "./request.js";
-export type { Answer, Event, EventKind, FailedItem, Status } from "./types.js";
+export type { Listing } from "./listing.js";
+export type { CallOptions, Item, Name } from "./request.js";
+export type {
+  Announcement,
+  Answer,
+  Availability,
+  Ban,
+  Beacon,
+  Draw,
+  Event,
+  EventBatch,
+  EventKind,
+  FailedItem,
+  Group,
+  Line,
+  LineTier,
+  Order,
+  OrderItem,
+  Product,
+  Rate,
+  Reservation,
+  ReturnTerms,
+  Sale,
+  SaleKey,
+  Status,
+  TakenEvents,
+} from "./types.js";

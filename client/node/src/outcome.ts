@@ -1,80 +1,117 @@
 // Leads a call to an outcome that stays true, whatever copies of its request are on their way.
 
-import type { Cluster } from "./cluster.js";
+import { type Cluster, termsOf, unavailable } from "./cluster.js";
 import { AbortedError, OutcomeUnknownError, RejectedError } from "./errors.js";
+import { keyOf } from "./id_order.js";
 import { idOfTicket } from "./ids.js";
-import { encode, type Fields, type Request, type Route } from "./request.js";
-import type { Answer, Status } from "./types.js";
+import type { Failure, Reply } from "./reply.js";
+import { type CallOptions, duration, type Fields, Request, type Route } from "./request.js";
+import { RESOLVE } from "./routes.js";
+import { checked } from "./trace.js";
+import { STATUSES, type Status } from "./types.js";
+import type { Terms } from "./waiting.js";
 
-const RESOLVE: Route = { method: "POST", path: "/v1/reservations/{id}/resolve" };
 /** These say nothing about an earlier copy of the request. */
 const DENIED: Status[] = ["unauthenticated", "forbidden", "full"];
 const BAD: Status[] = ["invalid", "too_old", "maybe_forgotten"];
+/** A first attempt with one of these has the outcome. */
+const OUTCOMES = new Set(STATUSES.filter((it) => !DENIED.includes(it) && !BAD.includes(it)));
 /** After these answers to a resolve, no copy has taken units or can take any. */
 const EMPTY: Status[] = ["tombstone", "refused", ...BAD];
 const DONE: Status[] = ["reserved", "confirmed", "done"];
 
-export async function call(cluster: Cluster, route: Route, fields: Fields): Promise<Answer> {
-  const request = encode(route, fields);
+/** Admits a call, lets it wait for the earlier calls for its id, and makes it. */
+export async function call(
+  cluster: Cluster,
+  route: Route,
+  fields: Fields,
+  options: CallOptions & Fields = {},
+): Promise<Reply> {
+  const request = new Request(route, fields, options);
+  request.trace = checked(options.traceparent ?? cluster.trace());
+  const timeoutMs = duration("timeoutMs", options.timeoutMs ?? cluster.timeoutMs);
+  const terms = termsOf(timeoutMs, options.signal, request.waitMs);
+  if (route.takesId && !request.id && options.ticket) request.id = idOfTicket(options.ticket) ?? "";
+  // Nobody else knows an id of the client yet.
+  const key = keyOf("order" in fields ? String(fields.order) : request.id);
+  const isOwnId = route.takesId && !request.id;
+  if (isOwnId) request.id = cluster.ids.next();
   cluster.failFast(request);
-  return cluster.turns.run(cluster.timeoutMs, () => execute(cluster, route, request, fields.ticket));
-}
-
-async function execute(cluster: Cluster, route: Route, request: Request, ticket: unknown) {
-  let answer: Answer;
-  if (route.takesId) {
-    const id = request.id || idOfTicket(ticket);
-    const run = () => decide(cluster, { ...request, id: id ?? cluster.ids.next() }, !id);
-    answer = await run();
-    // Such an answer has corrected the clock.
-    if (!id && (answer.status === "too_old" || answer.field === "id_time_ms")) answer = await run();
-  } else {
-    answer = await repeat(cluster, request);
+  const lane = cluster.lanes[route.lane];
+  if (terms.signal?.aborted) throw unavailable("the call was aborted", request.id);
+  if (lane.calls >= cluster.callsMax) {
+    throw unavailable(`${lane.calls} calls already wait, see callsMax`, request.id);
   }
-  if (DENIED.includes(answer.status) || BAD.includes(answer.status)) throw new RejectedError(answer);
-  return route.path === RESOLVE.path ? resolved(answer, answer.status) : answer;
-}
-
-/** Sends a request that sets a state. No resolve could stop its copies. */
-async function repeat(cluster: Cluster, request: Request): Promise<Answer> {
-  cluster.failFast(request);
-  return ask(cluster, request, cluster.timeoutMs, false);
-}
-
-async function decide(cluster: Cluster, request: Request, isOwnId: boolean): Promise<Answer> {
-  cluster.failFast(request);
-  let refusal: Answer | undefined;
+  const turn = key ? cluster.idOrder.enter(key, terms) : undefined;
+  lane.calls++;
+  const hasTurn = !turn || (await turn);
   try {
-    const { answer, inDoubt } = await cluster.retry(request, cluster.timeoutMs);
-    if (!inDoubt || answer.ok || answer.status === "invalid") return answer;
+    if (!hasTurn) throw unavailable("an earlier call for this id has not ended", request.id);
+    const first = await cluster.attempt(request, terms, true);
+    const isOutcome = "answer" in first && OUTCOMES.has(first.answer.status);
+    const reply = isOutcome ? first : await finish(cluster, request, terms, first, isOwnId);
+    return route === RESOLVE ? resolved(reply, reply.answer.status) : reply;
+  } finally {
+    lane.calls--;
+    if (key && hasTurn) cluster.idOrder.leave(key);
+  }
+}
+
+async function finish(cluster: Cluster, request: Request, terms: Terms, first: Reply | Failure, isOwnId: boolean) {
+  let reply: Reply;
+  if (request.route.takesId) {
+    reply = await decide(cluster, request, terms, first, isOwnId);
+    // Such an answer has corrected the clock.
+    if (isOwnId && (reply.answer.status === "too_old" || reply.answer.field === "id_time_ms")) {
+      request.id = cluster.ids.next();
+      const again = termsOf(terms.timeoutMs, terms.signal);
+      reply = await decide(cluster, request, again, await cluster.attempt(request, again), isOwnId);
+    }
+  } else {
+    // Such a request sets a state. No resolve could stop its copies.
+    reply = unlessDenied(await cluster.retry(request, terms, first));
+  }
+  const { answer } = reply;
+  if (DENIED.includes(answer.status) || BAD.includes(answer.status)) throw new RejectedError(answer);
+  return reply;
+}
+
+async function decide(cluster: Cluster, request: Request, terms: Terms, first: Reply | Failure, isOwnId: boolean) {
+  let refusal: Reply | undefined;
+  try {
+    const reply = await cluster.retry(request, terms, first);
+    if (!reply.inDoubt || reply.answer.ok || reply.answer.status === "invalid") return reply;
     // A leader that crashes forgets its refusals, and the next one would accept the lost copy.
-    refusal = answer;
+    refusal = reply;
   } catch (error) {
     if (!(error instanceof OutcomeUnknownError)) throw error;
   }
   const { id } = request;
-  const deadline = performance.now() + cluster.resolveTimeoutMs;
-  const found = await ask(cluster, encode(RESOLVE, { id }), cluster.resolveTimeoutMs, true);
-  if (!EMPTY.includes(found.status)) {
-    if (isOwnId) return resolved(found, found.status);
-    // The outcome may be that of another order with this id. The server compares the two.
-    return ask(cluster, request, deadline - performance.now(), true);
+  const further = termsOf(cluster.resolveTimeoutMs, terms.signal);
+  const found = await askInDoubt(cluster, new Request(RESOLVE, { id }), further);
+  const { status } = found.answer;
+  if (!EMPTY.includes(status)) {
+    // The caller's id may belong to another order. The server compares the two.
+    return isOwnId ? resolved(found, status) : askInDoubt(cluster, request, further);
   }
   if (refusal) return refusal;
-  if (found.status === "tombstone" || (isOwnId && found.status === "too_old")) {
+  if (status === "tombstone" || (isOwnId && status === "too_old")) {
     throw new AbortedError(`no answer in time; ${id} has taken nothing: use a new id`, id);
   }
-  return resolved(found, (found.refusal as Status | undefined) ?? found.status);
+  return resolved(found, (found.answer.refusal as Status | undefined) ?? status);
 }
 
-async function ask(cluster: Cluster, request: Request, ms: number, wasSent: boolean): Promise<Answer> {
-  const { answer, inDoubt } = await cluster.retry(request, ms, wasSent);
-  if (inDoubt && DENIED.includes(answer.status)) {
-    throw new OutcomeUnknownError(`a retry was ${answer.status}`, request.id);
-  }
-  return answer;
+async function askInDoubt(cluster: Cluster, request: Request, terms: Terms): Promise<Reply> {
+  return unlessDenied(await cluster.retry(request, terms, await cluster.attempt(request, terms), true));
 }
 
-function resolved(answer: Answer, status: Status): Answer {
-  return Object.assign(answer, { status, ok: DONE.includes(status) });
+function unlessDenied(reply: Reply): Reply {
+  const { status, id } = reply.answer;
+  if (reply.inDoubt && DENIED.includes(status)) throw new OutcomeUnknownError(`a retry was ${status}`, id);
+  return reply;
+}
+
+function resolved(reply: Reply, status: Status): Reply {
+  Object.assign(reply.answer, { status, ok: DONE.includes(status) });
+  return reply;
 }

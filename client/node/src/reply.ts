@@ -1,48 +1,90 @@
-import type { Fields } from "./request.js";
-import { type Answer, type Event, LONG_FIELDS } from "./types.js";
+// How an attempt ends, and what a document of the server means.
+
+import type { Fields, Request } from "./request.js";
+import { SHAPES } from "./shapes.js";
+import type { Answer } from "./types.js";
 
 export interface Reply {
   /** The HTTP status. */
   readonly code: number;
   readonly answer: Answer;
+  readonly document: Fields;
+  /** Whether an earlier copy of the request may have arrived, or may still arrive. */
+  inDoubt: boolean;
 }
 
-/** The answer to a poll. */
-export interface Batch extends Answer {
-  readonly receipt: string;
-  readonly events: readonly Event[];
-  readonly gapFrom: string;
-  readonly gapTo: string;
+/** An attempt without an answer. */
+export interface Failure {
+  readonly cause: string;
+  /** False only if no node can have received the request. */
+  readonly wasSent: boolean;
+  readonly retryAfterMs?: number | undefined;
+  /** The attempt has ended in the client, and so says nothing about a node. */
+  readonly isLocal?: boolean;
 }
 
-/** Returns nothing if the body is no document of Sluice, such as the error page of a proxy. */
-export function decode(code: number, body: string, id: string): Reply | undefined {
+/** The document may also be the error page of a proxy. */
+export function decode(code: number, json: unknown, request: Request): Reply | Failure {
+  const document = json as Fields;
+  let answer: Answer;
   try {
-    const { code: problem, type: _type, title: _title, ...rest } = JSON.parse(body) as Fields;
-    const status = code === 200 ? rest.status : problem;
-    if (typeof status !== "string") return undefined;
-    const ok = code === 200 && status !== "queueing";
-    const fields = { ...rest, status, ok, id: id || (rest.id ?? "") };
-    return { code, answer: record(fields, LONG_FIELDS.answer) as Answer };
+    const status = code === 200 ? document.status : document.code;
+    if (typeof status !== "string") throw new TypeError();
+    const fields = convert("Answer", code === 200 && request.route.isView ? {} : document);
+    fields.status = status;
+    fields.ok = code === 200 && status !== "queueing";
+    fields.id = request.id || (document.id ?? "");
+    answer = fields as unknown as Answer;
   } catch {
-    return undefined;
+    return { cause: `HTTP ${code} without an answer of Sluice`, wasSent: true };
   }
+  if (code < 500) return { code, answer, document, inDoubt: false };
+  return { cause: `${answer.detail}`, wasSent: true, retryAfterMs: answer.retryAfterMs };
 }
 
-function record(fields: Fields, longFields: readonly string[]): object {
-  const entries = Object.entries(fields).map(([name, value]): [string, unknown] => {
-    if (name === "events" || name === "failed_items") {
-      value = (value as Fields[]).map((element) => record(element, LONG_FIELDS[name]));
-    } else if (longFields.includes(name)) {
-      value = name.endsWith("_ms") ? Number(value) : BigInt(value as string);
-    }
-    return [name.replace(/_(.)/g, (_, letter: string) => letter.toUpperCase()), value];
-  });
-  return Object.defineProperty(Object.fromEntries(entries), "toJSON", { value: toJSON });
+/** Gives the fields of a document the names and the types of a record. Unknown ones stay. */
+export function convert(type: string, document: Fields): Fields {
+  const known = conversionsOf(type);
+  const record: Fields = {};
+  for (const name in document) {
+    const { property, change } = known.get(name) ?? learn(type, name, known);
+    if (property) record[property] = change ? change(document[name]) : document[name];
+  }
+  return Object.defineProperty(record, "toJSON", TO_JSON);
+}
+
+interface Conversion {
+  /** Empty if the field is left out. */
+  readonly property: string;
+  readonly change: ((value: unknown) => unknown) | undefined;
+}
+
+const conversions = new Map<string, Map<string, Conversion>>();
+/** Far more than any record has. */
+const FIELDS_MAX = 500;
+const ONLY_IN_PROBLEMS = ["code", "type", "title"];
+
+function conversionsOf(type: string): Map<string, Conversion> {
+  let known = conversions.get(type);
+  if (!known) conversions.set(type, (known = new Map<string, Conversion>()));
+  return known;
+}
+
+function learn(type: string, name: string, known: Map<string, Conversion>): Conversion {
+  const shape = Object.hasOwn(SHAPES[type]!, name) ? SHAPES[type]![name] : undefined;
+  const isLeftOut = type === "Answer" && ONLY_IN_PROBLEMS.includes(name);
+  const property = isLeftOut ? "" : name.replace(/_(.)/g, (_, letter: string) => letter.toUpperCase());
+  const nested = (value: unknown): unknown =>
+    Array.isArray(value) ? value.map(nested) : convert(shape as string, value as Fields);
+  const change = typeof shape === "string" ? nested : (shape as Conversion["change"]);
+  if (known.size < FIELDS_MAX) known.set(name, { property, change });
+  return { property, change };
 }
 
 /** Without this method, `JSON.stringify` throws at the first bigint. */
-function toJSON(this: Fields): Fields {
-  const plain = (value: unknown) => (typeof value === "bigint" ? value.toString() : value);
-  return Object.fromEntries(Object.entries(this).map(([name, value]) => [name, plain(value)]));
-}
+const TO_JSON = {
+  value(this: Fields): Fields {
+    const plain = (value: unknown) => (typeof value === "bigint" ? value.toString() : value);
+    return Object.fromEntries(Object.entries(this).map(([name, value]) => [name, plain(value)]));
+  },
+};

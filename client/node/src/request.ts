@@ -7,46 +7,142 @@ export interface Item {
   readonly quantity: number;
 }
 
+/** The options that each call has. */
+export interface CallOptions {
+  /** How long this call is retried. Default: the timeout of the client. */
+  timeoutMs?: number | undefined;
+  /** Ends the call at once. Its error says whether it may have taken effect. */
+  signal?: AbortSignal | undefined;
+  /** The W3C trace context of this call. Default: that of the active span. */
+  traceparent?: string | undefined;
+}
+
 export type Fields = Record<string, unknown>;
 
+/** A call waits only behind those of its own lane. */
+export type LaneName = "take" | "settle" | "ask" | "alone" | "wait" | "probe";
+
 export interface Route {
+  readonly operation: string;
   readonly method: string;
   /** With placeholders such as `{id}`. */
   readonly path: string;
+  readonly lane: LaneName;
   /** Whether the id is the header `Idempotency-Key`. */
-  readonly takesId?: boolean;
+  readonly takesId: boolean;
+  readonly query: readonly string[];
+  /** How long the server waits for events, unless the call has `waitMs`. */
+  readonly waitMs: number;
+  /** Whether a success has other fields than an answer. */
+  readonly isView: boolean;
+}
+
+/** What each attempt of a call sends. A value that cannot be sent throws an error here. */
+export class Request {
+  id = "";
+  path: string;
   /** How long the server may wait for events. It adds to the timeouts. */
-  readonly waitMs?: number;
-}
+  waitMs: number;
+  trace = "";
+  /** These two are members of a JSON object, each with a comma before it. */
+  body = "";
+  #inPath = "";
 
-/** What each attempt of a call sends. */
-export interface Request extends Route {
-  readonly id: string;
-  readonly body: string;
-}
+  constructor(
+    readonly route: Route,
+    fields: Fields,
+    options?: Fields,
+  ) {
+    this.path = route.path;
+    this.waitMs = route.waitMs;
+    for (const name in fields) this.#add(name, fields[name]);
+    for (const name in options) {
+      const isForClient = name === "timeoutMs" || name === "signal" || name === "traceparent";
+      const value = options[name];
+      if (!isForClient && value !== undefined && !(name in fields)) this.#add(name, value);
+    }
+  }
 
-/** Puts each field into the path, the id or the body. */
-export function encode(route: Route, fields: Fields): Request {
-  const body = new Map(Object.entries(fields));
-  const path = route.path.replace(/\{(\w+)\}/g, (_, name: string) => {
-    body.delete(name);
-    const text = textOf(name, fields[name]);
-    // Proxies would remove the segments `.` and `..`.
-    return /^\.\.?$/.test(text) ? `,${text}` : encodeURIComponent(text);
-  });
-  body.delete("id");
-  const id = fields.id === undefined ? "" : textOf("id", fields.id);
-  const entries = [...body].map(([name, value]) => [
-    name.replace(/[A-Z]/g, "_$&").toLowerCase(),
-    // The type `Item` allows further properties, such as a price.
-    Array.isArray(value) ? value.map(({ product, quantity }: Item) => ({ product, quantity })) : value,
-  ]);
-  return { ...route, path, id, body: JSON.stringify(Object.fromEntries(entries), exact) };
+  /** The form in a batch. */
+  asCall(): string {
+    const id = this.route.takesId ? `,"id":${JSON.stringify(this.id)}` : "";
+    const trace = this.trace && `,"traceparent":"${this.trace}"`;
+    return `{"call":"${this.route.operation}"${id}${this.#inPath}${this.body}${trace}}`;
+  }
+
+  #add(name: string, value: unknown): void {
+    const { member, placeholder, parameter } = spellingOf(name);
+    if (name === "id") this.id = textOf(name, value);
+    if (this.route.path.includes(placeholder)) {
+      const text = textOf(name, value);
+      // Proxies would remove the segments `.` and `..`.
+      const segment = text === "." || text === ".." ? `,${text}` : encodeURIComponent(text);
+      this.path = this.path.replace(placeholder, segment);
+      this.#inPath += member + JSON.stringify(text);
+    } else if (this.route.query.includes(name)) {
+      const text = encodeURIComponent(textOf(name, value));
+      this.path += `${this.path.includes("?") ? "&" : "?"}${parameter}=${text}`;
+      if (name === "waitMs") this.waitMs = Math.min(Math.max(Number(value) || 0, 0), 86_400_000);
+    } else if (name !== "id" && value !== undefined) {
+      this.body += member + json(name, value);
+    }
+  }
 }
 
 /** Returns a display string of RFC 9651, which can hold any text. */
 export function idempotencyKey(id: string): string {
   return `%"${id.replace(/[^ !#$&-~]+/g, (run) => encodeURIComponent(run).toLowerCase())}"`;
+}
+
+export function duration(name: string, ms: number): number {
+  if (Number.isFinite(ms) && ms > 0 && ms <= 86_400_000) return ms;
+  throw new RangeError(`${name} must be a positive number, and at most a day`);
+}
+
+interface Spelling {
+  readonly member: string;
+  readonly placeholder: string;
+  readonly parameter: string;
+}
+
+const spellings = new Map<string, Spelling>();
+/** Far more than the routes have. Further names are mistakes. */
+const SPELLINGS_MAX = 500;
+
+function spellingOf(name: string): Spelling {
+  let spelling = spellings.get(name);
+  if (spelling === undefined) {
+    const parameter = name.replace(/[A-Z]/g, "_$&").toLowerCase();
+    spelling = { member: `,${JSON.stringify(parameter)}:`, placeholder: `{${name}}`, parameter };
+    if (spellings.size < SPELLINGS_MAX) spellings.set(name, spelling);
+  }
+  return spelling;
+}
+
+function json(name: string, value: unknown): string {
+  if (typeof value !== "object" || value === null) {
+    const text = JSON.stringify(exact(name, value)) as string | undefined;
+    if (text === undefined) throw new TypeError(`${name} is no value that JSON can have`);
+    return text;
+  }
+  if (Array.isArray(value)) {
+    const isItems = name === "items" || name === "draws";
+    return `[${Array.from(value, (it) => (isItems ? item(it as Item) : json(name, it))).join(",")}]`;
+  }
+  // Such as a `Date`.
+  if ("toJSON" in value && typeof value.toJSON === "function") {
+    const replaced: unknown = value.toJSON();
+    if (typeof replaced !== "object") return json(name, replaced);
+  }
+  const defined = Object.entries(value).filter(([, field]) => field !== undefined);
+  const members = defined.map(([inner, field]) => spellingOf(inner).member + json(inner, field));
+  return `{${members.join("").slice(1)}}`;
+}
+
+/** The type `Item` allows further properties, such as a price. */
+function item({ product, quantity }: Item): string {
+  if (product === undefined || quantity === undefined) return json("item", { product, quantity });
+  return `{"product":${json("product", product)},"quantity":${json("quantity", quantity)}}`;
 }
 
 /** Refuses what JSON would round, or send as `null`, which the server takes for "omitted". */

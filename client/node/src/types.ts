@@ -1,4 +1,5 @@
 // Do not edit: engine/client-generator/main.py writes this file from /openapi.json.
+/* oxlint-disable max-lines -- this is a generated table */
 
 export const STATUSES = [
   "reserved", "confirmed", "cancelled", "expired", "done", "insufficient", "sold_out",
@@ -17,23 +18,451 @@ export type EventKind =
   "reserved" | "confirmed" | "cancelled" | "expired" | "restocked" | "written_off" | "terms_changed"
   | "sealed" | "retired" | "joined" | "extended" | "counted" | "returned";
 
-/** The numbers that arrive as strings. */
-export const LONG_FIELDS = {
-  answer: [
-    "sequence", "deadline_ms", "stock_at_creation", "until_ms", "free", "held",
-    "earliest_return_ms", "limit", "user_units", "opens_ms", "opens_in_ms", "closes_ms", "stock",
-    "line_id", "joined_ms", "earliest_ms", "latest_ms", "server_time_ms", "value", "min", "max",
-    "last_sequence", "products", "records", "records_max", "retention_ms", "shortfall",
-    "returnable", "returned", "free_before", "may_be_sold",
-  ],
-  failed_items: [
-    "free", "limit", "returnable",
-  ],
-  events: [
-    "sequence", "index", "time_ms", "quantity", "deadline_ms", "line_id", "taken_ms", "shortfall",
-    "product_number", "first_sequence",
-  ],
-};
+/** An item of an order. */
+export interface OrderItem {
+  /** The name or the number of the product. */
+  readonly product: string;
+  /** Its units in the order. */
+  readonly quantity: number;
+  /** Those that have come back. */
+  readonly returned: bigint;
+  /** Whether other items draw on these units. Leave it out of a change and of a return. */
+  readonly drawn: boolean;
+}
+
+/** An order with all its items. */
+export interface Order {
+  /** The ordered items, and then the drawn ones. */
+  readonly items: readonly OrderItem[];
+  readonly status: Status;
+  /** The sequence of the event. 0 = nothing had to change. */
+  readonly sequence: bigint;
+  /** The name or the number of the user. */
+  readonly user: string;
+  /** Whether no confirm, cancel or expiry can change the status. If not, cancel before a refund. */
+  readonly final: boolean;
+  /** The id of the order to which this item or this return belongs. */
+  readonly order: string;
+  /** The version of the reservation: 1, or that of its last change. */
+  readonly version: number;
+  /** When the hold expires. */
+  readonly deadlineMs?: number;
+  /** A code that your application defines. */
+  readonly reason?: number;
+  /** The note of the reservation, if it is UTF-8. */
+  readonly note?: string;
+  /** The note of the reservation in base64, if it is not UTF-8. */
+  readonly noteBase64?: string;
+  /** Why it was cancelled: a count has found a `shortfall`, or the order has `changed`. */
+  readonly cause?: string;
+}
+
+/** A reservation in a list. */
+export interface Reservation {
+  /** The id of the reservation: a text, or 32 hexadecimal digits. */
+  readonly id: string;
+  /** The sequence of the event. 0 = nothing had to change. */
+  readonly sequence?: bigint;
+  /** When the hold expires. */
+  readonly deadlineMs?: number;
+  /** Whether an earlier request has got this outcome. */
+  readonly repeated?: boolean;
+  /** The status of the earlier refusal. */
+  readonly refusal?: string;
+  /** A code that your application defines. */
+  readonly reason?: number;
+  /** The name or the number of the product. */
+  readonly product?: string;
+  /** The name or the number of the user. */
+  readonly user?: string;
+  /** A number of units. */
+  readonly quantity?: number;
+  /** Whether no confirm, cancel or expiry can change the status. If not, cancel before a refund. */
+  readonly final?: boolean;
+  /** What has happened and what to do, for people. */
+  readonly detail?: string;
+  /** The note of the reservation, if it is UTF-8. */
+  readonly note?: string;
+  /** The note of the reservation in base64, if it is not UTF-8. */
+  readonly noteBase64?: string;
+  /** Why it was cancelled: a count has found a `shortfall`, or the order has `changed`. */
+  readonly cause?: string;
+  /** The id of the order to which this item or this return belongs. */
+  readonly order?: string;
+  /** The number of this item in its order, from 1. */
+  readonly item?: number;
+  /** The items of the order, with the drawn ones. */
+  readonly itemCount?: number;
+  /** Whether other items of the order draw on these units. */
+  readonly drawn?: boolean;
+  /** The version of the reservation: 1, or that of its last change. */
+  readonly version?: number;
+  /** The sold units that can still come back. */
+  readonly returnable?: bigint;
+  /** The units that have come back. */
+  readonly returned?: bigint;
+  /** True if the ledger had no record of the returned order, and so could not check its items. */
+  readonly unverified?: boolean;
+  /** When its hold has ended. 0 = not yet. */
+  readonly endedMs: number;
+  /** The number that the ledger has given to a product with a name. */
+  readonly productNumber?: bigint;
+  readonly status: Status;
+}
+
+/** The stock and the terms of a product. */
+export interface Product {
+  /** The name of the product, or its number if it has none. */
+  readonly product: string;
+  /** All units: free, held and sold. */
+  readonly stock: bigint;
+  /** The units that can be reserved. 2^40 if the stock is unlimited. */
+  readonly free: bigint;
+  /** The units in holds. */
+  readonly held: bigint;
+  /** The confirmed units that have not come back. */
+  readonly sold: bigint;
+  /** Whether the stock has no limit. */
+  readonly unlimited: boolean;
+  /** The most units for one user. 0 = only `sale_limit` applies. */
+  readonly perUserLimit: number;
+  /** How long a hold lasts. */
+  readonly holdMs: number;
+  /** When selling starts. */
+  readonly opensMs: number;
+  /** When selling ends. 0 = never. */
+  readonly closesMs: number;
+  /** Whether the product can never be restocked. */
+  readonly sealed: boolean;
+  /** Whether the product can never change again. */
+  readonly retired: boolean;
+  /** Whether a new hold can be confirmed after it has expired. */
+  readonly lateConfirms: boolean;
+  /** When the first held unit can return. 0 = never. */
+  readonly earliestReturnMs: number;
+  /** The longest time from a reserve to its deadline. */
+  readonly holdAgeMsMax: number;
+  /** The held units that the last count has not found. Units that return pay it first. */
+  readonly shortfall: bigint;
+  /** When the last count was taken. 0 = never. */
+  readonly countedMs: number;
+  /** The number that the ledger has given to a product with a name. */
+  readonly productNumber?: bigint;
+  /** The sold units that have come back. */
+  readonly returned: bigint;
+  /** The number of products on which it draws. They may allow fewer units than `free`. */
+  readonly drawCount: number;
+  /** The most units that one user may have of all products of its sale. 0 = no limit. */
+  readonly saleLimit: number;
+}
+
+/** The figure that a page shows for a product. */
+export interface Availability {
+  /** The free units, or fewer if its draws allow fewer. 2^40 if nothing limits them. */
+  readonly available: bigint;
+}
+
+/** The units of another product that each unit of a product takes. */
+export interface Draw {
+  /** The name or the number of the product. */
+  readonly product: string;
+  /** The units that each unit of the other product takes. */
+  readonly quantity: number;
+  /** Its units that can be reserved. 2^40 if the stock is unlimited. */
+  readonly free: bigint;
+}
+
+/** How the returns of a product are checked. */
+export interface ReturnTerms {
+  /** How long after its confirm the return of an order is checked against it. */
+  readonly periodMs: number;
+  /** Whether units can come back although their order is forgotten. */
+  readonly allowUnverified: boolean;
+  /** The sold units whose orders the ledger remembers. */
+  readonly verifiable: bigint;
+  /** The other sold units. Unverified returns can bring back at most this many. */
+  readonly unverifiable: bigint;
+}
+
+/** A limit on requests. */
+export interface Rate {
+  /** The requests in each period. */
+  readonly requests: number;
+  /** The length of the period. */
+  readonly periodMs: number;
+  /** The requests that may arrive at once. */
+  readonly burst: number;
+}
+
+/** A key that signs tickets. */
+export interface SaleKey {
+  /** The id of the key. */
+  readonly key: number;
+  /** Identifies the secret. */
+  readonly fingerprint: string;
+}
+
+/** The settings of a sale. */
+export interface Sale {
+  /** The name of the sale. */
+  readonly sale: string;
+  /** When selling starts. 2^64 - 1 = not scheduled. */
+  readonly opensMs: number;
+  /** When selling ends. 0 = never. */
+  readonly closesMs: number;
+  /** Whether each reservation needs a ticket. */
+  readonly requiresTicket: boolean;
+  /** The limit for each user. */
+  readonly userRate: Rate;
+  /** The limit for all users. */
+  readonly saleRate: Rate;
+  /** The number of products. */
+  readonly productCount: number;
+  /** The ticket keys. */
+  readonly keys: readonly SaleKey[];
+  /** The ledger time. */
+  readonly timeMs: number;
+  /** The most units that one user may have of all its products. 0 = no limit. */
+  readonly perUserLimit: number;
+}
+
+/** A ban in force. */
+export interface Ban {
+  /** The name or the number of the user. */
+  readonly user: string;
+  /** When the ban ends. 0 = never. */
+  readonly untilMs: number;
+  /** A code that your application defines. */
+  readonly reason: number;
+  /** Whether the ban cancels the holds of the user. */
+  readonly cancelsHolds: boolean;
+  /** When these terms took effect. */
+  readonly sinceMs: number;
+}
+
+/** How far a line has called the users of one tier. */
+export interface LineTier {
+  /** The tier. 0 = users without a tier. */
+  readonly tier: number;
+  /** The line has passed all positions below this one. */
+  readonly passedBelow: number;
+  /** Users with a position below this one should claim now. */
+  readonly calledBelow: number;
+  /** The units for this tier that are not promised yet. */
+  readonly spareUnits: number;
+  /** The recent tickets for each million passed places. */
+  readonly turnoutPpm: number;
+}
+
+/** The public state of a line. */
+export interface Line {
+  /** The name of the sale. */
+  readonly sale: string;
+  /** The id of the line. */
+  readonly lineId: bigint;
+  /**
+   * What the line is doing: `gathering`, `awaiting_draw`, `admitting`, `paused`, `all_taken`,
+   * `no_stock` or `closed`.
+   */
+  readonly phase: string;
+  /** The ledger time. */
+  readonly timeMs: number;
+  /** When the order is drawn. 2^64 - 1 = not scheduled. */
+  readonly startMs: number;
+  /** The most users who get a ticket in a minute. */
+  readonly ratePerMinute: number;
+  /** The time in which called users must claim their tickets. */
+  readonly waveMs: number;
+  /** The time in which a user must use a ticket. */
+  readonly ticketMs: number;
+  /** When the early list closes. 0 = at the start. */
+  readonly earlyUntilMs: number;
+  /** The SHA-256 hash of the ordering key. */
+  readonly commitment: string;
+  /** The Merkle root of the early list, after it has closed. */
+  readonly root?: string;
+  /** When the early list has closed. 0 = not yet. */
+  readonly listedMs: number;
+  /** The service that publishes the beacon's value. */
+  readonly beaconSource?: string;
+  /** The number of the beacon's value at its source. */
+  readonly beaconRound?: bigint;
+  /** When the source publishes the beacon's value. */
+  readonly beaconMs?: number;
+  /** The value that the beacon's source has published. */
+  readonly beaconValue?: string;
+  /** The ordering key, from the start on. */
+  readonly orderingKey?: string;
+  /** The HMAC key for the positions of early users, from the start on. */
+  readonly seed?: string;
+  /** The length of the early list, with repeated joins. */
+  readonly earlyJoins: number;
+  /** The different users in the early list. An estimate above 1,000. */
+  readonly crowd: number;
+  /** The joins after the early list has closed. */
+  readonly lateJoins: number;
+  /** When the current wave ends. 0 = it has no applicant yet. */
+  readonly waveEndsMs: number;
+  /** The applicants of the current wave. */
+  readonly applicants: number;
+  /** The valid, unused tickets. */
+  readonly tickets: number;
+  /** All tickets that the line has issued. */
+  readonly issued: number;
+  /** The tickets that have reserved units. */
+  readonly used: number;
+  /** The progress of each tier whose users have joined. */
+  readonly tiers: readonly LineTier[];
+}
+
+/** A public random value that does not exist yet. */
+export interface Beacon {
+  /** The service that publishes the beacon's value. */
+  readonly source: string;
+  /** The number of the beacon's value at its source. */
+  readonly round: bigint;
+  /** When the source publishes the beacon's value. */
+  readonly timeMs: number;
+}
+
+/** When the early list of a line closes, and the beacon of its draw. */
+export interface Announcement {
+  /** When the early list closes. 0 = at the start. */
+  readonly earlyUntilMs: number;
+  /** The public random value for the draw. Without it, the order is not proven. */
+  readonly beacon?: Beacon;
+}
+
+/** A consumer group. */
+export interface Group {
+  /** The name of the consumer group. */
+  readonly group: string;
+  /** All events up to this sequence are acknowledged. */
+  readonly cursor: bigint;
+  /** The sequence of the last event. */
+  readonly last: bigint;
+  /** The number of members. */
+  readonly members: number;
+  /** The number of dead letters. */
+  readonly deadLetters: number;
+  /** The failed deliveries that make a dead letter. 0 = never. */
+  readonly attemptsMax: number;
+  /** The delay after the first failed delivery. */
+  readonly retryDelayMs: number;
+  /** The longest delay after a failed delivery. */
+  readonly retryDelayMsMax: number;
+  /** The group removes a member that is silent for this time. */
+  readonly sessionTimeoutMs: number;
+  /** False if a put has found the group with other settings. */
+  readonly settingsSet?: boolean;
+  /** What has happened and what to do, for people. */
+  readonly detail?: string;
+}
+
+/** A committed change. */
+export interface Event {
+  /** The sequence of the event. */
+  readonly sequence: bigint;
+  /** The log index. */
+  readonly index: bigint;
+  /** The ledger time in UTC. */
+  readonly time: string;
+  /** The ledger time. */
+  readonly timeMs: number;
+  /** What has happened. */
+  readonly kind: EventKind;
+  /** The name of the product, or its number if it has none. */
+  readonly product: string;
+  /** The name or the number of the user. */
+  readonly user?: string;
+  /** The id of a reservation or of a stock change. The first stock of a product has none. */
+  readonly id?: string;
+  /** A number of units. */
+  readonly quantity?: bigint;
+  /** When the hold expires. */
+  readonly deadlineMs?: number;
+  /** The code with which the reservation was cancelled. */
+  readonly reason?: number;
+  /** The id of the line that the user has joined. */
+  readonly lineId?: bigint;
+  /** The note of the reservation, if it is UTF-8. */
+  readonly note?: string;
+  /** The note of the reservation in base64, if it is not UTF-8. */
+  readonly noteBase64?: string;
+  /**
+   * `shortfall` if a count has not found the units of the cancelled hold, or `changed` if the next
+   * version of its order follows.
+   */
+  readonly cause?: string;
+  /** When the count was taken. */
+  readonly takenMs?: number;
+  /** The held units that the count has not found. */
+  readonly shortfall?: bigint;
+  /** The number that the ledger has given to a product with a name. */
+  readonly productNumber?: bigint;
+  /** The id of the basket, or of the order whose units come back. */
+  readonly order?: string;
+  /** The version of this order, unless it is folded. */
+  readonly version?: number;
+  /** The number of this item in its basket or return, from 1. */
+  readonly item?: number;
+  /** The items of the basket or the return, with the drawn ones. */
+  readonly itemCount?: number;
+  /** The sequence of the same event of item 1. Exactly `item_count` events share it. */
+  readonly firstSequence?: bigint;
+  /** Whether this item has the units on which other items draw. */
+  readonly drawn?: boolean;
+  /** Whether the returned units are not sold again. */
+  readonly writtenOff?: boolean;
+  /** Whether the returned units still count towards the limits of their user. */
+  readonly keepsLimit?: boolean;
+  /** The W3C `traceparent` of the request that has caused the event. */
+  readonly traceparent?: string;
+  /** Whether the ledger had no record of the returned order, and so could not check its items. */
+  readonly unverified?: boolean;
+  /** What the catch-up after a restore needs to repeat this change, in base64. Keep it as it is. */
+  readonly definition?: string;
+  /** The failed deliveries of the event. */
+  readonly attempts: number;
+  /** Whether this is a dead letter that is delivered again. */
+  readonly redriven: boolean;
+}
+
+/** The events that a member of a consumer group acknowledges together. */
+export interface EventBatch {
+  /** Identifies the batch. */
+  readonly receipt: string;
+  /** The events, in the order of their sequences. */
+  readonly events: readonly Event[];
+  /** The first sequence that may be lost. */
+  readonly gapFrom?: bigint;
+  /** The last sequence that may be lost. */
+  readonly gapTo?: bigint;
+  readonly status: Status;
+}
+
+/** The events that a worker of a pool acknowledges one by one. */
+export interface TakenEvents {
+  /** The events. Each needs an acknowledgement. */
+  readonly events: readonly Event[];
+}
+
+/** An item that has caused a refusal. */
+export interface FailedItem {
+  /** The number of the item in the request, from 1. */
+  readonly item: number;
+  /** The name or the number of its product. */
+  readonly product: string;
+  readonly status: Status;
+  /** The units of the product that the user may take, unless it is unlimited or unknown. */
+  readonly free?: bigint;
+  /** The most units for one user. */
+  readonly limit?: bigint;
+  /** The sold units that can still come back. */
+  readonly returnable?: bigint;
+  /** The product that lacks the units or has the limit, if this item draws on it. */
+  readonly drawnProduct?: string;
+}
 
 /** A yes or a no. */
 export interface Answer {
@@ -41,7 +470,7 @@ export interface Answer {
   readonly status: Status;
   /** Whether the call has got what it asked for. */
   readonly ok: boolean;
-  /** The id of the reservation or the return, or empty. */
+  /** The id of the reservation or the return. Empty if there is none. */
   readonly id: string;
   /** The sequence of the event. 0 = nothing had to change. */
   readonly sequence?: bigint;
@@ -197,92 +626,8 @@ export interface Answer {
   readonly mayBeSold?: bigint;
   /** After `limit_reached`, the path that lists what the user has. */
   readonly lookup?: string;
-  /** The id of the key that has signed it. */
-  readonly key?: number;
-}
-
-/** An item that has caused a refusal. */
-export interface FailedItem {
-  /** The number of the item in the request, from 1. */
-  readonly item: number;
-  /** The name or the number of its product. */
-  readonly product: string;
-  readonly status: Status;
-  /** The units of the product that the user may take, unless it is unlimited or unknown. */
-  readonly free?: bigint;
-  /** The most units for one user. */
-  readonly limit?: bigint;
-  /** The sold units that can still come back. */
-  readonly returnable?: bigint;
-  /** The product that lacks the units or has the limit, if this item draws on it. */
-  readonly drawnProduct?: string;
-}
-
-/** A committed change. */
-export interface Event {
-  /** The sequence of the event. */
-  readonly sequence: bigint;
-  /** The log index. */
-  readonly index: bigint;
-  /** The ledger time in UTC. */
-  readonly time: string;
-  /** The ledger time. */
-  readonly timeMs: number;
-  /** What has happened. */
-  readonly kind: EventKind;
-  /** The name of the product, or its number if it has none. */
-  readonly product: string;
-  /** The name or the number of the user. */
-  readonly user?: string;
-  /** The id of a reservation or of a stock change. The first stock of a product has none. */
-  readonly id?: string;
-  /** A number of units. */
-  readonly quantity?: bigint;
-  /** When the hold expires. */
-  readonly deadlineMs?: number;
-  /** The code with which the reservation was cancelled. */
-  readonly reason?: number;
-  /** The id of the line that the user has joined. */
-  readonly lineId?: bigint;
-  /** The note of the reservation, if it is UTF-8. */
-  readonly note?: string;
-  /** The note of the reservation in base64, if it is not UTF-8. */
-  readonly noteBase64?: string;
-  /**
-   * `shortfall` if a count has not found the units of the cancelled hold, or `changed` if the next
-   * version of its order follows.
-   */
-  readonly cause?: string;
-  /** When the count was taken. */
-  readonly takenMs?: number;
-  /** The held units that the count has not found. */
-  readonly shortfall?: bigint;
   /** The number that the ledger has given to a product with a name. */
   readonly productNumber?: bigint;
-  /** The id of the basket, or of the order whose units come back. */
-  readonly order?: string;
-  /** The version of this order, unless it is folded. */
-  readonly version?: number;
-  /** The number of this item in its basket or return, from 1. */
-  readonly item?: number;
-  /** The items of the basket or the return, with the drawn ones. */
-  readonly itemCount?: number;
-  /** The sequence of the same event of item 1. Exactly `item_count` events share it. */
-  readonly firstSequence?: bigint;
-  /** Whether this item has the units on which other items draw. */
-  readonly drawn?: boolean;
-  /** Whether the returned units are not sold again. */
-  readonly writtenOff?: boolean;
-  /** Whether the returned units still count towards the limits of their user. */
-  readonly keepsLimit?: boolean;
-  /** The W3C `traceparent` of the request that has caused the event. */
-  readonly traceparent?: string;
-  /** Whether the ledger had no record of the returned order, and so could not check its items. */
-  readonly unverified?: boolean;
-  /** What the catch-up after a restore needs to repeat this change, in base64. Keep it as it is. */
-  readonly definition?: string;
-  /** The failed deliveries of the event. */
-  readonly attempts: number;
-  /** Whether this is a dead letter that is delivered again. */
-  readonly redriven: boolean;
+  /** The id of the key that has signed it. */
+  readonly key?: number;
 }

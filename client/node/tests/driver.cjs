@@ -3,27 +3,16 @@ const { createInterface } = require("node:readline");
 const { setTimeout: sleep } = require("node:timers/promises");
 const sluice = require("sluice-client");
 
-const ARGUMENTS = {
-  reserve: ["product", "user", "quantity"],
-  basket: ["user", "items"],
-  extend: ["id", "deadlineMs"],
-  change: ["id", "user", "items", "version"],
-  confirm: ["id"],
-  cancel: ["id"],
-  resolve: ["id"],
-  return_units: ["order"],
-  ticket: ["sale", "user"],
-  join: ["sale", "user"],
-  claim: ["sale", "user", "place"],
-  leave: ["sale", "user", "place"],
-};
 const clients = new Map();
 const stops = new Map();
 
 const camel = (name) => name.replace(/_(.)/g, (_, letter) => letter.toUpperCase());
 const snake = (name) => name.replace(/(?<=.)[A-Z]/g, "_$&").toLowerCase();
-const rename = (fields, spell) =>
-  Object.fromEntries(Object.entries(fields).map(([name, value]) => [spell(name), value]));
+const rename = (value, spell) => {
+  if (Array.isArray(value)) return value.map((it) => rename(it, spell));
+  if (typeof value !== "object" || value === null) return value;
+  return Object.fromEntries(Object.entries(value).map(([name, it]) => [spell(name), rename(it, spell)]));
+};
 const print = (n, fields) =>
   console.log(JSON.stringify({ n, ...rename(JSON.parse(JSON.stringify(fields)), snake) }));
 
@@ -43,27 +32,38 @@ function consume(n, client, { group, failId, failTimes = 0, handlerMs, gapMs }) 
   return client.consume(group, handler, gapMs === undefined ? options : { ...options, onGap });
 }
 
-function run({ n, client: name, call, ...fields }) {
+async function run({ n, client: name, call, ...fields }) {
   const client = clients.get(name);
   if (call === "open") return void clients.set(name, new sluice.Client(fields.nodes, fields));
   if (call === "close") return client.close();
   if (call === "new_id") return { id: client.newId() };
   if (call === "consume") return consume(n, client, fields);
   if (call === "stop") return stops.get(client).abort();
-  const positional = ARGUMENTS[call].map((argument) => fields[argument]);
-  for (const argument of ARGUMENTS[call]) delete fields[argument];
-  return client[camel(call)](...positional, fields);
+  if (call === "together") {
+    return { replies: await Promise.all(fields.calls.map((it) => reply({ client: name, ...it }))) };
+  }
+  const method = client[camel(call)];
+  // The last parameter is `options`.
+  const names = /\((.*?)\)/.exec(method)[1].split(", ").map((it) => it.split(" ")[0]).slice(0, -1);
+  const positional = names.map((argument) => fields[argument]);
+  for (const argument of names) delete fields[argument];
+  const result = method.call(client, ...positional, fields);
+  return call.startsWith("list_") ? { entries: await result.toArray() } : result;
+}
+
+async function reply(command) {
+  try {
+    return (await run(command)) ?? {};
+  } catch (thrown) {
+    const { name, id, answer, message } = thrown;
+    const error = thrown instanceof sluice.SluiceError ? snake(name.replace("Error", "")) : "other";
+    return { error, id, status: answer?.status, message };
+  }
 }
 
 createInterface({ input: process.stdin })
   .on("close", () => process.exit())
   .on("line", async (line) => {
     const command = rename(JSON.parse(line, (_, value) => value ?? undefined), camel);
-    try {
-      print(command.n, (await run(command)) ?? {});
-    } catch (thrown) {
-      const { name, id, answer, message } = thrown;
-      const error = thrown instanceof sluice.SluiceError ? snake(name.replace("Error", "")) : "other";
-      print(command.n, { error, id, status: answer?.status, message });
-    }
+    print(command.n, await reply(command));
   });

@@ -44,10 +44,10 @@ test("numbers of 64 bits stay exact, also in JSON", async () => {
   assert.equal(JSON.parse(JSON.stringify(answer)).sequence, `${LARGEST}`);
 });
 
-test("a burst waits for the connections that exist", async () => {
+test("a burst of calls that no batch can have waits for the connections that exist", async () => {
   let connections = 0;
   server.on("connection", () => connections++);
-  await Promise.all(Array.from({ length: 600 }, () => client.reserve("shoe", "ada")));
+  await Promise.all(Array.from({ length: 600 }, () => client.restock("shoe", 1)));
   assert.ok(connections <= 256, `${connections} connections`);
 });
 

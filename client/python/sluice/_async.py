@@ -2,116 +2,82 @@
 
 import asyncio
 import inspect
+import os
 import time
 from collections.abc import Callable, Coroutine
-from contextlib import closing
 from typing import Any, Self, cast
 
+from ._async_reads import AsyncReads
 from ._calls import Calls
-from ._cluster import Cluster, Failure, Invoke, Send, Sleep, Steps, T
+from ._cluster import LANE_NAMES, Cluster
 from ._consumer import Consumer, Stop
-from ._http import IDLE_SECONDS_MAX, Node, Parser, Response
+from ._loop_lane import ConnectionPool, LoopLane
 from ._outcome import call
-from ._request import Route
+from ._reply import Reply
+from ._request import Fields, LaneName, Route
 from ._settings import Settings
+from ._steps import Attempt, Invoke, Sleep, Steps, T, Turn
 from ._types import Answer, Event
-
-# For each node. Thousands of tasks would otherwise use up the descriptors of the process.
-CONNECTIONS_MAX = 100
-
-
-class Connection(asyncio.Protocol):
-    transport: asyncio.Transport
-    usable_until = 0.0
-    _response: asyncio.Future[Response] | None = None
-
-    def ask(self, data: bytes) -> asyncio.Future[Response]:
-        self._parser, self._response = Parser(), asyncio.Future()
-        self.transport.write(data)
-        return self._response
-
-    def connection_made(self, transport: asyncio.BaseTransport) -> None:
-        self.transport = cast(asyncio.Transport, transport)
-
-    def data_received(self, data: bytes) -> None:
-        if self._response is None or self._response.done():
-            # Nothing was asked, so the next request would get a wrong response or none.
-            self.usable_until = 0
-            return
-        try:
-            if response := self._parser.feed(data):
-                if response.keeps_alive:
-                    self.usable_until = time.monotonic() + IDLE_SECONDS_MAX
-                self._response.set_result(response)
-        except OSError as error:
-            self._response.set_exception(error)
-
-    def connection_lost(self, _: Exception | None) -> None:
-        self.data_received(b"")
 
 
 class Connections(Cluster):
+    lanes: dict[LaneName, LoopLane]
+
     def __init__(self, settings: Settings[Any]) -> None:
         super().__init__(settings)
-        self._loop = asyncio.get_running_loop()
-        self._idle: dict[Node, list[Connection]] = {node: [] for node in self.nodes}
-        self._slots = {node: asyncio.Semaphore(CONNECTIONS_MAX) for node in self.nodes}
+        self._pool = ConnectionPool(self.nodes.all, self.tls)
+        self._loop = self._pool.loop
+        self.lanes = {name: LoopLane(self.nodes, name, self._pool) for name in LANE_NAMES}
         self._tasks: set[asyncio.Task[object]] = set()
 
-    def spawn(self, steps: Steps[object]) -> None:
+    def new_waiter(self) -> asyncio.Future[Any]:
+        return self._loop.create_future()
+
+    def spawn(self, steps: Steps[object]) -> bool:
+        if self._loop.is_closed():
+            return False
         task = self._loop.create_task(self.run(steps))
         self._tasks.add(task)
         task.add_done_callback(self._tasks.discard)
+        return True
 
     async def run(self, steps: Steps[T]) -> T:
-        result: object = None
-        with closing(steps):
+        try:
+            step = next(steps)
             while True:
-                try:
-                    step = steps.send(result)
-                except StopIteration as end:
-                    return cast(T, end.value)
-                if isinstance(step, Sleep):
-                    await asyncio.sleep(step.seconds)
+                if type(step) is Attempt:
+                    # If this task is cancelled, the future is too, and the lane skips the attempt.
+                    result = step.waiter = self._loop.create_future()
+                    self.lanes[step.request.route.lane].send(step)
+                    step = steps.send(await result)
                 else:
-                    result = await (self._send(step) if isinstance(step, Send) else _invoke(step))
+                    step = steps.send(await _execute(cast(Turn | Sleep | Invoke, step)))
+        except StopIteration as end:
+            return cast(T, end.value)
+        finally:
+            steps.close()
 
     async def close(self) -> None:
         self.is_closed = True
-        for idle in self._idle.values():
-            while idle:
-                idle.pop().transport.abort()
+        self._pool.close()
         if self._tasks:
             # One may be cancelling the hold of an interrupted call.
             _, late = await asyncio.wait(self._tasks, timeout=1)
             for task in late:
                 task.cancel()
 
-    async def _send(self, step: Send) -> Response | Failure:
-        connection = None
-        try:
-            async with asyncio.timeout(step.seconds), self._slots[step.node]:
-                connection = await self._connect(step.node)
-                connection.usable_until = 0
-                return await connection.ask(step.data)
-        except OSError as error:
-            return Failure(str(error) or "timed out", was_sent=connection is not None)
-        finally:
-            if connection and connection.usable_until and not self.is_closed:
-                self._idle[step.node].append(connection)
-            elif connection:
-                connection.transport.abort()
 
-    async def _connect(self, node: Node) -> Connection:
-        while self._idle[node]:
-            connection = self._idle[node].pop()
-            if time.monotonic() < connection.usable_until:
-                return connection
-            connection.transport.abort()
-        opened = await self._loop.create_connection(Connection, node.host, node.port, ssl=self.tls)
-        if opened[0].is_closing():
-            raise ConnectionError("the connection was closed at once")
-        return opened[1]
+async def _execute(step: Turn | Sleep | Invoke) -> object:
+    match step:
+        case Turn():
+            turn = cast(asyncio.Future[None], step.waiter)
+            await asyncio.wait([turn], timeout=step.deadline - time.monotonic())
+            return turn.done()
+        case Sleep():
+            await asyncio.sleep(step.seconds)
+            return None
+        case Invoke():
+            return await _invoke(step)
 
 
 async def _invoke(step: Invoke) -> Exception | None:
@@ -125,7 +91,7 @@ async def _invoke(step: Invoke) -> Exception | None:
     return None
 
 
-class AsyncClient(Settings[Connections], Calls[Coroutine[Any, Any, Answer]]):
+class AsyncClient(Settings[Connections], Calls[Coroutine[Any, Any, Answer]], AsyncReads):
     """Like `Client`, with calls that you await. Each event loop gets its own connections."""
 
     async def consume(
@@ -143,7 +109,7 @@ class AsyncClient(Settings[Connections], Calls[Coroutine[Any, Any, Answer]]):
 
     async def close(self) -> None:
         """Like `Client.close`, for the running event loop."""
-        if connections := self._states.pop(asyncio.get_running_loop(), None):
+        if connections := self._states.pop((os.getpid(), asyncio.get_running_loop()), None):
             await connections.close()
 
     async def __aenter__(self) -> Self:
@@ -152,15 +118,23 @@ class AsyncClient(Settings[Connections], Calls[Coroutine[Any, Any, Answer]]):
     async def __aexit__(self, *_: object) -> None:
         await self.close()
 
-    async def _call(self, route: Route, **fields: object) -> Answer:
+    async def _call(
+        self, route: Route, fields: Fields, timeout: float | None, traceparent: str | None
+    ) -> Answer:
         connections = self._connections()
-        return await connections.run(call(connections, route, fields))
+        return (await connections.run(call(connections, route, fields, timeout, traceparent))).answer
+
+    async def _read(
+        self, route: Route, fields: Fields, timeout: float | None, traceparent: str | None
+    ) -> Reply:
+        connections = self._connections()
+        return await connections.run(call(connections, route, fields, timeout, traceparent))
 
     def _connections(self) -> Connections:
-        loop = asyncio.get_running_loop()
-        if loop not in self._states:
-            for other in list(self._states):
-                if other.is_closed():
-                    self._states.pop(other, None)
-            self._states[loop] = Connections(self)
-        return self._states[loop]
+        owner = os.getpid(), asyncio.get_running_loop()
+        if (connections := self._states.get(owner)) is None:
+            for process, loop in list(self._states):
+                if loop.is_closed():
+                    self._states.pop((process, loop), None)
+            connections = self._states[owner] = Connections(self)
+        return connections

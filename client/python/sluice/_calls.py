@@ -1,16 +1,27 @@
 # Do not edit: engine/client-generator/main.py writes this file from /openapi.json.
 
 from abc import ABC, abstractmethod
+from collections.abc import Iterable
 from typing import Generic, TypeVar
 
-from ._request import Items, Route
+from . import _routes as routes
+from ._request import Fields, Items, Route
+from ._types import Announcement, EventKind, Rate
 
 Result = TypeVar("Result")
 
 
 class Calls(ABC, Generic[Result]):
+    """The calls that return an `Answer`.
+
+    Each call takes a `timeout` in seconds instead of that of the client, and a `traceparent`
+    instead of that of the current span.
+    """
+
     @abstractmethod
-    def _call(self, route: Route, **fields: object) -> Result: ...
+    def _call(
+        self, route: Route, fields: Fields, timeout: float | None, traceparent: str | None
+    ) -> Result: ...
 
     def reserve(
         self,
@@ -23,6 +34,8 @@ class Calls(ABC, Generic[Result]):
         hold_ms: int | None = None,
         note: str | None = None,
         note_base64: str | None = None,
+        timeout: float | None = None,
+        traceparent: str | None = None,
     ) -> Result:
         """Hold units of a product for a user.
 
@@ -35,11 +48,100 @@ class Calls(ABC, Generic[Result]):
         :param note: Up to 256 bytes that each event of the reservation has.
         :param note_base64: The note in base64, instead of `note`.
         """
-        return self._call(
-            Route("POST", "/v1/reservations", takes_id=True),
-            product=product, user=user, quantity=quantity, id=id, ticket=ticket, hold_ms=hold_ms,
-            note=note, note_base64=note_base64,
-        )
+        fields: Fields = {
+            "product": product, "user": user, "quantity": quantity, "id": id, "ticket": ticket,
+            "hold_ms": hold_ms, "note": note, "note_base64": note_base64,
+        }
+        return self._call(routes.RESERVE, fields, timeout, traceparent)
+
+    def extend(
+        self,
+        id: str,
+        deadline_ms: int,
+        *,
+        timeout: float | None = None,
+        traceparent: str | None = None,
+    ) -> Result:
+        """Move the deadline of a hold to a later time.
+
+        :param id: The id of the reservation: a UUID, or a text of up to 128 bytes.
+        :param deadline_ms: When the hold expires at the earliest.
+        """
+        fields: Fields = {
+            "id": id, "deadline_ms": deadline_ms,
+        }
+        return self._call(routes.EXTEND, fields, timeout, traceparent)
+
+    def confirm(
+        self,
+        id: str,
+        *,
+        version: int | None = None,
+        timeout: float | None = None,
+        traceparent: str | None = None,
+    ) -> Result:
+        """Sell the units of a reservation.
+
+        :param id: The id of the reservation: a UUID, or a text of up to 128 bytes.
+        :param version: The version that was paid. If the order has another one, nothing is sold.
+        Default: any.
+        """
+        fields: Fields = {
+            "id": id, "version": version,
+        }
+        return self._call(routes.CONFIRM, fields, timeout, traceparent)
+
+    def cancel(
+        self,
+        id: str,
+        *,
+        reason: int | None = None,
+        timeout: float | None = None,
+        traceparent: str | None = None,
+    ) -> Result:
+        """Free the units of a reservation.
+
+        :param id: The id of the reservation: a UUID, or a text of up to 128 bytes.
+        :param reason: A code that your application defines.
+        """
+        fields: Fields = {
+            "id": id, "reason": reason,
+        }
+        return self._call(routes.CANCEL, fields, timeout, traceparent)
+
+    def resolve(
+        self,
+        id: str,
+        *,
+        timeout: float | None = None,
+        traceparent: str | None = None,
+    ) -> Result:
+        """Return the outcome of an id, or block an id that has none.
+
+        :param id: The id of a reservation or of a stock change: a UUID, or a text of up to 128
+        bytes.
+        """
+        fields: Fields = {
+            "id": id,
+        }
+        return self._call(routes.RESOLVE, fields, timeout, traceparent)
+
+    def show_reservation(
+        self,
+        id: str,
+        *,
+        timeout: float | None = None,
+        traceparent: str | None = None,
+    ) -> Result:
+        """Read a reservation.
+
+        :param id: The id of a reservation or of a stock change: a UUID, or a text of up to 128
+        bytes.
+        """
+        fields: Fields = {
+            "id": id,
+        }
+        return self._call(routes.SHOW_RESERVATION, fields, timeout, traceparent)
 
     def basket(
         self,
@@ -52,6 +154,8 @@ class Calls(ABC, Generic[Result]):
         note: str | None = None,
         note_base64: str | None = None,
         confirm: bool | None = None,
+        timeout: float | None = None,
+        traceparent: str | None = None,
     ) -> Result:
         """Hold all items of a basket, or none.
 
@@ -64,25 +168,11 @@ class Calls(ABC, Generic[Result]):
         :param note_base64: The note in base64, instead of `note`.
         :param confirm: Whether the units are sold at once.
         """
-        return self._call(
-            Route("POST", "/v1/baskets", takes_id=True),
-            user=user, items=items, id=id, ticket=ticket, hold_ms=hold_ms, note=note,
-            note_base64=note_base64, confirm=confirm,
-        )
-
-    def extend(
-        self,
-        id: str,
-        deadline_ms: int,
-    ) -> Result:
-        """Move the deadline of a hold to a later time.
-
-        :param deadline_ms: When the hold expires at the earliest.
-        """
-        return self._call(
-            Route("POST", "/v1/reservations/{id}/extend", takes_id=False),
-            id=id, deadline_ms=deadline_ms,
-        )
+        fields: Fields = {
+            "user": user, "items": items, "id": id, "ticket": ticket, "hold_ms": hold_ms,
+            "note": note, "note_base64": note_base64, "confirm": confirm,
+        }
+        return self._call(routes.BASKET, fields, timeout, traceparent)
 
     def change(
         self,
@@ -95,9 +185,12 @@ class Calls(ABC, Generic[Result]):
         note: str | None = None,
         note_base64: str | None = None,
         confirm: bool | None = None,
+        timeout: float | None = None,
+        traceparent: str | None = None,
     ) -> Result:
         """Replace the items of a hold.
 
+        :param id: The id of the order: a UUID of version 7, or a text such as an order number.
         :param user: The number of the user, or a name of up to 128 bytes.
         :param items: All items of the order. Items of one product count together.
         :param version: Higher than that of each earlier change, also a refused one. A new basket
@@ -107,54 +200,11 @@ class Calls(ABC, Generic[Result]):
         :param note_base64: The note in base64, instead of `note`.
         :param confirm: Whether the units are sold at once.
         """
-        return self._call(
-            Route("PUT", "/v1/reservations/{id}/items", takes_id=False),
-            id=id, user=user, items=items, version=version, ticket=ticket, note=note,
-            note_base64=note_base64, confirm=confirm,
-        )
-
-    def confirm(
-        self,
-        id: str,
-        *,
-        version: int | None = None,
-    ) -> Result:
-        """Sell the units of a reservation.
-
-        :param version: The version that was paid. If the order has another one, nothing is sold.
-        Default: any.
-        """
-        return self._call(
-            Route("POST", "/v1/reservations/{id}/confirm", takes_id=False),
-            id=id, version=version,
-        )
-
-    def cancel(
-        self,
-        id: str,
-        *,
-        reason: int | None = None,
-    ) -> Result:
-        """Free the units of a reservation.
-
-        :param reason: A code that your application defines.
-        """
-        return self._call(
-            Route("POST", "/v1/reservations/{id}/cancel", takes_id=False),
-            id=id, reason=reason,
-        )
-
-    def resolve(
-        self,
-        id: str,
-    ) -> Result:
-        """Return the outcome of an id, or block an id that has none.
-
-        """
-        return self._call(
-            Route("POST", "/v1/reservations/{id}/resolve", takes_id=False),
-            id=id,
-        )
+        fields: Fields = {
+            "id": id, "user": user, "items": items, "version": version, "ticket": ticket,
+            "note": note, "note_base64": note_base64, "confirm": confirm,
+        }
+        return self._call(routes.CHANGE, fields, timeout, traceparent)
 
     def return_units(
         self,
@@ -165,6 +215,8 @@ class Calls(ABC, Generic[Result]):
         user: str | int | None = None,
         write_off: bool | None = None,
         keep_limit: bool | None = None,
+        timeout: float | None = None,
+        traceparent: str | None = None,
     ) -> Result:
         """Take sold units back.
 
@@ -175,10 +227,435 @@ class Calls(ABC, Generic[Result]):
         :param write_off: Whether the units leave the stock, instead of being sold again.
         :param keep_limit: Whether the units still count towards the limits of the buyer.
         """
-        return self._call(
-            Route("POST", "/v1/returns", takes_id=True),
-            order=order, id=id, items=items, user=user, write_off=write_off, keep_limit=keep_limit,
-        )
+        fields: Fields = {
+            "order": order, "id": id, "items": items, "user": user, "write_off": write_off,
+            "keep_limit": keep_limit,
+        }
+        return self._call(routes.RETURN_UNITS, fields, timeout, traceparent)
+
+    def put_product(
+        self,
+        product: str | int,
+        stock: int,
+        *,
+        per_user_limit: int | None = None,
+        hold_ms: int | None = None,
+        opens_ms: int | None = None,
+        closes_ms: int | None = None,
+        late_confirms: bool | None = None,
+        hold_age_ms_max: int | None = None,
+        timeout: float | None = None,
+        traceparent: str | None = None,
+    ) -> Result:
+        """Create a product, or change its terms.
+
+        :param product: The number of the product, or its name of up to 128 bytes, such as a SKU.
+        :param stock: The units of a new product.
+        :param per_user_limit: The most units for one user. 0 = no limit.
+        :param hold_ms: How long a hold lasts.
+        :param opens_ms: When selling starts.
+        :param closes_ms: When selling ends. 0 = never.
+        :param late_confirms: Whether a new hold can be confirmed after it has expired.
+        :param hold_age_ms_max: The longest time from a reserve to its deadline. 0 = twice
+        `hold_ms`.
+        """
+        fields: Fields = {
+            "product": product, "stock": stock, "per_user_limit": per_user_limit,
+            "hold_ms": hold_ms, "opens_ms": opens_ms, "closes_ms": closes_ms,
+            "late_confirms": late_confirms, "hold_age_ms_max": hold_age_ms_max,
+        }
+        return self._call(routes.PUT_PRODUCT, fields, timeout, traceparent)
+
+    def change_terms(
+        self,
+        product: str | int,
+        *,
+        per_user_limit: int | None = None,
+        hold_ms: int | None = None,
+        opens_ms: int | None = None,
+        closes_ms: int | None = None,
+        late_confirms: bool | None = None,
+        hold_age_ms_max: int | None = None,
+        timeout: float | None = None,
+        traceparent: str | None = None,
+    ) -> Result:
+        """Change the terms of a product.
+
+        :param product: The number of the product, or its name of up to 128 bytes, such as a SKU.
+        :param per_user_limit: The most units for one user. 0 = no limit.
+        :param hold_ms: How long a hold lasts.
+        :param opens_ms: When selling starts.
+        :param closes_ms: When selling ends. 0 = never.
+        :param late_confirms: Whether a new hold can be confirmed after it has expired.
+        :param hold_age_ms_max: The longest time from a reserve to its deadline. 0 = twice
+        `hold_ms`.
+        """
+        fields: Fields = {
+            "product": product, "per_user_limit": per_user_limit, "hold_ms": hold_ms,
+            "opens_ms": opens_ms, "closes_ms": closes_ms, "late_confirms": late_confirms,
+            "hold_age_ms_max": hold_age_ms_max,
+        }
+        return self._call(routes.CHANGE_TERMS, fields, timeout, traceparent)
+
+    def restock(
+        self,
+        product: str | int,
+        quantity: int,
+        *,
+        id: str | None = None,
+        timeout: float | None = None,
+        traceparent: str | None = None,
+    ) -> Result:
+        """Add units.
+
+        :param product: The number of the product, or its name of up to 128 bytes, such as a SKU.
+        :param quantity: A number of units.
+        :param id: Your own id. Default: a new one.
+        """
+        fields: Fields = {
+            "product": product, "quantity": quantity, "id": id,
+        }
+        return self._call(routes.RESTOCK, fields, timeout, traceparent)
+
+    def write_off(
+        self,
+        product: str | int,
+        quantity: int,
+        *,
+        id: str | None = None,
+        timeout: float | None = None,
+        traceparent: str | None = None,
+    ) -> Result:
+        """Remove free units.
+
+        :param product: The number of the product, or its name of up to 128 bytes, such as a SKU.
+        :param quantity: A number of units.
+        :param id: Your own id. Default: a new one.
+        """
+        fields: Fields = {
+            "product": product, "quantity": quantity, "id": id,
+        }
+        return self._call(routes.WRITE_OFF, fields, timeout, traceparent)
+
+    def set_count(
+        self,
+        product: str | int,
+        units: int,
+        *,
+        id: str | None = None,
+        taken_ms: int | None = None,
+        unshipped: int | None = None,
+        timeout: float | None = None,
+        traceparent: str | None = None,
+    ) -> Result:
+        """Set the unsold units.
+
+        :param product: The number of the product, or its name of up to 128 bytes, such as a SKU.
+        :param units: The counted units, including the held ones.
+        :param id: Your own id. Default: a new one.
+        :param taken_ms: When the units were counted. Later sales are subtracted. Default: now.
+        :param unshipped: How many of the counted units were sold, but not shipped. They do not
+        become free.
+        """
+        fields: Fields = {
+            "product": product, "units": units, "id": id, "taken_ms": taken_ms,
+            "unshipped": unshipped,
+        }
+        return self._call(routes.SET_COUNT, fields, timeout, traceparent)
+
+    def preview_count(
+        self,
+        product: str | int,
+        units: int,
+        *,
+        taken_ms: int | None = None,
+        unshipped: int | None = None,
+        timeout: float | None = None,
+        traceparent: str | None = None,
+    ) -> Result:
+        """Return what a count would do, and change nothing.
+
+        :param product: The number of the product, or its name of up to 128 bytes, such as a SKU.
+        :param units: The counted units, including the held ones.
+        :param taken_ms: When the units were counted. Later sales are subtracted. Default: now.
+        :param unshipped: How many of the counted units were sold, but not shipped. They do not
+        become free.
+        """
+        fields: Fields = {
+            "product": product, "units": units, "taken_ms": taken_ms, "unshipped": unshipped,
+        }
+        return self._call(routes.PREVIEW_COUNT, fields, timeout, traceparent)
+
+    def seal(
+        self,
+        product: str | int,
+        *,
+        timeout: float | None = None,
+        traceparent: str | None = None,
+    ) -> Result:
+        """Promise that a product is never restocked.
+
+        :param product: The number of the product, or its name of up to 128 bytes, such as a SKU.
+        """
+        fields: Fields = {
+            "product": product,
+        }
+        return self._call(routes.SEAL, fields, timeout, traceparent)
+
+    def retire(
+        self,
+        product: str | int,
+        *,
+        timeout: float | None = None,
+        traceparent: str | None = None,
+    ) -> Result:
+        """Stop selling a product permanently.
+
+        :param product: The number of the product, or its name of up to 128 bytes, such as a SKU.
+        """
+        fields: Fields = {
+            "product": product,
+        }
+        return self._call(routes.RETIRE, fields, timeout, traceparent)
+
+    def reuse_name(
+        self,
+        product: str | int,
+        stock: int,
+        *,
+        per_user_limit: int | None = None,
+        hold_ms: int | None = None,
+        opens_ms: int | None = None,
+        closes_ms: int | None = None,
+        late_confirms: bool | None = None,
+        hold_age_ms_max: int | None = None,
+        timeout: float | None = None,
+        traceparent: str | None = None,
+    ) -> Result:
+        """Create a product with the name of a retired one.
+
+        :param product: The number of the product, or its name of up to 128 bytes, such as a SKU.
+        :param stock: The units of a new product.
+        :param per_user_limit: The most units for one user. 0 = no limit.
+        :param hold_ms: How long a hold lasts.
+        :param opens_ms: When selling starts.
+        :param closes_ms: When selling ends. 0 = never.
+        :param late_confirms: Whether a new hold can be confirmed after it has expired.
+        :param hold_age_ms_max: The longest time from a reserve to its deadline. 0 = twice
+        `hold_ms`.
+        """
+        fields: Fields = {
+            "product": product, "stock": stock, "per_user_limit": per_user_limit,
+            "hold_ms": hold_ms, "opens_ms": opens_ms, "closes_ms": closes_ms,
+            "late_confirms": late_confirms, "hold_age_ms_max": hold_age_ms_max,
+        }
+        return self._call(routes.REUSE_NAME, fields, timeout, traceparent)
+
+    def set_draws(
+        self,
+        product: str | int,
+        *,
+        draws: Items | None = None,
+        timeout: float | None = None,
+        traceparent: str | None = None,
+    ) -> Result:
+        """Set the products on which a product draws.
+
+        :param product: The number of the product, or its name of up to 128 bytes, such as a SKU.
+        :param draws: What each unit of the product also takes. Default: nothing.
+        """
+        fields: Fields = {
+            "product": product, "draws": draws,
+        }
+        return self._call(routes.SET_DRAWS, fields, timeout, traceparent)
+
+    def set_return_terms(
+        self,
+        product: str | int,
+        *,
+        period_ms: int | None = None,
+        allow_unverified: bool | None = None,
+        timeout: float | None = None,
+        traceparent: str | None = None,
+    ) -> Result:
+        """Change how long the returns of a product are checked.
+
+        :param product: The number of the product, or its name of up to 128 bytes, such as a SKU.
+        :param period_ms: How long after its confirm the return of an order is checked against it.
+        :param allow_unverified: Whether units can come back although their order is forgotten.
+        """
+        fields: Fields = {
+            "product": product, "period_ms": period_ms, "allow_unverified": allow_unverified,
+        }
+        return self._call(routes.SET_RETURN_TERMS, fields, timeout, traceparent)
+
+    def put_sale(
+        self,
+        sale: str,
+        *,
+        opens_ms: int | None = None,
+        closes_ms: int | None = None,
+        requires_ticket: bool | None = None,
+        user_rate: Rate | None = None,
+        sale_rate: Rate | None = None,
+        timeout: float | None = None,
+        traceparent: str | None = None,
+    ) -> Result:
+        """Create a sale, or change its settings.
+
+        :param sale: The name of the sale.
+        :param opens_ms: When selling starts.
+        :param closes_ms: When selling ends. 0 = never.
+        :param requires_ticket: Whether each reservation needs a ticket.
+        :param user_rate: The limit for each user. All 0 = no limit.
+        :param sale_rate: The limit for all users. All 0 = no limit.
+        """
+        fields: Fields = {
+            "sale": sale, "opens_ms": opens_ms, "closes_ms": closes_ms,
+            "requires_ticket": requires_ticket, "user_rate": user_rate, "sale_rate": sale_rate,
+        }
+        return self._call(routes.PUT_SALE, fields, timeout, traceparent)
+
+    def remove_sale(
+        self,
+        sale: str,
+        *,
+        timeout: float | None = None,
+        traceparent: str | None = None,
+    ) -> Result:
+        """Remove a sale with its keys.
+
+        :param sale: The name of the sale.
+        """
+        fields: Fields = {
+            "sale": sale,
+        }
+        return self._call(routes.REMOVE_SALE, fields, timeout, traceparent)
+
+    def set_sale_limit(
+        self,
+        sale: str,
+        per_user_limit: int,
+        *,
+        timeout: float | None = None,
+        traceparent: str | None = None,
+    ) -> Result:
+        """Limit the units of each user over all products of a sale.
+
+        :param sale: The name of the sale.
+        :param per_user_limit: The most units that one user may have of all products of the sale. 0
+        = no limit.
+        """
+        fields: Fields = {
+            "sale": sale, "per_user_limit": per_user_limit,
+        }
+        return self._call(routes.SET_SALE_LIMIT, fields, timeout, traceparent)
+
+    def open_sale(
+        self,
+        sale: str,
+        *,
+        timeout: float | None = None,
+        traceparent: str | None = None,
+    ) -> Result:
+        """Open a sale now.
+
+        :param sale: The name of the sale.
+        """
+        fields: Fields = {
+            "sale": sale,
+        }
+        return self._call(routes.OPEN_SALE, fields, timeout, traceparent)
+
+    def close_sale(
+        self,
+        sale: str,
+        *,
+        timeout: float | None = None,
+        traceparent: str | None = None,
+    ) -> Result:
+        """Close a sale now.
+
+        :param sale: The name of the sale.
+        """
+        fields: Fields = {
+            "sale": sale,
+        }
+        return self._call(routes.CLOSE_SALE, fields, timeout, traceparent)
+
+    def add_sale_product(
+        self,
+        sale: str,
+        product: str | int,
+        *,
+        timeout: float | None = None,
+        traceparent: str | None = None,
+    ) -> Result:
+        """Add a product to a sale.
+
+        :param sale: The name of the sale.
+        :param product: The number of the product, or its name of up to 128 bytes, such as a SKU.
+        """
+        fields: Fields = {
+            "sale": sale, "product": product,
+        }
+        return self._call(routes.ADD_SALE_PRODUCT, fields, timeout, traceparent)
+
+    def remove_sale_product(
+        self,
+        sale: str,
+        product: str | int,
+        *,
+        timeout: float | None = None,
+        traceparent: str | None = None,
+    ) -> Result:
+        """Remove a product from a sale.
+
+        :param sale: The name of the sale.
+        :param product: The number of the product, or its name of up to 128 bytes, such as a SKU.
+        """
+        fields: Fields = {
+            "sale": sale, "product": product,
+        }
+        return self._call(routes.REMOVE_SALE_PRODUCT, fields, timeout, traceparent)
+
+    def add_sale_key(
+        self,
+        sale: str,
+        key: int,
+        secret: str,
+        *,
+        timeout: float | None = None,
+        traceparent: str | None = None,
+    ) -> Result:
+        """Add a ticket key.
+
+        :param sale: The name of the sale.
+        :param key: The id of a ticket key.
+        :param secret: 32 random bytes.
+        """
+        fields: Fields = {
+            "sale": sale, "key": key, "secret": secret,
+        }
+        return self._call(routes.ADD_SALE_KEY, fields, timeout, traceparent)
+
+    def remove_sale_key(
+        self,
+        sale: str,
+        key: int,
+        *,
+        timeout: float | None = None,
+        traceparent: str | None = None,
+    ) -> Result:
+        """Remove a ticket key.
+
+        :param sale: The name of the sale.
+        :param key: The id of a ticket key.
+        """
+        fields: Fields = {
+            "sale": sale, "key": key,
+        }
+        return self._call(routes.REMOVE_SALE_KEY, fields, timeout, traceparent)
 
     def ticket(
         self,
@@ -189,19 +666,61 @@ class Calls(ABC, Generic[Result]):
         valid_ms: int | None = None,
         single_use: bool | None = None,
         key: int | None = None,
+        timeout: float | None = None,
+        traceparent: str | None = None,
     ) -> Result:
         """Issue a ticket for a sale that has no line.
 
+        :param sale: The name of the sale.
         :param user: The number of the user, or a name of up to 128 bytes.
         :param tier: The tier of the user. 0 = none.
         :param valid_ms: How long the ticket is valid.
         :param single_use: Whether the ticket names a new reservation id.
         :param key: The id of the key that signs. Default: the highest id.
         """
-        return self._call(
-            Route("POST", "/v1/sales/{sale}/tickets", takes_id=False),
-            sale=sale, user=user, tier=tier, valid_ms=valid_ms, single_use=single_use, key=key,
-        )
+        fields: Fields = {
+            "sale": sale, "user": user, "tier": tier, "valid_ms": valid_ms,
+            "single_use": single_use, "key": key,
+        }
+        return self._call(routes.TICKET, fields, timeout, traceparent)
+
+    def put_ban(
+        self,
+        user: str | int,
+        *,
+        until_ms: int | None = None,
+        reason: int | None = None,
+        cancels_holds: bool | None = None,
+        timeout: float | None = None,
+        traceparent: str | None = None,
+    ) -> Result:
+        """Ban a user, or replace the terms of the ban.
+
+        :param user: The number of the user, or a name of up to 128 bytes.
+        :param until_ms: When the ban ends. Default: 0 = never.
+        :param reason: A code that your application defines.
+        :param cancels_holds: Whether the ban cancels the holds of the user.
+        """
+        fields: Fields = {
+            "user": user, "until_ms": until_ms, "reason": reason, "cancels_holds": cancels_holds,
+        }
+        return self._call(routes.PUT_BAN, fields, timeout, traceparent)
+
+    def remove_ban(
+        self,
+        user: str | int,
+        *,
+        timeout: float | None = None,
+        traceparent: str | None = None,
+    ) -> Result:
+        """Remove the ban of a user.
+
+        :param user: The number of the user, or a name of up to 128 bytes.
+        """
+        fields: Fields = {
+            "user": user,
+        }
+        return self._call(routes.REMOVE_BAN, fields, timeout, traceparent)
 
     def join(
         self,
@@ -209,16 +728,19 @@ class Calls(ABC, Generic[Result]):
         user: str | int,
         *,
         tier: int | None = None,
+        timeout: float | None = None,
+        traceparent: str | None = None,
     ) -> Result:
         """Add a user to the line of a sale.
 
+        :param sale: The name of the sale.
         :param user: The number of the user, or a name of up to 128 bytes.
         :param tier: The tier of the user. 0 = none.
         """
-        return self._call(
-            Route("POST", "/v1/sales/{sale}/line/join", takes_id=False),
-            sale=sale, user=user, tier=tier,
-        )
+        fields: Fields = {
+            "sale": sale, "user": user, "tier": tier,
+        }
+        return self._call(routes.JOIN, fields, timeout, traceparent)
 
     def claim(
         self,
@@ -229,32 +751,219 @@ class Calls(ABC, Generic[Result]):
         quantity: int | None = None,
         items: Items | None = None,
         all: bool | None = None,
+        timeout: float | None = None,
+        traceparent: str | None = None,
     ) -> Result:
         """Present a place: the status is admitted, or queueing while the user waits.
 
+        :param sale: The name of the sale.
         :param user: The number of the user, or a name of up to 128 bytes.
         :param place: The signed proof of a join.
         :param quantity: The wanted units of any products, if there are no items.
         :param items: The wanted products. The units of the ticket are the first ones of this list.
         :param all: Whether the user waits until the line has all items.
         """
-        return self._call(
-            Route("POST", "/v1/sales/{sale}/line/claim", takes_id=False),
-            sale=sale, user=user, place=place, quantity=quantity, items=items, all=all,
-        )
+        fields: Fields = {
+            "sale": sale, "user": user, "place": place, "quantity": quantity, "items": items,
+            "all": all,
+        }
+        return self._call(routes.CLAIM, fields, timeout, traceparent)
 
     def leave(
         self,
         sale: str,
         user: str | int,
         place: str,
+        *,
+        timeout: float | None = None,
+        traceparent: str | None = None,
     ) -> Result:
         """Give back the unused ticket of a place, or withdraw its claim.
 
+        :param sale: The name of the sale.
         :param user: The number of the user, or a name of up to 128 bytes.
         :param place: The signed proof of a join.
         """
-        return self._call(
-            Route("POST", "/v1/sales/{sale}/line/leave", takes_id=False),
-            sale=sale, user=user, place=place,
-        )
+        fields: Fields = {
+            "sale": sale, "user": user, "place": place,
+        }
+        return self._call(routes.LEAVE, fields, timeout, traceparent)
+
+    def put_line(
+        self,
+        sale: str,
+        *,
+        rate_per_minute: int | None = None,
+        wave_ms: int | None = None,
+        ticket_ms: int | None = None,
+        announcement: Announcement | None = None,
+        timeout: float | None = None,
+        traceparent: str | None = None,
+    ) -> Result:
+        """Give a sale a line, or change the settings of its line.
+
+        :param sale: The name of the sale.
+        :param rate_per_minute: The most users who get a ticket in a minute.
+        :param wave_ms: The time in which called users must claim their tickets.
+        :param ticket_ms: The time in which a user must use a ticket.
+        :param announcement: When and how the order is drawn. It replaces the whole earlier
+        announcement.
+        """
+        fields: Fields = {
+            "sale": sale, "rate_per_minute": rate_per_minute, "wave_ms": wave_ms,
+            "ticket_ms": ticket_ms, "announcement": announcement,
+        }
+        return self._call(routes.PUT_LINE, fields, timeout, traceparent)
+
+    def remove_line(
+        self,
+        sale: str,
+        *,
+        timeout: float | None = None,
+        traceparent: str | None = None,
+    ) -> Result:
+        """Remove a line with its places and tickets.
+
+        :param sale: The name of the sale.
+        """
+        fields: Fields = {
+            "sale": sale,
+        }
+        return self._call(routes.REMOVE_LINE, fields, timeout, traceparent)
+
+    def put_beacon_value(
+        self,
+        sale: str,
+        value: str,
+        *,
+        timeout: float | None = None,
+        traceparent: str | None = None,
+    ) -> Result:
+        """Pass the value of the announced beacon to a line.
+
+        :param sale: The name of the sale.
+        :param value: The value that the beacon's source has published.
+        """
+        fields: Fields = {
+            "sale": sale, "value": value,
+        }
+        return self._call(routes.PUT_BEACON_VALUE, fields, timeout, traceparent)
+
+    def join_group(
+        self,
+        group: str,
+        member: int,
+        *,
+        timeout: float | None = None,
+        traceparent: str | None = None,
+    ) -> Result:
+        """Join a consumer group.
+
+        :param group: The name of the consumer group.
+        :param member: A number that only this process uses in the group.
+        """
+        fields: Fields = {
+            "group": group, "member": member,
+        }
+        return self._call(routes.JOIN_GROUP, fields, timeout, traceparent)
+
+    def leave_group(
+        self,
+        group: str,
+        member: int,
+        *,
+        timeout: float | None = None,
+        traceparent: str | None = None,
+    ) -> Result:
+        """Leave a consumer group.
+
+        :param group: The name of the consumer group.
+        :param member: A number that only this process uses in the group.
+        """
+        fields: Fields = {
+            "group": group, "member": member,
+        }
+        return self._call(routes.LEAVE_GROUP, fields, timeout, traceparent)
+
+    def ack(
+        self,
+        group: str,
+        receipt: str,
+        *,
+        upto: int | None = None,
+        timeout: float | None = None,
+        traceparent: str | None = None,
+    ) -> Result:
+        """Acknowledge a batch.
+
+        :param group: The name of the consumer group.
+        :param receipt: Identifies a batch.
+        :param upto: Acknowledge only the events up to this sequence.
+        """
+        fields: Fields = {
+            "group": group, "receipt": receipt, "upto": upto,
+        }
+        return self._call(routes.ACK, fields, timeout, traceparent)
+
+    def nak(
+        self,
+        group: str,
+        receipt: str,
+        sequence: int,
+        *,
+        cause: int | None = None,
+        permanent: bool | None = None,
+        timeout: float | None = None,
+        traceparent: str | None = None,
+    ) -> Result:
+        """Report that an event could not be processed.
+
+        :param group: The name of the consumer group.
+        :param receipt: Identifies a batch.
+        :param sequence: The sequence of the event.
+        :param cause: A code of your own for the dead letter.
+        :param permanent: Whether the event becomes a dead letter at once.
+        """
+        fields: Fields = {
+            "group": group, "receipt": receipt, "sequence": sequence, "cause": cause,
+            "permanent": permanent,
+        }
+        return self._call(routes.NAK, fields, timeout, traceparent)
+
+    def create_pool(
+        self,
+        group: str,
+        *,
+        start_after: int | None = None,
+        kinds: Iterable[EventKind] | None = None,
+        timeout: float | None = None,
+        traceparent: str | None = None,
+    ) -> Result:
+        """Create a pool, unless it exists.
+
+        :param group: The name of the consumer group.
+        :param start_after: The pool gets the events after this sequence. Default: 0.
+        :param kinds: The kinds of events for the pool. Default: all.
+        """
+        fields: Fields = {
+            "group": group, "start_after": start_after, "kinds": kinds,
+        }
+        return self._call(routes.CREATE_POOL, fields, timeout, traceparent)
+
+    def ack_events(
+        self,
+        group: str,
+        sequences: Iterable[int],
+        *,
+        timeout: float | None = None,
+        traceparent: str | None = None,
+    ) -> Result:
+        """Acknowledge single events of a pool.
+
+        :param group: The name of the consumer group.
+        :param sequences: The sequences of the events.
+        """
+        fields: Fields = {
+            "group": group, "sequences": sequences,
+        }
+        return self._call(routes.ACK_EVENTS, fields, timeout, traceparent)

@@ -6,17 +6,16 @@ from collections.abc import Callable
 from dataclasses import dataclass
 from typing import Protocol
 
-from ._cluster import RANDOM, Cluster, Invoke, Reply, Sleep, Steps
+from ._cluster import RANDOM, Cluster
 from ._errors import Gap, OutcomeUnknown, Rejected, Unavailable
 from ._outcome import ERRORS, repeat
 from ._record import Json
+from ._reply import Reply
 from ._request import Request, Route
+from ._routes import ACK, LEAVE_GROUP, NAK, POLL
+from ._steps import Invoke, Sleep, Steps
 from ._types import Event
 
-POLL = Route("POST", "/v1/groups/{group}/members/{member}/poll?wait_ms=1000", wait=1)
-LEAVE = Route("DELETE", "/v1/groups/{group}/members/{member}")
-ACK = Route("POST", "/v1/groups/{group}/ack")
-NAK = Route("POST", "/v1/groups/{group}/nak")
 LOG = logging.getLogger("sluice")
 
 
@@ -45,10 +44,10 @@ class Consumer:
 
     def run(self, member: int | None) -> Steps[None]:
         member = RANDOM.randrange(1, 2**53) if member is None else member
-        leave = self.cluster.once(LEAVE.request(group=self.group, member=member))
+        leave = self.cluster.once(self._request(LEAVE_GROUP, member=member))
         self.cluster.spawn(self._keep_session())
         try:
-            yield from self._poll(POLL.request(group=self.group, member=member))
+            yield from self._poll(self._request(POLL, member=member, wait_ms=1000))
         except GeneratorExit:
             self.cluster.spawn(leave)
             raise
@@ -58,6 +57,9 @@ class Consumer:
         finally:
             self._has_ended = True
         yield from leave
+
+    def _request(self, route: Route, **fields: object) -> Request:
+        return Request(route, {"group": self.group, **fields})
 
     def _stops(self) -> bool:
         return self.cluster.is_closed or (self.stop is not None and self.stop.is_set())
@@ -87,14 +89,14 @@ class Consumer:
                 break
             batch.handled_upto = event.sequence
         self._batch = None
-        yield from self._insist(ACK.request(group=self.group, receipt=batch.receipt, upto=upto))
+        yield from self._insist(self._request(ACK, receipt=batch.receipt, upto=upto))
         if error is not None:
             LOG.error("group %s: event %d has failed", self.group, event.sequence, exc_info=error)
             # The shutdown itself may have caused the failure.
             if self._stops():
                 return
             # Each copy would count as a failed delivery.
-            nak = NAK.request(group=self.group, receipt=batch.receipt, sequence=event.sequence)
+            nak = self._request(NAK, receipt=batch.receipt, sequence=event.sequence)
             answer = yield from self.cluster.once(nak)
             yield from self._pause((answer.retry_after_ms or 0) / 1000 if answer else 0.2)
 
@@ -103,7 +105,7 @@ class Consumer:
         while not self._has_ended:
             yield Sleep(0.5)
             if batch := self._batch:
-                ack = ACK.request(group=self.group, receipt=batch.receipt, upto=batch.handled_upto)
+                ack = self._request(ACK, receipt=batch.receipt, upto=batch.handled_upto)
                 answer = yield from self.cluster.once(ack)
                 if answer is not None and answer.status == "not_member":
                     batch.is_open = False

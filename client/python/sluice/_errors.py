@@ -27,7 +27,7 @@ class OutcomeUnknown(SluiceError):
 
 
 class Rejected(SluiceError):
-    """The request, its id or the token is wrong. `answer` has the status and the field."""
+    """The request, its id or the token is wrong, or a read was refused. See `answer`."""
 
     def __init__(self, answer: Answer) -> None:
         super().__init__(f"{answer.status}: {answer.detail}", answer.id)

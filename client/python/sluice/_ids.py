@@ -1,7 +1,7 @@
 """The ids that the caller does not choose."""
 
 import base64
-import secrets
+import os
 import time
 
 
@@ -16,7 +16,9 @@ class Ids:
             now_ms = time.time_ns() // 10**6
         else:
             now_ms = self._server_ms_at_zero + time.monotonic_ns() // 10**6
-        return f"{now_ms:012x}7{secrets.randbits(12):03x}{1 << 63 | secrets.randbits(62):016x}"
+        random = os.urandom(10).hex()
+        variant = "89ab"[int(random[3], 16) % 4]
+        return f"{now_ms:012x}7{random[:3]}{variant}{random[4:19]}"
 
     def set_time(self, server_ms: int) -> None:
         self._server_ms_at_zero = server_ms - time.monotonic_ns() // 10**6

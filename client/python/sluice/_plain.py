@@ -2,109 +2,69 @@
 
 import inspect
 import os
-import socket
-import ssl
 import threading
 import time
 from collections.abc import Callable
-from contextlib import closing, suppress
 from typing import Any, Self, cast
 
 from ._calls import Calls
-from ._cluster import Cluster, Failure, Invoke, Send, Sleep, Steps, T
+from ._cluster import LANE_NAMES, Cluster
 from ._consumer import Consumer, Stop
-from ._http import IDLE_SECONDS_MAX, Node, Parser, Response
 from ._outcome import call
-from ._request import Route
+from ._reads import Reads
+from ._reply import Reply
+from ._request import Fields, LaneName, Route
 from ._settings import Settings
+from ._sockets import SocketPool
+from ._steps import Attempt, Invoke, Sleep, Step, Steps, T, Turn
+from ._thread_lane import ThreadLane, ThreadWaiter
 from ._types import Answer, Event
 
 
 class Sockets(Cluster):
+    lanes: dict[LaneName, ThreadLane]
+
     def __init__(self, settings: Settings[Any]) -> None:
         super().__init__(settings)
-        # Threads only append and pop, which needs no lock.
-        self._idle: dict[Node, list[tuple[socket.socket, float]]] = {it: [] for it in self.nodes}
+        self._pool = SocketPool(self.nodes.all, self.tls)
+        self.lanes = {name: ThreadLane(self.nodes, name, self._pool) for name in LANE_NAMES}
 
-    def spawn(self, steps: Steps[object]) -> None:
-        # A process that cannot start a thread must still learn the outcome of its call.
-        with suppress(RuntimeError):
+    def new_waiter(self) -> ThreadWaiter:
+        return ThreadWaiter()
+
+    def spawn(self, steps: Steps[object]) -> bool:
+        try:
             threading.Thread(target=self.run, args=[steps], name="sluice", daemon=True).start()
+        except RuntimeError:
+            # A process that cannot start a thread must still learn the outcome of its call.
+            return False
+        return True
 
     def run(self, steps: Steps[T]) -> T:
-        result: object = None
-        with closing(steps):
+        try:
+            step = next(steps)
             while True:
-                try:
-                    step = steps.send(result)
-                except StopIteration as end:
-                    return cast(T, end.value)
-                if isinstance(step, Sleep):
-                    time.sleep(step.seconds)
-                else:
-                    result = self._send(step) if isinstance(step, Send) else _invoke(step)
+                step = steps.send(self._execute(step))
+        except StopIteration as end:
+            return cast(T, end.value)
+        finally:
+            steps.close()
 
     def close(self) -> None:
         self.is_closed = True
-        for idle in self._idle.values():
-            with suppress(IndexError):
-                while True:
-                    idle.pop()[0].close()
+        self._pool.close()
 
-    def _send(self, step: Send) -> Response | Failure:
-        deadline, parser = time.monotonic() + step.seconds, Parser()
-        connection = response = None
-        try:
-            connection = self._reuse(step.node) or self._connect(step.node, deadline)
-            _until(deadline, connection).sendall(step.data)
-            while response is None:
-                response = parser.feed(_until(deadline, connection).recv(1 << 16))
-            return response
-        except OSError as error:
-            return Failure(str(error), was_sent=connection is not None)
-        finally:
-            if connection and response and response.keeps_alive and not self.is_closed:
-                self._idle[step.node].append((connection, time.monotonic() + IDLE_SECONDS_MAX))
-            elif connection:
-                connection.close()
-
-    def _reuse(self, node: Node) -> socket.socket | None:
-        with suppress(IndexError):
-            while True:
-                connection, usable_until = self._idle[node].pop()
-                if time.monotonic() < usable_until and _is_silent(connection):
-                    return connection
-                connection.close()
-        return None
-
-    def _connect(self, node: Node, deadline: float) -> socket.socket:
-        connection = socket.create_connection((node.host, node.port), _left(deadline))
-        connection.setsockopt(socket.IPPROTO_TCP, socket.TCP_NODELAY, 1)
-        if self.tls is None:
-            return connection
-        with connection:
-            return self.tls.wrap_socket(_until(deadline, connection), server_hostname=node.host)
-
-
-def _left(deadline: float) -> float:
-    if (seconds := deadline - time.monotonic()) <= 0:
-        raise TimeoutError("timed out")
-    return seconds
-
-
-def _until(deadline: float, connection: socket.socket) -> socket.socket:
-    connection.settimeout(_left(deadline))
-    return connection
-
-
-def _is_silent(connection: socket.socket) -> bool:
-    """A request on a connection that the server has closed would be in doubt without need."""
-    try:
-        connection.setblocking(False)
-        connection.recv(1)
-    except OSError as error:
-        return isinstance(error, BlockingIOError | ssl.SSLWantReadError)
-    return False
+    def _execute(self, step: Step) -> object:
+        match step:
+            case Attempt():
+                return self.lanes[step.request.route.lane].send(step)
+            case Turn():
+                return cast(ThreadWaiter, step.waiter).wait(step.deadline)
+            case Sleep():
+                time.sleep(step.seconds)
+                return None
+            case Invoke():
+                return _invoke(step)
 
 
 def _invoke(step: Invoke) -> Exception | None:
@@ -117,7 +77,7 @@ def _invoke(step: Invoke) -> Exception | None:
     return None
 
 
-class Client(Settings[Sockets], Calls[Answer]):
+class Client(Settings[Sockets], Calls[Answer], Reads):
     """A client that threads can share. After a fork, the child opens its own connections."""
 
     def consume(
@@ -150,9 +110,16 @@ class Client(Settings[Sockets], Calls[Answer]):
     def __exit__(self, *_: object) -> None:
         self.close()
 
-    def _call(self, route: Route, **fields: object) -> Answer:
+    def _call(
+        self, route: Route, fields: Fields, timeout: float | None, traceparent: str | None
+    ) -> Answer:
+        return self._read(route, fields, timeout, traceparent).answer
+
+    def _read(
+        self, route: Route, fields: Fields, timeout: float | None, traceparent: str | None
+    ) -> Reply:
         sockets = self._sockets()
-        return sockets.run(call(sockets, route, fields))
+        return sockets.run(call(sockets, route, fields, timeout, traceparent))
 
     def _sockets(self) -> Sockets:
         process = os.getpid()

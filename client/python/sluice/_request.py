@@ -1,41 +1,89 @@
 """Turns the arguments of a call into a request of the HTTP port."""
 
+import dataclasses
 import json
+import re
 from collections.abc import Iterable, Mapping
-from dataclasses import dataclass
-from typing import Any
+from json.encoder import encode_basestring_ascii as string
+from typing import Any, Literal
 from urllib.parse import quote
+
+from ._record import Record
 
 Items = Mapping[str, int] | Mapping[int, int] | Iterable[tuple[str | int, int]]
 """Products with their quantities."""
 
-
-@dataclass(frozen=True)
-class Request:
-    route: "Route"
-    path: str
-    body: bytes
-    id: str
+Fields = dict[str, Any]
+LaneName = Literal["take", "settle", "ask", "alone", "wait", "probe"]
 
 
-@dataclass(frozen=True)
 class Route:
-    method: str
-    path: str
-    # Whether the request introduces an id, as its `Idempotency-Key`.
-    takes_id: bool = False
-    # For how many seconds the server may wait on purpose.
-    wait: float = 0
+    def __init__(
+        self,
+        operation: str,
+        method: str,
+        path: str,
+        lane: LaneName,
+        takes_id: bool = False,
+        query: tuple[str, ...] = (),
+        wait_ms: int = 0,
+        is_view: bool = False,
+    ) -> None:
+        self.operation, self.method, self.path, self.lane = operation, method, path, lane
+        # Whether the request introduces an id, as its `Idempotency-Key`.
+        self.takes_id = takes_id
+        self.query = query
+        # How long the server waits for events, unless the call has `wait_ms`.
+        self.wait_ms = wait_ms
+        # Whether a success has other fields than an answer.
+        self.is_view = is_view
+        self.outside_body = frozenset(["id", *query, *re.findall(r"\{(\w+)\}", path)])
 
-    def request(self, **fields: Any) -> Request:
-        segments, body = {}, {}
+
+class Request:
+    """What each attempt of a call sends. A value that cannot be sent raises an error here."""
+
+    __slots__ = ("body", "id", "in_path", "path", "route", "trace", "wait", "was_sent")
+
+    def __init__(self, route: Route, fields: Fields, trace: str = "") -> None:
+        self.route = route
+        self.trace = trace
+        self.path = route.path
+        self.id = ""
+        # For how many seconds the server may wait on purpose.
+        self.wait = route.wait_ms / 1000
+        self.was_sent = False
+        # These two are members of a JSON object, each with a comma before it.
+        self.in_path = body = ""
+        outside_body = route.outside_body
         for name, value in fields.items():
-            if f"{{{name}}}" in self.path:
-                segments[name] = _segment(name, value)
-            elif value is not None and name != "id":
-                body[name] = _json(name, value)
-        encoded = json.dumps(body).encode() if self.method in ("POST", "PUT") else b""
-        return Request(self, self.path.format(**segments), encoded, str(fields.get("id", "")))
+            if name in outside_body:
+                self._locate(name, value)
+            elif value is not None:
+                body += f',"{name}":{string(value) if type(value) is str else _json(name, value)}'
+        self.body = body
+
+    def as_call(self) -> str:
+        """The form in a batch."""
+        id = f',"id":{string(self.id)}' if self.route.takes_id else ""
+        trace = f',"traceparent":"{self.trace}"' if self.trace else ""
+        return f'{{"call":"{self.route.operation}"{id}{self.in_path}{self.body}{trace}}}'
+
+    def _locate(self, name: str, value: Any) -> None:
+        if name == "id" and self.route.takes_id:
+            if value is not None:
+                self.id = str(value)
+                # Half of a surrogate pair must fail now, and not when it is sent.
+                self.id.encode()
+        elif name not in self.route.query:
+            self.path = self.path.replace(f"{{{name}}}", _segment(name, value))
+            self.in_path += f',"{name}":{string(str(value))}'
+            if name == "id":
+                self.id = str(value)
+        elif value is not None:
+            self.path += f"{'&' if '?' in self.path else '?'}{name}={quote(str(value), safe='')}"
+            if name == "wait_ms":
+                self.wait = max(value / 1000, 0)
 
 
 def _segment(name: str, value: object) -> str:
@@ -47,8 +95,25 @@ def _segment(name: str, value: object) -> str:
     return f",{value}" if value in (".", "..") else quote(str(value), safe="")
 
 
-def _json(name: str, value: Any) -> object:
-    if name == "items":
+def _json(name: str, value: Any) -> str:
+    if type(value) is int:
+        return str(value) if value < 2**53 else f'"{value}"'
+    if isinstance(value, str):
+        return string(value)
+    if name in ("items", "draws"):
         pairs = value.items() if isinstance(value, Mapping) else value
-        return [{"product": _json("product", key), "quantity": units} for key, units in pairs]
-    return str(value) if isinstance(value, int) and value >= 2**53 else value
+        items = [
+            f'{{"product":{_json("product", product)},"quantity":{_json("quantity", quantity)}}}'
+            for product, quantity in pairs
+        ]
+        return f"[{','.join(items)}]"
+    if name in ("kinds", "sequences"):
+        return f"[{','.join(_json('', element) for element in value)}]"
+    if isinstance(value, Record) and dataclasses.is_dataclass(value):
+        members = (f'"{field}":{_json(field, it)}' for field, it in vars(value).items())
+        return f"{{{','.join(members)}}}"
+    try:
+        # NaN is no JSON, and would spoil all calls of its batch.
+        return json.dumps(value, allow_nan=False)
+    except ValueError:
+        return string(str(value))

@@ -4,11 +4,12 @@ import math
 import os
 import re
 import ssl
-from collections.abc import Iterable
+from collections.abc import Callable, Iterable
 from typing import Any, Generic, TypeVar
 
-from ._http import Node
 from ._ids import Ids
+from ._node import Node
+from ._trace import of_current_span
 
 State = TypeVar("State")
 
@@ -23,6 +24,8 @@ class Settings(Generic[State]):
         timeout: float = 5,
         attempt_timeout: float = 2.5,
         resolve_timeout: float = 5,
+        calls_max: int = 100_000,
+        trace: Callable[[], str | None] = of_current_span,
     ) -> None:
         """Creates a client, which connects with its first call.
 
@@ -32,13 +35,18 @@ class Settings(Generic[State]):
         :param timeout: The seconds for all attempts of a call.
         :param attempt_timeout: The seconds after which a call moves to the next node.
         :param resolve_timeout: The further seconds to find out what a lost request has done.
+        :param calls_max: How many calls of one kind may wait. Further ones raise `Unavailable`.
+        :param trace: Returns the `traceparent` of a call. Default: that of OpenTelemetry.
         """
-        self._nodes = [Node(url) for url in (nodes.split(",") if isinstance(nodes, str) else nodes)]
+        token = None if token is None else token.strip()
+        if token is not None and not re.fullmatch("[!-~]+", token):
+            raise ValueError("token is not a token from `sluice account add`")
+        urls = nodes.split(",") if isinstance(nodes, str) else nodes
+        self._nodes = [Node(url, token) for url in urls]
         if not self._nodes:
             raise ValueError("nodes is empty")
-        self._token = None if token is None else token.strip()
-        if self._token is not None and not re.fullmatch("[!-~]+", self._token):
-            raise ValueError("token is not a token from `sluice account add`")
+        if not calls_max >= 1:
+            raise ValueError("calls_max must be at least 1")
         if not all(0 < time < math.inf for time in (timeout, attempt_timeout, resolve_timeout)):
             raise ValueError("a timeout must be a positive number of seconds")
         has_tls = any(node.has_tls for node in self._nodes)
@@ -50,6 +58,8 @@ class Settings(Generic[State]):
             raise ValueError(f"cannot load ca_file {ca_file}: {error}") from error
         self._timeout, self._attempt_timeout = timeout, attempt_timeout
         self._resolve_timeout = resolve_timeout
+        self._calls_max = calls_max
+        self._trace = trace
         self._ids = Ids()
         # What belongs to one process, or to one event loop.
         self._states: dict[Any, State] = {}

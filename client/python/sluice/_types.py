@@ -25,6 +25,472 @@ EventKind = Literal[
 
 
 @dataclass(frozen=True, kw_only=True, repr=False)
+class OrderItem(Record):
+    """An item of an order."""
+
+    product: str = ""
+    """The name or the number of the product."""
+    quantity: int = 0
+    """Its units in the order."""
+    returned: int = 0
+    """Those that have come back."""
+    drawn: bool = False
+    """Whether other items draw on these units. Leave it out of a change and of a return."""
+
+
+@dataclass(frozen=True, kw_only=True, repr=False)
+class Order(Record):
+    """An order with all its items."""
+
+    items: tuple[OrderItem, ...] = ()
+    """The ordered items, and then the drawn ones."""
+    status: Status = "done"
+    sequence: int = 0
+    """The sequence of the event. 0 = nothing had to change."""
+    user: str = ""
+    """The name or the number of the user."""
+    final: bool = False
+    """Whether no confirm, cancel or expiry can change the status. If not, cancel before a
+    refund."""
+    order: str = ""
+    """The id of the order to which this item or this return belongs."""
+    version: int = 0
+    """The version of the reservation: 1, or that of its last change."""
+    deadline_ms: int | None = None
+    """When the hold expires."""
+    reason: int | None = None
+    """A code that your application defines."""
+    note: str | None = None
+    """The note of the reservation, if it is UTF-8."""
+    note_base64: str | None = None
+    """The note of the reservation in base64, if it is not UTF-8."""
+    cause: str | None = None
+    """Why it was cancelled: a count has found a `shortfall`, or the order has `changed`."""
+
+
+@dataclass(frozen=True, kw_only=True, repr=False)
+class Reservation(Record):
+    """A reservation in a list."""
+
+    id: str = ""
+    """The id of the reservation: a text, or 32 hexadecimal digits."""
+    sequence: int | None = None
+    """The sequence of the event. 0 = nothing had to change."""
+    deadline_ms: int | None = None
+    """When the hold expires."""
+    repeated: bool | None = None
+    """Whether an earlier request has got this outcome."""
+    refusal: str | None = None
+    """The status of the earlier refusal."""
+    reason: int | None = None
+    """A code that your application defines."""
+    product: str | None = None
+    """The name or the number of the product."""
+    user: str | None = None
+    """The name or the number of the user."""
+    quantity: int | None = None
+    """A number of units."""
+    final: bool | None = None
+    """Whether no confirm, cancel or expiry can change the status. If not, cancel before a
+    refund."""
+    detail: str | None = None
+    """What has happened and what to do, for people."""
+    note: str | None = None
+    """The note of the reservation, if it is UTF-8."""
+    note_base64: str | None = None
+    """The note of the reservation in base64, if it is not UTF-8."""
+    cause: str | None = None
+    """Why it was cancelled: a count has found a `shortfall`, or the order has `changed`."""
+    order: str | None = None
+    """The id of the order to which this item or this return belongs."""
+    item: int | None = None
+    """The number of this item in its order, from 1."""
+    item_count: int | None = None
+    """The items of the order, with the drawn ones."""
+    drawn: bool | None = None
+    """Whether other items of the order draw on these units."""
+    version: int | None = None
+    """The version of the reservation: 1, or that of its last change."""
+    returnable: int | None = None
+    """The sold units that can still come back."""
+    returned: int | None = None
+    """The units that have come back."""
+    unverified: bool | None = None
+    """True if the ledger had no record of the returned order, and so could not check its items."""
+    ended_ms: int = 0
+    """When its hold has ended. 0 = not yet."""
+    product_number: int | None = None
+    """The number that the ledger has given to a product with a name."""
+    status: Status = "done"
+
+
+@dataclass(frozen=True, kw_only=True, repr=False)
+class Product(Record):
+    """The stock and the terms of a product."""
+
+    product: str = ""
+    """The name of the product, or its number if it has none."""
+    stock: int = 0
+    """All units: free, held and sold."""
+    free: int = 0
+    """The units that can be reserved. 2^40 if the stock is unlimited."""
+    held: int = 0
+    """The units in holds."""
+    sold: int = 0
+    """The confirmed units that have not come back."""
+    unlimited: bool = False
+    """Whether the stock has no limit."""
+    per_user_limit: int = 0
+    """The most units for one user. 0 = only `sale_limit` applies."""
+    hold_ms: int = 0
+    """How long a hold lasts."""
+    opens_ms: int = 0
+    """When selling starts."""
+    closes_ms: int = 0
+    """When selling ends. 0 = never."""
+    sealed: bool = False
+    """Whether the product can never be restocked."""
+    retired: bool = False
+    """Whether the product can never change again."""
+    late_confirms: bool = False
+    """Whether a new hold can be confirmed after it has expired."""
+    earliest_return_ms: int = 0
+    """When the first held unit can return. 0 = never."""
+    hold_age_ms_max: int = 0
+    """The longest time from a reserve to its deadline."""
+    shortfall: int = 0
+    """The held units that the last count has not found. Units that return pay it first."""
+    counted_ms: int = 0
+    """When the last count was taken. 0 = never."""
+    product_number: int | None = None
+    """The number that the ledger has given to a product with a name."""
+    returned: int = 0
+    """The sold units that have come back."""
+    draw_count: int = 0
+    """The number of products on which it draws. They may allow fewer units than `free`."""
+    sale_limit: int = 0
+    """The most units that one user may have of all products of its sale. 0 = no limit."""
+
+
+@dataclass(frozen=True, kw_only=True, repr=False)
+class Availability(Record):
+    """The figure that a page shows for a product."""
+
+    available: int = 0
+    """The free units, or fewer if its draws allow fewer. 2^40 if nothing limits them."""
+
+
+@dataclass(frozen=True, kw_only=True, repr=False)
+class Draw(Record):
+    """The units of another product that each unit of a product takes."""
+
+    product: str = ""
+    """The name or the number of the product."""
+    quantity: int = 0
+    """The units that each unit of the other product takes."""
+    free: int = 0
+    """Its units that can be reserved. 2^40 if the stock is unlimited."""
+
+
+@dataclass(frozen=True, kw_only=True, repr=False)
+class ReturnTerms(Record):
+    """How the returns of a product are checked."""
+
+    period_ms: int = 0
+    """How long after its confirm the return of an order is checked against it."""
+    allow_unverified: bool = False
+    """Whether units can come back although their order is forgotten."""
+    verifiable: int = 0
+    """The sold units whose orders the ledger remembers."""
+    unverifiable: int = 0
+    """The other sold units. Unverified returns can bring back at most this many."""
+
+
+@dataclass(frozen=True, kw_only=True, repr=False)
+class Rate(Record):
+    """A limit on requests."""
+
+    requests: int
+    """The requests in each period."""
+    period_ms: int
+    """The length of the period."""
+    burst: int
+    """The requests that may arrive at once."""
+
+
+@dataclass(frozen=True, kw_only=True, repr=False)
+class SaleKey(Record):
+    """A key that signs tickets."""
+
+    key: int = 0
+    """The id of the key."""
+    fingerprint: str = ""
+    """Identifies the secret."""
+
+
+@dataclass(frozen=True, kw_only=True, repr=False)
+class Sale(Record):
+    """The settings of a sale."""
+
+    sale: str = ""
+    """The name of the sale."""
+    opens_ms: int = 0
+    """When selling starts. 2^64 - 1 = not scheduled."""
+    closes_ms: int = 0
+    """When selling ends. 0 = never."""
+    requires_ticket: bool = False
+    """Whether each reservation needs a ticket."""
+    user_rate: Rate = Rate(requests=0, period_ms=0, burst=0)
+    """The limit for each user."""
+    sale_rate: Rate = Rate(requests=0, period_ms=0, burst=0)
+    """The limit for all users."""
+    product_count: int = 0
+    """The number of products."""
+    keys: tuple[SaleKey, ...] = ()
+    """The ticket keys."""
+    time_ms: int = 0
+    """The ledger time."""
+    per_user_limit: int = 0
+    """The most units that one user may have of all its products. 0 = no limit."""
+
+
+@dataclass(frozen=True, kw_only=True, repr=False)
+class Ban(Record):
+    """A ban in force."""
+
+    user: str = ""
+    """The name or the number of the user."""
+    until_ms: int = 0
+    """When the ban ends. 0 = never."""
+    reason: int = 0
+    """A code that your application defines."""
+    cancels_holds: bool = False
+    """Whether the ban cancels the holds of the user."""
+    since_ms: int = 0
+    """When these terms took effect."""
+
+
+@dataclass(frozen=True, kw_only=True, repr=False)
+class LineTier(Record):
+    """How far a line has called the users of one tier."""
+
+    tier: int = 0
+    """The tier. 0 = users without a tier."""
+    passed_below: int = 0
+    """The line has passed all positions below this one."""
+    called_below: int = 0
+    """Users with a position below this one should claim now."""
+    spare_units: int = 0
+    """The units for this tier that are not promised yet."""
+    turnout_ppm: int = 0
+    """The recent tickets for each million passed places."""
+
+
+@dataclass(frozen=True, kw_only=True, repr=False)
+class Line(Record):
+    """The public state of a line."""
+
+    sale: str = ""
+    """The name of the sale."""
+    line_id: int = 0
+    """The id of the line."""
+    phase: str = ""
+    """What the line is doing: `gathering`, `awaiting_draw`, `admitting`, `paused`, `all_taken`,
+    `no_stock` or `closed`."""
+    time_ms: int = 0
+    """The ledger time."""
+    start_ms: int = 0
+    """When the order is drawn. 2^64 - 1 = not scheduled."""
+    rate_per_minute: int = 0
+    """The most users who get a ticket in a minute."""
+    wave_ms: int = 0
+    """The time in which called users must claim their tickets."""
+    ticket_ms: int = 0
+    """The time in which a user must use a ticket."""
+    early_until_ms: int = 0
+    """When the early list closes. 0 = at the start."""
+    commitment: str = ""
+    """The SHA-256 hash of the ordering key."""
+    root: str | None = None
+    """The Merkle root of the early list, after it has closed."""
+    listed_ms: int = 0
+    """When the early list has closed. 0 = not yet."""
+    beacon_source: str | None = None
+    """The service that publishes the beacon's value."""
+    beacon_round: int | None = None
+    """The number of the beacon's value at its source."""
+    beacon_ms: int | None = None
+    """When the source publishes the beacon's value."""
+    beacon_value: str | None = None
+    """The value that the beacon's source has published."""
+    ordering_key: str | None = None
+    """The ordering key, from the start on."""
+    seed: str | None = None
+    """The HMAC key for the positions of early users, from the start on."""
+    early_joins: int = 0
+    """The length of the early list, with repeated joins."""
+    crowd: int = 0
+    """The different users in the early list. An estimate above 1,000."""
+    late_joins: int = 0
+    """The joins after the early list has closed."""
+    wave_ends_ms: int = 0
+    """When the current wave ends. 0 = it has no applicant yet."""
+    applicants: int = 0
+    """The applicants of the current wave."""
+    tickets: int = 0
+    """The valid, unused tickets."""
+    issued: int = 0
+    """All tickets that the line has issued."""
+    used: int = 0
+    """The tickets that have reserved units."""
+    tiers: tuple[LineTier, ...] = ()
+    """The progress of each tier whose users have joined."""
+
+
+@dataclass(frozen=True, kw_only=True, repr=False)
+class Beacon(Record):
+    """A public random value that does not exist yet."""
+
+    source: str
+    """The service that publishes the beacon's value."""
+    round: int
+    """The number of the beacon's value at its source."""
+    time_ms: int
+    """When the source publishes the beacon's value."""
+
+
+@dataclass(frozen=True, kw_only=True, repr=False)
+class Announcement(Record):
+    """When the early list of a line closes, and the beacon of its draw."""
+
+    early_until_ms: int
+    """When the early list closes. 0 = at the start."""
+    beacon: Beacon | None = None
+    """The public random value for the draw. Without it, the order is not proven."""
+
+
+@dataclass(frozen=True, kw_only=True, repr=False)
+class Group(Record):
+    """A consumer group."""
+
+    group: str = ""
+    """The name of the consumer group."""
+    cursor: int = 0
+    """All events up to this sequence are acknowledged."""
+    last: int = 0
+    """The sequence of the last event."""
+    members: int = 0
+    """The number of members."""
+    dead_letters: int = 0
+    """The number of dead letters."""
+    attempts_max: int = 0
+    """The failed deliveries that make a dead letter. 0 = never."""
+    retry_delay_ms: int = 0
+    """The delay after the first failed delivery."""
+    retry_delay_ms_max: int = 0
+    """The longest delay after a failed delivery."""
+    session_timeout_ms: int = 0
+    """The group removes a member that is silent for this time."""
+    settings_set: bool | None = None
+    """False if a put has found the group with other settings."""
+    detail: str | None = None
+    """What has happened and what to do, for people."""
+
+
+@dataclass(frozen=True, kw_only=True, repr=False)
+class Event(Record):
+    """A committed change."""
+
+    sequence: int
+    """The sequence of the event."""
+    index: int
+    """The log index."""
+    time: str
+    """The ledger time in UTC."""
+    time_ms: int
+    """The ledger time."""
+    kind: EventKind
+    """What has happened."""
+    product: str
+    """The name of the product, or its number if it has none."""
+    user: str | None = None
+    """The name or the number of the user."""
+    id: str | None = None
+    """The id of a reservation or of a stock change. The first stock of a product has none."""
+    quantity: int | None = None
+    """A number of units."""
+    deadline_ms: int | None = None
+    """When the hold expires."""
+    reason: int | None = None
+    """The code with which the reservation was cancelled."""
+    line_id: int | None = None
+    """The id of the line that the user has joined."""
+    note: str | None = None
+    """The note of the reservation, if it is UTF-8."""
+    note_base64: str | None = None
+    """The note of the reservation in base64, if it is not UTF-8."""
+    cause: str | None = None
+    """`shortfall` if a count has not found the units of the cancelled hold, or `changed` if the
+    next version of its order follows."""
+    taken_ms: int | None = None
+    """When the count was taken."""
+    shortfall: int | None = None
+    """The held units that the count has not found."""
+    product_number: int | None = None
+    """The number that the ledger has given to a product with a name."""
+    order: str | None = None
+    """The id of the basket, or of the order whose units come back."""
+    version: int | None = None
+    """The version of this order, unless it is folded."""
+    item: int | None = None
+    """The number of this item in its basket or return, from 1."""
+    item_count: int | None = None
+    """The items of the basket or the return, with the drawn ones."""
+    first_sequence: int | None = None
+    """The sequence of the same event of item 1. Exactly `item_count` events share it."""
+    drawn: bool | None = None
+    """Whether this item has the units on which other items draw."""
+    written_off: bool | None = None
+    """Whether the returned units are not sold again."""
+    keeps_limit: bool | None = None
+    """Whether the returned units still count towards the limits of their user."""
+    traceparent: str | None = None
+    """The W3C `traceparent` of the request that has caused the event."""
+    unverified: bool | None = None
+    """Whether the ledger had no record of the returned order, and so could not check its items."""
+    definition: str | None = None
+    """What the catch-up after a restore needs to repeat this change, in base64. Keep it as it
+    is."""
+    attempts: int
+    """The failed deliveries of the event."""
+    redriven: bool
+    """Whether this is a dead letter that is delivered again."""
+
+
+@dataclass(frozen=True, kw_only=True, repr=False)
+class EventBatch(Record):
+    """The events that a member of a consumer group acknowledges together."""
+
+    receipt: str = ""
+    """Identifies the batch."""
+    events: tuple[Event, ...] = ()
+    """The events, in the order of their sequences."""
+    gap_from: int | None = None
+    """The first sequence that may be lost."""
+    gap_to: int | None = None
+    """The last sequence that may be lost."""
+    status: Status = "done"
+
+
+@dataclass(frozen=True, kw_only=True, repr=False)
+class TakenEvents(Record):
+    """The events that a worker of a pool acknowledges one by one."""
+
+    events: tuple[Event, ...] = ()
+    """The events. Each needs an acknowledgement."""
+
+
+@dataclass(frozen=True, kw_only=True, repr=False)
 class FailedItem(Record):
     """An item that has caused a refusal."""
 
@@ -208,78 +674,10 @@ class Answer(Record):
     """How many of the units that the count adds may be sold ones that are not shipped yet."""
     lookup: str | None = None
     """After `limit_reached`, the path that lists what the user has."""
+    product_number: int | None = None
+    """The number that the ledger has given to a product with a name."""
     key: int | None = None
     """The id of the key that has signed it."""
 
     def __bool__(self) -> bool:
         return self.ok
-
-
-@dataclass(frozen=True, kw_only=True, repr=False)
-class Event(Record):
-    """A committed change."""
-
-    sequence: int
-    """The sequence of the event."""
-    index: int
-    """The log index."""
-    time: str
-    """The ledger time in UTC."""
-    time_ms: int
-    """The ledger time."""
-    kind: EventKind
-    """What has happened."""
-    product: str
-    """The name of the product, or its number if it has none."""
-    user: str | None = None
-    """The name or the number of the user."""
-    id: str | None = None
-    """The id of a reservation or of a stock change. The first stock of a product has none."""
-    quantity: int | None = None
-    """A number of units."""
-    deadline_ms: int | None = None
-    """When the hold expires."""
-    reason: int | None = None
-    """The code with which the reservation was cancelled."""
-    line_id: int | None = None
-    """The id of the line that the user has joined."""
-    note: str | None = None
-    """The note of the reservation, if it is UTF-8."""
-    note_base64: str | None = None
-    """The note of the reservation in base64, if it is not UTF-8."""
-    cause: str | None = None
-    """`shortfall` if a count has not found the units of the cancelled hold, or `changed` if the
-    next version of its order follows."""
-    taken_ms: int | None = None
-    """When the count was taken."""
-    shortfall: int | None = None
-    """The held units that the count has not found."""
-    product_number: int | None = None
-    """The number that the ledger has given to a product with a name."""
-    order: str | None = None
-    """The id of the basket, or of the order whose units come back."""
-    version: int | None = None
-    """The version of this order, unless it is folded."""
-    item: int | None = None
-    """The number of this item in its basket or return, from 1."""
-    item_count: int | None = None
-    """The items of the basket or the return, with the drawn ones."""
-    first_sequence: int | None = None
-    """The sequence of the same event of item 1. Exactly `item_count` events share it."""
-    drawn: bool | None = None
-    """Whether this item has the units on which other items draw."""
-    written_off: bool | None = None
-    """Whether the returned units are not sold again."""
-    keeps_limit: bool | None = None
-    """Whether the returned units still count towards the limits of their user."""
-    traceparent: str | None = None
-    """The W3C `traceparent` of the request that has caused the event."""
-    unverified: bool | None = None
-    """Whether the ledger had no record of the returned order, and so could not check its items."""
-    definition: str | None = None
-    """What the catch-up after a restore needs to repeat this change, in base64. Keep it as it
-    is."""
-    attempts: int
-    """The failed deliveries of the event."""
-    redriven: bool
-    """Whether this is a dead letter that is delivered again."""

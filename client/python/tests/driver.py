@@ -16,6 +16,7 @@ import sluice
 
 IS_ASYNC = "--async" in sys.argv
 OUTPUT = threading.Lock()
+RECORDS = {"user_rate": sluice.Rate, "announcement": sluice.Announcement, "beacon": sluice.Beacon}
 clients = {}
 logging.disable()
 
@@ -70,29 +71,56 @@ async def execute(n: int, client: str, call: str, **fields: object) -> dict:
         on_gap = on_gap_of(n, fields.pop("gap_ms", None), fields.get("fail_id") == "gap")
         fields = {"group": fields.pop("group"), "handler": handler_of(n, **fields), "stop": stop}
         fields["on_gap"] = on_gap
-    if "items" in fields:
-        fields["items"] = ((item["product"], item["quantity"]) for item in fields["items"])
-    method = getattr(opened, call)
+    if call == "together":
+        calls = (reply(n=n, client=client, **it) for it in fields["calls"])
+        return {"replies": await asyncio.gather(*calls)}
+    method, fields = getattr(opened, call), typed(fields)
+    if call.startswith("list_"):
+        listing = method(**fields)
+        found = [it async for it in listing] if IS_ASYNC else await asyncio.to_thread(list, listing)
+        return {"entries": list(map(plain, found))}
     answer = await (method(**fields) if IS_ASYNC else asyncio.to_thread(method, **fields))
-    return {} if answer is None else dataclasses.asdict(answer)
+    return {} if answer is None else plain(answer)
 
 
-async def reply(command: dict) -> None:
+def typed(fields: dict) -> dict:
+    for name in fields.keys() & {"items", "draws"}:
+        fields[name] = ((item["product"], item["quantity"]) for item in fields[name])
+    for name in fields.keys() & RECORDS:
+        fields[name] = RECORDS[name](**typed(fields[name]))
+    if "timeout_ms" in fields:
+        fields["timeout"] = fields.pop("timeout_ms") / 1000
+    return fields
+
+
+def plain(value: object) -> object:
+    if isinstance(value, tuple):
+        return list(map(plain, value))
+    if dataclasses.is_dataclass(value):
+        return {name: plain(it) for name, it in vars(value).items() if it is not None}
+    return value
+
+
+async def reply(**command: object) -> dict:
     try:
-        say(command["n"], **await execute(**command))
+        return await execute(**command)
     except sluice.SluiceError as error:
         kind = re.sub(r"\B(?=[A-Z])", "_", type(error).__name__).lower()
         status = error.answer.status if isinstance(error, sluice.Rejected) else None
-        say(command["n"], error=kind, id=error.id, status=status, message=str(error))
+        return {"error": kind, "id": error.id, "status": status, "message": str(error)}
     except Exception as error:  # noqa: BLE001
-        say(command["n"], error="other", message=repr(error))
+        return {"error": "other", "message": repr(error)}
+
+
+async def answer(command: dict) -> None:
+    say(command["n"], **await reply(**command))
 
 
 async def main() -> None:
     asyncio.get_running_loop().set_default_executor(ThreadPoolExecutor(200))
     async with asyncio.TaskGroup() as tasks:
         while line := await asyncio.to_thread(sys.stdin.readline):
-            tasks.create_task(reply(json.loads(line)))
+            tasks.create_task(answer(json.loads(line)))
         os._exit(0)
 
 

@@ -1,4 +1,4 @@
-"""What only Python has: forks, event loops, cancelled tasks and pickles. It needs SLUICE_NODES."""
+"""What only Python has: forks, loops, cancelled tasks, signals, pickles. It needs SLUICE_NODES."""
 
 import asyncio
 import http.client
@@ -6,10 +6,12 @@ import json
 import os
 import pickle
 import random
+import signal
+import socket
 import threading
 import unittest
 from concurrent.futures import ThreadPoolExecutor
-from contextlib import closing
+from contextlib import closing, suppress
 from importlib import resources
 
 import sluice
@@ -75,7 +77,7 @@ class Runtime(unittest.TestCase):
     def test_a_cancelled_task_leaves_no_hold(self) -> None:
         async def swallow_reply(reader: asyncio.StreamReader, writer: asyncio.StreamWriter) -> None:
             replies, node = await asyncio.open_connection(*ADDRESS.split(":"))
-            with closing(node), closing(writer):
+            with closing(node), closing(writer), suppress(asyncio.CancelledError):
                 node.write(await reader.readuntil(b"}"))
                 if b"cancelled" in (reply := await replies.readuntil(b"}")):
                     writer.write(reply)
@@ -94,6 +96,59 @@ class Runtime(unittest.TestCase):
                         await asyncio.sleep(0.02)
 
         asyncio.run(cancel())
+
+    def test_cancelled_tasks_send_nothing_and_spare_the_others(self) -> None:
+        async def rush() -> None:
+            async with sluice.AsyncClient(URL, **PATIENT) as client:
+                ids = [f"{self.product}-{nth % 50}" for nth in range(100)]
+                tasks = [asyncio.create_task(client.reserve(self.product, 1, id=id)) for id in ids]
+                await asyncio.sleep(0)
+                # The last 50 wait for the earlier call with their id.
+                for task in tasks[:20] + tasks[60:80]:
+                    task.cancel()
+                await asyncio.wait(tasks)
+                self.assertTrue(all(task.cancelled() or task.result().ok for task in tasks))
+                self.assertEqual((await client.confirm(ids[15])).status, "unknown_reservation")
+
+        asyncio.run(rush())
+        self.assertEqual(self.held(), 40)
+
+    def test_a_fork_in_a_rush_leaves_both_clients_usable(self) -> None:
+        stop, has_bought = threading.Event(), threading.Semaphore(0)
+
+        def buy(_: int) -> None:
+            while not stop.is_set():
+                self.client.resolve(self.product)
+                has_bought.release()
+
+        with ThreadPoolExecutor(20) as threads:
+            buyers = threads.map(buy, range(20))
+            for _ in range(5):
+                has_bought.acquire()
+                if (child := os.fork()) == 0:
+                    try:
+                        self.client.resolve(self.product)
+                        os._exit(not self.client.reserve(self.product, "ada").ok)
+                    finally:
+                        os._exit(1)
+                self.assertEqual(os.waitpid(child, 0)[1], 0)
+            stop.set()
+            list(buyers)
+        self.assertEqual(self.held(), 5)
+
+    def test_interrupts_do_not_use_up_the_room_of_the_client(self) -> None:
+        def interrupt() -> None:
+            connections.append(self.enterContext(silent.accept()[0]))
+            connections[-1].recv(1)
+            signal.pthread_kill(threading.main_thread().ident, signal.SIGUSR1)
+
+        signal.signal(signal.SIGUSR1, signal.default_int_handler)
+        silent, connections = self.enterContext(socket.create_server(("127.0.0.1", 0))), []
+        with sluice.Client(f"http://127.0.0.1:{silent.getsockname()[1]}", **PATIENT) as client:
+            for _ in range(6):
+                with self.assertRaises(KeyboardInterrupt):
+                    threading.Thread(target=interrupt).start()
+                    client.confirm("A-1")
 
     def test_an_async_handler_of_the_plain_client_loses_no_event(self) -> None:
         class Awaitable:
@@ -127,6 +182,7 @@ class Runtime(unittest.TestCase):
             "password": {"nodes": f"http://shop:secret@{ADDRESS}"},
             "token": {"token": "a\r\nb"},
             "timeout": {"timeout": 0},
+            "calls_max": {"calls_max": 0},
             "https": {"ca_file": "ca.pem"},
             "none.pem": {"nodes": f"https://{ADDRESS}", "ca_file": "none.pem"},
         }.items():

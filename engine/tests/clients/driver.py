@@ -8,6 +8,10 @@ reply has `n`, and the fields of the answer or an `error`. Numbers may be string
 after a `stop`. Its handler takes `handler_ms`, and fails `fail_times` for the event with `fail_id`.
 With `gap_ms`, it has an `on_gap` that takes this long. That writes an event with the id `gap`,
 `first` and `last`, or fails if `fail_id` is `gap`.
+
+A list replies with its `entries`, and a read of something absent with no field. `together` starts
+its `calls` in their order and without waiting, and replies with their `replies`. With `threads`,
+Java gives each a thread instead of a future.
 """
 
 import asyncio

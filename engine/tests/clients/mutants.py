@@ -13,7 +13,7 @@ MUTANTS = {
         "each_call_takes_effect_once",
         "_cluster.py",
         "in_doubt |= result.was_sent",
-        "request = Request(request.route, request.path, request.body, self.ids.new())",
+        "request.id = self.ids.new() if request.route.takes_id else request.id",
     ),
     "skips resolve": (
         "resolve_stops_late_requests",
@@ -24,8 +24,14 @@ MUTANTS = {
     "trusts a refusal in doubt": (
         "a_refusal_outlasts_its_leader",
         "_outcome.py",
-        "return (yield from _resolve(cluster, request, is_own, reply.answer))",
+        "return (yield from _resolve(cluster, request, is_own, reply))",
         "pass",
+    ),
+    "takes a lost batch for unsent": (
+        "a_refusal_after_a_lost_batch_counts_once_it_is_resolved",
+        "_lane.py",
+        "Failure(cause, result.was_sent, ",
+        "Failure(cause, result.was_sent and len(results) == 1, ",
     ),
 }
 

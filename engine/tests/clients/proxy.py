@@ -74,6 +74,7 @@ def answer(status: int, body: dict | str) -> Callable:
 class Proxy:
     async def start(self, ports: list[wire.Port]) -> "Proxy":
         self.ports, self.seen, self.delayed, self.losing = ports, Counter(), [], asyncio.Lock()
+        self.messages = []
         # The indexes of the ports that read everything and never answer.
         self.silent = set()
         self._faults, self._tasks, self._writers = {}, set(), set()
@@ -144,6 +145,7 @@ class Proxy:
             while message := await port.read(reader):
                 kind = port.kind(message)
                 self.seen[kind] += 1
+                self.messages.append(message)
                 if index not in self.silent:
                     passage = Passage(self, port, message, writer)
                     self._tasks.add(asyncio.create_task(self._pass(kind, passage)))

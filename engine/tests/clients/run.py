@@ -133,13 +133,15 @@ async def run(options: argparse.Namespace, folder: Path) -> bool:
     ] + [(SCENARIOS[mutants.MUTANTS[driver.name][0]], driver) for driver in wrong]
     assert cases, "no scenario is selected"
     async with asyncio.timeout(SECONDS_MAX):
-        single, secure, cluster, *_ = await asyncio.gather(
+        single, second, secure, cluster, *_ = await asyncio.gather(
             servers.Node().start(options.sluice, folder / "single"),
+            # One node has too few consumer groups for all scenarios.
+            servers.Node().start(options.sluice, folder / "second"),
             servers.start_secure(options.sluice, folder),
             servers.start_cluster(options.sluice, folder),
             *(driver.start() for driver in drivers + wrong),
         )
-    nodes = {"single": [single], "secure": [secure], "cluster": cluster}
+    nodes = {"single": [single], "second": [second], "secure": [secure], "cluster": cluster}
     crash = Crash(cluster, sum(scenario.nodes == "cluster" for scenario, _ in cases))
     slots = asyncio.Semaphore(AT_ONCE)
     results = await asyncio.gather(*(passes(case, nodes, crash, slots) for case in cases))
@@ -152,10 +154,12 @@ async def run(options: argparse.Namespace, folder: Path) -> bool:
         await single.ask("PUT", "groups/orders", kinds=["confirmed"], start_after=last)
         for checkout in options.checkout:
             await check_consumer(single, checkout)
-        for program in options.program:
-            print(await servers.output([program], {"SLUICE_NODES": single.http}), end="")
         for shop in options.released_shop:
             await check_released_shop(single, *shop.split("=", 1))
+    for program in options.program:
+        environment = {"SLUICE_NODES": single.http, "SLUICE_BINARY": str(Path(options.sluice).resolve())}
+        async with asyncio.timeout(SECONDS_MAX):
+            print(await servers.output([program], environment), end="")
     return all(results)
 
 
@@ -167,7 +171,7 @@ async def main() -> bool:
     parser.add_argument("--released-driver", metavar="NAME=PROGRAM", **many)
     parser.add_argument("--released-shop", metavar="NAME=PROGRAM", **many)
     parser.add_argument("--checkout", metavar="LANGUAGE=PROGRAM", **many)
-    parser.add_argument("--program", help="a further test, which gets SLUICE_NODES", **many)
+    parser.add_argument("--program", help="a test with SLUICE_NODES and SLUICE_BINARY", **many)
     parser.add_argument("--only", default="", metavar="REGEX", help="a part of a scenario's name")
     parser.add_argument("--mutants", action="store_true", help="also find the known mistakes")
     options, began = parser.parse_args(), time.monotonic()

@@ -6,6 +6,7 @@ import os
 import random
 import socket
 import subprocess
+import tempfile
 from collections.abc import Callable
 from contextlib import suppress
 from pathlib import Path
@@ -18,7 +19,11 @@ started = []
 async def start(command: list, environment: dict | None = None) -> asyncio.subprocess.Process:
     inherited = {name: it for name, it in os.environ.items() if not name.startswith("SLUICE_")}
     process = await asyncio.create_subprocess_exec(
-        *command, env=inherited | (environment or {}), stdin=subprocess.PIPE, stdout=subprocess.PIPE
+        *command,
+        env=inherited | (environment or {}),
+        stdin=subprocess.PIPE,
+        stdout=subprocess.PIPE,
+        limit=1 << 26,
     )
     started.append(process)
     return process
@@ -81,6 +86,24 @@ async def start_cluster(sluice: str, folder: Path) -> list[Node]:
     return await asyncio.gather(
         *(Node().start(sluice, folder / peer, f"--peer-listen={peer}", *flags) for peer in peers)
     )
+
+
+async def start_balancer(nodes: list[Node]) -> str:
+    """HAProxy passes each request to the next node. Returns its URL."""
+    with socket.create_server((f"127.{random.randrange(1, 255)}.0.9", 0)) as free:
+        host, port = free.getsockname()
+    timeouts = "".join(f"  timeout {name} 60s\n" for name in ("connect", "client", "server"))
+    backends = "".join(f"  server n{nth} {it.http[7:]}\n" for nth, it in enumerate(nodes))
+    with tempfile.NamedTemporaryFile("w") as file:
+        file.write(f"listen sluice\n  mode http\n  bind {host}:{port}\n  retries 0\n")
+        file.write(f"  balance roundrobin\n{timeouts}{backends}")
+        file.flush()
+        balancer = await start(["/usr/sbin/haproxy", "-q", "-db", "-f", file.name])
+        while balancer.returncode is None:
+            with suppress(ConnectionRefusedError), socket.create_connection((host, port)):
+                return f"http://{host}:{port}"
+            await asyncio.sleep(0.05)
+    raise RuntimeError("HAProxy has not started")
 
 
 async def kill_leader(nodes: list[Node]) -> None:

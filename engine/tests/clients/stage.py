@@ -79,6 +79,10 @@ class Client:
         assert ok is None or self.driver.is_native or reply.get("ok") == ok, reply
         return expect(reply, *outcomes) if outcomes else reply
 
+    async def together(self, calls: list[dict], **settings: object) -> list[dict]:
+        replies = (await self.call("together", "", calls=calls, **settings))["replies"]
+        return [{name: it for name, it in reply.items() if it is not None} for reply in replies]
+
 
 class Stage:
     def __init__(self, driver: Driver, nodes: list[Node], crash: Crash, short_ms: int) -> None:

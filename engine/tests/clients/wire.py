@@ -10,6 +10,8 @@ from contextlib import closing
 # A `take` is a reserve, a basket, a change or a return.
 TAKES = dict.fromkeys([0x10, 0x16, 0x17, 0x1A, 0x1B, 0x2A], "take")
 KINDS = {0x01: "hello", 0x11: "confirm", 0x12: "cancel", 0x13: "resolve", 0x39: "ack"} | TAKES
+# A batch has the kind of its first call.
+KINDS_OF_CALLS = dict.fromkeys(["reserve", "reserveBasket", "changeItems", "returnUnits"], "take")
 
 
 class Port:
@@ -35,6 +37,8 @@ class Http(Port):
         return head + await reader.readexactly(int(length[1]) if length else 0)
 
     def kind(self, message: bytes) -> str:
+        if batch := calls(message):
+            return KINDS_OF_CALLS.get(batch[0]["call"], batch[0]["call"])
         if message.startswith(b"GET"):
             return "read"
         word = message.split()[1].decode().split("?")[0].split("/")[-1]
@@ -83,3 +87,8 @@ def response(status: int, body: dict | str) -> bytes:
 
 def document(response: bytes) -> dict:
     return json.loads(response.split(b"\r\n\r\n", 1)[1])
+
+
+def calls(message: bytes) -> list[dict]:
+    """Those of a batch. Any other request has none."""
+    return document(message)["calls"] if message.startswith(b"POST /v1/batch ") else []

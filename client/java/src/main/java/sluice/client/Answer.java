@@ -1,6 +1,7 @@
 // Do not edit: engine/client-generator/main.py writes this file from /openapi.json.
 package sluice.client;
 
+import java.util.LinkedHashMap;
 import java.util.List;
 import java.util.Map;
 
@@ -14,9 +15,9 @@ public final class Answer extends View {
     public Status status() { return constant("status", Status.UNKNOWN); }
 
     /** Whether the call has got what it asked for. */
-    public boolean ok() { return flag("ok"); }
+    public boolean ok() { return isSet("ok"); }
 
-    /** The id of the reservation or the return, or empty. */
+    /** The id of the reservation or the return. Empty if there is none. */
     public String id() { return text("id"); }
 
     /** The sequence of the event. 0 = nothing had to change. */
@@ -260,6 +261,142 @@ public final class Answer extends View {
     /** After {@code limit_reached}, the path that lists what the user has. */
     public String lookup() { return text("lookup"); }
 
+    /** The number that the ledger has given to a product with a name. */
+    public Long productNumber() { return number("product_number"); }
+
     /** The id of the key that has signed it. */
     public Long key() { return number("key"); }
+
+    /** Starts a value of this class, for an option or for a test. */
+    public static Builder builder() {
+        return new Builder();
+    }
+
+    /** Each method sets the field of the same name. */
+    public static final class Builder {
+        private final Map<String, Object> fields = new LinkedHashMap<>();
+
+        private Builder() {}
+
+        /** Returns the value. */
+        public Answer build() { return new Answer(new LinkedHashMap<>(fields)); }
+
+        private Builder set(String name, Object value) {
+            fields.put(name, toJson(value));
+            return this;
+        }
+
+        public Builder status(Status value) { return set("status", value); }
+        public Builder ok(boolean value) { return set("ok", value); }
+        public Builder id(String value) { return set("id", value); }
+        public Builder sequence(long value) { return set("sequence", Long.toUnsignedString(value)); }
+        public Builder deadlineMs(long value) {
+            return set("deadline_ms", Long.toUnsignedString(value));
+        }
+        public Builder stockAtCreation(long value) {
+            return set("stock_at_creation", Long.toUnsignedString(value));
+        }
+        public Builder repeated(boolean value) { return set("repeated", value); }
+        public Builder refusal(String value) { return set("refusal", value); }
+        public Builder changed(boolean value) { return set("changed", value); }
+        public Builder untilMs(long value) { return set("until_ms", Long.toUnsignedString(value)); }
+        public Builder reason(long value) { return set("reason", value); }
+        public Builder product(String value) { return set("product", value); }
+        public Builder user(String value) { return set("user", value); }
+        public Builder quantity(long value) { return set("quantity", value); }
+        public Builder isFinal(boolean value) { return set("final", value); }
+        public Builder free(long value) { return set("free", Long.toUnsignedString(value)); }
+        public Builder held(long value) { return set("held", Long.toUnsignedString(value)); }
+        public Builder earliestReturnMs(long value) {
+            return set("earliest_return_ms", Long.toUnsignedString(value));
+        }
+        public Builder limit(long value) { return set("limit", Long.toUnsignedString(value)); }
+        public Builder userUnits(long value) {
+            return set("user_units", Long.toUnsignedString(value));
+        }
+        public Builder opensMs(long value) { return set("opens_ms", Long.toUnsignedString(value)); }
+        public Builder opensInMs(long value) {
+            return set("opens_in_ms", Long.toUnsignedString(value));
+        }
+        public Builder scheduled(boolean value) { return set("scheduled", value); }
+        public Builder closesMs(long value) { return set("closes_ms", Long.toUnsignedString(value)); }
+        public Builder stock(long value) { return set("stock", Long.toUnsignedString(value)); }
+        public Builder unlimited(boolean value) { return set("unlimited", value); }
+        public Builder stockSet(boolean value) { return set("stock_set", value); }
+        public Builder group(String value) { return set("group", value); }
+        public Builder place(String value) { return set("place", value); }
+        public Builder late(boolean value) { return set("late", value); }
+        public Builder position(long value) { return set("position", value); }
+        public Builder lineId(long value) { return set("line_id", Long.toUnsignedString(value)); }
+        public Builder tier(long value) { return set("tier", value); }
+        public Builder joinedMs(long value) { return set("joined_ms", Long.toUnsignedString(value)); }
+        public Builder ticket(String value) { return set("ticket", value); }
+        public Builder units(long value) { return set("units", value); }
+        public Builder earliestMs(long value) {
+            return set("earliest_ms", Long.toUnsignedString(value));
+        }
+        public Builder latestMs(long value) { return set("latest_ms", Long.toUnsignedString(value)); }
+        public Builder stage(String value) { return set("stage", value); }
+        public Builder scope(String value) { return set("scope", value); }
+        public Builder attempts(long value) { return set("attempts", value); }
+        public Builder retryAfterMs(long value) { return set("retry_after_ms", value); }
+        public Builder detail(String value) { return set("detail", value); }
+        public Builder fault(String value) { return set("fault", value); }
+        public Builder field(String value) { return set("field", value); }
+        public Builder phase(String value) { return set("phase", value); }
+        public Builder ahead(long value) { return set("ahead", value); }
+        public Builder aheadMin(long value) { return set("ahead_min", value); }
+        public Builder aheadMax(long value) { return set("ahead_max", value); }
+        public Builder waitMsMin(long value) { return set("wait_ms_min", value); }
+        public Builder waitMsLikely(long value) { return set("wait_ms_likely", value); }
+        public Builder waitMsMax(long value) { return set("wait_ms_max", value); }
+        public Builder serverTimeMs(long value) {
+            return set("server_time_ms", Long.toUnsignedString(value));
+        }
+        public Builder value(long value) { return set("value", Long.toUnsignedString(value)); }
+        public Builder min(long value) { return set("min", Long.toUnsignedString(value)); }
+        public Builder max(long value) { return set("max", Long.toUnsignedString(value)); }
+        public Builder lastSequence(long value) {
+            return set("last_sequence", Long.toUnsignedString(value));
+        }
+        public Builder groupId(long value) { return set("group_id", value); }
+        public Builder products(long value) { return set("products", Long.toUnsignedString(value)); }
+        public Builder records(long value) { return set("records", Long.toUnsignedString(value)); }
+        public Builder recordsMax(long value) {
+            return set("records_max", Long.toUnsignedString(value));
+        }
+        public Builder retentionMs(long value) {
+            return set("retention_ms", Long.toUnsignedString(value));
+        }
+        public Builder note(String value) { return set("note", value); }
+        public Builder noteBase64(String value) { return set("note_base64", value); }
+        public Builder cause(String value) { return set("cause", value); }
+        public Builder shortfall(long value) {
+            return set("shortfall", Long.toUnsignedString(value));
+        }
+        public Builder order(String value) { return set("order", value); }
+        public Builder item(long value) { return set("item", value); }
+        public Builder itemCount(long value) { return set("item_count", value); }
+        public Builder drawn(boolean value) { return set("drawn", value); }
+        public Builder version(long value) { return set("version", value); }
+        public Builder returnable(long value) {
+            return set("returnable", Long.toUnsignedString(value));
+        }
+        public Builder returned(long value) { return set("returned", Long.toUnsignedString(value)); }
+        public Builder folded(boolean value) { return set("folded", value); }
+        public Builder failedItems(List<FailedItem> value) { return set("failed_items", value); }
+        public Builder unverified(boolean value) { return set("unverified", value); }
+        public Builder drawnProduct(String value) { return set("drawn_product", value); }
+        public Builder freeBefore(long value) {
+            return set("free_before", Long.toUnsignedString(value));
+        }
+        public Builder mayBeSold(long value) {
+            return set("may_be_sold", Long.toUnsignedString(value));
+        }
+        public Builder lookup(String value) { return set("lookup", value); }
+        public Builder productNumber(long value) {
+            return set("product_number", Long.toUnsignedString(value));
+        }
+        public Builder key(long value) { return set("key", value); }
+    }
 }

@@ -1,14 +1,23 @@
 // Do not edit: engine/client-generator/main.py writes this file from /openapi.json.
 package sluice.client;
 
+import java.time.Duration;
 import java.util.List;
+import java.util.Optional;
+import java.util.concurrent.CompletableFuture;
 import java.util.function.Consumer;
+import java.util.function.Function;
 
-/** The calls of a {@link Client}. They throw a {@link SluiceException} if they have no answer. */
+/**
+ * The calls of a {@link Client}. They throw a {@link SluiceException} if they have no answer. A call
+ * that returns a record or a list throws {@link SluiceException.Rejected} if it is refused.
+ */
 public abstract class Calls {
     Calls() {}
 
-    abstract Answer call(Route route, Fields fields);
+    abstract Reply call(Route route, Fields fields);
+
+    abstract <T> CompletableFuture<T> callAsync(Route route, Fields fields, Function<Reply, T> result);
 
     /**
      * Hold units of a product for a user.
@@ -23,10 +32,27 @@ public abstract class Calls {
     /** Hold units of a product for a user. */
     public Answer reserve(String product, String user, long quantity,
             Consumer<ReserveOptions> options) {
-        var chosen = new ReserveOptions();
-        options.accept(chosen);
-        return call(new Route("POST", "/v1/reservations", true),
-            chosen.fields.put("product", product).put("user", user).put("quantity", quantity));
+        var fields = ReserveOptions.of(options)
+            .put("product", product).put("user", user).put("quantity", quantity);
+        return call(Routes.RESERVE, fields).answer();
+    }
+
+    /**
+     * Hold units of a product for a user.
+     * @param product The number of the product, or its name of up to 128 bytes, such as a SKU.
+     * @param user The number of the user, or a name of up to 128 bytes.
+     * @param quantity A number of units.
+     */
+    public CompletableFuture<Answer> reserveAsync(String product, String user, long quantity) {
+        return reserveAsync(product, user, quantity, options -> {});
+    }
+
+    /** Hold units of a product for a user. */
+    public CompletableFuture<Answer> reserveAsync(String product, String user, long quantity,
+            Consumer<ReserveOptions> options) {
+        var fields = ReserveOptions.of(options)
+            .put("product", product).put("user", user).put("quantity", quantity);
+        return callAsync(Routes.RESERVE, fields, reply -> reply.answer());
     }
 
     /** The options of {@link Calls#reserve}. */
@@ -64,6 +90,250 @@ public abstract class Calls {
             fields.put("note_base64", noteBase64);
             return this;
         }
+
+        /** How long this call is retried. Default: the timeout of the client. */
+        public ReserveOptions timeout(Duration time) {
+            fields.timeoutMs = ClientOptions.toMs("timeout", time);
+            return this;
+        }
+
+        /** The W3C trace context of this call. Default: that of the current span. */
+        public ReserveOptions traceparent(String traceparent) {
+            fields.traceparent = traceparent;
+            return this;
+        }
+
+        private static Fields of(Consumer<ReserveOptions> options) {
+            var chosen = new ReserveOptions();
+            options.accept(chosen);
+            return chosen.fields;
+        }
+    }
+
+    /**
+     * Move the deadline of a hold to a later time.
+     * @param id The id of the reservation: a UUID, or a text of up to 128 bytes.
+     * @param deadlineMs When the hold expires at the earliest.
+     */
+    public Answer extend(String id, long deadlineMs) {
+        return extend(id, deadlineMs, options -> {});
+    }
+
+    /** Move the deadline of a hold to a later time. */
+    public Answer extend(String id, long deadlineMs,
+            Consumer<CallOptions> options) {
+        var fields = CallOptions.of(options)
+            .put("id", id).put("deadline_ms", deadlineMs);
+        return call(Routes.EXTEND, fields).answer();
+    }
+
+    /**
+     * Move the deadline of a hold to a later time.
+     * @param id The id of the reservation: a UUID, or a text of up to 128 bytes.
+     * @param deadlineMs When the hold expires at the earliest.
+     */
+    public CompletableFuture<Answer> extendAsync(String id, long deadlineMs) {
+        return extendAsync(id, deadlineMs, options -> {});
+    }
+
+    /** Move the deadline of a hold to a later time. */
+    public CompletableFuture<Answer> extendAsync(String id, long deadlineMs,
+            Consumer<CallOptions> options) {
+        var fields = CallOptions.of(options)
+            .put("id", id).put("deadline_ms", deadlineMs);
+        return callAsync(Routes.EXTEND, fields, reply -> reply.answer());
+    }
+
+    /**
+     * Sell the units of a reservation.
+     * @param id The id of the reservation: a UUID, or a text of up to 128 bytes.
+     */
+    public Answer confirm(String id) {
+        return confirm(id, options -> {});
+    }
+
+    /** Sell the units of a reservation. */
+    public Answer confirm(String id,
+            Consumer<ConfirmOptions> options) {
+        var fields = ConfirmOptions.of(options)
+            .put("id", id);
+        return call(Routes.CONFIRM, fields).answer();
+    }
+
+    /**
+     * Sell the units of a reservation.
+     * @param id The id of the reservation: a UUID, or a text of up to 128 bytes.
+     */
+    public CompletableFuture<Answer> confirmAsync(String id) {
+        return confirmAsync(id, options -> {});
+    }
+
+    /** Sell the units of a reservation. */
+    public CompletableFuture<Answer> confirmAsync(String id,
+            Consumer<ConfirmOptions> options) {
+        var fields = ConfirmOptions.of(options)
+            .put("id", id);
+        return callAsync(Routes.CONFIRM, fields, reply -> reply.answer());
+    }
+
+    /** The options of {@link Calls#confirm}. */
+    public static final class ConfirmOptions {
+        private final Fields fields = new Fields();
+
+        ConfirmOptions() {}
+
+        /**
+         * The version that was paid. If the order has another one, nothing is sold. Default: any.
+         */
+        public ConfirmOptions version(long version) {
+            fields.put("version", version);
+            return this;
+        }
+
+        /** How long this call is retried. Default: the timeout of the client. */
+        public ConfirmOptions timeout(Duration time) {
+            fields.timeoutMs = ClientOptions.toMs("timeout", time);
+            return this;
+        }
+
+        /** The W3C trace context of this call. Default: that of the current span. */
+        public ConfirmOptions traceparent(String traceparent) {
+            fields.traceparent = traceparent;
+            return this;
+        }
+
+        private static Fields of(Consumer<ConfirmOptions> options) {
+            var chosen = new ConfirmOptions();
+            options.accept(chosen);
+            return chosen.fields;
+        }
+    }
+
+    /**
+     * Free the units of a reservation.
+     * @param id The id of the reservation: a UUID, or a text of up to 128 bytes.
+     */
+    public Answer cancel(String id) {
+        return cancel(id, options -> {});
+    }
+
+    /** Free the units of a reservation. */
+    public Answer cancel(String id,
+            Consumer<CancelOptions> options) {
+        var fields = CancelOptions.of(options)
+            .put("id", id);
+        return call(Routes.CANCEL, fields).answer();
+    }
+
+    /**
+     * Free the units of a reservation.
+     * @param id The id of the reservation: a UUID, or a text of up to 128 bytes.
+     */
+    public CompletableFuture<Answer> cancelAsync(String id) {
+        return cancelAsync(id, options -> {});
+    }
+
+    /** Free the units of a reservation. */
+    public CompletableFuture<Answer> cancelAsync(String id,
+            Consumer<CancelOptions> options) {
+        var fields = CancelOptions.of(options)
+            .put("id", id);
+        return callAsync(Routes.CANCEL, fields, reply -> reply.answer());
+    }
+
+    /** The options of {@link Calls#cancel}. */
+    public static final class CancelOptions {
+        private final Fields fields = new Fields();
+
+        CancelOptions() {}
+
+        /** A code that your application defines. */
+        public CancelOptions reason(long reason) {
+            fields.put("reason", reason);
+            return this;
+        }
+
+        /** How long this call is retried. Default: the timeout of the client. */
+        public CancelOptions timeout(Duration time) {
+            fields.timeoutMs = ClientOptions.toMs("timeout", time);
+            return this;
+        }
+
+        /** The W3C trace context of this call. Default: that of the current span. */
+        public CancelOptions traceparent(String traceparent) {
+            fields.traceparent = traceparent;
+            return this;
+        }
+
+        private static Fields of(Consumer<CancelOptions> options) {
+            var chosen = new CancelOptions();
+            options.accept(chosen);
+            return chosen.fields;
+        }
+    }
+
+    /**
+     * Return the outcome of an id, or block an id that has none.
+     * @param id The id of a reservation or of a stock change: a UUID, or a text of up to 128 bytes.
+     */
+    public Answer resolve(String id) {
+        return resolve(id, options -> {});
+    }
+
+    /** Return the outcome of an id, or block an id that has none. */
+    public Answer resolve(String id,
+            Consumer<CallOptions> options) {
+        var fields = CallOptions.of(options)
+            .put("id", id);
+        return call(Routes.RESOLVE, fields).answer();
+    }
+
+    /**
+     * Return the outcome of an id, or block an id that has none.
+     * @param id The id of a reservation or of a stock change: a UUID, or a text of up to 128 bytes.
+     */
+    public CompletableFuture<Answer> resolveAsync(String id) {
+        return resolveAsync(id, options -> {});
+    }
+
+    /** Return the outcome of an id, or block an id that has none. */
+    public CompletableFuture<Answer> resolveAsync(String id,
+            Consumer<CallOptions> options) {
+        var fields = CallOptions.of(options)
+            .put("id", id);
+        return callAsync(Routes.RESOLVE, fields, reply -> reply.answer());
+    }
+
+    /**
+     * Read a reservation.
+     * @param id The id of a reservation or of a stock change: a UUID, or a text of up to 128 bytes.
+     */
+    public Answer showReservation(String id) {
+        return showReservation(id, options -> {});
+    }
+
+    /** Read a reservation. */
+    public Answer showReservation(String id,
+            Consumer<CallOptions> options) {
+        var fields = CallOptions.of(options)
+            .put("id", id);
+        return call(Routes.SHOW_RESERVATION, fields).answer();
+    }
+
+    /**
+     * Read a reservation.
+     * @param id The id of a reservation or of a stock change: a UUID, or a text of up to 128 bytes.
+     */
+    public CompletableFuture<Answer> showReservationAsync(String id) {
+        return showReservationAsync(id, options -> {});
+    }
+
+    /** Read a reservation. */
+    public CompletableFuture<Answer> showReservationAsync(String id,
+            Consumer<CallOptions> options) {
+        var fields = CallOptions.of(options)
+            .put("id", id);
+        return callAsync(Routes.SHOW_RESERVATION, fields, reply -> reply.answer());
     }
 
     /**
@@ -78,10 +348,26 @@ public abstract class Calls {
     /** Hold all items of a basket, or none. */
     public Answer basket(String user, List<Item> items,
             Consumer<BasketOptions> options) {
-        var chosen = new BasketOptions();
-        options.accept(chosen);
-        return call(new Route("POST", "/v1/baskets", true),
-            chosen.fields.put("user", user).put("items", items));
+        var fields = BasketOptions.of(options)
+            .put("user", user).put("items", items);
+        return call(Routes.BASKET, fields).answer();
+    }
+
+    /**
+     * Hold all items of a basket, or none.
+     * @param user The number of the user, or a name of up to 128 bytes.
+     * @param items All items of the order. Items of one product count together.
+     */
+    public CompletableFuture<Answer> basketAsync(String user, List<Item> items) {
+        return basketAsync(user, items, options -> {});
+    }
+
+    /** Hold all items of a basket, or none. */
+    public CompletableFuture<Answer> basketAsync(String user, List<Item> items,
+            Consumer<BasketOptions> options) {
+        var fields = BasketOptions.of(options)
+            .put("user", user).put("items", items);
+        return callAsync(Routes.BASKET, fields, reply -> reply.answer());
     }
 
     /** The options of {@link Calls#basket}. */
@@ -125,19 +411,29 @@ public abstract class Calls {
             fields.put("confirm", confirm);
             return this;
         }
-    }
 
-    /**
-     * Move the deadline of a hold to a later time.
-     * @param deadlineMs When the hold expires at the earliest.
-     */
-    public Answer extend(String id, long deadlineMs) {
-        return call(new Route("POST", "/v1/reservations/{id}/extend", false),
-            new Fields().put("id", id).put("deadline_ms", deadlineMs));
+        /** How long this call is retried. Default: the timeout of the client. */
+        public BasketOptions timeout(Duration time) {
+            fields.timeoutMs = ClientOptions.toMs("timeout", time);
+            return this;
+        }
+
+        /** The W3C trace context of this call. Default: that of the current span. */
+        public BasketOptions traceparent(String traceparent) {
+            fields.traceparent = traceparent;
+            return this;
+        }
+
+        private static Fields of(Consumer<BasketOptions> options) {
+            var chosen = new BasketOptions();
+            options.accept(chosen);
+            return chosen.fields;
+        }
     }
 
     /**
      * Replace the items of a hold.
+     * @param id The id of the order: a UUID of version 7, or a text such as an order number.
      * @param user The number of the user, or a name of up to 128 bytes.
      * @param items All items of the order. Items of one product count together.
      * @param version Higher than that of each earlier change, also a refused one. A new basket has
@@ -150,10 +446,31 @@ public abstract class Calls {
     /** Replace the items of a hold. */
     public Answer change(String id, String user, List<Item> items, long version,
             Consumer<ChangeOptions> options) {
-        var chosen = new ChangeOptions();
-        options.accept(chosen);
-        return call(new Route("PUT", "/v1/reservations/{id}/items", false),
-            chosen.fields.put("id", id).put("user", user).put("items", items).put("version", version));
+        var fields = ChangeOptions.of(options)
+            .put("id", id).put("user", user).put("items", items).put("version", version);
+        return call(Routes.CHANGE, fields).answer();
+    }
+
+    /**
+     * Replace the items of a hold.
+     * @param id The id of the order: a UUID of version 7, or a text such as an order number.
+     * @param user The number of the user, or a name of up to 128 bytes.
+     * @param items All items of the order. Items of one product count together.
+     * @param version Higher than that of each earlier change, also a refused one. A new basket has
+     * version 1.
+     */
+    public CompletableFuture<Answer> changeAsync(
+            String id, String user, List<Item> items, long version) {
+        return changeAsync(id, user, items, version, options -> {});
+    }
+
+    /** Replace the items of a hold. */
+    public CompletableFuture<Answer> changeAsync(
+            String id, String user, List<Item> items, long version,
+            Consumer<ChangeOptions> options) {
+        var fields = ChangeOptions.of(options)
+            .put("id", id).put("user", user).put("items", items).put("version", version);
+        return callAsync(Routes.CHANGE, fields, reply -> reply.answer());
     }
 
     /** The options of {@link Calls#change}. */
@@ -185,68 +502,56 @@ public abstract class Calls {
             fields.put("confirm", confirm);
             return this;
         }
-    }
 
-    /** Sell the units of a reservation. */
-    public Answer confirm(String id) {
-        return confirm(id, options -> {});
-    }
-
-    /** Sell the units of a reservation. */
-    public Answer confirm(String id,
-            Consumer<ConfirmOptions> options) {
-        var chosen = new ConfirmOptions();
-        options.accept(chosen);
-        return call(new Route("POST", "/v1/reservations/{id}/confirm", false),
-            chosen.fields.put("id", id));
-    }
-
-    /** The options of {@link Calls#confirm}. */
-    public static final class ConfirmOptions {
-        private final Fields fields = new Fields();
-
-        ConfirmOptions() {}
-
-        /**
-         * The version that was paid. If the order has another one, nothing is sold. Default: any.
-         */
-        public ConfirmOptions version(long version) {
-            fields.put("version", version);
+        /** How long this call is retried. Default: the timeout of the client. */
+        public ChangeOptions timeout(Duration time) {
+            fields.timeoutMs = ClientOptions.toMs("timeout", time);
             return this;
+        }
+
+        /** The W3C trace context of this call. Default: that of the current span. */
+        public ChangeOptions traceparent(String traceparent) {
+            fields.traceparent = traceparent;
+            return this;
+        }
+
+        private static Fields of(Consumer<ChangeOptions> options) {
+            var chosen = new ChangeOptions();
+            options.accept(chosen);
+            return chosen.fields;
         }
     }
 
-    /** Free the units of a reservation. */
-    public Answer cancel(String id) {
-        return cancel(id, options -> {});
+    /**
+     * Read an order with all its items. Empty if it does not exist.
+     * @param id The id of a reservation or of a stock change: a UUID, or a text of up to 128 bytes.
+     */
+    public Optional<Order> showOrder(String id) {
+        return showOrder(id, options -> {});
     }
 
-    /** Free the units of a reservation. */
-    public Answer cancel(String id,
-            Consumer<CancelOptions> options) {
-        var chosen = new CancelOptions();
-        options.accept(chosen);
-        return call(new Route("POST", "/v1/reservations/{id}/cancel", false),
-            chosen.fields.put("id", id));
+    /** Read an order with all its items. Empty if it does not exist. */
+    public Optional<Order> showOrder(String id,
+            Consumer<CallOptions> options) {
+        var fields = CallOptions.of(options)
+            .put("id", id);
+        return call(Routes.SHOW_ORDER, fields).recordIfAny(Order::new);
     }
 
-    /** The options of {@link Calls#cancel}. */
-    public static final class CancelOptions {
-        private final Fields fields = new Fields();
-
-        CancelOptions() {}
-
-        /** A code that your application defines. */
-        public CancelOptions reason(long reason) {
-            fields.put("reason", reason);
-            return this;
-        }
+    /**
+     * Read an order with all its items. Empty if it does not exist.
+     * @param id The id of a reservation or of a stock change: a UUID, or a text of up to 128 bytes.
+     */
+    public CompletableFuture<Optional<Order>> showOrderAsync(String id) {
+        return showOrderAsync(id, options -> {});
     }
 
-    /** Return the outcome of an id, or block an id that has none. */
-    public Answer resolve(String id) {
-        return call(new Route("POST", "/v1/reservations/{id}/resolve", false),
-            new Fields().put("id", id));
+    /** Read an order with all its items. Empty if it does not exist. */
+    public CompletableFuture<Optional<Order>> showOrderAsync(String id,
+            Consumer<CallOptions> options) {
+        var fields = CallOptions.of(options)
+            .put("id", id);
+        return callAsync(Routes.SHOW_ORDER, fields, reply -> reply.recordIfAny(Order::new));
     }
 
     /**
@@ -260,10 +565,25 @@ public abstract class Calls {
     /** Take sold units back. */
     public Answer returnUnits(String order,
             Consumer<ReturnUnitsOptions> options) {
-        var chosen = new ReturnUnitsOptions();
-        options.accept(chosen);
-        return call(new Route("POST", "/v1/returns", true),
-            chosen.fields.put("order", order));
+        var fields = ReturnUnitsOptions.of(options)
+            .put("order", order);
+        return call(Routes.RETURN_UNITS, fields).answer();
+    }
+
+    /**
+     * Take sold units back.
+     * @param order The id of the confirmed reservation or basket.
+     */
+    public CompletableFuture<Answer> returnUnitsAsync(String order) {
+        return returnUnitsAsync(order, options -> {});
+    }
+
+    /** Take sold units back. */
+    public CompletableFuture<Answer> returnUnitsAsync(String order,
+            Consumer<ReturnUnitsOptions> options) {
+        var fields = ReturnUnitsOptions.of(options)
+            .put("order", order);
+        return callAsync(Routes.RETURN_UNITS, fields, reply -> reply.answer());
     }
 
     /** The options of {@link Calls#returnUnits}. */
@@ -301,10 +621,1507 @@ public abstract class Calls {
             fields.put("keep_limit", keepLimit);
             return this;
         }
+
+        /** How long this call is retried. Default: the timeout of the client. */
+        public ReturnUnitsOptions timeout(Duration time) {
+            fields.timeoutMs = ClientOptions.toMs("timeout", time);
+            return this;
+        }
+
+        /** The W3C trace context of this call. Default: that of the current span. */
+        public ReturnUnitsOptions traceparent(String traceparent) {
+            fields.traceparent = traceparent;
+            return this;
+        }
+
+        private static Fields of(Consumer<ReturnUnitsOptions> options) {
+            var chosen = new ReturnUnitsOptions();
+            options.accept(chosen);
+            return chosen.fields;
+        }
+    }
+
+    /**
+     * List the reservations of a user.
+     * @param user The number of the user, or a name of up to 128 bytes.
+     */
+    public Listing<Reservation> listUserReservations(String user) {
+        return listUserReservations(user, options -> {});
+    }
+
+    /** List the reservations of a user. */
+    public Listing<Reservation> listUserReservations(String user,
+            Consumer<ListUserReservationsOptions> options) {
+        var fields = ListUserReservationsOptions.of(options)
+            .put("user", user);
+        return new Listing<>(this, Routes.LIST_USER_RESERVATIONS, fields,
+            "reservations", "cursor", Reservation::new);
+    }
+
+    /** The options of {@link Calls#listUserReservations}. */
+    public static final class ListUserReservationsOptions {
+        private final Fields fields = new Fields();
+
+        ListUserReservationsOptions() {}
+
+        /** The number of the product, or its name of up to 128 bytes, such as a SKU. */
+        public ListUserReservationsOptions product(String product) {
+            fields.put("product", product);
+            return this;
+        }
+
+        /** Only the reservations in this state. {@code held} and {@code reserved} are the same. */
+        public ListUserReservationsOptions state(String state) {
+            fields.put("state", state);
+            return this;
+        }
+
+        /** How many entries one request fetches. */
+        public ListUserReservationsOptions pageSize(long pageSize) {
+            fields.put("limit", pageSize);
+            return this;
+        }
+
+        /** How long this call is retried. Default: the timeout of the client. */
+        public ListUserReservationsOptions timeout(Duration time) {
+            fields.timeoutMs = ClientOptions.toMs("timeout", time);
+            return this;
+        }
+
+        /** The W3C trace context of this call. Default: that of the current span. */
+        public ListUserReservationsOptions traceparent(String traceparent) {
+            fields.traceparent = traceparent;
+            return this;
+        }
+
+        private static Fields of(Consumer<ListUserReservationsOptions> options) {
+            var chosen = new ListUserReservationsOptions();
+            options.accept(chosen);
+            return chosen.fields;
+        }
+    }
+
+    /** List products. */
+    public Listing<Product> listProducts() {
+        return listProducts(options -> {});
+    }
+
+    /** List products. */
+    public Listing<Product> listProducts(
+            Consumer<ListProductsOptions> options) {
+        var fields = ListProductsOptions.of(options);
+        return new Listing<>(this, Routes.LIST_PRODUCTS, fields,
+            "products", "from", Product::new);
+    }
+
+    /** The options of {@link Calls#listProducts}. */
+    public static final class ListProductsOptions {
+        private final Fields fields = new Fields();
+
+        ListProductsOptions() {}
+
+        /** How many entries one request fetches. */
+        public ListProductsOptions pageSize(long pageSize) {
+            fields.put("limit", pageSize);
+            return this;
+        }
+
+        /** How long this call is retried. Default: the timeout of the client. */
+        public ListProductsOptions timeout(Duration time) {
+            fields.timeoutMs = ClientOptions.toMs("timeout", time);
+            return this;
+        }
+
+        /** The W3C trace context of this call. Default: that of the current span. */
+        public ListProductsOptions traceparent(String traceparent) {
+            fields.traceparent = traceparent;
+            return this;
+        }
+
+        private static Fields of(Consumer<ListProductsOptions> options) {
+            var chosen = new ListProductsOptions();
+            options.accept(chosen);
+            return chosen.fields;
+        }
+    }
+
+    /**
+     * Read a product. Empty if it does not exist.
+     * @param product The number of the product, or its name of up to 128 bytes, such as a SKU.
+     */
+    public Optional<Product> showProduct(String product) {
+        return showProduct(product, options -> {});
+    }
+
+    /** Read a product. Empty if it does not exist. */
+    public Optional<Product> showProduct(String product,
+            Consumer<CallOptions> options) {
+        var fields = CallOptions.of(options)
+            .put("product", product);
+        return call(Routes.SHOW_PRODUCT, fields).recordIfAny(Product::new);
+    }
+
+    /**
+     * Read a product. Empty if it does not exist.
+     * @param product The number of the product, or its name of up to 128 bytes, such as a SKU.
+     */
+    public CompletableFuture<Optional<Product>> showProductAsync(String product) {
+        return showProductAsync(product, options -> {});
+    }
+
+    /** Read a product. Empty if it does not exist. */
+    public CompletableFuture<Optional<Product>> showProductAsync(String product,
+            Consumer<CallOptions> options) {
+        var fields = CallOptions.of(options)
+            .put("product", product);
+        return callAsync(Routes.SHOW_PRODUCT, fields, reply -> reply.recordIfAny(Product::new));
+    }
+
+    /**
+     * Create a product, or change its terms.
+     * @param product The number of the product, or its name of up to 128 bytes, such as a SKU.
+     * @param stock The units of a new product.
+     */
+    public Answer putProduct(String product, long stock) {
+        return putProduct(product, stock, options -> {});
+    }
+
+    /** Create a product, or change its terms. */
+    public Answer putProduct(String product, long stock,
+            Consumer<PutProductOptions> options) {
+        var fields = PutProductOptions.of(options)
+            .put("product", product).put("stock", stock);
+        return call(Routes.PUT_PRODUCT, fields).answer();
+    }
+
+    /**
+     * Create a product, or change its terms.
+     * @param product The number of the product, or its name of up to 128 bytes, such as a SKU.
+     * @param stock The units of a new product.
+     */
+    public CompletableFuture<Answer> putProductAsync(String product, long stock) {
+        return putProductAsync(product, stock, options -> {});
+    }
+
+    /** Create a product, or change its terms. */
+    public CompletableFuture<Answer> putProductAsync(String product, long stock,
+            Consumer<PutProductOptions> options) {
+        var fields = PutProductOptions.of(options)
+            .put("product", product).put("stock", stock);
+        return callAsync(Routes.PUT_PRODUCT, fields, reply -> reply.answer());
+    }
+
+    /** The options of {@link Calls#putProduct}. */
+    public static final class PutProductOptions {
+        private final Fields fields = new Fields();
+
+        PutProductOptions() {}
+
+        /** The most units for one user. 0 = no limit. */
+        public PutProductOptions perUserLimit(long perUserLimit) {
+            fields.put("per_user_limit", perUserLimit);
+            return this;
+        }
+
+        /** How long a hold lasts. */
+        public PutProductOptions holdMs(long holdMs) {
+            fields.put("hold_ms", holdMs);
+            return this;
+        }
+
+        /** When selling starts. */
+        public PutProductOptions opensMs(long opensMs) {
+            fields.put("opens_ms", opensMs);
+            return this;
+        }
+
+        /** When selling ends. 0 = never. */
+        public PutProductOptions closesMs(long closesMs) {
+            fields.put("closes_ms", closesMs);
+            return this;
+        }
+
+        /** Whether a new hold can be confirmed after it has expired. */
+        public PutProductOptions lateConfirms(boolean lateConfirms) {
+            fields.put("late_confirms", lateConfirms);
+            return this;
+        }
+
+        /** The longest time from a reserve to its deadline. 0 = twice {@code hold_ms}. */
+        public PutProductOptions holdAgeMsMax(long holdAgeMsMax) {
+            fields.put("hold_age_ms_max", holdAgeMsMax);
+            return this;
+        }
+
+        /** How long this call is retried. Default: the timeout of the client. */
+        public PutProductOptions timeout(Duration time) {
+            fields.timeoutMs = ClientOptions.toMs("timeout", time);
+            return this;
+        }
+
+        /** The W3C trace context of this call. Default: that of the current span. */
+        public PutProductOptions traceparent(String traceparent) {
+            fields.traceparent = traceparent;
+            return this;
+        }
+
+        private static Fields of(Consumer<PutProductOptions> options) {
+            var chosen = new PutProductOptions();
+            options.accept(chosen);
+            return chosen.fields;
+        }
+    }
+
+    /**
+     * Change the terms of a product.
+     * @param product The number of the product, or its name of up to 128 bytes, such as a SKU.
+     */
+    public Answer changeTerms(String product) {
+        return changeTerms(product, options -> {});
+    }
+
+    /** Change the terms of a product. */
+    public Answer changeTerms(String product,
+            Consumer<ChangeTermsOptions> options) {
+        var fields = ChangeTermsOptions.of(options)
+            .put("product", product);
+        return call(Routes.CHANGE_TERMS, fields).answer();
+    }
+
+    /**
+     * Change the terms of a product.
+     * @param product The number of the product, or its name of up to 128 bytes, such as a SKU.
+     */
+    public CompletableFuture<Answer> changeTermsAsync(String product) {
+        return changeTermsAsync(product, options -> {});
+    }
+
+    /** Change the terms of a product. */
+    public CompletableFuture<Answer> changeTermsAsync(String product,
+            Consumer<ChangeTermsOptions> options) {
+        var fields = ChangeTermsOptions.of(options)
+            .put("product", product);
+        return callAsync(Routes.CHANGE_TERMS, fields, reply -> reply.answer());
+    }
+
+    /** The options of {@link Calls#changeTerms}. */
+    public static final class ChangeTermsOptions {
+        private final Fields fields = new Fields();
+
+        ChangeTermsOptions() {}
+
+        /** The most units for one user. 0 = no limit. */
+        public ChangeTermsOptions perUserLimit(long perUserLimit) {
+            fields.put("per_user_limit", perUserLimit);
+            return this;
+        }
+
+        /** How long a hold lasts. */
+        public ChangeTermsOptions holdMs(long holdMs) {
+            fields.put("hold_ms", holdMs);
+            return this;
+        }
+
+        /** When selling starts. */
+        public ChangeTermsOptions opensMs(long opensMs) {
+            fields.put("opens_ms", opensMs);
+            return this;
+        }
+
+        /** When selling ends. 0 = never. */
+        public ChangeTermsOptions closesMs(long closesMs) {
+            fields.put("closes_ms", closesMs);
+            return this;
+        }
+
+        /** Whether a new hold can be confirmed after it has expired. */
+        public ChangeTermsOptions lateConfirms(boolean lateConfirms) {
+            fields.put("late_confirms", lateConfirms);
+            return this;
+        }
+
+        /** The longest time from a reserve to its deadline. 0 = twice {@code hold_ms}. */
+        public ChangeTermsOptions holdAgeMsMax(long holdAgeMsMax) {
+            fields.put("hold_age_ms_max", holdAgeMsMax);
+            return this;
+        }
+
+        /** How long this call is retried. Default: the timeout of the client. */
+        public ChangeTermsOptions timeout(Duration time) {
+            fields.timeoutMs = ClientOptions.toMs("timeout", time);
+            return this;
+        }
+
+        /** The W3C trace context of this call. Default: that of the current span. */
+        public ChangeTermsOptions traceparent(String traceparent) {
+            fields.traceparent = traceparent;
+            return this;
+        }
+
+        private static Fields of(Consumer<ChangeTermsOptions> options) {
+            var chosen = new ChangeTermsOptions();
+            options.accept(chosen);
+            return chosen.fields;
+        }
+    }
+
+    /**
+     * Read the available units for display, at most 1 s old. Empty if it does not exist.
+     * @param product The number of the product, or its name of up to 128 bytes, such as a SKU.
+     */
+    public Optional<Availability> showAvailable(String product) {
+        return showAvailable(product, options -> {});
+    }
+
+    /** Read the available units for display, at most 1 s old. Empty if it does not exist. */
+    public Optional<Availability> showAvailable(String product,
+            Consumer<CallOptions> options) {
+        var fields = CallOptions.of(options)
+            .put("product", product);
+        return call(Routes.SHOW_AVAILABLE, fields).recordIfAny(Availability::new);
+    }
+
+    /**
+     * Read the available units for display, at most 1 s old. Empty if it does not exist.
+     * @param product The number of the product, or its name of up to 128 bytes, such as a SKU.
+     */
+    public CompletableFuture<Optional<Availability>> showAvailableAsync(String product) {
+        return showAvailableAsync(product, options -> {});
+    }
+
+    /** Read the available units for display, at most 1 s old. Empty if it does not exist. */
+    public CompletableFuture<Optional<Availability>> showAvailableAsync(String product,
+            Consumer<CallOptions> options) {
+        var fields = CallOptions.of(options)
+            .put("product", product);
+        return callAsync(Routes.SHOW_AVAILABLE, fields, reply -> reply.recordIfAny(Availability::new));
+    }
+
+    /**
+     * Add units.
+     * @param product The number of the product, or its name of up to 128 bytes, such as a SKU.
+     * @param quantity A number of units.
+     */
+    public Answer restock(String product, long quantity) {
+        return restock(product, quantity, options -> {});
+    }
+
+    /** Add units. */
+    public Answer restock(String product, long quantity,
+            Consumer<RestockOptions> options) {
+        var fields = RestockOptions.of(options)
+            .put("product", product).put("quantity", quantity);
+        return call(Routes.RESTOCK, fields).answer();
+    }
+
+    /**
+     * Add units.
+     * @param product The number of the product, or its name of up to 128 bytes, such as a SKU.
+     * @param quantity A number of units.
+     */
+    public CompletableFuture<Answer> restockAsync(String product, long quantity) {
+        return restockAsync(product, quantity, options -> {});
+    }
+
+    /** Add units. */
+    public CompletableFuture<Answer> restockAsync(String product, long quantity,
+            Consumer<RestockOptions> options) {
+        var fields = RestockOptions.of(options)
+            .put("product", product).put("quantity", quantity);
+        return callAsync(Routes.RESTOCK, fields, reply -> reply.answer());
+    }
+
+    /** The options of {@link Calls#restock}. */
+    public static final class RestockOptions {
+        private final Fields fields = new Fields();
+
+        RestockOptions() {}
+
+        /** Your own id. Default: a new one. */
+        public RestockOptions id(String id) {
+            fields.put("id", id);
+            return this;
+        }
+
+        /** How long this call is retried. Default: the timeout of the client. */
+        public RestockOptions timeout(Duration time) {
+            fields.timeoutMs = ClientOptions.toMs("timeout", time);
+            return this;
+        }
+
+        /** The W3C trace context of this call. Default: that of the current span. */
+        public RestockOptions traceparent(String traceparent) {
+            fields.traceparent = traceparent;
+            return this;
+        }
+
+        private static Fields of(Consumer<RestockOptions> options) {
+            var chosen = new RestockOptions();
+            options.accept(chosen);
+            return chosen.fields;
+        }
+    }
+
+    /**
+     * Remove free units.
+     * @param product The number of the product, or its name of up to 128 bytes, such as a SKU.
+     * @param quantity A number of units.
+     */
+    public Answer writeOff(String product, long quantity) {
+        return writeOff(product, quantity, options -> {});
+    }
+
+    /** Remove free units. */
+    public Answer writeOff(String product, long quantity,
+            Consumer<WriteOffOptions> options) {
+        var fields = WriteOffOptions.of(options)
+            .put("product", product).put("quantity", quantity);
+        return call(Routes.WRITE_OFF, fields).answer();
+    }
+
+    /**
+     * Remove free units.
+     * @param product The number of the product, or its name of up to 128 bytes, such as a SKU.
+     * @param quantity A number of units.
+     */
+    public CompletableFuture<Answer> writeOffAsync(String product, long quantity) {
+        return writeOffAsync(product, quantity, options -> {});
+    }
+
+    /** Remove free units. */
+    public CompletableFuture<Answer> writeOffAsync(String product, long quantity,
+            Consumer<WriteOffOptions> options) {
+        var fields = WriteOffOptions.of(options)
+            .put("product", product).put("quantity", quantity);
+        return callAsync(Routes.WRITE_OFF, fields, reply -> reply.answer());
+    }
+
+    /** The options of {@link Calls#writeOff}. */
+    public static final class WriteOffOptions {
+        private final Fields fields = new Fields();
+
+        WriteOffOptions() {}
+
+        /** Your own id. Default: a new one. */
+        public WriteOffOptions id(String id) {
+            fields.put("id", id);
+            return this;
+        }
+
+        /** How long this call is retried. Default: the timeout of the client. */
+        public WriteOffOptions timeout(Duration time) {
+            fields.timeoutMs = ClientOptions.toMs("timeout", time);
+            return this;
+        }
+
+        /** The W3C trace context of this call. Default: that of the current span. */
+        public WriteOffOptions traceparent(String traceparent) {
+            fields.traceparent = traceparent;
+            return this;
+        }
+
+        private static Fields of(Consumer<WriteOffOptions> options) {
+            var chosen = new WriteOffOptions();
+            options.accept(chosen);
+            return chosen.fields;
+        }
+    }
+
+    /**
+     * Set the unsold units.
+     * @param product The number of the product, or its name of up to 128 bytes, such as a SKU.
+     * @param units The counted units, including the held ones.
+     */
+    public Answer setCount(String product, long units) {
+        return setCount(product, units, options -> {});
+    }
+
+    /** Set the unsold units. */
+    public Answer setCount(String product, long units,
+            Consumer<SetCountOptions> options) {
+        var fields = SetCountOptions.of(options)
+            .put("product", product).put("units", units);
+        return call(Routes.SET_COUNT, fields).answer();
+    }
+
+    /**
+     * Set the unsold units.
+     * @param product The number of the product, or its name of up to 128 bytes, such as a SKU.
+     * @param units The counted units, including the held ones.
+     */
+    public CompletableFuture<Answer> setCountAsync(String product, long units) {
+        return setCountAsync(product, units, options -> {});
+    }
+
+    /** Set the unsold units. */
+    public CompletableFuture<Answer> setCountAsync(String product, long units,
+            Consumer<SetCountOptions> options) {
+        var fields = SetCountOptions.of(options)
+            .put("product", product).put("units", units);
+        return callAsync(Routes.SET_COUNT, fields, reply -> reply.answer());
+    }
+
+    /** The options of {@link Calls#setCount}. */
+    public static final class SetCountOptions {
+        private final Fields fields = new Fields();
+
+        SetCountOptions() {}
+
+        /** Your own id. Default: a new one. */
+        public SetCountOptions id(String id) {
+            fields.put("id", id);
+            return this;
+        }
+
+        /** When the units were counted. Later sales are subtracted. Default: now. */
+        public SetCountOptions takenMs(long takenMs) {
+            fields.put("taken_ms", takenMs);
+            return this;
+        }
+
+        /** How many of the counted units were sold, but not shipped. They do not become free. */
+        public SetCountOptions unshipped(long unshipped) {
+            fields.put("unshipped", unshipped);
+            return this;
+        }
+
+        /** How long this call is retried. Default: the timeout of the client. */
+        public SetCountOptions timeout(Duration time) {
+            fields.timeoutMs = ClientOptions.toMs("timeout", time);
+            return this;
+        }
+
+        /** The W3C trace context of this call. Default: that of the current span. */
+        public SetCountOptions traceparent(String traceparent) {
+            fields.traceparent = traceparent;
+            return this;
+        }
+
+        private static Fields of(Consumer<SetCountOptions> options) {
+            var chosen = new SetCountOptions();
+            options.accept(chosen);
+            return chosen.fields;
+        }
+    }
+
+    /**
+     * Return what a count would do, and change nothing.
+     * @param product The number of the product, or its name of up to 128 bytes, such as a SKU.
+     * @param units The counted units, including the held ones.
+     */
+    public Answer previewCount(String product, long units) {
+        return previewCount(product, units, options -> {});
+    }
+
+    /** Return what a count would do, and change nothing. */
+    public Answer previewCount(String product, long units,
+            Consumer<PreviewCountOptions> options) {
+        var fields = PreviewCountOptions.of(options)
+            .put("product", product).put("units", units);
+        return call(Routes.PREVIEW_COUNT, fields).answer();
+    }
+
+    /**
+     * Return what a count would do, and change nothing.
+     * @param product The number of the product, or its name of up to 128 bytes, such as a SKU.
+     * @param units The counted units, including the held ones.
+     */
+    public CompletableFuture<Answer> previewCountAsync(String product, long units) {
+        return previewCountAsync(product, units, options -> {});
+    }
+
+    /** Return what a count would do, and change nothing. */
+    public CompletableFuture<Answer> previewCountAsync(String product, long units,
+            Consumer<PreviewCountOptions> options) {
+        var fields = PreviewCountOptions.of(options)
+            .put("product", product).put("units", units);
+        return callAsync(Routes.PREVIEW_COUNT, fields, reply -> reply.answer());
+    }
+
+    /** The options of {@link Calls#previewCount}. */
+    public static final class PreviewCountOptions {
+        private final Fields fields = new Fields();
+
+        PreviewCountOptions() {}
+
+        /** When the units were counted. Later sales are subtracted. Default: now. */
+        public PreviewCountOptions takenMs(long takenMs) {
+            fields.put("taken_ms", takenMs);
+            return this;
+        }
+
+        /** How many of the counted units were sold, but not shipped. They do not become free. */
+        public PreviewCountOptions unshipped(long unshipped) {
+            fields.put("unshipped", unshipped);
+            return this;
+        }
+
+        /** How long this call is retried. Default: the timeout of the client. */
+        public PreviewCountOptions timeout(Duration time) {
+            fields.timeoutMs = ClientOptions.toMs("timeout", time);
+            return this;
+        }
+
+        /** The W3C trace context of this call. Default: that of the current span. */
+        public PreviewCountOptions traceparent(String traceparent) {
+            fields.traceparent = traceparent;
+            return this;
+        }
+
+        private static Fields of(Consumer<PreviewCountOptions> options) {
+            var chosen = new PreviewCountOptions();
+            options.accept(chosen);
+            return chosen.fields;
+        }
+    }
+
+    /**
+     * Promise that a product is never restocked.
+     * @param product The number of the product, or its name of up to 128 bytes, such as a SKU.
+     */
+    public Answer seal(String product) {
+        return seal(product, options -> {});
+    }
+
+    /** Promise that a product is never restocked. */
+    public Answer seal(String product,
+            Consumer<CallOptions> options) {
+        var fields = CallOptions.of(options)
+            .put("product", product);
+        return call(Routes.SEAL, fields).answer();
+    }
+
+    /**
+     * Promise that a product is never restocked.
+     * @param product The number of the product, or its name of up to 128 bytes, such as a SKU.
+     */
+    public CompletableFuture<Answer> sealAsync(String product) {
+        return sealAsync(product, options -> {});
+    }
+
+    /** Promise that a product is never restocked. */
+    public CompletableFuture<Answer> sealAsync(String product,
+            Consumer<CallOptions> options) {
+        var fields = CallOptions.of(options)
+            .put("product", product);
+        return callAsync(Routes.SEAL, fields, reply -> reply.answer());
+    }
+
+    /**
+     * Stop selling a product permanently.
+     * @param product The number of the product, or its name of up to 128 bytes, such as a SKU.
+     */
+    public Answer retire(String product) {
+        return retire(product, options -> {});
+    }
+
+    /** Stop selling a product permanently. */
+    public Answer retire(String product,
+            Consumer<CallOptions> options) {
+        var fields = CallOptions.of(options)
+            .put("product", product);
+        return call(Routes.RETIRE, fields).answer();
+    }
+
+    /**
+     * Stop selling a product permanently.
+     * @param product The number of the product, or its name of up to 128 bytes, such as a SKU.
+     */
+    public CompletableFuture<Answer> retireAsync(String product) {
+        return retireAsync(product, options -> {});
+    }
+
+    /** Stop selling a product permanently. */
+    public CompletableFuture<Answer> retireAsync(String product,
+            Consumer<CallOptions> options) {
+        var fields = CallOptions.of(options)
+            .put("product", product);
+        return callAsync(Routes.RETIRE, fields, reply -> reply.answer());
+    }
+
+    /**
+     * Create a product with the name of a retired one.
+     * @param product The number of the product, or its name of up to 128 bytes, such as a SKU.
+     * @param stock The units of a new product.
+     */
+    public Answer reuseName(String product, long stock) {
+        return reuseName(product, stock, options -> {});
+    }
+
+    /** Create a product with the name of a retired one. */
+    public Answer reuseName(String product, long stock,
+            Consumer<ReuseNameOptions> options) {
+        var fields = ReuseNameOptions.of(options)
+            .put("product", product).put("stock", stock);
+        return call(Routes.REUSE_NAME, fields).answer();
+    }
+
+    /**
+     * Create a product with the name of a retired one.
+     * @param product The number of the product, or its name of up to 128 bytes, such as a SKU.
+     * @param stock The units of a new product.
+     */
+    public CompletableFuture<Answer> reuseNameAsync(String product, long stock) {
+        return reuseNameAsync(product, stock, options -> {});
+    }
+
+    /** Create a product with the name of a retired one. */
+    public CompletableFuture<Answer> reuseNameAsync(String product, long stock,
+            Consumer<ReuseNameOptions> options) {
+        var fields = ReuseNameOptions.of(options)
+            .put("product", product).put("stock", stock);
+        return callAsync(Routes.REUSE_NAME, fields, reply -> reply.answer());
+    }
+
+    /** The options of {@link Calls#reuseName}. */
+    public static final class ReuseNameOptions {
+        private final Fields fields = new Fields();
+
+        ReuseNameOptions() {}
+
+        /** The most units for one user. 0 = no limit. */
+        public ReuseNameOptions perUserLimit(long perUserLimit) {
+            fields.put("per_user_limit", perUserLimit);
+            return this;
+        }
+
+        /** How long a hold lasts. */
+        public ReuseNameOptions holdMs(long holdMs) {
+            fields.put("hold_ms", holdMs);
+            return this;
+        }
+
+        /** When selling starts. */
+        public ReuseNameOptions opensMs(long opensMs) {
+            fields.put("opens_ms", opensMs);
+            return this;
+        }
+
+        /** When selling ends. 0 = never. */
+        public ReuseNameOptions closesMs(long closesMs) {
+            fields.put("closes_ms", closesMs);
+            return this;
+        }
+
+        /** Whether a new hold can be confirmed after it has expired. */
+        public ReuseNameOptions lateConfirms(boolean lateConfirms) {
+            fields.put("late_confirms", lateConfirms);
+            return this;
+        }
+
+        /** The longest time from a reserve to its deadline. 0 = twice {@code hold_ms}. */
+        public ReuseNameOptions holdAgeMsMax(long holdAgeMsMax) {
+            fields.put("hold_age_ms_max", holdAgeMsMax);
+            return this;
+        }
+
+        /** How long this call is retried. Default: the timeout of the client. */
+        public ReuseNameOptions timeout(Duration time) {
+            fields.timeoutMs = ClientOptions.toMs("timeout", time);
+            return this;
+        }
+
+        /** The W3C trace context of this call. Default: that of the current span. */
+        public ReuseNameOptions traceparent(String traceparent) {
+            fields.traceparent = traceparent;
+            return this;
+        }
+
+        private static Fields of(Consumer<ReuseNameOptions> options) {
+            var chosen = new ReuseNameOptions();
+            options.accept(chosen);
+            return chosen.fields;
+        }
+    }
+
+    /**
+     * Set the products on which a product draws.
+     * @param product The number of the product, or its name of up to 128 bytes, such as a SKU.
+     */
+    public Answer setDraws(String product) {
+        return setDraws(product, options -> {});
+    }
+
+    /** Set the products on which a product draws. */
+    public Answer setDraws(String product,
+            Consumer<SetDrawsOptions> options) {
+        var fields = SetDrawsOptions.of(options)
+            .put("product", product);
+        return call(Routes.SET_DRAWS, fields).answer();
+    }
+
+    /**
+     * Set the products on which a product draws.
+     * @param product The number of the product, or its name of up to 128 bytes, such as a SKU.
+     */
+    public CompletableFuture<Answer> setDrawsAsync(String product) {
+        return setDrawsAsync(product, options -> {});
+    }
+
+    /** Set the products on which a product draws. */
+    public CompletableFuture<Answer> setDrawsAsync(String product,
+            Consumer<SetDrawsOptions> options) {
+        var fields = SetDrawsOptions.of(options)
+            .put("product", product);
+        return callAsync(Routes.SET_DRAWS, fields, reply -> reply.answer());
+    }
+
+    /** The options of {@link Calls#setDraws}. */
+    public static final class SetDrawsOptions {
+        private final Fields fields = new Fields();
+
+        SetDrawsOptions() {}
+
+        /** What each unit of the product also takes. Default: nothing. */
+        public SetDrawsOptions draws(List<Item> draws) {
+            fields.put("draws", draws);
+            return this;
+        }
+
+        /** How long this call is retried. Default: the timeout of the client. */
+        public SetDrawsOptions timeout(Duration time) {
+            fields.timeoutMs = ClientOptions.toMs("timeout", time);
+            return this;
+        }
+
+        /** The W3C trace context of this call. Default: that of the current span. */
+        public SetDrawsOptions traceparent(String traceparent) {
+            fields.traceparent = traceparent;
+            return this;
+        }
+
+        private static Fields of(Consumer<SetDrawsOptions> options) {
+            var chosen = new SetDrawsOptions();
+            options.accept(chosen);
+            return chosen.fields;
+        }
+    }
+
+    /**
+     * List the products on which a product draws.
+     * @param product The number of the product, or its name of up to 128 bytes, such as a SKU.
+     */
+    public Listing<Draw> listDraws(String product) {
+        return listDraws(product, options -> {});
+    }
+
+    /** List the products on which a product draws. */
+    public Listing<Draw> listDraws(String product,
+            Consumer<CallOptions> options) {
+        var fields = CallOptions.of(options)
+            .put("product", product);
+        return new Listing<>(this, Routes.LIST_DRAWS, fields,
+            "draws", "", Draw::new);
+    }
+
+    /**
+     * Change how long the returns of a product are checked.
+     * @param product The number of the product, or its name of up to 128 bytes, such as a SKU.
+     */
+    public Answer setReturnTerms(String product) {
+        return setReturnTerms(product, options -> {});
+    }
+
+    /** Change how long the returns of a product are checked. */
+    public Answer setReturnTerms(String product,
+            Consumer<SetReturnTermsOptions> options) {
+        var fields = SetReturnTermsOptions.of(options)
+            .put("product", product);
+        return call(Routes.SET_RETURN_TERMS, fields).answer();
+    }
+
+    /**
+     * Change how long the returns of a product are checked.
+     * @param product The number of the product, or its name of up to 128 bytes, such as a SKU.
+     */
+    public CompletableFuture<Answer> setReturnTermsAsync(String product) {
+        return setReturnTermsAsync(product, options -> {});
+    }
+
+    /** Change how long the returns of a product are checked. */
+    public CompletableFuture<Answer> setReturnTermsAsync(String product,
+            Consumer<SetReturnTermsOptions> options) {
+        var fields = SetReturnTermsOptions.of(options)
+            .put("product", product);
+        return callAsync(Routes.SET_RETURN_TERMS, fields, reply -> reply.answer());
+    }
+
+    /** The options of {@link Calls#setReturnTerms}. */
+    public static final class SetReturnTermsOptions {
+        private final Fields fields = new Fields();
+
+        SetReturnTermsOptions() {}
+
+        /** How long after its confirm the return of an order is checked against it. */
+        public SetReturnTermsOptions periodMs(long periodMs) {
+            fields.put("period_ms", periodMs);
+            return this;
+        }
+
+        /** Whether units can come back although their order is forgotten. */
+        public SetReturnTermsOptions allowUnverified(boolean allowUnverified) {
+            fields.put("allow_unverified", allowUnverified);
+            return this;
+        }
+
+        /** How long this call is retried. Default: the timeout of the client. */
+        public SetReturnTermsOptions timeout(Duration time) {
+            fields.timeoutMs = ClientOptions.toMs("timeout", time);
+            return this;
+        }
+
+        /** The W3C trace context of this call. Default: that of the current span. */
+        public SetReturnTermsOptions traceparent(String traceparent) {
+            fields.traceparent = traceparent;
+            return this;
+        }
+
+        private static Fields of(Consumer<SetReturnTermsOptions> options) {
+            var chosen = new SetReturnTermsOptions();
+            options.accept(chosen);
+            return chosen.fields;
+        }
+    }
+
+    /**
+     * Read the return terms of a product. Empty if it does not exist.
+     * @param product The number of the product, or its name of up to 128 bytes, such as a SKU.
+     */
+    public Optional<ReturnTerms> showReturnTerms(String product) {
+        return showReturnTerms(product, options -> {});
+    }
+
+    /** Read the return terms of a product. Empty if it does not exist. */
+    public Optional<ReturnTerms> showReturnTerms(String product,
+            Consumer<CallOptions> options) {
+        var fields = CallOptions.of(options)
+            .put("product", product);
+        return call(Routes.SHOW_RETURN_TERMS, fields).recordIfAny(ReturnTerms::new);
+    }
+
+    /**
+     * Read the return terms of a product. Empty if it does not exist.
+     * @param product The number of the product, or its name of up to 128 bytes, such as a SKU.
+     */
+    public CompletableFuture<Optional<ReturnTerms>> showReturnTermsAsync(String product) {
+        return showReturnTermsAsync(product, options -> {});
+    }
+
+    /** Read the return terms of a product. Empty if it does not exist. */
+    public CompletableFuture<Optional<ReturnTerms>> showReturnTermsAsync(String product,
+            Consumer<CallOptions> options) {
+        var fields = CallOptions.of(options)
+            .put("product", product);
+        return callAsync(Routes.SHOW_RETURN_TERMS, fields, reply -> reply.recordIfAny(ReturnTerms::new));
+    }
+
+    /**
+     * List the reservations of a product.
+     * @param product The number of the product, or its name of up to 128 bytes, such as a SKU.
+     */
+    public Listing<Reservation> listProductReservations(String product) {
+        return listProductReservations(product, options -> {});
+    }
+
+    /** List the reservations of a product. */
+    public Listing<Reservation> listProductReservations(String product,
+            Consumer<ListProductReservationsOptions> options) {
+        var fields = ListProductReservationsOptions.of(options)
+            .put("product", product);
+        return new Listing<>(this, Routes.LIST_PRODUCT_RESERVATIONS, fields,
+            "reservations", "cursor", Reservation::new);
+    }
+
+    /** The options of {@link Calls#listProductReservations}. */
+    public static final class ListProductReservationsOptions {
+        private final Fields fields = new Fields();
+
+        ListProductReservationsOptions() {}
+
+        /** Only the reservations in this state. {@code held} and {@code reserved} are the same. */
+        public ListProductReservationsOptions state(String state) {
+            fields.put("state", state);
+            return this;
+        }
+
+        /** How many entries one request fetches. */
+        public ListProductReservationsOptions pageSize(long pageSize) {
+            fields.put("limit", pageSize);
+            return this;
+        }
+
+        /** How long this call is retried. Default: the timeout of the client. */
+        public ListProductReservationsOptions timeout(Duration time) {
+            fields.timeoutMs = ClientOptions.toMs("timeout", time);
+            return this;
+        }
+
+        /** The W3C trace context of this call. Default: that of the current span. */
+        public ListProductReservationsOptions traceparent(String traceparent) {
+            fields.traceparent = traceparent;
+            return this;
+        }
+
+        private static Fields of(Consumer<ListProductReservationsOptions> options) {
+            var chosen = new ListProductReservationsOptions();
+            options.accept(chosen);
+            return chosen.fields;
+        }
+    }
+
+    /** List all sales. */
+    public Listing<Sale> listSales() {
+        return listSales(options -> {});
+    }
+
+    /** List all sales. */
+    public Listing<Sale> listSales(
+            Consumer<CallOptions> options) {
+        var fields = CallOptions.of(options);
+        return new Listing<>(this, Routes.LIST_SALES, fields,
+            "sales", "", Sale::new);
+    }
+
+    /**
+     * Read a sale. Empty if it does not exist.
+     * @param sale The name of the sale.
+     */
+    public Optional<Sale> showSale(String sale) {
+        return showSale(sale, options -> {});
+    }
+
+    /** Read a sale. Empty if it does not exist. */
+    public Optional<Sale> showSale(String sale,
+            Consumer<CallOptions> options) {
+        var fields = CallOptions.of(options)
+            .put("sale", sale);
+        return call(Routes.SHOW_SALE, fields).recordIfAny(Sale::new);
+    }
+
+    /**
+     * Read a sale. Empty if it does not exist.
+     * @param sale The name of the sale.
+     */
+    public CompletableFuture<Optional<Sale>> showSaleAsync(String sale) {
+        return showSaleAsync(sale, options -> {});
+    }
+
+    /** Read a sale. Empty if it does not exist. */
+    public CompletableFuture<Optional<Sale>> showSaleAsync(String sale,
+            Consumer<CallOptions> options) {
+        var fields = CallOptions.of(options)
+            .put("sale", sale);
+        return callAsync(Routes.SHOW_SALE, fields, reply -> reply.recordIfAny(Sale::new));
+    }
+
+    /**
+     * Create a sale, or change its settings.
+     * @param sale The name of the sale.
+     */
+    public Answer putSale(String sale) {
+        return putSale(sale, options -> {});
+    }
+
+    /** Create a sale, or change its settings. */
+    public Answer putSale(String sale,
+            Consumer<PutSaleOptions> options) {
+        var fields = PutSaleOptions.of(options)
+            .put("sale", sale);
+        return call(Routes.PUT_SALE, fields).answer();
+    }
+
+    /**
+     * Create a sale, or change its settings.
+     * @param sale The name of the sale.
+     */
+    public CompletableFuture<Answer> putSaleAsync(String sale) {
+        return putSaleAsync(sale, options -> {});
+    }
+
+    /** Create a sale, or change its settings. */
+    public CompletableFuture<Answer> putSaleAsync(String sale,
+            Consumer<PutSaleOptions> options) {
+        var fields = PutSaleOptions.of(options)
+            .put("sale", sale);
+        return callAsync(Routes.PUT_SALE, fields, reply -> reply.answer());
+    }
+
+    /** The options of {@link Calls#putSale}. */
+    public static final class PutSaleOptions {
+        private final Fields fields = new Fields();
+
+        PutSaleOptions() {}
+
+        /** When selling starts. */
+        public PutSaleOptions opensMs(long opensMs) {
+            fields.put("opens_ms", opensMs);
+            return this;
+        }
+
+        /** When selling ends. 0 = never. */
+        public PutSaleOptions closesMs(long closesMs) {
+            fields.put("closes_ms", closesMs);
+            return this;
+        }
+
+        /** Whether each reservation needs a ticket. */
+        public PutSaleOptions requiresTicket(boolean requiresTicket) {
+            fields.put("requires_ticket", requiresTicket);
+            return this;
+        }
+
+        /** The limit for each user. All 0 = no limit. */
+        public PutSaleOptions userRate(Rate userRate) {
+            fields.put("user_rate", userRate);
+            return this;
+        }
+
+        /** The limit for all users. All 0 = no limit. */
+        public PutSaleOptions saleRate(Rate saleRate) {
+            fields.put("sale_rate", saleRate);
+            return this;
+        }
+
+        /** How long this call is retried. Default: the timeout of the client. */
+        public PutSaleOptions timeout(Duration time) {
+            fields.timeoutMs = ClientOptions.toMs("timeout", time);
+            return this;
+        }
+
+        /** The W3C trace context of this call. Default: that of the current span. */
+        public PutSaleOptions traceparent(String traceparent) {
+            fields.traceparent = traceparent;
+            return this;
+        }
+
+        private static Fields of(Consumer<PutSaleOptions> options) {
+            var chosen = new PutSaleOptions();
+            options.accept(chosen);
+            return chosen.fields;
+        }
+    }
+
+    /**
+     * Remove a sale with its keys.
+     * @param sale The name of the sale.
+     */
+    public Answer removeSale(String sale) {
+        return removeSale(sale, options -> {});
+    }
+
+    /** Remove a sale with its keys. */
+    public Answer removeSale(String sale,
+            Consumer<CallOptions> options) {
+        var fields = CallOptions.of(options)
+            .put("sale", sale);
+        return call(Routes.REMOVE_SALE, fields).answer();
+    }
+
+    /**
+     * Remove a sale with its keys.
+     * @param sale The name of the sale.
+     */
+    public CompletableFuture<Answer> removeSaleAsync(String sale) {
+        return removeSaleAsync(sale, options -> {});
+    }
+
+    /** Remove a sale with its keys. */
+    public CompletableFuture<Answer> removeSaleAsync(String sale,
+            Consumer<CallOptions> options) {
+        var fields = CallOptions.of(options)
+            .put("sale", sale);
+        return callAsync(Routes.REMOVE_SALE, fields, reply -> reply.answer());
+    }
+
+    /**
+     * Limit the units of each user over all products of a sale.
+     * @param sale The name of the sale.
+     * @param perUserLimit The most units that one user may have of all products of the sale. 0 = no
+     * limit.
+     */
+    public Answer setSaleLimit(String sale, long perUserLimit) {
+        return setSaleLimit(sale, perUserLimit, options -> {});
+    }
+
+    /** Limit the units of each user over all products of a sale. */
+    public Answer setSaleLimit(String sale, long perUserLimit,
+            Consumer<CallOptions> options) {
+        var fields = CallOptions.of(options)
+            .put("sale", sale).put("per_user_limit", perUserLimit);
+        return call(Routes.SET_SALE_LIMIT, fields).answer();
+    }
+
+    /**
+     * Limit the units of each user over all products of a sale.
+     * @param sale The name of the sale.
+     * @param perUserLimit The most units that one user may have of all products of the sale. 0 = no
+     * limit.
+     */
+    public CompletableFuture<Answer> setSaleLimitAsync(String sale, long perUserLimit) {
+        return setSaleLimitAsync(sale, perUserLimit, options -> {});
+    }
+
+    /** Limit the units of each user over all products of a sale. */
+    public CompletableFuture<Answer> setSaleLimitAsync(String sale, long perUserLimit,
+            Consumer<CallOptions> options) {
+        var fields = CallOptions.of(options)
+            .put("sale", sale).put("per_user_limit", perUserLimit);
+        return callAsync(Routes.SET_SALE_LIMIT, fields, reply -> reply.answer());
+    }
+
+    /**
+     * Open a sale now.
+     * @param sale The name of the sale.
+     */
+    public Answer openSale(String sale) {
+        return openSale(sale, options -> {});
+    }
+
+    /** Open a sale now. */
+    public Answer openSale(String sale,
+            Consumer<CallOptions> options) {
+        var fields = CallOptions.of(options)
+            .put("sale", sale);
+        return call(Routes.OPEN_SALE, fields).answer();
+    }
+
+    /**
+     * Open a sale now.
+     * @param sale The name of the sale.
+     */
+    public CompletableFuture<Answer> openSaleAsync(String sale) {
+        return openSaleAsync(sale, options -> {});
+    }
+
+    /** Open a sale now. */
+    public CompletableFuture<Answer> openSaleAsync(String sale,
+            Consumer<CallOptions> options) {
+        var fields = CallOptions.of(options)
+            .put("sale", sale);
+        return callAsync(Routes.OPEN_SALE, fields, reply -> reply.answer());
+    }
+
+    /**
+     * Close a sale now.
+     * @param sale The name of the sale.
+     */
+    public Answer closeSale(String sale) {
+        return closeSale(sale, options -> {});
+    }
+
+    /** Close a sale now. */
+    public Answer closeSale(String sale,
+            Consumer<CallOptions> options) {
+        var fields = CallOptions.of(options)
+            .put("sale", sale);
+        return call(Routes.CLOSE_SALE, fields).answer();
+    }
+
+    /**
+     * Close a sale now.
+     * @param sale The name of the sale.
+     */
+    public CompletableFuture<Answer> closeSaleAsync(String sale) {
+        return closeSaleAsync(sale, options -> {});
+    }
+
+    /** Close a sale now. */
+    public CompletableFuture<Answer> closeSaleAsync(String sale,
+            Consumer<CallOptions> options) {
+        var fields = CallOptions.of(options)
+            .put("sale", sale);
+        return callAsync(Routes.CLOSE_SALE, fields, reply -> reply.answer());
+    }
+
+    /**
+     * List the products of a sale.
+     * @param sale The name of the sale.
+     */
+    public Listing<Product> listSaleProducts(String sale) {
+        return listSaleProducts(sale, options -> {});
+    }
+
+    /** List the products of a sale. */
+    public Listing<Product> listSaleProducts(String sale,
+            Consumer<ListSaleProductsOptions> options) {
+        var fields = ListSaleProductsOptions.of(options)
+            .put("sale", sale);
+        return new Listing<>(this, Routes.LIST_SALE_PRODUCTS, fields,
+            "products", "from", Product::new);
+    }
+
+    /** The options of {@link Calls#listSaleProducts}. */
+    public static final class ListSaleProductsOptions {
+        private final Fields fields = new Fields();
+
+        ListSaleProductsOptions() {}
+
+        /** How many entries one request fetches. */
+        public ListSaleProductsOptions pageSize(long pageSize) {
+            fields.put("limit", pageSize);
+            return this;
+        }
+
+        /** How long this call is retried. Default: the timeout of the client. */
+        public ListSaleProductsOptions timeout(Duration time) {
+            fields.timeoutMs = ClientOptions.toMs("timeout", time);
+            return this;
+        }
+
+        /** The W3C trace context of this call. Default: that of the current span. */
+        public ListSaleProductsOptions traceparent(String traceparent) {
+            fields.traceparent = traceparent;
+            return this;
+        }
+
+        private static Fields of(Consumer<ListSaleProductsOptions> options) {
+            var chosen = new ListSaleProductsOptions();
+            options.accept(chosen);
+            return chosen.fields;
+        }
+    }
+
+    /**
+     * Add a product to a sale.
+     * @param sale The name of the sale.
+     * @param product The number of the product, or its name of up to 128 bytes, such as a SKU.
+     */
+    public Answer addSaleProduct(String sale, String product) {
+        return addSaleProduct(sale, product, options -> {});
+    }
+
+    /** Add a product to a sale. */
+    public Answer addSaleProduct(String sale, String product,
+            Consumer<CallOptions> options) {
+        var fields = CallOptions.of(options)
+            .put("sale", sale).put("product", product);
+        return call(Routes.ADD_SALE_PRODUCT, fields).answer();
+    }
+
+    /**
+     * Add a product to a sale.
+     * @param sale The name of the sale.
+     * @param product The number of the product, or its name of up to 128 bytes, such as a SKU.
+     */
+    public CompletableFuture<Answer> addSaleProductAsync(String sale, String product) {
+        return addSaleProductAsync(sale, product, options -> {});
+    }
+
+    /** Add a product to a sale. */
+    public CompletableFuture<Answer> addSaleProductAsync(String sale, String product,
+            Consumer<CallOptions> options) {
+        var fields = CallOptions.of(options)
+            .put("sale", sale).put("product", product);
+        return callAsync(Routes.ADD_SALE_PRODUCT, fields, reply -> reply.answer());
+    }
+
+    /**
+     * Remove a product from a sale.
+     * @param sale The name of the sale.
+     * @param product The number of the product, or its name of up to 128 bytes, such as a SKU.
+     */
+    public Answer removeSaleProduct(String sale, String product) {
+        return removeSaleProduct(sale, product, options -> {});
+    }
+
+    /** Remove a product from a sale. */
+    public Answer removeSaleProduct(String sale, String product,
+            Consumer<CallOptions> options) {
+        var fields = CallOptions.of(options)
+            .put("sale", sale).put("product", product);
+        return call(Routes.REMOVE_SALE_PRODUCT, fields).answer();
+    }
+
+    /**
+     * Remove a product from a sale.
+     * @param sale The name of the sale.
+     * @param product The number of the product, or its name of up to 128 bytes, such as a SKU.
+     */
+    public CompletableFuture<Answer> removeSaleProductAsync(String sale, String product) {
+        return removeSaleProductAsync(sale, product, options -> {});
+    }
+
+    /** Remove a product from a sale. */
+    public CompletableFuture<Answer> removeSaleProductAsync(String sale, String product,
+            Consumer<CallOptions> options) {
+        var fields = CallOptions.of(options)
+            .put("sale", sale).put("product", product);
+        return callAsync(Routes.REMOVE_SALE_PRODUCT, fields, reply -> reply.answer());
+    }
+
+    /**
+     * Add a ticket key.
+     * @param sale The name of the sale.
+     * @param key The id of a ticket key.
+     * @param secret 32 random bytes.
+     */
+    public Answer addSaleKey(String sale, long key, String secret) {
+        return addSaleKey(sale, key, secret, options -> {});
+    }
+
+    /** Add a ticket key. */
+    public Answer addSaleKey(String sale, long key, String secret,
+            Consumer<CallOptions> options) {
+        var fields = CallOptions.of(options)
+            .put("sale", sale).put("key", key).put("secret", secret);
+        return call(Routes.ADD_SALE_KEY, fields).answer();
+    }
+
+    /**
+     * Add a ticket key.
+     * @param sale The name of the sale.
+     * @param key The id of a ticket key.
+     * @param secret 32 random bytes.
+     */
+    public CompletableFuture<Answer> addSaleKeyAsync(String sale, long key, String secret) {
+        return addSaleKeyAsync(sale, key, secret, options -> {});
+    }
+
+    /** Add a ticket key. */
+    public CompletableFuture<Answer> addSaleKeyAsync(String sale, long key, String secret,
+            Consumer<CallOptions> options) {
+        var fields = CallOptions.of(options)
+            .put("sale", sale).put("key", key).put("secret", secret);
+        return callAsync(Routes.ADD_SALE_KEY, fields, reply -> reply.answer());
+    }
+
+    /**
+     * Remove a ticket key.
+     * @param sale The name of the sale.
+     * @param key The id of a ticket key.
+     */
+    public Answer removeSaleKey(String sale, long key) {
+        return removeSaleKey(sale, key, options -> {});
+    }
+
+    /** Remove a ticket key. */
+    public Answer removeSaleKey(String sale, long key,
+            Consumer<CallOptions> options) {
+        var fields = CallOptions.of(options)
+            .put("sale", sale).put("key", key);
+        return call(Routes.REMOVE_SALE_KEY, fields).answer();
+    }
+
+    /**
+     * Remove a ticket key.
+     * @param sale The name of the sale.
+     * @param key The id of a ticket key.
+     */
+    public CompletableFuture<Answer> removeSaleKeyAsync(String sale, long key) {
+        return removeSaleKeyAsync(sale, key, options -> {});
+    }
+
+    /** Remove a ticket key. */
+    public CompletableFuture<Answer> removeSaleKeyAsync(String sale, long key,
+            Consumer<CallOptions> options) {
+        var fields = CallOptions.of(options)
+            .put("sale", sale).put("key", key);
+        return callAsync(Routes.REMOVE_SALE_KEY, fields, reply -> reply.answer());
     }
 
     /**
      * Issue a ticket for a sale that has no line.
+     * @param sale The name of the sale.
      * @param user The number of the user, or a name of up to 128 bytes.
      */
     public Answer ticket(String sale, String user) {
@@ -314,10 +2131,26 @@ public abstract class Calls {
     /** Issue a ticket for a sale that has no line. */
     public Answer ticket(String sale, String user,
             Consumer<TicketOptions> options) {
-        var chosen = new TicketOptions();
-        options.accept(chosen);
-        return call(new Route("POST", "/v1/sales/{sale}/tickets", false),
-            chosen.fields.put("sale", sale).put("user", user));
+        var fields = TicketOptions.of(options)
+            .put("sale", sale).put("user", user);
+        return call(Routes.TICKET, fields).answer();
+    }
+
+    /**
+     * Issue a ticket for a sale that has no line.
+     * @param sale The name of the sale.
+     * @param user The number of the user, or a name of up to 128 bytes.
+     */
+    public CompletableFuture<Answer> ticketAsync(String sale, String user) {
+        return ticketAsync(sale, user, options -> {});
+    }
+
+    /** Issue a ticket for a sale that has no line. */
+    public CompletableFuture<Answer> ticketAsync(String sale, String user,
+            Consumer<TicketOptions> options) {
+        var fields = TicketOptions.of(options)
+            .put("sale", sale).put("user", user);
+        return callAsync(Routes.TICKET, fields, reply -> reply.answer());
     }
 
     /** The options of {@link Calls#ticket}. */
@@ -349,10 +2182,186 @@ public abstract class Calls {
             fields.put("key", key);
             return this;
         }
+
+        /** How long this call is retried. Default: the timeout of the client. */
+        public TicketOptions timeout(Duration time) {
+            fields.timeoutMs = ClientOptions.toMs("timeout", time);
+            return this;
+        }
+
+        /** The W3C trace context of this call. Default: that of the current span. */
+        public TicketOptions traceparent(String traceparent) {
+            fields.traceparent = traceparent;
+            return this;
+        }
+
+        private static Fields of(Consumer<TicketOptions> options) {
+            var chosen = new TicketOptions();
+            options.accept(chosen);
+            return chosen.fields;
+        }
+    }
+
+    /** List the bans in force. */
+    public Listing<Ban> listBans() {
+        return listBans(options -> {});
+    }
+
+    /** List the bans in force. */
+    public Listing<Ban> listBans(
+            Consumer<ListBansOptions> options) {
+        var fields = ListBansOptions.of(options);
+        return new Listing<>(this, Routes.LIST_BANS, fields,
+            "bans", "from", Ban::new);
+    }
+
+    /** The options of {@link Calls#listBans}. */
+    public static final class ListBansOptions {
+        private final Fields fields = new Fields();
+
+        ListBansOptions() {}
+
+        /** Only the ban of this user. */
+        public ListBansOptions user(String user) {
+            fields.put("user", user);
+            return this;
+        }
+
+        /** How many entries one request fetches. */
+        public ListBansOptions pageSize(long pageSize) {
+            fields.put("limit", pageSize);
+            return this;
+        }
+
+        /** How long this call is retried. Default: the timeout of the client. */
+        public ListBansOptions timeout(Duration time) {
+            fields.timeoutMs = ClientOptions.toMs("timeout", time);
+            return this;
+        }
+
+        /** The W3C trace context of this call. Default: that of the current span. */
+        public ListBansOptions traceparent(String traceparent) {
+            fields.traceparent = traceparent;
+            return this;
+        }
+
+        private static Fields of(Consumer<ListBansOptions> options) {
+            var chosen = new ListBansOptions();
+            options.accept(chosen);
+            return chosen.fields;
+        }
+    }
+
+    /**
+     * Ban a user, or replace the terms of the ban.
+     * @param user The number of the user, or a name of up to 128 bytes.
+     */
+    public Answer putBan(String user) {
+        return putBan(user, options -> {});
+    }
+
+    /** Ban a user, or replace the terms of the ban. */
+    public Answer putBan(String user,
+            Consumer<PutBanOptions> options) {
+        var fields = PutBanOptions.of(options)
+            .put("user", user);
+        return call(Routes.PUT_BAN, fields).answer();
+    }
+
+    /**
+     * Ban a user, or replace the terms of the ban.
+     * @param user The number of the user, or a name of up to 128 bytes.
+     */
+    public CompletableFuture<Answer> putBanAsync(String user) {
+        return putBanAsync(user, options -> {});
+    }
+
+    /** Ban a user, or replace the terms of the ban. */
+    public CompletableFuture<Answer> putBanAsync(String user,
+            Consumer<PutBanOptions> options) {
+        var fields = PutBanOptions.of(options)
+            .put("user", user);
+        return callAsync(Routes.PUT_BAN, fields, reply -> reply.answer());
+    }
+
+    /** The options of {@link Calls#putBan}. */
+    public static final class PutBanOptions {
+        private final Fields fields = new Fields();
+
+        PutBanOptions() {}
+
+        /** When the ban ends. Default: 0 = never. */
+        public PutBanOptions untilMs(long untilMs) {
+            fields.put("until_ms", untilMs);
+            return this;
+        }
+
+        /** A code that your application defines. */
+        public PutBanOptions reason(long reason) {
+            fields.put("reason", reason);
+            return this;
+        }
+
+        /** Whether the ban cancels the holds of the user. */
+        public PutBanOptions cancelsHolds(boolean cancelsHolds) {
+            fields.put("cancels_holds", cancelsHolds);
+            return this;
+        }
+
+        /** How long this call is retried. Default: the timeout of the client. */
+        public PutBanOptions timeout(Duration time) {
+            fields.timeoutMs = ClientOptions.toMs("timeout", time);
+            return this;
+        }
+
+        /** The W3C trace context of this call. Default: that of the current span. */
+        public PutBanOptions traceparent(String traceparent) {
+            fields.traceparent = traceparent;
+            return this;
+        }
+
+        private static Fields of(Consumer<PutBanOptions> options) {
+            var chosen = new PutBanOptions();
+            options.accept(chosen);
+            return chosen.fields;
+        }
+    }
+
+    /**
+     * Remove the ban of a user.
+     * @param user The number of the user, or a name of up to 128 bytes.
+     */
+    public Answer removeBan(String user) {
+        return removeBan(user, options -> {});
+    }
+
+    /** Remove the ban of a user. */
+    public Answer removeBan(String user,
+            Consumer<CallOptions> options) {
+        var fields = CallOptions.of(options)
+            .put("user", user);
+        return call(Routes.REMOVE_BAN, fields).answer();
+    }
+
+    /**
+     * Remove the ban of a user.
+     * @param user The number of the user, or a name of up to 128 bytes.
+     */
+    public CompletableFuture<Answer> removeBanAsync(String user) {
+        return removeBanAsync(user, options -> {});
+    }
+
+    /** Remove the ban of a user. */
+    public CompletableFuture<Answer> removeBanAsync(String user,
+            Consumer<CallOptions> options) {
+        var fields = CallOptions.of(options)
+            .put("user", user);
+        return callAsync(Routes.REMOVE_BAN, fields, reply -> reply.answer());
     }
 
     /**
      * Add a user to the line of a sale.
+     * @param sale The name of the sale.
      * @param user The number of the user, or a name of up to 128 bytes.
      */
     public Answer join(String sale, String user) {
@@ -362,10 +2371,26 @@ public abstract class Calls {
     /** Add a user to the line of a sale. */
     public Answer join(String sale, String user,
             Consumer<JoinOptions> options) {
-        var chosen = new JoinOptions();
-        options.accept(chosen);
-        return call(new Route("POST", "/v1/sales/{sale}/line/join", false),
-            chosen.fields.put("sale", sale).put("user", user));
+        var fields = JoinOptions.of(options)
+            .put("sale", sale).put("user", user);
+        return call(Routes.JOIN, fields).answer();
+    }
+
+    /**
+     * Add a user to the line of a sale.
+     * @param sale The name of the sale.
+     * @param user The number of the user, or a name of up to 128 bytes.
+     */
+    public CompletableFuture<Answer> joinAsync(String sale, String user) {
+        return joinAsync(sale, user, options -> {});
+    }
+
+    /** Add a user to the line of a sale. */
+    public CompletableFuture<Answer> joinAsync(String sale, String user,
+            Consumer<JoinOptions> options) {
+        var fields = JoinOptions.of(options)
+            .put("sale", sale).put("user", user);
+        return callAsync(Routes.JOIN, fields, reply -> reply.answer());
     }
 
     /** The options of {@link Calls#join}. */
@@ -379,10 +2404,29 @@ public abstract class Calls {
             fields.put("tier", tier);
             return this;
         }
+
+        /** How long this call is retried. Default: the timeout of the client. */
+        public JoinOptions timeout(Duration time) {
+            fields.timeoutMs = ClientOptions.toMs("timeout", time);
+            return this;
+        }
+
+        /** The W3C trace context of this call. Default: that of the current span. */
+        public JoinOptions traceparent(String traceparent) {
+            fields.traceparent = traceparent;
+            return this;
+        }
+
+        private static Fields of(Consumer<JoinOptions> options) {
+            var chosen = new JoinOptions();
+            options.accept(chosen);
+            return chosen.fields;
+        }
     }
 
     /**
      * Present a place: the status is admitted, or queueing while the user waits.
+     * @param sale The name of the sale.
      * @param user The number of the user, or a name of up to 128 bytes.
      * @param place The signed proof of a join.
      */
@@ -393,10 +2437,27 @@ public abstract class Calls {
     /** Present a place: the status is admitted, or queueing while the user waits. */
     public Answer claim(String sale, String user, String place,
             Consumer<ClaimOptions> options) {
-        var chosen = new ClaimOptions();
-        options.accept(chosen);
-        return call(new Route("POST", "/v1/sales/{sale}/line/claim", false),
-            chosen.fields.put("sale", sale).put("user", user).put("place", place));
+        var fields = ClaimOptions.of(options)
+            .put("sale", sale).put("user", user).put("place", place);
+        return call(Routes.CLAIM, fields).answer();
+    }
+
+    /**
+     * Present a place: the status is admitted, or queueing while the user waits.
+     * @param sale The name of the sale.
+     * @param user The number of the user, or a name of up to 128 bytes.
+     * @param place The signed proof of a join.
+     */
+    public CompletableFuture<Answer> claimAsync(String sale, String user, String place) {
+        return claimAsync(sale, user, place, options -> {});
+    }
+
+    /** Present a place: the status is admitted, or queueing while the user waits. */
+    public CompletableFuture<Answer> claimAsync(String sale, String user, String place,
+            Consumer<ClaimOptions> options) {
+        var fields = ClaimOptions.of(options)
+            .put("sale", sale).put("user", user).put("place", place);
+        return callAsync(Routes.CLAIM, fields, reply -> reply.answer());
     }
 
     /** The options of {@link Calls#claim}. */
@@ -422,15 +2483,845 @@ public abstract class Calls {
             fields.put("all", all);
             return this;
         }
+
+        /** How long this call is retried. Default: the timeout of the client. */
+        public ClaimOptions timeout(Duration time) {
+            fields.timeoutMs = ClientOptions.toMs("timeout", time);
+            return this;
+        }
+
+        /** The W3C trace context of this call. Default: that of the current span. */
+        public ClaimOptions traceparent(String traceparent) {
+            fields.traceparent = traceparent;
+            return this;
+        }
+
+        private static Fields of(Consumer<ClaimOptions> options) {
+            var chosen = new ClaimOptions();
+            options.accept(chosen);
+            return chosen.fields;
+        }
     }
 
     /**
      * Give back the unused ticket of a place, or withdraw its claim.
+     * @param sale The name of the sale.
      * @param user The number of the user, or a name of up to 128 bytes.
      * @param place The signed proof of a join.
      */
     public Answer leave(String sale, String user, String place) {
-        return call(new Route("POST", "/v1/sales/{sale}/line/leave", false),
-            new Fields().put("sale", sale).put("user", user).put("place", place));
+        return leave(sale, user, place, options -> {});
+    }
+
+    /** Give back the unused ticket of a place, or withdraw its claim. */
+    public Answer leave(String sale, String user, String place,
+            Consumer<CallOptions> options) {
+        var fields = CallOptions.of(options)
+            .put("sale", sale).put("user", user).put("place", place);
+        return call(Routes.LEAVE, fields).answer();
+    }
+
+    /**
+     * Give back the unused ticket of a place, or withdraw its claim.
+     * @param sale The name of the sale.
+     * @param user The number of the user, or a name of up to 128 bytes.
+     * @param place The signed proof of a join.
+     */
+    public CompletableFuture<Answer> leaveAsync(String sale, String user, String place) {
+        return leaveAsync(sale, user, place, options -> {});
+    }
+
+    /** Give back the unused ticket of a place, or withdraw its claim. */
+    public CompletableFuture<Answer> leaveAsync(String sale, String user, String place,
+            Consumer<CallOptions> options) {
+        var fields = CallOptions.of(options)
+            .put("sale", sale).put("user", user).put("place", place);
+        return callAsync(Routes.LEAVE, fields, reply -> reply.answer());
+    }
+
+    /**
+     * Read the public state of a line from the cache of the node. Empty if it does not exist.
+     * @param sale The name of the sale.
+     */
+    public Optional<Line> showLine(String sale) {
+        return showLine(sale, options -> {});
+    }
+
+    /** Read the public state of a line from the cache of the node. Empty if it does not exist. */
+    public Optional<Line> showLine(String sale,
+            Consumer<CallOptions> options) {
+        var fields = CallOptions.of(options)
+            .put("sale", sale);
+        return call(Routes.SHOW_LINE, fields).recordIfAny(Line::new);
+    }
+
+    /**
+     * Read the public state of a line from the cache of the node. Empty if it does not exist.
+     * @param sale The name of the sale.
+     */
+    public CompletableFuture<Optional<Line>> showLineAsync(String sale) {
+        return showLineAsync(sale, options -> {});
+    }
+
+    /** Read the public state of a line from the cache of the node. Empty if it does not exist. */
+    public CompletableFuture<Optional<Line>> showLineAsync(String sale,
+            Consumer<CallOptions> options) {
+        var fields = CallOptions.of(options)
+            .put("sale", sale);
+        return callAsync(Routes.SHOW_LINE, fields, reply -> reply.recordIfAny(Line::new));
+    }
+
+    /**
+     * Give a sale a line, or change the settings of its line.
+     * @param sale The name of the sale.
+     */
+    public Answer putLine(String sale) {
+        return putLine(sale, options -> {});
+    }
+
+    /** Give a sale a line, or change the settings of its line. */
+    public Answer putLine(String sale,
+            Consumer<PutLineOptions> options) {
+        var fields = PutLineOptions.of(options)
+            .put("sale", sale);
+        return call(Routes.PUT_LINE, fields).answer();
+    }
+
+    /**
+     * Give a sale a line, or change the settings of its line.
+     * @param sale The name of the sale.
+     */
+    public CompletableFuture<Answer> putLineAsync(String sale) {
+        return putLineAsync(sale, options -> {});
+    }
+
+    /** Give a sale a line, or change the settings of its line. */
+    public CompletableFuture<Answer> putLineAsync(String sale,
+            Consumer<PutLineOptions> options) {
+        var fields = PutLineOptions.of(options)
+            .put("sale", sale);
+        return callAsync(Routes.PUT_LINE, fields, reply -> reply.answer());
+    }
+
+    /** The options of {@link Calls#putLine}. */
+    public static final class PutLineOptions {
+        private final Fields fields = new Fields();
+
+        PutLineOptions() {}
+
+        /** The most users who get a ticket in a minute. */
+        public PutLineOptions ratePerMinute(long ratePerMinute) {
+            fields.put("rate_per_minute", ratePerMinute);
+            return this;
+        }
+
+        /** The time in which called users must claim their tickets. */
+        public PutLineOptions waveMs(long waveMs) {
+            fields.put("wave_ms", waveMs);
+            return this;
+        }
+
+        /** The time in which a user must use a ticket. */
+        public PutLineOptions ticketMs(long ticketMs) {
+            fields.put("ticket_ms", ticketMs);
+            return this;
+        }
+
+        /** When and how the order is drawn. It replaces the whole earlier announcement. */
+        public PutLineOptions announcement(Announcement announcement) {
+            fields.put("announcement", announcement);
+            return this;
+        }
+
+        /** How long this call is retried. Default: the timeout of the client. */
+        public PutLineOptions timeout(Duration time) {
+            fields.timeoutMs = ClientOptions.toMs("timeout", time);
+            return this;
+        }
+
+        /** The W3C trace context of this call. Default: that of the current span. */
+        public PutLineOptions traceparent(String traceparent) {
+            fields.traceparent = traceparent;
+            return this;
+        }
+
+        private static Fields of(Consumer<PutLineOptions> options) {
+            var chosen = new PutLineOptions();
+            options.accept(chosen);
+            return chosen.fields;
+        }
+    }
+
+    /**
+     * Remove a line with its places and tickets.
+     * @param sale The name of the sale.
+     */
+    public Answer removeLine(String sale) {
+        return removeLine(sale, options -> {});
+    }
+
+    /** Remove a line with its places and tickets. */
+    public Answer removeLine(String sale,
+            Consumer<CallOptions> options) {
+        var fields = CallOptions.of(options)
+            .put("sale", sale);
+        return call(Routes.REMOVE_LINE, fields).answer();
+    }
+
+    /**
+     * Remove a line with its places and tickets.
+     * @param sale The name of the sale.
+     */
+    public CompletableFuture<Answer> removeLineAsync(String sale) {
+        return removeLineAsync(sale, options -> {});
+    }
+
+    /** Remove a line with its places and tickets. */
+    public CompletableFuture<Answer> removeLineAsync(String sale,
+            Consumer<CallOptions> options) {
+        var fields = CallOptions.of(options)
+            .put("sale", sale);
+        return callAsync(Routes.REMOVE_LINE, fields, reply -> reply.answer());
+    }
+
+    /**
+     * Pass the value of the announced beacon to a line.
+     * @param sale The name of the sale.
+     * @param value The value that the beacon's source has published.
+     */
+    public Answer putBeaconValue(String sale, String value) {
+        return putBeaconValue(sale, value, options -> {});
+    }
+
+    /** Pass the value of the announced beacon to a line. */
+    public Answer putBeaconValue(String sale, String value,
+            Consumer<CallOptions> options) {
+        var fields = CallOptions.of(options)
+            .put("sale", sale).put("value", value);
+        return call(Routes.PUT_BEACON_VALUE, fields).answer();
+    }
+
+    /**
+     * Pass the value of the announced beacon to a line.
+     * @param sale The name of the sale.
+     * @param value The value that the beacon's source has published.
+     */
+    public CompletableFuture<Answer> putBeaconValueAsync(String sale, String value) {
+        return putBeaconValueAsync(sale, value, options -> {});
+    }
+
+    /** Pass the value of the announced beacon to a line. */
+    public CompletableFuture<Answer> putBeaconValueAsync(String sale, String value,
+            Consumer<CallOptions> options) {
+        var fields = CallOptions.of(options)
+            .put("sale", sale).put("value", value);
+        return callAsync(Routes.PUT_BEACON_VALUE, fields, reply -> reply.answer());
+    }
+
+    /**
+     * Read a consumer group. Empty if it does not exist.
+     * @param group The name of the consumer group.
+     */
+    public Optional<Group> showGroup(String group) {
+        return showGroup(group, options -> {});
+    }
+
+    /** Read a consumer group. Empty if it does not exist. */
+    public Optional<Group> showGroup(String group,
+            Consumer<CallOptions> options) {
+        var fields = CallOptions.of(options)
+            .put("group", group);
+        return call(Routes.SHOW_GROUP, fields).recordIfAny(Group::new);
+    }
+
+    /**
+     * Read a consumer group. Empty if it does not exist.
+     * @param group The name of the consumer group.
+     */
+    public CompletableFuture<Optional<Group>> showGroupAsync(String group) {
+        return showGroupAsync(group, options -> {});
+    }
+
+    /** Read a consumer group. Empty if it does not exist. */
+    public CompletableFuture<Optional<Group>> showGroupAsync(String group,
+            Consumer<CallOptions> options) {
+        var fields = CallOptions.of(options)
+            .put("group", group);
+        return callAsync(Routes.SHOW_GROUP, fields, reply -> reply.recordIfAny(Group::new));
+    }
+
+    /**
+     * Create a consumer group, unless it exists.
+     * @param group The name of the consumer group.
+     */
+    public Group createGroup(String group) {
+        return createGroup(group, options -> {});
+    }
+
+    /** Create a consumer group, unless it exists. */
+    public Group createGroup(String group,
+            Consumer<CreateGroupOptions> options) {
+        var fields = CreateGroupOptions.of(options)
+            .put("group", group);
+        return call(Routes.CREATE_GROUP, fields).record(Group::new);
+    }
+
+    /**
+     * Create a consumer group, unless it exists.
+     * @param group The name of the consumer group.
+     */
+    public CompletableFuture<Group> createGroupAsync(String group) {
+        return createGroupAsync(group, options -> {});
+    }
+
+    /** Create a consumer group, unless it exists. */
+    public CompletableFuture<Group> createGroupAsync(String group,
+            Consumer<CreateGroupOptions> options) {
+        var fields = CreateGroupOptions.of(options)
+            .put("group", group);
+        return callAsync(Routes.CREATE_GROUP, fields, reply -> reply.record(Group::new));
+    }
+
+    /** The options of {@link Calls#createGroup}. */
+    public static final class CreateGroupOptions {
+        private final Fields fields = new Fields();
+
+        CreateGroupOptions() {}
+
+        /** The group gets the events after this sequence. Default: 0. */
+        public CreateGroupOptions startAfter(long startAfter) {
+            fields.put("start_after", startAfter);
+            return this;
+        }
+
+        /** The kinds of events for the group. Default: all. */
+        public CreateGroupOptions kinds(List<EventKind> kinds) {
+            fields.putAll("kinds", kinds);
+            return this;
+        }
+
+        /** The failed deliveries that make a dead letter. 0 = never. */
+        public CreateGroupOptions attemptsMax(long attemptsMax) {
+            fields.put("attempts_max", attemptsMax);
+            return this;
+        }
+
+        /** The delay after the first failed delivery. */
+        public CreateGroupOptions retryDelayMs(long retryDelayMs) {
+            fields.put("retry_delay_ms", retryDelayMs);
+            return this;
+        }
+
+        /** The longest delay after a failed delivery. */
+        public CreateGroupOptions retryDelayMsMax(long retryDelayMsMax) {
+            fields.put("retry_delay_ms_max", retryDelayMsMax);
+            return this;
+        }
+
+        /** The group removes a member that is silent for this time. */
+        public CreateGroupOptions sessionTimeoutMs(long sessionTimeoutMs) {
+            fields.put("session_timeout_ms", sessionTimeoutMs);
+            return this;
+        }
+
+        /** How long this call is retried. Default: the timeout of the client. */
+        public CreateGroupOptions timeout(Duration time) {
+            fields.timeoutMs = ClientOptions.toMs("timeout", time);
+            return this;
+        }
+
+        /** The W3C trace context of this call. Default: that of the current span. */
+        public CreateGroupOptions traceparent(String traceparent) {
+            fields.traceparent = traceparent;
+            return this;
+        }
+
+        private static Fields of(Consumer<CreateGroupOptions> options) {
+            var chosen = new CreateGroupOptions();
+            options.accept(chosen);
+            return chosen.fields;
+        }
+    }
+
+    /**
+     * Join a consumer group.
+     * @param group The name of the consumer group.
+     * @param member A number that only this process uses in the group.
+     */
+    public Answer joinGroup(String group, long member) {
+        return joinGroup(group, member, options -> {});
+    }
+
+    /** Join a consumer group. */
+    public Answer joinGroup(String group, long member,
+            Consumer<CallOptions> options) {
+        var fields = CallOptions.of(options)
+            .put("group", group).put("member", member);
+        return call(Routes.JOIN_GROUP, fields).answer();
+    }
+
+    /**
+     * Join a consumer group.
+     * @param group The name of the consumer group.
+     * @param member A number that only this process uses in the group.
+     */
+    public CompletableFuture<Answer> joinGroupAsync(String group, long member) {
+        return joinGroupAsync(group, member, options -> {});
+    }
+
+    /** Join a consumer group. */
+    public CompletableFuture<Answer> joinGroupAsync(String group, long member,
+            Consumer<CallOptions> options) {
+        var fields = CallOptions.of(options)
+            .put("group", group).put("member", member);
+        return callAsync(Routes.JOIN_GROUP, fields, reply -> reply.answer());
+    }
+
+    /**
+     * Leave a consumer group.
+     * @param group The name of the consumer group.
+     * @param member A number that only this process uses in the group.
+     */
+    public Answer leaveGroup(String group, long member) {
+        return leaveGroup(group, member, options -> {});
+    }
+
+    /** Leave a consumer group. */
+    public Answer leaveGroup(String group, long member,
+            Consumer<CallOptions> options) {
+        var fields = CallOptions.of(options)
+            .put("group", group).put("member", member);
+        return call(Routes.LEAVE_GROUP, fields).answer();
+    }
+
+    /**
+     * Leave a consumer group.
+     * @param group The name of the consumer group.
+     * @param member A number that only this process uses in the group.
+     */
+    public CompletableFuture<Answer> leaveGroupAsync(String group, long member) {
+        return leaveGroupAsync(group, member, options -> {});
+    }
+
+    /** Leave a consumer group. */
+    public CompletableFuture<Answer> leaveGroupAsync(String group, long member,
+            Consumer<CallOptions> options) {
+        var fields = CallOptions.of(options)
+            .put("group", group).put("member", member);
+        return callAsync(Routes.LEAVE_GROUP, fields, reply -> reply.answer());
+    }
+
+    /**
+     * Wait for the first events that are not acknowledged.
+     * @param group The name of the consumer group.
+     * @param member A number that only this process uses in the group.
+     */
+    public EventBatch poll(String group, long member) {
+        return poll(group, member, options -> {});
+    }
+
+    /** Wait for the first events that are not acknowledged. */
+    public EventBatch poll(String group, long member,
+            Consumer<PollOptions> options) {
+        var fields = PollOptions.of(options)
+            .put("group", group).put("member", member);
+        return call(Routes.POLL, fields).record(EventBatch::new);
+    }
+
+    /**
+     * Wait for the first events that are not acknowledged.
+     * @param group The name of the consumer group.
+     * @param member A number that only this process uses in the group.
+     */
+    public CompletableFuture<EventBatch> pollAsync(String group, long member) {
+        return pollAsync(group, member, options -> {});
+    }
+
+    /** Wait for the first events that are not acknowledged. */
+    public CompletableFuture<EventBatch> pollAsync(String group, long member,
+            Consumer<PollOptions> options) {
+        var fields = PollOptions.of(options)
+            .put("group", group).put("member", member);
+        return callAsync(Routes.POLL, fields, reply -> reply.record(EventBatch::new));
+    }
+
+    /** The options of {@link Calls#poll}. */
+    public static final class PollOptions {
+        private final Fields fields = new Fields();
+
+        PollOptions() {}
+
+        /** The most events in a batch. */
+        public PollOptions limit(long limit) {
+            fields.put("limit", limit);
+            return this;
+        }
+
+        /** How long to wait if there is no event. */
+        public PollOptions waitMs(long waitMs) {
+            fields.put("wait_ms", waitMs);
+            return this;
+        }
+
+        /** How long this call is retried. Default: the timeout of the client. */
+        public PollOptions timeout(Duration time) {
+            fields.timeoutMs = ClientOptions.toMs("timeout", time);
+            return this;
+        }
+
+        /** The W3C trace context of this call. Default: that of the current span. */
+        public PollOptions traceparent(String traceparent) {
+            fields.traceparent = traceparent;
+            return this;
+        }
+
+        private static Fields of(Consumer<PollOptions> options) {
+            var chosen = new PollOptions();
+            options.accept(chosen);
+            return chosen.fields;
+        }
+    }
+
+    /**
+     * Acknowledge a batch.
+     * @param group The name of the consumer group.
+     * @param receipt Identifies a batch.
+     */
+    public Answer ack(String group, String receipt) {
+        return ack(group, receipt, options -> {});
+    }
+
+    /** Acknowledge a batch. */
+    public Answer ack(String group, String receipt,
+            Consumer<AckOptions> options) {
+        var fields = AckOptions.of(options)
+            .put("group", group).put("receipt", receipt);
+        return call(Routes.ACK, fields).answer();
+    }
+
+    /**
+     * Acknowledge a batch.
+     * @param group The name of the consumer group.
+     * @param receipt Identifies a batch.
+     */
+    public CompletableFuture<Answer> ackAsync(String group, String receipt) {
+        return ackAsync(group, receipt, options -> {});
+    }
+
+    /** Acknowledge a batch. */
+    public CompletableFuture<Answer> ackAsync(String group, String receipt,
+            Consumer<AckOptions> options) {
+        var fields = AckOptions.of(options)
+            .put("group", group).put("receipt", receipt);
+        return callAsync(Routes.ACK, fields, reply -> reply.answer());
+    }
+
+    /** The options of {@link Calls#ack}. */
+    public static final class AckOptions {
+        private final Fields fields = new Fields();
+
+        AckOptions() {}
+
+        /** Acknowledge only the events up to this sequence. */
+        public AckOptions upto(long upto) {
+            fields.put("upto", upto);
+            return this;
+        }
+
+        /** How long this call is retried. Default: the timeout of the client. */
+        public AckOptions timeout(Duration time) {
+            fields.timeoutMs = ClientOptions.toMs("timeout", time);
+            return this;
+        }
+
+        /** The W3C trace context of this call. Default: that of the current span. */
+        public AckOptions traceparent(String traceparent) {
+            fields.traceparent = traceparent;
+            return this;
+        }
+
+        private static Fields of(Consumer<AckOptions> options) {
+            var chosen = new AckOptions();
+            options.accept(chosen);
+            return chosen.fields;
+        }
+    }
+
+    /**
+     * Report that an event could not be processed.
+     * @param group The name of the consumer group.
+     * @param receipt Identifies a batch.
+     * @param sequence The sequence of the event.
+     */
+    public Answer nak(String group, String receipt, long sequence) {
+        return nak(group, receipt, sequence, options -> {});
+    }
+
+    /** Report that an event could not be processed. */
+    public Answer nak(String group, String receipt, long sequence,
+            Consumer<NakOptions> options) {
+        var fields = NakOptions.of(options)
+            .put("group", group).put("receipt", receipt).put("sequence", sequence);
+        return call(Routes.NAK, fields).answer();
+    }
+
+    /**
+     * Report that an event could not be processed.
+     * @param group The name of the consumer group.
+     * @param receipt Identifies a batch.
+     * @param sequence The sequence of the event.
+     */
+    public CompletableFuture<Answer> nakAsync(String group, String receipt, long sequence) {
+        return nakAsync(group, receipt, sequence, options -> {});
+    }
+
+    /** Report that an event could not be processed. */
+    public CompletableFuture<Answer> nakAsync(String group, String receipt, long sequence,
+            Consumer<NakOptions> options) {
+        var fields = NakOptions.of(options)
+            .put("group", group).put("receipt", receipt).put("sequence", sequence);
+        return callAsync(Routes.NAK, fields, reply -> reply.answer());
+    }
+
+    /** The options of {@link Calls#nak}. */
+    public static final class NakOptions {
+        private final Fields fields = new Fields();
+
+        NakOptions() {}
+
+        /** A code of your own for the dead letter. */
+        public NakOptions cause(long cause) {
+            fields.put("cause", cause);
+            return this;
+        }
+
+        /** Whether the event becomes a dead letter at once. */
+        public NakOptions permanent(boolean permanent) {
+            fields.put("permanent", permanent);
+            return this;
+        }
+
+        /** How long this call is retried. Default: the timeout of the client. */
+        public NakOptions timeout(Duration time) {
+            fields.timeoutMs = ClientOptions.toMs("timeout", time);
+            return this;
+        }
+
+        /** The W3C trace context of this call. Default: that of the current span. */
+        public NakOptions traceparent(String traceparent) {
+            fields.traceparent = traceparent;
+            return this;
+        }
+
+        private static Fields of(Consumer<NakOptions> options) {
+            var chosen = new NakOptions();
+            options.accept(chosen);
+            return chosen.fields;
+        }
+    }
+
+    /**
+     * Create a pool, unless it exists.
+     * @param group The name of the consumer group.
+     */
+    public Answer createPool(String group) {
+        return createPool(group, options -> {});
+    }
+
+    /** Create a pool, unless it exists. */
+    public Answer createPool(String group,
+            Consumer<CreatePoolOptions> options) {
+        var fields = CreatePoolOptions.of(options)
+            .put("group", group);
+        return call(Routes.CREATE_POOL, fields).answer();
+    }
+
+    /**
+     * Create a pool, unless it exists.
+     * @param group The name of the consumer group.
+     */
+    public CompletableFuture<Answer> createPoolAsync(String group) {
+        return createPoolAsync(group, options -> {});
+    }
+
+    /** Create a pool, unless it exists. */
+    public CompletableFuture<Answer> createPoolAsync(String group,
+            Consumer<CreatePoolOptions> options) {
+        var fields = CreatePoolOptions.of(options)
+            .put("group", group);
+        return callAsync(Routes.CREATE_POOL, fields, reply -> reply.answer());
+    }
+
+    /** The options of {@link Calls#createPool}. */
+    public static final class CreatePoolOptions {
+        private final Fields fields = new Fields();
+
+        CreatePoolOptions() {}
+
+        /** The pool gets the events after this sequence. Default: 0. */
+        public CreatePoolOptions startAfter(long startAfter) {
+            fields.put("start_after", startAfter);
+            return this;
+        }
+
+        /** The kinds of events for the pool. Default: all. */
+        public CreatePoolOptions kinds(List<EventKind> kinds) {
+            fields.putAll("kinds", kinds);
+            return this;
+        }
+
+        /** How long this call is retried. Default: the timeout of the client. */
+        public CreatePoolOptions timeout(Duration time) {
+            fields.timeoutMs = ClientOptions.toMs("timeout", time);
+            return this;
+        }
+
+        /** The W3C trace context of this call. Default: that of the current span. */
+        public CreatePoolOptions traceparent(String traceparent) {
+            fields.traceparent = traceparent;
+            return this;
+        }
+
+        private static Fields of(Consumer<CreatePoolOptions> options) {
+            var chosen = new CreatePoolOptions();
+            options.accept(chosen);
+            return chosen.fields;
+        }
+    }
+
+    /**
+     * Wait for the next events of a pool.
+     * @param group The name of the consumer group.
+     * @param worker The name of the worker, such as that of its host.
+     */
+    public TakenEvents takeEvents(String group, String worker) {
+        return takeEvents(group, worker, options -> {});
+    }
+
+    /** Wait for the next events of a pool. */
+    public TakenEvents takeEvents(String group, String worker,
+            Consumer<TakeEventsOptions> options) {
+        var fields = TakeEventsOptions.of(options)
+            .put("group", group).put("worker", worker);
+        return call(Routes.TAKE_EVENTS, fields).record(TakenEvents::new);
+    }
+
+    /**
+     * Wait for the next events of a pool.
+     * @param group The name of the consumer group.
+     * @param worker The name of the worker, such as that of its host.
+     */
+    public CompletableFuture<TakenEvents> takeEventsAsync(String group, String worker) {
+        return takeEventsAsync(group, worker, options -> {});
+    }
+
+    /** Wait for the next events of a pool. */
+    public CompletableFuture<TakenEvents> takeEventsAsync(String group, String worker,
+            Consumer<TakeEventsOptions> options) {
+        var fields = TakeEventsOptions.of(options)
+            .put("group", group).put("worker", worker);
+        return callAsync(Routes.TAKE_EVENTS, fields, reply -> reply.record(TakenEvents::new));
+    }
+
+    /** The options of {@link Calls#takeEvents}. */
+    public static final class TakeEventsOptions {
+        private final Fields fields = new Fields();
+
+        TakeEventsOptions() {}
+
+        /** The most events. */
+        public TakeEventsOptions limit(long limit) {
+            fields.put("limit", limit);
+            return this;
+        }
+
+        /** How long to wait if there is no event. */
+        public TakeEventsOptions waitMs(long waitMs) {
+            fields.put("wait_ms", waitMs);
+            return this;
+        }
+
+        /** First take over the events that any worker has had for this time. */
+        public TakeEventsOptions claimAfterMs(long claimAfterMs) {
+            fields.put("claim_after_ms", claimAfterMs);
+            return this;
+        }
+
+        /** How long this call is retried. Default: the timeout of the client. */
+        public TakeEventsOptions timeout(Duration time) {
+            fields.timeoutMs = ClientOptions.toMs("timeout", time);
+            return this;
+        }
+
+        /** The W3C trace context of this call. Default: that of the current span. */
+        public TakeEventsOptions traceparent(String traceparent) {
+            fields.traceparent = traceparent;
+            return this;
+        }
+
+        private static Fields of(Consumer<TakeEventsOptions> options) {
+            var chosen = new TakeEventsOptions();
+            options.accept(chosen);
+            return chosen.fields;
+        }
+    }
+
+    /**
+     * Acknowledge single events of a pool.
+     * @param group The name of the consumer group.
+     * @param sequences The sequences of the events.
+     */
+    public Answer ackEvents(String group, List<Long> sequences) {
+        return ackEvents(group, sequences, options -> {});
+    }
+
+    /** Acknowledge single events of a pool. */
+    public Answer ackEvents(String group, List<Long> sequences,
+            Consumer<CallOptions> options) {
+        var fields = CallOptions.of(options)
+            .put("group", group).putAll("sequences", sequences);
+        return call(Routes.ACK_EVENTS, fields).answer();
+    }
+
+    /**
+     * Acknowledge single events of a pool.
+     * @param group The name of the consumer group.
+     * @param sequences The sequences of the events.
+     */
+    public CompletableFuture<Answer> ackEventsAsync(String group, List<Long> sequences) {
+        return ackEventsAsync(group, sequences, options -> {});
+    }
+
+    /** Acknowledge single events of a pool. */
+    public CompletableFuture<Answer> ackEventsAsync(String group, List<Long> sequences,
+            Consumer<CallOptions> options) {
+        var fields = CallOptions.of(options)
+            .put("group", group).putAll("sequences", sequences);
+        return callAsync(Routes.ACK_EVENTS, fields, reply -> reply.answer());
+    }
+
+    /** The options of a call that has no others. */
+    public static final class CallOptions {
+        private final Fields fields = new Fields();
+
+        CallOptions() {}
+
+        /** How long this call is retried. Default: the timeout of the client. */
+        public CallOptions timeout(Duration time) {
+            fields.timeoutMs = ClientOptions.toMs("timeout", time);
+            return this;
+        }
+
+        /** The W3C trace context of this call. Default: that of the current span. */
+        public CallOptions traceparent(String traceparent) {
+            fields.traceparent = traceparent;
+            return this;
+        }
+
+        private static Fields of(Consumer<CallOptions> options) {
+            var chosen = new CallOptions();
+            options.accept(chosen);
+            return chosen.fields;
+        }
     }
 }

@@ -1,22 +1,30 @@
 package sluice.client;
 
 import java.util.Objects;
-import java.util.concurrent.TimeUnit;
-import java.util.concurrent.locks.ReentrantReadWriteLock;
+import java.util.concurrent.CompletableFuture;
+import java.util.concurrent.atomic.AtomicInteger;
 import java.util.function.Consumer;
+import java.util.function.Function;
+import sluice.client.SluiceException.OutcomeUnknown;
 import sluice.client.SluiceException.Unavailable;
 
 /**
  * The client of a cluster. Share one among all threads; it connects at the first call.
  *
- * <p>A refusal is an {@link Answer}, so always check {@link Answer#ok}. Calls block. An interrupt
- * ends a call with a {@link SluiceException}, and stays set. Numbers in answers and events are
- * unsigned, so print those of 2^63 or more with {@link Long#toUnsignedString(long)}.
+ * <p>A refusal is an {@link Answer}, so always check {@link Answer#ok}. An interrupt ends a blocking
+ * call with a {@link SluiceException}, and stays set. Numbers in answers and events are unsigned, so
+ * print those of 2^63 or more with {@link Long#toUnsignedString(long)}.
+ *
+ * <p>A call whose name ends with {@code Async} does not block. Its future completes on a small pool of
+ * threads, so give slow callbacks your own executor. Cancelling the future stops the call. If the
+ * client has made the id of a reserve or a basket, it then cancels the hold.
  */
 public final class Client extends Calls implements AutoCloseable {
     private final Cluster cluster;
-    /** Each running call or consumer has a read lock, so that {@link #close} can wait for them. */
-    private final ReentrantReadWriteLock running = new ReentrantReadWriteLock();
+    private final Outcomes outcomes;
+    /** The calls and the consumers that {@link #close} waits for. */
+    private final AtomicInteger running = new AtomicInteger();
+    private final ThreadLocal<Boolean> isConsuming = new ThreadLocal<>();
 
     /** Takes the URLs of the HTTP ports, with commas between them. */
     public Client(String nodes) {
@@ -28,6 +36,7 @@ public final class Client extends Calls implements AutoCloseable {
         var chosen = new ClientOptions();
         options.accept(chosen);
         cluster = new Cluster(Objects.requireNonNull(nodes, "name the URL of a node"), chosen);
+        outcomes = new Outcomes(cluster);
     }
 
     /** Returns an id that you can store before the call that uses it. */
@@ -49,43 +58,102 @@ public final class Client extends Calls implements AutoCloseable {
         var chosen = new ConsumeOptions();
         options.accept(chosen);
         enter();
+        isConsuming.set(true);
         try {
             new Member(cluster, group, handler, chosen).run();
         } finally {
-            running.readLock().unlock();
+            isConsuming.remove();
+            running.decrementAndGet();
         }
     }
 
     /**
-     * Refuses new calls, and stops the consumers. Waits for those that have begun, at most as long as
-     * a call can take. The JDK closes the connections when it collects the client.
+     * Refuses new calls, stops the consumers, and closes the connections. Waits for the calls that have
+     * begun, at most as long as a call can take.
      */
     @Override
     public void close() {
         cluster.isClosed = true;
-        long waitMs = cluster.options.timeoutMs + cluster.options.resolveTimeoutMs;
+        long deadline = Clock.nowMs() + cluster.options.timeoutMs + cluster.options.resolveTimeoutMs;
+        var thread = Thread.currentThread();
+        boolean mayWait = isConsuming.get() == null;
+        while (mayWait && running.get() > 0 && Clock.nowMs() < deadline && !thread.isInterrupted()) {
+            Clock.sleep(1);
+        }
+        cluster.nodes.endpoints.forEach(Endpoint::close);
+    }
+
+    @Override
+    Reply call(Route route, Fields fields) {
+        enter();
         try {
-            boolean isInHandler = running.getReadHoldCount() > 0;
-            if (!isInHandler && running.writeLock().tryLock(waitMs, TimeUnit.MILLISECONDS)) {
-                running.writeLock().unlock();
-            }
-        } catch (InterruptedException interrupt) {
-            Thread.currentThread().interrupt();
+            return outcomes.call(route, fields);
+        } finally {
+            running.decrementAndGet();
         }
     }
 
     @Override
-    Answer call(Route route, Fields fields) {
+    <T> CompletableFuture<T> callAsync(Route route, Fields fields, Function<Reply, T> result) {
+        var caller = Caller.inBackground();
+        CompletableFuture<Reply> call;
+        try {
+            call = start(route, fields, caller);
+        } catch (SluiceException error) {
+            return CompletableFuture.failedFuture(error);
+        }
+        var future = new CompletableFuture<T>();
+        // This also covers `orTimeout`.
+        future.whenComplete((value, error) -> {
+            if (!call.isDone()) {
+                caller.stop();
+            }
+        });
+        boolean hasOwnHold = route.kind() == Route.Kind.TAKE && !fields.values.containsKey("id")
+            && Ids.ofTicket(fields.values.get("ticket")).isEmpty();
+        call.whenCompleteAsync((reply, failure) -> {
+            var error = Outcomes.causeOf(failure);
+            if (!complete(future, reply, error, result) && hasOwnHold) {
+                abandon(reply, error);
+            }
+        }, Threads.CALLBACKS);
+        return future;
+    }
+
+    private CompletableFuture<Reply> start(Route route, Fields fields, Caller caller) {
         enter();
         try {
-            return new Outcomes(cluster).call(route, fields);
-        } finally {
-            running.readLock().unlock();
+            var call = outcomes.start(route, fields, caller);
+            return call.whenComplete((reply, error) -> running.decrementAndGet());
+        } catch (RuntimeException error) {
+            running.decrementAndGet();
+            throw error;
+        }
+    }
+
+    /** Returns false if the shop has given up the future. */
+    private static <T> boolean complete(
+            CompletableFuture<T> future, Reply reply, Throwable error, Function<Reply, T> result) {
+        try {
+            return error == null ? future.complete(result.apply(reply)) : future.completeExceptionally(error);
+        } catch (RuntimeException refused) {
+            return future.completeExceptionally(refused);
+        }
+    }
+
+    /** Cancels a hold whose id nobody learns. If this fails, the hold expires. */
+    private void abandon(Reply reply, Throwable error) {
+        if (error instanceof OutcomeUnknown unknown) {
+            cancelAsync(unknown.id());
+        } else if (reply != null && reply.answer().ok()) {
+            cancelAsync(reply.answer().id());
         }
     }
 
     private void enter() {
-        if (cluster.isClosed || !running.readLock().tryLock()) {
+        running.incrementAndGet();
+        if (cluster.isClosed) {
+            running.decrementAndGet();
             throw new Unavailable("the client is closed", "");
         }
     }

@@ -7,6 +7,8 @@ import java.security.GeneralSecurityException;
 import java.security.KeyStore;
 import java.security.cert.CertificateFactory;
 import java.time.Duration;
+import java.util.Objects;
+import java.util.function.Supplier;
 import javax.net.ssl.SSLContext;
 import javax.net.ssl.TrustManagerFactory;
 
@@ -17,6 +19,8 @@ public final class ClientOptions {
     long timeoutMs = 5000;
     long attemptTimeoutMs = 2500;
     long resolveTimeoutMs = 5000;
+    int callsMax = 100_000;
+    Supplier<String> trace = Tracing.OF_CURRENT_SPAN;
 
     ClientOptions() {}
 
@@ -68,7 +72,22 @@ public final class ClientOptions {
         return this;
     }
 
-    private static long toMs(String name, Duration time) {
+    /** How many calls of one kind may wait. Further ones are unavailable. Default: 100,000. */
+    public ClientOptions callsMax(int count) {
+        if (count < 1) {
+            throw new IllegalArgumentException("callsMax must be at least 1");
+        }
+        callsMax = count;
+        return this;
+    }
+
+    /** Gives the {@code traceparent} of a call, or null. Default: the current span of OpenTelemetry. */
+    public ClientOptions trace(Supplier<String> traceparent) {
+        trace = Objects.requireNonNull(traceparent);
+        return this;
+    }
+
+    static long toMs(String name, Duration time) {
         if (time.compareTo(Duration.ofDays(1)) > 0 || time.toMillis() < 1) {
             throw new IllegalArgumentException(name + " must be between a millisecond and a day");
         }

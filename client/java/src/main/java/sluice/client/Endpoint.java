@@ -1,75 +1,154 @@
 package sluice.client;
 
 import java.io.IOException;
+import java.math.BigDecimal;
 import java.net.URI;
-import java.net.http.HttpClient;
-import java.net.http.HttpRequest;
-import java.time.Duration;
+import java.nio.charset.StandardCharsets;
+import java.security.NoSuchAlgorithmException;
+import java.util.ArrayList;
+import java.util.Deque;
+import java.util.LinkedHashMap;
+import java.util.List;
+import java.util.Locale;
 import java.util.Map;
-import java.util.Objects;
+import java.util.concurrent.ConcurrentLinkedDeque;
+import javax.net.ssl.SSLContext;
 
-/** The HTTP port of one node. */
+/** The HTTP port of one node: its connections, the bytes that carry calls to it, and their results. */
 final class Endpoint {
-    /**
-     * The end of one attempt.
-     *
-     * @param answer is null if the attempt has failed
-     * @param mustWait whether the answer only asks to send the request again later
-     * @param wasSent is false only if the node cannot have received the request
-     */
-    record Attempt(Answer answer, boolean mustWait, String cause, boolean wasSent, long retryAfterMs) {}
+    /** After this time, a node that has refused a batch may have been upgraded. */
+    private static final long WITHOUT_BATCHES_MS = 60_000;
 
-    private final HttpClient http;
-    private final String url;
-    private final String token;
+    final String url;
+    private final URI uri;
+    private final SSLContext tls;
+    private final String head;
+    private final Deque<Connection> idle = new ConcurrentLinkedDeque<>();
+    private volatile long batchesFrom = Long.MIN_VALUE;
+    private volatile boolean isClosed;
 
-    Endpoint(HttpClient http, String address, String token) {
-        this.http = http;
-        this.token = token;
+    Endpoint(String address, ClientOptions options) {
         url = address.strip().replaceFirst("(/v1)?/?$", "");
-        var uri = url.matches("https?://[^@?#]+") ? URI.create(url) : null;
+        uri = url.matches("https?://[^@?#]+") ? URI.create(url) : null;
         // The message omits the address, which may contain a secret.
         if (uri == null || uri.getHost() == null || uri.getPort() > 65_535) {
             throw new IllegalArgumentException("each node needs the URL of its HTTP port, such as "
                 + "http://127.0.0.1:7380, and Java allows no _ in a host name");
         }
+        tls = url.startsWith("https") ? contextOf(options) : null;
+        String login = options.token.isEmpty() ? "" : "Authorization: Bearer " + options.token + "\r\n";
+        head = " HTTP/1.1\r\nHost: " + uri.getRawAuthority() + "\r\n" + login;
     }
 
-    Attempt send(Request request, long timeoutMs) {
-        long deadline = Clock.nowMs() + timeoutMs;
-        var body = new Bodies.Outgoing(request.body());
-        var message = HttpRequest.newBuilder(URI.create(url + request.path()))
-            .method(request.route().method(), body)
-            .timeout(Duration.ofMillis(Math.max(timeoutMs, 1)))
-            .header("Content-Type", "application/json");
-        if (!token.isEmpty()) {
-            message.header("Authorization", "Bearer " + token);
-        }
-        if (request.route().takesId()) {
-            message.header("Idempotency-Key", request.idempotencyKey());
-        }
-        try {
-            var response = http.send(message.build(), head -> new Bodies.Incoming(deadline - Clock.nowMs()));
-            return decode(response.statusCode(), response.body(), request.id());
-        } catch (IOException | IllegalArgumentException | InterruptedException error) {
-            if (error instanceof InterruptedException) {
-                Thread.currentThread().interrupt();
+    boolean takesBatches() {
+        return batchesFrom == Long.MIN_VALUE || batchesFrom <= Clock.nowMs();
+    }
+
+    /** Returns null if there is none. */
+    Connection idleConnection(long deadline) {
+        for (Connection connection; (connection = idle.pollLast()) != null; connection.close()) {
+            if (connection.resume(deadline)) {
+                return connection;
             }
-            return new Attempt(null, false, url + ": " + error, !body.withdraw(), 0);
+        }
+        return null;
+    }
+
+    void open(Connection connection) throws IOException {
+        int port = uri.getPort() >= 0 ? uri.getPort() : tls == null ? 80 : 443;
+        connection.open(uri.getHost().replaceAll("^\\[|]$", ""), port, tls);
+    }
+
+    void giveBack(Connection connection) {
+        connection.rest();
+        idle.addLast(connection);
+        if (isClosed) {
+            close();
         }
     }
 
-    private Attempt decode(int code, String body, String id) throws IOException {
-        Map<String, Object> fields = body.stripLeading().startsWith("{") ? Json.read(body) : Map.of();
-        if (!(fields.get(code == 200 ? "status" : "code") instanceof String status)) {
-            throw new IOException("HTTP " + code + " without an answer of Sluice");
+    /** Closes each connection as soon as it is idle. */
+    void close() {
+        isClosed = true;
+        for (Connection connection; (connection = idle.pollLast()) != null; ) {
+            connection.close();
         }
-        fields.put("status", status);
-        fields.put("ok", code == 200 && !status.equals("queueing"));
-        fields.put("id", id.isEmpty() ? fields.getOrDefault("id", "") : id);
-        var answer = new Answer(fields);
-        String cause = url + ": " + Objects.requireNonNullElse(answer.detail(), status);
-        long retryAfterMs = Objects.requireNonNullElse(answer.retryAfterMs(), 0L);
-        return new Attempt(code < 500 ? answer : null, code == 429, cause, true, retryAfterMs);
+    }
+
+    byte[] encode(List<Attempt> attempts) {
+        var request = attempts.get(0).request;
+        if (attempts.size() > 1) {
+            // With the lane, a load balancer can spare confirms from its rate limit.
+            String lane = "Sluice-Lane: " + request.route().kind().name().toLowerCase(Locale.ROOT) + "\r\n";
+            var body = new StringBuilder(160 * attempts.size()).append("{\"calls\":[");
+            attempts.forEach(attempt -> body.append(attempt.call).append(','));
+            body.setLength(body.length() - 1);
+            return encode("POST", "/v1/batch", lane, body.append("]}").toString());
+        }
+        String method = request.route().method();
+        String key = request.route().takesId() ? "Idempotency-Key: " + request.idempotencyKey() + "\r\n" : "";
+        String headers = request.trace().isEmpty() ? key : key + "traceparent: " + request.trace() + "\r\n";
+        String body = request.body().isEmpty() ? "{}" : "{" + request.body().substring(1) + "}";
+        return encode(method, request.path(), headers, method.equals("GET") || method.equals("DELETE") ? "" : body);
+    }
+
+    /** Returns no results if the node knows no batches, and so has done nothing. */
+    List<Result> decode(ResponseReader.Response response, List<Attempt> attempts) {
+        int code = response.code();
+        var document = parse(response.body());
+        if (attempts.size() == 1) {
+            return List.of(Reply.of(code, document, attempts.get(0).request));
+        }
+        var results = new ArrayList<Result>(attempts.size());
+        if (code == 200) {
+            var answers = document.get("answers") instanceof List<?> list ? list : List.of();
+            for (var attempt : attempts) {
+                var answer = Json.asObject(answers.size() == attempts.size() ? answers.get(results.size()) : null);
+                // The `status` of a problem is its HTTP status.
+                int ownCode = answer.get("status") instanceof BigDecimal number ? number.intValue() : 200;
+                results.add(Reply.of(ownCode, answer, attempt.request));
+            }
+            return results;
+        }
+        Object problem = document.get("code");
+        boolean refusesCalls = code == 429 || "unauthenticated".equals(problem) || "forbidden".equals(problem);
+        if (code < 400 || code >= 500 || refusesCalls) {
+            attempts.forEach(it -> results.add(Reply.of(code, new LinkedHashMap<>(document), it.request)));
+            return results;
+        }
+        batchesFrom = Clock.nowMs() + WITHOUT_BATCHES_MS;
+        if (!"invalid".equals(problem)) {
+            var failure = Failure.ofNode("a proxy has answered a batch with HTTP " + code, true);
+            attempts.forEach(attempt -> results.add(failure));
+        }
+        return results;
+    }
+
+    private byte[] encode(String method, String path, String headers, String body) {
+        byte[] content = body.getBytes(StandardCharsets.UTF_8);
+        String framing = body.isEmpty() ? ""
+            : "Content-Type: application/json\r\nContent-Length: " + content.length + "\r\n";
+        byte[] start = (method + " " + uri.getRawPath() + path + head + headers + framing + "\r\n")
+            .getBytes(StandardCharsets.UTF_8);
+        byte[] whole = new byte[start.length + content.length];
+        System.arraycopy(start, 0, whole, 0, start.length);
+        System.arraycopy(content, 0, whole, start.length, content.length);
+        return whole;
+    }
+
+    private static Map<String, Object> parse(String body) {
+        try {
+            return Json.read(body);
+        } catch (IllegalArgumentException notJson) {
+            return Map.of();
+        }
+    }
+
+    private static SSLContext contextOf(ClientOptions options) {
+        try {
+            return options.tls == null ? SSLContext.getDefault() : options.tls;
+        } catch (NoSuchAlgorithmException error) {
+            throw new IllegalArgumentException("this JVM cannot use https://: " + error, error);
+        }
     }
 }

@@ -1,6 +1,7 @@
 // Do not edit: engine/client-generator/main.py writes this file from /openapi.json.
 package sluice.client;
 
+import java.util.LinkedHashMap;
 import java.util.Map;
 
 /** A committed change. An absent field is null, or an empty list. */
@@ -10,16 +11,16 @@ public final class Event extends View {
     }
 
     /** The sequence of the event. */
-    public long sequence() { return number("sequence"); }
+    public long sequence() { return numberOrZero("sequence"); }
 
     /** The log index. */
-    public long index() { return number("index"); }
+    public long index() { return numberOrZero("index"); }
 
     /** The ledger time in UTC. */
     public String time() { return text("time"); }
 
     /** The ledger time. */
-    public long timeMs() { return number("time_ms"); }
+    public long timeMs() { return numberOrZero("time_ms"); }
 
     /** What has happened. */
     public EventKind kind() { return constant("kind", EventKind.UNKNOWN); }
@@ -102,8 +103,68 @@ public final class Event extends View {
     public String definition() { return text("definition"); }
 
     /** The failed deliveries of the event. */
-    public long attempts() { return number("attempts"); }
+    public long attempts() { return numberOrZero("attempts"); }
 
     /** Whether this is a dead letter that is delivered again. */
-    public boolean redriven() { return flag("redriven"); }
+    public boolean redriven() { return isSet("redriven"); }
+
+    /** Starts a value of this class, for an option or for a test. */
+    public static Builder builder() {
+        return new Builder();
+    }
+
+    /** Each method sets the field of the same name. */
+    public static final class Builder {
+        private final Map<String, Object> fields = new LinkedHashMap<>();
+
+        private Builder() {}
+
+        /** Returns the value. */
+        public Event build() { return new Event(new LinkedHashMap<>(fields)); }
+
+        private Builder set(String name, Object value) {
+            fields.put(name, toJson(value));
+            return this;
+        }
+
+        public Builder sequence(long value) { return set("sequence", Long.toUnsignedString(value)); }
+        public Builder index(long value) { return set("index", Long.toUnsignedString(value)); }
+        public Builder time(String value) { return set("time", value); }
+        public Builder timeMs(long value) { return set("time_ms", Long.toUnsignedString(value)); }
+        public Builder kind(EventKind value) { return set("kind", value); }
+        public Builder product(String value) { return set("product", value); }
+        public Builder user(String value) { return set("user", value); }
+        public Builder id(String value) { return set("id", value); }
+        public Builder quantity(long value) { return set("quantity", Long.toUnsignedString(value)); }
+        public Builder deadlineMs(long value) {
+            return set("deadline_ms", Long.toUnsignedString(value));
+        }
+        public Builder reason(long value) { return set("reason", value); }
+        public Builder lineId(long value) { return set("line_id", Long.toUnsignedString(value)); }
+        public Builder note(String value) { return set("note", value); }
+        public Builder noteBase64(String value) { return set("note_base64", value); }
+        public Builder cause(String value) { return set("cause", value); }
+        public Builder takenMs(long value) { return set("taken_ms", Long.toUnsignedString(value)); }
+        public Builder shortfall(long value) {
+            return set("shortfall", Long.toUnsignedString(value));
+        }
+        public Builder productNumber(long value) {
+            return set("product_number", Long.toUnsignedString(value));
+        }
+        public Builder order(String value) { return set("order", value); }
+        public Builder version(long value) { return set("version", value); }
+        public Builder item(long value) { return set("item", value); }
+        public Builder itemCount(long value) { return set("item_count", value); }
+        public Builder firstSequence(long value) {
+            return set("first_sequence", Long.toUnsignedString(value));
+        }
+        public Builder drawn(boolean value) { return set("drawn", value); }
+        public Builder writtenOff(boolean value) { return set("written_off", value); }
+        public Builder keepsLimit(boolean value) { return set("keeps_limit", value); }
+        public Builder traceparent(String value) { return set("traceparent", value); }
+        public Builder unverified(boolean value) { return set("unverified", value); }
+        public Builder definition(String value) { return set("definition", value); }
+        public Builder attempts(long value) { return set("attempts", value); }
+        public Builder redriven(boolean value) { return set("redriven", value); }
+    }
 }

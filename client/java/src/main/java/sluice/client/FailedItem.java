@@ -1,6 +1,7 @@
 // Do not edit: engine/client-generator/main.py writes this file from /openapi.json.
 package sluice.client;
 
+import java.util.LinkedHashMap;
 import java.util.Map;
 
 /** An item that has caused a refusal. An absent field is null, or an empty list. */
@@ -10,7 +11,7 @@ public final class FailedItem extends View {
     }
 
     /** The number of the item in the request, from 1. */
-    public long item() { return number("item"); }
+    public long item() { return numberOrZero("item"); }
 
     /** The name or the number of its product. */
     public String product() { return text("product"); }
@@ -28,4 +29,34 @@ public final class FailedItem extends View {
 
     /** The product that lacks the units or has the limit, if this item draws on it. */
     public String drawnProduct() { return text("drawn_product"); }
+
+    /** Starts a value of this class, for an option or for a test. */
+    public static Builder builder() {
+        return new Builder();
+    }
+
+    /** Each method sets the field of the same name. */
+    public static final class Builder {
+        private final Map<String, Object> fields = new LinkedHashMap<>();
+
+        private Builder() {}
+
+        /** Returns the value. */
+        public FailedItem build() { return new FailedItem(new LinkedHashMap<>(fields)); }
+
+        private Builder set(String name, Object value) {
+            fields.put(name, toJson(value));
+            return this;
+        }
+
+        public Builder item(long value) { return set("item", value); }
+        public Builder product(String value) { return set("product", value); }
+        public Builder status(Status value) { return set("status", value); }
+        public Builder free(long value) { return set("free", Long.toUnsignedString(value)); }
+        public Builder limit(long value) { return set("limit", Long.toUnsignedString(value)); }
+        public Builder returnable(long value) {
+            return set("returnable", Long.toUnsignedString(value));
+        }
+        public Builder drawnProduct(String value) { return set("drawn_product", value); }
+    }
 }

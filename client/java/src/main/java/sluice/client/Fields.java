@@ -1,6 +1,5 @@
 package sluice.client;
 
-import java.nio.charset.StandardCharsets;
 import java.util.LinkedHashMap;
 import java.util.List;
 import java.util.Map;
@@ -8,11 +7,14 @@ import java.util.Objects;
 
 /** The arguments and the options of a call. None is null, which the server takes for "omitted". */
 final class Fields {
-    private final Map<String, Object> values = new LinkedHashMap<>();
+    final Map<String, Object> values = new LinkedHashMap<>();
+    /** 0 and null mean those of the client. */
+    long timeoutMs;
+    String traceparent;
 
     Fields put(String name, String text) {
         // UTF-8 would replace it by a question mark, and so give two users one name.
-        if (!StandardCharsets.UTF_8.newEncoder().canEncode(Objects.requireNonNull(text, name))) {
+        if (hasLoneSurrogate(Objects.requireNonNull(text, name))) {
             throw new IllegalArgumentException(name + " contains half of a surrogate pair");
         }
         values.put(name, text);
@@ -20,8 +22,7 @@ final class Fields {
     }
 
     Fields put(String name, long number) {
-        // The server refuses a JSON number that JavaScript might have rounded.
-        values.put(name, number < 1L << 53 ? number : Long.toString(number));
+        values.put(name, exact(number));
         return this;
     }
 
@@ -30,14 +31,48 @@ final class Fields {
         return this;
     }
 
-    Fields put(String name, List<Item> items) {
-        values.put(name, Objects.requireNonNull(items, name).stream()
-            .map(item -> new Fields().put("product", item.product()).put("quantity", item.quantity()).values)
-            .toList());
+    Fields put(String name, View record) {
+        values.put(name, View.toJson(Objects.requireNonNull(record, name)));
         return this;
     }
 
-    Map<String, Object> toMap() {
-        return new LinkedHashMap<>(values);
+    Fields put(String name, List<Item> items) {
+        var objects = new Object[Objects.requireNonNull(items, name).size()];
+        int index = 0;
+        for (var item : items) {
+            objects[index++] = new Fields().put("product", item.product())
+                .put("quantity", item.quantity()).values;
+        }
+        values.put(name, List.of(objects));
+        return this;
+    }
+
+    /** Takes numbers or constants. */
+    Fields putAll(String name, List<?> list) {
+        values.put(name, Objects.requireNonNull(list, name).stream()
+            .map(value -> value instanceof Long number ? exact(number) : value.toString()).toList());
+        return this;
+    }
+
+    Fields copy() {
+        var copy = new Fields();
+        copy.values.putAll(values);
+        copy.timeoutMs = timeoutMs;
+        copy.traceparent = traceparent;
+        return copy;
+    }
+
+    /** The server refuses a JSON number that JavaScript might have rounded. */
+    private static Object exact(long number) {
+        return number < 1L << 53 ? (Object) number : Long.toString(number);
+    }
+
+    private static boolean hasLoneSurrogate(String text) {
+        for (int at = 0; at < text.length(); at++) {
+            if (Character.isSurrogate(text.charAt(at)) && Character.charCount(text.codePointAt(at++)) == 1) {
+                return true;
+            }
+        }
+        return false;
     }
 }

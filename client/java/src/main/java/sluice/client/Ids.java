@@ -6,10 +6,12 @@ import java.util.Base64;
 import java.util.HexFormat;
 import java.util.UUID;
 import java.util.function.LongSupplier;
+import java.util.regex.Pattern;
 
 /** Makes UUIDs of version 7, in the form that events have. */
 final class Ids {
     private static final HexFormat HEX = HexFormat.of();
+    private static final Pattern TICKET = Pattern.compile("[\\w-]{150}(==)?");
 
     private volatile LongSupplier timeMs = System::currentTimeMillis;
 
@@ -26,7 +28,7 @@ final class Ids {
 
     /** Returns the id in a single-use ticket, or else "". docs/reference/frames.md has the layout. */
     static String ofTicket(Object ticket) {
-        if (!(ticket instanceof String text) || !text.matches("[\\w-]{150}(==)?")) {
+        if (!(ticket instanceof String text) || !TICKET.matcher(text).matches()) {
             return "";
         }
         var bytes = ByteBuffer.wrap(Base64.getUrlDecoder().decode(text)).order(ByteOrder.LITTLE_ENDIAN);

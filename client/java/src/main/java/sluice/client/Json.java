@@ -6,8 +6,6 @@ import java.util.HexFormat;
 import java.util.LinkedHashMap;
 import java.util.List;
 import java.util.Map;
-import java.util.StringJoiner;
-import java.util.stream.Collectors;
 
 /** Reads and writes JSON, which the JDK cannot. Bad input is an IllegalArgumentException. */
 final class Json {
@@ -24,43 +22,71 @@ final class Json {
     /** Reads an object. Its values are maps, lists, strings, BigDecimals, booleans and null. */
     static Map<String, Object> read(String text) {
         var json = new Json(text);
-        json.require(json.skip("{"));
+        json.require(json.skip('{'));
         var object = json.object(0);
         json.require(text.substring(json.at).isBlank());
         return object;
     }
 
-    static String write(Object value) {
-        if (value instanceof Map<?, ?> map) {
-            var object = new StringJoiner(",", "{", "}");
-            map.forEach((name, field) -> object.add(write(name) + ":" + write(field)));
-            return object.toString();
-        }
-        if (value instanceof List<?> list) {
-            return list.stream().map(Json::write).collect(Collectors.joining(",", "[", "]"));
-        }
-        return value instanceof String string ? quote(string) : String.valueOf(value);
+    /** Takes a value that was read. Any other than an object becomes an empty one. */
+    @SuppressWarnings("unchecked")
+    static Map<String, Object> asObject(Object value) {
+        return value instanceof Map<?, ?> ? (Map<String, Object>) value : Map.of();
     }
 
-    private static String quote(String string) {
-        var quoted = new StringBuilder("\"");
-        for (char c : string.toCharArray()) {
+    static String write(Object value) {
+        var json = new StringBuilder();
+        write(json, value);
+        return json.toString();
+    }
+
+    /** Writes a comma, and a member of an object. */
+    static void writeMember(StringBuilder json, String name, Object value) {
+        quote(json.append(','), name);
+        write(json.append(':'), value);
+    }
+
+    private static void write(StringBuilder json, Object value) {
+        int start = json.length();
+        if (value instanceof String string) {
+            quote(json, string);
+        } else if (value instanceof Map<?, ?> map) {
+            map.forEach((name, field) -> writeMember(json, name.toString(), field));
+            enclose(json, start, '{', '}');
+        } else if (value instanceof List<?> list) {
+            list.forEach(element -> write(json.append(','), element));
+            enclose(json, start, '[', ']');
+        } else {
+            json.append(value);
+        }
+    }
+
+    /** Replaces the comma before the first element. */
+    private static void enclose(StringBuilder json, int start, char opening, char closing) {
+        json.setLength(Math.max(json.length(), start + 1));
+        json.append(closing).setCharAt(start, opening);
+    }
+
+    private static void quote(StringBuilder json, String string) {
+        json.append('"');
+        int plainFrom = 0;
+        for (int index = 0; index < string.length(); index++) {
+            char c = string.charAt(index);
             if (c < ' ' || c == '"' || c == '\\') {
-                quoted.append("\\u").append(HexFormat.of().toHexDigits(c));
-            } else {
-                quoted.append(c);
+                json.append(string, plainFrom, index).append("\\u").append(HexFormat.of().toHexDigits(c));
+                plainFrom = index + 1;
             }
         }
-        return quoted.append('"').toString();
+        json.append(string.substring(plainFrom)).append('"');
     }
 
     private Object value(int depth) {
         require(depth < DEPTH_MAX);
-        if (skip("\"")) {
+        if (skip('"')) {
             return string();
-        } else if (skip("{")) {
+        } else if (skip('{')) {
             return object(depth + 1);
-        } else if (skip("[")) {
+        } else if (skip('[')) {
             return array(depth + 1);
         }
         int start = at;
@@ -77,10 +103,10 @@ final class Json {
 
     private Map<String, Object> object(int depth) {
         var object = new LinkedHashMap<String, Object>();
-        while (!skip("}")) {
-            require((object.isEmpty() || skip(",")) && skip("\""));
+        while (!skip('}')) {
+            require((object.isEmpty() || skip(',')) && skip('"'));
             String name = string();
-            require(skip(":"));
+            require(skip(':'));
             object.put(name, value(depth));
         }
         return object;
@@ -88,15 +114,22 @@ final class Json {
 
     private List<Object> array(int depth) {
         var array = new ArrayList<>();
-        while (!skip("]")) {
-            require(array.isEmpty() || skip(","));
+        while (!skip(']')) {
+            require(array.isEmpty() || skip(','));
             array.add(value(depth));
         }
         return array;
     }
 
     private String string() {
-        var string = new StringBuilder();
+        int start = at;
+        while (at < text.length() && text.charAt(at) != '"' && text.charAt(at) != '\\') {
+            at++;
+        }
+        if (text.startsWith("\"", at)) {
+            return text.substring(start, at++);
+        }
+        var string = new StringBuilder().append(text, start, at);
         for (char c = next(); c != '"'; c = next()) {
             string.append(c == '\\' ? unescape(next()) : c);
         }
@@ -117,12 +150,12 @@ final class Json {
         return text.charAt(at++);
     }
 
-    private boolean skip(String token) {
-        while (at < text.length() && Character.isWhitespace(text.charAt(at))) {
+    private boolean skip(char token) {
+        while (at < text.length() && text.charAt(at) <= ' ') {
             at++;
         }
-        boolean isThere = text.startsWith(token, at);
-        at += isThere ? token.length() : 0;
+        boolean isThere = at < text.length() && text.charAt(at) == token;
+        at += isThere ? 1 : 0;
         return isThere;
     }
 

@@ -20,10 +20,7 @@ final class Member {
         }
     }
 
-    private static final Route LEAVE = new Route("DELETE", "/v1/groups/{group}/members/{member}", false);
-    private static final Route POLL = new Route("POST", LEAVE.path() + "/poll?wait_ms=1000", false, 1000);
-    private static final Route ACK = new Route("POST", "/v1/groups/{group}/ack", false);
-    private static final Route NAK = new Route("POST", "/v1/groups/{group}/nak", false);
+    private static final long POLL_WAIT_MS = 1000;
     /** Must be well below the session timeout of the group. */
     private static final long HEARTBEAT_MS = 500;
     private static final long PAUSE_MS = 200;
@@ -47,39 +44,40 @@ final class Member {
 
     void run() {
         var member = new Fields().put("group", group).put("member", options.member);
-        Cluster.startDaemon("sluice-heartbeat", this::keepSession);
+        Threads.named("sluice-heartbeat").newThread(this::keepSession).start();
         try {
-            Answer lastIdle = null;
+            EventBatch lastIdle = null;
             while (!stops()) {
-                var batch = insist(POLL, member);
+                var reply = insist(Routes.POLL, member.copy().put("wait_ms", POLL_WAIT_MS));
+                var batch = reply != null && reply.answer().ok() ? reply.record(EventBatch::new) : null;
                 // An idle group need not write the same acknowledgement each second.
-                if (batch != null && batch.ok() && !batch.equals(lastIdle)) {
-                    var events = batch.list("events", Event::new);
+                if (batch != null && !batch.equals(lastIdle)) {
+                    var events = batch.events();
                     process(batch, events);
                     lastIdle = batch.status() == Status.DONE && events.isEmpty() ? batch : null;
                 }
             }
         } finally {
             hasEnded = true;
-            cluster.once(LEAVE, member);
+            cluster.once(Routes.LEAVE_GROUP, member);
             if (wasInterrupted) {
                 Thread.currentThread().interrupt();
             }
         }
     }
 
-    private void process(Answer batch, List<Event> events) {
-        var work = new Progress(batch.text("receipt"));
+    private void process(EventBatch batch, List<Event> events) {
+        var work = new Progress(batch.receipt());
         progress = work;
         if (batch.status() == Status.GAP) {
-            options.onGap.accept(batch.number("gap_from"), batch.number("gap_to"));
+            options.onGap.accept(batch.gapFrom(), batch.gapTo());
         }
         for (var event : events) {
             if (stops() || work.isLost || !handle(event)) {
                 finish(receipt(work).put("upto", work.handledUpto));
                 if (!stops() && !work.isLost) {
                     // Each copy would count as a failed delivery.
-                    var answer = cluster.once(NAK, receipt(work).put("sequence", event.sequence()));
+                    var answer = cluster.once(Routes.NAK, receipt(work).put("sequence", event.sequence()));
                     pause(answer.map(Answer::retryAfterMs).orElse(PAUSE_MS));
                 }
                 return;
@@ -104,7 +102,7 @@ final class Member {
     private void finish(Fields acknowledgement) {
         progress = null;
         wasInterrupted |= Thread.interrupted();
-        insist(ACK, acknowledgement);
+        insist(Routes.ACK, acknowledgement);
     }
 
     /** Acknowledges the progress of a slow handler. A silent member would lose its partitions. */
@@ -112,7 +110,7 @@ final class Member {
         while (!hasEnded && !Thread.interrupted()) {
             var work = progress;
             if (work != null) {
-                cluster.once(ACK, receipt(work).put("upto", work.handledUpto))
+                cluster.once(Routes.ACK, receipt(work).put("upto", work.handledUpto))
                     .ifPresent(answer -> work.isLost |= answer.status() == Status.NOT_MEMBER);
             }
             Clock.sleep(HEARTBEAT_MS);
@@ -120,15 +118,15 @@ final class Member {
     }
 
     /** Sends a request until it has an answer. Returns null if the loop stops before that. */
-    private Answer insist(Route route, Fields fields) {
+    private Reply insist(Route route, Fields fields) {
         long nextWarning = Clock.nowMs();
         do {
             try {
-                var answer = new Outcomes(cluster).call(route, fields);
-                if (answer.status() == Status.UNKNOWN_GROUP) {
-                    throw new Rejected(answer);
+                var reply = new Outcomes(cluster).call(route, fields);
+                if (reply.status() == Status.UNKNOWN_GROUP) {
+                    throw new Rejected(reply.answer());
                 }
-                return answer;
+                return reply;
             } catch (Unavailable | OutcomeUnknown error) {
                 if (Clock.nowMs() >= nextWarning && !stops()) {
                     LOG.log(Level.WARNING, "group {0} waits for the cluster: {1}", group, error.getMessage());

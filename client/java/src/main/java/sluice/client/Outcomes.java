@@ -1,84 +1,150 @@
 package sluice.client;
 
+import static java.util.concurrent.CompletableFuture.completedFuture;
+import static java.util.concurrent.CompletableFuture.failedFuture;
+
+import java.util.EnumSet;
 import java.util.Map;
 import java.util.Objects;
 import java.util.Set;
+import java.util.concurrent.CompletableFuture;
+import java.util.concurrent.CompletionException;
 import sluice.client.SluiceException.Aborted;
 import sluice.client.SluiceException.OutcomeUnknown;
 import sluice.client.SluiceException.Rejected;
+import sluice.client.SluiceException.Unavailable;
 
 /** Leads a call to an outcome that stays true, whatever copies of its request are on their way. */
 record Outcomes(Cluster cluster) {
-    private static final Route RESOLVE = new Route("POST", "/v1/reservations/{id}/resolve", false);
     /** These say nothing about an earlier copy of the request. */
-    private static final Set<Status> DENIED = Set.of(Status.UNAUTHENTICATED, Status.FORBIDDEN, Status.FULL);
-    private static final Set<Status> BAD = Set.of(Status.INVALID, Status.TOO_OLD, Status.MAYBE_FORGOTTEN);
-    private static final Set<Status> DONE = Set.of(Status.RESERVED, Status.CONFIRMED, Status.DONE);
+    private static final Set<Status> DENIED = EnumSet.of(Status.UNAUTHENTICATED, Status.FORBIDDEN, Status.FULL);
+    private static final Set<Status> BAD = EnumSet.of(Status.INVALID, Status.TOO_OLD, Status.MAYBE_FORGOTTEN);
+    private static final Set<Status> DONE = EnumSet.of(Status.RESERVED, Status.CONFIRMED, Status.DONE);
 
-    Answer call(Route route, Fields fields) {
-        var request = Request.of(route, fields);
-        cluster.failFast(request);
-        String id = request.id().isEmpty() ? Ids.ofTicket(fields.toMap().get("ticket")) : request.id();
-        Answer answer;
-        if (!route.takesId()) {
-            // Such a request sets a state. No resolve could stop its copies.
-            answer = ask(request, cluster.options.timeoutMs, false);
-        } else if (!id.isEmpty()) {
-            answer = decide(request.withId(id), false);
-        } else {
-            answer = decide(request.withId(cluster.ids.next()), true);
-            if (answer.status() == Status.TOO_OLD || "id_time_ms".equals(answer.field())) {
-                // The answer has corrected the clock.
-                answer = decide(request.withId(cluster.ids.next()), true);
-            }
+    /** Makes a call, and waits for it. */
+    Reply call(Route route, Fields fields) {
+        var caller = Caller.thisThread();
+        var call = start(route, fields, caller);
+        if (call.isDone()) {
+            return caller.await(call);
         }
-        if (DENIED.contains(answer.status()) || BAD.contains(answer.status())) {
-            throw new Rejected(answer);
-        }
-        return route.path().equals(RESOLVE.path()) ? resolved(answer) : answer;
-    }
-
-    private Answer decide(Request request, boolean isOwnId) {
-        Cluster.Reply reply;
+        var lane = cluster.laneOf(route);
+        var woken = call.whenComplete((reply, error) -> lane.startWaking());
         try {
-            reply = cluster.retry(request, cluster.options.timeoutMs, false);
-        } catch (OutcomeUnknown unanswered) {
-            return resolve(request, isOwnId, null);
+            return caller.await(woken);
+        } finally {
+            lane.endWaking();
         }
-        var answer = reply.answer();
-        // A leader that crashes forgets its refusals, and the next one would accept the lost copy.
-        boolean isFinal = !reply.inDoubt() || answer.ok() || answer.status() == Status.INVALID;
-        return isFinal ? answer : resolve(request, isOwnId, answer);
     }
 
-    private Answer resolve(Request request, boolean isOwnId, Answer refusal) {
-        long timeoutMs = cluster.options.resolveTimeoutMs;
-        long deadline = Clock.nowMs() + timeoutMs;
-        var found = ask(Request.of(RESOLVE, new Fields().put("id", request.id())), timeoutMs, true);
-        var status = found.status();
-        if (status != Status.TOMBSTONE && status != Status.REFUSED && !BAD.contains(status)) {
-            // The caller's id may belong to another order. The server compares the two.
-            return isOwnId ? resolved(found) : ask(request, deadline - Clock.nowMs(), true);
+    /** Admits a call, lets it wait for the earlier calls for its id, and makes it. */
+    CompletableFuture<Reply> start(Route route, Fields fields, Caller caller) {
+        var options = cluster.options;
+        String trace = Tracing.checked(fields.traceparent == null ? options.trace.get() : fields.traceparent);
+        var given = Request.of(route, fields, trace);
+        String id = given.id().isEmpty() ? Ids.ofTicket(fields.values.get("ticket")) : given.id();
+        boolean isOwnId = route.takesId() && id.isEmpty();
+        var request = route.takesId() ? given.withId(isOwnId ? cluster.ids.next() : id) : given;
+        cluster.failFast(request);
+        var calls = cluster.laneOf(route).calls;
+        if (calls.incrementAndGet() > options.callsMax) {
+            calls.decrementAndGet();
+            throw new Unavailable(options.callsMax + " calls already wait, see callsMax", request.id());
         }
-        if (refusal != null) {
-            return refusal;
-        }
-        if (status == Status.TOMBSTONE || isOwnId && status == Status.TOO_OLD) {
-            throw new Aborted(request.id());
-        }
-        String reason = Objects.requireNonNullElse(found.refusal(), status.toString());
-        return new Answer(found.with(Map.of("status", reason, "ok", false)));
+        long timeoutMs = fields.timeoutMs == 0 ? options.timeoutMs : fields.timeoutMs;
+        var terms = Terms.fromNow(timeoutMs, request.waitMs(), caller);
+        // Nobody else knows an id of the client yet.
+        String key = IdOrder.keyOf(fields.values.get("order") instanceof String order ? order : id);
+        var turn = key.isEmpty() ? null : cluster.idOrder.enter(key, terms);
+        var first = turn == null ? cluster.attempt(request, terms, true) : turn.thenCompose(hasTurn -> hasTurn
+            ? cluster.attempt(request, terms, true)
+            : failedFuture(new Unavailable("an earlier call for this id has not ended", request.id())));
+        return first.thenCompose(result -> finish(request, terms, result, isOwnId)).whenComplete((reply, error) -> {
+            calls.decrementAndGet();
+            if (!key.isEmpty() && (turn == null || turn.join())) {
+                cluster.idOrder.leave(key);
+            }
+        });
     }
 
-    private Answer ask(Request request, long timeoutMs, boolean wasSent) {
-        var reply = cluster.retry(request, timeoutMs, wasSent);
-        if (reply.inDoubt() && DENIED.contains(reply.answer().status())) {
-            throw new OutcomeUnknown("a retry was " + reply.answer().status(), request.id());
+    private CompletableFuture<Reply> finish(Request request, Terms terms, Result first, boolean isOwnId) {
+        if (first instanceof Reply reply && isOutcome(reply.status())) {
+            return completedFuture(request.route() == Routes.RESOLVE ? resolved(reply) : reply);
         }
-        return reply.answer();
+        // A request without an id sets a state. No resolve could stop its copies.
+        var decided = request.route().takesId() ? decide(request, terms, first, isOwnId)
+            : new Retries(cluster, request, terms, false).after(first).thenApply(Outcomes::unlessDenied);
+        return decided.thenCompose(reply -> {
+            if (!isOwnId || reply.status() != Status.TOO_OLD && !"id_time_ms".equals(reply.answer().field())) {
+                return completedFuture(reply);
+            }
+            // The answer has corrected the clock.
+            var again = request.withId(cluster.ids.next());
+            var newTerms = Terms.fromNow(terms.timeoutMs(), 0, terms.caller());
+            return cluster.attempt(again, newTerms, false).thenCompose(it -> decide(again, newTerms, it, true));
+        }).thenApply(reply -> {
+            if (!isOutcome(reply.status()) && reply.status() != Status.UNKNOWN) {
+                throw new Rejected(reply.answer());
+            }
+            return request.route() == Routes.RESOLVE ? resolved(reply) : reply;
+        });
     }
 
-    private static Answer resolved(Answer answer) {
-        return new Answer(answer.with(Map.of("ok", DONE.contains(answer.status()))));
+    private CompletableFuture<Reply> decide(Request request, Terms terms, Result first, boolean isOwnId) {
+        return new Retries(cluster, request, terms, false).after(first).handle((reply, error) -> {
+            if (error != null && !(causeOf(error) instanceof OutcomeUnknown)) {
+                return CompletableFuture.<Reply>failedFuture(error);
+            }
+            // A leader that crashes forgets its refusals, and the next one would accept the lost copy.
+            boolean isFinal = error == null
+                && (!reply.inDoubt() || reply.answer().ok() || reply.status() == Status.INVALID);
+            return isFinal ? completedFuture(reply) : resolve(request, terms.caller(), isOwnId, reply);
+        }).thenCompose(outcome -> outcome);
+    }
+
+    /** The refusal is null if the request has no reply. */
+    private CompletableFuture<Reply> resolve(Request request, Caller caller, boolean isOwnId, Reply refusal) {
+        var terms = Terms.fromNow(cluster.options.resolveTimeoutMs, 0, caller);
+        var resolve = Request.of(Routes.RESOLVE, new Fields().put("id", request.id()), "");
+        return askInDoubt(resolve, terms).thenCompose(found -> {
+            var status = found.status();
+            if (status != Status.TOMBSTONE && status != Status.REFUSED && !BAD.contains(status)) {
+                // The caller's id may belong to another order. The server compares the two.
+                return isOwnId ? completedFuture(resolved(found)) : askInDoubt(request, terms);
+            }
+            if (refusal != null) {
+                return completedFuture(refusal);
+            }
+            if (status == Status.TOMBSTONE || isOwnId && status == Status.TOO_OLD) {
+                throw new Aborted(request.id());
+            }
+            String reason = Objects.requireNonNullElse(found.answer().refusal(), status.toString());
+            return completedFuture(found.withAnswer(Map.of("status", reason, "ok", false)));
+        });
+    }
+
+    private CompletableFuture<Reply> askInDoubt(Request request, Terms terms) {
+        return cluster.attempt(request, terms, false)
+            .thenCompose(new Retries(cluster, request, terms, true)::after)
+            .thenApply(Outcomes::unlessDenied);
+    }
+
+    static Throwable causeOf(Throwable error) {
+        return error instanceof CompletionException ? error.getCause() : error;
+    }
+
+    private static boolean isOutcome(Status status) {
+        return status != Status.UNKNOWN && !DENIED.contains(status) && !BAD.contains(status);
+    }
+
+    private static Reply unlessDenied(Reply reply) {
+        if (reply.inDoubt() && DENIED.contains(reply.status())) {
+            throw new OutcomeUnknown("a retry was " + reply.status(), reply.answer().id());
+        }
+        return reply;
+    }
+
+    private static Reply resolved(Reply reply) {
+        return reply.withAnswer(Map.of("ok", DONE.contains(reply.status())));
     }
 }

@@ -1,14 +1,25 @@
 package sluice.client;
 
+import java.util.List;
+
 /**
  * A kind of request.
  *
  * @param path has placeholders in braces
  * @param takesId whether the id is the header Idempotency-Key
- * @param waitMs how long the server may wait for events, which adds to the timeouts
+ * @param waitMs how long the server waits for events, unless the call says otherwise
+ * @param isView whether a success has other fields than an answer
  */
-record Route(String method, String path, boolean takesId, long waitMs) {
-    Route(String method, String path, boolean takesId) {
-        this(method, path, takesId, 0);
+record Route(
+        String operation, String method, String path, Kind kind,
+        boolean takesId, List<String> query, long waitMs, boolean isView) {
+
+    /** A call waits only behind those of its own kind. */
+    enum Kind {
+        TAKE, SETTLE, ASK, ALONE, WAIT, PROBE;
+
+        boolean isBatched() {
+            return this == TAKE || this == SETTLE || this == ASK;
+        }
     }
 }

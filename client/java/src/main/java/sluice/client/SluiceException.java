@@ -1,6 +1,6 @@
 package sluice.client;
 
-/** A call has neither a yes nor a no. The nested classes say what to do. */
+/** A call has neither a yes nor a no. The nested classes say what to do, and a test can create them. */
 public abstract class SluiceException extends RuntimeException {
     private static final long serialVersionUID = 1;
     private final String id;
@@ -15,11 +15,11 @@ public abstract class SluiceException extends RuntimeException {
         return id;
     }
 
-    /** No node has answered, and this call has done nothing. */
+    /** This call has done nothing. Try again later. */
     public static class Unavailable extends SluiceException {
         private static final long serialVersionUID = 1;
 
-        Unavailable(String cause, String id) {
+        public Unavailable(String cause, String id) {
             super("nothing was done: " + cause, id);
         }
     }
@@ -28,7 +28,7 @@ public abstract class SluiceException extends RuntimeException {
     public static final class Aborted extends Unavailable {
         private static final long serialVersionUID = 1;
 
-        Aborted(String id) {
+        public Aborted(String id) {
             super("no answer came in time, and " + id + " is used up: use a new id", id);
         }
     }
@@ -37,18 +37,18 @@ public abstract class SluiceException extends RuntimeException {
     public static final class OutcomeUnknown extends SluiceException {
         private static final long serialVersionUID = 1;
 
-        OutcomeUnknown(String cause, String id) {
+        public OutcomeUnknown(String cause, String id) {
             super(cause + "; the call may have taken effect: repeat it"
                 + (id.isEmpty() ? "" : " with the id " + id), id);
         }
     }
 
-    /** The server has not accepted the request, such as an invalid or a forbidden one. */
+    /** The request is invalid or forbidden, or a call that returns a record or a list was refused. */
     public static final class Rejected extends SluiceException {
         private static final long serialVersionUID = 1;
         private final transient Answer answer;
 
-        Rejected(Answer answer) {
+        public Rejected(Answer answer) {
             super(answer.status() + ": " + answer.detail(), answer.id());
             this.answer = answer;
         }
@@ -65,7 +65,7 @@ public abstract class SluiceException extends RuntimeException {
         private final long from;
         private final long to;
 
-        Gap(long from, long to) {
+        public Gap(long from, long to) {
             super("the events " + from + " to " + to + " were deleted: reconcile, and set onGap", "");
             this.from = from;
             this.to = to;

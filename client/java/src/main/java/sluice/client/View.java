@@ -1,5 +1,6 @@
 package sluice.client;
 
+import java.math.BigDecimal;
 import java.util.LinkedHashMap;
 import java.util.List;
 import java.util.Locale;
@@ -31,6 +32,18 @@ abstract class View {
         return fields.hashCode();
     }
 
+    /** Converts the value of a getter to the form that reading its JSON gives. */
+    static Object toJson(Object value) {
+        if (value instanceof View view) {
+            return view.fields;
+        } else if (value instanceof List<?> list) {
+            return list.stream().map(View::toJson).toList();
+        } else if (value instanceof Long number) {
+            return BigDecimal.valueOf(number);
+        }
+        return value instanceof Enum<?> ? value.toString() : value;
+    }
+
     Map<?, ?> with(Map<String, ?> changes) {
         var changed = new LinkedHashMap<Object, Object>(fields);
         changed.putAll(changes);
@@ -45,6 +58,14 @@ abstract class View {
         return (Boolean) fields.get(name);
     }
 
+    boolean isSet(String name) {
+        return Boolean.TRUE.equals(fields.get(name));
+    }
+
+    long numberOrZero(String name) {
+        return Objects.requireNonNullElse(number(name), 0L);
+    }
+
     Long number(String name) {
         String digits = text(name);
         return digits == null ? null : Long.parseUnsignedLong(digits);
@@ -52,10 +73,15 @@ abstract class View {
 
     <E extends Enum<E>> E constant(String name, E unknown) {
         try {
-            return Enum.valueOf(unknown.getDeclaringClass(), text(name).toUpperCase(Locale.ROOT));
+            String constant = String.valueOf(fields.get(name)).toUpperCase(Locale.ROOT);
+            return Enum.valueOf(unknown.getDeclaringClass(), constant);
         } catch (IllegalArgumentException later) {
             return unknown;
         }
+    }
+
+    <T> T record(String name, Function<Map<?, ?>, T> view) {
+        return fields.get(name) instanceof Map<?, ?> object ? view.apply(object) : null;
     }
 
     <T> List<T> list(String name, Function<Map<?, ?>, T> view) {

@@ -1,0 +1,100 @@
+package sluice.client;
+
+import java.io.IOException;
+import java.util.ArrayList;
+import java.util.Collections;
+import java.util.List;
+
+/** One request, with the attempts that share it. */
+final class Flight {
+    final List<Attempt> attempts;
+    private final Nodes nodes;
+    private final int node;
+    private final Endpoint endpoint;
+    private final long deadline;
+    private Connection connection;
+
+    Flight(Nodes nodes, List<Attempt> attempts) {
+        var first = attempts.get(0);
+        this.nodes = nodes;
+        this.attempts = attempts;
+        node = first.node == Attempt.ANY_NODE ? nodes.preferred.get() : first.node;
+        endpoint = nodes.endpoints.get(node);
+        deadline = Clock.nowMs() + nodes.patienceMs(first);
+    }
+
+    /** Returns whether {@link #fly} can do without a name lookup, which no deadline limits. */
+    boolean takeIdleConnection() {
+        if (connection == null) {
+            connection = endpoint.idleConnection(deadline);
+        }
+        return connection != null;
+    }
+
+    /**
+     * Sends the request, runs {@code beforeFinish}, and finishes the attempts. Returns those that must be
+     * sent again, each alone.
+     */
+    List<Attempt> fly(Runnable beforeFinish) {
+        List<Attempt> ended = new ArrayList<>(attempts.size());
+        List<Result> results;
+        try {
+            results = exchange(ended);
+        } catch (IOException | RuntimeException error) {
+            if (connection != null) {
+                connection.close();
+            }
+            var failure = failureOf(error, !ended.isEmpty());
+            ended = ended.isEmpty() ? attempts : ended;
+            results = Collections.nCopies(ended.size(), failure);
+        }
+        beforeFinish.run();
+        if (results.isEmpty()) {
+            return ended;
+        }
+        finish(ended, results);
+        return List.of();
+    }
+
+    private List<Result> exchange(List<Attempt> sent) throws IOException {
+        if (!takeIdleConnection()) {
+            connection = new Connection(deadline);
+            endpoint.open(connection);
+        }
+        for (var attempt : attempts) {
+            if (attempt.enter(Attempt.Stage.SENT)) {
+                sent.add(attempt);
+            }
+        }
+        var response = sent.isEmpty() ? null : connection.exchange(endpoint.encode(sent));
+        if (response == null || response.keepsAlive()) {
+            endpoint.giveBack(connection);
+        } else {
+            connection.close();
+        }
+        connection = null;
+        return response == null ? List.of() : endpoint.decode(response, sent);
+    }
+
+    private Failure failureOf(Exception error, boolean wasSent) {
+        if (Thread.currentThread().isInterrupted()) {
+            return Failure.local(Retries.STOPPED, wasSent);
+        }
+        boolean isLate = connection != null && connection.hasExpired();
+        return Failure.ofNode(isLate ? "no answer in time" : error.toString(), wasSent);
+    }
+
+    private void finish(List<Attempt> ended, List<Result> results) {
+        for (int index = 0; index < ended.size(); index++) {
+            Result result = results.get(index);
+            if (result instanceof Failure failure && !failure.isLocal()) {
+                nodes.moveFrom(node);
+                String cause = endpoint.url + ": " + failure.cause();
+                result = new Failure(cause, failure.wasSent(), failure.retryAfterMs(), false);
+            } else if (result instanceof Reply && nodes.outage.get() != null) {
+                nodes.outage.set(null);
+            }
+            ended.get(index).result.complete(result);
+        }
+    }
+}

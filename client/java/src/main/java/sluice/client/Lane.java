@@ -1,0 +1,249 @@
+package sluice.client;
+
+import java.util.ArrayDeque;
+import java.util.ArrayList;
+import java.util.Deque;
+import java.util.List;
+import java.util.concurrent.atomic.AtomicInteger;
+import java.util.stream.Stream;
+
+/**
+ * The attempts that wait for one another, and how they share requests.
+ *
+ * <p>An attempt leaves as soon as the lane has room for another request, together with all that wait.
+ * So a single caller never waits, and many callers make batches without a timer. A thread that is alone
+ * sends its request itself. Otherwise a <em>carrier</em> thread does, so that the deadline or the
+ * interrupt of one caller never concerns another one.
+ *
+ * <p>The threads that a response wakes run one by one, and many call again at once. So a small batch
+ * waits until all of them have run.
+ */
+final class Lane {
+    /** With fewer requests in flight, one that stalls would delay more calls. With more, batches shrink. */
+    private static final int BATCHES_MAX = Integer.getInteger("batches", 4);
+    /** The same for calls that each need their own request, and so their own connection and carrier. */
+    private static final int SINGLES_MAX = 256;
+    /** The limit of the server, and a length that fits into the usual buffer of a load balancer. */
+    private static final int BATCH_CALLS_MAX = 256;
+    private static final int BATCH_LENGTH_MAX = 14_000;
+    /** A batch of this size waits for nobody. The node works on it while the other threads run. */
+    private static final int EARLY_BATCH = Integer.getInteger("early", 24);
+    /**
+     * A call that has only this share of its timeout left stays in the client. In an overload, each call
+     * would otherwise leave too late for its answer, and so have an unknown outcome.
+     */
+    private static final double TIME_LEFT_MIN = 0.1;
+    /** A call outlasts its deadline by this time, so that a request with the same timeout ends first. */
+    private static final long GRACE_MS = 10;
+    /** For this many attempts that wait, two checks of the deadlines are one more millisecond apart. */
+    private static final int CHECKS_PER_MS = 2000;
+
+    /** The calls that have begun and not ended. */
+    final AtomicInteger calls = new AtomicInteger();
+    /** The threads that are woken and have not run yet, and the carriers that are waking some. */
+    private final AtomicInteger waking = new AtomicInteger();
+    private final Nodes nodes;
+    private final boolean isBatched;
+    /** These also have attempts whose callers have left. */
+    private final Deque<Attempt> firstAttempts = new ArrayDeque<>();
+    private final Deque<Attempt> laterAttempts = new ArrayDeque<>();
+    private final List<Flight> flights = new ArrayList<>();
+    private boolean isCarrierComing;
+    private boolean wasCrowded;
+    /** One timer serves all deadlines. */
+    private long checkAt = Long.MAX_VALUE;
+
+    Lane(Nodes nodes, Route.Kind kind) {
+        this.nodes = nodes;
+        isBatched = kind.isBatched();
+    }
+
+    /** Blocks only if the caller of the attempt is this thread, and would wait for it anyway. */
+    void send(Attempt attempt) {
+        if (isBatched) {
+            attempt.call = attempt.request.asCall();
+        }
+        Flight own = null;
+        boolean needsCarrier = false;
+        synchronized (this) {
+            planCheck(attempt.terms.deadline());
+            if (maySendItself(attempt) && attempt.enter(Attempt.Stage.CONNECTING)) {
+                own = new Flight(nodes, List.of(attempt));
+                flights.add(own);
+            } else {
+                (attempt.isFirst ? firstAttempts : laterAttempts).addLast(attempt);
+                needsCarrier = claimCarrier();
+            }
+        }
+        if (own != null) {
+            needsCarrier = flyOwn(own);
+        }
+        if (needsCarrier) {
+            startCarrier();
+        }
+    }
+
+    /** Pair each call with one of {@link #endWaking}. */
+    void startWaking() {
+        waking.incrementAndGet();
+    }
+
+    void endWaking() {
+        if (waking.decrementAndGet() == 0 && claimCarrier()) {
+            startCarrier();
+        }
+    }
+
+    private boolean maySendItself(Attempt attempt) {
+        if (!attempt.terms.caller().isThisThread() || waiting() > 0 || !hasRoom()) {
+            return false;
+        }
+        if (makesBatches() && (wasCrowded || !flights.isEmpty())) {
+            return false;
+        }
+        return nodes.patienceMs(attempt) <= attempt.terms.leftMs() + GRACE_MS;
+    }
+
+    /** Returns whether a carrier is needed afterwards. */
+    private boolean flyOwn(Flight flight) {
+        boolean hasConnection = flight.takeIdleConnection();
+        if (hasConnection) {
+            flight.fly(() -> {});
+        }
+        synchronized (this) {
+            land(flight, hasConnection ? List.of() : flight.attempts);
+            return claimCarrier();
+        }
+    }
+
+    private synchronized boolean claimCarrier() {
+        boolean isNeeded = !isCarrierComing && mayLeave();
+        isCarrierComing |= isNeeded;
+        return isNeeded;
+    }
+
+    private void startCarrier() {
+        try {
+            Threads.CARRIERS.execute(this::carry);
+        } catch (OutOfMemoryError noThread) {
+            // The attempts wait for a carrier that exists, or until their deadlines.
+            synchronized (this) {
+                isCarrierComing = false;
+            }
+        }
+    }
+
+    private void carry() {
+        Flight flight = null;
+        List<Attempt> unsent = List.of();
+        do {
+            var late = new ArrayList<Attempt>(0);
+            boolean needsHelp;
+            synchronized (this) {
+                if (flight == null) {
+                    isCarrierComing = false;
+                } else {
+                    waking.decrementAndGet();
+                    land(flight, unsent);
+                }
+                flight = board(late);
+                needsHelp = claimCarrier();
+            }
+            if (needsHelp) {
+                startCarrier();
+            }
+            late.forEach(Attempt::giveUp);
+            unsent = flight == null ? List.of() : flight.fly(this::startWaking);
+        } while (flight != null);
+    }
+
+    /** Takes the attempts for the next request. Returns null if there is none. */
+    private Flight board(List<Attempt> late) {
+        if (!mayLeave()) {
+            return null;
+        }
+        int callsMax = makesBatches() ? BATCH_CALLS_MAX : 1;
+        var attempts = new ArrayList<Attempt>(Math.min(callsMax, waiting()));
+        long now = Clock.nowMs();
+        for (int length = 0; waiting() > 0 && attempts.size() < callsMax; ) {
+            var queue = laterAttempts.isEmpty() ? firstAttempts : laterAttempts;
+            var attempt = queue.getFirst();
+            if (!attempts.isEmpty() && length + attempt.call.length() > BATCH_LENGTH_MAX) {
+                break;
+            }
+            queue.removeFirst();
+            if (attempt.isFirst && attempt.terms.deadline() - now < TIME_LEFT_MIN * attempt.terms.timeoutMs()) {
+                late.add(attempt);
+            } else if (attempt.enter(Attempt.Stage.CONNECTING)) {
+                length += attempt.call.length();
+                attempts.add(attempt);
+            }
+        }
+        if (attempts.isEmpty()) {
+            return null;
+        }
+        wasCrowded = attempts.size() > 1 || !flights.isEmpty();
+        var flight = new Flight(nodes, attempts);
+        flights.add(flight);
+        return flight;
+    }
+
+    private void land(Flight flight, List<Attempt> unsent) {
+        flights.remove(flight);
+        for (int index = unsent.size() - 1; index >= 0; index--) {
+            if (unsent.get(index).enter(Attempt.Stage.QUEUED)) {
+                laterAttempts.addFirst(unsent.get(index));
+            }
+        }
+    }
+
+    private int waiting() {
+        return firstAttempts.size() + laterAttempts.size();
+    }
+
+    private boolean mayLeave() {
+        boolean mayGrow = waking.get() > 0 && waiting() < EARLY_BATCH && makesBatches();
+        return waiting() > 0 && !mayGrow && hasRoom();
+    }
+
+    private boolean makesBatches() {
+        return isBatched && nodes.endpoints.get(nodes.preferred.get()).takesBatches();
+    }
+
+    private boolean hasRoom() {
+        return flights.size() < (makesBatches() ? BATCHES_MAX : SINGLES_MAX);
+    }
+
+    private void planCheck(long deadline) {
+        if (deadline < checkAt) {
+            checkAt = deadline;
+            Threads.at(deadline + GRACE_MS, () -> expire(deadline));
+        }
+    }
+
+    private void expire(long plannedFor) {
+        var due = new ArrayList<Attempt>();
+        synchronized (this) {
+            if (plannedFor != checkAt) {
+                return;
+            }
+            long now = Clock.nowMs();
+            long earliest = Long.MAX_VALUE;
+            var flying = flights.stream().map(flight -> flight.attempts);
+            for (var attempts : Stream.concat(Stream.of(firstAttempts, laterAttempts), flying).toList()) {
+                for (var attempt : attempts) {
+                    if (attempt.isDone()) {
+                        continue;
+                    } else if (attempt.terms.deadline() <= now) {
+                        due.add(attempt);
+                    } else {
+                        earliest = Math.min(earliest, attempt.terms.deadline());
+                    }
+                }
+            }
+            checkAt = Long.MAX_VALUE;
+            planCheck(Math.max(earliest, now + waiting() / CHECKS_PER_MS));
+        }
+        due.forEach(Attempt::giveUp);
+    }
+}

@@ -1,0 +1,40 @@
+package sluice.client;
+
+import java.util.List;
+import java.util.concurrent.ThreadLocalRandom;
+import java.util.concurrent.atomic.AtomicInteger;
+import java.util.concurrent.atomic.AtomicReference;
+import java.util.stream.Stream;
+
+/** Which node gets the next request, and what the lanes have learnt about the nodes. */
+final class Nodes {
+    /** Exists from a call that has run out of time until the next answer. */
+    static final class Outage {
+        /** Null until each node has failed a probe. */
+        volatile String cause;
+    }
+
+    final List<Endpoint> endpoints;
+    final AtomicInteger preferred;
+    final AtomicReference<Outage> outage = new AtomicReference<>();
+    private final ClientOptions options;
+
+    Nodes(String urls, ClientOptions options) {
+        this.options = options;
+        endpoints = Stream.of(urls.split(",", -1)).map(url -> new Endpoint(url, options)).toList();
+        if ((options.tls != null || urls.contains("https://")) && urls.contains("http://")) {
+            throw new IllegalArgumentException("with caFile or an https:// node, each URL needs https://");
+        }
+        preferred = new AtomicInteger(ThreadLocalRandom.current().nextInt(endpoints.size()));
+    }
+
+    /** The time for a request. Neither a wait in the client nor a hasty call shortens it. */
+    long patienceMs(Attempt attempt) {
+        long timeoutMs = Math.max(options.timeoutMs, attempt.terms.timeoutMs());
+        return Math.min(options.attemptTimeoutMs, timeoutMs) + attempt.request.waitMs();
+    }
+
+    void moveFrom(int index) {
+        preferred.compareAndSet(index, (index + 1) % endpoints.size());
+    }
+}

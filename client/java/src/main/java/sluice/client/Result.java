@@ -1,0 +1,4 @@
+package sluice.client;
+
+/** How an attempt ends. */
+sealed interface Result permits Reply, Failure {}

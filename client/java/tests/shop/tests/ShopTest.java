@@ -1,0 +1,122 @@
+import static org.junit.jupiter.api.Assertions.assertEquals;
+import static org.junit.jupiter.api.Assertions.assertInstanceOf;
+import static org.junit.jupiter.api.Assertions.assertNotNull;
+import static org.junit.jupiter.api.Assertions.assertThrows;
+import static org.junit.jupiter.api.Assertions.assertTrue;
+
+import io.opentelemetry.api.trace.Span;
+import io.opentelemetry.api.trace.SpanContext;
+import io.opentelemetry.api.trace.TraceFlags;
+import io.opentelemetry.api.trace.TraceState;
+import java.io.IOException;
+import java.io.UncheckedIOException;
+import java.net.InetAddress;
+import java.net.ServerSocket;
+import java.net.Socket;
+import java.net.URI;
+import java.nio.file.Path;
+import java.time.Duration;
+import java.util.Arrays;
+import java.util.List;
+import java.util.concurrent.CompletableFuture;
+import java.util.concurrent.CompletionException;
+import java.util.stream.IntStream;
+import org.junit.jupiter.api.AutoClose;
+import org.junit.jupiter.api.Test;
+import org.junit.jupiter.api.Timeout;
+import sluice.client.Answer;
+import sluice.client.Client;
+import sluice.client.Event;
+import sluice.client.EventKind;
+import sluice.client.Listing;
+import sluice.client.Product;
+import sluice.client.SluiceException;
+import sluice.client.Status;
+import sluice.client.testing.SluiceServer;
+
+/** The tests of a shop, and what only Java has: futures. They need SLUICE_BINARY. */
+@Timeout(120)
+class ShopTest {
+    private static final String SHOE = "SNK-AIR-42";
+
+    @AutoClose
+    final SluiceServer sluice = SluiceServer.start();
+    final Client client = sluice.client();
+
+    @Test
+    void aCallbackMayBlock() {
+        client.putProduct(SHOE, 30);
+        var orders = IntStream.range(0, 40).mapToObj(user -> client.reserveAsync(SHOE, "user-" + user, 1)
+            .thenApply(hold -> hold.ok() ? client.confirm(hold.id()) : hold)).toList();
+        assertEquals(30, orders.stream().map(CompletableFuture::join).filter(Answer::ok).count());
+        assertEquals(30, client.showProductAsync(SHOE).join().orElseThrow().sold());
+        var listing = client.listProductReservations(SHOE, options -> options.pageSize(7));
+        assertEquals(30, listing.toListAsync().join().size());
+        assertNotNull(listing.remembersFromMs());
+        var failure = assertThrows(CompletionException.class, client.pollAsync("none", 1)::join);
+        assertInstanceOf(SluiceException.Rejected.class, failure.getCause());
+    }
+
+    @Test
+    void aCancelledFutureLeavesNoHold() throws IOException {
+        client.putProduct(SHOE, 1);
+        var minute = Duration.ofMinutes(1);
+        try (var proxy = new ServerSocket(0, 5, InetAddress.getLoopbackAddress());
+                var shop = new Client("http://localhost:" + proxy.getLocalPort(),
+                    options -> options.timeout(minute).attemptTimeout(minute))) {
+            var future = shop.reserveAsync(SHOE, "ada", 1);
+            try (var first = proxy.accept()) {
+                passOn(first);
+                assertEquals(1, client.showProduct(SHOE).orElseThrow().held());
+                future.cancel(true);
+                try (var second = proxy.accept()) {
+                    second.getOutputStream().write(passOn(second));
+                }
+            }
+        }
+        assertEquals(0, client.showProduct(SHOE).orElseThrow().held());
+    }
+
+    @Test
+    void anEventHasTheTraceOfTheCurrentSpan() {
+        client.putProduct(SHOE, 2);
+        client.createGroup("orders", options -> options.kinds(List.of(EventKind.RESERVED)));
+        var context = SpanContext.create(
+            "4bf92f3577b34da6a3ce929d0e0e4736", "00f067aa0ba902b7",
+            TraceFlags.getSampled(), TraceState.getDefault());
+        var scope = Span.wrap(context).makeCurrent();
+        client.reserveAsync(SHOE, "ada", 1).join();
+        scope.close();
+        client.reserve(SHOE, "bob", 1);
+        assertEquals(
+            Arrays.asList("00-" + context.getTraceId() + "-" + context.getSpanId() + "-01", null),
+            client.poll("orders", 1).events().stream().map(Event::traceparent).toList());
+    }
+
+    @Test
+    void resultsCanBeConstructed() {
+        var refusal = Answer.builder().status(Status.SOLD_OUT).ok(false).id("A-1").sequence(-1).build();
+        assertEquals("A-1", new SluiceException.Rejected(refusal).id());
+        assertEquals(List.of(Status.SOLD_OUT, -1L), List.of(refusal.status(), refusal.sequence()));
+        var product = Listing.of(List.of(Product.builder().free(3).build())).iterator().next();
+        assertEquals(List.of(3L, 0L), List.of(product.free(), product.sold()));
+    }
+
+    @Test
+    void aProgramThatDoesNotStartIsNamed() {
+        for (String binary : List.of("no-such-sluice", "false")) {
+            var error = assertThrows(UncheckedIOException.class, () -> SluiceServer.start(Path.of(binary)));
+            assertTrue(error.getMessage().contains(binary));
+        }
+    }
+
+    /** Returns the response of the node. The client writes a short request in one piece. */
+    private byte[] passOn(Socket from) throws IOException {
+        var request = new byte[4096];
+        try (var node = new Socket("127.0.0.1", URI.create(sluice.url()).getPort())) {
+            node.getOutputStream().write(request, 0, from.getInputStream().read(request));
+            node.shutdownOutput();
+            return node.getInputStream().readAllBytes();
+        }
+    }
+}

@@ -1,0 +1,30 @@
+import { type Terms, Turn } from "./waiting.js";
+
+/** Lets the calls for one id run one after the other. */
+export class IdOrder {
+  /** For each id with a running call, the later calls. */
+  readonly #later = new Map<string, Turn[] | null>();
+
+  /** Returns a promise if the id has an earlier call. Unless that gives false, call `leave`. */
+  enter(key: string, terms: Terms): Promise<boolean> | undefined {
+    const later = this.#later.get(key);
+    if (later === undefined) return void this.#later.set(key, null);
+    const turn = new Turn(terms);
+    if (later) later.push(turn);
+    else this.#later.set(key, [turn]);
+    return turn.result;
+  }
+
+  leave(key: string): void {
+    const later = this.#later.get(key);
+    let next = later?.shift();
+    while (next?.isDone) next = later?.shift();
+    if (next) next.finish(true);
+    else this.#later.delete(key);
+  }
+}
+
+/** A UUID is the same id with and without its hyphens. */
+export function keyOf(id: string): string {
+  return id.length === 32 || id.length === 36 ? id.replaceAll("-", "").toLowerCase() : id;
+}

@@ -1,0 +1,250 @@
+// Do not edit: engine/client-generator/main.py writes this file from /openapi.json.
+
+import type { Route } from "./request.js";
+
+export const RESERVE: Route = {
+  operation: "reserve", method: "POST", path: "/v1/reservations", lane: "take", takesId: true,
+  query: [], waitMs: 0, isView: false,
+};
+export const EXTEND: Route = {
+  operation: "extend", method: "POST", path: "/v1/reservations/{id}/extend", lane: "settle",
+  takesId: false, query: [], waitMs: 0, isView: false,
+};
+export const CONFIRM: Route = {
+  operation: "confirm", method: "POST", path: "/v1/reservations/{id}/confirm", lane: "settle",
+  takesId: false, query: [], waitMs: 0, isView: false,
+};
+export const CANCEL: Route = {
+  operation: "cancel", method: "POST", path: "/v1/reservations/{id}/cancel", lane: "settle",
+  takesId: false, query: [], waitMs: 0, isView: false,
+};
+export const RESOLVE: Route = {
+  operation: "resolve", method: "POST", path: "/v1/reservations/{id}/resolve", lane: "settle",
+  takesId: false, query: [], waitMs: 0, isView: false,
+};
+export const SHOW_RESERVATION: Route = {
+  operation: "showReservation", method: "GET", path: "/v1/reservations/{id}", lane: "ask",
+  takesId: false, query: [], waitMs: 0, isView: false,
+};
+export const BASKET: Route = {
+  operation: "reserveBasket", method: "POST", path: "/v1/baskets", lane: "take", takesId: true,
+  query: [], waitMs: 0, isView: false,
+};
+export const CHANGE: Route = {
+  operation: "changeItems", method: "PUT", path: "/v1/reservations/{id}/items", lane: "ask",
+  takesId: false, query: [], waitMs: 0, isView: false,
+};
+export const SHOW_ORDER: Route = {
+  operation: "showOrder", method: "GET", path: "/v1/reservations/{id}/items", lane: "ask",
+  takesId: false, query: [], waitMs: 0, isView: true,
+};
+export const RETURN_UNITS: Route = {
+  operation: "returnUnits", method: "POST", path: "/v1/returns", lane: "ask", takesId: true,
+  query: [], waitMs: 0, isView: false,
+};
+export const LIST_USER_RESERVATIONS: Route = {
+  operation: "listUserReservations", method: "GET", path: "/v1/users/{user}/reservations",
+  lane: "alone", takesId: false, query: ["product", "state", "cursor", "limit"], waitMs: 0,
+  isView: true,
+};
+export const LIST_PRODUCTS: Route = {
+  operation: "listProducts", method: "GET", path: "/v1/products", lane: "alone", takesId: false,
+  query: ["from", "limit"], waitMs: 0, isView: true,
+};
+export const SHOW_PRODUCT: Route = {
+  operation: "showProduct", method: "GET", path: "/v1/products/{product}", lane: "ask",
+  takesId: false, query: [], waitMs: 0, isView: true,
+};
+export const PUT_PRODUCT: Route = {
+  operation: "putProduct", method: "PUT", path: "/v1/products/{product}", lane: "alone",
+  takesId: false, query: [], waitMs: 0, isView: false,
+};
+export const CHANGE_TERMS: Route = {
+  operation: "changeTerms", method: "PATCH", path: "/v1/products/{product}", lane: "alone",
+  takesId: false, query: [], waitMs: 0, isView: false,
+};
+export const SHOW_AVAILABLE: Route = {
+  operation: "showAvailable", method: "GET", path: "/v1/products/{product}/available", lane: "ask",
+  takesId: false, query: [], waitMs: 0, isView: true,
+};
+export const RESTOCK: Route = {
+  operation: "restock", method: "POST", path: "/v1/products/{product}/restock", lane: "alone",
+  takesId: true, query: [], waitMs: 0, isView: false,
+};
+export const WRITE_OFF: Route = {
+  operation: "writeOff", method: "POST", path: "/v1/products/{product}/write-off", lane: "alone",
+  takesId: true, query: [], waitMs: 0, isView: false,
+};
+export const SET_COUNT: Route = {
+  operation: "setCount", method: "POST", path: "/v1/products/{product}/count", lane: "alone",
+  takesId: true, query: [], waitMs: 0, isView: false,
+};
+export const PREVIEW_COUNT: Route = {
+  operation: "previewCount", method: "POST", path: "/v1/products/{product}/count-preview",
+  lane: "alone", takesId: false, query: [], waitMs: 0, isView: false,
+};
+export const SEAL: Route = {
+  operation: "seal", method: "POST", path: "/v1/products/{product}/seal", lane: "alone",
+  takesId: false, query: [], waitMs: 0, isView: false,
+};
+export const RETIRE: Route = {
+  operation: "retire", method: "POST", path: "/v1/products/{product}/retire", lane: "alone",
+  takesId: false, query: [], waitMs: 0, isView: false,
+};
+export const REUSE_NAME: Route = {
+  operation: "reuseName", method: "POST", path: "/v1/products/{product}/reuse-name", lane: "alone",
+  takesId: false, query: [], waitMs: 0, isView: false,
+};
+export const SET_DRAWS: Route = {
+  operation: "setDraws", method: "PUT", path: "/v1/products/{product}/draws", lane: "alone",
+  takesId: false, query: [], waitMs: 0, isView: false,
+};
+export const LIST_DRAWS: Route = {
+  operation: "listDraws", method: "GET", path: "/v1/products/{product}/draws", lane: "alone",
+  takesId: false, query: [], waitMs: 0, isView: true,
+};
+export const SET_RETURN_TERMS: Route = {
+  operation: "setReturnTerms", method: "PATCH", path: "/v1/products/{product}/return-terms",
+  lane: "alone", takesId: false, query: [], waitMs: 0, isView: false,
+};
+export const SHOW_RETURN_TERMS: Route = {
+  operation: "showReturnTerms", method: "GET", path: "/v1/products/{product}/return-terms",
+  lane: "alone", takesId: false, query: [], waitMs: 0, isView: true,
+};
+export const LIST_PRODUCT_RESERVATIONS: Route = {
+  operation: "listProductReservations", method: "GET", path: "/v1/products/{product}/reservations",
+  lane: "alone", takesId: false, query: ["state", "cursor", "limit"], waitMs: 0, isView: true,
+};
+export const LIST_SALES: Route = {
+  operation: "listSales", method: "GET", path: "/v1/sales", lane: "alone", takesId: false,
+  query: [], waitMs: 0, isView: true,
+};
+export const SHOW_SALE: Route = {
+  operation: "showSale", method: "GET", path: "/v1/sales/{sale}", lane: "alone", takesId: false,
+  query: [], waitMs: 0, isView: true,
+};
+export const PUT_SALE: Route = {
+  operation: "putSale", method: "PUT", path: "/v1/sales/{sale}", lane: "alone", takesId: false,
+  query: [], waitMs: 0, isView: false,
+};
+export const REMOVE_SALE: Route = {
+  operation: "removeSale", method: "DELETE", path: "/v1/sales/{sale}", lane: "alone",
+  takesId: false, query: [], waitMs: 0, isView: false,
+};
+export const SET_SALE_LIMIT: Route = {
+  operation: "setSaleLimit", method: "PUT", path: "/v1/sales/{sale}/limit", lane: "alone",
+  takesId: false, query: [], waitMs: 0, isView: false,
+};
+export const OPEN_SALE: Route = {
+  operation: "openSale", method: "POST", path: "/v1/sales/{sale}/open", lane: "alone",
+  takesId: false, query: [], waitMs: 0, isView: false,
+};
+export const CLOSE_SALE: Route = {
+  operation: "closeSale", method: "POST", path: "/v1/sales/{sale}/close", lane: "alone",
+  takesId: false, query: [], waitMs: 0, isView: false,
+};
+export const LIST_SALE_PRODUCTS: Route = {
+  operation: "listSaleProducts", method: "GET", path: "/v1/sales/{sale}/products", lane: "alone",
+  takesId: false, query: ["from", "limit"], waitMs: 0, isView: true,
+};
+export const ADD_SALE_PRODUCT: Route = {
+  operation: "addSaleProduct", method: "PUT", path: "/v1/sales/{sale}/products/{product}",
+  lane: "alone", takesId: false, query: [], waitMs: 0, isView: false,
+};
+export const REMOVE_SALE_PRODUCT: Route = {
+  operation: "removeSaleProduct", method: "DELETE", path: "/v1/sales/{sale}/products/{product}",
+  lane: "alone", takesId: false, query: [], waitMs: 0, isView: false,
+};
+export const ADD_SALE_KEY: Route = {
+  operation: "addSaleKey", method: "PUT", path: "/v1/sales/{sale}/keys/{key}", lane: "alone",
+  takesId: false, query: [], waitMs: 0, isView: false,
+};
+export const REMOVE_SALE_KEY: Route = {
+  operation: "removeSaleKey", method: "DELETE", path: "/v1/sales/{sale}/keys/{key}", lane: "alone",
+  takesId: false, query: [], waitMs: 0, isView: false,
+};
+export const TICKET: Route = {
+  operation: "issueTicket", method: "POST", path: "/v1/sales/{sale}/tickets", lane: "ask",
+  takesId: false, query: [], waitMs: 0, isView: false,
+};
+export const LIST_BANS: Route = {
+  operation: "listBans", method: "GET", path: "/v1/bans", lane: "alone", takesId: false,
+  query: ["user", "from", "limit"], waitMs: 0, isView: true,
+};
+export const PUT_BAN: Route = {
+  operation: "putBan", method: "PUT", path: "/v1/bans/{user}", lane: "alone", takesId: false,
+  query: [], waitMs: 0, isView: false,
+};
+export const REMOVE_BAN: Route = {
+  operation: "removeBan", method: "DELETE", path: "/v1/bans/{user}", lane: "alone", takesId: false,
+  query: [], waitMs: 0, isView: false,
+};
+export const JOIN: Route = {
+  operation: "joinLine", method: "POST", path: "/v1/sales/{sale}/line/join", lane: "ask",
+  takesId: false, query: [], waitMs: 0, isView: false,
+};
+export const CLAIM: Route = {
+  operation: "claimTicket", method: "POST", path: "/v1/sales/{sale}/line/claim", lane: "ask",
+  takesId: false, query: [], waitMs: 0, isView: false,
+};
+export const LEAVE: Route = {
+  operation: "leaveLine", method: "POST", path: "/v1/sales/{sale}/line/leave", lane: "ask",
+  takesId: false, query: [], waitMs: 0, isView: false,
+};
+export const SHOW_LINE: Route = {
+  operation: "showLine", method: "GET", path: "/v1/sales/{sale}/line", lane: "alone",
+  takesId: false, query: [], waitMs: 0, isView: true,
+};
+export const PUT_LINE: Route = {
+  operation: "putLine", method: "PUT", path: "/v1/sales/{sale}/line", lane: "alone", takesId: false,
+  query: [], waitMs: 0, isView: false,
+};
+export const REMOVE_LINE: Route = {
+  operation: "removeLine", method: "DELETE", path: "/v1/sales/{sale}/line", lane: "alone",
+  takesId: false, query: [], waitMs: 0, isView: false,
+};
+export const PUT_BEACON_VALUE: Route = {
+  operation: "putBeaconValue", method: "PUT", path: "/v1/sales/{sale}/line/beacon-value",
+  lane: "alone", takesId: false, query: [], waitMs: 0, isView: false,
+};
+export const SHOW_GROUP: Route = {
+  operation: "showGroup", method: "GET", path: "/v1/groups/{group}", lane: "alone", takesId: false,
+  query: [], waitMs: 0, isView: true,
+};
+export const CREATE_GROUP: Route = {
+  operation: "createGroup", method: "PUT", path: "/v1/groups/{group}", lane: "alone",
+  takesId: false, query: [], waitMs: 0, isView: true,
+};
+export const JOIN_GROUP: Route = {
+  operation: "join", method: "PUT", path: "/v1/groups/{group}/members/{member}", lane: "alone",
+  takesId: false, query: [], waitMs: 0, isView: false,
+};
+export const LEAVE_GROUP: Route = {
+  operation: "leave", method: "DELETE", path: "/v1/groups/{group}/members/{member}", lane: "alone",
+  takesId: false, query: [], waitMs: 0, isView: false,
+};
+export const POLL: Route = {
+  operation: "poll", method: "POST", path: "/v1/groups/{group}/members/{member}/poll", lane: "wait",
+  takesId: false, query: ["limit", "waitMs"], waitMs: 10000, isView: true,
+};
+export const ACK: Route = {
+  operation: "ack", method: "POST", path: "/v1/groups/{group}/ack", lane: "settle", takesId: false,
+  query: [], waitMs: 0, isView: false,
+};
+export const NAK: Route = {
+  operation: "nak", method: "POST", path: "/v1/groups/{group}/nak", lane: "settle", takesId: false,
+  query: [], waitMs: 0, isView: false,
+};
+export const CREATE_POOL: Route = {
+  operation: "createPool", method: "PUT", path: "/v1/pools/{group}", lane: "alone", takesId: false,
+  query: [], waitMs: 0, isView: false,
+};
+export const TAKE_EVENTS: Route = {
+  operation: "takeEvents", method: "POST", path: "/v1/pools/{group}/workers/{worker}/take",
+  lane: "wait", takesId: false, query: ["limit", "waitMs", "claimAfterMs"], waitMs: 10000,
+  isView: true,
+};
+export const ACK_EVENTS: Route = {
+  operation: "ackEvents", method: "POST", path: "/v1/pools/{group}/ack", lane: "settle",
+  takesId: false, query: [], waitMs: 0, isView: false,
+};

@@ -1,0 +1,76 @@
+// Do not edit: engine/client-generator/main.py writes this file from /openapi.json.
+
+/** The fields that JSON lacks the type for: numbers in strings, and other records. */
+export const SHAPES: Record<string, Record<string, string | ((text: string) => unknown)>> = {
+  OrderItem: {
+    returned: BigInt,
+  },
+  Order: {
+    items: "OrderItem", sequence: BigInt, deadline_ms: Number,
+  },
+  Reservation: {
+    sequence: BigInt, deadline_ms: Number, returnable: BigInt, returned: BigInt, ended_ms: Number,
+    product_number: BigInt,
+  },
+  Product: {
+    stock: BigInt, free: BigInt, held: BigInt, sold: BigInt, opens_ms: Number, closes_ms: Number,
+    earliest_return_ms: Number, shortfall: BigInt, counted_ms: Number, product_number: BigInt,
+    returned: BigInt,
+  },
+  Availability: {
+    available: BigInt,
+  },
+  Draw: {
+    free: BigInt,
+  },
+  ReturnTerms: {
+    period_ms: Number, verifiable: BigInt, unverifiable: BigInt,
+  },
+  Rate: {},
+  SaleKey: {},
+  Sale: {
+    opens_ms: Number, closes_ms: Number, user_rate: "Rate", sale_rate: "Rate", keys: "SaleKey",
+    time_ms: Number,
+  },
+  Ban: {
+    until_ms: Number, since_ms: Number,
+  },
+  LineTier: {},
+  Line: {
+    line_id: BigInt, time_ms: Number, start_ms: Number, early_until_ms: Number, listed_ms: Number,
+    beacon_round: BigInt, beacon_ms: Number, wave_ends_ms: Number, tiers: "LineTier",
+  },
+  Beacon: {
+    round: BigInt, time_ms: Number,
+  },
+  Announcement: {
+    early_until_ms: Number, beacon: "Beacon",
+  },
+  Group: {
+    cursor: BigInt, last: BigInt,
+  },
+  Event: {
+    sequence: BigInt, index: BigInt, time_ms: Number, quantity: BigInt, deadline_ms: Number,
+    line_id: BigInt, taken_ms: Number, shortfall: BigInt, product_number: BigInt,
+    first_sequence: BigInt,
+  },
+  EventBatch: {
+    events: "Event", gap_from: BigInt, gap_to: BigInt,
+  },
+  TakenEvents: {
+    events: "Event",
+  },
+  FailedItem: {
+    free: BigInt, limit: BigInt, returnable: BigInt,
+  },
+  Answer: {
+    sequence: BigInt, deadline_ms: Number, stock_at_creation: BigInt, until_ms: Number,
+    free: BigInt, held: BigInt, earliest_return_ms: Number, limit: BigInt, user_units: BigInt,
+    opens_ms: Number, opens_in_ms: Number, closes_ms: Number, stock: BigInt, line_id: BigInt,
+    joined_ms: Number, earliest_ms: Number, latest_ms: Number, server_time_ms: Number,
+    value: BigInt, min: BigInt, max: BigInt, last_sequence: BigInt, products: BigInt,
+    records: BigInt, records_max: BigInt, retention_ms: Number, shortfall: BigInt,
+    returnable: BigInt, returned: BigInt, failed_items: "FailedItem", free_before: BigInt,
+    may_be_sold: BigInt, product_number: BigInt,
+  },
+};

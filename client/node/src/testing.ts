@@ -1,0 +1,61 @@
+// A real node for the tests of a shop.
+
+import { spawn } from "node:child_process";
+import { once } from "node:events";
+import { mkdtempSync, rmSync } from "node:fs";
+import { tmpdir } from "node:os";
+import { join } from "node:path";
+import { createInterface } from "node:readline";
+
+import { Client } from "./client.js";
+
+const FLAGS = [
+  ...["", "http-", "redis-", "ops-"].map((port) => `--${port}listen=127.0.0.1:0`),
+  "--json",
+  "--log-filter=error",
+  "--disk-free-min=0",
+  "--clock-sync-wait=0s",
+];
+
+export interface TestServer {
+  /** The URL of the HTTP port. */
+  readonly url: string;
+  /** A client of this node. */
+  readonly client: Client;
+  /** Ends the node, and deletes its data. */
+  stop(this: void): Promise<void>;
+}
+
+/**
+ * Runs `sluice serve` on free ports and with an empty ledger. The program is `SLUICE_BINARY`, or else
+ * `sluice` on the path.
+ * @param test The context of a test of `node:test`, at whose end the node stops.
+ */
+export async function startSluice(test?: { after(end: () => unknown): void }): Promise<TestServer> {
+  const binary = process.env.SLUICE_BINARY || "sluice";
+  // The settings of a developer's own node must not reach this one.
+  const env = Object.fromEntries(Object.entries(process.env).filter(([name]) => !name.startsWith("SLUICE_")));
+  const data = mkdtempSync(join(tmpdir(), "sluice-"));
+  const node = spawn(binary, ["serve", `--data=${data}`, ...FLAGS], { env, stdio: ["ignore", "pipe", "inherit"] });
+  const closed = once(node, "close").catch((error: unknown) => error);
+  const kill = () => void node.kill("SIGKILL");
+  process.on("exit", kill);
+  let client: Client | undefined;
+  const stop = async () => {
+    client?.close();
+    kill();
+    await closed;
+    process.off("exit", kill);
+    rmSync(data, { recursive: true, force: true });
+  };
+  const firstLine = once(createInterface(node.stdout), "line").then(([line]) => line as string);
+  const started = await Promise.race([firstLine, closed]);
+  const url = typeof started === "string" ? /"http":"([^"]+)"/.exec(started)?.[1] : undefined;
+  if (url === undefined) {
+    await stop();
+    throw new Error(`${binary} serve has not started: install it, or set SLUICE_BINARY`, { cause: started });
+  }
+  client = new Client(url);
+  test?.after(stop);
+  return { url, client, stop };
+}

@@ -1,0 +1,82 @@
+// The tests of a shop, and what only Node has: signals, and a blocked loop. They need SLUICE_BINARY.
+import assert from "node:assert/strict";
+import { test } from "node:test";
+import { trace } from "@opentelemetry/api";
+import { NodeTracerProvider } from "@opentelemetry/sdk-trace-node";
+import { Client, OutcomeUnknownError, UnavailableError } from "sluice-client";
+import { startSluice } from "sluice-client/testing";
+
+/** @param {Pick<Client, "reserve" | "confirm">} client */
+async function checkout(client, user = "ada") {
+  const hold = await client.reserve("SNK-AIR-42", user);
+  return (hold.ok ? await client.confirm(hold.id) : hold).status;
+}
+
+test("a test has its own node", async (t) => {
+  const { client } = await startSluice(t);
+  await client.putProduct("SNK-AIR-42", 1);
+  assert.deepEqual([await checkout(client), await checkout(client)], ["confirmed", "insufficient"]);
+  const listing = client.listProductReservations("SNK-AIR-42");
+  assert.equal((await listing.toArray())[0].user, "ada");
+  assert.equal(typeof listing.remembersFromMs, "number");
+});
+
+test("results are plain objects", async (t) => {
+  const client = new Client("http://127.0.0.1:1");
+  t.mock.method(client, "reserve", async () => ({ status: "sold_out", ok: false, id: "A-1" }));
+  assert.equal(await checkout(client), "sold_out");
+});
+
+test("each event has the trace of the span of its call", async (t) => {
+  const { client } = await startSluice(t);
+  new NodeTracerProvider().register();
+  await client.putProduct("SNK-AIR-42", 3);
+  await client.createGroup("orders", { kinds: ["confirmed"] });
+  const traced = ["ada", "bob"].map((user) =>
+    trace.getTracer("shop").startActiveSpan("checkout", async (span) => {
+      await checkout(client, user);
+      return [user, `00-${span.spanContext().traceId}-${span.spanContext().spanId}-01`];
+    }),
+  );
+  const expected = [...(await Promise.all(traced)), ["eve", undefined]];
+  await checkout(client, "eve");
+  const { events } = await client.poll("orders", 1);
+  assert.deepEqual(events.map((event) => [event.user, event.traceparent]), expected);
+});
+
+test("a signal ends its calls, and says which of them have left", async (t) => {
+  const { client } = await startSluice(t);
+  await client.putProduct("SNK-AIR-42", 100);
+  await client.reserve("SNK-AIR-42", "ada");
+  const stop = new AbortController();
+  const { signal } = stop;
+  const calls = Array.from({ length: 30 }, () => client.reserve("SNK-AIR-42", "ada", 1, { signal }));
+  const other = client.reserve("SNK-AIR-42", "bob");
+  stop.abort();
+  const errors = await Promise.all(calls.map((call) => call.catch((error) => error)));
+  assert.equal((await other).status, "reserved");
+  const [sent, kept] = [errors.slice(0, 24), errors.slice(24)];
+  assert.ok(sent.every((error) => error instanceof OutcomeUnknownError));
+  for (const error of kept) {
+    assert.ok(error instanceof UnavailableError);
+    assert.equal((await client.showReservation(error.id)).status, "unknown_reservation");
+  }
+  await assert.rejects(client.confirm(sent[0].id, { signal }), UnavailableError);
+});
+
+test("a blocked event loop is no failure of the node", async (t) => {
+  const { client: staff, url } = await startSluice(t);
+  await staff.putProduct("SNK-AIR-42", 100);
+  const client = new Client(url, { attemptTimeoutMs: 200, timeoutMs: 60_000 });
+  const calls = Array.from({ length: 50 }, () => client.reserve("SNK-AIR-42", "ada"));
+  Atomics.wait(new Int32Array(new SharedArrayBuffer(4)), 0, 0, 500);
+  assert.ok((await Promise.all(calls)).every((hold) => hold.ok));
+  assert.equal((await staff.showProduct("SNK-AIR-42"))?.held, 50n);
+});
+
+test("a program that does not start is named", async () => {
+  for (const binary of ["no-such-sluice", "false"]) {
+    process.env.SLUICE_BINARY = binary;
+    await assert.rejects(startSluice(), new RegExp(binary));
+  }
+});

@@ -1,0 +1,361 @@
+# Do not edit: engine/client-generator/main.py writes this file from /openapi.json.
+
+from abc import ABC, abstractmethod
+from collections.abc import Iterable
+from functools import partial
+
+from . import _routes as routes
+from ._listing import AsyncListing
+from ._reply import Reply
+from ._request import Fields, Route
+from ._types import (
+    Availability,
+    Ban,
+    Draw,
+    EventBatch,
+    EventKind,
+    Group,
+    Line,
+    Order,
+    Product,
+    Reservation,
+    ReturnTerms,
+    Sale,
+    TakenEvents,
+)
+
+
+class AsyncReads(ABC):
+    """The calls that return a record or a list. A refusal raises `Rejected`."""
+
+    @abstractmethod
+    async def _read(
+        self, route: Route, fields: Fields, timeout: float | None, traceparent: str | None
+    ) -> Reply: ...
+
+    async def show_order(
+        self,
+        id: str,
+        *,
+        timeout: float | None = None,
+        traceparent: str | None = None,
+    ) -> Order | None:
+        """Read an order with all its items. `None` if it does not exist.
+
+        :param id: The id of a reservation or of a stock change: a UUID, or a text of up to 128
+        bytes.
+        """
+        fields: Fields = {
+            "id": id,
+        }
+        reply = await self._read(routes.SHOW_ORDER, fields, timeout, traceparent)
+        return reply.record_or_none(Order)
+
+    def list_user_reservations(
+        self,
+        user: str | int,
+        *,
+        product: str | int | None = None,
+        state: str | None = None,
+        page_size: int | None = None,
+        timeout: float | None = None,
+        traceparent: str | None = None,
+    ) -> AsyncListing[Reservation]:
+        """List the reservations of a user.
+
+        :param user: The number of the user, or a name of up to 128 bytes.
+        :param product: The number of the product, or its name of up to 128 bytes, such as a SKU.
+        :param state: Only the reservations in this state. `held` and `reserved` are the same.
+        :param page_size: How many entries one request fetches.
+        """
+        fields: Fields = {
+            "user": user, "product": product, "state": state, "limit": page_size,
+        }
+        read = partial(self._read, routes.LIST_USER_RESERVATIONS, fields, timeout, traceparent)
+        return AsyncListing(Reservation, "reservations", "cursor", fields, read)
+
+    def list_products(
+        self,
+        *,
+        page_size: int | None = None,
+        timeout: float | None = None,
+        traceparent: str | None = None,
+    ) -> AsyncListing[Product]:
+        """List products.
+
+        :param page_size: How many entries one request fetches.
+        """
+        fields: Fields = {
+            "limit": page_size,
+        }
+        read = partial(self._read, routes.LIST_PRODUCTS, fields, timeout, traceparent)
+        return AsyncListing(Product, "products", "from", fields, read)
+
+    async def show_product(
+        self,
+        product: str | int,
+        *,
+        timeout: float | None = None,
+        traceparent: str | None = None,
+    ) -> Product | None:
+        """Read a product. `None` if it does not exist.
+
+        :param product: The number of the product, or its name of up to 128 bytes, such as a SKU.
+        """
+        fields: Fields = {
+            "product": product,
+        }
+        reply = await self._read(routes.SHOW_PRODUCT, fields, timeout, traceparent)
+        return reply.record_or_none(Product)
+
+    async def show_available(
+        self,
+        product: str | int,
+        *,
+        timeout: float | None = None,
+        traceparent: str | None = None,
+    ) -> Availability | None:
+        """Read the available units for display, at most 1 s old. `None` if it does not exist.
+
+        :param product: The number of the product, or its name of up to 128 bytes, such as a SKU.
+        """
+        fields: Fields = {
+            "product": product,
+        }
+        reply = await self._read(routes.SHOW_AVAILABLE, fields, timeout, traceparent)
+        return reply.record_or_none(Availability)
+
+    def list_draws(
+        self,
+        product: str | int,
+        *,
+        timeout: float | None = None,
+        traceparent: str | None = None,
+    ) -> AsyncListing[Draw]:
+        """List the products on which a product draws.
+
+        :param product: The number of the product, or its name of up to 128 bytes, such as a SKU.
+        """
+        fields: Fields = {
+            "product": product,
+        }
+        read = partial(self._read, routes.LIST_DRAWS, fields, timeout, traceparent)
+        return AsyncListing(Draw, "draws", "", fields, read)
+
+    async def show_return_terms(
+        self,
+        product: str | int,
+        *,
+        timeout: float | None = None,
+        traceparent: str | None = None,
+    ) -> ReturnTerms | None:
+        """Read the return terms of a product. `None` if it does not exist.
+
+        :param product: The number of the product, or its name of up to 128 bytes, such as a SKU.
+        """
+        fields: Fields = {
+            "product": product,
+        }
+        reply = await self._read(routes.SHOW_RETURN_TERMS, fields, timeout, traceparent)
+        return reply.record_or_none(ReturnTerms)
+
+    def list_product_reservations(
+        self,
+        product: str | int,
+        *,
+        state: str | None = None,
+        page_size: int | None = None,
+        timeout: float | None = None,
+        traceparent: str | None = None,
+    ) -> AsyncListing[Reservation]:
+        """List the reservations of a product.
+
+        :param product: The number of the product, or its name of up to 128 bytes, such as a SKU.
+        :param state: Only the reservations in this state. `held` and `reserved` are the same.
+        :param page_size: How many entries one request fetches.
+        """
+        fields: Fields = {
+            "product": product, "state": state, "limit": page_size,
+        }
+        read = partial(self._read, routes.LIST_PRODUCT_RESERVATIONS, fields, timeout, traceparent)
+        return AsyncListing(Reservation, "reservations", "cursor", fields, read)
+
+    def list_sales(
+        self,
+        *,
+        timeout: float | None = None,
+        traceparent: str | None = None,
+    ) -> AsyncListing[Sale]:
+        """List all sales."""
+        fields: Fields = {}
+        read = partial(self._read, routes.LIST_SALES, fields, timeout, traceparent)
+        return AsyncListing(Sale, "sales", "", fields, read)
+
+    async def show_sale(
+        self,
+        sale: str,
+        *,
+        timeout: float | None = None,
+        traceparent: str | None = None,
+    ) -> Sale | None:
+        """Read a sale. `None` if it does not exist.
+
+        :param sale: The name of the sale.
+        """
+        fields: Fields = {
+            "sale": sale,
+        }
+        reply = await self._read(routes.SHOW_SALE, fields, timeout, traceparent)
+        return reply.record_or_none(Sale)
+
+    def list_sale_products(
+        self,
+        sale: str,
+        *,
+        page_size: int | None = None,
+        timeout: float | None = None,
+        traceparent: str | None = None,
+    ) -> AsyncListing[Product]:
+        """List the products of a sale.
+
+        :param sale: The name of the sale.
+        :param page_size: How many entries one request fetches.
+        """
+        fields: Fields = {
+            "sale": sale, "limit": page_size,
+        }
+        read = partial(self._read, routes.LIST_SALE_PRODUCTS, fields, timeout, traceparent)
+        return AsyncListing(Product, "products", "from", fields, read)
+
+    def list_bans(
+        self,
+        *,
+        user: str | int | None = None,
+        page_size: int | None = None,
+        timeout: float | None = None,
+        traceparent: str | None = None,
+    ) -> AsyncListing[Ban]:
+        """List the bans in force.
+
+        :param user: Only the ban of this user.
+        :param page_size: How many entries one request fetches.
+        """
+        fields: Fields = {
+            "user": user, "limit": page_size,
+        }
+        read = partial(self._read, routes.LIST_BANS, fields, timeout, traceparent)
+        return AsyncListing(Ban, "bans", "from", fields, read)
+
+    async def show_line(
+        self,
+        sale: str,
+        *,
+        timeout: float | None = None,
+        traceparent: str | None = None,
+    ) -> Line | None:
+        """Read the public state of a line from the cache of the node. `None` if it does not exist.
+
+        :param sale: The name of the sale.
+        """
+        fields: Fields = {
+            "sale": sale,
+        }
+        reply = await self._read(routes.SHOW_LINE, fields, timeout, traceparent)
+        return reply.record_or_none(Line)
+
+    async def show_group(
+        self,
+        group: str,
+        *,
+        timeout: float | None = None,
+        traceparent: str | None = None,
+    ) -> Group | None:
+        """Read a consumer group. `None` if it does not exist.
+
+        :param group: The name of the consumer group.
+        """
+        fields: Fields = {
+            "group": group,
+        }
+        reply = await self._read(routes.SHOW_GROUP, fields, timeout, traceparent)
+        return reply.record_or_none(Group)
+
+    async def create_group(
+        self,
+        group: str,
+        *,
+        start_after: int | None = None,
+        kinds: Iterable[EventKind] | None = None,
+        attempts_max: int | None = None,
+        retry_delay_ms: int | None = None,
+        retry_delay_ms_max: int | None = None,
+        session_timeout_ms: int | None = None,
+        timeout: float | None = None,
+        traceparent: str | None = None,
+    ) -> Group:
+        """Create a consumer group, unless it exists.
+
+        :param group: The name of the consumer group.
+        :param start_after: The group gets the events after this sequence. Default: 0.
+        :param kinds: The kinds of events for the group. Default: all.
+        :param attempts_max: The failed deliveries that make a dead letter. 0 = never.
+        :param retry_delay_ms: The delay after the first failed delivery.
+        :param retry_delay_ms_max: The longest delay after a failed delivery.
+        :param session_timeout_ms: The group removes a member that is silent for this time.
+        """
+        fields: Fields = {
+            "group": group, "start_after": start_after, "kinds": kinds,
+            "attempts_max": attempts_max, "retry_delay_ms": retry_delay_ms,
+            "retry_delay_ms_max": retry_delay_ms_max, "session_timeout_ms": session_timeout_ms,
+        }
+        reply = await self._read(routes.CREATE_GROUP, fields, timeout, traceparent)
+        return reply.record(Group)
+
+    async def poll(
+        self,
+        group: str,
+        member: int,
+        *,
+        limit: int | None = None,
+        wait_ms: int | None = None,
+        timeout: float | None = None,
+        traceparent: str | None = None,
+    ) -> EventBatch:
+        """Wait for the first events that are not acknowledged.
+
+        :param group: The name of the consumer group.
+        :param member: A number that only this process uses in the group.
+        :param limit: The most events in a batch.
+        :param wait_ms: How long to wait if there is no event.
+        """
+        fields: Fields = {
+            "group": group, "member": member, "limit": limit, "wait_ms": wait_ms,
+        }
+        reply = await self._read(routes.POLL, fields, timeout, traceparent)
+        return reply.record(EventBatch)
+
+    async def take_events(
+        self,
+        group: str,
+        worker: str,
+        *,
+        limit: int | None = None,
+        wait_ms: int | None = None,
+        claim_after_ms: int | None = None,
+        timeout: float | None = None,
+        traceparent: str | None = None,
+    ) -> TakenEvents:
+        """Wait for the next events of a pool.
+
+        :param group: The name of the consumer group.
+        :param worker: The name of the worker, such as that of its host.
+        :param limit: The most events.
+        :param wait_ms: How long to wait if there is no event.
+        :param claim_after_ms: First take over the events that any worker has had for this time.
+        """
+        fields: Fields = {
+            "group": group, "worker": worker, "limit": limit, "wait_ms": wait_ms,
+            "claim_after_ms": claim_after_ms,
+        }
+        reply = await self._read(routes.TAKE_EVENTS, fields, timeout, traceparent)
+        return reply.record(TakenEvents)

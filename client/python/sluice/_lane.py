@@ -1,0 +1,165 @@
+"""The attempts that wait for one another, and how they share requests. This has no I/O.
+
+An attempt leaves as soon as the lane has room for another request, together with all that wait.
+So a single caller never waits, and many callers make batches without a timer.
+"""
+
+import time
+from collections import deque
+from collections.abc import Iterator
+
+from ._http import Response
+from ._node import Node
+from ._reply import Failure, Reply
+from ._request import LaneName, Request
+from ._steps import Attempt
+
+BATCHED_LANES = ("take", "settle", "ask")
+# With fewer requests in flight, one that stalls would delay more calls. With more, batches shrink.
+BATCHES_MAX = 4
+# The same for calls that each need their own request, and so their own connection.
+SINGLES_MAX = 100
+# The limit of the server, and a length that fits into the usual buffer of a load balancer.
+BATCH_CALLS_MAX = 256
+BATCH_BYTES_MAX = 14_000
+# A batch of this size waits for no further caller. The node works on it while the others run.
+EARLY_BATCH = 24
+# A call that has only this share of its timeout left stays in the client. In an overload, each call
+# would otherwise leave too late for its answer, and so have an unknown outcome.
+TIME_LEFT_MIN = 0.1
+# A call outlasts its deadline by this many seconds, so that a request with the same timeout ends first.
+GRACE = 0.01
+
+
+class Nodes:
+    """Which node gets the next request, and what its lanes have learnt."""
+
+    def __init__(self, all: list[Node], preferred: int, timeout: float, attempt_timeout: float) -> None:
+        self.all, self.preferred = all, preferred
+        self.timeout, self.attempt_timeout = timeout, attempt_timeout
+        # Why no node answers, while calls fail fast.
+        self.outage: str | None = None
+
+    def patience(self, attempt: Attempt) -> float:
+        """The seconds for a request. Neither a wait in the client nor a hasty call shortens them."""
+        return min(self.attempt_timeout, max(self.timeout, attempt.timeout)) + attempt.request.wait
+
+    def move_from(self, index: int) -> None:
+        if self.preferred == index:
+            self.preferred = (index + 1) % len(self.all)
+
+
+class Flight:
+    """One request, with the attempts that share it."""
+
+    def __init__(self, nodes: Nodes, index: int, attempts: list[Attempt], calls: list[str]) -> None:
+        self.index, self.node = index, nodes.all[index]
+        self.seconds = nodes.patience(attempts[0])
+        self.attempts = attempts
+        self._calls = calls
+
+    def depart(self) -> bytes:
+        """Call this when the connection is open. Returns nothing if all callers have left."""
+        staying = [attempt for attempt in self.attempts if not attempt.waiter.done()]
+        if len(staying) < len(self.attempts):
+            self.attempts, self._calls = staying, [it.request.as_call() for it in staying]
+        for attempt in self.attempts:
+            attempt.is_sent = attempt.request.was_sent = True
+        if len(self.attempts) > 1:
+            return self.node.encode_batch(self.attempts[0].request.route.lane, self._calls)
+        return self.node.encode_alone(self.attempts[0].request) if self.attempts else b""
+
+
+class Lane:
+    def __init__(self, nodes: Nodes, name: LaneName) -> None:
+        self.nodes = nodes
+        # The calls that have begun and not ended.
+        self.calls: set[Request] = set()
+        self.flights: set[Flight] = set()
+        self._is_batched = name in BATCHED_LANES
+        # Whether the last request had company.
+        self._was_crowded = False
+        # The attempts in both queues, also those whose callers have left.
+        self.queued = 0
+        self._first_attempts: deque[Attempt] = deque()
+        self._later_attempts: deque[Attempt] = deque()
+
+    def push(self, attempt: Attempt) -> None:
+        (self._first_attempts if attempt.is_first else self._later_attempts).append(attempt)
+        self.queued += 1
+
+    def is_quiet(self) -> bool:
+        """Whether a caller is probably alone, so that no wait would make a batch."""
+        return not (self._was_crowded or self.flights)
+
+    def makes_batches(self) -> bool:
+        return self._is_batched and self.nodes.all[self.nodes.preferred].takes_batches()
+
+    def has_room(self) -> bool:
+        return len(self.flights) < (BATCHES_MAX if self.makes_batches() else SINGLES_MAX)
+
+    def unfinished(self) -> Iterator[Attempt]:
+        flying = (flight.attempts for flight in self.flights)
+        for attempts in (self._first_attempts, self._later_attempts, *flying):
+            yield from (attempt for attempt in attempts if not attempt.waiter.done())
+
+    def board(self) -> Flight | None:
+        """Takes the attempts for the next request. The caller must pass it to `land`."""
+        if not self.queued or not self.has_room():
+            return None
+        calls_max = BATCH_CALLS_MAX if self.makes_batches() else 1
+        attempts: list[Attempt] = []
+        calls: list[str] = []
+        length, now = 0, time.monotonic()
+        while len(calls) < calls_max and (queue := self._later_attempts or self._first_attempts):
+            attempt = queue[0]
+            if attempt.is_first and attempt.deadline - now < TIME_LEFT_MIN * attempt.timeout:
+                self.finish(attempt, attempt.expiry())
+            elif not attempt.waiter.done():
+                call = attempt.request.as_call()
+                length += len(call)
+                if length > BATCH_BYTES_MAX and calls:
+                    break
+                attempt.has_left_queue = True
+                attempts.append(attempt)
+                calls.append(call)
+            queue.popleft()
+            self.queued -= 1
+        if not attempts:
+            return None
+        self._was_crowded = len(attempts) > 1 or bool(self.flights)
+        index = self.nodes.preferred if attempts[0].node is None else attempts[0].node
+        self.flights.add(flight := Flight(self.nodes, index, attempts, calls))
+        return flight
+
+    def results_of(self, flight: Flight, end: Response | Failure) -> list[Reply | Failure] | None:
+        """Returns `None` if the attempts must be sent again, each alone."""
+        requests = [attempt.request for attempt in flight.attempts]
+        results: list[Reply | Failure] | None
+        if isinstance(end, Failure):
+            results = [end] * len(requests)
+        elif (results := flight.node.decode(end, requests)) is None:
+            return None
+        for position, result in enumerate(results):
+            if isinstance(result, Reply):
+                self.nodes.outage = None
+            elif not result.is_local:
+                self.nodes.move_from(flight.index)
+                cause = f"{flight.node.url}: {result.cause}"
+                results[position] = Failure(cause, result.was_sent, result.retry_after_ms)
+        return results
+
+    def land(self, flight: Flight, results: list[Reply | Failure] | None) -> None:
+        self.flights.discard(flight)
+        if results is not None:
+            for attempt, result in zip(flight.attempts, results):
+                self.finish(attempt, result)
+            return
+        for attempt in reversed(flight.attempts):
+            attempt.has_left_queue = attempt.is_sent = False
+            self._later_attempts.appendleft(attempt)
+        self.queued += len(flight.attempts)
+
+    def finish(self, attempt: Attempt, result: Reply | Failure) -> None:
+        if not attempt.waiter.done():
+            attempt.waiter.set_result(result)

@@ -1,0 +1,204 @@
+"""A lane for an event loop. The attempts of one turn of the loop share a request."""
+
+import asyncio
+import math
+import ssl
+import time
+from collections.abc import Callable
+from functools import partial
+from typing import cast
+
+from ._http import IDLE_SECONDS_MAX, Parser, Response
+from ._lane import EARLY_BATCH, GRACE, Flight, Lane, Nodes
+from ._node import Node
+from ._reply import Failure
+from ._request import LaneName
+from ._steps import Attempt
+
+# A timer that is this many seconds late shows that the loop was blocked, and not that the node is.
+# The request then gets some more time.
+LATE_SECONDS = 0.05
+EXTRA_SECONDS = 0.5
+# The deadlines are checked at most this often, in seconds for each attempt that waits.
+CHECK_PAUSE = 2e-6
+
+
+class Connection(asyncio.BufferedProtocol):
+    transport: asyncio.Transport
+    usable_until = 0.0
+    _on_end: Callable[[Response | Failure], None] | None = None
+
+    def __init__(self, buffer: memoryview) -> None:
+        # Without it, the loop would allocate 256 KiB for each read.
+        self._buffer = buffer
+
+    def ask(self, data: bytes, on_end: Callable[[Response | Failure], None]) -> None:
+        self._parser, self._on_end = Parser(), on_end
+        self.usable_until = 0
+        self.transport.write(data)
+
+    def connection_made(self, transport: asyncio.BaseTransport) -> None:
+        self.transport = cast(asyncio.Transport, transport)
+
+    def get_buffer(self, _: int) -> memoryview:
+        return self._buffer
+
+    def buffer_updated(self, count: int) -> None:
+        if count:
+            self._receive(bytes(self._buffer[:count]))
+
+    def connection_lost(self, _: Exception | None) -> None:
+        self._receive(b"")
+
+    def _receive(self, data: bytes) -> None:
+        if self._on_end is None:
+            # Nothing was asked, so the next request would get a wrong response or none.
+            self.usable_until = 0
+            return
+        try:
+            end: Response | Failure | None = self._parser.feed(data)
+        except OSError as error:
+            end = Failure(str(error))
+        if isinstance(end, Response) and end.keeps_alive:
+            self.usable_until = time.monotonic() + IDLE_SECONDS_MAX
+        if end is not None:
+            on_end, self._on_end = self._on_end, None
+            on_end(end)
+
+
+class ConnectionPool:
+    def __init__(self, nodes: list[Node], tls: ssl.SSLContext | None) -> None:
+        self.loop = asyncio.get_running_loop()
+        self._tls = tls
+        self._is_closed = False
+        self._idle: dict[Node, list[Connection]] = {node: [] for node in nodes}
+
+    def take(self, node: Node) -> Connection | None:
+        while self._idle[node]:
+            connection = self._idle[node].pop()
+            if time.monotonic() < connection.usable_until and not connection.transport.is_closing():
+                return connection
+            connection.transport.abort()
+        return None
+
+    async def connect(self, node: Node) -> Connection:
+        protocol = partial(Connection, memoryview(bytearray(1 << 14)))
+        opened = await self.loop.create_connection(protocol, node.host, node.port, ssl=self._tls)
+        if opened[0].is_closing():
+            raise ConnectionError("the connection was closed at once")
+        return opened[1]
+
+    def give_back(self, node: Node, connection: Connection) -> None:
+        if connection.usable_until and not self._is_closed:
+            self._idle[node].append(connection)
+        else:
+            connection.transport.abort()
+
+    def close(self) -> None:
+        self._is_closed = True
+        for idle in self._idle.values():
+            while idle:
+                idle.pop().transport.abort()
+
+
+class Exchange:
+    """Sends one flight, and calls `on_end` exactly once."""
+
+    def __init__(
+        self, pool: ConnectionPool, flight: Flight, on_end: Callable[[Flight, Response | Failure], None]
+    ) -> None:
+        self._pool, self._flight, self._on_end = pool, flight, on_end
+        self._has_ended = False
+        self._connecting: asyncio.Task[None] | None = None
+        self._timer = pool.loop.call_later(flight.seconds, self._expire, True)
+        self._connection = pool.take(flight.node)
+        if self._connection is None:
+            self._connecting = pool.loop.create_task(self._connect())
+        else:
+            self._send(self._connection)
+
+    async def _connect(self) -> None:
+        try:
+            self._connection = await self._pool.connect(self._flight.node)
+        # A host name can be invalid for IDNA.
+        except (OSError, UnicodeError) as error:
+            self._end(Failure(str(error) or repr(error), was_sent=False))
+        else:
+            self._send(self._connection)
+
+    def _send(self, connection: Connection) -> None:
+        if data := self._flight.depart():
+            connection.ask(data, self._end)
+        else:
+            self._end(Failure("all callers have left", was_sent=False, is_local=True))
+
+    def _expire(self, may_extend: bool) -> None:
+        if may_extend and self._pool.loop.time() - self._timer.when() > LATE_SECONDS:
+            self._timer = self._pool.loop.call_later(EXTRA_SECONDS, self._expire, False)
+            return
+        if self._connecting is not None:
+            self._connecting.cancel()
+        self._end(Failure("timed out", was_sent=self._connection is not None))
+
+    def _end(self, end: Response | Failure) -> None:
+        if self._has_ended:
+            return
+        self._has_ended = True
+        self._timer.cancel()
+        if self._connection is not None:
+            self._pool.give_back(self._flight.node, self._connection)
+        self._on_end(self._flight, end)
+
+
+class LoopLane(Lane):
+    def __init__(self, nodes: Nodes, name: LaneName, pool: ConnectionPool) -> None:
+        super().__init__(nodes, name)
+        self._pool = pool
+        self._is_flush_planned = False
+        # One timer for all deadlines, because one for each attempt would cost a fifth of a call.
+        self._check: asyncio.TimerHandle | None = None
+        self._check_at = math.inf
+
+    def send(self, attempt: Attempt) -> None:
+        """The waiter of the attempt gets its result."""
+        self.push(attempt)
+        if attempt.deadline < self._check_at:
+            self._plan_check(attempt.deadline)
+        if self.is_quiet() or self.queued >= EARLY_BATCH and not self.flights:
+            self._flush()
+        elif not self._is_flush_planned:
+            self._plan_flush()
+
+    def _plan_flush(self) -> None:
+        self._is_flush_planned = True
+        self._pool.loop.call_soon(self._flush_as_planned)
+
+    def _flush_as_planned(self) -> None:
+        self._is_flush_planned = False
+        self._flush()
+
+    def _flush(self) -> None:
+        while flight := self.board():
+            Exchange(self._pool, flight, self._end)
+
+    def _end(self, flight: Flight, end: Response | Failure) -> None:
+        self.land(flight, self.results_of(flight, end))
+        if self.queued and not self._is_flush_planned:
+            self._plan_flush()
+
+    def _plan_check(self, deadline: float) -> None:
+        if self._check is not None:
+            self._check.cancel()
+        self._check_at = deadline
+        self._check = self._pool.loop.call_later(deadline + GRACE - time.monotonic(), self._expire)
+
+    def _expire(self) -> None:
+        now, earliest = time.monotonic(), math.inf
+        for attempt in self.unfinished():
+            if attempt.deadline <= now:
+                self.finish(attempt, attempt.expiry())
+            else:
+                earliest = min(earliest, attempt.deadline)
+        self._check_at = math.inf
+        if earliest < math.inf:
+            self._plan_check(max(earliest, now + CHECK_PAUSE * self.queued))

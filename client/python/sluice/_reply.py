@@ -1,0 +1,55 @@
+"""How an attempt ends, and what a document of the server means."""
+
+from dataclasses import dataclass
+from typing import Any, TypeVar
+
+from ._errors import Rejected
+from ._record import Json, Layout, Record
+from ._request import Request
+from ._types import Answer
+
+R = TypeVar("R", bound=Record)
+ANSWERS = Layout(Answer)
+
+
+@dataclass(frozen=True)
+class Failure:
+    cause: str
+    # False only if no node can have received the request.
+    was_sent: bool = True
+    retry_after_ms: int = 0
+    # The attempt has ended in the client, and so says nothing about a node.
+    is_local: bool = False
+
+
+@dataclass(slots=True)
+class Reply:
+    # The HTTP status.
+    code: int
+    answer: Answer
+    document: Json
+    # Whether an earlier attempt may have arrived, or may still arrive.
+    in_doubt: bool = False
+
+    def record(self, kind: type[R]) -> R:
+        if not self.answer.ok:
+            raise Rejected(self.answer)
+        return kind.from_json(self.document)
+
+    def record_or_none(self, kind: type[R]) -> R | None:
+        return None if self.code == 404 else self.record(kind)
+
+
+def decode(code: int, document: Any, request: Request) -> Reply | Failure:
+    try:
+        status = document["status" if code == 200 else "code"]
+        if type(status) is not str:
+            raise TypeError
+        ok, id = code == 200 and status != "queueing", request.id or document.get("id", "")
+        fields = {} if code == 200 and request.route.is_view else document
+        answer: Answer = ANSWERS.read(fields, {"status": status, "ok": ok, "id": id})
+    except (ValueError, KeyError, TypeError, AttributeError):
+        return Failure(f"the response with HTTP status {code} is not from Sluice")
+    if code >= 500:
+        return Failure(f"{status}: {answer.detail}", retry_after_ms=answer.retry_after_ms or 0)
+    return Reply(code, answer, document)

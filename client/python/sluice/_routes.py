@@ -1,0 +1,192 @@
+# Do not edit: engine/client-generator/main.py writes this file from /openapi.json.
+
+from ._request import Route
+
+RESERVE = Route(
+    "reserve", "POST", "/v1/reservations", "take", takes_id=True
+)
+EXTEND = Route(
+    "extend", "POST", "/v1/reservations/{id}/extend", "settle"
+)
+CONFIRM = Route(
+    "confirm", "POST", "/v1/reservations/{id}/confirm", "settle"
+)
+CANCEL = Route(
+    "cancel", "POST", "/v1/reservations/{id}/cancel", "settle"
+)
+RESOLVE = Route(
+    "resolve", "POST", "/v1/reservations/{id}/resolve", "settle"
+)
+SHOW_RESERVATION = Route(
+    "showReservation", "GET", "/v1/reservations/{id}", "ask"
+)
+BASKET = Route(
+    "reserveBasket", "POST", "/v1/baskets", "take", takes_id=True
+)
+CHANGE = Route(
+    "changeItems", "PUT", "/v1/reservations/{id}/items", "ask"
+)
+SHOW_ORDER = Route(
+    "showOrder", "GET", "/v1/reservations/{id}/items", "ask", is_view=True
+)
+RETURN_UNITS = Route(
+    "returnUnits", "POST", "/v1/returns", "ask", takes_id=True
+)
+LIST_USER_RESERVATIONS = Route(
+    "listUserReservations", "GET", "/v1/users/{user}/reservations", "alone",
+    query=("product", "state", "cursor", "limit"), is_view=True
+)
+LIST_PRODUCTS = Route(
+    "listProducts", "GET", "/v1/products", "alone", query=("from", "limit"), is_view=True
+)
+SHOW_PRODUCT = Route(
+    "showProduct", "GET", "/v1/products/{product}", "ask", is_view=True
+)
+PUT_PRODUCT = Route(
+    "putProduct", "PUT", "/v1/products/{product}", "alone"
+)
+CHANGE_TERMS = Route(
+    "changeTerms", "PATCH", "/v1/products/{product}", "alone"
+)
+SHOW_AVAILABLE = Route(
+    "showAvailable", "GET", "/v1/products/{product}/available", "ask", is_view=True
+)
+RESTOCK = Route(
+    "restock", "POST", "/v1/products/{product}/restock", "alone", takes_id=True
+)
+WRITE_OFF = Route(
+    "writeOff", "POST", "/v1/products/{product}/write-off", "alone", takes_id=True
+)
+SET_COUNT = Route(
+    "setCount", "POST", "/v1/products/{product}/count", "alone", takes_id=True
+)
+PREVIEW_COUNT = Route(
+    "previewCount", "POST", "/v1/products/{product}/count-preview", "alone"
+)
+SEAL = Route(
+    "seal", "POST", "/v1/products/{product}/seal", "alone"
+)
+RETIRE = Route(
+    "retire", "POST", "/v1/products/{product}/retire", "alone"
+)
+REUSE_NAME = Route(
+    "reuseName", "POST", "/v1/products/{product}/reuse-name", "alone"
+)
+SET_DRAWS = Route(
+    "setDraws", "PUT", "/v1/products/{product}/draws", "alone"
+)
+LIST_DRAWS = Route(
+    "listDraws", "GET", "/v1/products/{product}/draws", "alone", is_view=True
+)
+SET_RETURN_TERMS = Route(
+    "setReturnTerms", "PATCH", "/v1/products/{product}/return-terms", "alone"
+)
+SHOW_RETURN_TERMS = Route(
+    "showReturnTerms", "GET", "/v1/products/{product}/return-terms", "alone", is_view=True
+)
+LIST_PRODUCT_RESERVATIONS = Route(
+    "listProductReservations", "GET", "/v1/products/{product}/reservations", "alone",
+    query=("state", "cursor", "limit"), is_view=True
+)
+LIST_SALES = Route(
+    "listSales", "GET", "/v1/sales", "alone", is_view=True
+)
+SHOW_SALE = Route(
+    "showSale", "GET", "/v1/sales/{sale}", "alone", is_view=True
+)
+PUT_SALE = Route(
+    "putSale", "PUT", "/v1/sales/{sale}", "alone"
+)
+REMOVE_SALE = Route(
+    "removeSale", "DELETE", "/v1/sales/{sale}", "alone"
+)
+SET_SALE_LIMIT = Route(
+    "setSaleLimit", "PUT", "/v1/sales/{sale}/limit", "alone"
+)
+OPEN_SALE = Route(
+    "openSale", "POST", "/v1/sales/{sale}/open", "alone"
+)
+CLOSE_SALE = Route(
+    "closeSale", "POST", "/v1/sales/{sale}/close", "alone"
+)
+LIST_SALE_PRODUCTS = Route(
+    "listSaleProducts", "GET", "/v1/sales/{sale}/products", "alone", query=("from", "limit"),
+    is_view=True
+)
+ADD_SALE_PRODUCT = Route(
+    "addSaleProduct", "PUT", "/v1/sales/{sale}/products/{product}", "alone"
+)
+REMOVE_SALE_PRODUCT = Route(
+    "removeSaleProduct", "DELETE", "/v1/sales/{sale}/products/{product}", "alone"
+)
+ADD_SALE_KEY = Route(
+    "addSaleKey", "PUT", "/v1/sales/{sale}/keys/{key}", "alone"
+)
+REMOVE_SALE_KEY = Route(
+    "removeSaleKey", "DELETE", "/v1/sales/{sale}/keys/{key}", "alone"
+)
+TICKET = Route(
+    "issueTicket", "POST", "/v1/sales/{sale}/tickets", "ask"
+)
+LIST_BANS = Route(
+    "listBans", "GET", "/v1/bans", "alone", query=("user", "from", "limit"), is_view=True
+)
+PUT_BAN = Route(
+    "putBan", "PUT", "/v1/bans/{user}", "alone"
+)
+REMOVE_BAN = Route(
+    "removeBan", "DELETE", "/v1/bans/{user}", "alone"
+)
+JOIN = Route(
+    "joinLine", "POST", "/v1/sales/{sale}/line/join", "ask"
+)
+CLAIM = Route(
+    "claimTicket", "POST", "/v1/sales/{sale}/line/claim", "ask"
+)
+LEAVE = Route(
+    "leaveLine", "POST", "/v1/sales/{sale}/line/leave", "ask"
+)
+SHOW_LINE = Route(
+    "showLine", "GET", "/v1/sales/{sale}/line", "alone", is_view=True
+)
+PUT_LINE = Route(
+    "putLine", "PUT", "/v1/sales/{sale}/line", "alone"
+)
+REMOVE_LINE = Route(
+    "removeLine", "DELETE", "/v1/sales/{sale}/line", "alone"
+)
+PUT_BEACON_VALUE = Route(
+    "putBeaconValue", "PUT", "/v1/sales/{sale}/line/beacon-value", "alone"
+)
+SHOW_GROUP = Route(
+    "showGroup", "GET", "/v1/groups/{group}", "alone", is_view=True
+)
+CREATE_GROUP = Route(
+    "createGroup", "PUT", "/v1/groups/{group}", "alone", is_view=True
+)
+JOIN_GROUP = Route(
+    "join", "PUT", "/v1/groups/{group}/members/{member}", "alone"
+)
+LEAVE_GROUP = Route(
+    "leave", "DELETE", "/v1/groups/{group}/members/{member}", "alone"
+)
+POLL = Route(
+    "poll", "POST", "/v1/groups/{group}/members/{member}/poll", "wait", query=("limit", "wait_ms"),
+    wait_ms=10000, is_view=True
+)
+ACK = Route(
+    "ack", "POST", "/v1/groups/{group}/ack", "settle"
+)
+NAK = Route(
+    "nak", "POST", "/v1/groups/{group}/nak", "settle"
+)
+CREATE_POOL = Route(
+    "createPool", "PUT", "/v1/pools/{group}", "alone"
+)
+TAKE_EVENTS = Route(
+    "takeEvents", "POST", "/v1/pools/{group}/workers/{worker}/take", "wait",
+    query=("limit", "wait_ms", "claim_after_ms"), wait_ms=10000, is_view=True
+)
+ACK_EVENTS = Route(
+    "ackEvents", "POST", "/v1/pools/{group}/ack", "settle"
+)

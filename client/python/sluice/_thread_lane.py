@@ -1,0 +1,170 @@
+"""A lane for threads.
+
+A caller that is alone sends its request itself. Otherwise it waits, and a *carrier* thread sends the
+batch. So the deadline or the interrupt of one caller never concerns another one.
+
+Threads that wake together would only queue for the interpreter, and each would need a second wake-up.
+So the callers of a response wake one another, in a *chain*. Many call again at once, so a small batch
+waits for the end of the chain.
+"""
+
+import threading
+import time
+from collections import deque
+from typing import Any, cast
+
+from ._http import Response
+from ._lane import EARLY_BATCH, GRACE, Flight, Lane, Nodes
+from ._reply import Failure, Reply
+from ._request import LaneName
+from ._sockets import SocketPool, exchange
+from ._steps import Attempt
+
+CARRIER_IDLE_SECONDS = 1
+
+
+class ThreadWaiter:
+    __slots__ = ("_lock", "is_done", "result")
+
+    def __init__(self) -> None:
+        self.is_done = False
+        self.result: Any = None
+        self._lock = threading.Lock()
+        self._lock.acquire()
+
+    def done(self) -> bool:
+        return self.is_done
+
+    def set_result(self, result: Any, /) -> None:
+        self.result = result
+        self.is_done = True
+        self.wake()
+
+    def wake(self) -> None:
+        self._lock.release()
+
+    def wait(self, deadline: float) -> bool:
+        seconds = deadline - time.monotonic()
+        return self._lock.acquire(True, min(seconds, threading.TIMEOUT_MAX) if seconds > 0 else 0)
+
+
+class ThreadLane(Lane):
+    def __init__(self, nodes: Nodes, name: LaneName, pool: SocketPool) -> None:
+        super().__init__(nodes, name)
+        self._pool = pool
+        self._lock = threading.Lock()
+        # The callers that have their results. The first one is woken.
+        self._chain: deque[ThreadWaiter] = deque()
+        self._idle_carriers: list[ThreadWaiter] = []
+        self._is_carrier_coming = False
+
+    def send(self, attempt: Attempt) -> Reply | Failure:
+        waiter = attempt.waiter = ThreadWaiter()
+        own = None
+        try:
+            with self._lock:
+                is_alone = self._may_send_itself(attempt)
+                self.push(attempt)
+                if is_alone:
+                    own = self.board()
+                else:
+                    self._call_carrier()
+            if own is not None:
+                self._fly(own)
+            waiter.wait(attempt.deadline + GRACE)
+        finally:
+            with self._lock:
+                self._leave(attempt, waiter, own)
+        result: Reply | Failure = waiter.result
+        return result
+
+    def finish(self, attempt: Attempt, result: Reply | Failure) -> None:
+        waiter = cast(ThreadWaiter, attempt.waiter)
+        if not waiter.is_done:
+            waiter.result, waiter.is_done = result, True
+            if not self._chain:
+                waiter.wake()
+            self._chain.append(waiter)
+
+    def _leave(self, attempt: Attempt, waiter: ThreadWaiter, own: Flight | None) -> None:
+        chain = self._chain
+        if not waiter.is_done:
+            waiter.set_result(attempt.expiry())
+        elif chain[0] is waiter:
+            chain.popleft()
+            if chain:
+                chain[0].wake()
+        else:
+            chain.remove(waiter)
+        if own is not None:
+            # After an interrupt, it has not landed.
+            self.flights.discard(own)
+        if not chain or own is not None:
+            self._call_carrier()
+
+    def _may_send_itself(self, attempt: Attempt) -> bool:
+        if self.queued or not self.is_quiet() and self.makes_batches():
+            return False
+        has_time = time.monotonic() + self.nodes.patience(attempt) <= attempt.deadline + GRACE
+        return has_time and self.has_room()
+
+    def _may_leave(self) -> bool:
+        if not self.queued or self._chain and self.queued < EARLY_BATCH and self.makes_batches():
+            return False
+        return self.has_room()
+
+    def _call_carrier(self) -> None:
+        if self._is_carrier_coming or not self._may_leave():
+            return
+        if self._idle_carriers:
+            self._idle_carriers.pop().set_result(None)
+        else:
+            try:
+                threading.Thread(target=self._carry, name="sluice", daemon=True).start()
+            except RuntimeError:
+                # The attempts wait for a carrier that exists, or until their deadlines.
+                return
+        self._is_carrier_coming = True
+
+    def _carry(self) -> None:
+        was_called = True
+        while True:
+            with self._lock:
+                self._is_carrier_coming &= not was_called
+                if flight := self.board() if self._may_leave() else None:
+                    self._call_carrier()
+                else:
+                    self._idle_carriers.append(call := ThreadWaiter())
+            was_called = flight is None
+            if flight is not None:
+                self._fly(flight)
+            elif not call.wait(time.monotonic() + CARRIER_IDLE_SECONDS):
+                with self._lock:
+                    if not call.is_done:
+                        self._idle_carriers.remove(call)
+                        return
+
+    def _fly(self, flight: Flight) -> None:
+        results = self.results_of(flight, self._exchange(flight))
+        with self._lock:
+            self.land(flight, results)
+
+    def _exchange(self, flight: Flight) -> Response | Failure:
+        deadline = time.monotonic() + flight.seconds
+        connection = response = None
+        try:
+            connection = self._pool.take(flight.node, deadline)
+            with self._lock:
+                data = flight.depart()
+            if not data:
+                return Failure("all callers have left", was_sent=False, is_local=True)
+            response = exchange(connection, data, deadline)
+            return response
+        # A host name can be invalid for IDNA.
+        except (OSError, UnicodeError) as error:
+            return Failure(str(error), was_sent=connection is not None)
+        finally:
+            if connection and response and response.keeps_alive:
+                self._pool.give_back(flight.node, connection)
+            elif connection:
+                connection.close()

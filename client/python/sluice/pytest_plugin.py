@@ -1,0 +1,22 @@
+"""Fixtures that pytest finds once this package is installed. Each test gets its own node."""
+
+from collections.abc import Iterator
+
+import pytest
+
+from . import Client
+from .testing import Server
+
+
+@pytest.fixture
+def sluice_server() -> Iterator[Server]:
+    """A node with an empty ledger. Pass its `url` to the code under test."""
+    with Server() as server:
+        yield server
+
+
+@pytest.fixture
+def sluice_client(sluice_server: Server) -> Iterator[Client]:
+    """A client of `sluice_server`."""
+    with Client(sluice_server.url) as client:
+        yield client

@@ -1,0 +1,52 @@
+"""A real node for the tests of a shop. With pytest, use the fixtures in `sluice.pytest_plugin`."""
+
+import json
+import os
+import subprocess
+import tempfile
+from typing import Self
+
+FLAGS = [
+    *(f"--{port}listen=127.0.0.1:0" for port in ("", "http-", "redis-", "ops-")),
+    *("--json", "--log-filter=error", "--disk-free-min=0", "--clock-sync-wait=0s"),
+]
+
+
+class Server:
+    """Runs `sluice serve` on free ports and with an empty ledger, until `stop`."""
+
+    def __init__(self, binary: str | os.PathLike[str] | None = None) -> None:
+        """:param binary: The program. Default: `SLUICE_BINARY`, or else `sluice` on the path."""
+        binary = binary or os.environ.get("SLUICE_BINARY") or "sluice"
+        # The settings of a developer's own node must not reach this one.
+        environment = {name: it for name, it in os.environ.items() if not name.startswith("SLUICE_")}
+        self._data = tempfile.TemporaryDirectory(prefix="sluice-")
+        command = [binary, "serve", f"--data={self._data.name}", *FLAGS]
+        try:
+            self._process = subprocess.Popen(command, env=environment, stdout=subprocess.PIPE)
+        except OSError as error:
+            self._data.cleanup()
+            raise RuntimeError(f"cannot start {binary}: install it, or set SLUICE_BINARY") from error
+        assert self._process.stdout
+        line = b""
+        try:
+            line = self._process.stdout.readline()
+            self.url: str = json.loads(line)["http"]
+            """The URL of the HTTP port."""
+        except (ValueError, KeyError):
+            raise RuntimeError(f"{binary} serve has not started: {line.decode()}") from None
+        finally:
+            if not hasattr(self, "url"):
+                self.stop()
+
+    def stop(self) -> None:
+        """Ends the node, and deletes its data."""
+        with self._process:
+            self._process.kill()
+        self._data.cleanup()
+
+    def __enter__(self) -> Self:
+        return self
+
+    def __exit__(self, *_: object) -> None:
+        self.stop()

@@ -1,0 +1,95 @@
+"""What the description does not say: the names in the packages, and the lane of a call.
+
+A new route needs no entry here, unless it returns more than an answer. Its call has the name of its
+operation, and its required fields as arguments.
+"""
+
+# The calls with other names or another order of arguments, by operation.
+CALLS = {
+    "reserveBasket": ("basket", "user items"),
+    "changeItems": ("change", "id user items version"),
+    "issueTicket": ("ticket", "sale user"),
+    "joinLine": ("join", "sale user"),
+    "claimTicket": ("claim", "sale user place"),
+    "leaveLine": ("leave", "sale user place"),
+    "join": ("join_group", "group member"),
+    "leave": ("leave_group", "group member"),
+}
+
+WITHOUT_CALL = {
+    "batch": "the client makes its batches itself",
+    "streamEvents": "`consume` and `poll` deliver the same events",
+}
+
+# Calls wait only behind those of their own lane. The other calls that a batch can have are in `ask`.
+LANES = {
+    "reserve": "take",
+    "reserveBasket": "take",
+    "confirm": "settle",
+    "cancel": "settle",
+    "extend": "settle",
+    "resolve": "settle",
+    "ack": "settle",
+    "nak": "settle",
+    "ackEvents": "settle",
+}
+
+RECORD_OF_OPERATION = {
+    "showProduct": "Product",
+    "showAvailable": "Availability",
+    "showOrder": "Order",
+    "showReturnTerms": "ReturnTerms",
+    "showSale": "Sale",
+    "showLine": "Line",
+    "showGroup": "Group",
+    "createGroup": "Group",
+    "poll": "EventBatch",
+    "takeEvents": "TakenEvents",
+}
+
+RECORD_OF_FIELD = {
+    "announcement": "Announcement",
+    "bans": "Ban",
+    "beacon": "Beacon",
+    "draws": "Draw",
+    "events": "Event",
+    "failed_items": "FailedItem",
+    "items": "OrderItem",
+    "keys": "SaleKey",
+    "products": "Product",
+    "reservations": "Reservation",
+    "sale_rate": "Rate",
+    "sales": "Sale",
+    "tiers": "LineTier",
+    "user_rate": "Rate",
+}
+
+RECORD_DOCS = {
+    "Announcement": "When the early list of a line closes, and the beacon of its draw.",
+    "Answer": "A yes or a no.",
+    "Availability": "The figure that a page shows for a product.",
+    "Ban": "A ban in force.",
+    "Beacon": "A public random value that does not exist yet.",
+    "Draw": "The units of another product that each unit of a product takes.",
+    "Event": "A committed change.",
+    "EventBatch": "The events that a member of a consumer group acknowledges together.",
+    "FailedItem": "An item that has caused a refusal.",
+    "Group": "A consumer group.",
+    "Line": "The public state of a line.",
+    "LineTier": "How far a line has called the users of one tier.",
+    "Order": "An order with all its items.",
+    "OrderItem": "An item of an order.",
+    "Product": "The stock and the terms of a product.",
+    "Rate": "A limit on requests.",
+    "Reservation": "A reservation in a list.",
+    "ReturnTerms": "How the returns of a product are checked.",
+    "Sale": "The settings of a sale.",
+    "SaleKey": "A key that signs tickets.",
+    "TakenEvents": "The events that a worker of a pool acknowledges one by one.",
+}
+
+# The status of the other records would always be `done`.
+RECORDS_WITH_STATUS = {"EventBatch", "FailedItem", "Order", "Reservation"}
+
+# A test must set all required fields of these. Those of the other records have defaults.
+RECORDS_WITHOUT_DEFAULTS = {"Announcement", "Answer", "Beacon", "Event", "FailedItem", "Rate"}

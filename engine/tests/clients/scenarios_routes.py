@@ -1,0 +1,156 @@
+"""The calls of staff and of workers. Together with those of buyers, they cover all routes."""
+
+import re
+import time
+
+import wire
+from proxy import delay
+from stage import Client, Stage, expect, scenario
+
+# The client makes batches itself, and `poll` delivers the events of the stream.
+WITHOUT_CALL = {"batch", "streamEvents"}
+
+
+def numbers(record: dict, *names: str) -> list[int]:
+    return [int(record[name]) for name in names]
+
+
+async def entries(shop: Client, call: str, **fields: object) -> list[dict]:
+    return (await shop.call(call, "", **fields))["entries"]
+
+
+async def use_products(shop: Client, name: str) -> None:
+    shoe, box, old = ({"product": f"{name}/{it}"} for it in ("shoe", "box", "old"))
+    assert await shop.show_product(**shoe) == {}
+    for product in (shoe, box, old):
+        await shop.put_product("done", stock=10, per_user_limit=9, **product)
+    await shop.change_terms("done", hold_ms=400_000, **shoe)
+    await shop.restock("done", quantity=5, **shoe)
+    await shop.write_off("done", quantity=1, id=f"{name}-loss", **shoe)
+    assert numbers(await shop.preview_count("done", units=12, **shoe), "free_before") == [14]
+    await shop.set_count("done", units=12, **shoe)
+    await shop.set_draws("done", draws=[{**box, "quantity": 2}], **shoe)
+    [draw] = await entries(shop, "list_draws", **shoe)
+    assert (draw["product"], *numbers(draw, "quantity", "free")) == (box["product"], 2, 10)
+    assert numbers(await shop.show_available(**shoe), "available") == [5]
+    assert numbers(await shop.show_product(**shoe), "free", "hold_ms") == [12, 400_000]
+    await shop.set_return_terms("done", period_ms=86_400_000, allow_unverified=True, **shoe)
+    assert (await shop.show_return_terms(**shoe))["allow_unverified"] is True
+    await shop.seal("done", **old)
+    await shop.retire("done", **old)
+    await shop.reuse_name("done", stock=3, **old)
+    assert shoe["product"] in [it["product"] for it in await entries(shop, "list_products")]
+
+
+async def use_orders(shop: Client, name: str) -> None:
+    user, product = f"{name}+a@example.com", {"product": name}
+    holds = [(await shop.reserve("reserved", user=user))["id"] for _ in range(5)]
+    listed = await entries(shop, "list_user_reservations", user=user, page_size=2, **product)
+    assert sorted(it["id"] for it in listed) == sorted(holds)
+    await shop.extend("reserved", id=holds[0], deadline_ms=int(listed[0]["deadline_ms"]) + 1000)
+    await shop.cancel("cancelled", id=holds[1])
+    await shop.resolve("reserved", id=holds[2])
+    assert len(await entries(shop, "list_product_reservations", state="held", **product)) == 4
+    assert (await shop.show_reservation("reserved", id=holds[0], ok=True))["user"] == user
+    await shop.show_reservation("unknown_reservation", id=name, ok=False)
+    assert await shop.show_order(id=name) == {}
+    items = [{"product": name, "quantity": 2}]
+    await shop.basket("reserved", user=user, items=items, id=name)
+    await shop.change("reserved", id=name, user=user, items=items, version=2)
+    await shop.confirm("confirmed", id=name)
+    await shop.return_units("done", order=name)
+    assert numbers((await shop.show_order("confirmed", id=name))["items"][0], "returned") == [2]
+    await shop.put_ban("done", user=user, reason=7, cancels_holds=False)
+    [ban] = await entries(shop, "list_bans", user=user)
+    assert (ban["user"], int(ban["reason"])) == (user, 7)
+    await shop.reserve("banned", user=user)
+    await shop.remove_ban("done", user=user)
+
+
+async def use_sales(shop: Client, name: str) -> None:
+    sale, rate = {"sale": name}, {"requests": 1000, "period_ms": 1000, "burst": 2000}
+    await shop.list_sale_products("rejected:unknown_sale", **sale)
+    later = int(time.time() + 3600) * 1000
+    await shop.put_sale("done", opens_ms=later, user_rate=rate, **sale)
+    await shop.set_sale_limit("done", per_user_limit=3, **sale)
+    await shop.add_sale_key("done", key=1, secret="0123456789abcdef" * 4, **sale)
+    products = [name, f"{name}/old", f"{name}/shoe"]
+    for product in products:
+        await shop.add_sale_product("done", product=product, **sale)
+    listed = await entries(shop, "list_sale_products", page_size=1, **sale)
+    assert sorted(it["product"] for it in listed) == products
+    found = await shop.show_sale(**sale)
+    assert numbers(found["user_rate"], "burst") + numbers(found["keys"][0], "key") == [2000, 1]
+    assert name in [it["sale"] for it in await entries(shop, "list_sales")]
+    await shop.ticket("done", user="ada", **sale)
+    await shop.remove_sale_key("done", key=1, **sale)
+    beacon = {"source": "drand", "round": 7, "time_ms": later - 60_000}
+    announcement = {"early_until_ms": later - 600_000, "beacon": beacon}
+    await shop.put_line("done", rate_per_minute=600, announcement=announcement, **sale)
+    assert numbers(await shop.show_line(**sale), "beacon_round", "rate_per_minute") == [7, 600]
+    await shop.put_beacon_value("wrong_phase", value="ab" * 32, **sale)
+    place = (await shop.join("joined", user="ada", **sale))["place"]
+    await shop.claim("queueing", user="ada", place=place, **sale)
+    await shop.leave("done", user="ada", place=place, **sale)
+    await shop.remove_line("done", **sale)
+    await shop.open_sale("done", **sale)
+    await shop.close_sale("done", **sale)
+    for product in products:
+        await shop.remove_sale_product("done", product=product, **sale)
+    await shop.remove_sale("done", **sale)
+    assert await shop.show_sale(**sale) == {}
+
+
+async def use_groups(shop: Client, name: str) -> None:
+    group, pool = {"group": name}, {"group": f"{name}-pool"}
+    await shop.poll("rejected:unknown_group", member=1, wait_ms=0, **group)
+    created = await shop.create_group(kinds=["sealed"], attempts_max=9, **group)
+    assert numbers(created, "attempts_max") == [9]
+    await shop.create_pool("done", kinds=["sealed"], **pool)
+    await shop.seal("done", product=name)
+    await shop.join_group("done", member=1, **group)
+    while not (batch := await shop.poll("done", member=1, limit=1, **group))["events"]:
+        await shop.ack("done", receipt=batch["receipt"], **group)
+    [event] = batch["events"]
+    assert event["kind"] == "sealed"
+    failed = await shop.nak("done", receipt=batch["receipt"], sequence=event["sequence"], **group)
+    assert numbers(failed, "attempts") == [1]
+    await shop.ack("done", receipt=batch["receipt"], **group)
+    await shop.leave_group("done", member=1, **group)
+    assert numbers(await shop.show_group(**group), "members") == [0]
+    while not (taken := (await shop.take_events(worker="w-1", **pool))["events"]):
+        pass
+    assert (await shop.ack_events("done", sequences=[taken[0]["sequence"]], **pool))["changed"]
+
+
+@scenario(http_only=True, nodes="second")
+async def each_route_has_a_call(stage: Stage) -> None:
+    shop = await stage.client()
+    for use in (use_products, use_orders, use_sales, use_groups):
+        await use(shop, stage.name)
+    request = wire.message("GET /openapi.json HTTP/1.1\r\nHost: localhost", "")
+    description = wire.document(await wire.Http(stage.nodes[0].http).exchange(request))
+    sent = [message.split(b" HTTP/")[0].split(b"?")[0].decode() for message in stage.proxy.messages]
+    unused = {
+        operation["operationId"]
+        for path, methods in description["paths"].items()
+        for method, operation in methods.items()
+        if not any(re.fullmatch(re.sub("{.*?}", "[^/]+", f"{method.upper()} {path}"), it) for it in sent)
+    }
+    assert unused == WITHOUT_CALL, f"give these a call, and make it here: {unused - WITHOUT_CALL}"
+
+
+@scenario(http_only=True)
+async def resolve_stops_a_late_restock(stage: Stage) -> None:
+    stage.proxy.always("restock", delay)
+    reply = await (await stage.hasty_client()).restock(product=stage.name, quantity=5)
+    stage.must_have_seen("restock")
+    assert (await stage.stock())["free"] == "10"
+    expect(reply, "aborted")
+
+
+@scenario(http_only=True)
+async def a_nak_is_not_repeated(stage: Stage) -> None:
+    stage.proxy.always("nak", delay)
+    await (await stage.client()).nak("outcome_unknown", group="g", receipt="0" * 72, sequence=1)
+    assert stage.proxy.seen["nak"] == 1
