@@ -113,7 +113,7 @@ benchmarks() {
         --bench ticket --bench wal
 }
 
-documentation() { RUSTDOCFLAGS="-D warnings" with_kafka doc --no-deps; }
+documentation() { RUSTDOCFLAGS="-D warnings" with_kafka doc --no-deps --keep-going; }
 
 with_fail_points() { cargo test --workspace --features sluice-engine/failpoints "$@"; }
 

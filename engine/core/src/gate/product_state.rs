@@ -17,7 +17,7 @@ pub(super) const HAS_RULES: u64 = 1 << 2;
 #[derive(Clone, Copy, Debug, PartialEq, Eq, Default)]
 pub struct PublishedProductState {
     /// The log index of the last change. The state is valid from this index up to the index in the
-    /// [`AppliedCell`].
+    /// `AppliedCell`.
     pub index: u64,
     /// The ledger time at that index, in milliseconds since 1970.
     pub time_ms: u64,
