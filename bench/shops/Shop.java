@@ -3,21 +3,23 @@ import java.io.BufferedReader;
 import java.io.InputStreamReader;
 import java.net.URI;
 import java.util.ArrayList;
-import java.util.Collections;
 import java.util.List;
-import java.util.concurrent.Callable;
+import java.util.concurrent.CompletableFuture;
+import java.util.concurrent.CompletionStage;
 import java.util.concurrent.Executors;
 import java.util.concurrent.atomic.AtomicLong;
+import java.util.stream.Stream;
 import redis.clients.jedis.ConnectionPoolConfig;
 import redis.clients.jedis.RedisClient;
+import sluice.client.Answer;
 import sluice.client.Client;
 import sluice.client.Item;
 
-/** Buys with the package, with Lettuce or with Jedis. Each caller is a thread that blocks. */
-final class Shop {
-    /** Tells whether the buyer has got the units. */
-    private interface Library {
-        boolean buy(boolean isBasket, String user, String order);
+/** Buys with the package, with Lettuce or with Jedis. Each caller is a thread, or a chain of futures. */
+record Shop(Library library, boolean isBasket, long end) {
+    /** Returns the result of a call, or its future. */
+    interface Library {
+        Object buy(boolean isBasket, String user, String order);
     }
 
     private interface Redis {
@@ -28,25 +30,25 @@ final class Shop {
     private static final String SKU = PRODUCTS.get(0);
     private static final AtomicLong BUYERS = new AtomicLong();
 
-    public static void main(String[] args) throws Exception {
-        var library = switch (args[0]) {
-            case "sluice" -> withSluice(args[1]);
-            case "lettuce" -> withScripts(lettuce(args[1]), args[2], args[3]);
-            default -> withScripts(jedis(URI.create(args[1])), args[2], args[3]);
+    public static void main(String[] args) {
+        boolean hasFutures = args[0].equals("futures");
+        var library = switch (args[1]) {
+            case "sluice" -> withSluice(args[2], hasFutures);
+            case "lettuce" -> withScripts(lettuce(args[2], hasFutures), args[3], args[4]);
+            default -> withScripts(jedis(URI.create(args[2])), args[3], args[4]);
         };
         var threads = Executors.newCachedThreadPool();
-        var input = new BufferedReader(new InputStreamReader(System.in));
         try {
-            for (String line; (line = input.readLine()) != null; ) {
+            new BufferedReader(new InputStreamReader(System.in)).lines().forEach(line -> {
                 String[] words = line.split(" ");
                 long before = BUYERS.get();
                 long end = System.nanoTime() + (long) (1e9 * Double.parseDouble(words[2]));
-                Callable<Object> caller = () -> buyUntil(end, library, words[0].equals("basket"));
-                for (var ended : threads.invokeAll(Collections.nCopies(Integer.parseInt(words[1]), caller))) {
-                    ended.get();
-                }
+                var shop = new Shop(library, words[0].equals("basket"), end);
+                Stream.generate(() -> hasFutures ? shop.buyInChain(new CompletableFuture<>())
+                        : CompletableFuture.runAsync(shop::buyInLoop, threads))
+                    .limit(Integer.parseInt(words[1])).toList().forEach(CompletableFuture::join);
                 System.out.println(BUYERS.get() - before);
-            }
+            });
         } finally {
             // After a failure, the threads of a library can keep the process alive.
             System.out.close();
@@ -54,22 +56,49 @@ final class Shop {
         }
     }
 
-    private static Object buyUntil(long end, Library library, boolean isBasket) {
+    private void buyInLoop() {
         while (System.nanoTime() < end) {
-            long buyer = BUYERS.incrementAndGet();
-            if (!library.buy(isBasket, "buyer-" + buyer + "@example.com", "2026-" + buyer)) {
-                throw new IllegalStateException("refused");
-            }
+            check(buy());
         }
-        return null;
     }
 
-    private static Library withSluice(String url) {
+    private CompletableFuture<Void> buyInChain(CompletableFuture<Void> ended) {
+        if (System.nanoTime() < end) {
+            ((CompletionStage<?>) buy()).thenAccept(result -> {
+                check(result);
+                buyInChain(ended);
+            }).exceptionally(error -> {
+                ended.completeExceptionally(error);
+                return null;
+            });
+        } else {
+            ended.complete(null);
+        }
+        return ended;
+    }
+
+    private Object buy() {
+        long buyer = BUYERS.incrementAndGet();
+        return library.buy(isBasket, "buyer-" + buyer + "@example.com", "2026-" + buyer);
+    }
+
+    private static void check(Object result) {
+        if (!(result instanceof Answer answer ? answer.ok() : result.equals(1L))) {
+            throw new IllegalStateException("refused: " + result);
+        }
+    }
+
+    private static Library withSluice(String url, boolean hasFutures) {
         var client = new Client(url);
         var items = PRODUCTS.stream().map(product -> new Item(product, 1)).toList();
+        if (hasFutures) {
+            return (isBasket, user, order) -> isBasket
+                ? client.basketAsync(user, items, options -> options.id(order))
+                : client.reserveAsync(SKU, user, 1, options -> options.id(order));
+        }
         return (isBasket, user, order) -> isBasket
-            ? client.basket(user, items, options -> options.id(order)).ok()
-            : client.reserve(SKU, user, 1, options -> options.id(order)).ok();
+            ? client.basket(user, items, options -> options.id(order))
+            : client.reserve(SKU, user, 1, options -> options.id(order));
     }
 
     private static Library withScripts(Redis redis, String reserve, String basket) {
@@ -80,15 +109,21 @@ final class Shop {
             if (isBasket) {
                 arguments.addAll(PRODUCTS);
             }
-            return redis.run(isBasket ? basket : reserve, isBasket ? prefixes : keys, arguments).equals(1L);
+            return redis.run(isBasket ? basket : reserve, isBasket ? prefixes : keys, arguments);
         };
     }
 
-    /** All threads share one connection, as its documentation advises. */
-    private static Redis lettuce(String url) {
-        var commands = io.lettuce.core.RedisClient.create(url).connect().sync();
-        return (script, keys, arguments) -> commands.evalsha(
-            script, ScriptOutputType.INTEGER, keys.toArray(String[]::new), arguments.toArray(String[]::new));
+    /** All callers share one connection. */
+    private static Redis lettuce(String url, boolean hasFutures) {
+        var connection = io.lettuce.core.RedisClient.create(url).connect();
+        return (script, keyList, argumentList) -> {
+            String[] keys = keyList.toArray(String[]::new);
+            String[] arguments = argumentList.toArray(String[]::new);
+            if (hasFutures) {
+                return connection.async().evalsha(script, ScriptOutputType.INTEGER, keys, arguments);
+            }
+            return connection.sync().evalsha(script, ScriptOutputType.INTEGER, keys, arguments);
+        };
     }
 
     /** Each thread gets a connection. */
@@ -96,6 +131,7 @@ final class Shop {
         var pool = new ConnectionPoolConfig();
         pool.setMaxTotal(-1);
         pool.setMaxIdle(-1);
-        return RedisClient.builder().hostAndPort(url.getHost(), url.getPort()).poolConfig(pool).build()::evalsha;
+        var client = RedisClient.builder().hostAndPort(url.getHost(), url.getPort()).poolConfig(pool).build();
+        return client::evalsha;
     }
 }

@@ -56,7 +56,8 @@ enum ShopRuntime {
     Node,
     PythonAsyncio,
     PythonThreads,
-    Java,
+    JavaThreads,
+    JavaFutures,
 }
 
 #[derive(Debug, Serialize)]
@@ -95,7 +96,9 @@ impl ShopRuntime {
             Self::Node => (&["ioredis"], 2.0),
             Self::PythonAsyncio => (&["redis-py"], 4.0),
             Self::PythonThreads => (&["redis-py"], 2.5),
-            Self::Java => (&["lettuce", "jedis"], 3.0),
+            Self::JavaThreads => (&["lettuce", "jedis"], 3.0),
+            // Jedis has no futures.
+            Self::JavaFutures => (&["lettuce"], 3.0),
         }
     }
 }

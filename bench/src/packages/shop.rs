@@ -30,8 +30,8 @@ const STOCK: &str = "1000000000";
 
 /// A runtime is warm when this many rounds in a row have not lowered its CPU time by a tenth. The
 /// compiler of a JVM needs many seconds on a busy machine.
-const STEADY_ROUNDS: usize = 2;
-const WARM_UP_ROUNDS_MAX: usize = 10;
+const STEADY_ROUNDS: usize = 3;
+const WARM_UP_ROUNDS_MAX: usize = 12;
 
 /// What each caller does again and again, for a new buyer.
 #[derive(Clone, Copy, Debug, Serialize)]

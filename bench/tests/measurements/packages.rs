@@ -11,7 +11,7 @@ mod thorough {
         let command = "packages --valkey redis-server --rounds 1 --seconds 0.1";
         let report = report_alone(&command.split(' ').collect::<Vec<_>>());
         let rows = report["rows"].as_array().unwrap();
-        assert_eq!(rows.len(), 4 * 3);
+        assert_eq!(rows.len(), 5 * 3);
         for row in rows {
             let libraries = row["libraries"].as_array().unwrap();
             assert_eq!(libraries[0]["library"], "sluice");

@@ -5,19 +5,27 @@ import inspect
 import os
 import time
 from collections.abc import Callable, Coroutine
+from operator import attrgetter
 from typing import Any, Self, cast
 
 from ._async_reads import AsyncReads
 from ._calls import Calls
 from ._cluster import LANE_NAMES, Cluster
 from ._consumer import Consumer, Stop
+from ._errors import SluiceError
 from ._loop_lane import ConnectionPool, LoopLane
-from ._outcome import call
+from ._outcome import Call
 from ._reply import Reply
 from ._request import Fields, LaneName, Route
 from ._settings import Settings
-from ._steps import Attempt, Invoke, Sleep, Steps, T, Turn
+from ._steps import Attempt, Invoke, Sleep, Step, Steps, T, Turn
 from ._types import Answer, Event
+
+ANSWER_OF: Callable[[Reply], Answer] = attrgetter("answer")
+# A child must not use the connections of its parent. `os.getpid` would cost each call a system call.
+FORKS: list[None] = []
+if hasattr(os, "register_at_fork"):
+    os.register_at_fork(after_in_child=lambda: FORKS.append(None))
 
 
 class Connections(Cluster):
@@ -45,13 +53,7 @@ class Connections(Cluster):
         try:
             step = next(steps)
             while True:
-                if type(step) is Attempt:
-                    # If this task is cancelled, the future is too, and the lane skips the attempt.
-                    result = step.waiter = self._loop.create_future()
-                    self.lanes[step.request.route.lane].send(step)
-                    step = steps.send(await result)
-                else:
-                    step = steps.send(await _execute(cast(Turn | Sleep | Invoke, step)))
+                step = steps.send(await self._execute(step))
         except StopIteration as end:
             return cast(T, end.value)
         finally:
@@ -66,18 +68,19 @@ class Connections(Cluster):
             for task in late:
                 task.cancel()
 
-
-async def _execute(step: Turn | Sleep | Invoke) -> object:
-    match step:
-        case Turn():
-            turn = cast(asyncio.Future[None], step.waiter)
-            await asyncio.wait([turn], timeout=step.deadline - time.monotonic())
-            return turn.done()
-        case Sleep():
-            await asyncio.sleep(step.seconds)
-            return None
-        case Invoke():
-            return await _invoke(step)
+    async def _execute(self, step: Step) -> object:
+        match step:
+            case Attempt():
+                return await self.lanes[step.request.route.lane].send(step)
+            case Turn():
+                turn = cast(asyncio.Future[None], step.waiter)
+                await asyncio.wait([turn], timeout=step.deadline - time.monotonic())
+                return turn.done()
+            case Sleep():
+                await asyncio.sleep(step.seconds)
+                return None
+            case Invoke():
+                return await _invoke(step)
 
 
 async def _invoke(step: Invoke) -> Exception | None:
@@ -109,7 +112,7 @@ class AsyncClient(Settings[Connections], Calls[Coroutine[Any, Any, Answer]], Asy
 
     async def close(self) -> None:
         """Like `Client.close`, for the running event loop."""
-        if connections := self._states.pop((os.getpid(), asyncio.get_running_loop()), None):
+        if connections := self._states.pop((len(FORKS), asyncio.get_running_loop()), None):
             await connections.close()
 
     async def __aenter__(self) -> Self:
@@ -118,23 +121,45 @@ class AsyncClient(Settings[Connections], Calls[Coroutine[Any, Any, Answer]], Asy
     async def __aexit__(self, *_: object) -> None:
         await self.close()
 
-    async def _call(
+    def _call(
         self, route: Route, fields: Fields, timeout: float | None, traceparent: str | None
-    ) -> Answer:
-        connections = self._connections()
-        return (await connections.run(call(connections, route, fields, timeout, traceparent))).answer
+    ) -> Coroutine[Any, Any, Answer]:
+        return self._make(route, fields, timeout, traceparent, ANSWER_OF)
 
     async def _read(
         self, route: Route, fields: Fields, timeout: float | None, traceparent: str | None
     ) -> Reply:
+        return await self._make(route, fields, timeout, traceparent, lambda reply: reply)
+
+    async def _make(
+        self,
+        route: Route,
+        fields: Fields,
+        timeout: float | None,
+        traceparent: str | None,
+        part_of: Callable[[Reply], T],
+    ) -> T:
         connections = self._connections()
-        return await connections.run(call(connections, route, fields, timeout, traceparent))
+        call = Call(connections, route, fields, timeout, traceparent)
+        try:
+            if call.turn is not None:
+                await connections.run(call.wait_for_turn())
+            result = await connections.lanes[route.lane].send(call)
+            reply = result if call.is_outcome(result) else await connections.run(call.finish(result))
+            return part_of(reply)
+        except SluiceError:
+            raise
+        except BaseException:
+            call.abandon()
+            raise
+        finally:
+            call.end()
 
     def _connections(self) -> Connections:
-        owner = os.getpid(), asyncio.get_running_loop()
+        owner = len(FORKS), asyncio.get_running_loop()
         if (connections := self._states.get(owner)) is None:
-            for process, loop in list(self._states):
+            for forks, loop in list(self._states):
                 if loop.is_closed():
-                    self._states.pop((process, loop), None)
+                    self._states.pop((forks, loop), None)
             connections = self._states[owner] = Connections(self)
         return connections

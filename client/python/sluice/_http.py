@@ -4,75 +4,82 @@
 """
 
 import re
-from collections.abc import Generator
-from typing import NamedTuple
+from dataclasses import dataclass
 
 RESPONSE_BYTES_MAX = 16 << 20
 # Less than nodes and load balancers keep an idle connection.
 IDLE_SECONDS_MAX = 30
-FRAMING = re.compile(rb"\r\n(content-length|transfer-encoding|connection):([^\r]*)")
+FRAMING = re.compile(rb"\r\n(content-length|transfer-encoding|connection):[ \t]*([^\r]*)")
 
 
-class Response(NamedTuple):
+@dataclass(slots=True)
+class Response:
     code: int
-    body: bytes
+    body: bytes | bytearray
     keeps_alive: bool
 
 
 class Parser:
     """Reads one response. It raises `OSError` if that is malformed or incomplete."""
 
-    def __init__(self) -> None:
-        self._unread, self._received, self._is_closed = bytearray(), 0, False
-        self._steps = self._response()
+    __slots__ = ("_at", "_bytes", "_chunks", "_closes", "_code", "_length")
 
-    def feed(self, received: bytes) -> Response | None:
+    def __init__(self) -> None:
+        self._bytes = bytearray()
+        # Where the body or its next chunk starts. 0 until the head is complete.
+        self._at = 0
+
+    def feed(self, received: bytes | memoryview) -> Response | None:
         """Takes the next bytes, or none if the connection has ended."""
-        self._unread += received
-        self._received += len(received)
-        self._is_closed = not received
-        if self._received > RESPONSE_BYTES_MAX:
+        self._bytes += received
+        if len(self._bytes) > RESPONSE_BYTES_MAX:
             raise ConnectionError("the response is too long")
         try:
-            response = next(self._steps)
+            body = self._body(not received) if self._at or self._read_head() else None
         except ValueError:
             raise ConnectionError("the response is not HTTP: check port and scheme") from None
-        if response is None and self._is_closed:
+        if body is not None:
+            is_clean = len(received) > 0 and self._at == len(self._bytes)
+            return Response(self._code, body, is_clean and not self._closes)
+        if not received:
             raise ConnectionError("the connection was closed before the end of the response")
-        return response
+        return None
 
-    def _response(self) -> Generator[Response | None, None, None]:
-        if not b"HTTP/".startswith(self._unread[:5]):
+    def _read_head(self) -> bool:
+        if not b"HTTP/1.".startswith(self._bytes[:7]):
             raise ValueError
-        head = (yield from self._until(b"\r\n\r\n")).lower()
-        version, code, *_ = head.split(maxsplit=2)
-        headers = {name: value.strip() for name, value in FRAMING.findall(head)}
-        if headers.get(b"transfer-encoding") == b"chunked":
-            chunks = []
-            while size := int((yield from self._until(b"\r\n")).split(b";")[0], 16):
-                chunks.append((yield from self._take(size + 2))[:-2])
-            while (yield from self._until(b"\r\n")):
-                pass
-            body = b"".join(chunks)
-        elif b"content-length" in headers:
-            body = yield from self._take(int(headers[b"content-length"]))
-        else:
-            while not self._is_closed:
-                yield None
-            body = bytes(self._unread)
-        closes = version != b"http/1.1" or b"close" in headers.get(b"connection", b"")
-        yield Response(int(code), body, not (closes or self._is_closed or self._unread))
+        if (end := self._bytes.find(b"\r\n\r\n")) < 0:
+            return False
+        head = bytes(self._bytes[:end]).lower()
+        headers = dict(FRAMING.findall(head))
+        self._at, self._code = end + 4, int(head[9:12])
+        self._closes = head.startswith(b"http/1.0") or b"close" in headers.get(b"connection", b"")
+        self._chunks = bytearray() if b"chunked" in headers.get(b"transfer-encoding", b"") else None
+        self._length = int(headers.get(b"content-length", -1))
+        return True
 
-    def _until(self, mark: bytes) -> Generator[None, None, bytes]:
-        while (end := self._unread.find(mark)) < 0:
-            yield
-        return (yield from self._take(end + len(mark)))[:end]
+    def _body(self, is_closed: bool) -> bytearray | None:
+        if self._chunks is not None:
+            return self._chunks if self._read_chunks(self._chunks) else None
+        start, left = self._at, len(self._bytes) - self._at
+        if not (is_closed if self._length < 0 else left >= self._length):
+            return None
+        self._at += left if self._length < 0 else self._length
+        return self._bytes[start : self._at]
 
-    def _take(self, count: int) -> Generator[None, None, bytes]:
-        if count < 0:
-            raise ValueError
-        while len(self._unread) < count:
-            yield
-        taken = bytes(self._unread[:count])
-        del self._unread[:count]
-        return taken
+    def _read_chunks(self, body: bytearray) -> bool:
+        """Returns whether the last one has arrived."""
+        while (end := self._bytes.find(b"\r\n", self._at)) >= 0:
+            size = int(self._bytes[self._at : end].split(b";")[0], 16)
+            if size < 0:
+                raise ValueError
+            if size == 0:
+                # Trailers may stand before the empty line.
+                if (end := self._bytes.find(b"\r\n\r\n", end)) >= 0:
+                    self._at = end + 4
+                return end >= 0
+            if len(self._bytes) < end + size + 4:
+                break
+            body += self._bytes[end + 2 : end + 2 + size]
+            self._at = end + size + 4
+        return False

@@ -11,7 +11,7 @@ from collections.abc import Iterator
 from ._http import Response
 from ._node import Node
 from ._reply import Failure, Reply
-from ._request import LaneName, Request
+from ._request import LaneName
 from ._steps import Attempt
 
 BATCHED_LANES = ("take", "settle", "ask")
@@ -63,22 +63,26 @@ class Flight:
         staying = [attempt for attempt in self.attempts if not attempt.waiter.done()]
         if len(staying) < len(self.attempts):
             self.attempts, self._calls = staying, [it.request.as_call() for it in staying]
+        return self.encode() if staying else b""
+
+    def encode(self) -> bytes:
+        """From now on, the attempts count as sent."""
         for attempt in self.attempts:
             attempt.is_sent = attempt.request.was_sent = True
         if len(self.attempts) > 1:
             return self.node.encode_batch(self.attempts[0].request.route.lane, self._calls)
-        return self.node.encode_alone(self.attempts[0].request) if self.attempts else b""
+        return self.node.encode_alone(self.attempts[0].request)
 
 
 class Lane:
     def __init__(self, nodes: Nodes, name: LaneName) -> None:
         self.nodes = nodes
         # The calls that have begun and not ended.
-        self.calls: set[Request] = set()
+        self.calls: set[Attempt] = set()
         self.flights: set[Flight] = set()
         self._is_batched = name in BATCHED_LANES
-        # Whether the last request had company.
-        self._was_crowded = False
+        # Whether the last request had company. If not, a caller is probably alone, and need not wait.
+        self.was_crowded = False
         # The attempts in both queues, also those whose callers have left.
         self.queued = 0
         self._first_attempts: deque[Attempt] = deque()
@@ -87,10 +91,6 @@ class Lane:
     def push(self, attempt: Attempt) -> None:
         (self._first_attempts if attempt.is_first else self._later_attempts).append(attempt)
         self.queued += 1
-
-    def is_quiet(self) -> bool:
-        """Whether a caller is probably alone, so that no wait would make a batch."""
-        return not (self._was_crowded or self.flights)
 
     def makes_batches(self) -> bool:
         return self._is_batched and self.nodes.all[self.nodes.preferred].takes_batches()
@@ -127,7 +127,7 @@ class Lane:
             self.queued -= 1
         if not attempts:
             return None
-        self._was_crowded = len(attempts) > 1 or bool(self.flights)
+        self.was_crowded = len(attempts) > 1 or bool(self.flights)
         index = self.nodes.preferred if attempts[0].node is None else attempts[0].node
         self.flights.add(flight := Flight(self.nodes, index, attempts, calls))
         return flight

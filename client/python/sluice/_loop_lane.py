@@ -11,7 +11,7 @@ from typing import cast
 from ._http import IDLE_SECONDS_MAX, Parser, Response
 from ._lane import EARLY_BATCH, GRACE, Flight, Lane, Nodes
 from ._node import Node
-from ._reply import Failure
+from ._reply import Failure, Reply
 from ._request import LaneName
 from ._steps import Attempt
 
@@ -45,12 +45,12 @@ class Connection(asyncio.BufferedProtocol):
 
     def buffer_updated(self, count: int) -> None:
         if count:
-            self._receive(bytes(self._buffer[:count]))
+            self._receive(self._buffer[:count])
 
     def connection_lost(self, _: Exception | None) -> None:
         self._receive(b"")
 
-    def _receive(self, data: bytes) -> None:
+    def _receive(self, data: bytes | memoryview) -> None:
         if self._on_end is None:
             # Nothing was asked, so the next request would get a wrong response or none.
             self.usable_until = 0
@@ -108,14 +108,26 @@ class Exchange:
         self, pool: ConnectionPool, flight: Flight, on_end: Callable[[Flight, Response | Failure], None]
     ) -> None:
         self._pool, self._flight, self._on_end = pool, flight, on_end
-        self._has_ended = False
+        self.deadline = time.monotonic() + flight.seconds
+        self._has_ended = self._is_extended = False
         self._connecting: asyncio.Task[None] | None = None
-        self._timer = pool.loop.call_later(flight.seconds, self._expire, True)
         self._connection = pool.take(flight.node)
+
+    def start(self) -> None:
         if self._connection is None:
-            self._connecting = pool.loop.create_task(self._connect())
+            self._connecting = self._pool.loop.create_task(self._connect())
+        elif data := self._flight.depart():
+            self._connection.ask(data, self._end)
         else:
-            self._send(self._connection)
+            self._end(Failure("all callers have left", was_sent=False, is_local=True))
+
+    def expire(self, now: float) -> None:
+        if now - self.deadline > LATE_SECONDS and not self._is_extended:
+            self.deadline, self._is_extended = now + EXTRA_SECONDS, True
+            return
+        if self._connecting is not None:
+            self._connecting.cancel()
+        self._end(Failure("timed out", was_sent=self._connection is not None))
 
     async def _connect(self) -> None:
         try:
@@ -124,27 +136,12 @@ class Exchange:
         except (OSError, UnicodeError) as error:
             self._end(Failure(str(error) or repr(error), was_sent=False))
         else:
-            self._send(self._connection)
-
-    def _send(self, connection: Connection) -> None:
-        if data := self._flight.depart():
-            connection.ask(data, self._end)
-        else:
-            self._end(Failure("all callers have left", was_sent=False, is_local=True))
-
-    def _expire(self, may_extend: bool) -> None:
-        if may_extend and self._pool.loop.time() - self._timer.when() > LATE_SECONDS:
-            self._timer = self._pool.loop.call_later(EXTRA_SECONDS, self._expire, False)
-            return
-        if self._connecting is not None:
-            self._connecting.cancel()
-        self._end(Failure("timed out", was_sent=self._connection is not None))
+            self.start()
 
     def _end(self, end: Response | Failure) -> None:
         if self._has_ended:
             return
         self._has_ended = True
-        self._timer.cancel()
         if self._connection is not None:
             self._pool.give_back(self._flight.node, self._connection)
         self._on_end(self._flight, end)
@@ -154,20 +151,24 @@ class LoopLane(Lane):
     def __init__(self, nodes: Nodes, name: LaneName, pool: ConnectionPool) -> None:
         super().__init__(nodes, name)
         self._pool = pool
+        self._exchanges: dict[Flight, Exchange] = {}
         self._is_flush_planned = False
-        # One timer for all deadlines, because one for each attempt would cost a fifth of a call.
+        # One timer serves all deadlines, because one for each would cost a fifth of a call.
         self._check: asyncio.TimerHandle | None = None
         self._check_at = math.inf
 
-    def send(self, attempt: Attempt) -> None:
-        """The waiter of the attempt gets its result."""
+    def send(self, attempt: Attempt) -> asyncio.Future[Reply | Failure]:
+        """If the future is cancelled, the attempt does not leave."""
+        result: asyncio.Future[Reply | Failure] = asyncio.Future(loop=self._pool.loop)
+        attempt.waiter = result
         self.push(attempt)
         if attempt.deadline < self._check_at:
-            self._plan_check(attempt.deadline)
-        if self.is_quiet() or self.queued >= EARLY_BATCH and not self.flights:
+            self._plan_check(attempt.deadline + GRACE)
+        if not self.flights and (self.queued >= EARLY_BATCH or not self.was_crowded):
             self._flush()
         elif not self._is_flush_planned:
             self._plan_flush()
+        return result
 
     def _plan_flush(self) -> None:
         self._is_flush_planned = True
@@ -178,27 +179,35 @@ class LoopLane(Lane):
         self._flush()
 
     def _flush(self) -> None:
-        while flight := self.board():
-            Exchange(self._pool, flight, self._end)
+        while self.queued and (flight := self.board()):
+            exchange = self._exchanges[flight] = Exchange(self._pool, flight, self._end)
+            if exchange.deadline < self._check_at:
+                self._plan_check(exchange.deadline)
+            exchange.start()
 
     def _end(self, flight: Flight, end: Response | Failure) -> None:
+        del self._exchanges[flight]
         self.land(flight, self.results_of(flight, end))
         if self.queued and not self._is_flush_planned:
             self._plan_flush()
 
-    def _plan_check(self, deadline: float) -> None:
-        if self._check is not None:
-            self._check.cancel()
-        self._check_at = deadline
-        self._check = self._pool.loop.call_later(deadline + GRACE - time.monotonic(), self._expire)
+    def _plan_check(self, due: float) -> None:
+        if due < self._check_at:
+            if self._check is not None:
+                self._check.cancel()
+            self._check_at = due
+            self._check = self._pool.loop.call_later(due - time.monotonic(), self._expire)
 
     def _expire(self) -> None:
-        now, earliest = time.monotonic(), math.inf
+        now = time.monotonic()
+        for exchange in list(self._exchanges.values()):
+            if exchange.deadline <= now:
+                exchange.expire(now)
+        earliest = min((it.deadline for it in self._exchanges.values()), default=math.inf)
         for attempt in self.unfinished():
-            if attempt.deadline <= now:
+            if attempt.deadline + GRACE <= now:
                 self.finish(attempt, attempt.expiry())
             else:
-                earliest = min(earliest, attempt.deadline)
+                earliest = min(earliest, attempt.deadline + GRACE)
         self._check_at = math.inf
-        if earliest < math.inf:
-            self._plan_check(max(earliest, now + CHECK_PAUSE * self.queued))
+        self._plan_check(max(earliest, now + CHECK_PAUSE * self.queued))

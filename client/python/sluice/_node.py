@@ -4,11 +4,11 @@ import json
 import re
 import time
 from typing import Any
-from urllib.parse import quote, urlsplit
+from urllib.parse import urlsplit
 
 from ._http import Response
 from ._reply import Failure, Reply, decode
-from ._request import LaneName, Request
+from ._request import LaneName, Request, escape
 
 # After this many seconds, a node that has refused a batch may have been upgraded.
 WITHOUT_BATCHES_SECONDS = 60
@@ -36,7 +36,7 @@ class Node:
     def encode_alone(self, request: Request) -> bytes:
         method, headers = request.route.method, ""
         if request.route.takes_id:
-            key = quote(request.id)
+            key = escape(request.id)
             if "%" in key:
                 key = re.sub("%..", lambda escape: escape[0].lower(), key)
             headers = f'Idempotency-Key: %"{key}"\r\n'
@@ -64,7 +64,7 @@ class Node:
             answers = fields.get("answers")
             if not isinstance(answers, list) or len(answers) != len(requests):
                 answers = [None] * len(requests)
-            return [decode(_code_of(it), it, request) for it, request in zip(answers, requests)]
+            return list(map(decode, map(_code_of, answers), answers, requests))
         if 400 <= code < 500 and code != 429 and fields.get("code") not in REFUSALS_OF_CALLS:
             self._batches_from = time.monotonic() + WITHOUT_BATCHES_SECONDS
             if fields.get("code") == "invalid":

@@ -4,7 +4,7 @@ import math
 import time
 from contextlib import suppress
 from dataclasses import replace
-from typing import cast
+from typing import TypeGuard, cast
 
 from . import _trace
 from ._cluster import STATUSES, Cluster, unavailable, unknown
@@ -27,45 +27,75 @@ EMPTY = {"tombstone", "refused", "too_old", "maybe_forgotten", "invalid"}
 DONE = {"reserved", "confirmed", "done"}
 
 
-def call(
-    cluster: Cluster, route: Route, fields: Fields, timeout: float | None, traceparent: str | None
-) -> Steps[Reply]:
-    """Admits a call, lets it wait for the earlier calls for its id, and makes it."""
-    if timeout is None:
-        timeout = cluster.timeout
-    elif not 0 < timeout < math.inf:
-        raise ValueError("a timeout must be a positive number of seconds")
-    trace = traceparent or cluster.trace()
-    request = Request(route, fields, _trace.checked(trace) if trace else "")
-    is_own = False
-    if route.takes_id and fields["id"] is None:
-        of_ticket = id_of_ticket(fields["ticket"]) if fields.get("ticket") else None
-        is_own = of_ticket is None
-        request.id = of_ticket or cluster.ids.new()
-    cluster.fail_fast(request)
-    calls = cluster.lanes[route.lane].calls
-    if len(calls) >= cluster.calls_max:
-        raise unavailable(request, f"{len(calls)} calls already wait, see calls_max")
-    first = Attempt(request, time.monotonic() + timeout + request.wait, timeout, True)
-    # Nobody else knows an id of the client yet.
-    key = key_of(str(fields["order"]) if "order" in fields else "" if is_own else request.id)
-    turn = cluster.id_order.enter(key) if key else None
-    try:
-        calls.add(request)
-        if turn is not None and not (yield Turn(turn, first.deadline)):
-            raise unavailable(request, "an earlier call for this id has not ended")
-        result = yield first
-        if type(result) is not Reply or result.answer.status not in OUTCOMES:
-            result = yield from _finish(cluster, first, result, is_own)
-    except GeneratorExit:
-        if is_own and request.was_sent:
-            cluster.spawn(_abandon(cluster, request.id))
-        raise
-    finally:
-        calls.discard(request)
-        if key:
-            cluster.id_order.leave(key, turn)
-    return _resolved(result, result.answer.status) if route is RESOLVE else result
+class Call(Attempt):
+    """A call of the shop, which is also its own first attempt. Most calls need no more than that.
+
+    If it has a `turn`, run `wait_for_turn`. Then send it. Unless the result `is_outcome`, run `finish`.
+    Call `abandon` after an interrupt, and `end` in any case.
+    """
+
+    __slots__ = ("_cluster", "_is_own", "_key", "turn")
+
+    def __init__(
+        self, cluster: Cluster, route: Route, fields: Fields, timeout: float | None, trace: str | None
+    ) -> None:
+        if timeout is None:
+            timeout = cluster.timeout
+        elif not 0 < timeout < math.inf:
+            raise ValueError("a timeout must be a positive number of seconds")
+        trace = trace or cluster.trace()
+        request = Request(route, fields, _trace.checked(trace) if trace else "")
+        self._is_own = False
+        if route.takes_id and fields["id"] is None:
+            of_ticket = id_of_ticket(fields["ticket"]) if fields.get("ticket") else None
+            self._is_own = of_ticket is None
+            request.id = of_ticket or cluster.ids.new()
+        if cluster.nodes.outage:
+            cluster.fail_fast(request)
+        calls = cluster.lanes[route.lane].calls
+        if len(calls) >= cluster.calls_max:
+            raise unavailable(request, f"{len(calls)} calls already wait, see calls_max")
+        Attempt.__init__(self, request, time.monotonic() + timeout + request.wait, timeout, True)
+        self._cluster = cluster
+        # Nobody else knows an id of the client yet.
+        key = str(fields["order"]) if "order" in fields else "" if self._is_own else request.id
+        self._key = key = key_of(key)
+        self.turn = cluster.id_order.enter(key) if key else None
+        calls.add(self)
+
+    def wait_for_turn(self) -> Steps[None]:
+        if self.turn is not None and not (yield Turn(self.turn, self.deadline)):
+            raise unavailable(self.request, "an earlier call for this id has not ended")
+
+    def is_outcome(self, result: Reply | Failure) -> TypeGuard[Reply]:
+        is_known = type(result) is Reply and result.answer.status in OUTCOMES
+        return is_known and self.request.route is not RESOLVE
+
+    def finish(self, result: Reply | Failure) -> Steps[Reply]:
+        cluster, request = self._cluster, self.request
+        if not request.route.takes_id:
+            reply = yield from _ask(cluster, self, result, in_doubt=False)
+        else:
+            reply = yield from _decide(cluster, self, result, self._is_own)
+            answer = reply.answer
+            if self._is_own and (answer.status == "too_old" or answer.field == "id_time_ms"):
+                # The answer has corrected the clock.
+                request.id = cluster.ids.new()
+                again = Attempt(request, time.monotonic() + self.timeout, self.timeout)
+                reply = yield from _decide(cluster, again, (yield again), is_own=True)
+        if reply.answer.status in ERRORS:
+            raise Rejected(reply.answer)
+        return _resolved(reply, reply.answer.status) if request.route is RESOLVE else reply
+
+    def abandon(self) -> None:
+        """Nobody learns an id of the client, so its hold is cancelled. If this fails, it expires."""
+        if self._is_own and self.request.was_sent:
+            self._cluster.spawn(_cancel(self._cluster, self.request.id))
+
+    def end(self) -> None:
+        self._cluster.lanes[self.request.route.lane].calls.discard(self)
+        if self._key:
+            self._cluster.id_order.leave(self._key, self.turn)
 
 
 def repeat(cluster: Cluster, request: Request) -> Steps[Reply]:
@@ -75,24 +105,7 @@ def repeat(cluster: Cluster, request: Request) -> Steps[Reply]:
     return (yield from _ask(cluster, first, (yield first), in_doubt=False))
 
 
-def _finish(cluster: Cluster, first: Attempt, result: Reply | Failure, is_own: bool) -> Steps[Reply]:
-    request = first.request
-    if not request.route.takes_id:
-        reply = yield from _ask(cluster, first, result, in_doubt=False)
-    else:
-        reply = yield from _decide(cluster, first, result, is_own)
-        if is_own and (reply.answer.status == "too_old" or reply.answer.field == "id_time_ms"):
-            # The answer has corrected the clock.
-            request.id = cluster.ids.new()
-            again = Attempt(request, time.monotonic() + first.timeout, first.timeout)
-            reply = yield from _decide(cluster, again, (yield again), is_own)
-    if reply.answer.status in ERRORS:
-        raise Rejected(reply.answer)
-    return reply
-
-
-def _abandon(cluster: Cluster, id: str) -> Steps[None]:
-    """Cancels the hold of an interrupted call. If this fails, the hold expires."""
+def _cancel(cluster: Cluster, id: str) -> Steps[None]:
     with suppress(SluiceError):
         yield from repeat(cluster, Request(CANCEL, {"id": id}))
 

@@ -10,7 +10,8 @@ from typing import Any, Self, cast
 from ._calls import Calls
 from ._cluster import LANE_NAMES, Cluster
 from ._consumer import Consumer, Stop
-from ._outcome import call
+from ._errors import SluiceError
+from ._outcome import Call
 from ._reads import Reads
 from ._reply import Reply
 from ._request import Fields, LaneName, Route
@@ -119,7 +120,19 @@ class Client(Settings[Sockets], Calls[Answer], Reads):
         self, route: Route, fields: Fields, timeout: float | None, traceparent: str | None
     ) -> Reply:
         sockets = self._sockets()
-        return sockets.run(call(sockets, route, fields, timeout, traceparent))
+        call = Call(sockets, route, fields, timeout, traceparent)
+        try:
+            if call.turn is not None:
+                sockets.run(call.wait_for_turn())
+            result = sockets.lanes[route.lane].send(call)
+            return result if call.is_outcome(result) else sockets.run(call.finish(result))
+        except SluiceError:
+            raise
+        except BaseException:
+            call.abandon()
+            raise
+        finally:
+            call.end()
 
     def _sockets(self) -> Sockets:
         process = os.getpid()

@@ -15,6 +15,7 @@ Items = Mapping[str, int] | Mapping[int, int] | Iterable[tuple[str | int, int]]
 
 Fields = dict[str, Any]
 LaneName = Literal["take", "settle", "ask", "alone", "wait", "probe"]
+PLAIN = re.compile("[a-zA-Z0-9._-]*")
 
 
 class Route:
@@ -37,7 +38,8 @@ class Route:
         self.wait_ms = wait_ms
         # Whether a success has other fields than an answer.
         self.is_view = is_view
-        self.outside_body = frozenset(["id", *query, *re.findall(r"\{(\w+)\}", path)])
+        self.in_path = frozenset(re.findall(r"\{(\w+)\}", path))
+        self.outside_body = self.in_path | {"id", *query}
 
 
 class Request:
@@ -55,12 +57,16 @@ class Request:
         self.was_sent = False
         # These two are members of a JSON object, each with a comma before it.
         self.in_path = body = ""
-        outside_body = route.outside_body
         for name, value in fields.items():
-            if name in outside_body:
+            if value is None:
+                if name in route.in_path:
+                    raise TypeError(f"{name} is None")
+            elif name in route.outside_body:
                 self._locate(name, value)
-            elif value is not None:
-                body += f',"{name}":{string(value) if type(value) is str else _json(name, value)}'
+            elif type(value) is str:
+                body += f',"{name}":{string(value)}'
+            else:
+                body += f',"{name}":{_json(name, value)}'
         self.body = body
 
     def as_call(self) -> str:
@@ -70,29 +76,29 @@ class Request:
         return f'{{"call":"{self.route.operation}"{id}{self.in_path}{self.body}{trace}}}'
 
     def _locate(self, name: str, value: Any) -> None:
-        if name == "id" and self.route.takes_id:
-            if value is not None:
-                self.id = str(value)
-                # Half of a surrogate pair must fail now, and not when it is sent.
-                self.id.encode()
-        elif name not in self.route.query:
-            self.path = self.path.replace(f"{{{name}}}", _segment(name, value))
-            self.in_path += f',"{name}":{string(str(value))}'
-            if name == "id":
-                self.id = str(value)
-        elif value is not None:
-            self.path += f"{'&' if '?' in self.path else '?'}{name}={quote(str(value), safe='')}"
+        text = str(value)
+        if name == "id":
+            # Half of a surrogate pair must fail now, and not when it is sent.
+            text.encode()
+            self.id = text
+        if name in self.route.in_path:
+            self.path = self.path.replace(f"{{{name}}}", _segment(name, text))
+            self.in_path += f',"{name}":{string(text)}'
+        elif name != "id":
+            self.path += f"{'&' if '?' in self.path else '?'}{name}={escape(text)}"
             if name == "wait_ms":
                 self.wait = max(value / 1000, 0)
 
 
-def _segment(name: str, value: object) -> str:
-    if value is None:
-        raise TypeError(f"{name} is None")
-    if value == "":
+def escape(text: str) -> str:
+    return text if PLAIN.fullmatch(text) else quote(text, safe="")
+
+
+def _segment(name: str, text: str) -> str:
+    if not text:
         raise ValueError(f"{name} is empty")
     # Proxies remove these two segments.
-    return f",{value}" if value in (".", "..") else quote(str(value), safe="")
+    return f",{text}" if text in (".", "..") else escape(text)
 
 
 def _json(name: str, value: Any) -> str:

@@ -23,13 +23,15 @@ class SocketPool:
         self._idle: dict[Node, list[tuple[socket.socket, float]]] = {it: [] for it in nodes}
 
     def take(self, node: Node, deadline: float) -> socket.socket:
-        with suppress(IndexError):
-            while True:
-                connection, idle_since = self._idle[node].pop()
-                seconds = time.monotonic() - idle_since
-                if seconds < MOMENT or seconds < IDLE_SECONDS_MAX and _is_silent(connection):
-                    return connection
-                connection.close()
+        while idle := self._idle[node]:
+            try:
+                connection, idle_since = idle.pop()
+            except IndexError:
+                break
+            seconds = time.monotonic() - idle_since
+            if seconds < MOMENT or seconds < IDLE_SECONDS_MAX and _is_silent(connection):
+                return connection
+            connection.close()
         connection = socket.create_connection((node.host, node.port), _left(deadline))
         connection.setsockopt(socket.IPPROTO_TCP, socket.TCP_NODELAY, 1)
         if self._tls is None:

@@ -11,6 +11,7 @@ waits for the end of the chain.
 import threading
 import time
 from collections import deque
+from collections.abc import Callable
 from typing import Any, cast
 
 from ._http import Response
@@ -21,6 +22,9 @@ from ._sockets import SocketPool, exchange
 from ._steps import Attempt
 
 CARRIER_IDLE_SECONDS = 1
+# If a woken caller runs only after this many seconds, other threads keep the interpreter busy. Each
+# link of the chain would wait for them again, so all callers are woken.
+SLOW_LINK = 0.002
 
 
 class ThreadWaiter:
@@ -55,26 +59,24 @@ class ThreadLane(Lane):
         self._lock = threading.Lock()
         # The callers that have their results. The first one is woken.
         self._chain: deque[ThreadWaiter] = deque()
+        self._woken_at = 0.0
         self._idle_carriers: list[ThreadWaiter] = []
         self._is_carrier_coming = False
 
     def send(self, attempt: Attempt) -> Reply | Failure:
+        # This check has no lock, so two threads can both find the lane empty. That does no harm.
+        if not self.queued and self._may_send_itself(attempt):
+            return self._send_itself(attempt)
         waiter = attempt.waiter = ThreadWaiter()
-        own = None
         try:
             with self._lock:
-                is_alone = self._may_send_itself(attempt)
                 self.push(attempt)
-                if is_alone:
-                    own = self.board()
-                else:
+                if self.queued >= EARLY_BATCH or not self._chain:
                     self._call_carrier()
-            if own is not None:
-                self._fly(own)
             waiter.wait(attempt.deadline + GRACE)
         finally:
             with self._lock:
-                self._leave(attempt, waiter, own)
+                self._leave(attempt, waiter)
         result: Reply | Failure = waiter.result
         return result
 
@@ -82,36 +84,55 @@ class ThreadLane(Lane):
         waiter = cast(ThreadWaiter, attempt.waiter)
         if not waiter.is_done:
             waiter.result, waiter.is_done = result, True
-            if not self._chain:
-                waiter.wake()
             self._chain.append(waiter)
+            if len(self._chain) == 1:
+                self._woken_at = time.monotonic()
+                waiter.wake()
 
-    def _leave(self, attempt: Attempt, waiter: ThreadWaiter, own: Flight | None) -> None:
+    def _leave(self, attempt: Attempt, waiter: ThreadWaiter) -> None:
         chain = self._chain
         if not waiter.is_done:
             waiter.set_result(attempt.expiry())
-        elif chain[0] is waiter:
+        elif chain and chain[0] is waiter:
             chain.popleft()
             if chain:
-                chain[0].wake()
-        else:
+                self._wake_next()
+        elif waiter in chain:
             chain.remove(waiter)
-        if own is not None:
-            # After an interrupt, it has not landed.
-            self.flights.discard(own)
-        if not chain or own is not None:
+        if not chain:
             self._call_carrier()
 
+    def _wake_next(self) -> None:
+        now = time.monotonic()
+        is_slow, self._woken_at = now - self._woken_at > SLOW_LINK, now
+        if not is_slow:
+            self._chain[0].wake()
+        while is_slow and self._chain:
+            self._chain.popleft().wake()
+
     def _may_send_itself(self, attempt: Attempt) -> bool:
-        if self.queued or not self.is_quiet() and self.makes_batches():
+        if (self.was_crowded or self.flights) and self.makes_batches():
             return False
         has_time = time.monotonic() + self.nodes.patience(attempt) <= attempt.deadline + GRACE
         return has_time and self.has_room()
 
+    def _send_itself(self, attempt: Attempt) -> Reply | Failure:
+        node = self.nodes.preferred if attempt.node is None else attempt.node
+        flight = Flight(self.nodes, node, [attempt], [])
+        try:
+            self.flights.add(flight)
+            results = self.results_of(flight, self._exchange(flight, flight.encode))
+            assert results, "only a batch can be unknown to a node"
+            return results[0]
+        finally:
+            with self._lock:
+                self.flights.discard(flight)
+                if self.queued:
+                    self._call_carrier()
+
     def _may_leave(self) -> bool:
-        if not self.queued or self._chain and self.queued < EARLY_BATCH and self.makes_batches():
-            return False
-        return self.has_room()
+        may_grow = self._chain and self.queued < EARLY_BATCH
+        return self.queued > 0 and not may_grow and self.has_room()
 
     def _call_carrier(self) -> None:
         if self._is_carrier_coming or not self._may_leave():
@@ -145,18 +166,20 @@ class ThreadLane(Lane):
                         return
 
     def _fly(self, flight: Flight) -> None:
-        results = self.results_of(flight, self._exchange(flight))
+        def depart() -> bytes:
+            with self._lock:
+                return flight.depart()
+
+        results = self.results_of(flight, self._exchange(flight, depart))
         with self._lock:
             self.land(flight, results)
 
-    def _exchange(self, flight: Flight) -> Response | Failure:
+    def _exchange(self, flight: Flight, depart: Callable[[], bytes]) -> Response | Failure:
         deadline = time.monotonic() + flight.seconds
         connection = response = None
         try:
             connection = self._pool.take(flight.node, deadline)
-            with self._lock:
-                data = flight.depart()
-            if not data:
+            if not (data := depart()):
                 return Failure("all callers have left", was_sent=False, is_local=True)
             response = exchange(connection, data, deadline)
             return response

@@ -111,7 +111,9 @@ public final class Client extends Calls implements AutoCloseable {
         });
         boolean hasOwnHold = route.kind() == Route.Kind.TAKE && !fields.values.containsKey("id")
             && Ids.ofTicket(fields.values.get("ticket")).isEmpty();
-        call.whenCompleteAsync((reply, failure) -> {
+        var lane = cluster.laneOf(route);
+        call.whenComplete((reply, failure) -> lane.startWaking()).whenCompleteAsync((reply, failure) -> {
+            lane.endWaking();
             var error = Outcomes.causeOf(failure);
             if (!complete(future, reply, error, result) && hasOwnHold) {
                 abandon(reply, error);

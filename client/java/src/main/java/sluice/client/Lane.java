@@ -20,14 +20,14 @@ import java.util.stream.Stream;
  */
 final class Lane {
     /** With fewer requests in flight, one that stalls would delay more calls. With more, batches shrink. */
-    private static final int BATCHES_MAX = Integer.getInteger("batches", 4);
+    private static final int BATCHES_MAX = 4;
     /** The same for calls that each need their own request, and so their own connection and carrier. */
     private static final int SINGLES_MAX = 256;
     /** The limit of the server, and a length that fits into the usual buffer of a load balancer. */
     private static final int BATCH_CALLS_MAX = 256;
     private static final int BATCH_LENGTH_MAX = 14_000;
     /** A batch of this size waits for nobody. The node works on it while the other threads run. */
-    private static final int EARLY_BATCH = Integer.getInteger("early", 24);
+    private static final int EARLY_BATCH = 24;
     /**
      * A call that has only this share of its timeout left stays in the client. In an overload, each call
      * would otherwise leave too late for its answer, and so have an unknown outcome.
@@ -40,7 +40,7 @@ final class Lane {
 
     /** The calls that have begun and not ended. */
     final AtomicInteger calls = new AtomicInteger();
-    /** The threads that are woken and have not run yet, and the carriers that are waking some. */
+    /** The woken threads and the callbacks that have not run yet, and the carriers that wake them. */
     private final AtomicInteger waking = new AtomicInteger();
     private final Nodes nodes;
     private final boolean isBatched;
