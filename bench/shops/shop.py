@@ -34,7 +34,10 @@ def with_redis() -> dict[str, Job]:
     assert importlib.import_module("redis.utils").HIREDIS_AVAILABLE
     library = importlib.import_module("redis.asyncio" if IS_ASYNC else "redis")
     run = library.Redis.from_url(URL).evalsha
-    keys, prefixes = (f"product:{SKU}", f"buyers:{SKU}", "events"), ("product:", "buyers:", "events")
+    keys, prefixes = (
+        (f"product:{SKU}", f"buyers:{SKU}", "events"),
+        ("product:", "buyers:", "events"),
+    )
     return {
         "reserve": lambda user, _: run(SCRIPTS[0], 3, *keys, user, 1, int(time.time() * 1000)),
         "basket": lambda user, _: run(

@@ -211,7 +211,9 @@ def methods(call: Call) -> str:
         later = f"callAsync({arguments}, reply -> reply.{getter})"
         text += overloads(call, f"{name}Async", doc, f"CompletableFuture<{result}>", later)
     if call.options:
-        text += options(f"{pascal(call.name)}Options", f"The options of {{@link Calls#{name}}}.", call.options)
+        text += options(
+            f"{pascal(call.name)}Options", f"The options of {{@link Calls#{name}}}.", call.options
+        )
     return text
 
 

@@ -95,7 +95,9 @@ def plain_kind(name: str, schema: Schema) -> Kind:
         return "status"
     if "enum" in schema and name in ("kind", "kinds"):
         return "event_kind"
-    if schema["type"] == "string" and schema.get("pattern", "").startswith(("^(0|[1-9]", "^([1-9]")):
+    if schema["type"] == "string" and schema.get("pattern", "").startswith(
+        ("^(0|[1-9]", "^([1-9]")
+    ):
         return "long"
     plain: dict[str, Kind] = {"string": "text", "boolean": "bool", "integer": "int"}
     return plain[schema["type"]]

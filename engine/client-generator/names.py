@@ -21,7 +21,7 @@ WITHOUT_CALL = {
     "streamEvents": "`consume` and `poll` deliver the same events",
 }
 
-# Calls wait only behind those of their own lane. The other calls that a batch can have are in `ask`.
+# Calls wait only behind those of their own lane. The other calls of batches are in `ask`.
 LANES = {
     "reserve": "take",
     "reserveBasket": "take",

@@ -54,7 +54,9 @@ def interface(heading: str, doc: str, fields: list[Field], is_input: bool = Fals
 
 def members(texts: list[str], margin: str = "") -> str:
     """A no-break space keeps two words in one line."""
-    return "\n" + wrap(" ".join(f"{it}," for it in texts), margin + "  ").replace("\xa0", " ") + margin
+    return (
+        "\n" + wrap(" ".join(f"{it}," for it in texts), margin + "  ").replace("\xa0", " ") + margin
+    )
 
 
 def conversion(field: Field) -> str:
@@ -139,7 +141,8 @@ def files(model: Model) -> dict[str, str]:
     texts = {
         "types": types,
         "shapes": shapes,
-        "routes": '\nimport type { Route } from "./request.js";\n\n' + "".join(map(route, model.calls)),
+        "routes": '\nimport type { Route } from "./request.js";\n\n'
+        + "".join(map(route, model.calls)),
         "calls": f'{LONG_TABLE}{CALLS_HEAD}import type {{{used}}} from "./types.js";\n{calls}',
     }
     return {f"node/src/{name}.ts": f"// {NOTICE}\n{text}" for name, text in texts.items()}

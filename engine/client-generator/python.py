@@ -73,7 +73,9 @@ def declare(field: Field, is_input: bool = False) -> str:
 def default(field: Field) -> str:
     if field.is_list:
         return "()"
-    return "Rate(requests=0, period_ms=0, burst=0)" if field.record == "Rate" else DEFAULTS[field.kind]
+    return (
+        "Rate(requests=0, period_ms=0, burst=0)" if field.record == "Rate" else DEFAULTS[field.kind]
+    )
 
 
 def literal(name: str, values: list[str]) -> str:
@@ -96,7 +98,9 @@ def route(call: Call) -> str:
     it = call.route
     values = [f'"{value}"' for value in (it.operation, it.method, it.path, it.lane)]
     values += ["takes_id=True"] if it.takes_id else []
-    values += [f"query={tuple(it.query)}".replace("'", '"').replace(" ", "\xa0")] if it.query else []
+    values += (
+        [f"query={tuple(it.query)}".replace("'", '"').replace(" ", "\xa0")] if it.query else []
+    )
     values += [f"wait_ms={it.wait_ms}"] if it.wait_ms else []
     values += ["is_view=True"] if it.is_view else []
     return f"{call.name.upper()} = Route(\n{wrap(', '.join(values), 4)})\n"

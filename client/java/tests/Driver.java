@@ -106,7 +106,8 @@ final class Driver extends View {
 
     private Object call(Client client, String suffix) {
         var method = CALLS.get(text("call") + suffix);
-        var arguments = Stream.of(method.getParameters()).map(it -> valueOf(snake(it.getName()), it.getType()));
+        var arguments = Stream.of(method.getParameters())
+            .map(it -> valueOf(snake(it.getName()), it.getType()));
         return invoke(method, client, arguments.toArray());
     }
 
@@ -163,7 +164,8 @@ final class Driver extends View {
             case "long" -> Objects.requireNonNullElse(number(name), 1L);
             case "int" -> number(name).intValue();
             case "boolean" -> flag(name);
-            case "List" -> ((List<?>) with(Map.of()).get(name)).stream().map(it -> element(name, it)).toList();
+            case "List" -> ((List<?>) with(Map.of()).get(name)).stream()
+                .map(it -> element(name, it)).toList();
             case "Path" -> Path.of(text(name));
             case "Duration" -> Duration.ofMillis(number(name));
             default -> text(name);
@@ -201,7 +203,8 @@ final class Driver extends View {
 
     private static List<Method> methods(Object object, int parameters) {
         return Stream.of(object.getClass().getDeclaredMethods())
-            .filter(it -> it.getModifiers() == Modifier.PUBLIC && it.getParameterCount() == parameters).toList();
+            .filter(it -> it.getModifiers() == Modifier.PUBLIC && it.getParameterCount() == parameters)
+            .toList();
     }
 
     private static Object invoke(Method method, Object object, Object... arguments) {
@@ -213,7 +216,8 @@ final class Driver extends View {
     }
 
     private static String snake(String name) {
-        return SNAKE_NAMES.computeIfAbsent(name, it -> it.replaceAll("\\B[A-Z]", "_$0").toLowerCase(Locale.ROOT));
+        return SNAKE_NAMES.computeIfAbsent(
+            name, it -> it.replaceAll("\\B[A-Z]", "_$0").toLowerCase(Locale.ROOT));
     }
 
     private void print(Map<?, ?> fields) {

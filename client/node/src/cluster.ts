@@ -105,7 +105,7 @@ export class Cluster {
         if (!inDoubt || result.code !== 429) return { ...result, inDoubt };
         result = { cause: `a retry was ${status}`, wasSent: true, retryAfterMs };
       }
-      inDoubt ||= result.wasSent;
+      inDoubt ||= result.wasSent && request.route.method !== "GET";
       if (result.isLocal || terms.signal?.aborted) break;
       // An attempt that the deadline has cut short says less than the one before it.
       if (attempts === 1 || left() > PAUSE_MS) cause = result.cause;

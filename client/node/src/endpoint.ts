@@ -3,7 +3,7 @@ import { createSecureContext, type SecureContext } from "node:tls";
 import { Connection } from "./connection.js";
 import type { Response } from "./http.js";
 import { decode, type Failure, type Reply } from "./reply.js";
-import { type Fields, idempotencyKey, type LaneName, type Request } from "./request.js";
+import { type Fields, hasBody, idempotencyKey, type LaneName, type Request } from "./request.js";
 
 /** After this time, a node that has refused a batch may have been upgraded. */
 const WITHOUT_BATCHES_MS = 60_000;
@@ -63,8 +63,7 @@ export class Endpoint {
   encodeAlone({ route, path, body, id, trace }: Request): string {
     const key = route.takesId ? `idempotency-key: ${idempotencyKey(id)}\r\n` : "";
     const headers = trace ? `${key}traceparent: ${trace}\r\n` : key;
-    const hasBody = route.method !== "GET" && route.method !== "DELETE";
-    return this.#encode(route.method, path, headers, hasBody ? `{${body.slice(1)}}` : "");
+    return this.#encode(route.method, path, headers, hasBody(route) ? `{${body.slice(1)}}` : "");
   }
 
   /** With the lane, a load balancer can spare confirms from its rate limit. */

@@ -5,21 +5,22 @@ export class IdOrder {
   /** For each id with a running call, the later calls. */
   readonly #later = new Map<string, Turn[] | null>();
 
-  /** Returns a promise if the id has an earlier call. Unless that gives false, call `leave`. */
-  enter(key: string, terms: Terms): Promise<boolean> | undefined {
+  /** Returns what to wait for, if the id has an earlier call. Pass the result to `leave`. */
+  enter(key: string, terms: Terms): Turn | undefined {
     const later = this.#later.get(key);
     if (later === undefined) return void this.#later.set(key, null);
     const turn = new Turn(terms);
     if (later) later.push(turn);
     else this.#later.set(key, [turn]);
-    return turn.result;
+    return turn;
   }
 
-  leave(key: string): void {
+  leave(key: string, turn: Turn | undefined): void {
+    if (turn && !turn.hasCome) return turn.giveUp();
     const later = this.#later.get(key);
     let next = later?.shift();
     while (next?.isDone) next = later?.shift();
-    if (next) next.finish(true);
+    if (next) next.come();
     else this.#later.delete(key);
   }
 }

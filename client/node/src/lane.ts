@@ -34,6 +34,8 @@ export class Attempt extends Wait<Reply | Failure> {
   /** The index of the node. Default: the one that is preferred when the attempt leaves. */
   node: number | undefined = undefined;
   next: Attempt | undefined = undefined;
+  /** Closes the connection of a long poll. An open one would take events that nobody gets. */
+  onAbort: (() => void) | undefined = undefined;
 
   constructor(
     readonly request: Request,
@@ -48,6 +50,7 @@ export class Attempt extends Wait<Reply | Failure> {
     const wasSent = this.stage === "sent";
     if (this.terms.signal?.aborted) {
       this.finish({ cause: "the call was aborted", wasSent, isLocal: true });
+      this.onAbort?.();
     } else if (this.stage === "queued") {
       this.finish({ cause: "the call has waited too long in the client", wasSent, isLocal: true });
     } else {
@@ -150,6 +153,7 @@ export class Lane {
     try {
       connection = endpoint.connection();
       cancelTimeout = limit(connection, this.nodes.patienceMs(terms.timeoutMs) + request.waitMs);
+      if (request.waitMs > 0) attempts[0]!.onAbort = connection.fail.bind(connection, "aborted");
       if (connection.opening) {
         await connection.opening;
         calls = calls.filter((_, index) => !attempts[index]!.isDone);
@@ -158,6 +162,7 @@ export class Lane {
       results = attempts.length > 0 ? await exchange(endpoint, connection, attempts, calls) : [];
     } catch (error) {
       const cause = (error as Error).message;
+      if (request.waitMs > 0 && terms.signal?.aborted) attempts = [];
       results = attempts.map(({ stage }) => ({ cause, wasSent: stage === "sent" }));
     }
     cancelTimeout?.();

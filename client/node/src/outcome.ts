@@ -33,7 +33,8 @@ export async function call(
   const terms = termsOf(timeoutMs, options.signal, request.waitMs);
   if (route.takesId && !request.id && options.ticket) request.id = idOfTicket(options.ticket) ?? "";
   // Nobody else knows an id of the client yet.
-  const key = keyOf("order" in fields ? String(fields.order) : request.id);
+  const keys = request.id ? [keyOf(request.id)] : [];
+  if ("order" in fields && keyOf(String(fields.order)) !== keys[0]) keys.push(keyOf(String(fields.order)));
   const isOwnId = route.takesId && !request.id;
   if (isOwnId) request.id = cluster.ids.next();
   cluster.failFast(request);
@@ -42,22 +43,33 @@ export async function call(
   if (lane.calls >= cluster.callsMax) {
     throw unavailable(`${lane.calls} calls already wait, see callsMax`, request.id);
   }
-  const turn = key ? cluster.idOrder.enter(key, terms) : undefined;
+  const turns = keys.map((key) => cluster.idOrder.enter(key, terms));
+  const leave = () => keys.splice(0).forEach((key, index) => cluster.idOrder.leave(key, turns[index]));
   lane.calls++;
-  const hasTurn = !turn || (await turn);
   try {
-    if (!hasTurn) throw unavailable("an earlier call for this id has not ended", request.id);
+    for (const turn of turns) {
+      const isLate = turn && !(await turn.result);
+      if (isLate) throw unavailable("an earlier call for this id has not ended", request.id);
+    }
+    // A read sees the earlier calls, but a confirm must not wait for it.
+    if (route.method === "GET") leave();
     const first = await cluster.attempt(request, terms, true);
     const isOutcome = "answer" in first && OUTCOMES.has(first.answer.status);
     const reply = isOutcome ? first : await finish(cluster, request, terms, first, isOwnId);
     return route === RESOLVE ? resolved(reply, reply.answer.status) : reply;
   } finally {
     lane.calls--;
-    if (key && hasTurn) cluster.idOrder.leave(key);
+    leave();
   }
 }
 
-async function finish(cluster: Cluster, request: Request, terms: Terms, first: Reply | Failure, isOwnId: boolean) {
+async function finish(
+  cluster: Cluster,
+  request: Request,
+  terms: Terms,
+  first: Reply | Failure,
+  isOwnId: boolean,
+): Promise<Reply> {
   let reply: Reply;
   if (request.route.takesId) {
     reply = await decide(cluster, request, terms, first, isOwnId);
@@ -76,7 +88,13 @@ async function finish(cluster: Cluster, request: Request, terms: Terms, first: R
   return reply;
 }
 
-async function decide(cluster: Cluster, request: Request, terms: Terms, first: Reply | Failure, isOwnId: boolean) {
+async function decide(
+  cluster: Cluster,
+  request: Request,
+  terms: Terms,
+  first: Reply | Failure,
+  isOwnId: boolean,
+): Promise<Reply> {
   let refusal: Reply | undefined;
   try {
     const reply = await cluster.retry(request, terms, first);

@@ -84,9 +84,14 @@ export class Request {
       this.path += `${this.path.includes("?") ? "&" : "?"}${parameter}=${text}`;
       if (name === "waitMs") this.waitMs = Math.min(Math.max(Number(value) || 0, 0), 86_400_000);
     } else if (name !== "id" && value !== undefined) {
+      if (!hasBody(this.route)) throw new TypeError(`this call has no option ${name}`);
       this.body += member + json(name, value);
     }
   }
+}
+
+export function hasBody({ method }: Route): boolean {
+  return method !== "GET" && method !== "DELETE";
 }
 
 /** Returns a display string of RFC 9651, which can hold any text. */

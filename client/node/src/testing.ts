@@ -36,7 +36,8 @@ export async function startSluice(test?: { after(end: () => unknown): void }): P
   // The settings of a developer's own node must not reach this one.
   const env = Object.fromEntries(Object.entries(process.env).filter(([name]) => !name.startsWith("SLUICE_")));
   const data = mkdtempSync(join(tmpdir(), "sluice-"));
-  const node = spawn(binary, ["serve", `--data=${data}`, ...FLAGS], { env, stdio: ["ignore", "pipe", "inherit"] });
+  const words = ["serve", `--data=${data}`, ...FLAGS];
+  const node = spawn(binary, words, { env, stdio: ["ignore", "pipe", "inherit"] });
   const closed = once(node, "close").catch((error: unknown) => error);
   const kill = () => void node.kill("SIGKILL");
   process.on("exit", kill);

@@ -37,6 +37,13 @@ export abstract class Wait<T> {
 
 /** Its result is false if the wait was given up. */
 export class Turn extends Wait<boolean> {
+  hasCome = false;
+
+  come(): void {
+    this.hasCome = true;
+    this.finish(true);
+  }
+
   giveUp(): void {
     this.finish(false);
   }

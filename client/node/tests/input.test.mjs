@@ -34,6 +34,8 @@ test("a value that would change its meaning is not sent", async () => {
   await assert.rejects(client.returnUnits("A-1", { items: null }), /items/);
   // @ts-expect-error: it would make all events dead letters.
   await assert.rejects(client.consume("orders", {}), /handler/);
+  // @ts-expect-error: it would also list the paid orders.
+  await assert.rejects(client.listUserReservations("ada", { status: "held" }).toArray(), /status/);
   assert.deepEqual(bodies, []);
 });
 

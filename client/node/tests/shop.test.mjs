@@ -1,5 +1,7 @@
 // The tests of a shop, and what only Node has: signals, and a blocked loop. They need SLUICE_BINARY.
 import assert from "node:assert/strict";
+import { once } from "node:events";
+import { createServer } from "node:net";
 import { test } from "node:test";
 import { trace } from "@opentelemetry/api";
 import { NodeTracerProvider } from "@opentelemetry/sdk-trace-node";
@@ -55,13 +57,28 @@ test("a signal ends its calls, and says which of them have left", async (t) => {
   stop.abort();
   const errors = await Promise.all(calls.map((call) => call.catch((error) => error)));
   assert.equal((await other).status, "reserved");
-  const [sent, kept] = [errors.slice(0, 24), errors.slice(24)];
-  assert.ok(sent.every((error) => error instanceof OutcomeUnknownError));
+  // The first call was alone, and so has left at once.
+  const [sent, ...kept] = errors;
+  assert.ok(sent instanceof OutcomeUnknownError);
   for (const error of kept) {
     assert.ok(error instanceof UnavailableError);
     assert.equal((await client.showReservation(error.id)).status, "unknown_reservation");
   }
-  await assert.rejects(client.confirm(sent[0].id, { signal }), UnavailableError);
+  await assert.rejects(client.confirm(sent.id, { signal }), UnavailableError);
+});
+
+test("an aborted poll closes its connection", async () => {
+  const silent = createServer().listen(0, "127.0.0.1");
+  await once(silent, "listening");
+  const patient = { timeoutMs: 600_000, attemptTimeoutMs: 600_000 };
+  const client = new Client(`http://127.0.0.1:${Object(silent.address()).port}`, patient);
+  const stop = new AbortController();
+  const ended = assert.rejects(client.takeEvents("mailers", "worker", { signal: stop.signal }));
+  const [socket] = await once(silent, "connection");
+  await once(socket, "data");
+  stop.abort();
+  await Promise.all([ended, once(socket, "close")]);
+  silent.close();
 });
 
 test("a blocked event loop is no failure of the node", async (t) => {

@@ -22,7 +22,7 @@ from ._steps import Attempt, Invoke, Sleep, Step, Steps, T, Turn
 from ._types import Answer, Event
 
 ANSWER_OF: Callable[[Reply], Answer] = attrgetter("answer")
-# A child must not use the connections of its parent. `os.getpid` would cost each call a system call.
+# A child must not use the connections of its parent. `os.getpid` would slow each call down.
 FORKS: list[None] = []
 if hasattr(os, "register_at_fork"):
     os.register_at_fork(after_in_child=lambda: FORKS.append(None))
@@ -142,10 +142,12 @@ class AsyncClient(Settings[Connections], Calls[Coroutine[Any, Any, Answer]], Asy
         connections = self._connections()
         call = Call(connections, route, fields, timeout, traceparent)
         try:
-            if call.turn is not None:
+            if call.must_wait:
                 await connections.run(call.wait_for_turn())
             result = await connections.lanes[route.lane].send(call)
-            reply = result if call.is_outcome(result) else await connections.run(call.finish(result))
+            reply = (
+                result if call.is_outcome(result) else await connections.run(call.finish(result))
+            )
             return part_of(reply)
         except SluiceError:
             raise

@@ -61,7 +61,9 @@ class Cluster(ABC):
         if cause := self.nodes.outage:
             raise unavailable(request, f"no node answers ({cause})")
 
-    def retry(self, first: Attempt, result: Reply | Failure, in_doubt: bool = False) -> Steps[Reply]:
+    def retry(
+        self, first: Attempt, result: Reply | Failure, in_doubt: bool = False
+    ) -> Steps[Reply]:
         """Goes on after the result of a first attempt, until the request has a reply.
 
         Raises `Unavailable` or `OutcomeUnknown`.
@@ -80,7 +82,7 @@ class Cluster(ABC):
                     result.in_doubt = in_doubt
                     return result
                 result = Failure(answer.status, retry_after_ms=answer.retry_after_ms or 0)
-            in_doubt |= result.was_sent
+            in_doubt |= result.was_sent and not request.route.is_read
             if result.is_local:
                 break
             cause = result.cause
@@ -106,7 +108,9 @@ class Cluster(ABC):
 
     def _attempt(self, request: Request, node: int | None) -> Steps[Reply | Failure]:
         seconds = self.nodes.attempt_timeout
-        result: Reply | Failure = yield Attempt(request, time.monotonic() + seconds, seconds, node=node)
+        result: Reply | Failure = yield Attempt(
+            request, time.monotonic() + seconds, seconds, node=node
+        )
         return result
 
     def _watch(self) -> Steps[None]:

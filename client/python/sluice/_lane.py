@@ -27,21 +27,23 @@ EARLY_BATCH = 24
 # A call that has only this share of its timeout left stays in the client. In an overload, each call
 # would otherwise leave too late for its answer, and so have an unknown outcome.
 TIME_LEFT_MIN = 0.1
-# A call outlasts its deadline by this many seconds, so that a request with the same timeout ends first.
+# A call outlasts its deadline by these seconds, so that a request with the same timeout ends first.
 GRACE = 0.01
 
 
 class Nodes:
     """Which node gets the next request, and what its lanes have learnt."""
 
-    def __init__(self, all: list[Node], preferred: int, timeout: float, attempt_timeout: float) -> None:
+    def __init__(
+        self, all: list[Node], preferred: int, timeout: float, attempt_timeout: float
+    ) -> None:
         self.all, self.preferred = all, preferred
         self.timeout, self.attempt_timeout = timeout, attempt_timeout
         # Why no node answers, while calls fail fast.
         self.outage: str | None = None
 
     def patience(self, attempt: Attempt) -> float:
-        """The seconds for a request. Neither a wait in the client nor a hasty call shortens them."""
+        """The seconds for a request. Neither a queue nor a hasty call shortens them."""
         return min(self.attempt_timeout, max(self.timeout, attempt.timeout)) + attempt.request.wait
 
     def move_from(self, index: int) -> None:
@@ -81,7 +83,7 @@ class Lane:
         self.calls: set[Attempt] = set()
         self.flights: set[Flight] = set()
         self._is_batched = name in BATCHED_LANES
-        # Whether the last request had company. If not, a caller is probably alone, and need not wait.
+        # Whether the last request had company. If not, the next caller is probably alone too.
         self.was_crowded = False
         # The attempts in both queues, also those whose callers have left.
         self.queued = 0

@@ -105,7 +105,10 @@ class Exchange:
     """Sends one flight, and calls `on_end` exactly once."""
 
     def __init__(
-        self, pool: ConnectionPool, flight: Flight, on_end: Callable[[Flight, Response | Failure], None]
+        self,
+        pool: ConnectionPool,
+        flight: Flight,
+        on_end: Callable[[Flight, Response | Failure], None],
     ) -> None:
         self._pool, self._flight, self._on_end = pool, flight, on_end
         self.deadline = time.monotonic() + flight.seconds
@@ -121,13 +124,20 @@ class Exchange:
         else:
             self._end(Failure("all callers have left", was_sent=False, is_local=True))
 
+    def close_if_cancelled(self, result: asyncio.Future[Reply | Failure]) -> None:
+        if result.cancelled():
+            self._stop(Failure("the caller has left", is_local=True))
+
     def expire(self, now: float) -> None:
         if now - self.deadline > LATE_SECONDS and not self._is_extended:
             self.deadline, self._is_extended = now + EXTRA_SECONDS, True
             return
+        self._stop(Failure("timed out", was_sent=self._connection is not None))
+
+    def _stop(self, failure: Failure) -> None:
         if self._connecting is not None:
             self._connecting.cancel()
-        self._end(Failure("timed out", was_sent=self._connection is not None))
+        self._end(failure)
 
     async def _connect(self) -> None:
         try:
@@ -183,6 +193,10 @@ class LoopLane(Lane):
             exchange = self._exchanges[flight] = Exchange(self._pool, flight, self._end)
             if exchange.deadline < self._check_at:
                 self._plan_check(exchange.deadline)
+            if (first := flight.attempts[0]).request.wait:
+                # An open poll would take events that nobody gets.
+                result = cast(asyncio.Future[Reply | Failure], first.waiter)
+                result.add_done_callback(exchange.close_if_cancelled)
             exchange.start()
 
     def _end(self, flight: Flight, end: Response | Failure) -> None:

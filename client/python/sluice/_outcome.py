@@ -14,7 +14,7 @@ from ._ids import id_of_ticket
 from ._reply import Failure, Reply
 from ._request import Fields, Request, Route
 from ._routes import CANCEL, RESOLVE
-from ._steps import Attempt, Steps, Turn
+from ._steps import Attempt, Steps, Turn, Waiter
 from ._types import Status
 
 # These say nothing about an earlier copy of the request.
@@ -30,18 +30,23 @@ DONE = {"reserved", "confirmed", "done"}
 class Call(Attempt):
     """A call of the shop, which is also its own first attempt. Most calls need no more than that.
 
-    If it has a `turn`, run `wait_for_turn`. Then send it. Unless the result `is_outcome`, run `finish`.
-    Call `abandon` after an interrupt, and `end` in any case.
+    If it `must_wait`, run `wait_for_turn`. Then send it. Unless the result `is_outcome`, run
+    `finish`. Call `abandon` after an interrupt, and `end` in any case.
     """
 
-    __slots__ = ("_cluster", "_is_own", "_key", "turn")
+    __slots__ = ("_cluster", "_is_own", "_turns", "must_wait")
 
     def __init__(
-        self, cluster: Cluster, route: Route, fields: Fields, timeout: float | None, trace: str | None
+        self,
+        cluster: Cluster,
+        route: Route,
+        fields: Fields,
+        timeout: float | None,
+        trace: str | None,
     ) -> None:
         if timeout is None:
             timeout = cluster.timeout
-        elif not 0 < timeout < math.inf:
+        elif not isinstance(timeout, int | float) or not 0 < timeout < math.inf:
             raise ValueError("a timeout must be a positive number of seconds")
         trace = trace or cluster.trace()
         request = Request(route, fields, _trace.checked(trace) if trace else "")
@@ -57,15 +62,25 @@ class Call(Attempt):
             raise unavailable(request, f"{len(calls)} calls already wait, see calls_max")
         Attempt.__init__(self, request, time.monotonic() + timeout + request.wait, timeout, True)
         self._cluster = cluster
+        self.must_wait = False
+        # For each id of the call, what it waits for.
+        self._turns: dict[str, Waiter | None] = {}
         # Nobody else knows an id of the client yet.
-        key = str(fields["order"]) if "order" in fields else "" if self._is_own else request.id
-        self._key = key = key_of(key)
-        self.turn = cluster.id_order.enter(key) if key else None
+        if request.id and not self._is_own:
+            self._enter(key_of(request.id))
+        if "order" in fields:
+            self._enter(key_of(str(fields["order"])))
+        if route.is_read and not self.must_wait:
+            self._leave()
         calls.add(self)
 
     def wait_for_turn(self) -> Steps[None]:
-        if self.turn is not None and not (yield Turn(self.turn, self.deadline)):
-            raise unavailable(self.request, "an earlier call for this id has not ended")
+        for turn in self._turns.values():
+            if turn is not None and not (yield Turn(turn, self.deadline)):
+                raise unavailable(self.request, "an earlier call for this id has not ended")
+        # A read sees the earlier calls, but a confirm must not wait for it.
+        if self.request.route.is_read:
+            self._leave()
 
     def is_outcome(self, result: Reply | Failure) -> TypeGuard[Reply]:
         is_known = type(result) is Reply and result.answer.status in OUTCOMES
@@ -88,14 +103,22 @@ class Call(Attempt):
         return _resolved(reply, reply.answer.status) if request.route is RESOLVE else reply
 
     def abandon(self) -> None:
-        """Nobody learns an id of the client, so its hold is cancelled. If this fails, it expires."""
+        """Nobody learns an id of the client, so its hold is cancelled, or else expires."""
         if self._is_own and self.request.was_sent:
             self._cluster.spawn(_cancel(self._cluster, self.request.id))
 
     def end(self) -> None:
         self._cluster.lanes[self.request.route.lane].calls.discard(self)
-        if self._key:
-            self._cluster.id_order.leave(self._key, self.turn)
+        self._leave()
+
+    def _enter(self, key: str) -> None:
+        if key not in self._turns:
+            turn = self._turns[key] = self._cluster.id_order.enter(key)
+            self.must_wait |= turn is not None
+
+    def _leave(self) -> None:
+        while self._turns:
+            self._cluster.id_order.leave(*self._turns.popitem())
 
 
 def repeat(cluster: Cluster, request: Request) -> Steps[Reply]:
@@ -110,7 +133,9 @@ def _cancel(cluster: Cluster, id: str) -> Steps[None]:
         yield from repeat(cluster, Request(CANCEL, {"id": id}))
 
 
-def _decide(cluster: Cluster, first: Attempt, result: Reply | Failure, is_own: bool) -> Steps[Reply]:
+def _decide(
+    cluster: Cluster, first: Attempt, result: Reply | Failure, is_own: bool
+) -> Steps[Reply]:
     request = first.request
     try:
         reply = yield from cluster.retry(first, result)
@@ -122,7 +147,9 @@ def _decide(cluster: Cluster, first: Attempt, result: Reply | Failure, is_own: b
     return reply
 
 
-def _resolve(cluster: Cluster, request: Request, is_own: bool, refusal: Reply | None) -> Steps[Reply]:
+def _resolve(
+    cluster: Cluster, request: Request, is_own: bool, refusal: Reply | None
+) -> Steps[Reply]:
     seconds = cluster.resolve_timeout
     resolve = Attempt(Request(RESOLVE, {"id": request.id}), time.monotonic() + seconds, seconds)
     found = yield from _ask(cluster, resolve, (yield resolve), in_doubt=True)

@@ -122,7 +122,7 @@ class Client(Settings[Sockets], Calls[Answer], Reads):
         sockets = self._sockets()
         call = Call(sockets, route, fields, timeout, traceparent)
         try:
-            if call.turn is not None:
+            if call.must_wait:
                 sockets.run(call.wait_for_turn())
             result = sockets.lanes[route.lane].send(call)
             return result if call.is_outcome(result) else sockets.run(call.finish(result))

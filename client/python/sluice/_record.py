@@ -22,13 +22,15 @@ class Record:
 
 
 class Layout:
-    """Creates the records of one class. Its constructor would cost more than all the rest of a call."""
+    """Creates the records of one class. Its constructor would cost more than a whole call."""
 
     def __init__(self, record: type) -> None:
         fields = dataclasses.fields(record)
         self._record = record
         self._required = [it.name for it in fields if it.default is dataclasses.MISSING]
-        self._defaults = {it.name: None if it.name in self._required else it.default for it in fields}
+        self._defaults = {
+            it.name: None if it.name in self._required else it.default for it in fields
+        }
         self._converters = {name: _converter(it) for name, it in get_type_hints(record).items()}
 
     def read(self, document: Json, changes: Json) -> Any:

@@ -38,6 +38,7 @@ class Route:
         self.wait_ms = wait_ms
         # Whether a success has other fields than an answer.
         self.is_view = is_view
+        self.is_read = method == "GET"
         self.in_path = frozenset(re.findall(r"\{(\w+)\}", path))
         self.outside_body = self.in_path | {"id", *query}
 
@@ -76,7 +77,7 @@ class Request:
         return f'{{"call":"{self.route.operation}"{id}{self.in_path}{self.body}{trace}}}'
 
     def _locate(self, name: str, value: Any) -> None:
-        text = str(value)
+        text = value if type(value) is str else _text(name, value)
         if name == "id":
             # Half of a surrogate pair must fail now, and not when it is sent.
             text.encode()
@@ -94,6 +95,13 @@ def escape(text: str) -> str:
     return text if PLAIN.fullmatch(text) else quote(text, safe="")
 
 
+def _text(name: str, value: object) -> str:
+    """An id can be an object such as a UUID. The text of these types would be a mistake."""
+    if isinstance(value, (Record, Mapping, list, tuple, set, float, bytes)):
+        raise TypeError(f"{name} must be a str or an int, but is a {type(value).__name__}")
+    return str(value)
+
+
 def _segment(name: str, text: str) -> str:
     if not text:
         raise ValueError(f"{name} is empty")
@@ -107,7 +115,9 @@ def _json(name: str, value: Any) -> str:
     if isinstance(value, str):
         return string(value)
     if name in ("items", "draws"):
-        pairs = value.items() if isinstance(value, Mapping) else value
+        pairs = value.items() if isinstance(value, Mapping) else list(value)
+        if isinstance(pairs, list) and any(isinstance(pair, Mapping) for pair in pairs):
+            raise TypeError(f"{name} must be pairs or a mapping, such as {{'SNK-AIR-42': 1}}")
         items = [
             f'{{"product":{_json("product", product)},"quantity":{_json("quantity", quantity)}}}'
             for product, quantity in pairs
@@ -123,3 +133,7 @@ def _json(name: str, value: Any) -> str:
         return json.dumps(value, allow_nan=False)
     except ValueError:
         return string(str(value))
+    except TypeError:
+        raise TypeError(
+            f"{name} cannot be a {type(value).__name__}: pass a str or an int"
+        ) from None

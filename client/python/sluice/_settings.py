@@ -41,7 +41,7 @@ class Settings(Generic[State]):
         token = None if token is None else token.strip()
         if token is not None and not re.fullmatch("[!-~]+", token):
             raise ValueError("token is not a token from `sluice account add`")
-        urls = nodes.split(",") if isinstance(nodes, str) else nodes
+        urls = nodes.split(",") if isinstance(nodes, str) else nodes or ()
         self._nodes = [Node(url, token) for url in urls]
         if not self._nodes:
             raise ValueError("nodes is empty")

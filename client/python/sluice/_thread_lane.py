@@ -1,10 +1,10 @@
 """A lane for threads.
 
-A caller that is alone sends its request itself. Otherwise it waits, and a *carrier* thread sends the
-batch. So the deadline or the interrupt of one caller never concerns another one.
+A caller that is alone sends its request itself. Otherwise it waits, and a *carrier* thread sends
+the batch. So the deadline or the interrupt of one caller never concerns another one.
 
-Threads that wake together would only queue for the interpreter, and each would need a second wake-up.
-So the callers of a response wake one another, in a *chain*. Many call again at once, so a small batch
+Threads that wake together would only queue for the interpreter, and need a second wake-up. So the
+callers of a response wake one another, in a *chain*. Many call again at once, so a small batch
 waits for the end of the chain.
 """
 
@@ -25,6 +25,8 @@ CARRIER_IDLE_SECONDS = 1
 # If a woken caller runs only after this many seconds, other threads keep the interpreter busy. Each
 # link of the chain would wait for them again, so all callers are woken.
 SLOW_LINK = 0.002
+# After this many seconds, a signal has probably suspended or ended the woken caller.
+BROKEN_LINK = 0.05
 
 
 class ThreadWaiter:
@@ -61,7 +63,7 @@ class ThreadLane(Lane):
         self._chain: deque[ThreadWaiter] = deque()
         self._woken_at = 0.0
         self._idle_carriers: list[ThreadWaiter] = []
-        self._is_carrier_coming = False
+        self._is_carrier_coming = self._lacks_threads = False
 
     def send(self, attempt: Attempt) -> Reply | Failure:
         # This check has no lock, so two threads can both find the lane empty. That does no harm.
@@ -71,8 +73,11 @@ class ThreadLane(Lane):
         try:
             with self._lock:
                 self.push(attempt)
+                self._mend_chain()
                 if self.queued >= EARLY_BATCH or not self._chain:
                     self._call_carrier()
+            if self._lacks_threads:
+                self._carry_until(waiter)
             waiter.wait(attempt.deadline + GRACE)
         finally:
             with self._lock:
@@ -101,6 +106,11 @@ class ThreadLane(Lane):
             chain.remove(waiter)
         if not chain:
             self._call_carrier()
+
+    def _mend_chain(self) -> None:
+        if self._chain and time.monotonic() - self._woken_at > BROKEN_LINK:
+            self._chain.popleft()
+            self._wake_next()
 
     def _wake_next(self) -> None:
         now = time.monotonic()
@@ -143,9 +153,18 @@ class ThreadLane(Lane):
             try:
                 threading.Thread(target=self._carry, name="sluice", daemon=True).start()
             except RuntimeError:
-                # The attempts wait for a carrier that exists, or until their deadlines.
+                self._lacks_threads = True
                 return
-        self._is_carrier_coming = True
+        self._is_carrier_coming, self._lacks_threads = True, False
+
+    def _carry_until(self, own: ThreadWaiter) -> None:
+        """A process at its limit of threads must still sell. Its callers are then the carriers."""
+        while not own.is_done:
+            with self._lock:
+                flight = self.board()
+            if flight is None:
+                return
+            self._fly(flight)
 
     def _carry(self) -> None:
         was_called = True
@@ -170,9 +189,13 @@ class ThreadLane(Lane):
             with self._lock:
                 return flight.depart()
 
-        results = self.results_of(flight, self._exchange(flight, depart))
-        with self._lock:
-            self.land(flight, results)
+        results: list[Reply | Failure] | None = [Failure("interrupted")] * len(flight.attempts)
+        try:
+            results = self.results_of(flight, self._exchange(flight, depart))
+        finally:
+            with self._lock:
+                self._mend_chain()
+                self.land(flight, results)
 
     def _exchange(self, flight: Flight, depart: Callable[[], bytes]) -> Response | Failure:
         deadline = time.monotonic() + flight.seconds

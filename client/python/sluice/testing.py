@@ -19,14 +19,18 @@ class Server:
         """:param binary: The program. Default: `SLUICE_BINARY`, or else `sluice` on the path."""
         binary = binary or os.environ.get("SLUICE_BINARY") or "sluice"
         # The settings of a developer's own node must not reach this one.
-        environment = {name: it for name, it in os.environ.items() if not name.startswith("SLUICE_")}
+        environment = {
+            name: it for name, it in os.environ.items() if not name.startswith("SLUICE_")
+        }
         self._data = tempfile.TemporaryDirectory(prefix="sluice-")
         command = [binary, "serve", f"--data={self._data.name}", *FLAGS]
         try:
             self._process = subprocess.Popen(command, env=environment, stdout=subprocess.PIPE)
         except OSError as error:
             self._data.cleanup()
-            raise RuntimeError(f"cannot start {binary}: install it, or set SLUICE_BINARY") from error
+            raise RuntimeError(
+                f"cannot start {binary}: install it, or set SLUICE_BINARY"
+            ) from error
         assert self._process.stdout
         line = b""
         try:

@@ -10,9 +10,11 @@ import signal
 import socket
 import threading
 import unittest
+import uuid
 from concurrent.futures import ThreadPoolExecutor
 from contextlib import closing, suppress
 from importlib import resources
+from unittest import mock
 
 import sluice
 
@@ -149,6 +151,37 @@ class Runtime(unittest.TestCase):
                 with self.assertRaises(KeyboardInterrupt):
                     threading.Thread(target=interrupt).start()
                     client.confirm("A-1")
+
+    def test_a_process_without_further_threads_still_sells(self) -> None:
+        with mock.patch("threading.Thread.start", side_effect=RuntimeError):
+            # A caller with less time than a request has does not send it itself.
+            for timeout in (50, None, 50):
+                self.assertTrue(self.client.reserve(self.product, "ada", timeout=timeout))
+
+    def test_a_cancelled_poll_closes_its_connection(self) -> None:
+        async def poll() -> None:
+            connections = asyncio.Queue()
+            silent = await asyncio.start_server(lambda *it: connections.put_nowait(it), "127.0.0.1")
+            url = f"http://127.0.0.1:{silent.sockets[0].getsockname()[1]}"
+            async with silent, sluice.AsyncClient(url, timeout=600, attempt_timeout=600) as client:
+                task = asyncio.create_task(client.take_events("mailers", "worker"))
+                reader, writer = await connections.get()
+                await reader.readline()
+                task.cancel()
+                await reader.read()
+                writer.close()
+
+        asyncio.run(poll())
+
+    def test_a_wrong_object_is_no_name(self) -> None:
+        hold = self.client.reserve(self.product, "ada", id=uuid.uuid4())
+        for name, mistake in {
+            "id": lambda: self.client.cancel(hold),
+            "user": lambda: self.client.put_ban({"id": 7}),
+            "product": lambda: self.client.reserve(object(), "ada"),
+            "items": lambda: self.client.basket("ada", [{"product": "a", "quantity": 1}]),
+        }.items():
+            self.assertRaisesRegex(TypeError, f"^{name} ", mistake)
 
     def test_an_async_handler_of_the_plain_client_loses_no_event(self) -> None:
         class Awaitable:

@@ -12,7 +12,7 @@ MUTANTS = {
     "retries with a new id": (
         "each_call_takes_effect_once",
         "_cluster.py",
-        "in_doubt |= result.was_sent",
+        "in_doubt |= result.was_sent and not request.route.is_read",
         "request.id = self.ids.new() if request.route.takes_id else request.id",
     ),
     "skips resolve": (

@@ -49,7 +49,11 @@ async def passes(case: tuple, nodes: dict, crash: Crash, slots: asyncio.Semaphor
         began = time.monotonic()
         try:
             async with asyncio.timeout(SECONDS_MAX):
-                await play(scenario, driver, nodes[scenario.nodes], crash)
+                if scenario.nodes == "own":
+                    async with servers.own_node(nodes["single"][0].sluice) as own:
+                        await play(scenario, driver, [own], crash)
+                else:
+                    await play(scenario, driver, nodes[scenario.nodes], crash)
         except Exception:  # noqa: BLE001
             failure = traceback.format_exc()
         finally:
@@ -133,15 +137,13 @@ async def run(options: argparse.Namespace, folder: Path) -> bool:
     ] + [(SCENARIOS[mutants.MUTANTS[driver.name][0]], driver) for driver in wrong]
     assert cases, "no scenario is selected"
     async with asyncio.timeout(SECONDS_MAX):
-        single, second, secure, cluster, *_ = await asyncio.gather(
+        single, secure, cluster, *_ = await asyncio.gather(
             servers.Node().start(options.sluice, folder / "single"),
-            # One node has too few consumer groups for all scenarios.
-            servers.Node().start(options.sluice, folder / "second"),
             servers.start_secure(options.sluice, folder),
             servers.start_cluster(options.sluice, folder),
             *(driver.start() for driver in drivers + wrong),
         )
-    nodes = {"single": [single], "second": [second], "secure": [secure], "cluster": cluster}
+    nodes = {"single": [single], "secure": [secure], "cluster": cluster}
     crash = Crash(cluster, sum(scenario.nodes == "cluster" for scenario, _ in cases))
     slots = asyncio.Semaphore(AT_ONCE)
     results = await asyncio.gather(*(passes(case, nodes, crash, slots) for case in cases))
@@ -157,7 +159,10 @@ async def run(options: argparse.Namespace, folder: Path) -> bool:
         for shop in options.released_shop:
             await check_released_shop(single, *shop.split("=", 1))
     for program in options.program:
-        environment = {"SLUICE_NODES": single.http, "SLUICE_BINARY": str(Path(options.sluice).resolve())}
+        environment = {
+            "SLUICE_NODES": single.http,
+            "SLUICE_BINARY": str(Path(options.sluice).resolve()),
+        }
         async with asyncio.timeout(SECONDS_MAX):
             print(await servers.output([program], environment), end="")
     return all(results)

@@ -123,7 +123,7 @@ async def use_groups(shop: Client, name: str) -> None:
     assert (await shop.ack_events("done", sequences=[taken[0]["sequence"]], **pool))["changed"]
 
 
-@scenario(http_only=True, nodes="second")
+@scenario(http_only=True, nodes="own")
 async def each_route_has_a_call(stage: Stage) -> None:
     shop = await stage.client()
     for use in (use_products, use_orders, use_sales, use_groups):
@@ -135,7 +135,9 @@ async def each_route_has_a_call(stage: Stage) -> None:
         operation["operationId"]
         for path, methods in description["paths"].items()
         for method, operation in methods.items()
-        if not any(re.fullmatch(re.sub("{.*?}", "[^/]+", f"{method.upper()} {path}"), it) for it in sent)
+        if not any(
+            re.fullmatch(re.sub("{.*?}", "[^/]+", f"{method.upper()} {path}"), it) for it in sent
+        )
     }
     assert unused == WITHOUT_CALL, f"give these a call, and make it here: {unused - WITHOUT_CALL}"
 

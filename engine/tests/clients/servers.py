@@ -7,8 +7,8 @@ import random
 import socket
 import subprocess
 import tempfile
-from collections.abc import Callable
-from contextlib import suppress
+from collections.abc import AsyncIterator, Callable
+from contextlib import asynccontextmanager, suppress
 from pathlib import Path
 
 import wire
@@ -71,6 +71,16 @@ class Node:
     async def command(self, *words: str) -> dict:
         server = [f"--server={self.native}", "--deadline=60s", "--json"]
         return json.loads(await output([self.sluice, *words, *server]))
+
+
+@asynccontextmanager
+async def own_node(sluice: str) -> AsyncIterator[Node]:
+    with tempfile.TemporaryDirectory() as data:
+        node = await Node().start(sluice, Path(data))
+        try:
+            yield node
+        finally:
+            await kill(node.process)
 
 
 async def start_cluster(sluice: str, folder: Path) -> list[Node]:

@@ -20,6 +20,7 @@ def scenario(http_only: bool = False, nodes: str = "single", released: bool = Fa
     """`http_only` is for faults that the native protocol cannot have.
 
     The packages of each release also play a scenario with `released`, so it uses only their calls.
+    `nodes` is `single`, `secure` or `cluster` for those that scenarios share, or else `own`.
     """
 
     def register(function: Callable) -> Callable:

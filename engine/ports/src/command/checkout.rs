@@ -65,8 +65,8 @@ pub struct ReturnInput {
 }
 
 impl ReturnInput {
-    pub(crate) fn order_id(&self) -> sluice_client::ReservationId {
-        self.order.0.id()
+    pub(crate) fn own_id_and_order(&self) -> [sluice_client::ReservationId; 2] {
+        [self.id.0.id(), self.order.0.id()]
     }
 
     pub(super) fn to_return(&self) -> Return {

@@ -2,7 +2,8 @@
 //! would send, and an invalid call fails alone.
 //!
 //! The calls run concurrently, in *groups*. A call starts a new group if the present one has a call
-//! for the same reservation, so the calls for one id take effect in their order.
+//! for the same reservation, so the calls for one id take effect in their order. If the leader
+//! has not answered a call, later groups do not run, because they could overtake it.
 //!
 //! If no call has an answer, the whole batch gets a 503. A load balancer then tries another node.
 
@@ -120,6 +121,27 @@ impl CallBatch {
 
     /// Takes one reply for each command of the group.
     pub(super) fn complete_group(&mut self, replies: &mut dyn Iterator<Item = BatchReply>) {
+        self.write_replies(replies);
+        self.start_group();
+        if self.unanswered > 0 {
+            let detail = "an earlier call of the batch has no answer: send the same call again";
+            let skipped = BatchReply::Other(AdapterReply::error(ReportStatus::Unavailable, detail));
+            self.group.end = self.commands.len();
+            self.write_replies(&mut std::iter::repeat(skipped));
+            self.start_group();
+        }
+    }
+
+    pub(super) fn into_body(mut self) -> Result<String, HttpProblem> {
+        if let Some(outage) = self.outage.take().filter(|_| self.unanswered == self.call_count) {
+            return Err(outage);
+        }
+        self.write_problems_before(self.commands.len());
+        self.body.truncate(self.body.trim_end_matches(',').len());
+        Ok(self.body + "]}")
+    }
+
+    fn write_replies(&mut self, replies: &mut dyn Iterator<Item = BatchReply>) {
         for index in self.group.clone() {
             self.write_problems_before(index);
             let reply = replies.next().expect("each command has a reply");
@@ -131,16 +153,6 @@ impl CallBatch {
             write_reply(reply, &self.commands[index], &mut self.body);
             self.body.push(',');
         }
-        self.start_group();
-    }
-
-    pub(super) fn into_body(mut self) -> Result<String, HttpProblem> {
-        if let Some(outage) = self.outage.take().filter(|_| self.unanswered == self.call_count) {
-            return Err(outage);
-        }
-        self.write_problems_before(self.commands.len());
-        self.body.truncate(self.body.trim_end_matches(',').len());
-        Ok(self.body + "]}")
     }
 
     fn count_unanswered(&mut self, reply: &AdapterReply) {
@@ -154,8 +166,10 @@ impl CallBatch {
         let start = self.group.end;
         let rest = &self.commands[start..];
         let mut ids = HashSet::with_capacity(rest.len());
-        let is_repeated = |command| reservation_of(command).is_some_and(|id| !ids.insert(id));
-        self.group = start..start + rest.iter().position(is_repeated).unwrap_or(rest.len());
+        let is_repeated = |command| ids_of(command).into_iter().flatten().any(|id| !ids.insert(id));
+        // The two ids of a return can be equal, and a group must not be empty.
+        let len = rest.iter().position(is_repeated).map_or(rest.len(), |len| len.max(1));
+        self.group = start..start + len;
     }
 
     fn write_problems_before(&mut self, command: usize) {
@@ -238,11 +252,11 @@ fn unknown_operation() -> ArgumentError {
     }
 }
 
-fn reservation_of(command: &AdapterCommand) -> Option<ReservationId> {
+fn ids_of(command: &AdapterCommand) -> [Option<ReservationId>; 2] {
     match (command, command.subject()) {
-        (AdapterCommand::ReturnUnits(input), _) => Some(input.order_id()),
-        (_, CommandSubject::Reservation(id)) => Some(id),
-        _ => None,
+        (AdapterCommand::ReturnUnits(input), _) => input.own_id_and_order().map(Some),
+        (_, CommandSubject::Reservation(id)) => [Some(id), None],
+        _ => [None, None],
     }
 }
 
@@ -286,5 +300,19 @@ mod tests {
         assert_eq!(problem_after(calls, &[OutcomeUnknown, Unavailable]), Some(OutcomeUnknown));
         assert_eq!(problem_after(calls, &[Unavailable, SoldOut]), None);
         assert_eq!(problem_after(&format!("7,{calls}"), &[Unavailable, Unavailable]), None);
+    }
+
+    #[test]
+    fn no_call_overtakes_one_without_an_answer() {
+        let calls = r#"{"calls":[{"call":"cancel","id":"a"},
+            {"call":"returnUnits","id":"r","order":"b"},
+            {"call":"resolve","id":"r"},{"call":"returnUnits","id":"a","order":"a"}]}"#;
+        let mut batch = CallBatch::parse(calls).unwrap();
+        assert_eq!(batch.group().len(), 2);
+        let replies = [SoldOut, OutcomeUnknown].map(|status| BatchReply::Other(status.into()));
+        batch.complete_group(&mut replies.into_iter());
+        assert_eq!(batch.group(), []);
+        assert_eq!(batch.into_body().unwrap().matches(r#""code":"unavailable""#).count(), 2);
+        assert_eq!(answer_batch(calls).unwrap().matches("done").count(), 1 + 4);
     }
 }

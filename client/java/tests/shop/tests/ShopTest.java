@@ -1,4 +1,5 @@
 import static org.junit.jupiter.api.Assertions.assertEquals;
+import static org.junit.jupiter.api.Assertions.assertFalse;
 import static org.junit.jupiter.api.Assertions.assertInstanceOf;
 import static org.junit.jupiter.api.Assertions.assertNotNull;
 import static org.junit.jupiter.api.Assertions.assertThrows;
@@ -20,6 +21,8 @@ import java.util.Arrays;
 import java.util.List;
 import java.util.concurrent.CompletableFuture;
 import java.util.concurrent.CompletionException;
+import java.util.concurrent.CountDownLatch;
+import java.util.concurrent.locks.LockSupport;
 import java.util.stream.IntStream;
 import org.junit.jupiter.api.AutoClose;
 import org.junit.jupiter.api.Test;
@@ -69,12 +72,47 @@ class ShopTest {
                 passOn(first);
                 assertEquals(1, client.showProduct(SHOE).orElseThrow().held());
                 future.cancel(true);
+                var closed = CompletableFuture.runAsync(shop::close);
                 try (var second = proxy.accept()) {
+                    assertFalse(closed.isDone());
                     second.getOutputStream().write(passOn(second));
                 }
             }
         }
         assertEquals(0, client.showProduct(SHOE).orElseThrow().held());
+    }
+
+    @Test
+    void slowCallbacksDelayNoBlockingCall() {
+        client.putProduct(SHOE, 1000);
+        var mayEnd = new CountDownLatch(1);
+        var payments = IntStream.range(0, 300).mapToObj(user -> client.reserveAsync(SHOE, "u" + user, 1))
+            .toList();
+        var tester = Thread.currentThread();
+        payments.forEach(hold -> hold.thenRun(() -> {
+            while (mayEnd.getCount() > 0 && Thread.currentThread() != tester) {
+                LockSupport.parkNanos(1_000_000);
+            }
+        }));
+        for (int user = 0; user < 3; user++) {
+            assertTrue(client.reserve(SHOE, "ada", 1, it -> it.timeout(Duration.ofMinutes(1))).ok());
+        }
+        mayEnd.countDown();
+    }
+
+    @Test
+    void aCancelledPollClosesItsConnection() throws IOException {
+        var hour = Duration.ofHours(1);
+        try (var silent = new ServerSocket(0, 5, InetAddress.getLoopbackAddress());
+                var shop = new Client("http://localhost:" + silent.getLocalPort(),
+                    options -> options.timeout(hour).attemptTimeout(hour))) {
+            var future = shop.takeEventsAsync("mailers", "worker");
+            try (var poll = silent.accept()) {
+                assertEquals('P', poll.getInputStream().read());
+                future.cancel(true);
+                poll.getInputStream().readAllBytes();
+            }
+        }
     }
 
     @Test

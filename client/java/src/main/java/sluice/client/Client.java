@@ -111,22 +111,26 @@ public final class Client extends Calls implements AutoCloseable {
         });
         boolean hasOwnHold = route.kind() == Route.Kind.TAKE && !fields.values.containsKey("id")
             && Ids.ofTicket(fields.values.get("ticket")).isEmpty();
-        var lane = cluster.laneOf(route);
-        call.whenComplete((reply, failure) -> lane.startWaking()).whenCompleteAsync((reply, failure) -> {
-            lane.endWaking();
+        call.whenComplete((reply, failure) -> {
             var error = Outcomes.causeOf(failure);
-            if (!complete(future, reply, error, result) && hasOwnHold) {
+            if (!future.isDone()) {
+                Threads.CALLBACKS.execute(() -> {
+                    if (!complete(future, reply, error, result) && hasOwnHold) {
+                        abandon(reply, error);
+                    }
+                });
+            } else if (hasOwnHold) {
                 abandon(reply, error);
             }
-        }, Threads.CALLBACKS);
+            running.decrementAndGet();
+        });
         return future;
     }
 
     private CompletableFuture<Reply> start(Route route, Fields fields, Caller caller) {
         enter();
         try {
-            var call = outcomes.start(route, fields, caller);
-            return call.whenComplete((reply, error) -> running.decrementAndGet());
+            return outcomes.start(route, fields, caller);
         } catch (RuntimeException error) {
             running.decrementAndGet();
             throw error;
@@ -143,12 +147,15 @@ public final class Client extends Calls implements AutoCloseable {
         }
     }
 
-    /** Cancels a hold whose id nobody learns. If this fails, the hold expires. */
+    /** Cancels a hold whose id nobody learns, even in a closed client. If this fails, the hold expires. */
     private void abandon(Reply reply, Throwable error) {
-        if (error instanceof OutcomeUnknown unknown) {
-            cancelAsync(unknown.id());
-        } else if (reply != null && reply.answer().ok()) {
-            cancelAsync(reply.answer().id());
+        String id = error instanceof OutcomeUnknown unknown ? unknown.id()
+            : reply != null && reply.answer().ok() ? reply.answer().id() : null;
+        if (id != null) {
+            running.incrementAndGet();
+            CompletableFuture.completedFuture(new Fields().put("id", id))
+                .thenCompose(fields -> outcomes.start(Routes.CANCEL, fields, Caller.inBackground()))
+                .whenComplete((cancelled, failure) -> running.decrementAndGet());
         }
     }
 

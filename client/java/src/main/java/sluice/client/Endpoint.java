@@ -89,7 +89,8 @@ final class Endpoint {
         String key = request.route().takesId() ? "Idempotency-Key: " + request.idempotencyKey() + "\r\n" : "";
         String headers = request.trace().isEmpty() ? key : key + "traceparent: " + request.trace() + "\r\n";
         String body = request.body().isEmpty() ? "{}" : "{" + request.body().substring(1) + "}";
-        return encode(method, request.path(), headers, method.equals("GET") || method.equals("DELETE") ? "" : body);
+        boolean hasBody = !method.equals("GET") && !method.equals("DELETE");
+        return encode(method, request.path(), headers, hasBody ? body : "");
     }
 
     /** Returns no results if the node knows no batches, and so has done nothing. */
@@ -102,8 +103,9 @@ final class Endpoint {
         var results = new ArrayList<Result>(attempts.size());
         if (code == 200) {
             var answers = document.get("answers") instanceof List<?> list ? list : List.of();
+            boolean isComplete = answers.size() == attempts.size();
             for (var attempt : attempts) {
-                var answer = Json.asObject(answers.size() == attempts.size() ? answers.get(results.size()) : null);
+                var answer = Json.asObject(isComplete ? answers.get(results.size()) : null);
                 // The `status` of a problem is its HTTP status.
                 int ownCode = answer.get("status") instanceof BigDecimal number ? number.intValue() : 200;
                 results.add(Reply.of(ownCode, answer, attempt.request));
@@ -111,8 +113,8 @@ final class Endpoint {
             return results;
         }
         Object problem = document.get("code");
-        boolean refusesCalls = code == 429 || "unauthenticated".equals(problem) || "forbidden".equals(problem);
-        if (code < 400 || code >= 500 || refusesCalls) {
+        boolean refusesCalls = "unauthenticated".equals(problem) || "forbidden".equals(problem);
+        if (code < 400 || code == 429 || code >= 500 || refusesCalls) {
             attempts.forEach(it -> results.add(Reply.of(code, new LinkedHashMap<>(document), it.request)));
             return results;
         }

@@ -12,7 +12,8 @@ final class Flight {
     private final int node;
     private final Endpoint endpoint;
     private final long deadline;
-    private Connection connection;
+    private volatile Connection connection;
+    private volatile boolean isAbandoned;
 
     Flight(Nodes nodes, List<Attempt> attempts) {
         var first = attempts.get(0);
@@ -21,6 +22,9 @@ final class Flight {
         node = first.node == Attempt.ANY_NODE ? nodes.preferred.get() : first.node;
         endpoint = nodes.endpoints.get(node);
         deadline = Clock.nowMs() + nodes.patienceMs(first);
+        if (first.request.waitMs() > 0) {
+            first.result.thenRun(this::closeIfAbandoned);
+        }
     }
 
     /** Returns whether {@link #fly} can do without a name lookup, which no deadline limits. */
@@ -76,8 +80,17 @@ final class Flight {
         return response == null ? List.of() : endpoint.decode(response, sent);
     }
 
+    /** An open long poll would take events that nobody gets. */
+    private void closeIfAbandoned() {
+        var open = connection;
+        if (open != null && attempts.get(0).terms.caller().isStopped()) {
+            isAbandoned = true;
+            open.close();
+        }
+    }
+
     private Failure failureOf(Exception error, boolean wasSent) {
-        if (Thread.currentThread().isInterrupted()) {
+        if (isAbandoned || Thread.currentThread().isInterrupted()) {
             return Failure.local(Retries.STOPPED, wasSent);
         }
         boolean isLate = connection != null && connection.hasExpired();

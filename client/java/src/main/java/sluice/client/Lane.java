@@ -40,7 +40,7 @@ final class Lane {
 
     /** The calls that have begun and not ended. */
     final AtomicInteger calls = new AtomicInteger();
-    /** The woken threads and the callbacks that have not run yet, and the carriers that wake them. */
+    /** The threads that are woken and have not run yet, and the carriers that are waking some. */
     private final AtomicInteger waking = new AtomicInteger();
     private final Nodes nodes;
     private final boolean isBatched;
@@ -172,7 +172,8 @@ final class Lane {
                 break;
             }
             queue.removeFirst();
-            if (attempt.isFirst && attempt.terms.deadline() - now < TIME_LEFT_MIN * attempt.terms.timeoutMs()) {
+            long leftMs = attempt.terms.deadline() - now;
+            if (attempt.isFirst && leftMs < TIME_LEFT_MIN * attempt.terms.timeoutMs()) {
                 late.add(attempt);
             } else if (attempt.enter(Attempt.Stage.CONNECTING)) {
                 length += attempt.call.length();

@@ -27,8 +27,10 @@ public final class Listing<T> implements Iterable<T> {
     private volatile Long remembersFromMs;
 
     /** The cursor is the parameter that asks for the next page. */
-    Listing(Calls calls, Route route, Fields fields, String entries, String cursor, Function<Map<?, ?>, T> view) {
-        Function<String, Fields> at = position -> position.isEmpty() ? fields : fields.copy().put(cursor, position);
+    Listing(Calls calls, Route route, Fields fields, String entries, String cursor,
+            Function<Map<?, ?>, T> view) {
+        Function<String, Fields> at =
+            position -> position.isEmpty() ? fields : fields.copy().put(cursor, position);
         Function<Reply, Page<T>> convert = reply -> {
             View page = reply.record(document -> new View(document) {});
             remembersFromMs = page.number("remembers_from_ms");

@@ -17,7 +17,8 @@ import sluice.client.SluiceException.Unavailable;
 /** Leads a call to an outcome that stays true, whatever copies of its request are on their way. */
 record Outcomes(Cluster cluster) {
     /** These say nothing about an earlier copy of the request. */
-    private static final Set<Status> DENIED = EnumSet.of(Status.UNAUTHENTICATED, Status.FORBIDDEN, Status.FULL);
+    private static final Set<Status> DENIED =
+        EnumSet.of(Status.UNAUTHENTICATED, Status.FORBIDDEN, Status.FULL);
     private static final Set<Status> BAD = EnumSet.of(Status.INVALID, Status.TOO_OLD, Status.MAYBE_FORGOTTEN);
     private static final Set<Status> DONE = EnumSet.of(Status.RESERVED, Status.CONFIRMED, Status.DONE);
 
@@ -54,16 +55,21 @@ record Outcomes(Cluster cluster) {
         long timeoutMs = fields.timeoutMs == 0 ? options.timeoutMs : fields.timeoutMs;
         var terms = Terms.fromNow(timeoutMs, request.waitMs(), caller);
         // Nobody else knows an id of the client yet.
-        String key = IdOrder.keyOf(fields.values.get("order") instanceof String order ? order : id);
-        var turn = key.isEmpty() ? null : cluster.idOrder.enter(key, terms);
-        var first = turn == null ? cluster.attempt(request, terms, true) : turn.thenCompose(hasTurn -> hasTurn
-            ? cluster.attempt(request, terms, true)
-            : failedFuture(new Unavailable("an earlier call for this id has not ended", request.id())));
-        return first.thenCompose(result -> finish(request, terms, result, isOwnId)).whenComplete((reply, error) -> {
-            calls.decrementAndGet();
-            if (!key.isEmpty() && (turn == null || turn.join())) {
-                cluster.idOrder.leave(key);
+        var place = cluster.idOrder.enter(id, (String) fields.values.getOrDefault("order", ""), terms);
+        var first = place.turn().thenCompose(hasTurn -> {
+            if (!hasTurn) {
+                throw new Unavailable("an earlier call for this id has not ended", request.id());
             }
+            // A read sees the earlier calls, but a confirm must not wait for it.
+            if (route.isRead()) {
+                place.leave();
+            }
+            return cluster.attempt(request, terms, true);
+        });
+        var finished = first.thenCompose(result -> finish(request, terms, result, isOwnId));
+        return finished.whenComplete((reply, error) -> {
+            calls.decrementAndGet();
+            place.leave();
         });
     }
 
@@ -75,13 +81,16 @@ record Outcomes(Cluster cluster) {
         var decided = request.route().takesId() ? decide(request, terms, first, isOwnId)
             : new Retries(cluster, request, terms, false).after(first).thenApply(Outcomes::unlessDenied);
         return decided.thenCompose(reply -> {
-            if (!isOwnId || reply.status() != Status.TOO_OLD && !"id_time_ms".equals(reply.answer().field())) {
+            boolean hasWrongTime =
+                reply.status() == Status.TOO_OLD || "id_time_ms".equals(reply.answer().field());
+            if (!isOwnId || !hasWrongTime) {
                 return completedFuture(reply);
             }
             // The answer has corrected the clock.
             var again = request.withId(cluster.ids.next());
             var newTerms = Terms.fromNow(terms.timeoutMs(), 0, terms.caller());
-            return cluster.attempt(again, newTerms, false).thenCompose(it -> decide(again, newTerms, it, true));
+            return cluster.attempt(again, newTerms, false)
+                .thenCompose(it -> decide(again, newTerms, it, true));
         }).thenApply(reply -> {
             if (!isOutcome(reply.status()) && reply.status() != Status.UNKNOWN) {
                 throw new Rejected(reply.answer());

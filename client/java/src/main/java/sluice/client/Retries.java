@@ -62,7 +62,7 @@ final class Retries {
     }
 
     private void afterFailure(Failure failure) {
-        inDoubt |= failure.wasSent();
+        inDoubt |= failure.wasSent() && !request.route().isRead();
         if (failure.isLocal() || terms.caller().isStopped()) {
             throw giveUp(failure);
         }

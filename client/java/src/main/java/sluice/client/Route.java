@@ -14,6 +14,10 @@ record Route(
         String operation, String method, String path, Kind kind,
         boolean takesId, List<String> query, long waitMs, boolean isView) {
 
+    boolean isRead() {
+        return method.equals("GET");
+    }
+
     /** A call waits only behind those of its own kind. */
     enum Kind {
         TAKE, SETTLE, ASK, ALONE, WAIT, PROBE;

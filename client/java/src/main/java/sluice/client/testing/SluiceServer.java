@@ -78,7 +78,8 @@ public final class SluiceServer implements AutoCloseable {
     }
 
     private void launch(Path binary) throws IOException {
-        var command = new ArrayList<>(List.of(binary.toString(), "serve", "--data=" + folder.resolve("data")));
+        Path data = folder.resolve("data");
+        var command = new ArrayList<>(List.of(binary.toString(), "serve", "--data=" + data));
         command.addAll(FLAGS);
         // Test runners use the standard streams of their JVM for themselves.
         Path log = folder.resolve("log");
