@@ -10,7 +10,7 @@
 //! [`segments`], [`peer`], [`resp`], [`http_request`], and [`canary`], which must fail.
 //! They share these modules:
 //!
-//! - [`reference`](mod@reference): a simple implementation of the protocol, written from its documentation
+//! - [`reference`](mod@reference): a simple implementation of the protocol, from its documentation
 //! - [`observed_ledger`]: a ledger whose output is checked after each entry
 //! - [`observed_state`]: the state that follows from this output
 //! - [`observed_lines`]: the early lists that follow from this output

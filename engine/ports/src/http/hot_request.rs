@@ -18,7 +18,7 @@ use crate::command::{AdapterCommand, Argument};
 /// The most bytes of a head, and of a body. An incomplete request is parsed again after each read.
 const PART_BYTES_MAX: usize = 4 * 1024;
 
-/// The most bytes of the body of a batch. With its head, it must fit into the input of a connection.
+/// The most bytes of the body of a batch. With its head, it must fit the input of a connection.
 const BATCH_BYTES_MAX: usize = 24 * 1024;
 
 const HEADERS_MAX: usize = 48;
