@@ -114,7 +114,10 @@ public final class Client extends Calls implements AutoCloseable {
         call.whenComplete((reply, failure) -> {
             var error = Outcomes.causeOf(failure);
             if (!future.isDone()) {
+                var lane = cluster.laneOf(route);
+                lane.startWaking();
                 Threads.CALLBACKS.execute(() -> {
+                    lane.endWaking();
                     if (!complete(future, reply, error, result) && hasOwnHold) {
                         abandon(reply, error);
                     }

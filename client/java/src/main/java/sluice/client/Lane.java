@@ -15,8 +15,8 @@ import java.util.stream.Stream;
  * sends its request itself. Otherwise a <em>carrier</em> thread does, so that the deadline or the
  * interrupt of one caller never concerns another one.
  *
- * <p>The threads that a response wakes run one by one, and many call again at once. So a small batch
- * waits until all of them have run.
+ * <p>The threads and callbacks that a response wakes run one by one, and many call again at once. So
+ * the carrier of this response holds a small batch back until all of them have run.
  */
 final class Lane {
     /** With fewer requests in flight, one that stalls would delay more calls. With more, batches shrink. */
@@ -28,6 +28,8 @@ final class Lane {
     private static final int BATCH_LENGTH_MAX = 14_000;
     /** A batch of this size waits for nobody. The node works on it while the other threads run. */
     private static final int EARLY_BATCH = 24;
+    /** It holds the batch back no longer, because slow callbacks of the shop can delay the others. */
+    private static final long GATHER_MS_MAX = 2;
     /**
      * A call that has only this share of its timeout left stays in the client. In an overload, each call
      * would otherwise leave too late for its answer, and so have an unknown outcome.
@@ -40,7 +42,7 @@ final class Lane {
 
     /** The calls that have begun and not ended. */
     final AtomicInteger calls = new AtomicInteger();
-    /** The threads that are woken and have not run yet, and the carriers that are waking some. */
+    /** The woken threads and callbacks that have not run yet, and the carriers that are waking some. */
     private final AtomicInteger waking = new AtomicInteger();
     private final Nodes nodes;
     private final boolean isBatched;
@@ -48,6 +50,9 @@ final class Lane {
     private final Deque<Attempt> firstAttempts = new ArrayDeque<>();
     private final Deque<Attempt> laterAttempts = new ArrayDeque<>();
     private final List<Flight> flights = new ArrayList<>();
+    /** The carriers that have got a response and not yet their next request, and those that sleep. */
+    private int gatherers;
+    private int sleepers;
     private boolean isCarrierComing;
     private boolean wasCrowded;
     /** One timer serves all deadlines. */
@@ -118,6 +123,10 @@ final class Lane {
 
     private synchronized boolean claimCarrier() {
         boolean isNeeded = !isCarrierComing && mayLeave();
+        if (isNeeded && sleepers > 0) {
+            notify();
+            return false;
+        }
         isCarrierComing |= isNeeded;
         return isNeeded;
     }
@@ -143,8 +152,8 @@ final class Lane {
                 if (flight == null) {
                     isCarrierComing = false;
                 } else {
-                    waking.decrementAndGet();
                     land(flight, unsent);
+                    endGathering();
                 }
                 flight = board(late);
                 needsHelp = claimCarrier();
@@ -153,8 +162,27 @@ final class Lane {
                 startCarrier();
             }
             late.forEach(Attempt::giveUp);
-            unsent = flight == null ? List.of() : flight.fly(this::startWaking);
+            unsent = flight == null ? List.of() : flight.fly(this::startGathering);
         } while (flight != null);
+    }
+
+    private synchronized void startGathering() {
+        gatherers++;
+        waking.incrementAndGet();
+    }
+
+    private void endGathering() {
+        waking.decrementAndGet();
+        if (mayGrow()) {
+            sleepers++;
+            try {
+                wait(GATHER_MS_MAX);
+            } catch (InterruptedException interrupt) {
+                // Nobody owns a carrier, so this only ends its wait.
+            }
+            sleepers--;
+        }
+        gatherers--;
     }
 
     /** Takes the attempts for the next request. Returns null if there is none. */
@@ -203,8 +231,11 @@ final class Lane {
     }
 
     private boolean mayLeave() {
-        boolean mayGrow = waking.get() > 0 && waiting() < EARLY_BATCH && makesBatches();
-        return waiting() > 0 && !mayGrow && hasRoom();
+        return waiting() > 0 && !mayGrow() && hasRoom();
+    }
+
+    private boolean mayGrow() {
+        return gatherers > 0 && waking.get() > 0 && waiting() < EARLY_BATCH && makesBatches();
     }
 
     private boolean makesBatches() {
