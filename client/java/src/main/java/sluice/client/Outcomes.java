@@ -1,7 +1,6 @@
 package sluice.client;
 
 import static java.util.concurrent.CompletableFuture.completedFuture;
-import static java.util.concurrent.CompletableFuture.failedFuture;
 
 import java.util.EnumSet;
 import java.util.Map;
