@@ -70,16 +70,16 @@ class Pod:
         fields |= {"metadata.name": self.name, "metadata.namespace": NAMESPACE}
         return str(fields[source["fieldRef"]["fieldPath"]])
 
-    def content(self, kind: str, source: Any, item: Any) -> str:
-        """The text of one file in a projected volume."""
-        if kind == "secret":
-            return secret(source["name"])[item["key"]]
-        if kind == "configMap":
-            return str(api(f"{CORE}/configmaps/{source['name']}")["data"][item["key"]])
+    def files(self, kind: str, source: Any) -> dict[str, str]:
+        """The files of one source of a projected volume. One read gives a key with its own certificate."""
         if kind == "serviceAccountToken":
             path = f"{CORE}/serviceaccounts/{self.spec['serviceAccountName']}/token"
-            return str(api(path, "POST", {"spec": {}})["status"]["token"])
-        return self.field(item)
+            return {source["path"]: api(path, "POST", {"spec": {}})["status"]["token"]}
+        if kind == "downwardAPI":
+            return {item["path"]: self.field(item) for item in source["items"]}
+        name = source["name"]
+        data = secret(name) if kind == "secret" else api(f"{CORE}/configmaps/{name}")["data"]
+        return {item["path"]: data[item["key"]] for item in source["items"]}
 
     def prepare(self, volume: Any) -> Path:
         """Root owns each volume, and the pod gets access through its fsGroup."""
@@ -94,9 +94,9 @@ class Pod:
         version.mkdir(parents=True)
         for source in volume["projected"]["sources"]:
             [(kind, details)] = source.items()
-            for item in details.get("items", [details]):
-                file = version / item["path"]
-                file.write_text(self.content(kind, details, item))
+            for path, text in self.files(kind, details).items():
+                file = version / path
+                file.write_text(text)
                 file.chmod(volume["projected"]["defaultMode"])
                 os.chown(file, 0, group)
                 with contextlib.suppress(FileExistsError):
