@@ -78,7 +78,7 @@ class ThreadLane(Lane):
                     self._call_carrier()
             if self._lacks_threads:
                 self._carry_until(waiter)
-            waiter.wait(attempt.deadline + GRACE)
+            self._await(waiter, attempt.deadline + GRACE)
         finally:
             with self._lock:
                 self._leave(attempt, waiter)
@@ -93,6 +93,17 @@ class ThreadLane(Lane):
             if len(self._chain) == 1:
                 self._woken_at = time.monotonic()
                 waiter.wake()
+
+    def _await(self, waiter: ThreadWaiter, deadline: float) -> None:
+        """All callers may be waiting behind a broken link, so each looks for one now and then."""
+        pause = 2 * BROKEN_LINK
+        while not waiter.wait(min(deadline, time.monotonic() + pause)):
+            if time.monotonic() >= deadline:
+                return
+            pause *= 2
+            with self._lock:
+                self._mend_chain()
+                self._call_carrier()
 
     def _leave(self, attempt: Attempt, waiter: ThreadWaiter) -> None:
         chain = self._chain

@@ -17,6 +17,7 @@ from importlib import resources
 from unittest import mock
 
 import sluice
+from sluice._thread_lane import ThreadWaiter
 
 URL = os.environ["SLUICE_NODES"]
 ADDRESS = URL.removeprefix("http://")
@@ -151,6 +152,30 @@ class Runtime(unittest.TestCase):
                 with self.assertRaises(KeyboardInterrupt):
                     threading.Thread(target=interrupt).start()
                     client.confirm("A-1")
+
+    def test_a_caller_that_a_signal_suspends_stops_no_other(self) -> None:
+        def buy(_: int) -> None:
+            while not stop.is_set():
+                self.client.resolve(self.product)
+                has_bought.release()
+
+        def wait_and_stall(waiter: ThreadWaiter, deadline: float) -> bool:
+            is_woken = wait(waiter, deadline)
+            if threading.current_thread() is threading.main_thread():
+                while has_bought.acquire(blocking=False):
+                    pass
+                stalls.append(all(has_bought.acquire(timeout=30) for _ in range(50)))
+            return is_woken
+
+        stop, has_bought, stalls = threading.Event(), threading.Semaphore(0), []
+        wait = ThreadWaiter.wait
+        with mock.patch.object(ThreadWaiter, "wait", wait_and_stall), ThreadPoolExecutor(5) as pool:
+            buyers = pool.map(buy, range(5))
+            while len(stalls) < 5 and all(stalls):
+                self.client.resolve(self.product)
+            stop.set()
+            list(buyers)
+        self.assertEqual(stalls, [True] * 5)
 
     def test_a_process_without_further_threads_still_sells(self) -> None:
         with mock.patch("threading.Thread.start", side_effect=RuntimeError):

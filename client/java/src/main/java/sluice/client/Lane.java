@@ -11,7 +11,7 @@ import java.util.stream.Stream;
  * The attempts that wait for one another, and how they share requests.
  *
  * <p>An attempt leaves as soon as the lane has room for another request, together with all that wait.
- * So a single caller never waits, and many callers make batches without a timer. A thread that is alone
+ * So a single caller never waits, and many callers make batches by themselves. A thread that is alone
  * sends its request itself. Otherwise a <em>carrier</em> thread does, so that the deadline or the
  * interrupt of one caller never concerns another one.
  *
