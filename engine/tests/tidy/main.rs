@@ -12,6 +12,7 @@ use std::path::{Path, PathBuf};
 mod builds;
 mod commands;
 mod crates;
+mod gate;
 mod layers;
 mod messages;
 mod modules;
