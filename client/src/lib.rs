@@ -187,11 +187,12 @@ pub use line_cache::LineCache;
 pub use lines::Wish;
 pub use lookup::{Lookup, ReservationPage};
 pub use outcome::{
-    BanOutcome, CancelOutcome, ClaimOutcome, ConfirmOutcome, CountReport, DeadLetterOutcome,
-    Detailed, DrawsOutcome, ExtendOutcome, FailedItem, GroupOutcome, HoldOutcome, InvalidField,
-    Itemised, JoinLineOutcome, LeaveLineOutcome, LedgerPosition, LimitsOutcome, LineOutcome,
-    OutcomeDetails, PutProductOutcome, PutReport, ReserveOutcome, Resolution, RetireOutcome,
-    ReturnOutcome, SaleOutcome, SaleProductOutcome, SealOutcome, StockChangeOutcome, TierOutcome,
+    BanOutcome, BindTicketOutcome, CancelOutcome, ClaimOutcome, ConfirmOutcome, CountReport,
+    DeadLetterOutcome, Detailed, DrawsOutcome, ExtendOutcome, FailedItem, GroupOutcome,
+    HoldOutcome, InvalidField, Itemised, JoinLineOutcome, LeaveLineOutcome, LedgerPosition,
+    LimitsOutcome, LineOutcome, OutcomeDetails, PutProductOutcome, PutReport, ReserveOutcome,
+    Resolution, RetireOutcome, ReturnOutcome, SaleOutcome, SaleProductOutcome, SealOutcome,
+    StockChangeOutcome, TierOutcome,
 };
 pub use products::Products;
 pub use read_router::ReadFrom;

@@ -2,18 +2,22 @@
 //!
 //! `docs/guides/waiting-room.md` describes how a shop uses them.
 
+use sluice_protocol::door::{ExchangeItem, ExchangeReply};
 use sluice_protocol::line::order::Bytes32;
 use sluice_protocol::line::{
-    BeaconValueItem, ClaimItem, JoinLineItem, LineChange, LineReply, Place, PutLineItem,
-    WantedUnits, WishItem,
+    BeaconValueItem, BindTicketItem, ClaimItem, JoinLineItem, LineChange, LineReply, Place,
+    PutLineItem, WantedUnits, WishItem,
 };
 use sluice_protocol::operation::RequestItems;
+use sluice_protocol::ticket::Ticket;
 use sluice_protocol::{ProductKey, Status, UserKey};
 
 use crate::call::CallRequest;
 use crate::client::Client;
 use crate::error::Error;
-use crate::outcome::{ClaimOutcome, JoinLineOutcome, LeaveLineOutcome, LineOutcome, Outcome};
+use crate::outcome::{
+    BindTicketOutcome, ClaimOutcome, JoinLineOutcome, LeaveLineOutcome, LineOutcome, Outcome,
+};
 use crate::request::user_texts;
 use crate::sales::parse_sale_name;
 use crate::ticket_issuer::new_key_secret;
@@ -172,6 +176,37 @@ impl Client {
             return Err(Error::InvalidSetting { setting: "items", got, allowed: "1 to 8 items" });
         };
         self.decide_signed(RequestItems::ClaimItems(&[WishItem::new(claim, wanted)]).into()).await
+    }
+
+    /// Moves the unused ticket of a line to a user, and returns the ticket with which this user
+    /// reserves. Call it when a visitor whom a door has admitted buys with an account, so that
+    /// limits and bans count the account. The old ticket cannot move a second time.
+    ///
+    /// A user who has a ticket of this line keeps that one. So the call is safe to repeat, and it
+    /// renews a ticket whose end a pause has moved.
+    ///
+    /// # Errors
+    /// As [`Client::join_line`].
+    pub async fn bind_ticket(
+        &self,
+        ticket: &Ticket,
+        user: impl Into<UserKey>,
+    ) -> Result<BindTicketOutcome, Error> {
+        let user = user.into();
+        let item = [BindTicketItem::new(*ticket, user.id())];
+        self.decide_signed(CallRequest::new(RequestItems::BindTicket(&item), user_texts(&user)?))
+            .await
+    }
+
+    /// Posts and reads the bulletins of a sale's doors. `None` if the sale does not exist.
+    #[doc(hidden)]
+    pub async fn exchange_bulletins(
+        &self,
+        item: &ExchangeItem,
+    ) -> Result<Option<Box<ExchangeReply>>, Error> {
+        let reply = self.send(RequestItems::ExchangeBulletins(item)).await?;
+        let reply: &ExchangeReply = reply.rows().first().ok_or(Error::Unanswered)?;
+        Ok((reply.answer.status() == Some(Status::Done)).then(|| Box::new(*reply)))
     }
 
     /// Gives back the unused ticket of a place, or withdraws its claim, so that the next users get

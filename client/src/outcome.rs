@@ -9,9 +9,9 @@ pub use put_report::PutReport;
 #[doc(hidden)]
 pub use sluice_protocol::outcome::Outcome;
 pub use sluice_protocol::outcome::{
-    BanOutcome, CancelOutcome, ClaimOutcome, ConfirmOutcome, CountReport, DeadLetterOutcome,
-    Detailed, DrawsOutcome, ExtendOutcome, GroupOutcome, HoldOutcome, InvalidField,
-    JoinLineOutcome, LeaveLineOutcome, LimitsOutcome, LineOutcome, OutcomeDetails,
+    BanOutcome, BindTicketOutcome, CancelOutcome, ClaimOutcome, ConfirmOutcome, CountReport,
+    DeadLetterOutcome, Detailed, DrawsOutcome, ExtendOutcome, GroupOutcome, HoldOutcome,
+    InvalidField, JoinLineOutcome, LeaveLineOutcome, LimitsOutcome, LineOutcome, OutcomeDetails,
     PutProductOutcome, ReserveOutcome, Resolution, RetireOutcome, ReturnOutcome, SaleOutcome,
     SaleProductOutcome, SealOutcome, StockChangeOutcome, TierOutcome,
 };

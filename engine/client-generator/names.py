@@ -12,6 +12,7 @@ CALLS = {
     "joinLine": ("join", "sale user"),
     "claimTicket": ("claim", "sale user place"),
     "leaveLine": ("leave", "sale user place"),
+    "bindTicket": ("bind_ticket", "ticket user"),
     "join": ("join_group", "group member"),
     "leave": ("leave_group", "group member"),
 }

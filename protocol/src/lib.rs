@@ -49,6 +49,8 @@ pub mod consumer_request;
 pub mod consumer_response;
 #[doc(hidden)]
 pub mod definition;
+#[doc(hidden)]
+pub mod door;
 pub mod error;
 pub mod event;
 mod first_release;

@@ -26,6 +26,7 @@ use crate::consumer_request::{
 };
 use crate::consumer_response::{DeadLetterReply, DeliveryHeader, GroupReply, MemberReply};
 use crate::definition::RecordCatalogueItem;
+use crate::door::{ExchangeItem, ExchangeReply};
 use crate::group::{GroupNameItem, JoinOrSeekItem, PutGroupItem};
 use crate::hold::{ExtendItem, HoldAgePutItem, ReserveForItem};
 use crate::limits::{
@@ -34,7 +35,8 @@ use crate::limits::{
 };
 use crate::limits_request::RaiseLimitsItem;
 use crate::line::{
-    BeaconValueItem, ClaimItem, JoinLineItem, LineReply, PutLineItem, SignedReply, WishItem,
+    BeaconValueItem, BindTicketItem, ClaimItem, JoinLineItem, LineReply, PutLineItem, SignedReply,
+    WishItem,
 };
 use crate::old_nodes::{CheckOldNodesItem, OLD_NODES_MAX, OldNodeReply};
 use crate::pool::{PendingReply, PoolAckItem, PoolChangeItem, PoolReply, SelectionItem, TakeItem};
@@ -246,6 +248,11 @@ operations! {
     /// Lets purchases in another system count towards the limits of their users.
     ImportBuyers = 0x59, since 2: [BuyerItem], ITEMS_MAX => Answer, Each;
         [Operate], Write(AllRequests);
+    /// Moves the unused ticket of a line to another user, and returns this user's ticket.
+    BindTicket = 0x5A, since 3: [BindTicketItem], LINE_ITEMS_MAX => SignedReply, Each;
+        [Buy], Write(AllRequests), texts USER => NONE;
+    /// Passes bulletins between the doors of a sale, and gives them their keys.
+    ExchangeBulletins = 0x5B, since 3: ExchangeItem, 1 => ExchangeReply, Each; [Issue], ReadStream;
 
     /// Creates a pool: a consumer group in which each event is acknowledged alone.
     CreatePool = 0x60, since 2: PutGroupItem, 1 => Answer, Each; [Consume], Write(GroupCommands);

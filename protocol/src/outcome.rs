@@ -31,8 +31,8 @@ mod products;
 mod reservations;
 
 pub use self::access::{
-    BanOutcome, ClaimOutcome, JoinLineOutcome, LeaveLineOutcome, LineOutcome, SaleOutcome,
-    SaleProductOutcome, TierOutcome,
+    BanOutcome, BindTicketOutcome, ClaimOutcome, JoinLineOutcome, LeaveLineOutcome, LineOutcome,
+    SaleOutcome, SaleProductOutcome, TierOutcome,
 };
 pub use self::count_report::CountReport;
 #[doc(hidden)]

@@ -693,6 +693,15 @@ export abstract class Calls {
   }
 
   /**
+   * Move the unused ticket of a line to a user, and return the ticket of this user.
+   * @param ticket The ticket of a line. It names the sale.
+   * @param user The number of the user, or a name of up to 128 bytes.
+   */
+  bindTicket(ticket: string, user: Name, options?: CallOptions): Promise<Answer> {
+    return this.call(routes.BIND_TICKET, { ticket, user }, options);
+  }
+
+  /**
    * Give back the unused ticket of a place, or withdraw its claim.
    * @param sale The name of the sale.
    * @param user The number of the user, or a name of up to 128 bytes.

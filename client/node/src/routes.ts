@@ -187,6 +187,10 @@ export const CLAIM: Route = {
   operation: "claimTicket", method: "POST", path: "/v1/sales/{sale}/line/claim", lane: "ask",
   takesId: false, query: [], waitMs: 0, isView: false,
 };
+export const BIND_TICKET: Route = {
+  operation: "bindTicket", method: "POST", path: "/v1/tickets/bind", lane: "ask", takesId: false,
+  query: [], waitMs: 0, isView: false,
+};
 export const LEAVE: Route = {
   operation: "leaveLine", method: "POST", path: "/v1/sales/{sale}/line/leave", lane: "ask",
   takesId: false, query: [], waitMs: 0, isView: false,

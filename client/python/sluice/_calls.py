@@ -769,6 +769,24 @@ class Calls(ABC, Generic[Result]):
         }
         return self._call(routes.CLAIM, fields, timeout, traceparent)
 
+    def bind_ticket(
+        self,
+        ticket: str,
+        user: str | int,
+        *,
+        timeout: float | None = None,
+        traceparent: str | None = None,
+    ) -> Result:
+        """Move the unused ticket of a line to a user, and return the ticket of this user.
+
+        :param ticket: The ticket of a line. It names the sale.
+        :param user: The number of the user, or a name of up to 128 bytes.
+        """
+        fields: Fields = {
+            "ticket": ticket, "user": user,
+        }
+        return self._call(routes.BIND_TICKET, fields, timeout, traceparent)
+
     def leave(
         self,
         sale: str,

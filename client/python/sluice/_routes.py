@@ -143,6 +143,9 @@ JOIN = Route(
 CLAIM = Route(
     "claimTicket", "POST", "/v1/sales/{sale}/line/claim", "ask"
 )
+BIND_TICKET = Route(
+    "bindTicket", "POST", "/v1/tickets/bind", "ask"
+)
 LEAVE = Route(
     "leaveLine", "POST", "/v1/sales/{sale}/line/leave", "ask"
 )

@@ -2,7 +2,7 @@
 //! index with its ledger time, the ReadIndex numbers, the bans, and the ledger's tables of keys.
 //!
 //! Only the replica thread writes this state, except for the requests for a ReadIndex, the
-//! buckets of rate limits and the refusal memory, which net threads write.
+//! buckets of rate limits, the refusal memory and the bulletins of doors, which net threads write.
 //!
 //! After each apply, the replica writes in this order:
 //! the returned tokens of the gate, the changed bans and product states, then
@@ -13,6 +13,7 @@
 //!
 //! Deliberately not here: the decisions that net threads make from this state.
 
+mod bulletin_board;
 mod read_indexes;
 
 use std::hash::BuildHasher;
@@ -39,6 +40,7 @@ use crate::ledger::{Ledger, LedgerSale, PaddedUsers};
 use crate::refusal_memory::{RefusalLimits, RefusalMemory};
 use crate::stream::{EventStream, RecentEvents};
 use crate::time::Moment;
+use bulletin_board::BulletinBoard;
 pub use read_indexes::ReadIndexes;
 
 /// How long clients wait before they try again while the leader's gate is shut, in milliseconds.
@@ -96,6 +98,7 @@ pub struct PublishedState {
     pub(crate) sales: papaya::HashMap<SaleName, Arc<LedgerSale>, HashKey>,
     /// The lines of these sales.
     pub(crate) lines: PublishedLines,
+    pub(crate) bulletins: BulletinBoard,
     user_buckets: UserBuckets,
     keys: ArcSwapOption<LedgerKeys>,
     /// The ledger may have forgotten ids that were created before this time.
@@ -142,6 +145,7 @@ impl PublishedState {
             refusals: RefusalMemory::new(RefusalLimits::default(), hash_key),
             sales: papaya::HashMap::with_hasher(hash_key),
             lines: papaya::HashMap::with_hasher(hash_key),
+            bulletins: BulletinBoard::default(),
             user_buckets: UserBuckets::with_capacity(capacity),
             keys: ArcSwapOption::empty(),
             hash_key,

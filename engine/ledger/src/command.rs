@@ -42,8 +42,8 @@ use crate::wire_bytes::WireBytes;
 pub use access_command::{ArchivedSaleCommand, SaleCommand, TicketVerdict};
 pub use basket_line::{ArchivedBasketLine, BasketLine};
 pub use line_command::{
-    ArchivedClaimCommand, ArchivedLineCommand, ArchivedWishCommand, ClaimCommand, LineCommand,
-    WishCommand,
+    ArchivedBindCommand, ArchivedClaimCommand, ArchivedLineCommand, ArchivedWishCommand,
+    BindCommand, ClaimCommand, LineCommand, WishCommand,
 };
 
 pub use group_command::{
@@ -168,6 +168,8 @@ pub enum CommandBatch {
     BindGroup(#[rkyv(with = Map<WireBytes<240>>)] Vec<BindGroupItem>),
     /// Give events definitions from now on. Each item is one request, and is 0.
     RecordCatalogue(Vec<u8>),
+    /// Move tickets of lines to other users.
+    BindTicket(Vec<BindCommand>),
 }
 
 /// Refusals of unmarked requests that one process has given without the log.

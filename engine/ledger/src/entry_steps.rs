@@ -132,6 +132,9 @@ impl<'a, E: EffectSink> EntryApplier<'a, E> {
             Batch::LeaveLine(items) => {
                 self.apply_each(items, |applier, item| applier.leave_line(&item.into()))
             }
+            Batch::BindTicket(items) => {
+                self.apply_each(items, |applier, item| applier.bind_ticket(&item.into()))
+            }
 
             // Consumer groups and pools.
             Batch::ConsumerGroups(items) => self.apply_each(items, Self::apply_group_command),

@@ -27,6 +27,7 @@
 //! | 3 | A line keeps the place of each user who claims, and takes any number of tiers. |
 //! | 3 | In a ledger of 71fa258f, new users and products with leading zeros are numbers. |
 //! | 3 | A reserve and a basket of one item get the same decision. |
+//! | 3 | The ticket of a line can move to another user. |
 //!
 //! Deliberately not here: the formats of files that never leave their node.
 
@@ -127,6 +128,9 @@ impl Formats {
 
     /// The first format of entries in which a new buyer total gets the start of the newest import.
     pub const DATED_TOTALS_FROM: u8 = 3;
+
+    /// The first format of entries in which the ticket of a line can move to another user.
+    pub const BOUND_TICKETS_FROM: u8 = 3;
 
     /// The newest formats that two builds both read.
     pub fn shared_with(self, other: Self) -> Self {

@@ -82,7 +82,7 @@ async def use_sales(shop: Client, name: str) -> None:
     found = await shop.show_sale(**sale)
     assert numbers(found["user_rate"], "burst") + numbers(found["keys"][0], "key") == [2000, 1]
     assert name in [it["sale"] for it in await entries(shop, "list_sales")]
-    await shop.ticket("done", user="ada", **sale)
+    ticket = (await shop.ticket("done", user="ada", **sale))["ticket"]
     await shop.remove_sale_key("done", key=1, **sale)
     beacon = {"source": "drand", "round": 7, "time_ms": later - 60_000}
     announcement = {"early_until_ms": later - 600_000, "beacon": beacon}
@@ -91,6 +91,7 @@ async def use_sales(shop: Client, name: str) -> None:
     await shop.put_beacon_value("wrong_phase", value="ab" * 32, **sale)
     place = (await shop.join("joined", user="ada", **sale))["place"]
     await shop.claim("queueing", user="ada", place=place, **sale)
+    await shop.bind_ticket("bad_ticket", ticket=ticket, user="ada")
     await shop.leave("done", user="ada", place=place, **sale)
     await shop.remove_line("done", **sale)
     await shop.open_sale("done", **sale)

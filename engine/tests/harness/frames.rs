@@ -123,6 +123,7 @@ pub fn calls_in(items: RequestItems<'_>, texts: &TextList) -> Option<Vec<FrameCa
         R::ClaimTicket(items) => each(items, texts, |item| Call::Line(LineRequest::Claim(item))),
         R::ClaimItems(items) => each(items, texts, |item| Call::Line(LineRequest::Wish(item))),
         R::LeaveLine(items) => each(items, texts, |item| Call::Line(LineRequest::Leave(item))),
+        R::BindTicket(items) => each(items, texts, |item| Call::Line(LineRequest::Bind(item))),
         R::QueryLine(name) => one(Call::Line(LineRequest::Query(*name))),
 
         R::CreatePool(item) => {
@@ -144,6 +145,7 @@ pub fn calls_in(items: RequestItems<'_>, texts: &TextList) -> Option<Vec<FrameCa
         | R::CheckOldNodes(_)
         | R::QueryReturnTerms(_)
         | R::SignTicket(_)
+        | R::ExchangeBulletins(_)
         | R::ListGroups(_)
         | R::ListMembers(_)
         | R::ListDeadLetters(_)
@@ -166,9 +168,10 @@ pub fn replies_in(
         Operation::QueryReservation => each_row(rows, RecordedReply::Reservation),
         Operation::QueryProduct => each_row(rows, RecordedReply::Product),
         Operation::QueryLine => each_row(rows, |row| RecordedReply::Line(Box::new(row))),
-        Operation::JoinLine | Operation::ClaimTicket | Operation::ClaimItems => {
-            each_row(rows, RecordedReply::Signed)
-        }
+        Operation::JoinLine
+        | Operation::ClaimTicket
+        | Operation::ClaimItems
+        | Operation::BindTicket => each_row(rows, RecordedReply::Signed),
         Operation::ListReservations => vec![RecordedReply::Reservations(parse_rows(rows))],
         Operation::ListProducts | Operation::ListSaleProducts | Operation::ListDraws => {
             vec![RecordedReply::Products(parse_rows(rows))]

@@ -24,7 +24,8 @@ mod wish;
 
 pub use estimate::WaitEstimate;
 pub use place::{
-    ClaimItem, JoinLineItem, Place, PlaceClaims, PlaceTextError, SignedReply, WaitStage,
+    BindTicketItem, ClaimItem, JoinLineItem, Place, PlaceClaims, PlaceTextError, SignedReply,
+    WaitStage,
 };
 pub use settings::{
     Beacon, BeaconSource, BeaconValueItem, LineAnnouncement, LineChange, LineSettings,

@@ -193,7 +193,24 @@ impl ClaimItem {
 }
 
 layouts! {
-    /// The reply to one join, claim or SignTicket.
+    /// Moves the ticket of a line to another user.
+    pub struct BindTicketItem: Debug, RequestItem {
+        /// The user who gets the ticket.
+        user: U64 => UserId,
+        /// It names the sale and its owner. It may have any bytes: a bad ticket is refused.
+        pub ticket: Ticket as WireForm::Unchecked(&Ticket::FORM),
+    }
+}
+
+impl BindTicketItem {
+    /// Creates the item.
+    pub fn new(ticket: Ticket, user: UserId) -> Self {
+        Self { user: U64::new(user.0), ticket }
+    }
+}
+
+layouts! {
+    /// The reply to one join, claim, BindTicket or SignTicket.
     pub struct SignedReply: Debug {
         /// The answer.
         pub answer: Answer,

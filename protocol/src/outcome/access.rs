@@ -136,6 +136,28 @@ outcomes! {
             => refusal(Is::Limited).scope(RateScope::User);
     }
 
+    /// The result of binding a ticket to a user.
+    #[must_use = "the user needs the new ticket to reserve units"]
+    BindTicketOutcome {
+        /// The user has a valid ticket of the line, for one reservation of up to `units` units.
+        Admitted { ticket: Ticket, units: u32, at: LedgerPosition } = (Done, _)
+            => success(Is::Admitted);
+        /// With `NotAdmitted`, the ticket was used, has expired, or is bound to another user. With
+        /// another fault, the line has not signed it.
+        BadTicket { fault: TicketFault, at: LedgerPosition } = (BadTicket, _)
+            => refusal(Is::BadTicket).with_advice_for(fault);
+        /// The sale does not exist, or has no line.
+        UnknownLine { at: LedgerPosition } = (UnknownLine, _) => refusal(Is::UnknownLine);
+        /// The user is banned.
+        Banned { until_ms: u64, reason: u32, at: LedgerPosition } = (Banned, _)
+            => refusal(Is::Banned);
+        /// The sale has closed.
+        Closed { at: LedgerPosition } = (Closed, _) => refusal(Is::Closed);
+        /// The owner of the ticket has reached the rate limit of the sale. Nothing was done.
+        Limited { retry_after: Duration } = (Limited, _)
+            => refusal(Is::Limited).scope(RateScope::User);
+    }
+
     /// The result of giving a ticket back.
     #[must_use = "only Done means that the line promises nothing to the place"]
     LeaveLineOutcome {
@@ -163,6 +185,13 @@ impl JoinLineOutcome {
 
 impl ClaimOutcome {
     /// The ticket, if the user is admitted.
+    pub fn ticket(&self) -> Option<Ticket> {
+        if let Self::Admitted { ticket, .. } = self { Some(*ticket) } else { None }
+    }
+}
+
+impl BindTicketOutcome {
+    /// The ticket, if the user has one.
     pub fn ticket(&self) -> Option<Ticket> {
         if let Self::Admitted { ticket, .. } = self { Some(*ticket) } else { None }
     }

@@ -43,6 +43,7 @@ fn a_request_shows_each_byte_except_those_of_keys_and_signatures() {
             Operation::ClaimTicket | Operation::ClaimItems | Operation::LeaveLine => {
                 128..size_of::<ClaimItem>()
             }
+            Operation::BindTicket => 88..120,
             _ => 0..0,
         };
         // The reserved bytes of tickets, places and events are not checked, and not shown.
@@ -50,6 +51,7 @@ fn a_request_shows_each_byte_except_those_of_keys_and_signatures() {
             Operation::ReserveWithTicket => 42..44,
             Operation::ReserveFor | Operation::ReserveBasketWithTicket => 50..52,
             Operation::ClaimTicket | Operation::ClaimItems | Operation::LeaveLine => 51..64,
+            Operation::BindTicket => 10..12,
             Operation::Nak => 123..124,
             _ => 0..0,
         };

@@ -246,6 +246,7 @@ fn outcomes() -> String {
         outcome_row::<outcome::LineOutcome>,
         outcome_row::<outcome::JoinLineOutcome>,
         outcome_row::<outcome::ClaimOutcome>,
+        outcome_row::<outcome::BindTicketOutcome>,
         outcome_row::<outcome::LeaveLineOutcome>,
     ];
     let mut fields = FieldsByStatus::new();

@@ -2,12 +2,16 @@
 
 use sluice_protocol::basket::ReturnedUnits;
 use sluice_protocol::binding::{BindGroupItem, DestinationRecord};
+use sluice_protocol::door::{ExchangeItem, ExchangeReply, KEY_PERIOD_MS};
 use sluice_protocol::group::GroupName;
+use sluice_protocol::line::BindTicketItem;
 use sluice_protocol::old_nodes::{CheckOldNodesItem, OldNodeReply, OldNodeState};
 use sluice_protocol::operation::{Operation, RequestItems};
 use sluice_protocol::response::LedgerPosition;
 use sluice_protocol::returns::ReturnTermsItem;
-use sluice_protocol::{Answer, ProductId, ReservationState};
+use sluice_protocol::sale::SaleName;
+use sluice_protocol::ticket::{KeySecret, Ticket, TicketKey};
+use sluice_protocol::{Answer, ProductId, ReservationState, UserId};
 use zerocopy::IntoBytes;
 
 #[test]
@@ -60,4 +64,38 @@ fn the_check_of_old_nodes_has_its_bytes() {
     let bytes = row.as_bytes();
     assert_eq!((bytes.len(), bytes[48], row.fingerprint()), (440, 2, 7));
     assert_eq!((&bytes[56..60], &bytes[312..315]), (&b"a:1\0"[..], &b"ok\0"[..]));
+}
+
+#[test]
+fn the_binding_of_a_ticket_has_its_bytes() {
+    let item = [BindTicketItem::new(Ticket::from_bytes([7; 112]), UserId(0x0102))];
+    let request = RequestItems::BindTicket(&item);
+    let bytes = [&[2, 1, 0, 0, 0, 0, 0, 0], &[7; 112][..]].concat();
+    assert_eq!((request.operation() as u8, request.bytes()), (0x5A, &bytes[..]));
+}
+
+#[test]
+fn an_exchange_of_bulletins_has_its_bytes() {
+    let item = ExchangeItem::new(SaleName::new("s").unwrap(), 3, 4, &[[9; 40]]);
+    let request = RequestItems::ExchangeBulletins(&item);
+    let mut bytes = [0; 5176];
+    for (at, byte) in [(0, b's'), (32, 3), (40, 4), (48, 1)] {
+        bytes[at] = byte;
+    }
+    bytes[56..96].fill(9);
+    assert_eq!((request.operation() as u8, request.bytes()), (0x5B, &bytes[..]));
+}
+
+#[test]
+fn the_secrets_of_doors_move_on_with_each_period() {
+    let secrets_at = |period: u64| {
+        let mut reply = ExchangeReply::new(Answer::done(LedgerPosition::default(), 0), &[]);
+        reply.clock_ms.set(period * KEY_PERIOD_MS);
+        reply.derive_secrets(1, &TicketKey::new(1, &KeySecret([5; 32])));
+        (reply.lasting_secret.0, reply.period_secrets.map(|secret| secret.0))
+    };
+    let (lasting, old) = secrets_at(100);
+    let (still_lasting, new) = secrets_at(101);
+    assert_eq!((lasting, &old[1..]), (still_lasting, &new[..5]));
+    assert!(!new.contains(&old[0]) && !new.contains(&lasting) && !new.contains(&[5; 32]));
 }

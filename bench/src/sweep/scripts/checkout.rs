@@ -2,8 +2,9 @@
 
 use sluice_core::session::RequestItems as R;
 use sluice_protocol::basket::{BasketItem, ReturnItem, TicketBasketItem, VersionItem};
+use sluice_protocol::door::ExchangeItem;
 use sluice_protocol::hold::{ExtendItem, ReserveForItem};
-use sluice_protocol::line::SignedReply;
+use sluice_protocol::line::{BindTicketItem, SignedReply};
 use sluice_protocol::request::{ProductIdItem, ReservationIdItem, ReserveItem};
 use sluice_protocol::stock::ListReservationsItem;
 use sluice_protocol::ticket::{SignTicketItem, TicketClaims, TicketReserveItem};
@@ -99,7 +100,11 @@ pub(super) fn wait_in_line(shop: &mut SweepShop) -> SweepResult {
     shop.time("sold out", R::ClaimItems(&[wish_item(second, GONE_IN_LINE)]), Status::Queueing)?;
     shop.time("called", R::ClaimItems(&[wish_item(second, IN_LINE)]), Status::Queueing)?;
     shop.wait_for_line(|line| line.wave_ends_ms == 0)?;
-    shop.time("admitted", R::ClaimItems(&[wish_item(second, IN_LINE)]), Status::Done)?;
+    let wish = [wish_item(second, IN_LINE)];
+    let ticket = shop.time("admitted", R::ClaimItems(&wish), Status::Done)?;
+    let ticket = ticket.to_rows::<SignedReply>()[0].ticket();
+    shop.time_done(R::BindTicket(&[BindTicketItem::new(ticket, ticket.claims().user)]))?;
+    shop.time_done(R::ExchangeBulletins(&ExchangeItem::new(line_sale(), 0, 0, &[[0; 40]])))?;
     shop.time("late", R::Confirm(&[ReservationIdItem::new(order.id())]), Status::Confirmed)?;
     shop.time_done(R::LeaveLine(&[claim_item(second)]))?;
 

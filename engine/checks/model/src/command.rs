@@ -168,7 +168,7 @@ pub(crate) fn commands_in(entry: &ArchivedEntryPayload) -> Vec<(ModelCommand, Te
 fn decode_batch(batch: &ArchivedCommandBatch, texts: BatchTexts<'_>) -> Vec<(ModelCommand, Texts)> {
     use AccessOperation::{AddBan, PutTier, RemoveBan, Sale};
     use ArchivedCommandBatch as Batch;
-    use LoggedLineCommand::{Change, Claim, Join, Leave, Wish};
+    use LoggedLineCommand::{Bind, Change, Claim, Join, Leave, Wish};
     use ModelCommand as Command;
     let without_texts = |command| (command, Texts::default());
     match batch {
@@ -222,6 +222,7 @@ fn decode_batch(batch: &ArchivedCommandBatch, texts: BatchTexts<'_>) -> Vec<(Mod
         Batch::Claim(all) => texts.each(all, |it| Command::Line(Claim(it.into()))),
         Batch::Wish(all) => texts.each(all, |it| Command::Line(Wish(it.into()))),
         Batch::LeaveLine(all) => texts.each(all, |it| Command::Line(Leave(it.into()))),
+        Batch::BindTicket(all) => texts.each(all, |it| Command::Line(Bind(it.into()))),
         Batch::ConsumerGroups(all) => texts.each(all, |it| Command::Group(it.into())),
         Batch::BindGroup(all) => {
             texts.each(all, |it| Command::Group(GroupOperation::Bind(transmute!(*it))))

@@ -128,10 +128,15 @@ impl LineBuyers {
                 matches!(command, LoggedLineCommand::Leave(claim)
                     if (claim.user, claim.position) == (ticket.user, ticket.position))
             });
+            // `line_tickets` checks that the new owner has it.
+            let is_bound = entry.line_commands.iter().any(|(command, answer)| {
+                matches!(command, LoggedLineCommand::Bind(it) if it.owner == ticket.user)
+                    && answer.status() == Some(Status::Done)
+            });
             let is_kept = change
                 .promise(ticket.user)
                 .is_some_and(|now| now.units == ticket.units && now.latest_ms >= ticket.latest_ms);
-            if !(is_over || is_used || is_given_back || is_kept) {
+            if !(is_over || is_used || is_given_back || is_bound || is_kept) {
                 return Err(format!("the line has taken units or time from {ticket:?}"));
             }
         }

@@ -4,8 +4,8 @@
 
 use std::hash::Hash;
 
-use sluice_ledger::command::{ClaimCommand, LineCommand, WishCommand};
-use sluice_protocol::line::{ClaimItem, JoinLineItem, WantedUnits, WishItem};
+use sluice_ledger::command::{BindCommand, ClaimCommand, LineCommand, WishCommand};
+use sluice_protocol::line::{BindTicketItem, ClaimItem, JoinLineItem, WantedUnits, WishItem};
 use sluice_protocol::sale::SaleName;
 use zerocopy::IntoBytes;
 
@@ -24,6 +24,8 @@ pub enum LineRequest {
     Wish(WishItem),
     /// A user gives a ticket back.
     Leave(ClaimItem),
+    /// A user takes a ticket over.
+    Bind(BindTicketItem),
     /// A client reads the public state of a line.
     Query(SaleName),
 }
@@ -41,6 +43,8 @@ pub enum LoggedLineCommand {
     Wish(WishCommand),
     /// A user gives a ticket back.
     Leave(ClaimCommand),
+    /// A user takes a ticket over. A net thread has replaced the ticket with its owner.
+    Bind(BindCommand),
 }
 
 impl LineRequest {
@@ -50,7 +54,7 @@ impl LineRequest {
             Self::Claim(claim) | Self::Wish(WishItem { claim, .. }) | Self::Leave(claim) => {
                 Some(claim)
             }
-            Self::Change(_) | Self::Join(_) | Self::Query(_) => None,
+            Self::Change(_) | Self::Join(_) | Self::Bind(_) | Self::Query(_) => None,
         }
     }
 
@@ -64,6 +68,12 @@ impl LineRequest {
                 Some(wish_command(claim.name, claim.user().0, claim.quantity(), &wanted))
             }
             Self::Leave(item) => Some(hashed_command((6, item.name.as_bytes(), item.user().0))),
+            Self::Bind(item) => {
+                let ticket = item.ticket.claims();
+                let is_bound = ticket.earliest_ms == 1;
+                let giver = if is_bound { item.user() } else { ticket.user };
+                Some(hashed_command((7, ticket.sale.as_bytes(), giver.0, item.user().0)))
+            }
             Self::Query(_) => None,
         }
     }
@@ -82,6 +92,7 @@ impl LoggedLineCommand {
                 wish_command(claim.name, claim.user, claim.quantity, wanted)
             }
             Self::Leave(claim) => hashed_command((6, claim.name.as_bytes(), claim.user)),
+            Self::Bind(it) => hashed_command((7, it.name.as_bytes(), it.owner, it.user)),
         }
     }
 }

@@ -84,6 +84,7 @@ impl RecordedRequest {
                 LineRequest::Claim(item) => encode(R::ClaimTicket(&[item])),
                 LineRequest::Wish(item) => encode(R::ClaimItems(&[item])),
                 LineRequest::Leave(item) => encode(R::LeaveLine(&[item])),
+                LineRequest::Bind(item) => encode(R::BindTicket(&[item])),
                 LineRequest::Query(name) => encode(R::QueryLine(&name)),
             },
         }

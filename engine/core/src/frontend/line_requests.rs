@@ -1,4 +1,4 @@
-//! Joins and claims: checks places, and signs places and tickets.
+//! Joins, claims and bindings: checks places, and signs places and tickets. It also serves doors.
 //!
 //! A claim reaches the log if its place is genuine, and the line has called or passed it. It also
 //! does if this node does not know its line. The other claims are answered here. They need no
@@ -6,14 +6,17 @@
 //!
 //! Deliberately not here: the decision which users get tickets, which the ledger makes.
 
+use std::hash::BuildHasher;
 use std::sync::Arc;
 
+use sluice_protocol::door::{ExchangeItem, ExchangeReply};
 use sluice_protocol::limits::RATE_PERIOD_MS_MAX;
 use sluice_protocol::line::order::places_between;
 use sluice_protocol::line::{
-    ClaimItem, JoinLineItem, LineSettings, Place, PlaceClaims, SignedReply, WaitStage, WishItem,
-    WishObstacle,
+    BindTicketItem, ClaimItem, JoinLineItem, LineSettings, Place, PlaceClaims, SignedReply,
+    WaitStage, WishItem, WishObstacle,
 };
+use sluice_protocol::operation::Operation;
 use sluice_protocol::sale::{RateLimit, RateScope, SaleName};
 use sluice_protocol::ticket::{SignTicketItem, TicketClaims, TicketFault};
 use sluice_protocol::{Answer, ProductId, Status, UserId};
@@ -22,11 +25,14 @@ use super::pending_frames::NewFrame;
 use super::{FrameReply, Frontend, ReplyTarget};
 use crate::fault::mutant;
 use crate::gate::{PublishedLine, UserBucket};
-use crate::ledger::command::{ClaimCommand, CommandBatch, WishCommand};
+use crate::ledger::command::{BindCommand, ClaimCommand, CommandBatch, WishCommand};
 use crate::ledger::settings::{blocked_poll_ms, line_poll_ms};
 use crate::published::PublishedState;
 use crate::request::{ReplicaOperation, ReplicaRequest, ReplyItems};
 use crate::time::Moment;
+
+/// The start of a ticket that a binding has returned. Such a ticket cannot move again.
+const BOUND_EARLIEST_MS: u64 = 1;
 
 /// The number of late joins that a user can make at once.
 const LATE_JOINS_BURST: u32 = 5;
@@ -70,6 +76,36 @@ impl Frontend {
         self.send_line_commands(frame, decisions.collect(), CommandBatch::LeaveLine);
     }
 
+    pub(super) fn submit_binds(&mut self, frame: NewFrame, items: &[BindTicketItem], now: Moment) {
+        let decisions = items.iter().map(|item| self.check_bind(item, now));
+        self.send_line_commands(frame, decisions.collect(), CommandBatch::BindTicket);
+    }
+
+    /// This needs no ReadIndex, because no final answer depends on a bulletin.
+    pub(super) fn exchange_bulletins(
+        &mut self,
+        target: ReplyTarget,
+        item: &ExchangeItem,
+        now: Moment,
+    ) {
+        let published = &self.published;
+        let at = published.applied();
+        let Some(sale) = published.sales.pin().get(&item.name).map(|sale| sale.id) else {
+            return self.reply_answers(target, vec![Answer::status_only(at, Status::UnknownSale)]);
+        };
+        let board = published.hash_key().hash_one("bulletin board");
+        let cursor = if item.board() == board { item.cursor() } else { 0 };
+        let (bulletins, cursor) = published.bulletins.exchange(sale, item.bulletins(), cursor);
+        let mut reply = ExchangeReply::new(Answer::status_only(at, Status::Done), &bulletins);
+        reply.board.set(board);
+        reply.cursor.set(cursor);
+        reply.clock_ms.set(published.ledger_clock_ms(now));
+        if let Some(line) = published.line(item.name) {
+            reply.derive_secrets(line.view.id, line.key());
+        }
+        self.replies.push(FrameReply { target, items: ReplyItems::from_rows([reply]) });
+    }
+
     /// Signs for a node that lacks the key. This needs no ReadIndex, because a ticket is checked
     /// against the current keys when it is used.
     pub(super) fn sign_tickets(&mut self, target: ReplyTarget, items: &[SignTicketItem]) {
@@ -101,9 +137,7 @@ impl Frontend {
             let reply = match batch {
                 _ if answer.status() != Some(Status::Done) => Some((*answer).into()),
                 CommandBatch::JoinLine(items) => sign_place(&self.published, &items[at], answer),
-                CommandBatch::Claim(items) => sign_ticket(&self.published, &items[at], answer),
-                CommandBatch::Wish(items) => sign_ticket(&self.published, &items[at].claim, answer),
-                _ => unreachable!("the frame contains joins or claims"),
+                _ => sign_ticket(&self.published, batch, at, answer),
             };
             // If an operator has just removed the line, the outcome stays unknown.
             if let Some(reply) = reply {
@@ -164,6 +198,24 @@ impl Frontend {
         let user = claims.user.0;
         self.take_claim_token(line, UserId(user), now)?;
         Ok(ClaimCommand { line_id: line.view.id, user, position, tier: claims.tier, ..unchecked })
+    }
+
+    /// The end of the ticket is not checked here, because a pause of the line moves it.
+    fn check_bind(&self, item: &BindTicketItem, now: Moment) -> Result<BindCommand, Answer> {
+        let TicketClaims { sale: name, user: owner, earliest_ms, .. } = item.ticket.claims();
+        let giver = if earliest_ms == BOUND_EARLIEST_MS { item.user() } else { owner };
+        let unchecked = BindCommand { name, line_id: 0, owner: giver.0, user: item.user().0 };
+        // Only the log may say that a sale has no line.
+        let Some(line) = &self.published.line(name) else { return Ok(unchecked) };
+        // The same key signs places, which have another version.
+        if !item.ticket.is_well_formed() {
+            return Err(Answer::bad_ticket(self.published.applied(), TicketFault::Malformed));
+        }
+        if !line.key().has_signed(&item.ticket) {
+            return Err(Answer::bad_ticket(self.published.applied(), TicketFault::BadSignature));
+        }
+        self.take_claim_token(line, owner, now)?;
+        Ok(BindCommand { line_id: line.view.id, ..unchecked })
     }
 
     /// Answers a wish that waiting cannot fulfil. A called or passed place goes to the log, so
@@ -268,6 +320,12 @@ impl Frontend {
     }
 }
 
+/// Whether a success of this write comes with a place or a ticket.
+pub(super) fn has_signed_replies(operation: Operation) -> bool {
+    use Operation::{BindTicket, ClaimItems, ClaimTicket, JoinLine};
+    matches!(operation, JoinLine | ClaimTicket | ClaimItems | BindTicket)
+}
+
 fn take_token(bucket: Option<UserBucket<'_>>) -> Result<(), Answer> {
     let taken = bucket.map_or(Ok(()), |bucket| bucket.take());
     taken.map_err(|empty| Answer::limited(RateScope::User, empty.wait_ms))
@@ -308,21 +366,29 @@ fn sign_place(
     Some(SignedReply::with_place(*answer, place))
 }
 
+/// Signs the ticket for the command at this index of a batch.
 fn sign_ticket(
     published: &PublishedState,
-    claim: &ClaimCommand,
+    batch: &CommandBatch,
+    at: usize,
     answer: &Answer,
 ) -> Option<SignedReply> {
+    let (sale, user, earliest_ms) = match batch {
+        CommandBatch::Claim(items) => (items[at].name, items[at].user, 0),
+        CommandBatch::Wish(items) => (items[at].claim.name, items[at].claim.user, 0),
+        CommandBatch::BindTicket(items) => (items[at].name, items[at].user, BOUND_EARLIEST_MS),
+        _ => unreachable!("only claims and bindings get tickets"),
+    };
     let [latest_ms, _, line_id] = answer.numbers();
     let claims = TicketClaims {
-        sale: claim.name,
-        user: UserId(claim.user),
+        sale,
+        user: UserId(user),
         tier: answer.admitted_tier(),
-        earliest_ms: 0,
+        earliest_ms,
         latest_ms,
         reservation: None,
     };
-    let ticket = find_line(published, claim.name, line_id)?.key().sign(&claims);
+    let ticket = find_line(published, sale, line_id)?.key().sign(&claims);
     Some(SignedReply::with_ticket(*answer, ticket))
 }
 

@@ -44,9 +44,9 @@ impl Frontend {
             | AddSaleProduct(_) | RemoveSaleProduct(_) | AddSaleKey(_) | RemoveSaleKey(_)
             | RemoveBan(_) | SetSaleLimit(_) | PutLine(_) | RemoveLine(_) | PutBeaconValue(_)
             | LeaveLine(_) | CreatePool(_) | AckEvents(_) | SetReturnTerms(_) | BindGroup(_)
-            | RecordCatalogue(_) => false,
+            | RecordCatalogue(_) | BindTicket(_) => false,
             // These write nothing to the log.
-            Ping(()) => false,
+            Ping(()) | ExchangeBulletins(_) => false,
             QueryReservation(_) | ListReservations(_) | QueryProduct(_) | ListProducts(_)
             | ListDraws(_) | QueryReturnTerms(_) | SignTicket(_) | ListSales(_)
             | ListSaleProducts(_) | ListTiers(_) | ListBans(_) | QueryLine(_) => false,

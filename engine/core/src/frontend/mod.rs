@@ -289,7 +289,7 @@ impl Frontend {
             return;
         }
         let operation = self.pending_frames[key].target.operation;
-        if let Operation::JoinLine | Operation::ClaimTicket | Operation::ClaimItems = operation {
+        if line_requests::has_signed_replies(operation) {
             return self.complete_line_frame(key, &request);
         }
         match std::mem::take(&mut request.reply_items) {

@@ -92,6 +92,8 @@ impl Frontend {
             R::ClaimTicket(items) => return self.submit_claims(frame, items, now),
             R::ClaimItems(items) => return self.submit_wishes(frame, items, now),
             R::LeaveLine(items) => return self.submit_leaves(frame, items, now),
+            R::BindTicket(items) => return self.submit_binds(frame, items, now),
+            R::ExchangeBulletins(item) => return self.exchange_bulletins(target, item, now),
             R::QueryLine(name) => ReplicaOperation::ReadLine(*name),
 
             // The event stream and its consumer groups.

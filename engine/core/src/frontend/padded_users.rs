@@ -112,6 +112,7 @@ mod tests {
             (Operation::Return, 40),
             (Operation::AddBan, 0),
             (Operation::JoinLine, 32),
+            (Operation::BindTicket, 0),
         ];
         assert_eq!(found.collect::<Vec<_>>(), expected);
     }

@@ -11,12 +11,12 @@ use sluice_protocol::stock::{BuyerItem, CountItem};
 use sluice_protocol::tier::PutTierItem;
 
 use super::{
-    ArchivedBasketLine, ArchivedCancelCommand, ArchivedClaimCommand, ArchivedCommandBatch,
-    ArchivedConsumerGroupCommand, ArchivedHandedRefusals, ArchivedLineCommand,
-    ArchivedPoolAckCommand, ArchivedPutGroupCommand, ArchivedPutProductCommand,
-    ArchivedRaiseLimitsCommand, ArchivedReserveCommand, ArchivedSaleCommand,
-    ArchivedStockChangeCommand, ArchivedWishCommand, CommandBatch, PutProductCommand,
-    ReserveCommand,
+    ArchivedBasketLine, ArchivedBindCommand, ArchivedCancelCommand, ArchivedClaimCommand,
+    ArchivedCommandBatch, ArchivedConsumerGroupCommand, ArchivedHandedRefusals,
+    ArchivedLineCommand, ArchivedPoolAckCommand, ArchivedPutGroupCommand,
+    ArchivedPutProductCommand, ArchivedRaiseLimitsCommand, ArchivedReserveCommand,
+    ArchivedSaleCommand, ArchivedStockChangeCommand, ArchivedWishCommand, CommandBatch,
+    PutProductCommand, ReserveCommand,
 };
 
 /// Generates the methods that treat all lists of commands alike. A row names a variant of
@@ -90,6 +90,7 @@ command_lists! {
     ForgetPurchases: u32,
     RecordCatalogue: u8,
     BindGroup: BindGroupItem,
+    BindTicket: ArchivedBindCommand,
     ReuseName: Archived<(PutProductCommand, u32)>,
 }
 

@@ -64,6 +64,7 @@ impl CommandBatch {
             Self::CreatePool(_) | Self::AckEvents(_) => Formats::POOLS_FROM,
             Self::SetReturnTerms(_) | Self::ForgetPurchases(_) => Formats::PURCHASES_FROM,
             Self::BindGroup(_) => Formats::BINDINGS_FROM,
+            Self::BindTicket(_) => Formats::BOUND_TICKETS_FROM,
             Self::RecordCatalogue(_) => Formats::DEFINITIONS_FROM,
         }
     }

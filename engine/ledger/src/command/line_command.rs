@@ -83,3 +83,23 @@ impl From<&ArchivedWishCommand> for WishCommand {
         rkyv::deserialize::<_, rancor::Failure>(command).expect("any bytes are a valid command")
     }
 }
+
+/// Moves a ticket that a net thread has verified.
+#[derive(Archive, Serialize, Deserialize, Clone, Copy, Debug, PartialEq, Eq)]
+pub struct BindCommand {
+    /// The sale.
+    #[rkyv(with = WireBytes<32>)]
+    pub name: SaleName,
+    /// The line whose key has signed the ticket. 0 if the net thread knew no line of this sale.
+    pub line_id: u64,
+    /// The user whom the ticket names.
+    pub owner: u64,
+    /// The user who gets it.
+    pub user: u64,
+}
+
+impl From<&ArchivedBindCommand> for BindCommand {
+    fn from(command: &ArchivedBindCommand) -> Self {
+        rkyv::deserialize::<_, rancor::Failure>(command).expect("any bytes are a valid command")
+    }
+}

@@ -121,6 +121,15 @@ impl LineAdmissions {
         promises.into_iter().for_each(|promise| self.add_promise(promise));
     }
 
+    /// Moves the admission of `owner` with its products to `user`.
+    pub(super) fn hand_over(&mut self, owner: u64, user: u64) {
+        let admission = LineAdmission { user, ..self.by_user[&owner] };
+        let promises = self.promises.range((owner, 0)..=(owner, u64::MAX));
+        let promises = promises.map(|(_, promise)| ProductPromise { user, ..*promise }).collect();
+        self.remove(owner);
+        self.put_named(admission, promises);
+    }
+
     /// Adds units of a product to an admission.
     pub(super) fn add_promise(&mut self, promise: ProductPromise) {
         let ProductPromise { user, product, units, tier } = promise;

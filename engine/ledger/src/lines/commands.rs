@@ -1,5 +1,5 @@
-//! The commands about lines: put, remove and beacon value from operators, and join, claim and
-//! leave from buyers.
+//! The commands about lines: put, remove and beacon value from operators, and join, claim,
+//! bind and leave from buyers.
 //!
 //! A repeated command of an operator has no further effect, and neither has a repeated claim. A
 //! repeated join adds an entry to the early list, which does not change the user's position. After
@@ -20,7 +20,7 @@ use super::line::{LedgerLine, first_out_of_range};
 use super::supply::SaleSupply;
 use super::wishes::LineWish;
 use crate::admission::has_closed;
-use crate::command::{ClaimCommand, LineCommand, WishCommand};
+use crate::command::{BindCommand, ClaimCommand, LineCommand, WishCommand};
 use crate::effect::{EffectSink, LedgerChange};
 use crate::entry_applier::{EntryApplier, TextSource};
 use crate::fault::mutant;
@@ -247,6 +247,33 @@ impl<E: EffectSink> EntryApplier<'_, E> {
             }),
         });
         answer.unwrap_or_else(|obstacle| Answer::wish_blocked(obstacle, blocked_ms))
+    }
+
+    /// Moves a ticket with its units and its end. A user who has a ticket keeps that one, so a
+    /// repetition changes nothing. The limits of the user are checked by the reserve.
+    pub(crate) fn bind_ticket(&mut self, command: &BindCommand) -> Answer {
+        let BindCommand { name, line_id, owner, user } = *command;
+        let (sale, key) = match self.find_line_for(name, user) {
+            Ok(found) => found,
+            Err(answer) => return answer,
+        };
+        // The net thread has not checked the ticket against this line, because the line is new.
+        if line_id != key.line_id {
+            return Answer::busy(SWEEP_RETRY_MS);
+        }
+        let admissions = &self.ledger.lines.lines[&sale].admissions;
+        if admissions.ticket(user).is_none() && admissions.ticket(owner).is_some() {
+            self.ledger.change_line(sale, |line, _| {
+                line.withdraw(user);
+                line.admissions.hand_over(owner, user);
+            });
+        }
+        let line = &self.ledger.lines.lines[&sale];
+        let Some(ticket) = line.admissions.ticket(user) else {
+            return Answer::bad_ticket(self.at, TicketFault::NotAdmitted);
+        };
+        let latest_ms = line.to_ledger_ms(ticket.expires_ms);
+        Answer::admitted(self.at, line_id, ticket.tier, ticket.units, latest_ms)
     }
 
     /// Ends what the line keeps for one place. So a late copy cannot end the ticket of a newer one.

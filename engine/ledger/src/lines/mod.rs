@@ -13,7 +13,7 @@
 //! - `wishes`: the users who wait for certain products; `wish_rules`: keeps and grants them
 //! - `waves`: calls positions, chooses applicants, and issues tickets
 //! - `late_confirm`: keeps late confirms away from promised units
-//! - `commands`: put, remove, beacon value, join, claim and leave
+//! - `commands`: put, remove, beacon value, join, claim, bind and leave
 //!
 //! Deliberately not here: signatures, which the net threads compute and check (`frontend`).
 

@@ -167,6 +167,7 @@ impl<E: EffectSink> EntryApplier<'_, E> {
             | Batch::Claim(_)
             | Batch::Wish(_)
             | Batch::LeaveLine(_)
+            | Batch::BindTicket(_)
             | Batch::ConsumerGroups(_)
             | Batch::BindGroup(_)
             | Batch::CreatePool(_)

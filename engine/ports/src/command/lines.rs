@@ -20,7 +20,8 @@ use super::checkout::ItemInput;
 use super::reply::{AdapterReply, AdapterResult};
 use super::values::{
     BeaconBytesValue, CountValue, FlagValue, InputValue, ListValue, MillisValue, Or, PlaceValue,
-    QuantityValue, RoundValue, SaleValue, SourceValue, TierValue, TimeValue, TraceValue, UserValue,
+    QuantityValue, RoundValue, SaleValue, SourceValue, TicketValue, TierValue, TimeValue,
+    TraceValue, UserValue,
 };
 use crate::context::AdapterContext;
 
@@ -158,6 +159,15 @@ impl ClaimInput {
             }
         }
     }
+}
+
+/// A user who takes over the ticket of a visitor.
+#[derive(Clone, Debug, PartialEq, Eq, Deserialize, JsonSchema)]
+pub struct BindTicketInput {
+    /// The ticket of a line. It names the sale.
+    pub(super) ticket: Box<TicketValue>,
+    /// The number of the user, or a name of up to 128 bytes.
+    pub user: UserValue,
 }
 
 /// A user who gives a ticket back.

@@ -385,6 +385,11 @@ commands! { |context, client, it|
             [ALL all]";
         subject WaitingUser(it.user.0.id());
         call claim_ticket(context, it).await?;
+    /// Move the unused ticket of a line to a user, and return the ticket of this user
+    BindTicket(BindTicketInput): Sends(Op::BindTicket);
+        http "POST /v1/tickets/bind" => report(&["ticket", "units", "latest_ms"], &[]);
+        redis "BIND ticket user";
+        call client.bind_ticket(&it.ticket.0, &it.user.0).await?.report();
     /// Give back the unused ticket of a place, or withdraw its claim
     LeaveLine(LeaveLineInput): Sends(Op::LeaveLine);
         http "POST /v1/sales/{sale}/line/leave" => CHANGED;

@@ -52,7 +52,7 @@ pub(super) fn refuse_mistakes(
         | ListSales(_) | ListSaleProducts(_) => None,
         ListTiers(_) | RemoveBan(_) | ListBans(_) | ImportBuyers(_) => None,
         RemoveLine(_) | PutBeaconValue(_) | JoinLine(_) | ClaimTicket(_) | ClaimItems(_)
-        | LeaveLine(_) | QueryLine(_) => None,
+        | BindTicket(_) | LeaveLine(_) | QueryLine(_) | ExchangeBulletins(_) => None,
         Fetch(_) | QueryStream(_) | QueryQueuePosition(_) => None,
         RemoveGroup(_) | SeekGroup(_) | BindGroup(_) | Join(_) | Leave(_) | Ack(_) | Nak(_)
         | Redrive(_) | DropDeadLetter(_) | ListGroups(_) | ListMembers(_) | QueryBinding(_)

@@ -83,7 +83,9 @@ pub(super) fn check_frame(
             false
         }
         PutLine(_) | RemoveLine(_) | PutBeaconValue(_) | JoinLine(_) | ClaimTicket(_)
-        | ClaimItems(_) | LeaveLine(_) | QueryLine(_) => false,
+        | ClaimItems(_) | BindTicket(_) | LeaveLine(_) | QueryLine(_) | ExchangeBulletins(_) => {
+            false
+        }
         RemoveGroup(_) | Redrive(_) | DropDeadLetter(_) => false,
         RaiseLimits(_) | TakeOver(_) | Resume(_) | QueryRestore(_) | CheckOldNodes(_) => false,
     };

@@ -18,6 +18,7 @@ pub enum Verb {
     Join,
     Claim,
     Leave,
+    Bind,
     ShowLine,
     PutLine,
     PutBeaconValue,
@@ -133,6 +134,10 @@ pub fn claim(sale: &str, user: &str, place: &str) -> Call {
 
 pub fn leave(sale: &str, user: &str, place: &str) -> Call {
     Call::new(Verb::Leave).with("sale", sale).with("user", user).with("place", place)
+}
+
+pub fn bind(ticket: &str, user: &str) -> Call {
+    Call::new(Verb::Bind).with("ticket", ticket).with("user", user)
 }
 
 pub fn show_line(sale: &str) -> Call {

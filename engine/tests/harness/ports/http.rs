@@ -53,6 +53,7 @@ fn route(verb: Verb) -> &'static str {
         Verb::Join => "POST /v1/sales/{sale}/line/join",
         Verb::Claim => "POST /v1/sales/{sale}/line/claim",
         Verb::Leave => "POST /v1/sales/{sale}/line/leave",
+        Verb::Bind => "POST /v1/tickets/bind",
         Verb::ShowLine => "GET /v1/sales/{sale}/line",
         Verb::PutLine => "PUT /v1/sales/{sale}/line",
         Verb::PutBeaconValue => "PUT /v1/sales/{sale}/line/beacon-value",

@@ -76,6 +76,9 @@ async fn execute(client: &Client, call: &Call) -> Result<Reply, Error> {
         Verb::Join => client.join_line(sale(), user(), 0).await?.report(),
         Verb::Claim => claim(client, call).await?,
         Verb::Leave => client.leave_line(sale(), user(), &call.place()).await?.report(),
+        Verb::Bind => {
+            client.bind_ticket(&call.text("ticket").parse().unwrap(), user()).await?.report()
+        }
         Verb::PutLine => client.put_line(sale(), call.to_line_change()).await?.report(),
         Verb::PutBeaconValue => {
             client.put_beacon_value(sale(), call.text("value").parse().unwrap()).await?.report()

@@ -92,6 +92,7 @@ fn syntax(verb: Verb) -> &'static str {
         Verb::Join => "JOIN sale user",
         Verb::Claim => "CLAIM sale user place",
         Verb::Leave => "LEAVE sale user place",
+        Verb::Bind => "BIND ticket user",
         Verb::ShowLine => "LINE sale SHOW",
         Verb::PutLine => "LINE sale PUT",
         Verb::PutBeaconValue => "LINE sale BEACONVALUE value",

@@ -14,6 +14,7 @@ use crate::ports::{Port, Reply, repeat_until};
 on_each_port! {
     users_wait_and_buy,
     users_name_products_and_give_tickets_back,
+    a_ticket_moves_to_one_account_with_its_promised_units,
     a_place_belongs_to_the_exact_name,
 }
 
@@ -105,6 +106,31 @@ fn users_name_products_and_give_tickets_back(shop: &mut Shop) {
     shop.fails(&buy("1", 1, &admitted["ticket"]), "bad_ticket fault=not_admitted");
     let admitted = shop.wait_for(&wish("2", &second, &both), "admitted units=2");
     shop.succeeds(&basket("A-1", "2", &both).with("ticket", &admitted["ticket"]), "reserved");
+}
+
+fn a_ticket_moves_to_one_account_with_its_promised_units(shop: &mut Shop) {
+    shop.put_sale_of(1);
+    shop.open_sale();
+    shop.set_up(&put_quick_line());
+    let wish = |user, joined: &Reply| claim(SALE, user, &joined["place"]).with_items(&[("7", 1)]);
+    let guest = shop.succeeds(&join(SALE, "guest"), "joined");
+    let of_guest = shop.wait_for(&wish("guest", &guest), "admitted units=1");
+
+    let bound = shop.succeeds(&bind(&of_guest["ticket"], "ada"), "admitted units=1 latest_ms");
+    let repeated = shop.succeeds(&bind(&of_guest["ticket"], "ada"), "admitted units=1");
+    assert_eq!(repeated["ticket"], bound["ticket"]);
+    shop.fails(&bind(&of_guest["ticket"], "bo"), "bad_ticket fault=not_admitted");
+    shop.fails(&bind(&bound["ticket"], "bo"), "bad_ticket fault=not_admitted");
+    shop.succeeds(&bind(&bound["ticket"], "ada"), "admitted units=1");
+    shop.fails(&buy("guest", 1, &of_guest["ticket"]), "bad_ticket fault=not_admitted");
+    shop.fails(&buy("ada", 1, &of_guest["ticket"]), "bad_ticket fault=wrong_user");
+
+    let next = shop.succeeds(&join(SALE, "bo"), "joined");
+    shop.wait_for(&wish("bo", &next), "queueing phase=all_taken");
+    shop.succeeds(&buy("ada", 1, &bound["ticket"]).with("id", "A-1"), "reserved");
+    shop.fails(&bind(&of_guest["ticket"], "ada"), "bad_ticket fault=not_admitted");
+    shop.succeeds(&cancel("A-1"), "cancelled");
+    shop.wait_for(&wish("bo", &next), "admitted units=1");
 }
 
 fn a_place_belongs_to_the_exact_name(shop: &mut Shop) {

@@ -1,6 +1,6 @@
 //! The part of invariant 19 about the tickets of a line:
 //!
-//! - A place gives at most one ticket, and a ticket at most one reservation.
+//! - A place gives at most one ticket, and a ticket at most one reservation, for any owner.
 //! - The line passes no user who has presented a called place, unless this user gets a ticket.
 //! - The line promises only free units, and issues no ticket while a consumer group lags.
 //! - A ticket lasts its full time. Outages and pauses use up neither tickets nor waves.
@@ -10,7 +10,7 @@
 
 use std::collections::{BTreeMap, BTreeSet};
 
-use sluice_core::ledger::command::ClaimCommand;
+use sluice_core::ledger::command::{BindCommand, ClaimCommand};
 use sluice_model::honest_buyers::threshold;
 use sluice_model::log_command::CommandKind;
 use sluice_model::model::{AppliedEntry, CommandAnswer, Timeline};
@@ -55,6 +55,8 @@ struct LineUser {
     has_applied: bool,
     /// Whether the user has named products. The line can then pass the place, and keep the wish.
     has_wished: bool,
+    /// The tickets of other users that were bound to this one.
+    received: usize,
     reservations: usize,
     /// The former certain tickets, each with the last index after which it was certain.
     former_tickets: Vec<(CertainTicket, u64)>,
@@ -182,6 +184,43 @@ impl LineTickets {
         Ok(())
     }
 
+    pub(super) fn check_bind(
+        &mut self,
+        bind: &BindCommand,
+        answer: &Answer,
+        line: &LineEntry<'_>,
+    ) -> Result<(), String> {
+        let BindCommand { owner, user, .. } = *bind;
+        let has_applied = |user| self.users.get(&user).is_some_and(|state| state.has_applied);
+        match answer.status() {
+            Some(Status::BadTicket) if self.certain.contains_key(&owner) => {
+                Err(format!("{bind:?} got {answer:?}, but the owner has a ticket"))
+            }
+            Some(Status::Done) if !has_applied(owner) && !has_applied(user) => {
+                Err(format!("{bind:?} got a ticket that neither user can have"))
+            }
+            Some(Status::Done) if owner != user && has_applied(owner) => {
+                // If the user may have had a ticket, the answer does not say whether one has moved.
+                let has_moved = !has_applied(user);
+                let index = line.timeline.last_index();
+                if let Some(ticket) = self.certain.get(&owner).filter(|_| has_moved) {
+                    self.certain.insert(user, CertainTicket { since_index: index, ..*ticket });
+                }
+                self.end_ticket(owner, index);
+                let giver = self.users.entry(owner).or_default();
+                giver.has_applied = !has_moved;
+                let has_wished = giver.has_wished;
+                let receiver = self.users.entry(user).or_default();
+                receiver.has_applied = true;
+                receiver.has_wished |= has_wished;
+                receiver.received += 1;
+                self.is_wave_disturbed = true;
+                Ok(())
+            }
+            _ => Ok(()),
+        }
+    }
+
     pub(super) fn give_back(&mut self, user: u64, index: u64) {
         self.end_ticket(user, index);
         self.users.entry(user).or_default().has_applied = false;
@@ -202,7 +241,8 @@ impl LineTickets {
         self.end_ticket(user, index);
         let state = self.users.entry(user).or_default();
         state.reservations += 1;
-        if !std::mem::take(&mut state.has_applied) || state.reservations > state.places.len() {
+        let tickets_max = state.places.len() + state.received;
+        if !std::mem::take(&mut state.has_applied) || state.reservations > tickets_max {
             return Err(format!("user {user} has reserved without an unused ticket: {state:?}"));
         }
         Ok(())

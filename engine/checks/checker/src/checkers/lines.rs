@@ -87,6 +87,15 @@ impl LineChecker {
                 }
                 _ => true,
             },
+            // All users bind genuine tickets, so a wrong signature needs a replaced line.
+            (RecordedRequest::Line(LineRequest::Bind(item)), _)
+                if status == Some(Status::BadTicket)
+                    && answer.ticket_fault() == Some(TicketFault::BadSignature) =>
+            {
+                let line_at = |index| timeline.line(item.ticket.claims().sale, index);
+                let ids = (1..=timeline.last_index()).filter_map(|index| Some(line_at(index)?.id));
+                ids.collect::<BTreeSet<_>>().len() > 1
+            }
             (RecordedRequest::TicketReserve(item), _) if is_line_refusal(&answer) => {
                 // With several products, the units may be promised to another ticket.
                 let sale = timeline.access(index).sale(item.ticket.claims().sale);
@@ -157,6 +166,9 @@ impl LineChecker {
                     {
                         check_place(claim, after, &self.presented)?;
                         tickets.give_back(claim.user, index);
+                    }
+                    Some(LoggedLineCommand::Bind(bind)) if bind.line_id == after.id => {
+                        tickets.check_bind(bind, answer, &line)?;
                     }
                     _ => {}
                 },

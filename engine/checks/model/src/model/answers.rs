@@ -74,6 +74,13 @@ impl Timeline {
         {
             return Ok(AnswerSource::NoSource);
         }
+        // The same is true for a ticket that the line has not signed.
+        if let RecordedRequest::Line(LineRequest::Bind(_)) = request
+            && answer.status() == Some(Status::BadTicket)
+            && answer.ticket_fault() == Some(TicketFault::BadSignature)
+        {
+            return Ok(AnswerSource::NoSource);
+        }
         if self.is_logged(call, &answer) {
             if request.reserve_item().is_some() && self.check_unlogged_answer(call, &answer).is_ok()
             {

@@ -5,7 +5,7 @@
 
 use std::sync::Arc;
 
-use sluice_ledger::command::{ClaimCommand, LineCommand, ReserveCommand, WishCommand};
+use sluice_ledger::command::{BindCommand, ClaimCommand, LineCommand, ReserveCommand, WishCommand};
 use sluice_ledger::settings::SWEEP_RETRY_MS;
 use sluice_protocol::event::EventKind;
 use sluice_protocol::limits::{
@@ -60,6 +60,7 @@ impl ModelApplier<'_> {
             LoggedLineCommand::Claim(claim) => self.claim(claim),
             LoggedLineCommand::Wish(wish) => self.wish(*wish),
             LoggedLineCommand::Leave(claim) => self.leave_line(claim),
+            LoggedLineCommand::Bind(command) => self.bind_ticket(command),
         };
         self.changed.line_commands.push((*command, answer));
         answer
@@ -314,6 +315,27 @@ impl ModelApplier<'_> {
             self.line_mut(claim.name).withdraw(claim.user);
         }
         Ok(Answer::done_without_event(self.at, is_known))
+    }
+
+    fn bind_ticket(&mut self, command: &BindCommand) -> Result<Answer, Answer> {
+        let BindCommand { name, line_id, owner, user } = *command;
+        let (_, line) = self.line_for_user(name, user)?;
+        if line_id != line.public.id {
+            return Err(Answer::busy(SWEEP_RETRY_MS));
+        }
+        let ticket_of = |user| line.promise(user).and_then(|it| Some((*it, it.latest_ms?)));
+        let (ticket, latest_ms) = ticket_of(user)
+            .or(ticket_of(owner))
+            .ok_or(Answer::bad_ticket(self.at, TicketFault::NotAdmitted))?;
+        if ticket.user != user {
+            let line = self.line_mut(name);
+            line.withdraw(user);
+            line.promises.iter_mut().filter(|it| it.user == owner).for_each(|it| it.user = user);
+            if let Some(units) = line.named.remove(&owner) {
+                line.named.insert(user, units);
+            }
+        }
+        Ok(Answer::admitted(self.at, line_id, ticket.tier, ticket.units as u32, latest_ms))
     }
 
     fn check_place_of(&self, line: &ModelLine, claim: &ClaimCommand) -> Result<(), Answer> {

@@ -252,6 +252,8 @@ paths! {
     WishWaited = "line: wish waited", true;
     /// A user has given a ticket or a wish back.
     LineLeft = "line: left", true;
+    /// A ticket was bound to a user.
+    TicketBound = "line: ticket bound", true;
     /// A user sent a ticket that the line no longer had.
     TicketNotAdmitted = "line: ticket used or withdrawn", true;
     /// A user requested more units than the line had promised.

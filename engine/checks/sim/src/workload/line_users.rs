@@ -1,5 +1,6 @@
 //! What the users of a line do after each reply: they present their places, wait, buy, or leave.
-//! Some use a ticket twice, or present a place again. Bots copy and forge places.
+//! Some use a ticket twice, bind it to accounts, or present a place again.
+//! Bots copy and forge places.
 //!
 //! Deliberately not here: the operator and the first joins (`line_jobs`).
 
@@ -7,8 +8,8 @@ use sluice_model::history::{RecordedReply, RecordedRequest};
 use sluice_model::line_request::LineRequest;
 use sluice_model::model::Timeline;
 use sluice_protocol::line::{
-    ClaimItem, JoinLineItem, LinePhase, Place, SignedReply, WaitStage, WantedUnits, WishItem,
-    WishObstacle,
+    BindTicketItem, ClaimItem, JoinLineItem, LinePhase, Place, SignedReply, WaitStage, WantedUnits,
+    WishItem, WishObstacle,
 };
 use sluice_protocol::request::ReserveItem;
 use sluice_protocol::ticket::{KeySecret, TicketKey, TicketReserveItem};
@@ -24,6 +25,9 @@ use crate::random::SimRng;
 
 /// The user of all bots. It never joins the line.
 const BOT: UserId = UserId(9_999);
+
+/// The accounts to which users bind their tickets. They are few, so that they meet their limits.
+const ACCOUNTS: [UserId; 3] = [UserId(9_000), UserId(9_004), UserId(9_008)];
 
 /// Creates the next jobs of the users of a line. Pass each final reply to [`Self::react`].
 #[derive(Debug)]
@@ -107,6 +111,11 @@ impl LineUsers {
             (LineRequest::Claim(item), Some(Status::Done)) => {
                 self.use_ticket((item, LINE_PRODUCT), reply, now_us)
             }
+            (LineRequest::Bind(item), Some(Status::Done)) => {
+                let product =
+                    if self.sizes.is_empty() { LINE_PRODUCT } else { *random.pick(&self.sizes) };
+                self.reserve(item.user(), product, reply, now_us)
+            }
             _ => Vec::new(),
         }
     }
@@ -124,28 +133,46 @@ impl LineUsers {
         line_request(LineRequest::Wish(WishItem::new(claim, wanted)))
     }
 
-    /// The user reserves no, one or two times, and may present the place again.
+    /// The user reserves, and may bind the ticket to accounts or present the place again.
     fn use_ticket(
         &mut self,
         (item, product): (ClaimItem, ProductId),
         reply: &SignedReply,
         now_us: u64,
     ) -> Vec<(u64, JobSteps)> {
+        let mut jobs = self.reserve(item.user(), product, reply, now_us);
+        let (longest_us, random) = (longest_wait_us(reply, now_us), &mut self.random);
+        if random.chance(1, 3) {
+            jobs.push((random.below(longest_us), claim(item)));
+        }
+        for _ in 0..random.weighted(&[4, 1, 1]) {
+            let bind = BindTicketItem::new(reply.ticket(), *random.pick(&ACCOUNTS));
+            jobs.push((
+                random.log_uniform(1000, longest_us),
+                line_request(LineRequest::Bind(bind)),
+            ));
+        }
+        jobs
+    }
+
+    /// The user reserves no, one or two times with the ticket of this reply.
+    fn reserve(
+        &mut self,
+        user: UserId,
+        product: ProductId,
+        reply: &SignedReply,
+        now_us: u64,
+    ) -> Vec<(u64, JobSteps)> {
         let (ticket, random) = (reply.ticket(), &mut self.random);
-        let valid_ms = ticket.claims().latest_ms.saturating_sub(ledger_ms(now_us));
-        let longest_us = 1000 * valid_ms.clamp(1000, 15_000) + SECOND_US;
         let mut jobs = Vec::new();
         for _ in 0..random.weighted(&[2, 5, 3]) {
             let quantity = reply.answer.numbers()[1] as u32 + u32::from(random.chance(1, 10));
             let id = self.plan.new_id(random, now_us);
-            let reserve = ReserveItem::new(id, product, item.user(), quantity);
+            let reserve = ReserveItem::new(id, product, user, quantity);
             let mut steps =
                 vec![(0, RecordedRequest::TicketReserve(TicketReserveItem { reserve, ticket }))];
             steps.extend(follow_up_requests(id, random, false));
-            jobs.push((random.log_uniform(10_000, longest_us), steps));
-        }
-        if random.chance(1, 3) {
-            jobs.push((random.below(longest_us), claim(item)));
+            jobs.push((random.log_uniform(10_000, longest_wait_us(reply, now_us)), steps));
         }
         jobs
     }
@@ -191,6 +218,7 @@ pub(super) fn count_paths(
         {
             Path::WishWaited
         }
+        (LineRequest::Bind(_), Some(Status::Done), _) => Path::TicketBound,
         (LineRequest::Leave(_), Some(Status::Done), _) if answer.has_changed() => Path::LineLeft,
         (_, Some(Status::Queueing), Some(line)) if line.phase == LinePhase::Paused => {
             Path::LinePaused
@@ -201,6 +229,12 @@ pub(super) fn count_paths(
         _ => return,
     };
     coverage.hit(path);
+}
+
+/// The longest time until a user acts with the ticket of this reply. It can be too long.
+fn longest_wait_us(reply: &SignedReply, now_us: u64) -> u64 {
+    let valid_ms = reply.ticket().claims().latest_ms.saturating_sub(ledger_ms(now_us));
+    1000 * valid_ms.clamp(1000, 15_000) + SECOND_US
 }
 
 fn claim(item: ClaimItem) -> JobSteps {

@@ -43,9 +43,10 @@ pub(super) fn split_reply(operation: Operation, reply: &ReplyItems) -> Vec<Recor
         Operation::ListReservations => vec![RecordedReply::Reservations(reply.to_rows())],
         Operation::QueryProduct => each(reply.to_rows(), RecordedReply::Product),
         Operation::QueryLine => each(reply.to_rows(), |row| RecordedReply::Line(Box::new(row))),
-        Operation::JoinLine | Operation::ClaimTicket | Operation::ClaimItems => {
-            each(reply.to_rows(), RecordedReply::Signed)
-        }
+        Operation::JoinLine
+        | Operation::ClaimTicket
+        | Operation::ClaimItems
+        | Operation::BindTicket => each(reply.to_rows(), RecordedReply::Signed),
         Operation::ListProducts | Operation::ListSaleProducts | Operation::ListDraws => {
             vec![RecordedReply::Products(reply.to_rows())]
         }

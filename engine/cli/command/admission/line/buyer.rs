@@ -1,5 +1,5 @@
-//! `sluice line join`, `claim` and `leave`: what a shop does for one buyer. They serve to try a
-//! line.
+//! `sluice line join`, `claim`, `bind` and `leave`: what a shop does for one buyer. They serve to
+//! try a line.
 //!
 //! Without `--json`, a success prints only the place or the ticket, for use in a script.
 
@@ -9,17 +9,19 @@ use clap::Args;
 use serde_json::json;
 use sluice_client::outcome::Outcome;
 use sluice_client::{
-    ClaimOutcome, Client, Place, ProductKey, UserKey, WaitEstimate, WaitStage, Wish, WishObstacle,
+    ClaimOutcome, Client, Place, ProductKey, Ticket, UserKey, WaitEstimate, WaitStage, Wish,
+    WishObstacle,
 };
 use sluice_protocol::report::Report;
 
 use super::{SaleNameArgs, parse_place};
-use crate::command::input::arguments::{parse_quantity, parse_tier, parse_user_key};
+use crate::command::input::arguments::{parse_quantity, parse_ticket, parse_tier, parse_user_key};
 use crate::command::input::time::{HumanDuration, parse_duration};
 use crate::command::input::trace::TraceArgs;
 use crate::command::output::{
     CommandError, CommandOutput, Exit, count_of, printer, stored_user_json,
 };
+use crate::command::server_client::ServerArgs;
 use crate::command::stock::checkout::parse_item;
 
 /// The shortest pause between two claims of `--wait`.
@@ -193,6 +195,35 @@ impl LineClaimArgs {
         let wish =
             self.items.iter().fold(Wish::default(), |wish, (key, units)| wish.and(key, *units));
         (!self.items.is_empty()).then(|| if self.all { wish.all_or_wait() } else { wish })
+    }
+}
+
+/// Arguments of `sluice line bind`.
+#[derive(Debug, Args)]
+pub struct LineBindArgs {
+    /// Unused ticket of a line, as a door sends it to the shop
+    #[arg(long, value_name = "TICKET", value_parser = parse_ticket)]
+    ticket: Ticket,
+    /// Number or name of the user who gets it, such as 7 or ann@example.com
+    #[arg(long, value_name = "USER", value_parser = parse_user_key)]
+    user: UserKey,
+    #[command(flatten)]
+    remote: ServerArgs,
+}
+
+impl LineBindArgs {
+    pub(super) fn run(&self) -> Exit {
+        self.remote.run_lines(async |client| {
+            let outcome = client.bind_ticket(&self.ticket, &self.user).await?;
+            if let Some(ticket) = outcome.ticket().filter(|_| !self.remote.is_json()) {
+                return Ok(printer::print(&format!("{ticket}\n"), Exit::Done));
+            }
+            let sale = self.ticket.claims().sale.to_string();
+            let fields =
+                json!({ "sale": sale, "user": stored_user_json(&client, &self.user).await });
+            let output = CommandOutput::of("line bind", fields, &outcome.report());
+            Ok(printer::print_result(output, self.remote.is_json()))
+        })
     }
 }
 

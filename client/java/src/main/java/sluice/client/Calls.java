@@ -2504,6 +2504,40 @@ public abstract class Calls {
     }
 
     /**
+     * Move the unused ticket of a line to a user, and return the ticket of this user.
+     * @param ticket The ticket of a line. It names the sale.
+     * @param user The number of the user, or a name of up to 128 bytes.
+     */
+    public Answer bindTicket(String ticket, String user) {
+        return bindTicket(ticket, user, options -> {});
+    }
+
+    /** Move the unused ticket of a line to a user, and return the ticket of this user. */
+    public Answer bindTicket(String ticket, String user,
+            Consumer<CallOptions> options) {
+        var fields = CallOptions.of(options)
+            .put("ticket", ticket).put("user", user);
+        return call(Routes.BIND_TICKET, fields).answer();
+    }
+
+    /**
+     * Move the unused ticket of a line to a user, and return the ticket of this user.
+     * @param ticket The ticket of a line. It names the sale.
+     * @param user The number of the user, or a name of up to 128 bytes.
+     */
+    public CompletableFuture<Answer> bindTicketAsync(String ticket, String user) {
+        return bindTicketAsync(ticket, user, options -> {});
+    }
+
+    /** Move the unused ticket of a line to a user, and return the ticket of this user. */
+    public CompletableFuture<Answer> bindTicketAsync(String ticket, String user,
+            Consumer<CallOptions> options) {
+        var fields = CallOptions.of(options)
+            .put("ticket", ticket).put("user", user);
+        return callAsync(Routes.BIND_TICKET, fields, reply -> reply.answer());
+    }
+
+    /**
      * Give back the unused ticket of a place, or withdraw its claim.
      * @param sale The name of the sale.
      * @param user The number of the user, or a name of up to 128 bytes.

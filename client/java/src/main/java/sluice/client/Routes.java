@@ -143,6 +143,9 @@ final class Routes {
     static final Route CLAIM = new Route(
         "claimTicket", "POST", "/v1/sales/{sale}/line/claim", Route.Kind.ASK,
         false, List.of(), 0, false);
+    static final Route BIND_TICKET = new Route(
+        "bindTicket", "POST", "/v1/tickets/bind", Route.Kind.ASK,
+        false, List.of(), 0, false);
     static final Route LEAVE = new Route(
         "leaveLine", "POST", "/v1/sales/{sale}/line/leave", Route.Kind.ASK,
         false, List.of(), 0, false);
