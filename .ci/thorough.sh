@@ -67,7 +67,7 @@ connector_tests() { slow_tests "$of_connectors"; }
 
 other_slow_tests() { slow_tests "not (binary(cluster) | binary(faults) | $of_connectors)"; }
 
-shop_in_browser() { in_browser engine/shop/tests/browser/buyer.test.mjs; }
+shop_in_browser() { in_browser engine/shop/tests/browser/{buyer,door}.test.mjs; }
 
 # with_kafka COMMAND ARGUMENT…: runs cargo with all connectors, and an unoptimised librdkafka.
 # The variable CFLAGS would also rebuild all other C code.

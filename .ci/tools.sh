@@ -119,6 +119,9 @@ tools() {
     [ -x /usr/sbin/pgbouncer ] || install_packages pgbouncer
     [ -x /usr/sbin/haproxy ] || install_packages haproxy
     [ -e /usr/lib/nginx/modules/ngx_stream_module.so ] || install_packages nginx libnginx-mod-stream
+    [ -x "$libraries"/gateways/bin/caddy ] || micromamba create --quiet --yes --prefix "$libraries"/gateways \
+        --channel conda-forge caddy=2.11.2 traefik=3.7.1
+    need wrk wrk
     # Tests make mounts and networks in namespaces of their own, which some distributions reserve
     # for root.
     local reserved=/proc/sys/kernel/apparmor_restrict_unprivileged_userns

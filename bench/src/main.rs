@@ -7,6 +7,7 @@ use sluice_bench::catch_up::CatchUpArgs;
 use sluice_bench::compare::CompareCommand;
 use sluice_bench::compare::goals::GoalsArgs;
 use sluice_bench::connectors::{BacklogArgs, RelayBenchArgs, SinkBenchArgs};
+use sluice_bench::door::{DoorBenchCommand, DoorCrowdArgs};
 use sluice_bench::failover::FailoverArgs;
 use sluice_bench::idle::IdleArgs;
 use sluice_bench::line::LineBenchCommand;
@@ -70,6 +71,14 @@ enum BenchCommand {
     /// Measure the fairness and the costs of a waiting room
     #[command(subcommand)]
     Line(LineBenchCommand),
+    /// Send a crowd and scripts at a shop behind two doors, or compare a door with nginx
+    #[command(args_conflicts_with_subcommands = true)]
+    Door {
+        #[command(subcommand)]
+        command: Option<DoorBenchCommand>,
+        #[command(flatten)]
+        crowd: DoorCrowdArgs,
+    },
 }
 
 fn main() -> ExitCode {
@@ -92,6 +101,8 @@ fn main() -> ExitCode {
         BenchCommand::Compare { command: None, goals } => goals.run(),
         BenchCommand::Packages(args) => args.run(),
         BenchCommand::Line(command) => command.run(),
+        BenchCommand::Door { command: Some(command), .. } => command.run(),
+        BenchCommand::Door { command: None, crowd } => crowd.run(),
     };
     match result {
         Ok(()) => ExitCode::SUCCESS,

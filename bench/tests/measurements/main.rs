@@ -12,6 +12,7 @@ mod baskets;
 mod bots;
 mod cluster;
 mod connectors;
+mod door;
 mod goals;
 mod line;
 mod names;

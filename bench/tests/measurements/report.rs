@@ -23,11 +23,22 @@ pub(crate) fn report_alone(arguments: &[&str]) -> Value {
     run(arguments)
 }
 
+/// Runs a measurement that takes no flags for its server, while no other one runs.
+pub(crate) fn report_without_server_flags(arguments: &[&str]) -> Value {
+    let machine = File::create(MACHINE_LOCK).unwrap();
+    machine.lock().unwrap();
+    read_report(&[arguments, &["--json"]].concat())
+}
+
 fn run(arguments: &[&str]) -> Value {
-    let mut command = Command::new(env!("CARGO_BIN_EXE_sluice-bench"));
     let mut parts = arguments.split(|argument| *argument == "--");
-    command.args(parts.next().unwrap()).args(["--json", "--", "--disk-free-min", "0"]);
-    let output = command.args(parts.flatten()).output().unwrap();
+    let mut all = [parts.next().unwrap(), &["--json", "--", "--disk-free-min", "0"]].concat();
+    all.extend(parts.flatten());
+    read_report(&all)
+}
+
+fn read_report(arguments: &[&str]) -> Value {
+    let output = Command::new(env!("CARGO_BIN_EXE_sluice-bench")).args(arguments).output().unwrap();
     let (out, err) =
         (String::from_utf8_lossy(&output.stdout), String::from_utf8_lossy(&output.stderr));
     assert!(output.status.success(), "sluice-bench {arguments:?}\n{out}\n{err}");

@@ -4,6 +4,7 @@
 //!
 //! - `stock`: products and reservations
 //! - `admission`: sales, lines and bans
+//! - `door`: the waiting room in front of a shop
 //! - `stream`: events and consumer groups; `sink` and `relay` run the connectors
 //! - `cluster`: nodes, their settings, their accounts and their health
 //! - [`demo`]: a flash sale on this machine
@@ -23,6 +24,7 @@ mod cluster;
 mod connector;
 mod credentials;
 pub mod demo;
+mod door;
 mod first_release;
 mod help;
 mod input;
@@ -101,6 +103,8 @@ pub enum SluiceCommand {
     /// Manage the waiting room of a sale, and check that its order is fair
     #[command(subcommand)]
     Line(admission::line::LineSubcommand),
+    /// Run a waiting room in front of a shop, or manage its doors
+    Door(Box<door::DoorArgs>),
     /// Ban users, remove bans, and list them
     #[command(subcommand)]
     Ban(admission::ban::BanSubcommand),
@@ -182,6 +186,7 @@ impl SluiceCli {
             SluiceCommand::Product(command) => command.run(),
             SluiceCommand::Sale(command) => command.run(),
             SluiceCommand::Line(command) => command.run(),
+            SluiceCommand::Door(args) => args.run(),
             SluiceCommand::Ban(command) => command.run(),
             SluiceCommand::Reserve(args) => args.run(),
             SluiceCommand::Basket(args) => args.run(),

@@ -28,7 +28,7 @@ podSecurityContext:
   fsGroupChangePolicy: OnRootMismatch
   seccompProfile: {type: RuntimeDefault}
 
-# nodes, rollout, front, backup and each connector also take podLabels, podAnnotations and podSpec,
+# nodes, rollout, front, door, backup and each connector also take podLabels, podAnnotations and podSpec,
 # which has further fields of the pod, such as nodeSelector, tolerations or priorityClassName.
 nodes:
   replicas: 3
@@ -69,6 +69,14 @@ front:
     metrics:
       - type: Resource
         resource: {name: cpu, target: {type: Utilization, averageUtilization: 60}}
+
+# The waiting room in front of your shop. With it, the chart adds the account door.
+#   args: [--sale=drop, --upstream=http://shop:8000, --protect=/checkout, --trusted-proxy=10.0.0.0/8]
+# Optional: volumes and volumeMounts for a logo or a certificate, resources (it requests 1 core and
+# 256Mi), service (type, port, annotations), and autoscaler (2 to 20 pods, at 50 % of their request).
+door:
+  enabled: false
+  args: []
 
 # Each connector is a command of `sluice` that runs until it is stopped. It gets the addresses of the
 # nodes, the authority and a token.

@@ -129,6 +129,7 @@ class Scenario:
             ("nodes.replica=3", "replica"),
             ("accounts.admin.roles={buy}", "reserved"),
             ("accounts.erp.roles={consume}", "needs groups"),
+            ("door.enabled=true", "set door.args"),
             ("restore.file=x", "needs backup.claim"),
             ("restore.survivor=data-sluice-0", "choose another pod"),
         ]:
@@ -210,6 +211,22 @@ class Scenario:
         with self.selling():
             self.kubelet.front_cpu = "10m"
             wait_for("two front nodes", lambda: len(self.kubelet.ready("front")) == 2)
+
+    def open_a_door(self) -> None:
+        self.sluice("door", "capacity", "room", "--visitors", "5", "--rate", "10/s")
+        spawn("shop", "python3", "-m", "http.server", "--bind", GATEWAY, "8000")
+        upgrade(f"door.enabled=true,door.args={{--sale=room,--protect=/,--upstream=http://{GATEWAY}:8000}}")
+        for pod in self.kubelet.pods.copy().values():
+            pod.refresh_secrets()
+        wait_for("two doors", lambda: len(self.kubelet.ready("door")) == 2)
+        wait_for("their liveness", lambda: all(pod.passes("livenessProbe") for pod in self.kubelet.ready("door")))
+        visit = "curl", "--fail", "--location", "--cookie-jar", "cookies", f"http://sluice-door.{DOMAIN}:7280/"
+        assert "Directory listing" in run(*visit)
+        shown = self.sluice("door", "show", "room")
+        assert (int(shown["doors"]), int(shown["visitors"])) == (2, 1), shown
+        upgrade("door.autoscaler.minReplicas=3")
+        wait_for("three doors", lambda: int(self.sluice("door", "show", "room")["doors"]) == 3)
+        upgrade("door.enabled=false")
 
     def replace_a_token(self) -> None:
         api(f"{CORE}/secrets/sluice-credentials", "PATCH", {"data": {"shop.token": None}})
@@ -299,6 +316,7 @@ def check(sandbox: Sandbox) -> None:
         scenario.restore_a_scheduled_backup,
         scenario.recover_from_one_volume,
         scenario.restore_a_followed_backup,
+        scenario.open_a_door,
         scenario.grow_with_secrets_of_the_operator,
     ]:
         print(step.__name__.replace("_", " "), flush=True)

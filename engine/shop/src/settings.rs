@@ -57,15 +57,15 @@ pub struct ShopSettings {
     pub socks: Option<String>,
     /// The ops ports of its nodes.
     pub ops: Vec<SocketAddr>,
-    /// The loopback address on which the gateway serves plain HTTP.
+    /// The loopback address on which the gateway's door serves plain HTTP.
     pub local: SocketAddr,
     /// The URL of PostgreSQL. Without it, the orders are in `orders.sqlite`.
     pub postgres: Option<String>,
-    /// Signs sessions, challenges, order ids and the callbacks of the payment provider.
+    /// Signs sessions, logins, order ids and the callbacks of the payment provider.
     pub secret: String,
     /// The number of requests that one address may send to the API in a second.
     pub requests_per_second: u32,
-    /// The largest number of attempts that a proof of work needs.
+    /// The average number of attempts that the door's proof of work needs.
     pub work: u32,
     /// The time between two reconciliations, in seconds.
     pub reconcile_seconds: u64,

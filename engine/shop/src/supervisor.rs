@@ -50,8 +50,8 @@ pub struct SupervisorArgs {
     /// Store the orders in this PostgreSQL database instead of SQLite
     #[arg(long, value_name = "URL")]
     postgres: Option<String>,
-    /// Largest number of attempts that a proof of work needs
-    #[arg(long, value_name = "ATTEMPTS", default_value_t = 2000, value_parser = clap::value_parser!(u32).range(1..))]
+    /// Average number of attempts that a proof of work needs
+    #[arg(long, value_name = "ATTEMPTS", default_value_t = 20_000, value_parser = clap::value_parser!(u32).range(1..))]
     work: u32,
     /// Limit of the API for each address
     #[arg(long, value_name = "REQUESTS", default_value_t = 50, value_parser = clap::value_parser!(u32).range(1..))]
@@ -144,8 +144,7 @@ async fn supervise(args: &SupervisorArgs, data: &Path) -> Result<(), ShopError> 
 }
 
 impl SupervisorArgs {
-    /// The HTTPS port, if it is necessary. Browsers allow the cryptography of the proof of work
-    /// only over HTTPS and on loopback.
+    /// The HTTPS port, if the cookies of buyers would otherwise cross a network in the clear.
     fn https(&self, listen: SocketAddr, data: &Path) -> Result<Option<HttpsSettings>, ShopError> {
         let (certificate, key) = match self.certificate.clone().zip(self.key.clone()) {
             Some(files) => files,

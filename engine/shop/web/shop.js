@@ -1,6 +1,7 @@
 // The buyer's page. It shows a function of two answers of the gateway: the public state of the
 // sale, and the state of this buyer. It stores nothing, so a reload recovers each step.
-// Each request is safe to repeat, so the page repeats it until the gateway answers.
+// Each request is safe to repeat, so the page repeats it until the gateway answers. The door has the
+// waiting page: a buyer goes there by opening /checkout.
 
 const $ = (id) => document.getElementById(id);
 
@@ -9,7 +10,6 @@ let buyer; // The last buyer state.
 let answeredAt = 0; // The server's time when `buyer` arrived.
 let clockOffset; // The server's time minus performance.now().
 let running = null; // The name of the action that runs.
-let work = null; // The progress of the proof of work: {attempts, limit}.
 let draft = {}; // What the buyer has chosen and the gateway does not have yet: {size, socks}.
 
 const now = () => performance.now() + clockOffset;
@@ -27,8 +27,7 @@ async function request(path, body) {
   const headers = { "content-type": "application/json" };
   const options = body && { method: "POST", headers, body: JSON.stringify(body) };
   for (let failures = 0; ; failures++) {
-    // The pause stays shorter than a wave, so that the buyer does not miss a turn.
-    let pause = Math.min(250 * 2 ** failures, (sale?.wave_ms ?? 3000) / 2, 5000);
+    let pause = Math.min(250 * 2 ** failures, 3000);
     let trouble = OFFLINE;
     let answer;
     const sentAt = performance.now();
@@ -68,6 +67,7 @@ function ask(path, body) {
     buyer = (await request(path, body)).answer;
     answeredAt = now();
     if (buyer.unavailable) setText($("error"), unavailable(buyer));
+    listen();
     render();
   });
   queue = done.catch(() => {});
@@ -76,21 +76,27 @@ function ask(path, body) {
 
 // ---- Polling ----
 
-const beforeDraw = () => ["gathering", "awaiting_draw"].includes(sale.phase);
 const endOfLine = () => ({ no_stock: "sold_out", closed: "closed" })[sale.phase];
 
 /** How long the buyer state stays valid, in milliseconds. */
 function lifetime() {
-  const { state, called, position, reason, payment } = buyer;
-  const isCalled = position == null ? !beforeDraw() : position < sale.called_below;
-  if (state === "waiting" && called) return Math.min(buyer.retry_after_ms, 10_000);
-  if (state === "waiting") return isCalled || endOfLine() ? 500 : 10_000;
-  // After a restock, the line continues at once.
-  if (reason === "sold_out" || reason === "closed") return reason === endOfLine() ? 10_000 : 1000;
-  if (payment === "pending" || buyer.until_ms < now()) return 500;
-  if (state === "paid") return buyer.recorded && buyer.points && buyer.messages[0] ? 60_000 : 1000;
-  if (state === "admitted" || state === "held") return 3000;
-  return state === "anonymous" || state === "new" ? Infinity : 10_000;
+  if (buyer.until_ms < now()) return 500;
+  if (events?.readyState === EventSource.OPEN) return Infinity;
+  return buyer.state === "anonymous" || buyer.state === "new" ? Infinity : 2000;
+}
+
+let events = null; // The stream on which the gateway pushes each change of the order.
+
+function listen() {
+  if (!(buyer.order || buyer.state === "admitted")) return;
+  if (events && events.readyState !== EventSource.CLOSED) return;
+  events = new EventSource("/api/events");
+  events.onmessage = ({ data }) => {
+    queue = queue.then(() => {
+      buyer = JSON.parse(data);
+      render();
+    });
+  };
 }
 
 async function pollSale() {
@@ -118,40 +124,21 @@ function tick() {
 
 // ---- Actions ----
 
-function solve({ parameters }) {
-  const worker = new Worker("/work.js");
-  return new Promise((resolve, reject) => {
-    const fail = () => reject(new Error("The check did not finish. Please try again."));
-    worker.onerror = fail;
-    worker.onmessage = ({ data }) => {
-      if (data.error) fail();
-      else if (data.solution) resolve(data.solution);
-      else work = { attempts: data.attempts, limit: parameters.data?.work };
-    };
-    worker.postMessage(parameters);
-  }).finally(() => worker.terminate());
-}
-
 async function join() {
-  if (!isSecureContext) throw new Error("Open this page with https:// to join the line.");
   const { size } = choice();
   if (buyer.state === "anonymous") {
     await ask("/api/login", { name: $("name").value.trim() });
     if (buyer.state !== "new") return;
   }
-  await ask("/api/size", { size });
-  draft = {};
-  work = { attempts: 0 };
-  render();
-  for (let tries = 1; ; tries++) {
-    const challenge = (await request("/api/challenge")).answer;
-    try {
-      return await ask("/api/join", { challenge, solution: await solve(challenge) });
-    } catch (error) {
-      // A challenge can expire while the connection is lost.
-      if (error.code !== "wrong_work" || tries === 3) throw error;
-    }
-  }
+  // A buyer who has had a turn needs a new place.
+  if (buyer.state !== "new") await request("/_sluice/leave", {});
+  await request("/api/size", { size });
+  location.assign("/checkout");
+}
+
+async function leave() {
+  await request("/_sluice/leave", {});
+  location.assign("/");
 }
 
 /** The cart that the gateway knows: the held items, or else the size that the buyer waits for. */
@@ -179,9 +166,7 @@ async function pay() {
 }
 
 const ACTIONS = {
-  join, pay,
-  size: () => send("/api/size", { size: choice().size }),
-  leave: () => send("/api/leave", {}),
+  join, leave, pay,
   order: () => send("/api/order", choice()),
   change: () => send("/api/change", { order: buyer.order, version: buyer.version, ...choice() }),
   undo: async () => (draft = {}),
@@ -197,7 +182,7 @@ async function run(name) {
   setText($("error"), "");
   render();
   await ACTIONS[name]().catch(showError);
-  running = work = null;
+  running = null;
   render();
 }
 
@@ -238,12 +223,6 @@ function countdown(end) {
   return `${hours ? `${hours}:${two(minutes)}` : minutes}:${two(left % 60)}`;
 }
 
-function range(least, most) {
-  const words = (ms, round) => (ms > 90_000 ? `${round(ms / 6e4)} min` : `${round(ms / 1000)} s`);
-  const [from, to] = [words(least, Math.floor), words(Math.max(most, 1), Math.ceil)];
-  return least < 1000 || from === to ? `up to ${to}` : `${from} to ${to}`;
-}
-
 const opening = () => sale.opens_ms > now() && { "The sale opens in": countdown(sale.opens_ms) };
 
 const STOCK = {
@@ -251,20 +230,12 @@ const STOCK = {
   closed: "Closed", not_open: "Not open yet",
 };
 const NO_HURRY = "There is no hurry. The order of the line is drawn at random when the sale opens.";
-const KEEP_OPEN = "Keep this page open and visible, or you may miss your turn.";
 const PHASES = {
   paused: "The line is paused. All buyers keep their places.",
   all_taken: "All remaining pairs are reserved. Some may come back.",
   not_open: "The remaining pairs are not on sale yet.",
 };
 const phaseNote = () => PHASES[sale.stock === "not_open" ? "not_open" : sale.phase];
-const SHORTAGES = {
-  all_held: "Other buyers have reserved your size. Wait for a pair to come back, or take another.",
-  outnumbered: "Too many buyers before you wait for your size. Another may be easier to get.",
-  sold_out: "Your size is sold out. You keep your place, and can choose another.",
-  closed: "We no longer sell your size. You keep your place, and can choose another.",
-  not_open: "Your size is not on sale yet. Wait for it, or take another.",
-};
 const REFUSALS = {
   sold_out: ["Sold out", "All pairs are sold. The line continues only if we get more."],
   closed: ["The sale has closed", "We take no more orders."],
@@ -297,30 +268,6 @@ function welcome() {
   return { ...view, title, text, note: phaseNote() };
 }
 
-function waiting({ position, called, ahead, ahead_max, wait_ms_min, wait_ms_max, shortage }) {
-  const label = `Wait for size ${choice().size}`;
-  const view = { step: 1, chooses: "size", action: isEdited() && "size", label };
-  if (position == null) {
-    const text = sale.phase === "gathering" ? NO_HURRY : "The draw will give you your place.";
-    const crowd = sale.crowd < 10 ? "under 10" : `about ${number(sale.crowd)}`;
-    const figures = { ...opening(), "Buyers so far": crowd };
-    return { ...view, title: "You are in the draw", text, figures, note: KEEP_OPEN };
-  }
-  // The estimates know no sizes. They count only the buyers whom the line has not passed yet.
-  const inLine = { ...view, title: "You are in the line", text: KEEP_OPEN };
-  if (shortage) return { ...inLine, note: SHORTAGES[shortage] };
-  const others = `about ${number(ahead ?? ahead_max)}`;
-  const figures = { ...opening(), "Ahead of you": ahead_max ? others : "nobody" };
-  const stopped = phaseNote();
-  if (wait_ms_max != null && !stopped) figures["Your call in"] = range(wait_ms_min, wait_ms_max);
-  const risk = wait_ms_max == null && "Other buyers may take all pairs, so you may get nothing.";
-  const progress = called
-    ? "We have called your group. Pairs go out in the order of the line."
-    : "We call buyers in small groups. A reload does not change your place.";
-  const note = [stopped, risk].filter(Boolean).join(" ") || progress;
-  return { ...inLine, figures, note };
-}
-
 function held({ items, total_cents, until_ms, payment }) {
   const figures = { "Time left": countdown(until_ms), "To pay": euros(total_cents) };
   if (payment === "pending") {
@@ -337,8 +284,8 @@ function held({ items, total_cents, until_ms, payment }) {
 }
 
 const VIEWS = {
-  anonymous: welcome, new: welcome, waiting, held,
-  admitted: ({ until_ms }) => ({
+  anonymous: welcome, new: welcome, held,
+  admitted: ({ until_ms }) => sale.phase === "closed" ? welcome() : ({
     step: 2, title: "It is your turn", text: "Order now. You pay in the next step.",
     figures: { "Time to order": countdown(until_ms) },
     action: "order", label: running ? "Ordering…" : `Order for ${price()}`,
@@ -373,12 +320,6 @@ const VIEWS = {
     return { title, text, action: temporary && "check", label: "Try again" };
   },
 };
-
-const checking = () => ({
-  step: 0, title: "Checking your browser",
-  text: "Your device solves a small puzzle. This makes the line expensive for bots.",
-  figures: { Attempts: number(work.attempts) },
-});
 
 // ---- Rendering ----
 
@@ -431,11 +372,11 @@ function renderCart({ chooses }) {
 }
 
 function render() {
-  const view = work ? checking() : VIEWS[buyer.state](buyer);
+  const view = VIEWS[buyer.state](buyer);
   setText($("price"), euros(sale.price_cents));
   setText($("stock"), STOCK[sale.stock]);
   $("stock").className = sale.stock;
-  $("card").dataset.state = work ? "checking" : buyer.state;
+  $("card").dataset.state = buyer.state;
   $("steps").hidden = view.step == null;
   [...$("steps").children].forEach((item, index) => {
     item.classList.toggle("reached", index <= view.step);
@@ -444,8 +385,6 @@ function render() {
   });
   for (const part of ["title", "text", "note"]) setText($(part), view[part]);
   renderFigures(view.figures || {});
-  $("work").hidden = !work;
-  $("work").value = work?.limit ? work.attempts / work.limit : 0;
   renderCart(view);
   $("action").hidden = !view.action;
   $("login").hidden = $("name").disabled = buyer.state !== "anonymous" || !view.action;
@@ -457,7 +396,7 @@ function render() {
   if (view.title !== shown?.title) {
     document.title = `${view.title} · ${sale.name}`;
     // A screen reader reads the new heading, and the next Tab reaches the form.
-    if (shown) $("title").focus();
+    if (shown || buyer.state === "admitted") $("title").focus();
   }
   shown = view;
 }
@@ -480,6 +419,7 @@ async function start() {
   const [first, me] = await Promise.all([request("/api/sale"), request("/api/me"), setClock()]);
   [sale, buyer, answeredAt] = [first.answer, me.answer, now()];
   render();
+  listen();
   setInterval(tick, 200);
   // A browser slows the interval of a hidden page more than it slows this loop.
   pollSale();

@@ -32,7 +32,7 @@ const ALL_GROUPS: u8 = 1 << 4;
 const OPERATE: u8 = 1 << 5;
 
 /// One use of each command, in an order in which they succeed. `?` marks those whose answer may be
-/// no. `$id` and `$place` are the last values of these fields.
+/// no. `$id`, `$place` and `$ticket` are the last values of these fields.
 const EXAMPLES: &str = "
     product put 1 --stock 9
     product restock 1 2
@@ -89,6 +89,7 @@ const EXAMPLES: &str = "
     sale list
     sale open drop
     line claim drop --user 3 --place $place --wait 2m
+    line bind --ticket $ticket --user 4
     line leave drop --user 3 --place $place
     line export drop --file line.txt
     ? line verify drop --user 3
@@ -96,6 +97,9 @@ const EXAMPLES: &str = "
     line remove drop --yes
     sale product remove drop 2 --yes
     sale remove drop --yes
+    door capacity room --visitors 1 --rate 1/s
+    door off room
+    door on room
     product seal 1
     ? product retire 2
     ? status
@@ -111,7 +115,14 @@ const EXAMPLES: &str = "
 /// The commands that need another server. Tests of their own run them.
 const CONNECTORS: [&str; 5] = ["front", "mysql-sink", "postgres-sink", "reconcile", "relay"];
 
-/// Returns the grants that each allow a command line. The set is empty if it needs no account.
+/// The commands that need two roles together.
+const DOOR_EXAMPLES: [&str; 3] = [
+    "door show room",
+    "door unban room 192.0.2.1",
+    "door check room --protect /a --site http://$ops",
+];
+
+/// Returns the grants that the table names for a command line. Without an account, it has none.
 fn documented_grants(line: &str) -> u8 {
     let lines = include_str!("../../../docs/operate/security.md").lines();
     let mut rows = (lines.skip_while(|line| *line != "| commands | need |").skip(2))
@@ -121,7 +132,8 @@ fn documented_grants(line: &str) -> u8 {
         names.starts_with("all others") || names.split('`').skip(1).step_by(2).any(is_named)
     });
     let bit = |words| 1 << GRANTS.iter().position(|grant| grant.0 == words).unwrap();
-    row.unwrap().1.split(", or ").filter(|words| *words != "no account").map(bit).sum()
+    let grants = row.unwrap().1.split(", or ").flat_map(|words| words.split(" and "));
+    grants.filter(|words| *words != "no account").map(bit).sum()
 }
 
 fn token(grants: u8) -> AccessToken {
@@ -193,7 +205,7 @@ impl NodeWithAccounts {
 fn each_command_needs_exactly_its_documented_roles() {
     let node = NodeWithAccounts::start();
     fs::write(node.directory.path().join("drop.key"), "5a".repeat(32)).unwrap();
-    let mut values = [("id", String::new()), ("place", String::new())];
+    let mut values = ["id", "place", "ticket"].map(|name| (name, String::new()));
     for example in EXAMPLES.trim().lines().map(str::trim) {
         let fill =
             |line: String, (name, value): &(&str, String)| line.replace(&format!("${name}"), value);
@@ -206,6 +218,21 @@ fn each_command_needs_exactly_its_documented_roles() {
             for (name, value) in &mut values {
                 *value = json[*name].as_str().unwrap_or(value).to_owned();
             }
+        }
+    }
+}
+
+#[test]
+fn the_commands_of_a_door_need_both_of_their_roles() {
+    let node = NodeWithAccounts::start();
+    assert_eq!(node.run_as(OPERATE, "door capacity room --visitors 1 --rate 1/s").0, 0);
+    for example in DOOR_EXAMPLES {
+        let line = example.replace("$ops", node.server.ops.trim_start_matches("http://"));
+        let grants = documented_grants(&line);
+        let (_, json) = node.run_as(grants, &line);
+        assert!(json["sale"] == "room", "{line}: {json}");
+        for grant in (0..GRANTS.len()).map(|bit| 1 << bit).filter(|grant| grants & grant != 0) {
+            node.assert_needs(grant, &line);
         }
     }
 }
@@ -235,6 +262,7 @@ fn each_command_that_needs_an_account_has_an_example() {
     let examples = EXAMPLES.lines().map(|line| line.trim_start_matches([' ', '?']));
     let examples: Vec<String> = examples
         .chain(CONNECTORS)
+        .chain(DOOR_EXAMPLES)
         // These need more than one node, so other tests run them.
         .chain(["resume", "product import-redis", "node rollout"])
         .map(|line| format!("{}-", line.replace(' ', "-")))

@@ -35,6 +35,12 @@ fn all_commands_of_the_guide_to_the_waiting_room_succeed() {
 }
 
 #[test]
+fn all_commands_of_the_guide_to_the_door_succeed() {
+    let output = run_guide(include_str!("../../../docs/guides/door.md"));
+    assert!(output.contains("countdown") && output.contains("off"), "{output}");
+}
+
+#[test]
 fn a_prepared_sale_serves_members_first_and_then_all_users() {
     let shop = TestShop::start();
     shop.run(&format!(

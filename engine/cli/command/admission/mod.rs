@@ -14,7 +14,7 @@ use crate::command::server_client::ServerArgs;
 pub struct SaleNameArgs {
     /// Name of the sale, such as black-friday
     #[arg(value_name = "SALE", value_parser = parse_sale)]
-    name: String,
+    pub(super) name: String,
     #[command(flatten)]
-    remote: ServerArgs,
+    pub(super) remote: ServerArgs,
 }

@@ -196,7 +196,7 @@ pub(super) fn exit_code_of(error: &NodeError) -> Exit {
     }
 }
 
-pub(super) fn log_to_stderr(filter: &str) {
+pub(crate) fn log_to_stderr(filter: &str) {
     let filter =
         EnvFilter::try_new(filter).expect("the configuration has already checked the filter");
     // This fails only if the calling program has already set a subscriber. That subscriber stays in
@@ -211,7 +211,7 @@ pub(super) fn log_to_stderr(filter: &str) {
 }
 
 /// Notifies systemd, if the process runs under it.
-pub(super) fn notify_systemd(state: NotifyState<'_>) {
+pub(crate) fn notify_systemd(state: NotifyState<'_>) {
     if let Err(error) = sd_notify::notify(&[state]) {
         tracing::warn!(%error, "cannot notify the supervisor (systemd)");
     }

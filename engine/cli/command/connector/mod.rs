@@ -63,7 +63,7 @@ impl ConnectorArgs {
     }
 }
 
-fn parse_listen(text: &str) -> Result<SocketAddr, &'static str> {
+pub(super) fn parse_listen(text: &str) -> Result<SocketAddr, &'static str> {
     let address = text.to_socket_addrs().ok().and_then(|mut all| all.next());
     address.ok_or("expected an address of this machine and a port, such as 127.0.0.1:7410")
 }

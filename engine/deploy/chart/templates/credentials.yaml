@@ -3,6 +3,9 @@
 {{- $old := (lookup "v1" "Secret" .Release.Namespace $name).data | default dict }}
 {{- $operator := dict "roles" (list "operate") }}
 {{- $accounts := dict "admin" $operator "backup" $operator "front" $operator "monitor" (dict "roles" (list "observe")) }}
+{{- if (.Values.door | default dict).enabled }}
+{{- $_ := set $accounts "door" (dict "roles" (list "buy" "issue")) }}
+{{- end }}
 {{- range .Values.connectors }}
 {{- $_ := set $accounts (print "connector-" .name) (dict "roles" (list "consume") "groups" (.groups | default (list "*"))) }}
 {{- end }}

@@ -107,11 +107,17 @@ impl SaleHistory {
                 let mut unavailable = answer["unavailable"].as_array().into_iter().flatten();
                 let socks =
                     books.catalogue.socks().filter(|it| unavailable.any(|sku| *sku == it.sku));
-                let is_true = match (answer["reason"].as_str(), answer["size"].as_str(), socks) {
+                let offers = answer["products"].as_array();
+                let is_true = match (exchange.refusal(), offers, socks) {
                     (Some("sold_out"), ..) => books.catalogue.shoes().all(was_sold_out),
                     (Some("closed"), ..) => (1..=*received_ms).contains(&books.closes_ms),
-                    (_, Some(size), _) if answer["shortage"] == "sold_out" => {
-                        books.catalogue.shoe(size).is_some_and(was_sold_out)
+                    (_, Some(offers), _) => {
+                        let is_gone = |shoe: &&Article| {
+                            offers
+                                .iter()
+                                .any(|it| it["name"] == shoe.sku && it["stock"] == "sold_out")
+                        };
+                        books.catalogue.shoes().filter(is_gone).all(was_sold_out)
                     }
                     (.., Some(socks)) => self.was(socks.id, *received_ms, |it| {
                         Some(it.free) < request["socks"].as_u64()
@@ -142,7 +148,8 @@ impl SaleHistory {
                         let was_before_restock =
                             Some(&last.received_ms) <= self.last_restock_ms.get(&shoe.id);
                         last.state() == "paid"
-                            || last.answer["reason"] == "closed"
+                            || last.refusal() == Some("closed")
+                            || last.state() == "closed"
                             || was_before_restock
                     })
             };
@@ -163,8 +170,6 @@ impl SaleHistory {
             for exchange in &log.exchanges {
                 let is_harmless = match exchange.state() {
                     _ if exchange.path == "/api/payment-callback" => exchange.status != Some(200),
-                    // The gateway shows an estimate before the engine checks the signature.
-                    "waiting" if log.trick == Some(Trick::ForgedPlace) => true,
                     "waiting" => {
                         let now = exchange.answer["position"].as_u64();
                         let is_better = now.is_some() && now < position;
@@ -185,17 +190,19 @@ fn check_buyers_served(buyers: &[&VisitorLog]) -> AuditRule {
     let mut rule = AuditRule::new("no honest buyer is rejected");
     for log in buyers {
         for exchange in log.exchanges.iter().filter(|exchange| !exchange.is_unanswered()) {
-            let reason = exchange.answer["reason"].as_str();
-            let is_served = matches!(exchange.status, Some(200 | 429))
-                && exchange.state() != "anonymous"
-                && !matches!(reason, Some("banned" | "limit_reached"));
+            // The door asks for a harder puzzle while many join from one network.
+            let is_repeated =
+                exchange.status == Some(429) || exchange.answer["error"] == "wrong_answer";
+            let is_served = (exchange.status == Some(200) || is_repeated)
+                && !matches!(exchange.state(), "anonymous" | "login" | "banned" | "limit_reached")
+                && !matches!(exchange.refusal(), Some("banned" | "limit_reached"));
             rule.require(is_served, || false_answer(log, exchange));
         }
     }
     rule
 }
 
-/// The flooding bots share one address. The gateway allows a burst of one second, and a new burst
+/// The flooding bots share one address. The door allows a burst of one second, and a new burst
 /// after each restart. The supervisor restarts it at most once a second.
 fn check_flood(bots: &[&VisitorLog], books: &ShopBooks) -> AuditRule {
     let mut rule = AuditRule::new("the limit for each address holds");

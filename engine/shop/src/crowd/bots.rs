@@ -2,15 +2,11 @@
 //!
 //! Deliberately not here: whether a trick has worked. The audit decides this from the bot's log.
 
-use std::ops::Range;
-
-use base64::Engine;
-use base64::engine::general_purpose::URL_SAFE_NO_PAD;
 use serde_json::json;
 use sluice_client::new_reservation_id;
 
 use super::buyer::CrowdState;
-use super::visitor::{PAUSE, Trick, Visitor};
+use super::visitor::{DOOR_JOIN, PAUSE, Trick, Visitor};
 use crate::settings::{PRICE_CENTS, ShopError};
 
 /// All tricks, with their names in the report. The bots use them in turn.
@@ -32,8 +28,7 @@ const FLOOD_REJECTIONS: usize = 50;
 /// A flooding bot that the gateway does not limit stops after this many requests.
 const FLOOD_REQUESTS_MAX: usize = 5000;
 
-/// The bytes of a place that contain its user id.
-const PLACE_USER: Range<usize> = 56..64;
+const PLACE_COOKIE: &str = "sluice_place";
 
 /// Runs one bot to its end.
 pub(super) async fn cheat(
@@ -47,21 +42,20 @@ pub(super) async fn cheat(
         visitor.post("/api/login", &json!({ "name": name })).await;
         let proof = visitor.prove_work().await?;
         visitor.log_in().await;
-        visitor.post("/api/join", &proof).await;
+        visitor.post(DOOR_JOIN, &proof).await;
     } else if trick != Trick::NoLogin {
         visitor.log_in().await;
     }
     match trick {
         Trick::CopiedWork | Trick::NoTurn => {}
         Trick::NoLogin => {
-            visitor.get("/api/challenge").await;
-            visitor.post("/api/join", &empty).await;
+            visitor.ask_door().await;
+            visitor.post("/api/size", &json!({ "size": "41" })).await;
+            visitor.post(DOOR_JOIN, &json!({ "puzzle": "", "answer": 0 })).await;
         }
         Trick::WrongWork => {
-            visitor.post("/api/join", &empty).await;
-            let challenge = visitor.get("/api/challenge").await.answer;
-            let solution = json!({"counter": 1, "derivedKey": "00".repeat(32)});
-            visitor.post("/api/join", &json!({"challenge": challenge, "solution": solution})).await;
+            visitor.post(DOOR_JOIN, &empty).await;
+            visitor.post(DOOR_JOIN, &json!({ "puzzle": "A".repeat(98), "answer": 0 })).await;
         }
         Trick::Flood => {
             flood(visitor).await;
@@ -86,10 +80,9 @@ pub(super) async fn cheat(
 }
 
 async fn flood(visitor: &Visitor) {
-    let empty = json!({});
     let mut rejections = 0;
     for _ in 0..FLOOD_REQUESTS_MAX {
-        match visitor.send("/api/order", Some(&empty)).await.status {
+        match visitor.send("/api/me", None).await.status {
             Some(429) if rejections + 1 == FLOOD_REJECTIONS => return,
             Some(429) => rejections += 1,
             Some(_) => {}
@@ -103,16 +96,16 @@ async fn join_many_times(visitor: &Visitor, crowd: &CrowdState) -> Result<(), Sh
     let proof = visitor.prove_work().await?;
     let mut places = Vec::new();
     let mut is_early = true;
-    for _ in 0..4 {
-        visitor.cookies().remove("place");
-        is_early &= visitor.post("/api/join", &proof).await.answer["position"].is_null();
-        places.extend(visitor.cookies().get("place").cloned());
+    for _ in 0..3 {
+        visitor.cookies().remove(PLACE_COOKIE);
+        is_early &= visitor.post(DOOR_JOIN, &proof).await.answer["position"].is_null();
+        places.extend(visitor.cookies().get(PLACE_COOKIE).cloned());
     }
     if is_early {
         crowd.leaks.subscribe().wait_for(|leaks| leaks.place.is_some() || leaks.is_final).await?;
         for place in places {
-            visitor.cookies().insert("place".to_owned(), place);
-            visitor.get("/api/me").await;
+            visitor.cookies().insert(PLACE_COOKIE.to_owned(), place);
+            visitor.ask_door().await;
         }
     }
     Ok(())
@@ -128,14 +121,14 @@ async fn use_other_place(
     leaks.wait_for(|leaks| leaks.place.is_some() || leaks.is_final).await?;
     let Some(mut place) = leaks.borrow().place.clone() else { return Ok(()) };
     if trick == Trick::ForgedPlace {
-        // With the bot's own user id, only the signature shows that the place is forged.
-        let mut bytes = URL_SAFE_NO_PAD.decode(&place)?;
-        let user = visitor.log().user();
-        let field = bytes.get_mut(PLACE_USER).ok_or("the cookie `place` is too short")?;
-        field.copy_from_slice(&user.unwrap_or_default().0.to_le_bytes());
-        place = URL_SAFE_NO_PAD.encode(bytes);
+        // The signature is at the end.
+        let at = place.len().checked_sub(10).ok_or("the place cookie is too short")?;
+        place.replace_range(at..=at, if place[at..].starts_with('A') { "B" } else { "A" });
     }
-    visitor.cookies().insert("place".to_owned(), place);
+    visitor.cookies().insert(PLACE_COOKIE.to_owned(), place);
+    if trick == Trick::ForgedPlace {
+        visitor.ask_door().await;
+    }
     let order = visitor.get("/api/me").await.order().unwrap_or_else(new_reservation_id);
     visitor.post("/api/cancel", &json!({ "order": order.to_string() })).await;
     Ok(())

@@ -1,18 +1,15 @@
 //! An honest buyer. It sends the same requests as the shop's page.
 
 use std::sync::atomic::{AtomicU64, Ordering};
-use std::time::{Duration, Instant};
 
 use serde_json::{Value, json};
 use tokio::sync::watch;
 use tokio::time::sleep;
 
-use super::visitor::{Exchange, PAUSE, Visitor};
+use super::visitor::{DOOR_LEAVE, Exchange, PAUSE, Visitor};
+use super::waiting::wait_for_turn;
 use crate::catalogue::ShopCatalogue;
 use crate::settings::{SOCKS_MAX, ShopError};
-
-/// The time after which a waiting buyer asks for a new estimate.
-const ESTIMATE_INTERVAL: Duration = Duration::from_secs(10);
 
 /// The size that the buyers want first, in turn. Nobody asks for a fourth size, so changes and late
 /// payments find free pairs of it.
@@ -37,7 +34,7 @@ pub(super) struct CrowdState {
 
 impl CrowdState {
     /// The size with this index. After the last size, the first one follows.
-    fn size(&self, index: usize) -> Option<&str> {
+    pub(super) fn size(&self, index: usize) -> Option<&str> {
         self.catalogue.shoes().cycle().nth(index)?.size.as_deref()
     }
 }
@@ -45,7 +42,7 @@ impl CrowdState {
 /// What the bots have learnt from the buyers.
 #[derive(Clone, Debug, Default)]
 pub(super) struct Leaks {
-    /// The `place` cookie of the last admitted buyer.
+    /// The place cookie of the last admitted buyer.
     pub(super) place: Option<String>,
     /// An order that its buyer will never pay.
     pub(super) unpaid_order: Option<Value>,
@@ -59,11 +56,10 @@ pub(super) async fn buy(
     index: u32,
     crowd: &CrowdState,
 ) -> Result<(), ShopError> {
-    let choose = async |size| visitor.post("/api/size", &json!({ "size": crowd.size(size) })).await;
     let mut size = DEMAND[index as usize % DEMAND.len()];
     let mut socks = crowd.catalogue.socks().map_or(0, |_| index / 2 % (SOCKS_MAX + 1));
     visitor.log_in().await;
-    let mut last = choose(size).await;
+    let mut last = visitor.post("/api/size", &json!({ "size": crowd.size(size) })).await;
     // The order for which the buyer has acted, and whether the provider has charged it.
     let mut handled = None;
     let mut is_charged = false;
@@ -77,31 +73,20 @@ pub(super) async fn buy(
                 }
                 return_twice(visitor, &last.answer).await
             }
-            // The gateway's cache can be older than the buyer's own return.
-            ("refused", Some("sold_out")) if !is_still_sold_out(visitor).await => {
-                poll(visitor).await
-            }
             ("refused", Some("sold_out" | "closed" | "banned" | "limit_reached")) => return Ok(()),
             ("expired" | "cancelled", _) if is_owed => poll(visitor).await,
             ("expired" | "cancelled", _) if has_left => return Ok(()),
             ("new" | "passed" | "expired" | "cancelled" | "returned", _) => {
                 is_charged = false;
-                visitor.post("/api/join", &visitor.prove_work().await?).await
+                visitor.post(DOOR_LEAVE, &json!({})).await;
+                let is_impatient = index % 10 == 9;
+                if !wait_for_turn(visitor, crowd, &mut size, is_impatient).await? {
+                    return Ok(());
+                }
+                visitor.get("/api/me").await
             }
-            ("waiting", _) if index % 10 == 9 => {
-                visitor.log().has_left = true;
-                return Ok(());
-            }
-            ("waiting", _)
-                if matches!(last.answer["shortage"].as_str(), Some("sold_out" | "closed")) =>
-            {
-                sleep(PAUSE).await;
-                size += 1;
-                choose(size).await
-            }
-            ("waiting", _) => wait_for_call(visitor, &last.answer).await,
             ("admitted", _) => {
-                let place = visitor.cookies().get("place").cloned();
+                let place = visitor.cookies().get("sluice_place").cloned();
                 crowd.leaks.send_modify(|leaks| leaks.place = place);
                 if last.answer["unavailable"].is_array() {
                     // The buyer first does without socks, and then tries the next size.
@@ -131,40 +116,8 @@ async fn return_twice(visitor: &Visitor, paid: &Value) -> Exchange {
     tokio::join!(send_back(), send_back()).1
 }
 
-async fn is_still_sold_out(visitor: &Visitor) -> bool {
-    sleep(PAUSE * 4).await;
-    visitor.sale().await["phase"] == "no_stock"
-}
-
 async fn poll(visitor: &Visitor) -> Exchange {
     sleep(PAUSE * 2).await;
-    visitor.get("/api/me").await
-}
-
-/// Polls the public state of the sale until there is a reason to ask for the buyer's own state.
-async fn wait_for_call(visitor: &Visitor, waiting: &Value) -> Exchange {
-    if waiting["called"] == true {
-        let pause = Duration::from_millis(waiting["retry_after_ms"].as_u64().unwrap_or(0));
-        sleep(pause.clamp(PAUSE, ESTIMATE_INTERVAL)).await;
-        return visitor.get("/api/me").await;
-    }
-    let since = Instant::now();
-    let mut pause = PAUSE;
-    while since.elapsed() < ESTIMATE_INTERVAL {
-        sleep(pause).await;
-        let sale = visitor.sale().await;
-        let has_news = match (sale["phase"].as_str(), waiting["position"].as_u64()) {
-            (None | Some("gathering" | "awaiting_draw"), _) => false,
-            (Some("no_stock" | "closed"), _) | (_, None) => true,
-            (_, position) => position < sale["called_below"].as_u64(),
-        };
-        let mut sizes = sale["sizes"].as_array().into_iter().flatten();
-        if has_news || sizes.any(|it| it["size"] == waiting["size"] && it["stock"] == "gone") {
-            break;
-        }
-        let wave = Duration::from_millis(sale["wave_ms"].as_u64().unwrap_or(0));
-        pause = (wave / 3).clamp(PAUSE, PAUSE * 4);
-    }
     visitor.get("/api/me").await
 }
 

@@ -2,7 +2,7 @@
 //! audits each answer. A shop of your own does not need this module to sell.
 //!
 //! A run has three steps:
-//! 1. The visitors (`buyer`, `bots`) run until each has finished. Each keeps a log (`visitor`).
+//! 1. The visitors (`buyer`, `waiting`, `bots`) run to their ends. Each keeps a log (`visitor`).
 //! 2. The run waits until all callbacks and consumers have settled, and reads the `books`.
 //! 3. The `audit` and the `cart_audit` compare the logs with the books and with the `history` of
 //!    the events. The `report` shows the result.
@@ -15,6 +15,7 @@ mod cart_audit;
 mod history;
 mod report;
 mod visitor;
+mod waiting;
 
 use std::io::{self, Write};
 use std::net::Ipv4Addr;

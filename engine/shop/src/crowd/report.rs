@@ -9,7 +9,7 @@ use sluice_client::ReservationId;
 use super::books::{ShopBooks, UnitCounts};
 use super::bots::TRICKS;
 use super::history::{AuditRule, ReplayedOrder, SaleHistory};
-use super::visitor::{Exchange, VisitorLog};
+use super::visitor::{DOOR_STATE, Exchange, VisitorLog};
 use crate::database::{OrderStage, PaymentId};
 
 /// The text shows at most this many violations of each rule.
@@ -131,9 +131,13 @@ fn funnel_of_answers(logs: &[VisitorLog]) -> Vec<FunnelLine> {
         ("buyers", buyers().count(), vec![]),
         ("→ joined the line", buyers_with(&in_line), vec![]),
         ("→ left the line", left.count(), vec![]),
-        ("→ missed a turn", buyers_with(&|e| e.state() == "passed"), vec![]),
-        ("→ size sold out", buyers_with(&|e| e.answer["shortage"] == "sold_out"), vec![]),
-        ("→ sold out", buyers_with(&|e| e.answer["reason"] == "sold_out"), vec![]),
+        ("→ missed a turn", buyers_with(&|e| matches!(e.state(), "passed" | "missed")), vec![]),
+        (
+            "→ size sold out",
+            buyers_with(&|e| e.path == DOOR_STATE && e.refusal().is_none()),
+            vec![],
+        ),
+        ("→ sold out", buyers_with(&|e| e.refusal() == Some("sold_out")), vec![]),
         ("→ admitted", buyers_with(&|e| e.state() == "admitted"), vec![]),
         ("→ cart refused", buyers_with(&|e| e.answer["unavailable"].is_array()), vec![]),
     ]

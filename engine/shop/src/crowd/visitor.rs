@@ -7,14 +7,20 @@ use std::net::{IpAddr, SocketAddr};
 use std::sync::{Mutex, MutexGuard, PoisonError};
 use std::time::Duration;
 
-use altcha::{Challenge, SolveChallengeOptions, solve_challenge};
 use hyper::header::SET_COOKIE;
 use serde_json::{Value, json};
 use sluice_client::{ReservationId, UserId};
+use sluice_door::SolvedPuzzle;
 use tokio::sync::Semaphore;
 
 use crate::http_client::JsonClient;
 use crate::settings::{ShopError, now_ms};
+
+/// The paths of the door.
+pub(super) const DOOR_STATE: &str = "/_sluice/state";
+pub(super) const DOOR_ME: &str = "/_sluice/me";
+pub(super) const DOOR_JOIN: &str = "/_sluice/join";
+pub(super) const DOOR_LEAVE: &str = "/_sluice/leave";
 
 /// The pause before a visitor repeats a request.
 pub(super) const PAUSE: Duration = Duration::from_millis(250);
@@ -33,9 +39,9 @@ pub enum Trick {
     CopiedWork,
     /// Sends requests without a pause. All these bots share one address.
     Flood,
-    /// Orders and cancels with the `place` cookie of an admitted buyer.
+    /// Orders and cancels with the place of an admitted buyer, and without the badge.
     CopiedPlace,
-    /// Writes its own user id into such a cookie.
+    /// Changes a byte of such a place, and sends the headers of the door itself.
     ForgedPlace,
     /// Orders without joining the line.
     NoTurn,
@@ -66,6 +72,12 @@ impl Exchange {
         self.answer["state"].as_str().unwrap_or_default()
     }
 
+    /// Why the shop or the door says that the visitor gets nothing.
+    pub fn refusal(&self) -> Option<&str> {
+        let phase = self.answer["phase"].as_str().filter(|it| matches!(*it, "sold_out" | "closed"));
+        self.answer["reason"].as_str().or(phase)
+    }
+
     /// The order that the answer names.
     pub fn order(&self) -> Option<ReservationId> {
         self.answer["order"].as_str()?.parse().ok()
@@ -73,7 +85,7 @@ impl Exchange {
 
     /// Whether the visitor cannot know what the request has done.
     pub fn is_unanswered(&self) -> bool {
-        matches!(self.status, None | Some(503))
+        matches!(self.status, None | Some(502 | 503))
     }
 }
 
@@ -86,7 +98,7 @@ pub struct VisitorLog {
     pub trick: Option<Trick>,
     /// Whether the buyer has decided to leave without a unit.
     pub has_left: bool,
-    /// The requests. Polls of the public state of the sale are not included.
+    /// The requests. Polls of the public state are included only if they have led to a decision.
     pub exchanges: Vec<Exchange>,
 }
 
@@ -99,7 +111,9 @@ impl VisitorLog {
 
     /// The last answer with a state of the buyer.
     pub fn last_state(&self) -> Option<&Exchange> {
-        self.exchanges.iter().rfind(|exchange| exchange.answer["user"].is_u64())
+        self.exchanges
+            .iter()
+            .rfind(|it| it.answer["user"].is_u64() || it.path.starts_with("/_sluice/"))
     }
 }
 
@@ -139,23 +153,22 @@ impl Visitor {
         self.post("/api/login", &json!({ "name": name })).await
     }
 
-    /// Reads the public state of the sale. Returns `null` if the gateway does not answer.
-    pub(super) async fn sale(&self) -> Value {
-        let response = self.http.send(self.gateway, "/api/sale", &[], None).await.ok();
-        response.and_then(|sale| serde_json::from_slice(sale.body()).ok()).unwrap_or_default()
+    /// Reads the public state of the door. Returns `null` if the door does not answer.
+    pub(super) async fn room(&self) -> Value {
+        let response = self.http.send(self.gateway, DOOR_STATE, &[], None).await.ok();
+        response.and_then(|room| serde_json::from_slice(room.body()).ok()).unwrap_or_default()
     }
 
-    /// Fetches a challenge and solves it. Returns the body for `/api/join`.
+    pub(super) async fn ask_door(&self) -> Exchange {
+        self.post(DOOR_ME, &json!({})).await
+    }
+
+    /// Fetches a puzzle and solves it. Returns the body of a join, or `null` without a puzzle.
     pub(super) async fn prove_work(&self) -> Result<Value, ShopError> {
-        // The challenge is fetched after this wait, so it cannot expire during the wait.
+        // The puzzle is fetched after this wait, so it cannot expire during the wait.
         let _solver = SOLVERS.acquire().await?;
-        let answer = self.get("/api/challenge").await.answer;
-        let challenge: Challenge = serde_json::from_value(answer.clone())
-            .map_err(|_| format!("the gateway sent {answer} in place of a challenge"))?;
-        let solve = move || solve_challenge(SolveChallengeOptions::new(&challenge));
-        let solution = tokio::task::spawn_blocking(solve).await??;
-        let solution = solution.ok_or("a proof of work took too long; lower the shop's --work")?;
-        Ok(json!({ "challenge": answer, "solution": solution }))
+        let puzzle = self.ask_door().await.answer;
+        Ok(json!(tokio::task::spawn_blocking(move || SolvedPuzzle::solve(&puzzle)).await?))
     }
 
     /// Sends a request once. The log has the request before the gateway gets it.
@@ -170,9 +183,12 @@ impl Visitor {
         let cookies: Vec<String> =
             self.cookies().iter().map(|(name, value)| format!("{name}={value}")).collect();
         let cookies = cookies.join("; ");
-        if let Ok(response) =
-            self.http.send(self.gateway, path, &[("cookie", &cookies)], body).await
-        {
+        let ticket = "A".repeat(150);
+        let mut headers = vec![("cookie", &*cookies)];
+        if self.log().trick == Some(Trick::ForgedPlace) {
+            headers.extend([("sluice-turn", "1"), ("sluice-ticket", &*ticket)]);
+        }
+        if let Ok(response) = self.http.send(self.gateway, path, &headers, body).await {
             let headers = response.headers().get_all(SET_COOKIE).iter();
             let pairs = headers.filter_map(|h| h.to_str().ok()?.split(';').next()?.split_once('='));
             self.cookies().extend(pairs.map(|(name, value)| (name.to_owned(), value.to_owned())));

@@ -2,7 +2,7 @@
 //! a reload at any step shows the right step again.
 
 use serde::Serialize;
-use sluice_client::{ReservationId, Ticket, WaitEstimate};
+use sluice_client::{ReservationId, Ticket};
 
 /// The state of a buyer. Times are in milliseconds since 1970.
 #[derive(Default, Serialize)]
@@ -10,10 +10,9 @@ use sluice_client::{ReservationId, Ticket, WaitEstimate};
 pub(super) enum BuyerState {
     #[default]
     Anonymous,
-    /// The buyer may join the line.
+    /// The buyer has no turn. The door knows whether the buyer has a place.
     New,
-    Waiting(BuyerWait),
-    /// It is the buyer's turn. The ticket never leaves the gateway.
+    /// It is the buyer's turn.
     Admitted {
         until_ms: u64,
         #[serde(skip)]
@@ -48,7 +47,7 @@ pub(super) enum BuyerState {
         cart: OrderCart,
         payment: Option<PaymentProgress>,
     },
-    /// The buyer has missed the turn.
+    /// The time of the turn has run out.
     Passed,
     Refused {
         reason: BuyerRefusal,
@@ -66,6 +65,24 @@ impl BuyerState {
                 | Self::Cancelled { .. }
                 | Self::Returned { .. }
         )
+    }
+
+    /// Whether it will soon change without an event of Sluice.
+    pub(super) fn is_settling(&self) -> bool {
+        match self {
+            Self::Paid { recorded, messages, points, .. } => {
+                !recorded || messages.is_empty() || *points == 0
+            }
+            Self::Held { payment, .. }
+            | Self::Expired { payment, .. }
+            | Self::Cancelled { payment, .. } => matches!(payment, Some(PaymentProgress::Pending)),
+            Self::Anonymous
+            | Self::New
+            | Self::Admitted { .. }
+            | Self::Returned { .. }
+            | Self::Passed
+            | Self::Refused { .. } => false,
+        }
     }
 }
 
@@ -88,68 +105,6 @@ pub(super) struct CartItem {
     pub(super) size: Option<String>,
     pub(super) quantity: u64,
     pub(super) returned: u64,
-}
-
-/// Why a buyer may wait in vain for the wanted size.
-#[derive(Clone, Copy, Serialize)]
-#[serde(rename_all = "snake_case")]
-pub(super) enum SizeShortage {
-    /// Other buyers hold its pairs, and some may return.
-    AllHeld,
-    /// Too many earlier buyers wait for it.
-    Outnumbered,
-    SoldOut,
-    /// It has pairs, but the shop no longer sells them.
-    Closed,
-    NotOpen,
-}
-
-/// The place of a waiting buyer. [`WaitEstimate`] describes the estimates.
-#[derive(Serialize)]
-pub(super) struct BuyerWait {
-    /// The page compares it with the public threshold. `None` before the draw.
-    position: Option<u64>,
-    /// Whether the line has called the position, so that the page must ask again soon.
-    called: bool,
-    shortage: Option<SizeShortage>,
-    retry_after_ms: u64,
-    ahead: Option<u64>,
-    ahead_min: u64,
-    ahead_max: u64,
-    wait_ms_min: u64,
-    wait_ms_likely: Option<u64>,
-    wait_ms_max: Option<u64>,
-}
-
-impl BuyerWait {
-    pub(super) fn new(
-        position: Option<u64>,
-        estimate: WaitEstimate,
-        retry_after_ms: u64,
-        shortage: Option<SizeShortage>,
-    ) -> Self {
-        let WaitEstimate {
-            should_claim: called,
-            ahead,
-            ahead_min,
-            ahead_max,
-            wait_ms_min,
-            wait_ms_likely,
-            wait_ms_max,
-        } = estimate;
-        Self {
-            position,
-            called,
-            shortage,
-            retry_after_ms,
-            ahead,
-            ahead_min,
-            ahead_max,
-            wait_ms_min,
-            wait_ms_likely,
-            wait_ms_max,
-        }
-    }
 }
 
 /// How far the payment of an order has come that is not paid.

@@ -1,15 +1,15 @@
 //! The cart: one pair of shoes and some socks, which Sluice holds as one basket.
 //!
-//! The button cannot order twice, for two reasons. The order id follows from the buyer's place, so
+//! The button cannot order twice, for two reasons. The order id follows from the buyer's turn, so
 //! each repetition sends the same id, and Sluice returns the same reservation. And the line gives a
-//! place one ticket, which reserves once.
+//! turn one ticket, which reserves once.
 //!
 //! Deliberately not here: the order rows. A worker writes them from the events of Sluice.
 
 use axum::extract::State;
 use serde::Deserialize;
 use sluice_client::{
-    Basket, Error, Itemised, Place, ReserveOutcome, TicketFault, new_reservation_id,
+    Basket, Error, Itemised, ReservationId, ReserveOutcome, TicketFault, UserId, new_reservation_id,
 };
 
 use super::buyer_state::{BuyerRefusal, BuyerState, OrderCart, PaymentProgress};
@@ -62,14 +62,14 @@ pub(super) async fn order(
         None => gateway.catalogue.shoes().collect(),
     };
     let state = gateway.state_of(&buyer).await?;
-    let (BuyerState::Admitted { ticket, .. }, Some(place)) = (&state, buyer.place) else {
+    let (BuyerState::Admitted { ticket, .. }, Some(turn)) = (&state, buyer.turn) else {
         return Ok(reply(buyer, state));
     };
     let mut unavailable = Vec::new();
     let mut refusal = BuyerRefusal::SoldOut;
     for shoe in shoes {
         let basket = gateway.basket(&buyer, shoe, form.socks)?.with_ticket(*ticket);
-        let result = gateway.reserve(&place, basket).await?;
+        let result = gateway.reserve(turn.id, buyer.user.id(), basket).await?;
         let lacking = lacking_skus(&result);
         if lacking.is_empty() {
             let state = gateway.state_after(&buyer, result.outcome).await?;
@@ -141,12 +141,13 @@ impl ShopGateway {
 
     async fn reserve(
         &self,
-        place: &Place,
+        turn: ReservationId,
+        user: UserId,
         basket: Basket,
     ) -> Result<Itemised<ReserveOutcome>, ApiError> {
-        let (id, _) = self.order_of_place(&*self.line().await?, place).await?;
+        let (id, _) = self.order_of_turn(turn, user).await?;
         Ok(match self.engine.reserve_basket(&basket.clone().with_id(id)).await {
-            // Sluice no longer accepts ids as old as the place. The ticket still reserves only
+            // Sluice no longer accepts ids as old as the turn. The ticket still reserves only
             // once, and later requests find the order in the database.
             Err(Error::TooOld { .. }) => {
                 self.engine.reserve_basket(&basket.with_id(new_reservation_id())).await?

@@ -17,12 +17,8 @@ pub(super) enum ApiError {
     Invalid(String),
     #[error("Log in first.")]
     NotLoggedIn,
-    #[error("The proof of work is wrong or has expired. Get a new challenge.")]
-    WrongWork,
     #[error("The signature is wrong.")]
     WrongSignature,
-    #[error("Too many requests. Wait a second, and repeat the request.")]
-    TooManyRequests,
     #[error("This account sends too many requests. Wait, and repeat the request.")]
     AccountLimited(Duration),
     /// The cause goes to the log, and not to the buyer.
@@ -55,9 +51,7 @@ impl IntoResponse for ApiError {
         let (status, code) = match &self {
             Self::Invalid(_) => (StatusCode::BAD_REQUEST, "invalid"),
             Self::NotLoggedIn => (StatusCode::UNAUTHORIZED, "not_logged_in"),
-            Self::WrongWork => (StatusCode::FORBIDDEN, "wrong_work"),
             Self::WrongSignature => (StatusCode::FORBIDDEN, "wrong_signature"),
-            Self::TooManyRequests => (StatusCode::TOO_MANY_REQUESTS, "too_many_requests"),
             Self::AccountLimited(_) => (StatusCode::TOO_MANY_REQUESTS, "account_limited"),
             Self::Unavailable(cause) => {
                 tracing::warn!(%cause, "a request failed; the client will repeat it");
@@ -66,7 +60,7 @@ impl IntoResponse for ApiError {
         };
         let retry_after_s = match self {
             Self::AccountLimited(wait) => Some(wait.as_millis().div_ceil(1000).max(1)),
-            Self::TooManyRequests | Self::Unavailable(_) => Some(1),
+            Self::Unavailable(_) => Some(1),
             _ => None,
         };
         let retry_after = retry_after_s.map(|wait| [(header::RETRY_AFTER, wait.to_string())]);

@@ -1,20 +1,18 @@
-//! Accepts connections: plain HTTP on loopback, and HTTPS on any other address.
+//! Accepts the connections of the door, on a port that only this machine can reach. So the gateway
+//! can believe the door's headers.
 
-use std::net::{IpAddr, SocketAddr};
+use std::convert::Infallible;
+use std::net::IpAddr;
 use std::time::Duration;
 
 use axum::Router;
+use axum::extract::FromRequestParts;
+use axum::http::request::Parts;
 use serde_json::json;
-use sluice_access::tls::{NodeTls, TlsFiles};
 use sluice_adapter::http::{RequestRules, serve_routes};
-use tokio::io::{AsyncRead, AsyncWrite};
 use tokio::net::TcpListener;
-use tokio::time::timeout;
-use tokio_rustls::TlsAcceptor;
 
-use crate::settings::{HttpsSettings, ShopError, ShopSettings};
-
-/// The time in which a client must complete its handshake, and send its next request.
+/// The time in which the door must send its next request on a connection.
 const IDLE_TIMEOUT: Duration = Duration::from_secs(30);
 
 const RULES: RequestRules = RequestRules {
@@ -27,58 +25,37 @@ const RULES: RequestRules = RequestRules {
     document: |fault| json!({ "error": "invalid", "message": fault.detail }).to_string(),
 };
 
-/// The sender of a request. Each request has it as an extension.
+/// The sender of a request, as the door has seen it.
 #[derive(Clone, Copy, Debug)]
 pub(super) struct RequestSource {
-    /// If a proxy or a CDN forwards the requests, take this address from its header instead.
-    pub(super) address: IpAddr,
+    pub(super) is_local: bool,
     pub(super) is_https: bool,
 }
 
-/// Serves the routes on the ports of the settings. Returns only if it cannot open one.
-pub(super) async fn serve(settings: &ShopSettings, routes: Router) -> Result<(), ShopError> {
-    if let Some(HttpsSettings { listen, certificate, key }) = settings.https.clone() {
-        let tls =
-            TlsAcceptor::from(NodeTls::load(&TlsFiles { certificate, key, ca: None })?.server);
-        tokio::spawn(accept(bind(listen).await?, Some(tls), routes.clone()));
+impl<S: Sync> FromRequestParts<S> for RequestSource {
+    type Rejection = Infallible;
+
+    async fn from_request_parts(request: &mut Parts, _: &S) -> Result<Self, Infallible> {
+        let header = |name| request.headers.get(name).and_then(|value| value.to_str().ok());
+        let address = header("x-forwarded-for").and_then(|text| text.parse::<IpAddr>().ok());
+        Ok(Self {
+            is_local: address.is_some_and(|address| address.is_loopback()),
+            is_https: header("x-forwarded-proto") == Some("https"),
+        })
     }
-    accept(bind(settings.local).await?, None, routes).await;
-    Ok(())
 }
 
-async fn bind(address: SocketAddr) -> Result<TcpListener, ShopError> {
-    Ok(TcpListener::bind(address)
-        .await
-        .map_err(|error| format!("cannot listen on {address}: {error}"))?)
-}
-
-async fn accept(listener: TcpListener, tls: Option<TlsAcceptor>, routes: Router) {
+pub(super) async fn serve(listener: TcpListener, routes: Router) {
     loop {
-        let (socket, peer) = match listener.accept().await {
-            Ok(connection) => connection,
+        match listener.accept().await {
+            Ok((socket, _)) => {
+                _ = socket.set_nodelay(true);
+                tokio::spawn(serve_routes(RULES, socket, IDLE_TIMEOUT, routes.clone(), ()));
+            }
             Err(error) => {
                 tracing::warn!(%error, "cannot accept a connection; raise the limit of open files");
                 tokio::time::sleep(Duration::from_secs(1)).await;
-                continue;
             }
-        };
-        _ = socket.set_nodelay(true);
-        let source = RequestSource { address: peer.ip().to_canonical(), is_https: tls.is_some() };
-        let tls = tls.clone();
-        let routes = routes.clone();
-        tokio::spawn(async move {
-            let Some(tls) = tls else { return serve_connection(socket, source, routes).await };
-            if let Ok(Ok(stream)) = timeout(IDLE_TIMEOUT, tls.accept(socket)).await {
-                serve_connection(stream, source, routes).await;
-            }
-        });
+        }
     }
-}
-
-async fn serve_connection(
-    stream: impl AsyncRead + AsyncWrite + Unpin,
-    source: RequestSource,
-    routes: Router,
-) {
-    serve_routes(RULES, stream, IDLE_TIMEOUT, routes, source).await;
 }

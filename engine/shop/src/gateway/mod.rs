@@ -1,36 +1,33 @@
-//! The gateway: the web server that buyers reach. It filters requests, and passes the others to
-//! Sluice.
+//! The gateway: the shop's web server. Buyers reach it through the door.
 //!
-//! It keeps no state of a buyer. The browser has three cookies, and Sluice has the rest. So
-//! the gateway can crash at any moment, and each request is safe to repeat.
+//! It keeps no state of a buyer. The browser has the cookies, and Sluice has the rest. So the
+//! gateway can crash at any moment, and each request is safe to repeat.
 //!
 //! A request passes the modules in this order:
-//! - `listener`: HTTP and HTTPS
+//! - `door`: the waiting room, and the limits
+//! - `listener`: the port behind the door
 //! - `pages`: the files and answers that are the same for all buyers
-//! - `address_limit`: the limit of requests for each address
-//! - `session`: the simulated login
-//! - `proof_of_work`: makes each place in the line cost some processor time
-//! - `checkout`: joins the line and claims the ticket for the wanted size
+//! - `session`: the simulated login, and the door's headers
+//! - `checkout`: logs in, and binds the door's ticket to the account
 //! - `cart`: reserves the cart, changes it, and gives it back
 //! - `order_lookup`: finds the order of a buyer
 //! - `payment`: extends the hold, and confirms or refunds when the provider calls back
 //! - `returns`: takes a paid order back
+//! - `push`: sends each change of an order to its page
 //!
-//! `buyer_state` and `error` are the answers. `availability` knows why an article cannot be bought,
-//! and `funnel` counts the requests for the dashboard.
+//! `buyer_state` and `error` are the answers. `availability` knows why an article cannot be bought.
 
-mod address_limit;
 mod availability;
 mod buyer_state;
 mod cart;
 mod checkout;
+mod door;
 mod error;
-mod funnel;
 mod listener;
 mod order_lookup;
 mod pages;
 mod payment;
-mod proof_of_work;
+mod push;
 mod returns;
 mod session;
 
@@ -40,19 +37,18 @@ use std::time::Duration;
 
 use axum::Router;
 use axum::extract::State;
-use axum::middleware::{from_fn_with_state, map_response};
+use axum::middleware::{from_fn, map_response};
 use axum::routing::{get, post};
 use sluice_client::{Client, LineCache, ProductId};
+use tokio::net::TcpListener;
 
 use crate::catalogue::ShopCatalogue;
 use crate::database::Database;
 use crate::provider::{CALLBACK_PATH, PaymentProvider};
 use crate::settings::{ShopError, ShopSettings};
 use crate::signer::Signer;
-use address_limit::AddressLimit;
 use availability::Availability;
-use funnel::GatewayFunnel;
-use proof_of_work::ProofOfWork;
+use push::OrderListeners;
 
 /// How long the gateway reuses the state of the line.
 const LINE_AGE_MAX: Duration = Duration::from_millis(200);
@@ -65,11 +61,9 @@ struct ShopGateway {
     lines: LineCache,
     database: Database,
     provider: PaymentProvider,
-    address_limit: AddressLimit,
-    proof_of_work: ProofOfWork,
     sessions: Signer,
     order_ids: Signer,
-    funnel: GatewayFunnel,
+    listeners: OrderListeners,
     /// The last words for the stock that the database has returned.
     stock_line: RwLock<BTreeMap<ProductId, String>>,
     availability: RwLock<BTreeMap<ProductId, Availability>>,
@@ -90,11 +84,9 @@ pub async fn run(settings: ShopSettings) -> Result<(), ShopError> {
         engine,
         database: Database::open(&settings).await?,
         provider: PaymentProvider::open(&settings)?,
-        address_limit: AddressLimit::new(settings.requests_per_second),
-        proof_of_work: ProofOfWork::new(&settings),
         sessions: Signer::new(&settings.secret, "session"),
         order_ids: Signer::new(&settings.secret, "order id"),
-        funnel: GatewayFunnel::default(),
+        listeners: OrderListeners::default(),
         stock_line: RwLock::default(),
         availability: RwLock::default(),
         settings,
@@ -102,20 +94,20 @@ pub async fn run(settings: ShopSettings) -> Result<(), ShopError> {
     tokio::spawn(gateway.provider.clone().send_callbacks(gateway.settings.local));
     tokio::spawn(pages::follow_stock_line(Arc::clone(&gateway)));
     tokio::spawn(availability::follow_products(Arc::clone(&gateway)));
-    tokio::spawn(funnel::report_each_second(Arc::clone(&gateway)));
-    tokio::spawn(address_limit::forget_idle_addresses(Arc::clone(&gateway)));
-    listener::serve(&gateway.settings, routes(&gateway)).await
+    tokio::spawn(push::follow_events(Arc::clone(&gateway)));
+    let port = TcpListener::bind("127.0.0.1:0").await?;
+    let address = port.local_addr()?;
+    tokio::spawn(listener::serve(port, routes(&gateway)));
+    door::run(&gateway.settings, &gateway.engine, address).await
 }
 
 fn routes(gateway: &Arc<ShopGateway>) -> Router {
     Router::new()
         .route("/api/time", get(pages::time))
         .route("/api/login", post(checkout::log_in))
-        .route("/api/challenge", get(checkout::challenge))
-        .route("/api/join", post(checkout::join))
         .route("/api/me", get(checkout::show))
         .route("/api/size", post(checkout::choose_size))
-        .route("/api/leave", post(checkout::leave))
+        .route("/api/events", get(push::stream))
         .route("/api/order", post(cart::order))
         .route("/api/change", post(cart::change))
         .route("/api/cancel", post(cart::cancel))
@@ -123,8 +115,8 @@ fn routes(gateway: &Arc<ShopGateway>) -> Router {
         .route("/api/return", post(returns::take_back))
         .route("/provider/charge", post(payment::charge))
         .route("/dashboard", get(pages::dashboard))
-        // The limit applies to the routes above this line.
-        .route_layer(from_fn_with_state(Arc::clone(gateway), address_limit::check))
+        // This applies to the routes above this line.
+        .route_layer(from_fn(pages::refuse_other_sites))
         .route("/api/sale", get(pages::sale))
         .route(CALLBACK_PATH, post(payment::callback))
         .fallback(get(pages::file))

@@ -5,9 +5,7 @@
 
 use std::time::Duration;
 
-use sluice_client::{
-    Error, Line, Place, ProductId, ReservationId, ReservationState, UserId, WholeOrder,
-};
+use sluice_client::{Error, ProductId, ReservationId, ReservationState, UserId, WholeOrder};
 
 use super::ShopGateway;
 use super::buyer_state::{BuyerState, CartItem, OrderCart, PaymentProgress};
@@ -20,29 +18,24 @@ use crate::workers::PAID_MESSAGE;
 const DATABASE_WAIT: Duration = Duration::from_secs(1);
 
 impl ShopGateway {
-    /// Returns the order id of a drawn place, and its order if it has one.
-    pub(super) async fn order_of_place(
+    /// Returns the order id of a user's turn, and its order if it has one.
+    pub(super) async fn order_of_turn(
         &self,
-        line: &Line,
-        place: &Place,
+        turn: ReservationId,
+        user: UserId,
     ) -> Result<(ReservationId, Option<WholeOrder>), ApiError> {
-        let claims = place.claims();
-        let line = &line.state;
-        // All early places of a user have the same position, so they must have the same ids.
-        let number = if claims.is_late { claims.number } else { 0 };
-        // A place uses its next id only after Sluice has refused the last. So the refused ids come
+        // A turn uses its next id only after Sluice has refused the last. So the refused ids come
         // first, and the search doubles and then halves its steps to find the next one.
         let mut refused = 0_u64;
         let mut first_unused = None;
         let mut attempt = 0;
         loop {
-            let unique =
-                self.order_ids.number(&format!("{} {} {number} {attempt}", line.id, claims.user));
-            let id = ReservationId::with_time(line.start_ms.max(claims.joined_ms), unique);
+            let unique = self.order_ids.number(&format!("{turn} {user} {attempt}"));
+            let id = ReservationId::with_time(turn.created_ms().unwrap_or(0), unique);
             match self.engine.order(id).await {
                 Ok(Some(order)) if order.state.took_nothing() => refused = attempt + 1,
                 Ok(Some(order)) => return Ok((id, self.engine.order_of(order).await?)),
-                // With `TooOld`, the place is older than the retention time of Sluice.
+                // With `TooOld`, the turn is older than the retention time of Sluice.
                 Ok(None) | Err(Error::TooOld { .. }) => first_unused = Some((attempt, id)),
                 Err(error) => return Err(error.into()),
             }
@@ -64,7 +57,7 @@ impl ShopGateway {
         Ok(state)
     }
 
-    /// The held or paid order of a buyer who has no place for it, for example on a second device.
+    /// The held or paid order of a buyer who has no turn for it, for example on a second device.
     /// While the database is down, the limit for each user still prevents a second order.
     pub(super) async fn order_in_database(
         &self,

@@ -4,9 +4,9 @@
 use std::sync::{Arc, PoisonError};
 use std::time::Duration;
 
-use axum::Extension;
-use axum::extract::State;
+use axum::extract::{Request, State};
 use axum::http::{HeaderValue, StatusCode, Uri, header};
+use axum::middleware::Next;
 use axum::response::{IntoResponse, Json, Redirect, Response};
 use bytes::Bytes;
 use serde_json::{Value, json};
@@ -14,6 +14,7 @@ use sluice_client::{LinePhase, NOT_SCHEDULED};
 use tokio::net::TcpStream;
 
 use super::availability::Availability;
+use super::door::CHECKOUT_PATH;
 use super::error::ApiError;
 use super::listener::RequestSource;
 use super::{GatewayState, ShopGateway};
@@ -23,16 +24,24 @@ use crate::settings::{PRICE_CENTS, PRODUCT_NAME, SOCKS_MAX, now_ms};
 const HTML: &str = "text/html; charset=utf-8";
 const SCRIPT: &str = "text/javascript; charset=utf-8";
 
+const PAGE: &str = include_str!("../../web/index.html");
+pub(super) const LOGO: &str = include_str!("../../web/product.svg");
+
 /// The path, the name in `web/`, the content type and the contents of each file.
 const FILES: [(&str, &str, &str, &str); 7] = [
-    ("/", "index.html", HTML, include_str!("../../web/index.html")),
+    ("/", "index.html", HTML, PAGE),
+    (CHECKOUT_PATH, "index.html", HTML, PAGE),
     ("/shop.css", "shop.css", "text/css; charset=utf-8", include_str!("../../web/shop.css")),
     ("/shop.js", "shop.js", SCRIPT, include_str!("../../web/shop.js")),
-    ("/work.js", "work.js", SCRIPT, include_str!("../../web/work.js")),
-    ("/product.svg", "product.svg", "image/svg+xml", include_str!("../../web/product.svg")),
+    ("/product.svg", "product.svg", "image/svg+xml", LOGO),
     ("/pay", "pay.html", HTML, include_str!("../../web/pay.html")),
     ("/pay.js", "pay.js", SCRIPT, include_str!("../../web/pay.js")),
 ];
+
+/// The paths of the styles, the scripts and the picture.
+pub(super) fn file_paths() -> impl Iterator<Item = &'static str> {
+    FILES.into_iter().filter(|(_, _, content_type, _)| *content_type != HTML).map(|(path, ..)| path)
+}
 
 pub(super) async fn file(State(gateway): GatewayState, uri: Uri) -> Response {
     let Some((_, name, content_type, contents)) =
@@ -42,7 +51,12 @@ pub(super) async fn file(State(gateway): GatewayState, uri: Uri) -> Response {
     };
     let edited =
         gateway.settings.web_dir.as_ref().and_then(|dir| std::fs::read(dir.join(name)).ok());
-    let cache = if edited.is_some() { "no-store" } else { "public, max-age=300" };
+    // From a cache, the checkout would open without the door.
+    let cache = if edited.is_some() || uri.path() == CHECKOUT_PATH {
+        "no-store"
+    } else {
+        "public, max-age=300"
+    };
     let headers = [(header::CONTENT_TYPE, content_type), (header::CACHE_CONTROL, cache)];
     (headers, edited.map_or(Bytes::from(contents), Bytes::from)).into_response()
 }
@@ -97,11 +111,8 @@ pub(super) async fn time() -> Json<Value> {
 }
 
 /// Sends an operator to the dashboard of a node that runs.
-pub(super) async fn dashboard(
-    State(gateway): GatewayState,
-    Extension(source): Extension<RequestSource>,
-) -> Response {
-    if !source.address.is_loopback() {
+pub(super) async fn dashboard(State(gateway): GatewayState, source: RequestSource) -> Response {
+    if !source.is_local {
         let text =
             format!("Open http://{}/dashboard on the shop's machine.", gateway.settings.local);
         return (StatusCode::FORBIDDEN, text).into_response();
@@ -112,6 +123,13 @@ pub(super) async fn dashboard(
         }
     }
     (StatusCode::SERVICE_UNAVAILABLE, "No node answers.").into_response()
+}
+
+pub(super) async fn refuse_other_sites(request: Request, next: Next) -> Result<Response, ApiError> {
+    if request.headers().get("sec-fetch-site").is_some_and(|site| site == "cross-site") {
+        return Err(ApiError::Invalid("Other sites may not call this shop.".to_owned()));
+    }
+    Ok(next.run(request).await)
 }
 
 /// Forbids foreign scripts and frames, and keeps the answers for one buyer out of caches.

@@ -1,4 +1,4 @@
-//! The simulated login, and the cookies of a buyer.
+//! The simulated login, the cookies of a buyer, and what the door says about the buyer.
 //!
 //! Any name logs in without a password. Replace [`ShopBuyer::log_in`] and the cookie `session` with
 //! your own login. The line is only as fair as accounts are hard to get.
@@ -9,28 +9,44 @@ use std::sync::Arc;
 use axum::extract::{FromRequestParts, OptionalFromRequestParts};
 use axum::http::request::Parts;
 use axum::http::{HeaderName, header};
+use axum::response::AppendHeaders;
 use base64::Engine;
 use base64::engine::general_purpose::URL_SAFE_NO_PAD;
-use sluice_client::{Place, UserKey};
+use sluice_client::{ReservationId, Ticket, UserKey};
+use sluice_door::LoginClaims;
 
 use super::ShopGateway;
 use super::error::ApiError;
 use super::listener::RequestSource;
 use crate::catalogue::Article;
+use crate::settings::{SALE, ShopSettings, now_ms};
+use crate::signer::Signer;
 
 const NAME_CHARS_MAX: usize = 40;
 const COOKIE_SECONDS: u32 = 7 * 24 * 3600;
 
+/// The door reads these two cookies: the login for which the shop vouches, and the wanted SKU.
+pub(super) const LOGIN_COOKIE: &str = "sluice_login";
+pub(super) const ITEM_COOKIE: &str = "sluice_item";
+
 /// A header that sets a cookie.
-pub(super) type SetCookie = [(HeaderName, String); 1];
+pub(super) type SetCookie = AppendHeaders<[(HeaderName, String); 1]>;
+
+/// The headers with which the door says that it is the buyer's turn.
+#[derive(Clone, Copy)]
+pub(super) struct BuyerTurn {
+    /// It is the same for each request of this turn.
+    pub(super) id: ReservationId,
+    pub(super) ticket: Ticket,
+}
 
 /// A buyer who has logged in.
+#[derive(Clone)]
 pub(super) struct ShopBuyer {
     pub(super) name: String,
     /// The customer number, such as `C-5f0c41d7a92be386`.
     pub(super) user: UserKey,
-    /// The place in the line. Only Sluice can check its signature.
-    pub(super) place: Option<Place>,
+    pub(super) turn: Option<BuyerTurn>,
     /// The shoe in the wanted size. A buyer without one takes any size.
     pub(super) shoe: Option<Article>,
 }
@@ -52,6 +68,13 @@ impl ShopBuyer {
         ))
     }
 
+    /// The value of [`LOGIN_COOKIE`]. With it, each account gets one place.
+    pub(super) fn login_token(&self, settings: &ShopSettings) -> String {
+        let expires_seconds = now_ms() / 1000 + u64::from(COOKIE_SECONDS);
+        let claims = LoginClaims { account: self.user.to_string(), tier: 0, expires_seconds };
+        claims.sign(SALE, &login_secret(settings))
+    }
+
     fn new(name: String, gateway: &ShopGateway) -> Self {
         // The list of the line is public, and anyone can hash a guessed name. So Sluice gets a
         // pseudonym.
@@ -60,7 +83,7 @@ impl ShopBuyer {
             Some(_) => format!("C-{:016x}", secret >> 64).into(),
             None => ((secret >> 76) as u64).into(),
         };
-        Self { name, user, place: None, shoe: None }
+        Self { name, user, turn: None, shoe: None }
     }
 
     fn from_cookies(request: &Parts, gateway: &ShopGateway) -> Option<Self> {
@@ -71,9 +94,12 @@ impl ShopBuyer {
         }
         let name = URL_SAFE_NO_PAD.decode(text).ok()?;
         let mut buyer = Self::new(String::from_utf8(name).ok()?, gateway);
-        let place = cookie(request, "place").and_then(|place| place.parse::<Place>().ok());
-        buyer.place = place.filter(|place| place.claims().user == buyer.user.id());
-        buyer.shoe = cookie(request, "size").and_then(|size| gateway.catalogue.shoe(size)).cloned();
+        let header = |name| request.headers.get(name)?.to_str().ok();
+        let id = header("sluice-turn").and_then(|text| text.parse().ok());
+        let ticket = header("sluice-ticket").and_then(|text| text.parse().ok());
+        buyer.turn = id.zip(ticket).map(|(id, ticket)| BuyerTurn { id, ticket });
+        let sku = cookie(request, ITEM_COOKIE);
+        buyer.shoe = gateway.catalogue.shoes().find(|shoe| Some(&*shoe.sku) == sku).cloned();
         Some(buyer)
     }
 }
@@ -100,11 +126,18 @@ impl OptionalFromRequestParts<Arc<ShopGateway>> for ShopBuyer {
     }
 }
 
-/// Sets a cookie that scripts cannot read, and that other sites cannot send with a POST request.
+/// The secret that the shop shares with its door.
+pub(super) fn login_secret(settings: &ShopSettings) -> String {
+    Signer::new(&settings.secret, "door").sign("login")
+}
+
+/// Sets a cookie that other sites cannot send with a POST request. Only the wanted SKU is open to
+/// scripts, because the waiting page can change it.
 pub(super) fn set_cookie(name: &str, value: &str, source: RequestSource) -> SetCookie {
+    let hidden = if name == ITEM_COOKIE { "" } else { "; HttpOnly" };
     let secure = if source.is_https { "; Secure" } else { "" };
-    let attributes = format!("Path=/; Max-Age={COOKIE_SECONDS}; HttpOnly; SameSite=Lax{secure}");
-    [(header::SET_COOKIE, format!("{name}={value}; {attributes}"))]
+    let attributes = format!("Path=/; Max-Age={COOKIE_SECONDS}; SameSite=Lax{hidden}{secure}");
+    AppendHeaders([(header::SET_COOKIE, format!("{name}={value}; {attributes}"))])
 }
 
 fn cookie<'a>(request: &'a Parts, name: &str) -> Option<&'a str> {

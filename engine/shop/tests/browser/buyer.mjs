@@ -11,9 +11,9 @@ const DESKTOP = { width: 1280, height: 800 };
  * Opens the shop in a new browser profile. The test fails at its end if a page has logged an error
  * or has violated the content security policy. `tolerate` matches the errors that the test causes.
  */
-export async function openShop(test, browser, shop, { tolerate, clockErrorMs } = {}) {
+export async function openShop(test, browser, shop, { tolerate, clockErrorMs, ...profile } = {}) {
   const context = await browser.newContext({
-    viewport: PHONE, ignoreHTTPSErrors: true, timezoneId: "UTC", reducedMotion: "reduce",
+    viewport: PHONE, ignoreHTTPSErrors: true, timezoneId: "UTC", reducedMotion: "reduce", ...profile,
   });
   context.setDefaultTimeout(DEADLINE_MS);
   const errors = [];
@@ -53,6 +53,9 @@ export async function joinLine(page, name, size = "41") {
   await page.getByLabel("Your name").fill(name);
   await button(page, "Join the line").click();
 }
+
+/** Waits until the door has returned the buyer to the shop. Both pages have the same heading. */
+export const getsTurn = (page) => button(page, /^Order for/).waitFor();
 
 export async function order(page) {
   await button(page, /^Order for/).click();

@@ -4,7 +4,8 @@
 import assert from "node:assert/strict";
 import { after, before, describe, it } from "node:test";
 import {
-  button, charge, choose, figure, inspect, joinLine, openShop, order, pay, reads, sees, seesOrder,
+  button, charge, choose, figure, getsTurn, inspect, joinLine, openShop, order, pay, reads, sees,
+  seesOrder,
 } from "./buyer.mjs";
 import { startPostgres } from "./postgres.mjs";
 import { DEADLINE_MS, launchBrowser, startShop, waitUntil } from "./shop.mjs";
@@ -47,7 +48,7 @@ async function admit(test, name, options) {
   await openSale();
   const page = await openShop(test, browser, shop, options);
   await joinLine(page, name);
-  await sees(page, "It is your turn");
+  await getsTurn(page);
   return page;
 }
 
@@ -102,12 +103,12 @@ describe("a shop on localhost", () => {
     for (const key of ["Tab", "Space", "Tab"]) await page.keyboard.press(key);
     await page.keyboard.type("Ada");
     await page.keyboard.press("Enter");
-    await reloadAndSee(page, "You are in the draw");
+    await reloadAndSee(page, "The sale opens soon");
     await reads(page, "Keep this page open");
     await inspect(page, "3-draw");
 
     await sluice("sale", "put", "drop", "--opens", "+2s");
-    await sees(page, "It is your turn");
+    await getsTurn(page);
     assert.equal(await focused(page), "It is your turn");
     await inspect(page, "5-turn");
     for (const key of ["Tab", "Tab", "Tab", "Enter"]) await page.keyboard.press(key);
@@ -170,7 +171,7 @@ describe("a shop on localhost", () => {
     const first = await admit(test, "Bo");
     const second = await first.context().newPage();
     await second.goto(shop.url);
-    await sees(second, "It is your turn");
+    await getsTurn(second);
     // Both tabs have sent their order before the gateway gets one of them.
     const orders = [];
     await first.context().route("**/api/order", (route) => orders.push(route));
@@ -191,16 +192,14 @@ describe("a shop on localhost", () => {
     await openSale();
     const start = await units();
     const page = await openShop(test, browser, shop, { tolerate: NETWORK_ERRORS });
-    await page.route("**/api/join", () => {});
-    const solved = page.waitForRequest("**/api/join");
+    await page.route("**/_sluice/join", () => {}, { times: 1 });
+    const solved = page.waitForRequest("**/_sluice/join");
     await joinLine(page, "Cy");
     await solved;
-    await sees(page, "Checking your browser");
+    await sees(page, "Checking your device");
     await inspect(page, "2-work");
     await page.reload();
-    await sees(page, "Hello, Cy");
-    await page.unroute("**/api/join");
-    await button(page, "Join the line").click();
+    await getsTurn(page);
     await reloadAndSee(page, "It is your turn");
     await order(page);
     await reloadAndSee(page, /^Yours until/);
@@ -292,24 +291,12 @@ describe("a shop on localhost", () => {
     await assertMoved(start, { sold: 1 });
   });
 
-  // These states need a crowd or a stalled worker, so this test supplies the two answers itself.
-  it("shows estimates, a pause and each kind of refusal", LIMIT, async (test) => {
-    const sale = { ...(await get("/api/sale")), phase: "admitting", called_below: 0 };
-    let buyer = {
-      state: "waiting", position: 7, called: false, retry_after_ms: 10_000,
-      ahead: 1200, ahead_min: 1100, ahead_max: 1300, wait_ms_min: 12_000, wait_ms_max: 200_000,
-    };
+  // These states need a stalled worker or a race, so this test supplies the answer itself.
+  it("shows each kind of refusal", LIMIT, async (test) => {
+    let buyer;
     const page = await openShop(test, browser, shop);
-    await page.route("**/api/sale", (route) => route.fulfill({ json: sale }));
+    await reads(page, "New buyers join at the end");
     await page.route("**/api/me", (route) => route.fulfill({ json: buyer }));
-    await page.reload();
-    assert.equal(await figure(page, "Ahead of you"), "about 1,200");
-    assert.equal(await figure(page, "Your call in"), "12 s to 4 min");
-    await inspect(page, "4-estimate");
-    sale.phase = "paused";
-    await reads(page, "The line is paused");
-    assert.equal(await page.getByText("Your call in").count(), 0);
-
     for (const [reason, heading] of Object.entries({
       closed: "has closed", banned: "is blocked", limit_reached: "reached the limit",
       all_held: "are reserved", not_open: "not open yet", order_system_busy: "system is busy",
@@ -332,23 +319,21 @@ describe("a shop on localhost", () => {
     const loser = await openShop(test, browser, shop);
     await joinLine(loser, "Ivy");
     await reloadAndSee(loser, "You are in the line");
-    await reads(loser, "Other buyers have reserved your size");
-    assert.equal(await loser.getByText("Your call in").count(), 0);
+    await reads(loser, "Your choice is in other carts");
+    assert.equal(await loser.getByText("Likely wait").count(), 0);
     await inspect(loser, "4-line");
 
     await pay(winner);
     await seesOrder(winner);
-    await reads(loser, "Your size is sold out");
+    await reads(loser, "Your choice cannot be bought any more");
     for (const sku of SKUS.slice(1)) await sluice("product", "write-off", sku, "20");
     await reloadAndSee(loser, "Sold out");
-    await loser.locator('#stock:text-is("Sold out")').waitFor();
     await inspect(loser, "11-sold-out");
     await assertMoved(start, { sold: 1 });
 
     await sluice("product", "restock", SKUS[1], "1");
-    await choose(loser, "42");
-    await button(loser, "Wait for size 42").click();
-    await sees(loser, "It is your turn");
+    await choose(loser, "Size 42");
+    await getsTurn(loser);
 
     for (const sku of SKUS) await sluice("product", "put", sku, "--keep-stock", "--closes", "+1s");
     await sees(loser, "The sale has closed");
@@ -359,7 +344,7 @@ describe("a shop on localhost", () => {
 describe("a shop in the local network, with short holds", () => {
   useShop(() => ["--listen", "0.0.0.0:0", "--hold", "3s", "--socks", "1"]);
 
-  it("serves HTTPS, so that the proof of work runs", LIMIT, async (test) => {
+  it("serves HTTPS", LIMIT, async (test) => {
     assert.match(shop.url, /^https:\/\/(?!127\.|localhost|0\.0\.0\.0)/);
     const page = await admit(test, "Jo");
     assert.equal(await page.evaluate(() => isSecureContext), true);
@@ -382,7 +367,7 @@ describe("a shop in the local network, with short holds", () => {
     await inspect(page, "12-refund");
     await assertMoved(start, {});
     await button(page, "Join the line again").click();
-    await sees(page, "It is your turn");
+    await getsTurn(page);
   });
 });
 

@@ -3,7 +3,6 @@
 
 import assert from "node:assert/strict";
 import { execFile } from "node:child_process";
-import { pbkdf2Sync } from "node:crypto";
 import { mkdtempSync, readFileSync, rmSync } from "node:fs";
 import { tmpdir } from "node:os";
 import { join } from "node:path";
@@ -100,17 +99,10 @@ function newBuyer() {
 async function buy(name, pays) {
   const send = newBuyer();
   await send("/api/login", { name });
-  // With `--work 1`, the counter of the solution is 0.
-  const challenge = await send("/api/challenge");
-  const { nonce, salt, cost, keyLength } = challenge.parameters;
-  const [password, saltBytes] = [`${nonce}00000000`, salt].map((hex) => Buffer.from(hex, "hex"));
-  const derivedKey = pbkdf2Sync(password, saltBytes, cost, keyLength, "sha256").toString("hex");
-  const solved = { challenge, solution: { counter: 0, derivedKey } };
-  await send("/api/join", solved);
   await waitUntil(`${name} is admitted`, async () => {
-    const { state } = await send("/api/me");
-    // A buyer misses the turn if the machine stalls for a whole wave.
-    if (state === "passed") await send("/api/join", solved);
+    const { state, puzzle } = await send("/_sluice/me", {});
+    // A buyer joins again after a missed turn. With `--work 1`, each answer is right.
+    if (puzzle) await send("/_sluice/join", { puzzle, answer: 0 });
     return state === "admitted";
   });
   const { order } = await send("/api/order", {});

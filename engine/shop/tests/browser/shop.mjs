@@ -111,6 +111,19 @@ export async function startNode(test, flags = []) {
   return JSON.parse(output);
 }
 
+/** Starts a door on a free port for this test. Resolves to its URL, and a function that kills it. */
+export async function startDoor(test, flags) {
+  const listen = flags.includes("--listen") ? [] : ["--listen", "127.0.0.1:0"];
+  const args = ["sluice", "door", "--json", "--threads", "1", ...listen, ...flags];
+  const door = spawn(process.env.SLUICE_SHOP_BINARY, args, { stdio: ["ignore", "pipe", "ignore"] });
+  const exited = once(door, "exit");
+  const kill = () => door.kill("SIGKILL") && exited;
+  test.after(kill);
+  const [line] = await Promise.race([once(createInterface(door.stdout), "line"), exited]);
+  if (typeof line !== "string") throw new Error(`the door has ended with ${line}`);
+  return { url: JSON.parse(line).url, kill };
+}
+
 /** Starts Chromium without a window. The caller closes it. */
 export function launchBrowser() {
   const { chromium } = createRequire(import.meta.url)("playwright-core");

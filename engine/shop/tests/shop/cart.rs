@@ -28,7 +28,7 @@ impl GatewayFixture {
             Self::in_front_of(WorkersFixture::with_settings(server, None, 1, sizes).await);
         fixture.open_sale().await;
         fixture.join_for("Ada", "41").await;
-        fixture.wait_for("state", "admitted").await;
+        fixture.wait_at_door("state", "admitted").await;
         fixture
     }
 
@@ -70,6 +70,15 @@ impl GatewayFixture {
         [free(SMALL).await, free(LARGE).await, free(SOCKS_SKU).await]
     }
 
+    /// Waits until the public state of the door has this value at a JSON pointer.
+    async fn wait_for_room(&mut self, pointer: &str, value: &str) {
+        let value = json!(value);
+        until(pointer, async || {
+            self.send("/_sluice/state", None).await.pointer(pointer) == Some(&value)
+        })
+        .await;
+    }
+
     /// Waits until the page has these words for the stock of the shoe and of its two sizes.
     async fn wait_for_words(&mut self, words: [&str; 3]) {
         until(&words.join(", "), async || {
@@ -107,7 +116,7 @@ async fn a_refused_cart_keeps_the_turn_and_a_refused_change_keeps_the_hold() {
 
     // No worker runs, so only Sluice knows the first pair.
     ada.join_for("Ada", "41").await;
-    ada.wait_for("reason", "limit_reached").await;
+    ada.wait_at_door("state", "limit_reached").await;
 }
 
 #[tokio::test]
@@ -162,19 +171,20 @@ async fn a_buyer_learns_why_a_size_does_not_come_and_can_pass_the_turn_on() {
     let mut shop = GatewayFixture::with_sizes("1h").await;
     let order = shop.order(0).await;
     shop.join_for("Bo", "41").await;
-    shop.wait_for("shortage", "all_held").await;
+    shop.wait_at_door("obstacle", "all_taken").await;
     shop.pay(order).await;
-    shop.wait_for("shortage", "sold_out").await;
+    shop.wait_at_door("obstacle", "no_stock").await;
     shop.post("/api/size", json!({ "size": "42" })).await;
-    shop.wait_for("state", "admitted").await;
+    shop.wait_at_door("state", "admitted").await;
     assert_eq!(shop.post("/api/size", json!({ "size": "41" })).await["state"], "admitted");
     assert_eq!(shop.post("/api/order", json!({})).await["unavailable"], json!([SMALL]));
-    assert_eq!(shop.post("/api/leave", json!({})).await["state"], "new");
+    shop.post("/_sluice/leave", json!({})).await;
+    assert_eq!(shop.send("/api/me", None).await["state"], "new");
 
     // A buyer who names no size gets the one that is left.
     shop.cookies.clear();
     shop.join("Cy").await;
-    shop.wait_for("state", "admitted").await;
+    shop.wait_at_door("state", "admitted").await;
     assert_eq!(shop.post("/api/order", json!({})).await["items"][0]["sku"], LARGE);
 }
 
@@ -184,17 +194,15 @@ async fn a_buyer_who_waits_for_a_sold_out_size_keeps_the_place() {
     let order = shop.order(0).await;
     shop.pay(order).await;
     shop.join_for("Bo", "41").await;
-    let is_called_in_vain =
-        |state: Value| state["called"] == true && state["shortage"] == "sold_out";
-    until("the call", async || is_called_in_vain(shop.send("/api/me", None).await)).await;
+    shop.wait_at_door("obstacle", "no_stock").await;
     let cookies_of_bo = shop.cookies.clone();
     shop.join_for("Cy", "42").await;
-    shop.wait_for("state", "admitted").await;
-    shop.post("/api/leave", json!({})).await;
+    shop.wait_at_door("state", "admitted").await;
+    shop.post("/_sluice/leave", json!({})).await;
 
     shop.cookies = cookies_of_bo;
-    assert_eq!(shop.post("/api/size", json!({ "size": "42" })).await["state"], "waiting");
-    shop.wait_for("state", "admitted").await;
+    assert_eq!(shop.post("/api/size", json!({ "size": "42" })).await["size"], "42");
+    shop.wait_at_door("state", "admitted").await;
 }
 
 #[tokio::test]
@@ -208,27 +216,27 @@ async fn only_pairs_that_are_gone_count_as_sold_out() {
     };
     set_times(SMALL, 0, 1).await;
     assert_eq!(shop.post("/api/order", json!({})).await["unavailable"], json!([SMALL]));
-    shop.post("/api/leave", json!({})).await;
+    shop.post("/_sluice/leave", json!({})).await;
     shop.join_for("Bo", "41").await;
-    shop.wait_for("shortage", "closed").await;
+    shop.wait_for_room("/products/0/stock", "closed").await;
     shop.wait_for_words(["unknown", "closed", "unknown"]).await;
 
     set_times(SMALL, now_ms() + 3_600_000, 0).await;
-    shop.wait_for("shortage", "not_open").await;
+    shop.wait_for_room("/products/0/stock", "not_open").await;
     assert!(client.write_off(LARGE, 1).await.unwrap().is_done());
     shop.wait_for_words(["not_open", "not_open", "gone"]).await;
 
     set_times(SMALL, 0, 1).await;
-    shop.wait_for("reason", "closed").await;
+    shop.wait_for_room("/phase", "closed").await;
     shop.wait_for_words(["closed", "closed", "gone"]).await;
 
     assert!(client.write_off(SMALL, 1).await.unwrap().is_done());
-    shop.wait_for("reason", "sold_out").await;
+    shop.wait_for_room("/phase", "sold_out").await;
     shop.wait_for_words(["gone"; 3]).await;
 
     assert!(client.restock(LARGE, 5).await.unwrap().is_done());
     set_times(LARGE, 0, 1).await;
-    shop.wait_for("reason", "closed").await;
+    shop.wait_for_room("/phase", "closed").await;
     shop.wait_for_words(["closed", "gone", "closed"]).await;
 }
 

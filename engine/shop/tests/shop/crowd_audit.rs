@@ -329,7 +329,9 @@ fn a_wrong_cart_or_change_is_reported() {
 
 #[test]
 fn a_false_shortage_is_reported() {
-    for answer in [json!({"size": "42", "shortage": "sold_out"}), json!({"unavailable": ["7"]})] {
+    for answer in
+        [json!({"products": [{"name": "42", "stock": "sold_out"}]}), json!({"unavailable": ["7"]})]
+    {
         for (received_ms, rules) in [(100, &[][..]), (6, &["sold out"])] {
             expect(rules, |sale| {
                 let sent = sale.checkout().answer(3, "/api/me", answer.clone());

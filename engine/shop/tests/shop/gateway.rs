@@ -2,16 +2,16 @@
 
 use std::collections::BTreeMap;
 
-use altcha::{Challenge, SolveChallengeOptions, solve_challenge};
 use serde_json::{Value, json};
 use sluice_client::{Error, LineChange, ReservationId, SaleChange, TermsChange};
+use sluice_door::SolvedPuzzle;
 use sluice_launcher::free_address;
 use sluice_shop::database::{PaymentId, PaymentOutcome, Sql};
 use sluice_shop::gateway;
 use sluice_shop::http_client::JsonClient;
 use sluice_shop::settings::{SALE, SKU, ShopError, ShopSettings, now_ms};
 use sluice_testkit::{BackgroundTask, TestServer, until};
-use tokio::io::{AsyncReadExt, AsyncWriteExt};
+use tokio::io::{AsyncBufReadExt, AsyncReadExt, AsyncWriteExt, BufReader};
 use tokio::net::TcpStream;
 
 use crate::workers_fixture::{WorkersFixture, answer};
@@ -57,7 +57,11 @@ impl GatewayFixture {
             let (http, headers) = (JsonClient::new(None), [("cookie", cookies.as_str())]);
             let response =
                 http.send(self.shop.settings.local, path, &headers, body.as_ref()).await?;
-            if response.status() == 503 { Err("unavailable".into()) } else { Ok(response) }
+            if response.status().is_server_error() || response.status() == 429 {
+                Err("unavailable".into())
+            } else {
+                Ok(response)
+            }
         })
         .await;
         for header in response.headers().get_all("set-cookie") {
@@ -70,20 +74,23 @@ impl GatewayFixture {
     /// Logs in, joins the line, and waits for the turn.
     pub(crate) async fn get_admitted(&mut self) {
         self.join("Ada").await;
-        self.wait_for("state", "admitted").await;
+        self.wait_at_door("state", "admitted").await;
     }
 
-    /// Waits until the state of the buyer has this value in a field.
-    pub(crate) async fn wait_for(&mut self, field: &str, value: &str) {
-        until(value, async || self.send("/api/me", None).await[field] == value).await;
+    /// Waits until the door's answer to the buyer has this value in a field.
+    pub(crate) async fn wait_at_door(&mut self, field: &str, value: impl Into<Value>) {
+        let value = value.into();
+        until(field, async || self.send("/_sluice/me", Some(json!({}))).await[field] == value)
+            .await;
     }
 
+    /// Gives up the last turn, and gets a new place.
     pub(crate) async fn join(&mut self, name: &str) {
         self.send("/api/login", Some(json!({ "name": name }))).await;
-        let challenge = self.send("/api/challenge", None).await;
-        let parsed: Challenge = serde_json::from_value(challenge.clone()).unwrap();
-        let solution = solve_challenge(SolveChallengeOptions::new(&parsed)).unwrap();
-        self.send("/api/join", Some(json!({ "challenge": challenge, "solution": solution }))).await;
+        self.send("/_sluice/leave", Some(json!({}))).await;
+        self.wait_at_door("state", "new").await;
+        let proof = SolvedPuzzle::solve(&self.send("/_sluice/me", Some(json!({}))).await);
+        assert_eq!(self.send("/_sluice/join", Some(json!(proof))).await["state"], "waiting");
     }
 
     /// Buys a unit, and returns the answer with the SKU, the customer and the recipient of its row.
@@ -237,20 +244,56 @@ async fn the_gateway_explains_each_request_that_it_cannot_read() {
     let mut fixture = GatewayFixture::new("1h").await;
     fixture.open_sale().await;
     fixture.send("/api/login", Some(json!({ "name": "a" }))).await;
-    let login = "POST /api/login HTTP/1.1\r\nHost: a\r\nContent-Type: application/json\r\n";
+    let login = "POST /api/login HTTP/1.1\r\nHost: a\r\nConnection: close\r\n\
+        Content-Type: application/json\r\n";
     for (request, status, text) in [
         (format!("{login}Content-Length: 12\r\n\r\n{{\"name\":\"a\"}}"), 200, "state"),
         (format!("{login}Content-Length: 1\r\n\r\n7"), 400, "integer `7`\""),
-        (format!("{login}Content-Length: 4097\r\n\r\n"), 413, "4096 bytes"),
-        (format!("{login}Host: b\r\n\r\n"), 400, "only once"),
-        (format!("{login}Cookie: {}\r\n\r\n", "a".repeat(70_000)), 431, "cookies"),
+        (format!("{login}Content-Length: 4097\r\n\r\n{}", "a".repeat(4097)), 413, "4096 bytes"),
+        (format!("{login}Host: b\r\n\r\n"), 400, "one host"),
     ] {
         let mut socket = TcpStream::connect(fixture.shop.settings.local).await.unwrap();
         socket.write_all(request.as_bytes()).await.unwrap();
-        socket.shutdown().await.unwrap();
         let mut response = String::new();
         socket.read_to_string(&mut response).await.unwrap();
         assert!(response.starts_with(&format!("HTTP/1.1 {status} ")), "{response}");
         assert!(response.contains(text), "{response}");
     }
+}
+
+#[tokio::test]
+async fn the_gateway_pushes_each_change_of_an_order() {
+    let mut fixture = GatewayFixture::new("1h").await;
+    fixture.open_sale().await;
+    fixture.get_admitted().await;
+    let cookies = fixture.cookies.values().cloned().collect::<Vec<_>>().join("; ");
+    let mut socket = TcpStream::connect(fixture.shop.settings.local).await.unwrap();
+    let request = format!("GET /api/events HTTP/1.1\r\nHost: a\r\nCookie: {cookies}\r\n\r\n");
+    socket.write_all(request.as_bytes()).await.unwrap();
+    let mut lines = BufReader::new(socket).lines();
+    let mut next_state = async || loop {
+        if let Some(data) = lines.next_line().await.unwrap().unwrap().strip_prefix("data: ") {
+            return data.parse::<Value>().unwrap()["state"].clone();
+        }
+    };
+    assert_eq!(next_state().await, "admitted");
+    let held = fixture.send("/api/order", Some(json!({}))).await;
+    assert_eq!(next_state().await, "held");
+    let order: ReservationId = held["order"].as_str().unwrap().parse().unwrap();
+    assert!(fixture.shop.client.confirm(order).await.unwrap().is_confirmed());
+    assert_eq!(next_state().await, "paid");
+}
+
+#[tokio::test]
+async fn a_turn_moves_to_the_account_that_orders_and_to_no_second_one() {
+    let mut fixture = GatewayFixture::new("1h").await;
+    fixture.open_sale().await;
+    fixture.get_admitted().await;
+    for (name, state) in
+        [("Bo", "admitted"), ("Cy", "passed"), ("Ada", "passed"), ("Bo", "admitted")]
+    {
+        fixture.send("/api/login", Some(json!({ "name": name }))).await;
+        assert_eq!(fixture.send("/api/me", None).await["state"], state, "{name}");
+    }
+    assert_eq!(fixture.send("/api/order", Some(json!({}))).await["state"], "held");
 }

@@ -1,0 +1,77 @@
+//! A node with a sale, and its doors.
+
+use std::io::{BufRead, BufReader};
+use std::net::SocketAddr;
+use std::path::Path;
+use std::process::{Command, Stdio};
+
+use serde_json::Value;
+
+use crate::error::BenchError;
+use crate::process::ProcessStats;
+use crate::server::OwnedChild;
+use crate::server::sluice::{SluiceServer, binary};
+
+pub(super) const SALE: &str = "drop";
+pub(super) const PRODUCT: &str = "SHOE";
+
+pub(super) struct DoorSite {
+    pub(super) server: SluiceServer,
+}
+
+impl DoorSite {
+    /// The sale is not open yet. `line` has the flags of its line.
+    pub(super) fn start(folder: &Path, units: u32, line: &str) -> Result<Self, BenchError> {
+        let site = Self { server: SluiceServer::start(folder, &[])? };
+        site.run(&format!("sale put {SALE} --user-rate 5/s"))?;
+        site.run(&format!("product put {PRODUCT} --stock {units} --per-user-limit 1"))?;
+        site.run(&format!("sale product add {SALE} {PRODUCT}"))?;
+        site.run(&format!("line put {SALE} {line}"))?;
+        Ok(site)
+    }
+
+    /// Runs a command of `sluice` against the node.
+    pub(super) fn run(&self, words: &str) -> Result<(), BenchError> {
+        let mut command = Command::new(binary()?);
+        command.args(words.split(' ')).args(["--deadline", "60s", "--server", &self.server.url()]);
+        let output = command.output().map_err(BenchError::io("running sluice"))?;
+        if output.status.success() {
+            return Ok(());
+        }
+        let said = String::from_utf8_lossy(&output.stderr);
+        Err(BenchError::Protocol(format!("`sluice {words}` has failed: {said}")))
+    }
+
+    /// Starts a door with one thread. `command` runs the binary `sluice`.
+    pub(super) fn door(
+        &self,
+        mut command: Command,
+        shop: SocketAddr,
+        flags: &[&str],
+    ) -> Result<BenchDoor, BenchError> {
+        command.args("door --json --protect /checkout --threads 1 --listen 127.0.0.1:0".split(' '));
+        command.args(["--sale", SALE, "--server", &self.server.url()]);
+        command.args(["--trusted-proxy", "127.0.0.1", "--upstream", &format!("http://{shop}")]);
+        command.args(flags).stdout(Stdio::piped()).stderr(Stdio::null());
+        let mut child = OwnedChild(command.spawn().map_err(BenchError::io("starting a door"))?);
+        let mut line = String::new();
+        let output = child.0.stdout.take().expect("the output is piped");
+        BufReader::new(output).read_line(&mut line).map_err(BenchError::io("starting a door"))?;
+        let urls: Value = serde_json::from_str(&line).unwrap_or_default();
+        match urls["url"].as_str().and_then(|url| url.strip_prefix("http://")?.parse().ok()) {
+            Some(address) => Ok(BenchDoor { address, child }),
+            None => Err(BenchError::NotStarted { program: "sluice door".to_owned(), output: line }),
+        }
+    }
+}
+
+pub(super) struct BenchDoor {
+    pub(super) address: SocketAddr,
+    child: OwnedChild,
+}
+
+impl BenchDoor {
+    pub(super) fn process(&self) -> ProcessStats {
+        ProcessStats::new(self.child.0.id())
+    }
+}

@@ -1,0 +1,69 @@
+//! `sluice door check`: visits a shop, and prints what is wrong with its set-up.
+
+use std::path::PathBuf;
+
+use clap::Args;
+use serde_json::json;
+use sluice_door::check::{CheckPlan, CheckResult, check};
+use sluice_door::{PathPattern, SiteUrl};
+
+use crate::command::admission::SaleNameArgs;
+use crate::command::output::{CommandOutput, Exit, layout, printer};
+
+#[derive(Debug, Args)]
+pub(super) struct DoorCheckArgs {
+    /// Visit the shop at this address, as a buyer does
+    #[arg(long, value_name = "URL")]
+    site: SiteUrl,
+    /// Expect that this path needs a turn. Repeat it for more
+    #[arg(long, value_name = "PATH", required = true)]
+    protect: Vec<PathPattern>,
+    /// Try to reach this server of the shop around the door. Repeat it for more
+    #[arg(long, value_name = "URL")]
+    origin: Vec<SiteUrl>,
+    /// Send forged headers to this unprotected path, which prints Sluice-Visitor
+    #[arg(long, value_name = "PATH")]
+    echo: Option<PathPattern>,
+    /// Trust the certificate authorities in this file for the shop
+    #[arg(long, value_name = "FILE")]
+    site_trust: Option<PathBuf>,
+    #[command(flatten)]
+    sale: SaleNameArgs,
+}
+
+impl DoorCheckArgs {
+    pub(super) fn run(&self) -> Exit {
+        let SaleNameArgs { name, remote } = &self.sale;
+        let plan = CheckPlan {
+            sale: name.clone(),
+            site: self.site.clone(),
+            protected: self.protect.iter().map(PathPattern::example).collect(),
+            origins: self.origin.clone(),
+            echo: self.echo.as_ref().map(PathPattern::example),
+            trust: self.site_trust.clone(),
+        };
+        remote.run_lines(async |client| {
+            let findings = check(&client, &plan).await?;
+            let has_problem = findings.iter().any(|it| it.result == CheckResult::Problem);
+            if remote.is_json() {
+                let fields = json!({ "sale": name, "findings": findings });
+                let output = match has_problem {
+                    true => CommandOutput::refusal("problems", fields),
+                    false => CommandOutput::success("checked", fields),
+                };
+                return Ok(printer::print_result(Ok(output), true));
+            }
+            let mut text = String::new();
+            for finding in &findings {
+                let label = match finding.result {
+                    CheckResult::Ok => "ok",
+                    CheckResult::Problem => "PROBLEM",
+                    CheckResult::NotChecked => "not checked",
+                };
+                text += &layout::wrap_after(&format!("{label:13}"), &finding.message, 13);
+                text.push('\n');
+            }
+            Ok(printer::print(&text, if has_problem { Exit::Refused } else { Exit::Done }))
+        })
+    }
+}

@@ -1,0 +1,76 @@
+//! `sluice door`: runs a waiting room in front of a shop, or manages the doors of a sale.
+//!
+//! - `serve`: the flags of a door, and its process
+//! - `staff`: capacity, the switch, and the bans of addresses
+//! - `check`: looks for mistakes in the set-up
+
+mod check;
+mod serve;
+mod staff;
+
+use clap::{Args, Subcommand};
+use sluice_door::DoorError;
+
+use crate::command::admission::SaleNameArgs;
+use crate::command::output::{CommandError, Exit, printer};
+
+/// The end of `sluice door --help`.
+const EXAMPLES: &str = "\
+Examples:
+  sluice door --sale drop --upstream http://127.0.0.1:8000 --protect /checkout
+  sluice door --sale drop --trusted-proxy 10.0.0.7 --protect /checkout
+  sluice door capacity shop --visitors 200 --rate 10/s";
+
+/// Run a waiting room in front of a shop.
+#[derive(Debug, Args)]
+#[command(args_conflicts_with_subcommands = true, subcommand_negates_reqs = true)]
+#[command(after_help = EXAMPLES)]
+pub struct DoorArgs {
+    #[command(subcommand)]
+    command: Option<DoorSubcommand>,
+    #[command(flatten)]
+    serve: serve::DoorServeArgs,
+}
+
+#[derive(Debug, Subcommand)]
+enum DoorSubcommand {
+    /// Create or change a room for a shop whose stock is not in Sluice
+    Capacity(staff::CapacityArgs),
+    /// Show the room, its doors, and the addresses that they have banned
+    Show(SaleNameArgs),
+    /// Lift the ban of an address
+    Unban(staff::UnbanArgs),
+    /// Let everybody pass. Admitted buyers lose nothing
+    Off(staff::SwitchOffArgs),
+    /// Make visitors wait again
+    On(SaleNameArgs),
+    /// Visit a shop, and name what is wrong with its door or its gateway
+    Check(check::DoorCheckArgs),
+    /// Print the texts of the waiting page, to translate or change them
+    Texts,
+}
+
+impl DoorArgs {
+    pub(super) fn run(&self) -> Exit {
+        match &self.command {
+            None => self.serve.run(),
+            Some(DoorSubcommand::Capacity(args)) => args.run(),
+            Some(DoorSubcommand::Show(args)) => staff::show(args),
+            Some(DoorSubcommand::Unban(args)) => args.run(),
+            Some(DoorSubcommand::Off(args)) => args.run(),
+            Some(DoorSubcommand::On(args)) => staff::switch_on(args),
+            Some(DoorSubcommand::Check(args)) => args.run(),
+            Some(DoorSubcommand::Texts) => printer::print(sluice_door::english_texts(), Exit::Done),
+        }
+    }
+}
+
+impl From<DoorError> for CommandError {
+    fn from(error: DoorError) -> Self {
+        match error {
+            DoorError::Setting(why) => Self::new(Exit::Usage, "usage", why),
+            DoorError::Refused(why) => Self::new(Exit::Refused, "refused", why),
+            DoorError::Cluster(error) => error.into(),
+        }
+    }
+}

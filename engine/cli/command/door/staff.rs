@@ -1,0 +1,128 @@
+//! `sluice door capacity`, `show`, `unban`, `off` and `on`. They reach all doors of a sale through
+//! the cluster.
+
+use std::time::Duration;
+
+use clap::Args;
+use serde_json::json;
+use sluice_client::RateLimit;
+use sluice_door::Subscriber;
+use sluice_door::staff::{self, AddressBan, RoomCapacity};
+
+use crate::command::admission::SaleNameArgs;
+use crate::command::input::arguments::parse_small;
+use crate::command::input::rate::parse_rate;
+use crate::command::input::time::parse_duration;
+use crate::command::output::{CommandOutput, Exit, count_of, printer};
+
+#[derive(Debug, Args)]
+pub(super) struct CapacityArgs {
+    /// Let this many visitors be in the shop at once
+    #[arg(long, value_name = "N", value_parser = parse_visitors)]
+    visitors: u32,
+    /// Admit visitors at most at this rate, such as 10/s
+    #[arg(long, value_name = "RATE", value_parser = parse_rate)]
+    rate: RateLimit,
+    /// Count a visitor out after this time without a request
+    #[arg(long, value_name = "TIME", default_value = "5m", value_parser = parse_idle)]
+    idle: Duration,
+    #[command(flatten)]
+    sale: SaleNameArgs,
+}
+
+impl CapacityArgs {
+    pub(super) fn run(&self) -> Exit {
+        let SaleNameArgs { name, remote } = &self.sale;
+        remote.run(async |client| {
+            let capacity =
+                RoomCapacity { visitors: self.visitors, rate: self.rate, idle: self.idle };
+            let active = staff::set_capacity(&client, name, capacity).await?;
+            let fields = json!({ "sale": name, "visitors_max": self.visitors, "visitors": active });
+            Ok(CommandOutput::success("done", fields))
+        })
+    }
+}
+
+pub(super) fn show(SaleNameArgs { name, remote }: &SaleNameArgs) -> Exit {
+    remote.run(async |client| {
+        let survey = staff::survey(&client, name).await?;
+        let row = |ban: &AddressBan| {
+            json!({ "address": ban.address.to_string(), "until_ms": ban.until_ms, "bans": ban.count })
+        };
+        let mut fields = json!({ "sale": name, "phase": survey.phase, "doors": survey.doors });
+        if let Some([active, allowed]) = survey.visitors {
+            fields["visitors"] = active.into();
+            fields["visitors_max"] = allowed.into();
+        }
+        Ok(CommandOutput::success("shown", fields)
+            .table("banned_addresses", survey.bans.iter().map(row)))
+    })
+}
+
+#[derive(Debug, Args)]
+pub(super) struct UnbanArgs {
+    #[command(flatten)]
+    sale: SaleNameArgs,
+    /// The address, as `sluice door show` lists it
+    address: Subscriber,
+}
+
+impl UnbanArgs {
+    pub(super) fn run(&self) -> Exit {
+        let SaleNameArgs { name, remote } = &self.sale;
+        remote.run(async |client| {
+            let changed = staff::lift_ban(&client, name, self.address).await?;
+            let address = self.address.to_string();
+            let fields = json!({ "sale": name, "address": address, "changed": changed });
+            Ok(CommandOutput::success("done", fields))
+        })
+    }
+}
+
+#[derive(Debug, Args)]
+pub(super) struct SwitchOffArgs {
+    /// Confirm that the line of a sale with stock is removed, with all its places
+    #[arg(long)]
+    yes: bool,
+    #[command(flatten)]
+    sale: SaleNameArgs,
+}
+
+impl SwitchOffArgs {
+    pub(super) fn run(&self) -> Exit {
+        let SaleNameArgs { name, remote } = &self.sale;
+        remote.run(async |client| {
+            if !self.yes && staff::would_remove_line(&client, name).await? {
+                let effect = "the line is removed, and anybody can buy without a ticket";
+                let fields = json!({ "sale": name, "effect": effect });
+                return Ok(CommandOutput::confirmation_required(fields));
+            }
+            let mut reported = 0;
+            let report = |tickets: u64| {
+                if tickets != std::mem::replace(&mut reported, tickets) && tickets > 0 {
+                    let tickets = count_of(tickets, "ticket");
+                    printer::report(&format!("waiting for the use or the end of {tickets}"));
+                }
+            };
+            staff::switch_off(&client, name, report).await?;
+            Ok(CommandOutput::success("done", json!({ "sale": name, "room": "off" })))
+        })
+    }
+}
+
+pub(super) fn switch_on(SaleNameArgs { name, remote }: &SaleNameArgs) -> Exit {
+    remote.run(async |client| {
+        staff::switch_on(&client, name).await?;
+        Ok(CommandOutput::success("done", json!({ "sale": name, "room": "on" })))
+    })
+}
+
+fn parse_visitors(text: &str) -> Result<u32, String> {
+    parse_small(text, 1..=10_000_000, "expected 1 to 10,000,000 visitors")
+}
+
+fn parse_idle(text: &str) -> Result<Duration, String> {
+    let idle = parse_duration(text)?;
+    let is_allowed = (Duration::from_secs(1)..=Duration::from_secs(4 * 3600)).contains(&idle);
+    is_allowed.then_some(idle).ok_or_else(|| "expected a time from 1s to 4h".to_owned())
+}

@@ -1,0 +1,50 @@
+//! The door: a waiting room in front of any shop. `docs/guides/door.md` shows how to use it.
+//!
+//! A door keeps nothing on disk, and nothing about a waiting visitor. The visitor's cookies have
+//! the place and later the *badge*, which lets its owner into the shop. The cluster has the line.
+//!
+//! From the lowest layer to the highest:
+//!
+//! - `error`, `settings`, `clock`, `address`, `paths`, `bulletin`, `http_client`: values and tools
+//! - `visitor`: what a visitor carries and proves
+//! - `limits`: rates and bans, which the doors share through bulletins
+//! - `seats`: counts the active visitors of a shop whose stock is elsewhere
+//! - `room`: the state of the line, as the door has last read it
+//! - `metrics`, `pages`: what operators and visitors read
+//! - `door`: what all requests share; `cluster`: the tasks that keep it current
+//! - `web`: answers requests, and passes them on
+//! - [`staff`], [`check`]: the commands for people
+//!
+//! This crate is internal to Sluice. Its Rust API promises nothing, and can change in any release.
+
+mod address;
+mod bulletin;
+pub mod check;
+mod clock;
+mod cluster;
+mod door;
+mod error;
+mod http_client;
+mod limits;
+mod metrics;
+mod pages;
+mod paths;
+mod room;
+mod seats;
+mod settings;
+pub mod staff;
+mod visitor;
+mod web;
+
+pub use address::{Subscriber, TrustedProxy};
+pub use error::DoorError;
+pub use http_client::SiteUrl;
+pub use metrics::DoorFunnel;
+pub use pages::english_texts;
+pub use paths::PathPattern;
+pub use settings::{
+    CaptchaService, CaptchaSettings, Colour, DoorSettings, LimitSettings, LoginSettings,
+    PageSettings,
+};
+pub use visitor::{LoginClaims, SolvedPuzzle};
+pub use web::RunningDoor;

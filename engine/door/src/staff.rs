@@ -1,0 +1,287 @@
+//! What staff do to all doors of a sale. Each function can be repeated after an interruption.
+
+use std::time::Duration;
+
+use sluice_client::outcome::Outcome;
+use sluice_client::{
+    Client, Count, LineChange, NOT_SCHEDULED, Product, ProductPut, RateLimit, SaleChange, SaleName,
+    TermsChange,
+};
+use sluice_protocol::door::BULLETINS_MAX;
+use tokio::time::{Instant, sleep};
+
+use crate::address::Subscriber;
+use crate::bulletin::{Bulletin, BulletinKind, BulletinReader};
+use crate::cluster::EXCHANGE_INTERVAL;
+use crate::error::DoorError;
+pub use crate::limits::AddressBan;
+use crate::limits::BanTable;
+use crate::room::{RoomFacts, RoomPhase};
+use crate::seats::SeatNames;
+use crate::visitor::DoorKeys;
+
+/// All doors react to a bulletin within this time.
+const REACTION: Duration = Duration::from_secs(1);
+
+/// A short wave admits waiting visitors soon. A ticket is only needed until its page asks again.
+const SEATS_WAVE_MS: u32 = 3000;
+const SEATS_TICKET_MS: u32 = 30_000;
+
+/// The limits of a room for a shop that keeps its stock elsewhere.
+#[derive(Clone, Copy, Debug)]
+pub struct RoomCapacity {
+    /// The most visitors who are active at once.
+    pub visitors: u32,
+    /// The rate of admissions.
+    pub rate: RateLimit,
+    /// A visitor who sends no request for this long is no longer active.
+    pub idle: Duration,
+}
+
+/// Creates such a room, or changes its limits. Returns the number of active visitors.
+///
+/// # Errors
+/// The sale has products of its own, or the cluster refuses a step.
+pub async fn set_capacity(
+    client: &Client,
+    sale: &str,
+    capacity: RoomCapacity,
+) -> Result<u64, DoorError> {
+    let names = SeatNames::of(sale);
+    if SaleName::new(&names.entrance).is_none() {
+        return Err(DoorError::Setting("choose a name of at most 27 characters".to_owned()));
+    }
+    let products = client.sale_products(sale).await?.unwrap_or_default();
+    if products.iter().any(|product| product.key().text() != Some(&names.turns)) {
+        return Err(DoorError::Refused(format!(
+            "the sale {sale} has products, so its stock decides how many visitors enter. Change \
+             its rate with `sluice line put`, or choose another name"
+        )));
+    }
+    let seats = put_seats(client, &names, capacity).await?;
+
+    done(&client.put_product_with(ProductPut::unlimited(&names.turns)).await?)?;
+    let turns = find_product(client, &names.turns).await?;
+    if turns.draws == 0 {
+        done(&client.set_draws(turns.id, &[(seats.id.into(), 1)]).await?)?;
+    }
+    done(&client.put_sale(sale, SaleChange::default()).await?)?;
+    done(&client.add_sale_products(sale, &[turns.id]).await.remove(0)?)?;
+    let RateLimit { requests, period_ms, .. } = capacity.rate;
+    let per_minute =
+        (u64::from(requests) * 60_000).checked_div(period_ms.into()).unwrap_or(u64::MAX);
+    let is_new = client.line(sale).await?.is_none();
+    let line = LineChange {
+        rate_per_minute: Some(per_minute.clamp(1, u32::MAX.into()) as u32),
+        wave_ms: is_new.then_some(SEATS_WAVE_MS),
+        ticket_ms: is_new.then_some(SEATS_TICKET_MS),
+        announcement: None,
+    };
+    done(&client.put_line(sale, line).await?)?;
+    if client.sale(sale).await?.is_some_and(|it| it.settings.opens_ms == NOT_SCHEDULED) {
+        done(&client.open_sale(sale).await?)?;
+    }
+    Ok(seats.held)
+}
+
+async fn put_seats(
+    client: &Client,
+    names: &SeatNames,
+    capacity: RoomCapacity,
+) -> Result<Product, DoorError> {
+    let hold_ms = Some(capacity.idle.as_millis().try_into().unwrap_or(u32::MAX));
+    let put = match client.product(&names.seats).await? {
+        Some(_) => ProductPut::existing(&names.seats),
+        None => ProductPut::new(&names.seats, 0),
+    };
+    let put = put.terms(TermsChange { hold_ms, ..TermsChange::default() }).late_confirms(false);
+    done(
+        &client
+            .put_product_with(put.hold_age_max(Duration::from_millis(DoorKeys::LIFE_MS)))
+            .await?,
+    )?;
+    // No seat is ever sold, so a count sets the whole stock. Active visitors keep theirs.
+    done(&client.set_count(Count::new(&names.seats, capacity.visitors)).await?)?;
+    let seats = find_product(client, &names.seats).await?;
+    let rate = SaleChange { sale_rate: Some(capacity.rate), ..SaleChange::default() };
+    done(&client.put_sale(&names.entrance, rate).await?)?;
+    done(&client.add_sale_products(&names.entrance, &[seats.id]).await.remove(0)?)?;
+    done(&client.open_sale(&names.entrance).await?)?;
+    Ok(seats)
+}
+
+/// Whether [`switch_off`] would remove a line, which cannot be undone.
+///
+/// # Errors
+/// As [`switch_off`].
+pub async fn would_remove_line(client: &Client, sale: &str) -> Result<bool, DoorError> {
+    Ok(seats_of(client, sale).await?.is_none() && client.line(sale).await?.is_some())
+}
+
+/// Lets everybody pass. In a sale with stock, the admitted visitors first get the time to use their
+/// tickets, and `progress` gets the number of these. Then the line is removed.
+///
+/// # Errors
+/// The sale does not exist, or the cluster refuses a step.
+pub async fn switch_off(
+    client: &Client,
+    sale: &str,
+    mut progress: impl FnMut(u64),
+) -> Result<(), DoorError> {
+    if let Some(seats) = seats_of(client, sale).await? {
+        let closes_ms = Some(seats.at.time_ms);
+        return done(
+            &client
+                .change_terms(seats.id, TermsChange { closes_ms, ..TermsChange::default() })
+                .await?,
+        );
+    }
+    let mut reader = reader_of(client, sale)?;
+    let began = Instant::now();
+    while let Some(line) = client.line(sale).await? {
+        let now_ms = read_clock(&mut reader, sale).await?;
+        reader.exchange(&[Bulletin::new(BulletinKind::Draining, now_ms)]).await?;
+        let state = line.state;
+        // The tickets of a line that stands still never expire, and nobody can use them.
+        let is_over = state.phase == sluice_client::LinePhase::Closed;
+        let is_empty = state.tickets + state.applicants == 0 && state.wave_ends_ms == 0;
+        if began.elapsed() > REACTION && (is_empty || is_over) {
+            done(&client.remove_line(sale).await?)?;
+            break;
+        }
+        progress(state.tickets + state.applicants);
+        sleep(REACTION / 4).await;
+    }
+    let optional = SaleChange { requires_ticket: Some(false), ..SaleChange::default() };
+    done(&client.put_sale(sale, optional).await?)
+}
+
+/// Makes visitors wait again. A sale with stock and without a line gets a new one.
+///
+/// # Errors
+/// As [`switch_off`].
+pub async fn switch_on(client: &Client, sale: &str) -> Result<(), DoorError> {
+    match seats_of(client, sale).await? {
+        Some(seats) => {
+            let terms = TermsChange { closes_ms: Some(0), ..TermsChange::default() };
+            done(&client.change_terms(seats.id, terms).await?)
+        }
+        None => done(&client.put_line(sale, LineChange::default()).await?),
+    }
+}
+
+/// What the doors of a sale say about themselves.
+#[derive(Clone, Debug)]
+pub struct DoorSurvey {
+    /// The phase in the public state, such as `admitting` or `off`.
+    pub phase: &'static str,
+    /// The number of doors that run.
+    pub doors: usize,
+    /// The active and the allowed visitors, if the shop keeps its stock elsewhere.
+    pub visitors: Option<[u64; 2]>,
+    /// The bans in force, sorted by address.
+    pub bans: Vec<AddressBan>,
+    /// The time of the cluster.
+    pub now_ms: u64,
+}
+
+/// Asks the doors of a sale. It takes a second.
+///
+/// # Errors
+/// The sale does not exist, or the cluster does not answer.
+pub async fn survey(client: &Client, sale: &str) -> Result<DoorSurvey, DoorError> {
+    let mut reader = reader_of(client, sale)?;
+    let asked_ms = read_clock(&mut reader_of(client, sale)?, sale).await?;
+    let mut own = vec![Bulletin::new(BulletinKind::Hello, asked_ms)];
+    let bans = BanTable::default();
+    let mut doors = std::collections::BTreeSet::new();
+    let now_ms = loop {
+        let exchanged = reader.exchange(&std::mem::take(&mut own)).await?;
+        let exchanged = exchanged.ok_or_else(|| unknown_sale(sale))?;
+        for bulletin in &exchanged.news {
+            if bulletin.kind() == Some(BulletinKind::Ban) {
+                bans.merge(AddressBan::from_bulletin(bulletin));
+            }
+            // The clock of a door can be a little behind.
+            if bulletin.kind() == Some(BulletinKind::Alive)
+                && bulletin.time_ms.get() + 500 > asked_ms
+            {
+                doors.insert(bulletin.sender.get());
+            }
+        }
+        let now_ms = exchanged.reply.clock_ms.get();
+        if exchanged.reply.bulletins().len() < BULLETINS_MAX {
+            if now_ms > asked_ms + REACTION.as_millis() as u64 {
+                break now_ms;
+            }
+            sleep(EXCHANGE_INTERVAL).await;
+        }
+    };
+    let mut bans: Vec<_> = bans.all().into_iter().filter(|ban| now_ms < ban.until_ms).collect();
+    bans.sort_by_key(|ban| ban.address);
+    let facts = RoomFacts::read(client, sale).await?;
+    let seats = seats_in(&facts);
+    let visitors = seats.map(|seats| [seats.held, seats.stock - seats.shortfall]);
+    Ok(DoorSurvey {
+        phase: RoomPhase::into(facts.phase()),
+        doors: doors.len(),
+        visitors,
+        bans,
+        now_ms,
+    })
+}
+
+/// Lifts the ban of an address at all doors, and forgets its earlier ones. Returns whether it had
+/// a ban.
+///
+/// # Errors
+/// As [`survey`].
+pub async fn lift_ban(client: &Client, sale: &str, address: Subscriber) -> Result<bool, DoorError> {
+    let find = |survey: &DoorSurvey| survey.bans.iter().find(|ban| ban.address == address).copied();
+    let before = survey(client, sale).await?;
+    let Some(ban) = find(&before) else { return Ok(false) };
+    let lift = AddressBan::lifted(address, before.now_ms.max(ban.since_ms + 1));
+    reader_of(client, sale)?.exchange(&[lift.to_bulletin()]).await?;
+    match find(&survey(client, sale).await?) {
+        None => Ok(true),
+        Some(_) => Err(DoorError::Refused(format!(
+            "{address} still has a ban. It may exceed its limit again: see `sluice door show`"
+        ))),
+    }
+}
+
+pub(crate) fn reader_of(client: &Client, sale: &str) -> Result<BulletinReader, DoorError> {
+    Ok(BulletinReader::new(client.clone(), SaleName::new(sale).ok_or_else(|| unknown_sale(sale))?))
+}
+
+pub(crate) fn unknown_sale(sale: &str) -> DoorError {
+    DoorError::Refused(format!("the sale {sale} does not exist: see `sluice sale list`"))
+}
+
+async fn read_clock(reader: &mut BulletinReader, sale: &str) -> Result<u64, DoorError> {
+    Ok(reader.exchange(&[]).await?.ok_or_else(|| unknown_sale(sale))?.reply.clock_ms.get())
+}
+
+async fn seats_of(client: &Client, sale: &str) -> Result<Option<Product>, DoorError> {
+    match RoomFacts::read(client, sale).await? {
+        RoomFacts::Unknown | RoomFacts::NoSale => Err(unknown_sale(sale)),
+        facts => Ok(seats_in(&facts)),
+    }
+}
+
+fn seats_in(facts: &RoomFacts) -> Option<Product> {
+    if let RoomFacts::Line(room) = facts { room.seats } else { None }
+}
+
+async fn find_product(client: &Client, name: &str) -> Result<Product, DoorError> {
+    let missing = || DoorError::Refused(format!("the product {name} has disappeared"));
+    client.product(name).await?.ok_or_else(missing)
+}
+
+fn done(outcome: &impl Outcome) -> Result<(), DoorError> {
+    let report = outcome.report();
+    if report.is_success {
+        return Ok(());
+    }
+    Err(DoorError::Refused(report.explanation().to_owned()))
+}

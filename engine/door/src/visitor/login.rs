@@ -1,0 +1,103 @@
+//! The token with which a shop vouches for a login: a JSON Web Token (RFC 7519) with HS256.
+
+use base64::Engine;
+use base64::engine::general_purpose::URL_SAFE_NO_PAD;
+use ring::hmac;
+use serde_json::{Value, json};
+use sluice_client::UserKey;
+
+/// What the shop says about a visitor.
+#[derive(Clone, Debug, PartialEq, Eq)]
+pub struct LoginClaims {
+    /// The user of the shop's reservations.
+    pub account: String,
+    /// The tier. 0 = none.
+    pub tier: u8,
+    /// The end of the token, in seconds since 1970.
+    pub expires_seconds: u64,
+}
+
+impl LoginClaims {
+    /// The token for the doors of a sale.
+    pub fn sign(&self, sale: &str, secret: &str) -> String {
+        let claims = json!({ "sub": self.account, "aud": sale, "exp": self.expires_seconds, "tier": self.tier });
+        let parts = [json!({ "alg": "HS256", "typ": "JWT" }), claims];
+        let signed = parts.map(|part| URL_SAFE_NO_PAD.encode(part.to_string())).join(".");
+        let signature = hmac::sign(&key_of(secret), signed.as_bytes());
+        format!("{signed}.{}", URL_SAFE_NO_PAD.encode(signature))
+    }
+
+    /// The algorithm in the token's header is ignored, so a token cannot choose a weaker one. An
+    /// error is for the developer of the shop.
+    pub(crate) fn verify(
+        token: &[u8],
+        sale: &str,
+        secret: &str,
+        now_ms: u64,
+    ) -> Result<Self, &'static str> {
+        const MALFORMED: &str = "it is no JSON Web Token";
+        let decode = |part: &str| URL_SAFE_NO_PAD.decode(part).map_err(|_| MALFORMED);
+        let token = std::str::from_utf8(token).map_err(|_| MALFORMED)?;
+        let (signed, signature) = token.rsplit_once('.').ok_or(MALFORMED)?;
+        hmac::verify(&key_of(secret), signed.as_bytes(), &decode(signature)?)
+            .map_err(|_| "it is not signed with HS256 and the door's login secret")?;
+        let (_, claims) = signed.split_once('.').ok_or(MALFORMED)?;
+        let claims: Value = serde_json::from_slice(&decode(claims)?).map_err(|_| MALFORMED)?;
+
+        let audience = &claims["aud"];
+        if audience != sale && !audience.as_array().is_some_and(|all| all.contains(&json!(sale))) {
+            return Err("aud must be the name of the sale");
+        }
+        let expires_seconds = claims["exp"].as_f64().ok_or("exp is missing")? as u64;
+        if expires_seconds <= now_ms / 1000 {
+            return Err("it has expired");
+        }
+        if claims["nbf"].as_f64().is_some_and(|start| start as u64 > now_ms / 1000) {
+            return Err("it is not valid yet");
+        }
+        let account = match &claims["sub"] {
+            Value::String(name) => name.clone(),
+            number => number.as_u64().ok_or("sub must be the account")?.to_string(),
+        };
+        if account.is_empty() || UserKey::from(account.as_str()).checked_bytes().is_err() {
+            return Err("sub must be a user of 1 to 128 bytes, without control characters");
+        }
+        let tier = match &claims["tier"] {
+            Value::Null => Some(0),
+            tier => tier.as_u64().and_then(|tier| u8::try_from(tier).ok()),
+        };
+        Ok(Self { account, tier: tier.ok_or("tier must be a number up to 255")?, expires_seconds })
+    }
+}
+
+fn key_of(secret: &str) -> hmac::Key {
+    hmac::Key::new(hmac::HMAC_SHA256, secret.as_bytes())
+}
+
+#[cfg(test)]
+mod tests {
+    use super::*;
+
+    #[test]
+    fn a_token_is_valid_only_for_its_sale_its_secret_and_its_time() {
+        let claims = LoginClaims { account: "张三".to_owned(), tier: 2, expires_seconds: 10 };
+        let token = claims.sign("drop", "secret");
+        let verify =
+            |sale, secret, now_ms| LoginClaims::verify(token.as_bytes(), sale, secret, now_ms);
+        assert_eq!(verify("drop", "secret", 9999), Ok(claims));
+        assert_eq!(verify("drop", "secret", 10_000), Err("it has expired"));
+        assert!(verify("other", "secret", 0).unwrap_err().starts_with("aud"));
+        assert!(verify("drop", "guess", 0).unwrap_err().contains("not signed"));
+        let unsigned = &token[..=token.rfind('.').unwrap()];
+        assert!(LoginClaims::verify(unsigned.as_bytes(), "drop", "secret", 0).is_err());
+    }
+
+    #[test]
+    fn a_token_of_pyjwt_is_accepted() {
+        let token = "eyJhbGciOiJIUzI1NiIsInR5cCI6IkpXVCJ9.\
+            eyJzdWIiOiJhZGEiLCJhdWQiOlsiZHJvcCJdLCJleHAiOjl9.\
+            aSbxUR4o_oiMQohuJUsdAfICiYwj85yW7GoKwNb4jew";
+        let claims = LoginClaims::verify(token.as_bytes(), "drop", &"s".repeat(32), 0).unwrap();
+        assert_eq!((claims.account.as_str(), claims.tier), ("ada", 0));
+    }
+}

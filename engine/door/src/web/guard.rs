@@ -1,0 +1,161 @@
+//! Decides whether a request may reach the shop. It never waits for the cluster.
+
+use std::sync::Arc;
+use std::time::Duration;
+
+use hyper::HeaderMap;
+use hyper::header::{HeaderName, HeaderValue};
+use percent_encoding::{AsciiSet, CONTROLS, utf8_percent_encode};
+use sluice_client::{UserId, UserKey};
+
+use super::refusal::{DoorRefusal, RefusalKind};
+use super::visit::{Visit, without_site};
+use crate::metrics::RequestFate;
+use crate::paths::{PathClass, classify};
+use crate::room::{RoomPhase, RoomView};
+use crate::visitor::{Badge, cookies};
+
+const VISITOR_HEADER: HeaderName = HeaderName::from_static("sluice-visitor");
+const TICKET_HEADER: HeaderName = HeaderName::from_static("sluice-ticket");
+const TURN_HEADER: HeaderName = HeaderName::from_static("sluice-turn");
+
+const UNSAFE_IN_HEADER: &AsciiSet = &CONTROLS.add(b' ').add(b'%');
+
+/// Any request may wait this long for the shop.
+const PATIENCE_MIN: Duration = Duration::from_millis(300);
+
+/// An admitted visitor may wait this much longer, as far as the visitor's limit is unused. So
+/// scripts with a badge cannot fill the queue.
+const ADMITTED_PATIENCE: Duration = Duration::from_secs(10);
+
+/// A request that may reach the shop.
+pub(super) struct Passage {
+    badge: Option<Badge>,
+    fate: RequestFate,
+    /// How long it may wait for the shop's rate. `None` if it does not count.
+    patience: Option<Duration>,
+}
+
+impl Passage {
+    /// Adds the headers that tell the shop about an admitted visitor.
+    pub(super) fn add_headers(&self, headers: &mut HeaderMap) {
+        let Some(badge) = &self.badge else { return };
+        let value = |text: String| HeaderValue::try_from(text).expect("the text is ASCII");
+        let visitor = utf8_percent_encode(&badge.visitor, UNSAFE_IN_HEADER);
+        headers.insert(VISITOR_HEADER, value(visitor.to_string()));
+        headers.insert(TURN_HEADER, value(badge.turn.to_string()));
+        if let Some(ticket) = badge.ticket {
+            headers.insert(TICKET_HEADER, value(ticket.to_string()));
+        }
+    }
+}
+
+/// Returns when the request may go on to the shop.
+pub(super) async fn await_passage(visit: &Visit<'_>) -> Result<Passage, DoorRefusal> {
+    let mut decision = decide(visit);
+    if let Ok(Passage { patience: Some(patience), .. }) = decision
+        && !visit.door.pace.await_slot(patience).await
+    {
+        decision = Err(RefusalKind::ShopBusy.into());
+    }
+    visit.door.metrics.count(match &decision {
+        Ok(passage) => passage.fate,
+        Err(refusal) => refusal.kind.fate(),
+    });
+    decision
+}
+
+/// Counts a request of somebody who has neither a place nor a badge.
+pub(super) fn count_stranger(visit: &Visit<'_>) -> Result<(), DoorRefusal> {
+    let limits = &visit.door.limits;
+    let address = visit.origin.subscriber();
+    if let Some(remaining) = limits.bans.remaining(address, visit.now.ms) {
+        return Err(RefusalKind::AddressBanned.after(remaining));
+    }
+    // After a sale, the browsers of a whole office have stale cookies.
+    let has_cookie = |name| cookies::values(visit.headers, name).next().is_some();
+    let may_ban = !has_cookie(cookies::BADGE) && !has_cookie(cookies::PLACE);
+    let counted = limits.count_stranger(address, may_ban, visit.now);
+    counted.map_err(|wait| RefusalKind::TooManyRequests.after(wait))
+}
+
+/// A person behind a banned address must still be able to log in, and then to join.
+fn spare_login(visit: &Visit<'_>, refusal: DoorRefusal) -> Result<(), DoorRefusal> {
+    let page = visit.door.settings.login.as_ref().and_then(|login| login.page.as_deref());
+    let path = page.and_then(|page| without_site(page).split('?').next());
+    if path != Some(visit.path()) {
+        return Err(refusal);
+    }
+    let counted = visit.door.limits.count_login(visit.origin.subscriber(), visit.now);
+    counted.map_err(|wait| RefusalKind::TooManyRequests.after(wait))
+}
+
+/// Whether a visitor can get a badge without the page.
+pub(super) fn may_enter_freely(visit: &Visit<'_>, view: &RoomView) -> bool {
+    let door = visit.door;
+    let needs_login = door.settings.login.as_ref().is_some_and(|login| login.page.is_some());
+    door.has_spare_seat(view, visit.now.ms)
+        && door.captcha.is_none()
+        && !needs_login
+        && door.limits.is_calm(visit.origin.subscriber(), visit.now)
+}
+
+fn decide(visit: &Visit<'_>) -> Result<Passage, DoorRefusal> {
+    let door = visit.door;
+    let class = classify(visit.path(), &door.settings.protect, &door.settings.bypass);
+    if class == PathClass::Bypass {
+        return Ok(Passage { badge: None, fate: RequestFate::Bypassed, patience: None });
+    }
+    let view = door.room.load();
+    let keys = door.keys.load();
+    if let Some(badge) = keys.as_ref().and_then(|keys| visit.badge(keys, &view)) {
+        return admit(visit, &view, badge);
+    }
+    let place = keys.as_ref().and_then(|keys| visit.place(keys));
+    let counted = match &place {
+        Some(kept) => count_visitor(visit, kept.place.claims().user).map(drop),
+        None => count_stranger(visit).or_else(|refusal| spare_login(visit, refusal)),
+    };
+    if class == PathClass::Public || view.phase == RoomPhase::Off {
+        counted?;
+        return Ok(Passage {
+            badge: None,
+            fate: RequestFate::Public,
+            patience: Some(PATIENCE_MIN),
+        });
+    }
+    if counted.is_ok() && may_enter_freely(visit, &view) {
+        return Err(RefusalKind::MayEnter.into());
+    }
+    // A person behind a busy address can still join, and the page costs the shop nothing.
+    if !visit.wants_page() {
+        counted?;
+    }
+    Err(RefusalKind::NotAdmitted.into())
+}
+
+fn admit(visit: &Visit<'_>, view: &RoomView, mut badge: Badge) -> Result<Passage, DoorRefusal> {
+    let share_left = count_visitor(visit, UserKey::from(badge.visitor.as_str()).id())?;
+    let patience = PATIENCE_MIN + ADMITTED_PATIENCE.mul_f32(share_left * share_left);
+    match view.line() {
+        // A sale without its line would refuse the ticket.
+        None => badge.ticket = None,
+        Some(room) => {
+            if let Some(seats) = room.seats
+                && badge.ticket.is_none()
+                && visit.door.seats.note_request(badge.turn, seats.terms.hold_ms, visit.now.ms)
+            {
+                let door = Arc::clone(visit.door);
+                let Badge { visitor, turn, .. } = badge.clone();
+                // After an error, a later request extends the seat or takes another.
+                tokio::spawn(async move { door.keep_seat(&seats, &visitor, turn, false).await });
+            }
+        }
+    }
+    Ok(Passage { badge: Some(badge), fate: RequestFate::Admitted, patience: Some(patience) })
+}
+
+fn count_visitor(visit: &Visit<'_>, user: UserId) -> Result<f32, DoorRefusal> {
+    let counted = visit.door.limits.count_visitor(user, visit.now);
+    counted.map_err(|wait| RefusalKind::TooManyRequests.after(wait))
+}

@@ -1,0 +1,73 @@
+//! Builds the door's own responses. Only `shared` may be cached.
+
+use std::time::Duration;
+
+use axum::body::Body;
+use bytes::Bytes;
+use hyper::header::{
+    CACHE_CONTROL, CONTENT_TYPE, HeaderName, HeaderValue, LOCATION, RETRY_AFTER, SET_COOKIE,
+};
+use hyper::{Response, StatusCode};
+use serde_json::{Value, json};
+
+use super::visit::Visit;
+use crate::visitor::cookies;
+
+pub(super) const JSON: &str = "application/json";
+
+pub(super) type DoorResponse = Response<Body>;
+
+/// A response that is the same for all visitors.
+pub(super) fn shared(media_type: &'static str, cache: &'static str, body: Bytes) -> DoorResponse {
+    Response::new(body.into()).with(CONTENT_TYPE, media_type).with(CACHE_CONTROL, cache)
+}
+
+pub(super) fn personal(status: StatusCode, media_type: &'static str, body: String) -> DoorResponse {
+    let mut response = shared(media_type, "private, no-store", body.into());
+    *response.status_mut() = status;
+    response
+}
+
+pub(super) fn json(body: &Value) -> DoorResponse {
+    personal(StatusCode::OK, JSON, body.to_string())
+}
+
+pub(super) fn error(status: StatusCode, code: &str, message: &str) -> DoorResponse {
+    personal(status, JSON, json!({ "error": code, "message": message }).to_string())
+}
+
+/// The visitor repeats the request at `address`, with its method and its body.
+pub(super) fn redirect(address: String) -> DoorResponse {
+    let mut response = personal(StatusCode::TEMPORARY_REDIRECT, "text/plain", String::new());
+    let address = HeaderValue::try_from(address).expect("an address is percent-encoded");
+    response.headers_mut().insert(LOCATION, address);
+    response
+}
+
+/// Adds headers to a response.
+pub(super) trait ResponseHeaders {
+    fn with(self, name: HeaderName, value: &'static str) -> Self;
+    fn with_cookie(self, name: &str, value: &str, visit: &Visit<'_>) -> Self;
+    fn with_retry_after(self, wait: Duration) -> Self;
+}
+
+impl ResponseHeaders for DoorResponse {
+    fn with(mut self, name: HeaderName, value: &'static str) -> Self {
+        self.headers_mut().insert(name, HeaderValue::from_static(value));
+        self
+    }
+
+    fn with_cookie(mut self, name: &str, value: &str, visit: &Visit<'_>) -> Self {
+        self.headers_mut().append(SET_COOKIE, cookies::set(name, value, visit.origin.is_https));
+        self
+    }
+
+    fn with_retry_after(mut self, wait: Duration) -> Self {
+        self.headers_mut().insert(RETRY_AFTER, whole_seconds(wait).into());
+        self
+    }
+}
+
+pub(super) fn whole_seconds(wait: Duration) -> u64 {
+    (wait.as_millis().div_ceil(1000) as u64).max(1)
+}

@@ -1,0 +1,104 @@
+//! One request of a visitor, whether it came directly or through a gateway's question.
+
+use std::sync::Arc;
+
+use hyper::header::{ACCEPT, AsHeaderName};
+use hyper::{HeaderMap, Method};
+use percent_encoding::{AsciiSet, CONTROLS, percent_encode};
+
+use crate::address::RequestOrigin;
+use crate::clock::DoorTime;
+use crate::door::Door;
+use crate::room::RoomView;
+use crate::visitor::{Badge, DoorKeys, KeptPlace};
+
+/// A browser reads a backslash as a slash.
+const UNSAFE_IN_ADDRESS: &AsciiSet = &CONTROLS.add(b' ').add(b'\\').add(b'#').add(b'"');
+
+/// The longest address to which a visitor returns. Gateways refuse longer headers.
+const RETURN_LEN_MAX: usize = 3000;
+
+pub(super) struct Visit<'a> {
+    pub(super) door: &'a Arc<Door>,
+    pub(super) headers: &'a HeaderMap,
+    pub(super) method: &'a Method,
+    /// The path and the query, as the visitor has sent them.
+    pub(super) target: &'a str,
+    pub(super) origin: RequestOrigin,
+    pub(super) now: DoorTime,
+}
+
+impl Visit<'_> {
+    pub(super) fn path(&self) -> &str {
+        self.target.split_once('?').map_or(self.target, |(path, _)| path)
+    }
+
+    pub(super) fn query(&self) -> &str {
+        self.target.split_once('?').map_or("", |(_, query)| query)
+    }
+
+    /// It is empty if the header is missing.
+    pub(super) fn header(&self, name: impl AsHeaderName) -> &str {
+        self.headers.get(name).and_then(|value| value.to_str().ok()).unwrap_or_default()
+    }
+
+    /// Whether a person will see the answer. Otherwise an app or a script reads it.
+    pub(super) fn wants_page(&self) -> bool {
+        self.header(ACCEPT).contains("text/html")
+    }
+
+    pub(super) fn is_read(&self) -> bool {
+        matches!(*self.method, Method::GET | Method::HEAD)
+    }
+
+    /// The badge that lets this visitor in. While the room is held up, none ends.
+    pub(super) fn badge(&self, keys: &DoorKeys, view: &RoomView) -> Option<Badge> {
+        let now_ms = if view.is_held_up { 0 } else { self.now.ms };
+        let find = |keys: &DoorKeys| Badge::find(self.headers, keys, now_ms);
+        let badge = find(keys).or_else(|| find(self.door.former_keys.load().as_ref()?))?;
+        let has_lapsed = badge.ticket.is_none() && self.door.seats.has_lapsed(badge.turn);
+        (!has_lapsed).then_some(badge)
+    }
+
+    pub(super) fn place(&self, keys: &DoorKeys) -> Option<KeptPlace> {
+        KeptPlace::find(self.headers, keys)
+    }
+}
+
+/// The path and the query of a URL, or the target itself if it is no URL.
+pub(super) fn without_site(target: &str) -> &str {
+    match target.split_once("://") {
+        Some((_, rest)) if !target.starts_with('/') => rest.find('/').map_or("/", |at| &rest[at..]),
+        _ => target,
+    }
+}
+
+/// An address on this site that is safe in `Location`. It is `/` if `target` could lead elsewhere.
+pub(super) fn return_address(target: &str) -> String {
+    let address = percent_encode(target.as_bytes(), UNSAFE_IN_ADDRESS).to_string();
+    let is_own = address.starts_with('/')
+        && !address.starts_with("//")
+        && !address.starts_with("/_sluice")
+        && address.len() <= RETURN_LEN_MAX;
+    if is_own { address } else { "/".to_owned() }
+}
+
+/// The address of the waiting page. The return address is in its fragment, which no cache sees.
+pub(super) fn waiting_address(target: &str) -> String {
+    format!("/_sluice/wait#{}", return_address(target))
+}
+
+#[cfg(test)]
+mod tests {
+    use super::*;
+
+    #[test]
+    fn a_return_address_stays_on_the_site() {
+        for target in ["//evil.example", "https://evil.example", "", "\\/x", "/_sluice/enter?/a"] {
+            assert_eq!(return_address(target), "/", "{target}");
+        }
+        assert_eq!(return_address("/\\evil.example"), "/%5Cevil.example");
+        assert_eq!(return_address("/\t/evil.example"), "/%09/evil.example");
+        assert_eq!(return_address("/a%20b?c=é&d=//e"), "/a%20b?c=%C3%A9&d=//e");
+    }
+}

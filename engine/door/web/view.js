@@ -1,0 +1,125 @@
+// @ts-check
+// What the waiting page shows. Texts reach the page only as text, never as HTML.
+
+/**
+ * @typedef {{name: string, stock: string}} Offer
+ * @typedef {object} View
+ * @property {string} name The key of its title and its text.
+ * @property {string} [text] The key of another text.
+ * @property {boolean} [waits] Whether the page goes on by itself.
+ * @property {[string, string][]} [figures] The key of a label, and a value.
+ * @property {number} [progress] From 0 to 1.
+ * @property {string} [note] A key.
+ * @property {Offer[]} [products]
+ * @property {[string, () => void]} [action] The key of a button, and what it does.
+ * @property {[string, () => void]} [other]
+ */
+
+/** A screen reader hears the figures at most this often, in milliseconds. */
+const SUMMARY_INTERVAL_MS = 60_000;
+
+/** @param {string} name @returns {HTMLElement} */
+export const part = (name) => /** @type {HTMLElement} */ (document.getElementById(`sluice-${name}`));
+
+/** @type {Record<string, Record<string, string>>} */
+const languages = JSON.parse(part("texts").textContent ?? "");
+const wanted = navigator.languages.flatMap((tag) => [tag, tag.split("-")[0]]);
+const language = wanted.find((tag) => languages[tag.toLowerCase()]) ?? "en";
+const texts = languages[language.toLowerCase()];
+const siteTitle = document.title;
+part("room").lang = language;
+if (document.body.classList.contains("sluice-page")) document.documentElement.lang = language;
+
+/** @param {string | undefined} key @param {string} [value] @returns {string} */
+export const say = (key, value = "") => (texts[key ?? ""] ?? "").replace("{}", () => value);
+
+/** @param {number} count @returns {string} */
+export function people(count) {
+  const rounded = count.toLocaleString(language, { maximumSignificantDigits: count < 100 ? 2 : 3 });
+  return count === 0 ? say("nobody") : say("about", rounded);
+}
+
+/** @param {number} ms @returns {string} */
+export const duration = (ms) =>
+  ms < 60_000 ? say("under_a_minute") : say("minutes", Math.round(ms / 60_000).toLocaleString(language));
+
+/** @param {number} ms @returns {string} */
+export function countdown(ms) {
+  const left = Math.ceil(ms / 1000);
+  const hours = Math.floor(left / 3600);
+  const minutes = Math.floor(left / 60) % 60;
+  const two = (/** @type {number} */ value) => String(value).padStart(2, "0");
+  return `${hours ? `${hours}:${two(minutes)}` : minutes}:${two(left % 60)}`;
+}
+
+/** Changes only a text that differs, so that a live region does not repeat itself.
+ * @param {Node | null} node @param {string} text */
+export function setText(node, text) {
+  if (node && node.textContent !== text) node.textContent = text;
+}
+
+/** @returns {string} The product for which the visitor waits. It is empty for any. */
+export function chosenProduct() {
+  try {
+    return decodeURIComponent(/(?:^|; )sluice_item=([^;]*)/.exec(document.cookie)?.[1] ?? "");
+  } catch {
+    return "";
+  }
+}
+
+let summarisedAt = -Infinity;
+
+/** @param {[string, string][]} figures */
+function renderFigures(figures) {
+  const list = part("figures");
+  while (list.children.length > figures.length) list.lastChild?.remove();
+  figures.forEach(([label, value], index) => {
+    const tile = list.children[index] ?? list.appendChild(document.createElement("div"));
+    if (!tile.firstChild) tile.append(document.createElement("dt"), document.createElement("dd"));
+    setText(tile.firstChild, say(label));
+    setText(tile.lastChild, value);
+  });
+  if (figures.length && performance.now() < summarisedAt + SUMMARY_INTERVAL_MS) return;
+  summarisedAt = figures.length ? performance.now() : -Infinity;
+  setText(part("summary"), figures.map(([label, value]) => `${say(label)}: ${value}`).join(", "));
+}
+
+/** @param {Offer[]} products */
+function renderProducts(products) {
+  const group = part("products");
+  const offers = products.length > 1 ? [{ name: "", stock: "" }, ...products] : [];
+  const chosen = products.find(({ name }) => name === chosenProduct())?.name ?? "";
+  group.hidden = offers.length === 0;
+  setText(group.firstChild, say("choose"));
+  while (group.children.length > offers.length + 1) group.lastChild?.remove();
+  offers.forEach(({ name, stock }, index) => {
+    const tile = group.children[index + 1] ?? group.appendChild(document.createElement("label"));
+    if (!tile.firstChild) tile.append(...["input", "span", "small"].map((tag) => document.createElement(tag)));
+    Object.assign(tile.children[0], { type: "radio", name: "item", value: name, checked: name === chosen });
+    setText(tile.children[1], name ? say(`product.${name}`) || name : say("any"));
+    setText(tile.children[2], say(`stock.${stock}`));
+  });
+}
+
+/** @param {View} view */
+export function render(view) {
+  const room = part("room");
+  const title = say(`${view.name}.title`);
+  const isNews = room.dataset.state !== view.name;
+  room.dataset.state = view.name;
+  room.dataset.waits = String(Boolean(view.waits));
+  setText(part("title"), title);
+  setText(part("text"), say(view.text ?? `${view.name}.text`));
+  setText(part("note"), say(view.note));
+  renderFigures(view.figures ?? []);
+  renderProducts(view.products ?? []);
+  Object.assign(part("progress"), { hidden: view.progress === undefined, value: view.progress ?? 0 });
+  for (const name of /** @type {const} */ (["action", "other"])) {
+    Object.assign(part(name), { hidden: !view[name], onclick: view[name]?.[1] });
+    setText(part(name), say(view[name]?.[0]));
+  }
+  if (!isNews) return;
+  document.title = [title, siteTitle].filter(Boolean).join(" · ");
+  // A screen reader reads the new heading. A visitor who is choosing keeps the focus.
+  if (!part("products").contains(document.activeElement)) part("title").focus({ preventScroll: true });
+}

@@ -1,0 +1,268 @@
+// Tests the waiting page of `sluice door` in a real Chromium, in front of a shop of a few lines.
+
+import assert from "node:assert/strict";
+import { execFile } from "node:child_process";
+import { createHmac } from "node:crypto";
+import { once } from "node:events";
+import { mkdtempSync, rmSync, writeFileSync } from "node:fs";
+import { createServer } from "node:http";
+import { tmpdir } from "node:os";
+import { join } from "node:path";
+import { text } from "node:stream/consumers";
+import { after, before, it } from "node:test";
+import { promisify } from "node:util";
+import { button, choose, figure, inspect, openShop, reads, sees } from "./buyer.mjs";
+import { DEADLINE_MS, launchBrowser, startDoor, startNode, waitUntil } from "./shop.mjs";
+
+const LIMIT = { timeout: 3 * DEADLINE_MS };
+const SECRET = "a secret of at least thirty-two characters";
+const NETWORK_ERRORS = /net::ERR_/;
+
+const folder = mkdtempSync(join(tmpdir(), "sluice-door-"));
+let browser;
+
+before(async () => (browser = await launchBrowser()));
+after(async () => {
+  await browser?.close();
+  rmSync(folder, { recursive: true });
+});
+
+function file(name, contents) {
+  writeFileSync(join(folder, name), contents);
+  return join(folder, name);
+}
+
+function loginToken(account) {
+  const encode = (value) => Buffer.from(JSON.stringify(value)).toString("base64url");
+  const exp = Math.floor(Date.now() / 1000) + 3600;
+  const signed = `${encode({ alg: "HS256", typ: "JWT" })}.${encode({ sub: account, aud: "drop", exp })}`;
+  return `${signed}.${createHmac("sha256", SECRET).update(signed).digest("base64url")}`;
+}
+
+/** The shop. It also plays the captcha service. */
+async function answer(request, response) {
+  const { pathname, searchParams } = new URL(request.url, "http://shop");
+  const send = (type, body) => response.setHeader("content-type", type).end(body);
+  if (pathname === "/login") {
+    const cookie = `sluice_login=${loginToken("ada")}; Path=/`;
+    return response.writeHead(302, { "set-cookie": cookie, location: searchParams.get("next") }).end();
+  }
+  if (pathname === "/checkout/broken") {
+    return response.writeHead(302, { location: "/_sluice/wait#/checkout/broken" }).end();
+  }
+  if (pathname.endsWith("/api.js")) {
+    const onclick = `() => callback("person-" + sitekey)`;
+    const widget = `Object.assign(document.createElement("button"), { textContent: "I am human", onclick: ${onclick} })`;
+    const render = `(box, { sitekey, callback }) => box.append(${widget})`;
+    return send("text/javascript", `turnstile = { render: ${render} }; ${searchParams.get("onload")}()`);
+  }
+  if (pathname.endsWith("/siteverify")) {
+    const form = new URLSearchParams(await text(request));
+    const success = form.get("secret") === SECRET && form.get("response") === "person-key";
+    return send("application/json", JSON.stringify({ success }));
+  }
+  const { "sluice-visitor": visitor = "", "sluice-ticket": ticket = "" } = request.headers;
+  const form = `<form method="post" action="/checkout"><button>Buy</button></form>`;
+  const facts = `<p id="visitor">${visitor}</p><p id="ticket" hidden>${ticket}</p>`;
+  send("text/html", `<!doctype html><link rel="icon" href="data:,"><h1>The shop</h1>${facts}${form}`);
+}
+
+/** Starts a node, the shop and a door. The sale `drop` has one shoe, and opens in an hour. */
+async function startSite(test, flagsFor = () => []) {
+  const node = await startNode(test);
+  const sluice = async (line) => {
+    const words = ["sluice", ...line.split(" "), "--json", "--server", node.url];
+    return JSON.parse((await promisify(execFile)(process.env.SLUICE_SHOP_BINARY, words)).stdout);
+  };
+  await sluice("sale put drop --opens +1h");
+  await sluice("product put SHOE --stock 1 --hold 1h");
+  await sluice("sale product add drop SHOE");
+  await sluice("line put drop --wave 1s --ticket-time 1h");
+  const shop = createServer(answer).listen(0, "127.0.0.1");
+  await once(shop, "listening");
+  test.after(() => shop.close().closeAllConnections());
+  const upstream = `http://127.0.0.1:${shop.address().port}`;
+  const flags = ["--sale", "drop", "--server", node.url, "--upstream", upstream];
+  flags.push("--protect", "/checkout", "--work", "500", ...flagsFor(upstream));
+  const door = await startDoor(test, flags);
+  const visit = (path, options) => openShop(test, browser, { url: door.url + path }, options);
+  return { sluice, door, flags, visit };
+}
+
+const inShop = (page) => sees(page, "The shop").then(() => page.locator("#visitor").textContent());
+
+async function reserve(sluice, page) {
+  const [user, ticket] = [await inShop(page), await page.locator("#ticket").textContent()];
+  await sluice(`reserve SHOE --id A-1 --user ${user} --ticket ${ticket}`);
+}
+
+it("leads from the countdown to the address that was asked for", LIMIT, async (test) => {
+  const logo = file("logo.svg", `<svg xmlns="http://www.w3.org/2000/svg" viewBox="0 0 8 8"><circle cx="4" cy="4" r="4" fill="#b4321e"/></svg>`);
+  const look = ["--title", "Ada & Bo's <shoes>", "--logo", logo, "--colour", "#b4321e"];
+  const { sluice, door, visit } = await startSite(test, () => look);
+  const page = await visit("/checkout?size=42&note=a%20b", { clockErrorMs: 5 * 3600_000 });
+  await sees(page, "The sale opens soon");
+  await reads(page, "Ada & Bo's <shoes>");
+  assert.match(await figure(page, "Opens in"), /^5\d:\d\d$/, "the device's clock is not used");
+  assert.equal(await page.evaluate(() => document.activeElement.textContent), "The sale opens soon");
+  await inspect(page, "door-countdown");
+  const secondTab = await page.context().newPage();
+  await secondTab.goto(`${door.url}/checkout/cart`);
+  await sees(secondTab, "The sale opens soon");
+
+  await sluice("sale put drop --opens +1s");
+  assert.equal(await inShop(page), await inShop(secondTab));
+  assert.equal(page.url(), `${door.url}/checkout?size=42&note=a%20b`);
+  assert.equal((await sluice("line show drop")).early_joins, 1);
+
+  await reserve(sluice, page);
+  const next = await visit("/checkout", { locale: "zh-CN" });
+  await next.locator('[data-state="in_carts"]').waitFor();
+  assert.equal(await next.evaluate(() => document.documentElement.lang), "zh");
+  await inspect(next, "door-in-carts-chinese");
+  await sluice("cancel A-1");
+  await inShop(next);
+});
+
+it("says that the sale is sold out, and goes on after a restock", LIMIT, async (test) => {
+  const { sluice, visit } = await startSite(test, () => ["--offer-products"]);
+  await sluice("product put BOOT --stock 0");
+  await sluice("sale product add drop BOOT");
+  await sluice("sale open drop");
+  await reserve(sluice, await visit("/checkout"));
+  const page = await visit("/checkout");
+  await sees(page, "Everything is in carts");
+  await choose(page, /BOOT/);
+  await reads(page, "Your choice cannot be bought any more");
+  await inspect(page, "door-choice");
+  await sluice("confirm A-1");
+  await sees(page, "Sold out");
+  await inspect(page, "door-sold-out");
+  await sluice("product restock BOOT 1");
+  await inShop(page);
+});
+
+it("shows the place and the wait", LIMIT, async (test) => {
+  // These figures need a crowd, so the test supplies the answers itself.
+  const { door, visit } = await startSite(test);
+  const page = await visit("/");
+  const room = { phase: "admitting", called_below: { 0: 1 }, poll_ms: 250 };
+  const me = { state: "waiting", position: 7, tier: 0, ahead: 12_345, wait_ms: 200_000 };
+  await page.route("**/_sluice/state", (route) => route.fulfill({ json: room }));
+  await page.route("**/_sluice/me", (route) => route.fulfill({ json: { ...me, now_ms: 1, retry_after_ms: 250 } }));
+  await page.goto(`${door.url}/checkout`);
+  assert.equal(await figure(page, "Ahead of you"), "about 12,300");
+  await page.getByText("Ahead of you: about 12,300, Likely wait: 3 min").waitFor({ state: "attached" });
+  Object.assign(me, { ahead: 7400, wait_ms: 120_000 });
+  await waitUntil("the wait shrinks", async () => (await figure(page, "Likely wait")) === "2 min");
+  await inspect(page, "door-waiting");
+  room.phase = "paused";
+  await sees(page, "The line is paused");
+  assert.equal(await page.getByText("Likely wait", { exact: true }).count(), 0);
+});
+
+it("keeps the place while its door is replaced", LIMIT, async (test) => {
+  const { sluice, door, flags, visit } = await startSite(test);
+  const page = await visit("/checkout", { tolerate: NETWORK_ERRORS });
+  await sees(page, "The sale opens soon");
+  await door.kill();
+  await reads(page, "The connection is lost");
+  await startDoor(test, [...flags, "--listen", new URL(door.url).host]);
+  await page.locator("#sluice-warning:empty").waitFor({ state: "attached" });
+  await sluice("sale open drop");
+  await inShop(page);
+  assert.equal((await sluice("line show drop")).late_joins, 0);
+});
+
+it("tells a tab that has slept through its turn, and joins again on a click", LIMIT, async (test) => {
+  const { sluice, visit } = await startSite(test);
+  const page = await visit("/checkout", { tolerate: NETWORK_ERRORS });
+  await sees(page, "The sale opens soon");
+  await page.context().setOffline(true);
+  await sluice("product restock SHOE 1");
+  await sluice("sale open drop");
+  await inShop(await visit("/checkout"));
+  await page.context().setOffline(false);
+  await sees(page, "You missed your turn");
+  await inspect(page, "door-missed");
+  await button(page, "Join the line again").click();
+  await inShop(page);
+});
+
+it("stops after one join if the cookies do not come back", LIMIT, async (test) => {
+  const { sluice, door, visit } = await startSite(test);
+  const page = await visit("/");
+  await page.route("**/_sluice/join", async (route) => {
+    const json = await (await route.fetch()).json();
+    await page.context().clearCookies();
+    await route.fulfill({ json });
+  });
+  await page.goto(`${door.url}/checkout`);
+  await sees(page, "Please allow cookies");
+  await inspect(page, "door-no-cookies");
+  assert.equal((await sluice("line show drop")).early_joins, 1);
+});
+
+it("replaces stale cookies, and never leaves the site", LIMIT, async (test) => {
+  const { sluice, door, visit } = await startSite(test);
+  await sluice("sale open drop");
+  const page = await visit("/");
+  const stale = (name) => ({ name, value: "A".repeat(200), url: door.url });
+  await page.context().addCookies(["sluice_badge", "sluice_place"].map(stale));
+  for (const address of ["//evil.example", "/\\evil.example", "javascript:alert(1)"]) {
+    await page.evaluate(() => sessionStorage.clear());
+    await page.goto(`${door.url}/_sluice/wait#${address}`, { waitUntil: "commit" });
+    await page.waitForURL(`${door.url}/`);
+    assert.notEqual(await inShop(page), "");
+  }
+});
+
+it("explains a browser without JavaScript, a form without a turn, and a loop", LIMIT, async (test) => {
+  const { sluice, door, visit } = await startSite(test);
+  await sluice("sale open drop");
+  const plain = await visit("/checkout", { javaScriptEnabled: false });
+  assert.match(await plain.locator("#sluice-room").innerText(), /needs JavaScript/);
+  await inspect(plain, "door-no-script");
+
+  const page = await visit("/shoe", { tolerate: /status of 403/ });
+  await button(page, "Buy").click();
+  await sees(page, "Your form was not sent");
+  await inspect(page, "door-form");
+  await page.getByRole("link", { name: "Go to the line" }).click();
+  await page.waitForURL(`${door.url}/shoe`);
+
+  await page.goto(`${door.url}/checkout/broken`, { waitUntil: "commit" });
+  await sees(page, "The shop does not let you in");
+});
+
+it("asks for a login and a captcha, inside the shop's own template", LIMIT, async (test) => {
+  const template = file("page.html", `<!doctype html><link rel="icon" href="data:,"><nav>Our menu</nav>{{room}}`);
+  const german = file("de.json", `{"login.title": "Bitte anmelden"}`);
+  const { sluice, visit } = await startSite(test, (shop) => [
+    ...["--template", template, "--language-file", german],
+    ...["--login-secret-file", file("secret", SECRET), "--login-page", "/login"],
+    ...["--captcha", "turnstile", "--captcha-site-key", "key", "--captcha-url", shop],
+    ...["--captcha-secret-file", file("secret", SECRET)],
+  ]);
+  await sluice("sale open drop");
+  const page = await visit("/checkout/cart", { locale: "de-AT" });
+  await sees(page, "Bitte anmelden");
+  await reads(page, "Our menu");
+  await button(page, "Log in").click();
+  await button(page, "I am human").click();
+  assert.equal(await inShop(page), "ada");
+  assert.equal(new URL(page.url()).pathname, "/checkout/cart");
+});
+
+it("shows no page while a shop without stock in Sluice has room", LIMIT, async (test) => {
+  const { sluice, flags } = await startSite(test);
+  await sluice("door capacity shop --visitors 1 --rate 10/s --idle 1h");
+  const door = await startDoor(test, flags.with(flags.indexOf("drop"), "shop"));
+  const visit = () => openShop(test, browser, { url: `${door.url}/checkout` });
+  const first = await visit();
+  assert.equal(first.url(), `${door.url}/checkout`);
+  const second = await visit();
+  await sees(second, "The shop is full");
+  await sluice("door off shop");
+  await inShop(second);
+});

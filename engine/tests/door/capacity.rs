@@ -1,0 +1,130 @@
+//! A shop that keeps its stock elsewhere, and admits by a number of visitors and a rate.
+
+use crate::site::{Site, wait_until};
+use crate::visitor::Visitor;
+
+fn room(limits: &str) -> Site {
+    let site = Site::without_sale();
+    site.done(&format!("door capacity drop {limits}"));
+    site.done("line put drop --wave 500ms");
+    site
+}
+
+fn is_sent_to_wait(visitor: &mut Visitor) -> bool {
+    visitor.open("/checkout").header("location") == "/_sluice/wait#/checkout"
+}
+
+#[test]
+fn nobody_waits_below_the_limits_and_all_doors_count_together() {
+    let site = room("--visitors 3 --rate 100/s");
+    let doors = [site.door(&[]), site.door(&[])];
+    doors.iter().for_each(|door| door.wait_for_phase("admitting"));
+    let mut visitors: Vec<_> = (0..4).map(|nth| doors[nth % 2].visitor("192.0.2.1")).collect();
+    for visitor in &mut visitors[..3] {
+        let page = visitor.open("/checkout?a=1");
+        assert!(page.body.starts_with("GET /checkout?a=1 "), "{page:?}");
+        assert_eq!(page.seen_by_shop("sluice-ticket"), None);
+    }
+    assert!(is_sent_to_wait(&mut visitors[3]));
+    assert_eq!(visitors[3].join()["state"], "waiting");
+    doors[1].wait_for_phase("full");
+    let shown = site.done("door show drop");
+    assert_eq!([&shown["visitors"], &shown["visitors_max"]], [3, 3]);
+
+    site.done("door capacity drop --visitors 4 --rate 100/s");
+    let before_the_badge = visitors[3].clone();
+    visitors[3].wait_for("admitted");
+    assert_eq!(visitors[3].get("/checkout").status, 200);
+    before_the_badge.at(doors[0].address).wait_for("admitted");
+    assert_eq!(site.done("door show drop")["visitors"], 4, "a lost answer takes no second seat");
+}
+
+#[test]
+fn the_rate_holds_for_all_doors_together() {
+    let site = room("--visitors 100 --rate 2/h");
+    let doors = [site.door(&[]), site.door(&[])];
+    doors.iter().for_each(|door| door.wait_for_phase("admitting"));
+    let waits = [0, 1, 0, 1].map(|nth| is_sent_to_wait(&mut doors[nth].visitor("192.0.2.1")));
+    assert_eq!(waits, [false, false, true, true]);
+}
+
+#[test]
+fn a_visitor_without_cookies_takes_no_seat_and_ends_at_the_page() {
+    let site = room("--visitors 1 --rate 100/s");
+    let door = site.door(&[]);
+    door.wait_for_phase("admitting");
+    let mut target = "/checkout".to_owned();
+    for _ in 0..3 {
+        target = door
+            .visitor("192.0.2.1")
+            .send(&format!("GET {target}"), crate::visitor::PAGE, "")
+            .header("location")
+            .to_owned();
+    }
+    assert_eq!(target, "/_sluice/wait#/checkout");
+    for outside in ["//evil.example", "https://evil.example"] {
+        let mut visitor = door.visitor("192.0.2.1");
+        let second_step = visitor.get(&format!("/_sluice/enter?{outside}"));
+        assert_eq!(second_step.header("location"), "/_sluice/enter?2/");
+    }
+    assert_eq!(site.done("door show drop")["visitors"], 0);
+}
+
+#[test]
+fn an_idle_visitor_frees_the_seat_and_can_still_come_back_from_paying() {
+    let site = room("--visitors 1 --rate 100/s --idle 1s");
+    let door = site.door(&[]);
+    let strict = site.door(&["--stay", "1ms"]);
+    door.wait_for_phase("admitting");
+    let mut payer = door.visitor("192.0.2.1");
+    assert!(!is_sent_to_wait(&mut payer));
+    wait_until("the end of the seat", || site.done("product show drop.seats")["free"] == 1);
+    site.done("door capacity drop --visitors 1 --rate 100/s --idle 1h");
+    door.admitted("192.0.2.2");
+    assert_eq!(
+        (payer.get("/checkout").status, payer.me()["state"].as_str()),
+        (200, Some("admitted"))
+    );
+
+    let mut late = payer.at(strict.address);
+    wait_until("the lapse", || late.get("/checkout").status != 200);
+    assert_eq!(late.me()["state"], "new");
+}
+
+#[test]
+fn requests_keep_a_seat() {
+    let site = room("--visitors 1 --rate 100/s --idle 1h");
+    let door = site.door(&[]);
+    door.wait_for_phase("admitting");
+    let mut ada = door.visitor("192.0.2.1");
+    let turn = ada.open("/checkout").seen_by_shop("sluice-turn").unwrap().to_owned();
+    let opened_ms = site.done("line show drop")["start_ms"].as_u64().unwrap();
+    let deadline_ms = || site.done(&format!("show {turn}"))["deadline_ms"].as_u64().unwrap();
+    wait_until("the extension", || deadline_ms() >= opened_ms + 75 * 60_000);
+}
+
+#[test]
+fn admitted_visitors_keep_their_badges_over_off_and_on() {
+    let site = room("--visitors 1 --rate 100/s");
+    let door = site.door(&[]);
+    door.wait_for_phase("admitting");
+    let mut inside = door.visitor("192.0.2.1");
+    let mut outside = door.visitor("192.0.2.2");
+    assert_eq!([&mut inside, &mut outside].map(is_sent_to_wait), [false, true]);
+    site.done("door off drop");
+    door.wait_for_phase("off");
+    assert_eq!([&mut inside, &mut outside].map(is_sent_to_wait), [false, false]);
+    site.done("door on drop");
+    door.wait_for_phase("full");
+    assert_eq!([&mut inside, &mut outside].map(is_sent_to_wait), [false, true]);
+}
+
+#[test]
+fn a_sale_with_stock_gets_no_seats() {
+    let site = Site::selling(1);
+    let (exit, refusal) = site.node.run_command("door capacity drop --visitors 1 --rate 1/s");
+    assert!(
+        exit == 1 && refusal["message"].as_str().unwrap().contains("has products"),
+        "{refusal}"
+    );
+}

@@ -1,0 +1,89 @@
+//! Doors die and come, and the cluster goes away.
+
+use std::io::{BufReader, Read, Write};
+use std::net::TcpStream;
+
+use rustix::process::{Pid, Signal, kill_process};
+
+use crate::shop::read_head;
+use crate::site::{Site, wait_until};
+
+#[test]
+fn a_new_door_accepts_the_places_and_the_badges_of_a_killed_one() {
+    let site = Site::selling(1);
+    let first = site.door(&[]);
+    let ada = first.admitted("192.0.2.1");
+    let mut bo = first.visitor("192.0.2.2");
+    bo.join();
+    drop(first);
+    let second = site.door(&[]);
+    second.wait_for_phase("in_carts");
+    let mut ada = ada.at(second.address);
+    ada.address = "2001:db8::1".to_owned();
+    assert_eq!(ada.get("/checkout").status, 200, "a changed address loses nothing");
+    ada.call("leave", &serde_json::json!({}));
+    bo.at(second.address).wait_for("admitted");
+}
+
+#[test]
+fn while_the_cluster_is_away_admitted_visitors_pass_and_the_others_keep_their_places() {
+    let site = Site::selling(1);
+    let door = site.door(&[]);
+    let mut ada = door.admitted("192.0.2.1");
+    let mut bo = door.visitor("192.0.2.2");
+    let position = bo.join()["position"].clone();
+    site.signal_node(Signal::STOP);
+    door.wait_for_phase("paused");
+    door.wait_for_metric("sluice_door_cluster_away 1");
+    assert_eq!(ada.get("/checkout").status, 200);
+    assert_eq!(
+        [bo.me()["state"].clone(), bo.me()["position"].clone()],
+        ["waiting".into(), position]
+    );
+
+    // A door without keys cannot tell a badge, and says so to its load balancer.
+    let new = site.door(&[]);
+    let mut ada_at_new = ada.at(new.address);
+    assert_eq!(["/_sluice/health", "/about"].map(|it| ada_at_new.get(it).status), [503, 200]);
+    assert_eq!(ada_at_new.me()["state"], "not_ready");
+
+    site.signal_node(Signal::CONT);
+    ada_at_new.wait_for("admitted");
+    site.done("product restock SHOE 1 --deadline 60s");
+    bo.wait_for("admitted");
+}
+
+#[test]
+fn a_door_stays_closed_without_its_sale_and_after_its_line_is_removed() {
+    let site = Site::without_sale();
+    let door = site.door(&[]);
+    let mut ada = door.visitor("192.0.2.1");
+    assert_eq!((ada.get("/checkout").status, ada.me()["state"].as_str()), (403, Some("not_ready")));
+    site.done("door capacity drop --visitors 1 --rate 1/s");
+    door.wait_for_phase("admitting");
+    assert_eq!(ada.open("/checkout").status, 200);
+    site.done("line remove drop --yes");
+    door.wait_for_phase("not_ready");
+    assert_eq!(door.visitor("192.0.2.2").get("/checkout").status, 403);
+    assert_eq!(ada.get("/checkout").status, 200);
+}
+
+#[test]
+fn a_stopping_door_finishes_its_requests() {
+    let site = Site::selling(1);
+    let mut door = site.door(&[]);
+    let mut socket = TcpStream::connect(door.address).unwrap();
+    socket
+        .write_all(b"POST /siteverify HTTP/1.1\r\nHost: a\r\nContent-Length: 2\r\n\r\na")
+        .unwrap();
+    wait_until("the request", || site.shop.heads().len() == 1);
+    kill_process(Pid::from_child(&door.child), Signal::TERM).unwrap();
+    wait_until("the closed port", || TcpStream::connect(door.address).is_err());
+    socket.write_all(b"b").unwrap();
+    let mut reader = BufReader::new(socket);
+    assert!(read_head(&mut reader).unwrap().starts_with("HTTP/1.1 200"));
+    let mut body = String::new();
+    reader.read_to_string(&mut body).unwrap();
+    assert!(body.contains("success"), "{body}");
+    assert_eq!(door.child.wait().unwrap().code(), Some(0));
+}

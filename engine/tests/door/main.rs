@@ -1,0 +1,26 @@
+//! Tests `sluice door` as a process, between a real node and a small shop.
+
+#![allow(
+    clippy::unwrap_used,
+    unreachable_pub,
+    reason = "a failing helper fails the test, and nothing outside uses the helpers"
+)]
+
+#[allow(dead_code, reason = "these tests use a part of it")]
+#[path = "../process/mod.rs"]
+mod process;
+#[allow(dead_code, reason = "these tests use a part of it")]
+#[path = "../harness/saved_forms.rs"]
+mod saved_forms;
+
+mod admission;
+mod capacity;
+mod failures;
+mod gateways;
+mod limits;
+mod proofs;
+mod proxying;
+mod settings;
+mod shop;
+mod site;
+mod visitor;

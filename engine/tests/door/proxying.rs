@@ -1,0 +1,124 @@
+//! The door as a reverse proxy: headers, streams, WebSockets and TLS.
+
+use std::io::{BufReader, Read, Write};
+use std::net::{SocketAddr, TcpStream};
+use std::path::Path;
+
+use rustls::{ClientConnection, StreamOwned};
+use sluice_access::test_certificates::TestCertificates;
+use sluice_client::ClientTls;
+use sluice_testkit::{TIMEOUT, fixed_address};
+
+use crate::shop::read_head;
+use crate::site::{Site, wait_until};
+use crate::visitor::Visitor;
+
+pub const FORGED: &str = "Sluice-Visitor: forged\r\nsluice_ticket: forged\r\nSLUICE-TURN: forged\r\n\
+    Sluice.Visitor: forged\r\nX-Original-URL: /forged\r\n";
+
+fn connect(address: SocketAddr) -> BufReader<TcpStream> {
+    let socket = TcpStream::connect(address).unwrap();
+    socket.set_read_timeout(Some(TIMEOUT)).unwrap();
+    BufReader::new(socket)
+}
+
+/// Sends some bytes, and expects them back before anything else is sent.
+fn assert_echo(stream: &mut BufReader<TcpStream>, bytes: &[u8]) {
+    stream.get_mut().write_all(bytes).unwrap();
+    let mut echo = vec![0; bytes.len()];
+    stream.read_exact(&mut echo).unwrap();
+    assert_eq!(echo, bytes);
+}
+
+pub fn assert_websocket(visitor: &Visitor) {
+    let mut stream = connect(visitor.door);
+    let request = format!(
+        "GET /checkout/live HTTP/1.1\r\nHost: a\r\nConnection: keep-alive, Upgrade\r\n\
+         Upgrade: websocket\r\nSec-WebSocket-Key: dGhlIHNhbXBsZSBub25jZQ==\r\n\
+         Sec-WebSocket-Version: 13\r\nCookie: {}\r\n\r\n",
+        visitor.cookie_list()
+    );
+    stream.get_mut().write_all(request.as_bytes()).unwrap();
+    let head = read_head(&mut stream).unwrap();
+    assert!(head.starts_with("HTTP/1.1 101"), "{head}");
+    assert_echo(&mut stream, b"\x89\x00");
+}
+
+fn get_over_tls(door: SocketAddr, ca: &Path, path: &str) -> std::io::Result<String> {
+    let config = ClientTls::from_ca_file(ca).unwrap().config();
+    let connection = ClientConnection::new(config, "127.0.0.1".try_into().unwrap()).unwrap();
+    let mut stream = StreamOwned::new(connection, TcpStream::connect(door)?);
+    write!(stream, "GET {path} HTTP/1.0\r\nHost: a\r\n\r\n")?;
+    std::io::read_to_string(stream)
+}
+
+#[test]
+fn the_shop_gets_no_header_that_a_visitor_has_invented() {
+    let site = Site::selling(1);
+    let upstream = format!("http://{}", site.shop.address);
+    let door = site.bare_door(&["--upstream", &upstream, "--bypass", "/callback"]);
+    let mut ada = door.admitted("192.0.2.1");
+    let headers = format!("{FORGED}X-Forwarded-Host: forged\r\nConnection: sluice-ticket\r\n");
+    for (mut visitor, path) in
+        [(ada.clone(), "/checkout"), (ada.clone(), "/callback"), (door.visitor(""), "/")]
+    {
+        let reply = visitor.send(&format!("GET {path}"), &headers, "");
+        assert!(!reply.body.contains("forged"), "{reply:?}");
+        assert_eq!(reply.seen_by_shop("sluice-ticket").is_some(), path == "/checkout");
+        assert_eq!(reply.seen_by_shop("x-forwarded-for"), Some("127.0.0.1"));
+        assert_eq!(reply.seen_by_shop("host"), Some("shop.example"));
+    }
+    let question =
+        ada.send("GET /_sluice-auth", "X-Forwarded-Uri: /\r\nX-Forwarded-Method: GET\r\n", "");
+    assert_eq!(question.json()["error"], "untrusted_gateway");
+    assert_eq!(ada.send("OPTIONS *", "", "").status, 400);
+    assert_eq!(ada.send("CONNECT a:80", "", "").status, 400);
+    assert_eq!(ada.get(&format!("/{}", "a".repeat(50_000))).status, 200);
+}
+
+#[test]
+fn bodies_and_websockets_stream_in_both_directions() {
+    let site = Site::selling(1);
+    let door = site.door(&[]);
+    let mut stream = connect(door.address);
+    let request = b"POST /upload HTTP/1.1\r\nHost: a\r\nContent-Length: 9999999999\r\n\r\n";
+    stream.get_mut().write_all(request).unwrap();
+    assert!(read_head(&mut stream).unwrap().starts_with("HTTP/1.1 200"));
+    assert!(read_head(&mut stream).unwrap().starts_with("POST /upload"));
+    for byte in 0..3 {
+        assert_echo(&mut stream, &[byte; 10_000]);
+    }
+    assert_websocket(&door.admitted("192.0.2.1"));
+}
+
+#[test]
+fn a_shop_that_is_down_gets_a_page() {
+    let site = Site::selling(1);
+    let door = site.bare_door(&["--upstream", &format!("http://{}", fixed_address())]);
+    let page = door.visitor("").open("/");
+    assert!(page.status == 502 && page.body.contains("The shop does not answer"), "{page:?}");
+}
+
+#[test]
+fn the_door_speaks_tls_on_both_sides_and_notices_a_new_certificate() {
+    let site = Site::selling(1);
+    let create = |name| {
+        TestCertificates::create(&site.folder.path().join(name), &["127.0.0.1".to_owned()]).unwrap()
+    };
+    let (old, new) = (create("old"), create("new"));
+    let [certificate, key, ca] =
+        [&old.certificate, &old.key, &old.ca].map(|it| it.to_str().unwrap());
+    let door = site.door(&["--tls-certificate", certificate, "--tls-key", key]);
+    let response = get_over_tls(door.address, &old.ca, "/about").unwrap();
+    assert!(response.contains("x-forwarded-proto: https"), "{response}");
+    assert!(get_over_tls(door.address, &old.ca, "/_sluice/probe").unwrap().contains("; Secure"));
+
+    let upstream = format!("https://{}", door.address);
+    let outer = site.bare_door(&["--upstream", &upstream, "--upstream-trust", ca]);
+    assert_eq!(outer.visitor("").get("/about").status, 200);
+    assert_eq!(site.bare_door(&["--upstream", &upstream]).visitor("").get("/about").status, 502);
+
+    std::fs::copy(&new.key, key).unwrap();
+    std::fs::copy(&new.certificate, certificate).unwrap();
+    wait_until("the new certificate", || get_over_tls(door.address, &new.ca, "/").is_ok());
+}

@@ -1,0 +1,86 @@
+//! A shop that answers each request with the request itself.
+
+use std::io::{self, BufRead, BufReader, Read, Write};
+use std::net::{SocketAddr, TcpListener, TcpStream};
+use std::sync::{Arc, Mutex};
+use std::thread;
+
+pub struct EchoShop {
+    pub address: SocketAddr,
+    heads: Arc<Mutex<Vec<String>>>,
+}
+
+impl EchoShop {
+    /// Its threads end with the test program.
+    pub fn start() -> Self {
+        let listener = TcpListener::bind("127.0.0.1:0").unwrap();
+        let shop = Self { address: listener.local_addr().unwrap(), heads: Arc::default() };
+        let heads = Arc::clone(&shop.heads);
+        thread::spawn(move || {
+            for socket in listener.incoming().flatten() {
+                let heads = Arc::clone(&heads);
+                thread::spawn(move || serve(socket, &heads));
+            }
+        });
+        shop
+    }
+
+    /// The heads of all requests that have reached it.
+    pub fn heads(&self) -> Vec<String> {
+        self.heads.lock().unwrap().clone()
+    }
+}
+
+/// The value of a header in the head of a request or a response.
+pub fn header_in<'a>(head: &'a str, name: &str) -> Option<&'a str> {
+    let mut headers = head.lines().filter_map(|line| line.split_once(':'));
+    headers.find(|(own, _)| own.eq_ignore_ascii_case(name)).map(|(_, value)| value.trim())
+}
+
+pub fn read_head(reader: &mut impl BufRead) -> io::Result<String> {
+    let mut head = String::new();
+    while !head.ends_with("\r\n\r\n") {
+        if reader.read_line(&mut head)? == 0 {
+            return Err(io::ErrorKind::UnexpectedEof.into());
+        }
+    }
+    Ok(head)
+}
+
+fn serve(mut socket: TcpStream, heads: &Mutex<Vec<String>>) -> io::Result<()> {
+    let mut reader = BufReader::new(socket.try_clone()?);
+    let head = read_head(&mut reader)?;
+    heads.lock().unwrap().push(head.clone());
+    let length = header_in(&head, "content-length").map_or(0, |it| it.parse().unwrap());
+    if header_in(&head, "upgrade").is_some() {
+        // The answer to the sample key of RFC 6455.
+        socket.write_all(
+            b"HTTP/1.1 101 Switching Protocols\r\nConnection: Upgrade\r\nUpgrade: websocket\r\n\
+              Sec-WebSocket-Accept: s3pPLMBiTxaQ9kYGzzhZRbK+xOo=\r\n\r\n",
+        )?;
+        return io::copy(&mut reader, &mut socket).map(drop);
+    }
+    let mut body = reader.take(length);
+    if head.contains("/siteverify") {
+        let form = io::read_to_string(body)?;
+        let verdict = match form.split('&').collect::<Vec<_>>()[..] {
+            ["secret=s3cret", "response=person", "remoteip=192%2E0%2E2%2E1", ..] => {
+                r#"{"success":true}"#
+            }
+            ["secret=s3cret", ..] => {
+                r#"{"success":false,"error-codes":["invalid-input-response"]}"#
+            }
+            _ => r#"{"success":false,"error-codes":["invalid-input-secret"]}"#,
+        };
+        return write!(socket, "HTTP/1.0 200 OK\r\n\r\n{verdict}");
+    }
+    if head.starts_with("GET /checkout/account") {
+        return write!(socket, "HTTP/1.0 401 Unauthorized\r\n\r\n");
+    }
+    let total = head.len() as u64 + length;
+    write!(
+        socket,
+        "HTTP/1.1 200 OK\r\nConnection: close\r\nContent-Length: {total}\r\n\r\n{head}"
+    )?;
+    io::copy(&mut body, &mut socket).map(drop)
+}

@@ -1,0 +1,138 @@
+//! A visitor with cookies, who can send any bytes as a path.
+
+use std::collections::BTreeMap;
+use std::io::{Read, Write};
+use std::net::{SocketAddr, TcpStream};
+
+use serde_json::{Value, json};
+use sluice_door::SolvedPuzzle;
+use sluice_testkit::TIMEOUT;
+
+use crate::shop::header_in;
+use crate::site::wait_until;
+
+/// The header with which a browser asks for a page.
+pub const PAGE: &str = "Accept: text/html\r\n";
+
+#[derive(Clone)]
+pub struct Visitor {
+    pub door: SocketAddr,
+    pub address: String,
+    pub host: &'static str,
+    pub cookies: BTreeMap<String, String>,
+}
+
+#[derive(Debug)]
+pub struct DoorReply {
+    pub status: u16,
+    pub head: String,
+    pub body: String,
+}
+
+impl DoorReply {
+    pub fn json(&self) -> Value {
+        self.body.parse().unwrap_or_else(|_| panic!("{self:?}"))
+    }
+
+    pub fn header(&self, name: &str) -> &str {
+        header_in(&self.head, name).unwrap_or_default()
+    }
+
+    /// A header of the request, as the shop has got it.
+    pub fn seen_by_shop(&self, name: &str) -> Option<&str> {
+        assert_eq!(self.status, 200, "{self:?}");
+        header_in(&self.body, name)
+    }
+}
+
+impl Visitor {
+    pub fn new(door: SocketAddr, address: &str) -> Self {
+        Self { door, address: address.to_owned(), host: "shop.example", cookies: BTreeMap::new() }
+    }
+
+    /// The same visitor at another door.
+    pub fn at(&self, door: SocketAddr) -> Self {
+        Self { door, ..self.clone() }
+    }
+
+    pub fn get(&mut self, target: &str) -> DoorReply {
+        self.send(&format!("GET {target}"), "", "")
+    }
+
+    /// Opens a page, and follows the redirects of a free entry.
+    pub fn open(&mut self, target: &str) -> DoorReply {
+        let reply = self.send(&format!("GET {target}"), PAGE, "");
+        let next = reply.header("location");
+        if next.is_empty() || next.starts_with("/_sluice/wait") { reply } else { self.open(next) }
+    }
+
+    pub fn call(&mut self, name: &str, body: &Value) -> DoorReply {
+        let request = format!("POST /_sluice/{name}");
+        self.send(&request, "Content-Type: application/json\r\n", &body.to_string())
+    }
+
+    pub fn me(&mut self) -> Value {
+        self.call("me", &json!({})).json()
+    }
+
+    pub fn solve(&mut self) -> SolvedPuzzle {
+        let mut solved = None;
+        wait_until("a puzzle", || {
+            solved = SolvedPuzzle::solve(&self.call("me?again", &json!({})).json());
+            solved.is_some()
+        });
+        solved.unwrap()
+    }
+
+    /// Like the page, it repeats a join that a stalled machine has made fail.
+    pub fn join(&mut self) -> Value {
+        let mut answer = Value::Null;
+        wait_until("a place", || {
+            let solved = json!(self.solve());
+            answer = self.call("join", &solved).json();
+            answer["error"] != "unavailable"
+        });
+        assert!(answer["state"].is_string(), "{answer}");
+        answer
+    }
+
+    pub fn wait_for(&mut self, state: &str) {
+        wait_until(state, || self.me()["state"] == state);
+    }
+
+    /// `request` is the method and the target. Each of the `headers` ends its line.
+    pub fn send(&mut self, request: &str, headers: &str, body: &str) -> DoorReply {
+        let mut text = format!("{request} HTTP/1.0\r\nHost: {}\r\n{headers}", self.host);
+        if !self.address.is_empty() {
+            text += &format!("X-Forwarded-For: {}\r\n", self.address);
+        }
+        text += &format!(
+            "Cookie: {}\r\nContent-Length: {}\r\n\r\n{body}",
+            self.cookie_list(),
+            body.len()
+        );
+        let mut socket = TcpStream::connect(self.door).unwrap();
+        socket.set_read_timeout(Some(TIMEOUT)).unwrap();
+        socket.write_all(text.as_bytes()).unwrap();
+        let mut bytes = Vec::new();
+        // A door that has not read the body can reset the connection after its answer.
+        _ = socket.read_to_end(&mut bytes);
+        let response = String::from_utf8_lossy(&bytes);
+        let (head, body) = response.split_once("\r\n\r\n").unwrap_or_else(|| panic!("{request}"));
+        for cookie in head.lines().filter_map(|line| header_in(line, "set-cookie")) {
+            let (name, value) = cookie.split(';').next().unwrap().split_once('=').unwrap();
+            self.cookies.insert(name.to_owned(), value.to_owned());
+        }
+        self.cookies.retain(|_, value| !value.is_empty());
+        DoorReply {
+            status: head[9..12].parse().unwrap(),
+            head: head.to_owned(),
+            body: body.to_owned(),
+        }
+    }
+
+    pub fn cookie_list(&self) -> String {
+        let pairs = self.cookies.iter().map(|(name, value)| format!("; {name}={value}"));
+        format!("session=of-the-shop{}", pairs.collect::<String>())
+    }
+}
