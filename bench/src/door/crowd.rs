@@ -49,6 +49,9 @@ pub struct DoorCrowdArgs {
     /// Give the script that solves puzzles this many addresses and accounts
     #[arg(long, default_value_t = 1000, value_parser = clap::value_parser!(u32).range(1..=60_000))]
     identities: u32,
+    /// Give called visitors this many seconds to come
+    #[arg(long, default_value_t = 10, value_parser = clap::value_parser!(u32).range(1..=60))]
+    wave: u32,
     /// Run these cases
     #[arg(long, value_enum, value_delimiter = ',', default_values_t = CrowdCase::value_variants().to_vec())]
     cases: Vec<CrowdCase>,
@@ -86,7 +89,8 @@ struct CrowdCaseReport {
     shop_peak_per_second: usize,
     sold: u64,
     sold_to_scripts: u64,
-    honest_turned_away: u64,
+    honest_missed: u64,
+    honest_refused: u64,
     honest_joins_repeated: u64,
     /// The memory of one door when a tenth of the members have joined, and when all have.
     door_resident_bytes: [u64; 2],
@@ -111,7 +115,8 @@ impl DoorCrowdArgs {
 
     fn run_case(&self, case: CrowdCase) -> Result<CrowdCaseReport, BenchError> {
         // A buyer sends two requests, and some of the rate is left for the public pages.
-        let line = format!("--rate {}/s --wave 5s --ticket-time 1m", self.shop_rate / 3);
+        let line =
+            format!("--rate {}/s --wave {}s --ticket-time 1m", self.shop_rate / 3, self.wave);
         let site = DoorSite::start(&self.bench.folder, self.units, &line)?;
         let shop = BenchShop::start(&site.server.url())?;
         let doors = self.start_doors(case, &site, &shop)?;
@@ -154,7 +159,8 @@ impl DoorCrowdArgs {
             shop_peak_per_second: log.peak_per_second(),
             sold: log.sold,
             sold_to_scripts: log.sold_to_scripts,
-            honest_turned_away: progress.turned_away.load(Relaxed),
+            honest_missed: progress.missed.load(Relaxed),
+            honest_refused: progress.refused.load(Relaxed),
             honest_joins_repeated: progress.repeated_joins.load(Relaxed),
             door_resident_bytes,
         })
@@ -264,7 +270,7 @@ impl DoorCrowdReport {
                  stopped at the door         {:.3} % of the scripts' requests\n  \
                  the shop's busiest second   {} requests\n  \
                  sold                        {}, {:.1} % to the script that solves puzzles\n  \
-                 honest visitors             {} turned away, {} joins repeated\n  \
+                 honest visitors             {} missed their turn, {} refused, {} joins repeated\n  \
                  memory of a door            {early:.1} MiB after a tenth of the joins, {late:.1} after all\n",
                 name.get_name(),
                 it.seconds,
@@ -273,7 +279,8 @@ impl DoorCrowdReport {
                 it.shop_peak_per_second,
                 it.sold,
                 percent(it.sold_to_scripts, it.sold),
-                it.honest_turned_away,
+                it.honest_missed,
+                it.honest_refused,
                 it.honest_joins_repeated,
             );
         }

@@ -12,6 +12,9 @@ use crate::error::BenchError;
 
 const TIMEOUT: Duration = Duration::from_secs(60);
 
+/// A connection sends up to this many requests before it reads their answers.
+pub(super) const PIPELINE: usize = 64;
+
 /// One sender: a visitor, or one identity of a script.
 #[derive(Clone, Debug)]
 pub(super) struct DoorIdentity {
@@ -70,6 +73,23 @@ impl DoorConnection {
 
     pub(super) fn ask(&mut self, sender: &mut DoorIdentity) -> Result<Value, BenchError> {
         Ok(self.send(sender, "POST /_sluice/me", "", "")?.1)
+    }
+
+    /// Asks for all these senders without waiting in between, as if each had its own connection.
+    pub(super) fn ask_all<'a>(
+        &mut self,
+        senders: impl Iterator<Item = &'a mut DoorIdentity>,
+    ) -> Result<Vec<Value>, BenchError> {
+        let senders: Vec<_> = senders.collect();
+        let requests: String =
+            senders.iter().map(|it| it.request("POST /_sluice/me", "", "")).collect();
+        let sent = self.stream.get_mut().write_all(requests.as_bytes());
+        let read = |sender: &mut DoorIdentity| {
+            self.read(Some(&mut sender.cookies))?;
+            Ok(serde_json::from_slice(&self.body).unwrap_or_default())
+        };
+        let answers = sent.and_then(|()| senders.into_iter().map(read).collect());
+        answers.map_err(BenchError::io("asking a door"))
     }
 
     /// Solves puzzles until the sender has a place. Returns how often the door has put it off.

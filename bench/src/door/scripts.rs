@@ -2,12 +2,9 @@
 
 use std::net::{Ipv4Addr, SocketAddr};
 
-use super::http::{DoorConnection, DoorIdentity};
+use super::http::{DoorConnection, DoorIdentity, PIPELINE};
 use super::visitors::{CrowdProgress, office_address};
 use crate::error::BenchError;
-
-/// A script sends this many requests before it reads their answers.
-const PIPELINE: usize = 64;
 
 /// The addresses from which most scripts send.
 const ADDRESSES: u32 = 1024;

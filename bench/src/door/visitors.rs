@@ -8,7 +8,7 @@ use std::sync::mpsc::Sender;
 use std::thread::sleep;
 use std::time::{Duration, Instant};
 
-use super::http::{DoorConnection, DoorIdentity};
+use super::http::{DoorConnection, DoorIdentity, PIPELINE};
 use super::shop::HONEST_ACCOUNT;
 use crate::error::BenchError;
 
@@ -28,8 +28,10 @@ pub(super) struct CrowdProgress {
     pub(super) joined: AtomicU64,
     /// The honest joins that the page has had to repeat.
     pub(super) repeated_joins: AtomicU64,
-    /// The honest visitors who have missed their turn, or were refused with a badge.
-    pub(super) turned_away: AtomicU64,
+    /// The honest visitors who have missed their turn.
+    pub(super) missed: AtomicU64,
+    /// The honest visitors who were refused with a badge.
+    pub(super) refused: AtomicU64,
     /// The accounts that the script has used.
     script_accounts: AtomicU64,
     /// The cached public state: whether the order is drawn, and which positions are called.
@@ -61,10 +63,6 @@ impl CrowdProgress {
     fn count(&self, sender: &LineMember, connection: &mut DoorConnection) {
         let counter = if sender.is_honest { &self.honest_requests } else { &self.script_requests };
         counter.fetch_add(std::mem::take(&mut connection.requests), Ordering::Relaxed);
-    }
-
-    fn turn_away(&self, member: &LineMember) {
-        self.turned_away.fetch_add(member.is_honest.into(), Ordering::Relaxed);
     }
 }
 
@@ -114,7 +112,7 @@ impl LineMember {
         for line in lines {
             let (status, _) = connection.send(&mut self.identity, line, &header, "")?;
             if status != 200 && self.is_honest {
-                progress.turn_away(&self);
+                progress.refused.fetch_add(1, Ordering::Relaxed);
                 break;
             }
         }
@@ -149,10 +147,14 @@ pub(super) fn wait_in_line(
     }
     let mut connection = DoorConnection::open(door)?;
     let mut by_position = BTreeMap::new();
-    for (nth, mut member) in members.into_iter().enumerate() {
-        let position = connection.ask(&mut member.identity)?["position"].as_u64().unwrap_or(0);
-        progress.count(&member, &mut connection);
-        by_position.insert((position, nth), (member, Instant::now()));
+    for chunk in members.chunks_mut(PIPELINE) {
+        let answers = connection.ask_all(chunk.iter_mut().map(|member| &mut member.identity))?;
+        for (member, me) in chunk.iter().zip(answers) {
+            connection.requests = 1;
+            progress.count(member, &mut connection);
+            let key = (me["position"].as_u64().unwrap_or(0), by_position.len());
+            by_position.insert(key, (member.clone(), Instant::now()));
+        }
     }
     while !progress.is_sold_out.load(Ordering::Relaxed) && !progress.has_ended() {
         let called = ..(progress.called_below.load(Ordering::Relaxed), 0);
@@ -186,7 +188,7 @@ fn claim(
             // The receiver ends only with the run.
             _ = buyers.send(member.clone());
         } else {
-            progress.turn_away(member);
+            progress.missed.fetch_add(member.is_honest.into(), Ordering::Relaxed);
         }
     }
     done.iter().for_each(|key| _ = by_position.remove(key));

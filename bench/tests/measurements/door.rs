@@ -6,7 +6,8 @@ mod thorough {
     #[test]
     #[ignore = "keeps both cores busy for many seconds"]
     fn all_units_sell_and_the_scripts_stop_at_the_door() {
-        let command = "door --visitors 300 --units 40 --identities 20 --cases logins,anonymous";
+        let command =
+            "door --visitors 300 --units 40 --identities 20 --wave 2 --cases logins,anonymous";
         let report = report(&command.split(' ').collect::<Vec<_>>());
         let cases = report["cases"].as_array().unwrap();
         assert_eq!(cases.len(), 2, "{report}");

@@ -85,6 +85,7 @@ pub(crate) fn site_client(tls: ClientConfig) -> SiteClient {
     Client::builder(TokioExecutor::new())
         .pool_timer(TokioTimer::new())
         .pool_idle_timeout(IDLE_TIMEOUT)
+        .http1_writev(false)
         .build(connector.enable_http1().wrap_connector(tcp))
 }
 

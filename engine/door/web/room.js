@@ -187,7 +187,9 @@ async function ask(mayJoinAgain = false) {
 /** @returns {number} How long the visitor's state stays valid, in milliseconds. */
 function pause() {
   if (me.is_new || me.state === "loading") return 0;
-  if (room.phase !== askedPhase) return 0;
+  // The phase can change with each wave, and a whole crowd would ask at once.
+  const knowsPosition = me.state === "waiting" && me.position !== null;
+  if (room.phase !== askedPhase && (!knowsPosition || room.phase === "off")) return 0;
   if (me.state === "not_ready") return 2000;
   if (me.state !== "waiting") return IDLE_PAUSE_MS;
   const calledBelow = room.called_below?.[me.tier] ?? Infinity;

@@ -21,11 +21,9 @@ pub(crate) struct Badge {
 }
 
 impl Badge {
-    /// The first badge in the cookies that is genuine and does not end before `time_ms`.
-    pub(crate) fn find(headers: &HeaderMap, keys: &DoorKeys, time_ms: u64) -> Option<Self> {
-        cookies::values(headers, cookies::BADGE)
-            .filter_map(|sealed| Self::decode(&keys.open(SealPurpose::Badge, sealed)?))
-            .find(|badge| badge.expires_ms >= time_ms)
+    /// `None` if it is forged, or its key has ended.
+    pub(crate) fn open(sealed: &[u8], keys: &DoorKeys) -> Option<Self> {
+        Self::decode(&keys.open(SealPurpose::Badge, sealed)?)
     }
 
     pub(crate) fn seal(&self, keys: &DoorKeys) -> String {

@@ -21,10 +21,17 @@ const AGE_SECONDS: u32 = 30 * 24 * 3600;
 /// All values of a cookie. A browser sends several if another path or domain has a stale one.
 pub(crate) fn values<'a>(headers: &'a HeaderMap, name: &'a str) -> impl Iterator<Item = &'a [u8]> {
     let lists = headers.get_all(COOKIE).iter();
-    let pairs = lists.flat_map(|list| list.as_bytes().split(|byte| *byte == b';'));
+    let pairs = lists.flat_map(|list| split_pairs(list.as_bytes()));
     let values = pairs
         .filter_map(|pair| pair.trim_ascii().strip_prefix(name.as_bytes())?.strip_prefix(b"="));
     values.take(COPIES_MAX)
+}
+
+/// The cookies of a shop can be long, so this looks at many bytes at once.
+fn split_pairs(list: &[u8]) -> impl Iterator<Item = &[u8]> {
+    let mut start = 0;
+    let ends = memchr::memchr_iter(b';', list).chain([list.len()]);
+    ends.map(move |end| &list[std::mem::replace(&mut start, end + 1)..end])
 }
 
 /// The value of `Set-Cookie`. An empty value removes the cookie.

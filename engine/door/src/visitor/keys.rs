@@ -52,7 +52,12 @@ impl DoorKeys {
     }
 
     pub(crate) fn is_from(&self, reply: &ExchangeReply) -> bool {
-        (self.line_id, self.first_period) == (reply.line_id.get(), reply.first_period())
+        self.version() == (reply.line_id.get(), reply.first_period())
+    }
+
+    /// It changes whenever the keys do.
+    pub(crate) fn version(&self) -> (u64, u64) {
+        (self.line_id, self.first_period)
     }
 
     pub(crate) fn line_id(&self) -> u64 {

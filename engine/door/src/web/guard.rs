@@ -4,22 +4,14 @@ use std::sync::Arc;
 use std::time::Duration;
 
 use hyper::HeaderMap;
-use hyper::header::{HeaderName, HeaderValue};
-use percent_encoding::{AsciiSet, CONTROLS, utf8_percent_encode};
-use sluice_client::{UserId, UserKey};
+use sluice_client::UserId;
 
 use super::refusal::{DoorRefusal, RefusalKind};
 use super::visit::{Visit, without_site};
 use crate::metrics::RequestFate;
 use crate::paths::{PathClass, classify};
 use crate::room::{RoomPhase, RoomView};
-use crate::visitor::{Badge, cookies};
-
-const VISITOR_HEADER: HeaderName = HeaderName::from_static("sluice-visitor");
-const TICKET_HEADER: HeaderName = HeaderName::from_static("sluice-ticket");
-const TURN_HEADER: HeaderName = HeaderName::from_static("sluice-turn");
-
-const UNSAFE_IN_HEADER: &AsciiSet = &CONTROLS.add(b' ').add(b'%');
+use crate::visitor::{Badge, CheckedBadge, cookies};
 
 /// Any request may wait this long for the shop.
 const PATIENCE_MIN: Duration = Duration::from_millis(300);
@@ -30,7 +22,9 @@ const ADMITTED_PATIENCE: Duration = Duration::from_secs(10);
 
 /// A request that may reach the shop.
 pub(super) struct Passage {
-    badge: Option<Badge>,
+    badge: Option<Arc<CheckedBadge>>,
+    /// A sale without its line would refuse a ticket.
+    has_line: bool,
     fate: RequestFate,
     /// How long it may wait for the shop's rate. `None` if it does not count.
     patience: Option<Duration>,
@@ -39,14 +33,13 @@ pub(super) struct Passage {
 impl Passage {
     /// Adds the headers that tell the shop about an admitted visitor.
     pub(super) fn add_headers(&self, headers: &mut HeaderMap) {
-        let Some(badge) = &self.badge else { return };
-        let value = |text: String| HeaderValue::try_from(text).expect("the text is ASCII");
-        let visitor = utf8_percent_encode(&badge.visitor, UNSAFE_IN_HEADER);
-        headers.insert(VISITOR_HEADER, value(visitor.to_string()));
-        headers.insert(TURN_HEADER, value(badge.turn.to_string()));
-        if let Some(ticket) = badge.ticket {
-            headers.insert(TICKET_HEADER, value(ticket.to_string()));
+        for (name, value) in self.badge.iter().flat_map(|badge| badge.headers(self.has_line)) {
+            headers.insert(name, value);
         }
+    }
+
+    fn without_badge(fate: RequestFate, patience: Option<Duration>) -> Self {
+        Self { badge: None, has_line: false, fate, patience }
     }
 }
 
@@ -104,7 +97,7 @@ fn decide(visit: &Visit<'_>) -> Result<Passage, DoorRefusal> {
     let door = visit.door;
     let class = classify(visit.path(), &door.settings.protect, &door.settings.bypass);
     if class == PathClass::Bypass {
-        return Ok(Passage { badge: None, fate: RequestFate::Bypassed, patience: None });
+        return Ok(Passage::without_badge(RequestFate::Bypassed, None));
     }
     let view = door.room.load();
     let keys = door.keys.load();
@@ -118,11 +111,7 @@ fn decide(visit: &Visit<'_>) -> Result<Passage, DoorRefusal> {
     };
     if class == PathClass::Public || view.phase == RoomPhase::Off {
         counted?;
-        return Ok(Passage {
-            badge: None,
-            fate: RequestFate::Public,
-            patience: Some(PATIENCE_MIN),
-        });
+        return Ok(Passage::without_badge(RequestFate::Public, Some(PATIENCE_MIN)));
     }
     if counted.is_ok() && may_enter_freely(visit, &view) {
         return Err(RefusalKind::MayEnter.into());
@@ -134,25 +123,29 @@ fn decide(visit: &Visit<'_>) -> Result<Passage, DoorRefusal> {
     Err(RefusalKind::NotAdmitted.into())
 }
 
-fn admit(visit: &Visit<'_>, view: &RoomView, mut badge: Badge) -> Result<Passage, DoorRefusal> {
-    let share_left = count_visitor(visit, UserKey::from(badge.visitor.as_str()).id())?;
+fn admit(
+    visit: &Visit<'_>,
+    view: &RoomView,
+    checked: Arc<CheckedBadge>,
+) -> Result<Passage, DoorRefusal> {
+    let share_left = count_visitor(visit, checked.user)?;
     let patience = PATIENCE_MIN + ADMITTED_PATIENCE.mul_f32(share_left * share_left);
-    match view.line() {
-        // A sale without its line would refuse the ticket.
-        None => badge.ticket = None,
-        Some(room) => {
-            if let Some(seats) = room.seats
-                && badge.ticket.is_none()
-                && visit.door.seats.note_request(badge.turn, seats.terms.hold_ms, visit.now.ms)
-            {
-                let door = Arc::clone(visit.door);
-                let Badge { visitor, turn, .. } = badge.clone();
-                // After an error, a later request extends the seat or takes another.
-                tokio::spawn(async move { door.keep_seat(&seats, &visitor, turn, false).await });
-            }
-        }
+    let badge = &checked.badge;
+    if let Some(seats) = view.line().and_then(|room| room.seats.as_ref())
+        && badge.ticket.is_none()
+        && visit.door.seats.note_request(badge.turn, seats.terms.hold_ms, visit.now.ms)
+    {
+        let (door, seats) = (Arc::clone(visit.door), *seats);
+        let Badge { visitor, turn, .. } = badge.clone();
+        // After an error, a later request extends the seat or takes another.
+        tokio::spawn(async move { door.keep_seat(&seats, &visitor, turn, false).await });
     }
-    Ok(Passage { badge: Some(badge), fate: RequestFate::Admitted, patience: Some(patience) })
+    Ok(Passage {
+        badge: Some(checked),
+        has_line: view.line().is_some(),
+        fate: RequestFate::Admitted,
+        patience: Some(patience),
+    })
 }
 
 fn count_visitor(visit: &Visit<'_>, user: UserId) -> Result<f32, DoorRefusal> {

@@ -1,4 +1,4 @@
-//! Builds the door's own responses. Only `shared` may be cached.
+//! Builds the door's own responses. Only those with a public `Cache-Control` may be cached.
 
 use std::time::Duration;
 
@@ -8,28 +8,36 @@ use hyper::header::{
     CACHE_CONTROL, CONTENT_TYPE, HeaderName, HeaderValue, LOCATION, RETRY_AFTER, SET_COOKIE,
 };
 use hyper::{Response, StatusCode};
-use serde_json::{Value, json};
+use serde::Serialize;
+use serde_json::json;
 
 use super::visit::Visit;
 use crate::visitor::cookies;
 
 pub(super) const JSON: &str = "application/json";
 
+const PRIVATE: &str = "private, no-store";
+
 pub(super) type DoorResponse = Response<Body>;
 
-/// A response that is the same for all visitors.
-pub(super) fn shared(media_type: &'static str, cache: &'static str, body: Bytes) -> DoorResponse {
+pub(super) fn with_body(
+    media_type: &'static str,
+    cache: &'static str,
+    body: Bytes,
+) -> DoorResponse {
     Response::new(body.into()).with(CONTENT_TYPE, media_type).with(CACHE_CONTROL, cache)
 }
 
 pub(super) fn personal(status: StatusCode, media_type: &'static str, body: String) -> DoorResponse {
-    let mut response = shared(media_type, "private, no-store", body.into());
+    let mut response = with_body(media_type, PRIVATE, body.into());
     *response.status_mut() = status;
     response
 }
 
-pub(super) fn json(body: &Value) -> DoorResponse {
-    personal(StatusCode::OK, JSON, body.to_string())
+pub(super) fn json(body: &impl Serialize) -> DoorResponse {
+    let mut text = Vec::with_capacity(256);
+    serde_json::to_writer(&mut text, body).expect("the keys are texts");
+    with_body(JSON, PRIVATE, text.into())
 }
 
 pub(super) fn error(status: StatusCode, code: &str, message: &str) -> DoorResponse {

@@ -15,7 +15,7 @@ use super::gateway::GatewayQuestion;
 use super::guard::await_passage;
 use super::proxy::ShopProxy;
 use super::refusal::{DoorRefusal, RefusalKind};
-use super::responses::{DoorResponse, JSON, ResponseHeaders, error, json, shared};
+use super::responses::{DoorResponse, JSON, ResponseHeaders, error, json, with_body};
 use super::visit::Visit;
 use super::{joining, standing};
 use crate::address::{DoorPeer, FORWARDED_FOR};
@@ -49,8 +49,7 @@ pub(super) async fn answer(
         door.metrics.count(RequestFate::Room);
         return match shared_file(&visit, name) {
             Some(response) => response,
-            // These futures are large, and most connections never need them.
-            None => Box::pin(answer_own(&visit, name, peer, body)).await,
+            None => answer_own(&visit, name, peer, body).await,
         };
     }
     if let Some(question) = GatewayQuestion::of_path(visit.path()) {
@@ -89,11 +88,11 @@ fn shared_file(visit: &Visit<'_>, name: &str) -> Option<DoorResponse> {
         return None;
     }
     if name == "state" {
-        return Some(shared(JSON, STATE_CACHE, visit.door.room.load().public.clone()));
+        return Some(with_body(JSON, STATE_CACHE, visit.door.room.load().public.clone()));
     }
     let pages = &visit.door.pages;
     let file = pages.file(name)?;
-    let response = shared(file.media_type, FILE_CACHE, file.bytes.clone())
+    let response = with_body(file.media_type, FILE_CACHE, file.bytes.clone())
         .with(CONTENT_SECURITY_POLICY, pages.security_policy)
         .with(X_CONTENT_TYPE_OPTIONS, "nosniff");
     Some(response)
@@ -102,11 +101,12 @@ fn shared_file(visit: &Visit<'_>, name: &str) -> Option<DoorResponse> {
 async fn answer_own(visit: &Visit<'_>, name: &str, peer: DoorPeer, body: Incoming) -> DoorResponse {
     // A form of another site cannot send this type.
     let is_call = visit.method == Method::POST && visit.header(CONTENT_TYPE).starts_with(JSON);
+    // The boxed futures are large, and most connections never need them.
     match name {
-        "enter" => joining::enter(visit).await,
-        "join" if is_call => joining::join(visit, body).await,
+        "enter" => Box::pin(joining::enter(visit)).await,
+        "join" if is_call => Box::pin(joining::join(visit, body)).await,
         "me" if is_call => standing::show(visit).await,
-        "leave" if is_call => standing::leave(visit).await,
+        "leave" if is_call => Box::pin(standing::leave(visit)).await,
         "join" | "me" | "leave" => {
             error(StatusCode::BAD_REQUEST, "invalid", "Use POST with the type application/json.")
         }

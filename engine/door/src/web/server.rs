@@ -264,6 +264,8 @@ async fn serve(
 fn http_settings() -> http1::Builder {
     let mut builder = http1::Builder::new();
     builder.timer(TokioTimer::new()).header_read_timeout(IDLE_TIMEOUT).max_buf_size(HEAD_BYTES_MAX);
+    // Most responses are small, so a copy costs less than a write of several parts.
+    builder.writev(false);
     builder
 }
 

@@ -7,6 +7,7 @@ use std::time::Duration;
 
 use hyper::StatusCode;
 use percent_encoding::percent_decode;
+use serde::Serialize;
 use serde_json::{Value, json};
 use sluice_client::{
     ClaimOutcome, Error, LeaveLineOutcome, Product, ProductId, ReservationId, Ticket, UserKey,
@@ -24,6 +25,20 @@ const UNCALLED_PAUSE: Duration = Duration::from_secs(15);
 
 /// How soon a called visitor asks again after the cluster has given no answer.
 const CALLED_PAUSE: Duration = Duration::from_secs(1);
+
+/// The answer to most requests about a place.
+#[derive(Serialize)]
+struct WaitingState {
+    state: &'static str,
+    position: Option<u64>,
+    tier: u8,
+    called: bool,
+    ahead: Option<u64>,
+    wait_ms: Option<u64>,
+    obstacle: Option<&'static str>,
+    retry_after_ms: u64,
+    now_ms: u64,
+}
 
 /// A visit to a room that is on.
 pub(super) struct RoomVisit<'a> {
@@ -120,6 +135,15 @@ impl<'a> RoomVisit<'a> {
         retry_after: Option<Duration>,
         obstacle: Option<WishObstacle>,
     ) -> DoorResponse {
+        let mut waiting = self.waiting_state(kept);
+        waiting.obstacle = obstacle.map(WishObstacle::name);
+        if let Some(pause) = retry_after {
+            waiting.retry_after_ms = pause.as_millis() as u64;
+        }
+        json(&waiting)
+    }
+
+    fn waiting_state(&self, kept: &KeptPlace) -> WaitingState {
         if self.room.seats.is_some() {
             self.visit.door.note_waiting(self.visit.now.ms);
         }
@@ -128,16 +152,17 @@ impl<'a> RoomVisit<'a> {
         let pause = if estimate.should_claim { CALLED_PAUSE } else { UNCALLED_PAUSE };
         // The estimate counts the units of all products.
         let has_estimate = self.wanted_product().is_none() && !self.view.is_held_up;
-        let fields = json!({
-            "position": position,
-            "tier": place.tier,
-            "called": estimate.should_claim,
-            "ahead": estimate.ahead,
-            "wait_ms": estimate.wait_ms_likely.filter(|_| has_estimate),
-            "obstacle": obstacle.map(WishObstacle::name),
-            "retry_after_ms": retry_after.unwrap_or(pause).as_millis() as u64,
-        });
-        with_state(self.visit, "waiting", fields)
+        WaitingState {
+            state: "waiting",
+            position,
+            tier: place.tier,
+            called: estimate.should_claim,
+            ahead: estimate.ahead,
+            wait_ms: estimate.wait_ms_likely.filter(|_| has_estimate),
+            obstacle: None,
+            retry_after_ms: pause.as_millis() as u64,
+            now_ms: self.visit.door.clock.now().ms,
+        }
     }
 
     /// A badge outlasts each hold that its ticket can get, so a buyer who pays keeps it. A badge
@@ -157,29 +182,30 @@ impl<'a> RoomVisit<'a> {
 
     async fn show(&self) -> DoorResponse {
         let kept = self.visit.place(self.keys);
-        let badge = self.visit.badge(self.keys, self.view);
-        let has_badge = badge.is_some();
+        let checked = self.visit.badge(self.keys, self.view);
+        let has_badge = checked.is_some();
         // A visitor who has joined again keeps the old badge until the new turn.
-        let is_current = |badge: &Badge| {
+        let is_current = |badge: &&Badge| {
             kept.as_ref().is_none_or(|kept| kept.turn(&self.room.line.state) == badge.turn)
         };
-        if let Some(badge) = badge.filter(is_current)
+        if let Some(badge) = checked.as_ref().map(|it| &it.badge).filter(is_current)
             && (badge.ticket.is_none() || self.visit.query() != "again")
-            && !self.has_lapsed(&badge).await
+            && !self.has_lapsed(badge).await
         {
             return self.state("admitted");
         }
         let Some(kept) = kept else { return self.invite("new", has_badge) };
-        let (_, estimate) = self.room.standing(&kept.place.claims());
-        if !estimate.should_claim || self.view.is_held_up {
-            return self.waiting(&kept, None, None);
+        let waiting = self.waiting_state(&kept);
+        if !waiting.called || self.view.is_held_up {
+            return json(&waiting);
         }
         if let Err(wait) =
             self.visit.door.limits.count_claim(kept.place.claims().user, self.visit.now)
         {
             return self.waiting(&kept, Some(wait), None);
         }
-        let claimed = self.claim(&kept, has_badge).await;
+        // This future is large, and most requests never need it.
+        let claimed = Box::pin(self.claim(&kept, has_badge)).await;
         claimed.unwrap_or_else(|error| {
             tracing::debug!(%error, "a claim has failed; its visitor will repeat it");
             self.waiting(&kept, None, None)
@@ -195,7 +221,8 @@ impl<'a> RoomVisit<'a> {
         {
             return false;
         }
-        door.keep_seat(seats, &badge.visitor, badge.turn, false).await == Ok(Seating::Lapsed)
+        Box::pin(door.keep_seat(seats, &badge.visitor, badge.turn, false)).await
+            == Ok(Seating::Lapsed)
     }
 
     #[deny(clippy::wildcard_enum_match_arm, reason = "a new outcome needs a decision")]
@@ -293,10 +320,12 @@ impl<'a> RoomVisit<'a> {
     }
 
     fn wanted_product(&self) -> Option<ProductId> {
+        if !self.visit.door.settings.offers_products {
+            return None;
+        }
         let name = cookies::values(self.visit.headers, cookies::ITEM).next()?;
         let name = percent_decode(name).decode_utf8().ok()?;
-        let mut offers = self.room.offers().filter(|_| self.visit.door.settings.offers_products);
-        Some(offers.find(|product| product.key().to_string() == name)?.id)
+        Some(self.room.offers().find(|product| product.key().to_string() == name)?.id)
     }
 }
 

@@ -10,7 +10,7 @@ use crate::address::RequestOrigin;
 use crate::clock::DoorTime;
 use crate::door::Door;
 use crate::room::RoomView;
-use crate::visitor::{Badge, DoorKeys, KeptPlace};
+use crate::visitor::{Badge, CheckedBadge, DoorKeys, KeptPlace, cookies};
 
 /// A browser reads a backslash as a slash.
 const UNSAFE_IN_ADDRESS: &AsciiSet = &CONTROLS.add(b' ').add(b'\\').add(b'#').add(b'"');
@@ -52,12 +52,16 @@ impl Visit<'_> {
     }
 
     /// The badge that lets this visitor in. While the room is held up, none ends.
-    pub(super) fn badge(&self, keys: &DoorKeys, view: &RoomView) -> Option<Badge> {
-        let now_ms = if view.is_held_up { 0 } else { self.now.ms };
-        let find = |keys: &DoorKeys| Badge::find(self.headers, keys, now_ms);
-        let badge = find(keys).or_else(|| find(self.door.former_keys.load().as_ref()?))?;
-        let has_lapsed = badge.ticket.is_none() && self.door.seats.has_lapsed(badge.turn);
-        (!has_lapsed).then_some(badge)
+    pub(super) fn badge(&self, keys: &DoorKeys, view: &RoomView) -> Option<Arc<CheckedBadge>> {
+        let open = |sealed| {
+            let with_former = || CheckedBadge::open(sealed, self.door.former_keys.load().as_ref()?);
+            CheckedBadge::open(sealed, keys).or_else(with_former)
+        };
+        let mut badges = cookies::values(self.headers, cookies::BADGE).filter_map(open);
+        let checked = badges.find(|it| view.is_held_up || it.badge.expires_ms >= self.now.ms)?;
+        let Badge { ticket, turn, .. } = &checked.badge;
+        let has_lapsed = ticket.is_none() && self.door.seats.has_lapsed(*turn);
+        (!has_lapsed).then_some(checked)
     }
 
     pub(super) fn place(&self, keys: &DoorKeys) -> Option<KeptPlace> {
