@@ -104,7 +104,7 @@ pub(crate) async fn fetch(
     result.unwrap_or_else(|_| Err(format!("no answer within {FETCH_TIMEOUT:?}")))
 }
 
-fn with_causes(error: &dyn std::error::Error) -> String {
+pub(crate) fn with_causes(error: &dyn std::error::Error) -> String {
     let causes = std::iter::successors(Some(error), |error| error.source());
     causes.map(ToString::to_string).collect::<Vec<_>>().join(": ")
 }

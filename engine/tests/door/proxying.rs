@@ -53,6 +53,18 @@ fn get_over_tls(door: SocketAddr, ca: &Path, path: &str) -> std::io::Result<Stri
 }
 
 #[test]
+fn the_headers_of_a_connection_pass_in_neither_direction() {
+    let site = Site::selling(1);
+    let door = site.door(&[]);
+    for (headers, body) in [("", ""), ("", "upload"), ("Keep-Alive: timeout=5\r\n", "")] {
+        let reply = door.visitor("192.0.2.1").send("POST /a%20b?c=//d", headers, body);
+        assert!(reply.body.starts_with("POST /a%20b?c=//d HTTP/1.1"), "{reply:?}");
+        assert_eq!((reply.header("x-hop"), reply.seen_by_shop("keep-alive")), ("", None));
+        assert_eq!(reply.seen_by_shop("host"), Some("shop.example"));
+    }
+}
+
+#[test]
 fn the_shop_gets_no_header_that_a_visitor_has_invented() {
     let site = Site::selling(1);
     let upstream = format!("http://{}", site.shop.address);

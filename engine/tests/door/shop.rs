@@ -80,7 +80,7 @@ fn serve(mut socket: TcpStream, heads: &Mutex<Vec<String>>) -> io::Result<()> {
     let total = head.len() as u64 + length;
     write!(
         socket,
-        "HTTP/1.1 200 OK\r\nConnection: close\r\nContent-Length: {total}\r\n\r\n{head}"
+        "HTTP/1.1 200 OK\r\nConnection: close, X-Hop\r\nX-Hop: 1\r\nContent-Length: {total}\r\n\r\n{head}"
     )?;
     io::copy(&mut body, &mut socket).map(drop)
 }

@@ -1,17 +1,21 @@
 //! Passes a request on to the shop, without the headers that only the door may set.
+//!
+//! The proxy library handles uploads, WebSockets and the headers of a connection. It copies all
+//! headers twice, so a request that has none of these goes directly to the library's HTTP client.
 
 use std::time::Duration;
 
 use axum::body::Body;
 use axum_reverse_proxy::{HostBehaviour, ProxyError, ProxyPolicy, ReverseProxy, XForwardedFor};
+use hyper::body::{Body as _, Incoming};
 use hyper::header::{CONNECTION, HOST, HeaderName, HeaderValue};
-use hyper::{HeaderMap, Request, Version};
+use hyper::{HeaderMap, Request, Uri, Version};
 use rustls::ClientConfig;
 
 use super::guard::Passage;
 use super::responses::DoorResponse;
 use crate::address::{DoorPeer, FORWARDED_FOR, FORWARDED_PROTO, RequestOrigin};
-use crate::http_client::{SiteConnector, SiteUrl, site_client};
+use crate::http_client::{SiteClient, SiteConnector, SiteUrl, site_client, with_causes};
 
 const FORWARDED_HOST: HeaderName = HeaderName::from_static("x-forwarded-host");
 
@@ -19,7 +23,11 @@ const FORWARDED_HOST: HeaderName = HeaderName::from_static("x-forwarded-host");
 const SHOP_TIMEOUT: Duration = Duration::from_secs(300);
 
 /// The connections of one thread to the shop.
-pub(super) struct ShopProxy(ReverseProxy<SiteConnector>);
+pub(super) struct ShopProxy {
+    library: ReverseProxy<SiteConnector>,
+    client: SiteClient,
+    shop: Uri,
+}
 
 impl ShopProxy {
     pub(super) fn new(shop: &SiteUrl, tls: ClientConfig) -> Self {
@@ -27,14 +35,16 @@ impl ShopProxy {
             .with_host_behaviour(HostBehaviour::Preserve)
             .with_x_forwarded_for(XForwardedFor::Preserve)
             .with_upstream_timeout(SHOP_TIMEOUT);
-        let proxy = ReverseProxy::new_with_client("/", shop.to_string(), site_client(tls));
-        Self(proxy.with_policy(policy))
+        let client = site_client(tls);
+        let library = ReverseProxy::new_with_client("/", shop.to_string(), client.clone());
+        let shop = shop.to_string().parse().expect("a site is a URL");
+        Self { library: library.with_policy(policy), client, shop }
     }
 
-    /// `None` if the shop has not answered. The library has logged the cause.
+    /// `None` if the shop has not answered. The log then has the cause.
     pub(super) async fn pass_on(
         &self,
-        mut request: Request<Body>,
+        mut request: Request<Incoming>,
         passage: &Passage,
         peer: DoorPeer,
         origin: RequestOrigin,
@@ -49,11 +59,64 @@ impl ShopProxy {
         if let Some(host) = headers.get(HOST).cloned() {
             headers.entry(FORWARDED_HOST).or_insert(host);
         }
-        let Ok(mut response) = self.0.proxy_request(request).await;
+        let mut response = match is_plain(&request) {
+            true => self.send_plain(request).await?,
+            false => Box::pin(self.library.proxy_request(request.map(Body::new))).await.ok()?,
+        };
         // A shop with HTTP/1.0 would close each connection of the visitor.
         *response.version_mut() = Version::HTTP_11;
         response.extensions().get::<ProxyError>().is_none().then_some(response)
     }
+
+    async fn send_plain(&self, request: Request<Incoming>) -> Option<DoorResponse> {
+        let (mut head, _) = request.into_parts();
+        let mut url = self.shop.clone().into_parts();
+        url.path_and_query = head.uri.into_parts().path_and_query;
+        head.uri = Uri::from_parts(url).ok()?;
+        head.version = Version::HTTP_11;
+        let sent = self.client.request(Request::from_parts(head, Body::empty()));
+        match tokio::time::timeout(SHOP_TIMEOUT, sent).await {
+            Ok(Ok(mut response)) => {
+                remove_hop_by_hop(response.headers_mut());
+                return Some(response.map(Body::new));
+            }
+            Ok(Err(error)) => tracing::error!("the shop has failed: {}", with_causes(&error)),
+            Err(_) => tracing::error!("the shop has not answered within {SHOP_TIMEOUT:?}"),
+        }
+        None
+    }
+}
+
+fn is_plain(request: &Request<Incoming>) -> bool {
+    request.body().is_end_stream() && !request.headers().keys().any(is_hop_by_hop)
+}
+
+/// Whether a header is only for one connection (RFC 9110, section 7.6.1).
+fn is_hop_by_hop(name: &HeaderName) -> bool {
+    matches!(
+        name.as_str(),
+        "connection"
+            | "keep-alive"
+            | "proxy-connection"
+            | "te"
+            | "trailer"
+            | "transfer-encoding"
+            | "upgrade"
+    )
+}
+
+fn remove_hop_by_hop(headers: &mut HeaderMap) {
+    let is_named = |name: &HeaderName| connection_has(headers, name.as_str());
+    let own = headers.keys().filter(|name| is_hop_by_hop(name) || is_named(name));
+    for name in own.cloned().collect::<Vec<_>>() {
+        headers.remove(name);
+    }
+}
+
+fn connection_has(headers: &HeaderMap, word: &str) -> bool {
+    let lists = headers.get_all(CONNECTION).iter();
+    let mut words = lists.flat_map(|list| list.as_bytes().split(|byte| *byte == b','));
+    words.any(|it| it.trim_ascii().eq_ignore_ascii_case(word.as_bytes()))
 }
 
 fn remove_forged(headers: &mut HeaderMap, peer: DoorPeer) {
@@ -62,14 +125,10 @@ fn remove_forged(headers: &mut HeaderMap, peer: DoorPeer) {
         headers.remove(name);
     }
     // The proxy removes each header that `Connection` names, which could be one of the door's.
-    if headers.contains_key(CONNECTION) {
-        let lists = headers.get_all(CONNECTION).iter().filter_map(|list| list.to_str().ok());
-        let mut words = lists.flat_map(|list| list.split(','));
-        if words.any(|word| word.trim().eq_ignore_ascii_case("upgrade")) {
-            headers.insert(CONNECTION, HeaderValue::from_static("upgrade"));
-        } else {
-            headers.remove(CONNECTION);
-        }
+    if connection_has(headers, "upgrade") {
+        headers.insert(CONNECTION, HeaderValue::from_static("upgrade"));
+    } else {
+        headers.remove(CONNECTION);
     }
 }
 

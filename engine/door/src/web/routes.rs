@@ -3,7 +3,6 @@
 use std::sync::Arc;
 use std::sync::atomic::Ordering;
 
-use axum::body::Body;
 use hyper::body::Incoming;
 use hyper::header::{
     ACCEPT, ACCEPT_LANGUAGE, CONTENT_SECURITY_POLICY, CONTENT_TYPE, HOST, X_CONTENT_TYPE_OPTIONS,
@@ -66,7 +65,7 @@ pub(super) async fn answer(
     let Visit { origin, now, .. } = visit;
     let wishes =
         [ACCEPT, ACCEPT_LANGUAGE].map(|name| Some((head.headers.get(&name)?.clone(), name)));
-    let request = Request::from_parts(head, Body::new(body));
+    let request = Request::from_parts(head, body);
     if let Some(response) = proxy.pass_on(request, &passage, peer, origin).await {
         return response;
     }
