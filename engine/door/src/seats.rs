@@ -79,7 +79,7 @@ impl SeatRequest<'_> {
                 }
                 Some(seat) if seat.state.took_nothing() => {}
                 Some(seat) if now_ms.saturating_sub(seat.ended_ms) < self.stay_ms => {
-                    without = Seating::Returning
+                    without = Seating::Returning;
                 }
                 Some(_) => without = Seating::Lapsed,
                 None if without == Seating::Lapsed => break,

@@ -7,6 +7,7 @@
 
 /** @param {number} count @returns {number[]} */
 function primes(count) {
+  /** @type {number[]} */
   const found = [];
   for (let next = 2; found.length < count; next++) {
     if (found.every((prime) => next % prime)) found.push(next);

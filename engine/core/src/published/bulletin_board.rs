@@ -1,24 +1,28 @@
 //! The newest bulletins of the doors of all sales. They are only in the memory of this process.
 
 use std::collections::VecDeque;
-use std::sync::{Mutex, PoisonError};
+use std::sync::Arc;
 
+use arc_swap::ArcSwap;
 use sluice_protocol::door::{BULLETINS_MAX, BulletinBytes};
 
-/// The number of bulletins that the board keeps. They need 3 MiB. A door that falls further behind
-/// misses some.
+/// The number of bulletins that the board keeps at least. They need 3 MiB. A door that falls
+/// further behind misses some.
 const BULLETINS_KEPT: usize = 65_536;
 
-/// All net threads share it. Each door uses it about ten times a second, so a lock is enough.
-#[derive(Debug, Default)]
-pub(crate) struct BulletinBoard(Mutex<PostedBulletins>);
+/// A post copies the last page, and the list of the others.
+const PAGE_LEN: usize = 256;
 
+/// All net threads share it. A post replaces it as a whole, so no thread waits for another.
 #[derive(Debug, Default)]
+pub(crate) struct BulletinBoard(ArcSwap<PostedBulletins>);
+
+#[derive(Clone, Debug, Default)]
 struct PostedBulletins {
     /// The number of bulletins that were dropped, and so the cursor of the oldest one.
     dropped: u64,
-    /// Each has the id of its sale.
-    kept: VecDeque<(u64, BulletinBytes)>,
+    /// Each bulletin has the id of its sale. All pages but the last are full.
+    pages: VecDeque<Arc<Vec<(u64, BulletinBytes)>>>,
 }
 
 impl BulletinBoard {
@@ -29,25 +33,38 @@ impl BulletinBoard {
         new: &[BulletinBytes],
         cursor: u64,
     ) -> (Vec<BulletinBytes>, u64) {
-        let mut posted = self.0.lock().unwrap_or_else(PoisonError::into_inner);
-        for bulletin in new {
-            if posted.kept.len() == BULLETINS_KEPT {
-                posted.kept.pop_front();
-                posted.dropped += 1;
-            }
-            posted.kept.push_back((sale, *bulletin));
+        if !new.is_empty() {
+            self.0.rcu(|posted| posted.with(sale, new));
         }
-        let end = posted.dropped + posted.kept.len() as u64;
-        let mut next = cursor.clamp(posted.dropped, end);
+        let posted = self.0.load();
+        let len: usize = posted.pages.iter().map(|page| page.len()).sum();
+        let mut next = cursor.saturating_sub(posted.dropped).min(len as u64) as usize;
         let mut found = Vec::new();
-        while next < end && found.len() < BULLETINS_MAX {
-            let (owner, bulletin) = posted.kept[(next - posted.dropped) as usize];
+        while next < len && found.len() < BULLETINS_MAX {
+            let (owner, bulletin) = posted.pages[next / PAGE_LEN][next % PAGE_LEN];
             if owner == sale {
                 found.push(bulletin);
             }
             next += 1;
         }
-        (found, next)
+        (found, posted.dropped + next as u64)
+    }
+}
+
+impl PostedBulletins {
+    fn with(&self, sale: u64, new: &[BulletinBytes]) -> Self {
+        let mut posted = self.clone();
+        for bulletin in new {
+            match posted.pages.back_mut().filter(|page| page.len() < PAGE_LEN) {
+                Some(page) => Arc::make_mut(page).push((sale, *bulletin)),
+                None => posted.pages.push_back(Arc::new(vec![(sale, *bulletin)])),
+            }
+        }
+        while posted.pages.len() > BULLETINS_KEPT / PAGE_LEN + 1 {
+            posted.pages.pop_front();
+            posted.dropped += PAGE_LEN as u64;
+        }
+        posted
     }
 }
 
@@ -67,10 +84,12 @@ mod tests {
     }
 
     #[test]
-    fn a_full_board_drops_its_oldest_bulletins() {
+    fn a_full_board_drops_its_oldest_page() {
         let board = BulletinBoard::default();
-        board.exchange(1, &[[1; 40]], 0);
-        board.exchange(1, &vec![[2; 40]; BULLETINS_KEPT], 0);
-        assert_eq!(board.exchange(1, &[], 0), (vec![[2; 40]; BULLETINS_MAX], 129));
+        board.exchange(1, &[[1; 40]; PAGE_LEN], 0);
+        board.exchange(1, &vec![[2; 40]; BULLETINS_KEPT + 1], 0);
+        let (found, cursor) = board.exchange(1, &[], 0);
+        assert_eq!(found, [[2; 40]; BULLETINS_MAX]);
+        assert_eq!(cursor, (PAGE_LEN + BULLETINS_MAX) as u64);
     }
 }

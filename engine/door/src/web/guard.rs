@@ -135,7 +135,8 @@ fn admit(
         && badge.ticket.is_none()
         && visit.door.seats.note_request(badge.turn, seats.terms.hold_ms, visit.now.ms)
     {
-        let (door, seats) = (Arc::clone(visit.door), *seats);
+        let door = Arc::clone(visit.door);
+        let seats = *seats;
         let Badge { visitor, turn, .. } = badge.clone();
         // After an error, a later request extends the seat or takes another.
         tokio::spawn(async move { door.keep_seat(&seats, &visitor, turn, false).await });

@@ -65,8 +65,11 @@ pub struct RunningDoor {
     pub metrics_address: Option<SocketAddr>,
     door: Arc<Door>,
     tasks: JoinSet<()>,
-    threads: Vec<(Arc<DoorThread>, oneshot::Sender<()>)>,
+    threads: Vec<ThreadHandle>,
 }
+
+/// A thread ends when its sender is dropped.
+type ThreadHandle = (Arc<DoorThread>, oneshot::Sender<()>);
 
 /// What the connections of one thread share.
 struct DoorThread {
@@ -143,9 +146,7 @@ fn bind(address: SocketAddr) -> Result<(TcpListener, SocketAddr), DoorError> {
     })
 }
 
-fn start_threads(
-    door: &Arc<Door>,
-) -> Result<Vec<(Arc<DoorThread>, oneshot::Sender<()>)>, DoorError> {
+fn start_threads(door: &Arc<Door>) -> Result<Vec<ThreadHandle>, DoorError> {
     let DoorSettings { upstream, upstream_trust, threads, .. } = &door.settings;
     let tls = upstream.as_ref().map(|shop| tls_for(shop, upstream_trust.as_deref())).transpose()?;
     let start = |nth: usize| -> std::io::Result<_> {
