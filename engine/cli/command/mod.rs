@@ -94,6 +94,8 @@ pub enum SluiceCommand {
     Reconcile(Box<stream::reconcile::ReconcileArgs>),
     /// Let a cluster that was restored from a backup sell again
     Resume(stream::resume::ResumeArgs),
+    /// Make the cluster match the file of a drop: a sale with its products
+    Apply(admission::sale::apply::ApplyArgs),
     /// Create, change, show and list products; add and remove stock
     #[command(subcommand)]
     Product(stock::product::ProductCommand),
@@ -183,6 +185,7 @@ impl SluiceCli {
             SluiceCommand::Digest(args) => args.run(),
             SluiceCommand::Reconcile(args) => args.run(),
             SluiceCommand::Resume(args) => args.run(),
+            SluiceCommand::Apply(args) => args.run(),
             SluiceCommand::Product(command) => command.run(),
             SluiceCommand::Sale(command) => command.run(),
             SluiceCommand::Line(command) => command.run(),

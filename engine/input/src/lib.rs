@@ -7,6 +7,7 @@
 //! - `number`: counts and ids
 //! - `measure`: durations and sizes
 //! - `moment`: points in time
+//! - `rate`: rate limits
 //! - `word`: flags and names
 //! - `path`: paths
 //! - `pattern`: the forms of names in Redis
@@ -28,6 +29,7 @@ mod moment;
 mod number;
 mod path;
 mod pattern;
+mod rate;
 pub mod spreadsheet;
 mod word;
 
@@ -42,5 +44,6 @@ pub use moment::{
 pub use number::{plain_digits, read_count, read_id};
 pub use path::read_path;
 pub use pattern::NamePattern;
+pub use rate::{format_rate, parse_burst, parse_line_rate, parse_rate};
 pub use sluice_text_file::{TextReader, decode, read_pem_file, read_secret, read_text_file, trim};
 pub use word::{NEW_NAME_RULE, is_usable_name, read_flag};

@@ -1,10 +1,11 @@
 //! Parses and formats rate limits, such as `5/s`, `100/min` and `3/10m`.
 
-use sluice_client::RateLimit;
-use sluice_input::read_duration;
 use sluice_protocol::limits::RATE_PERIOD_MS_MAX;
+use sluice_protocol::sale::RateLimit;
 
-use super::arguments::parse_small;
+use crate::error::InputError;
+use crate::measure::read_duration;
+use crate::number::read_count;
 
 /// The periods that have a name, and their lengths in milliseconds.
 const NAMED_PERIODS: [(&str, u32); 4] =
@@ -13,13 +14,16 @@ const NAMED_PERIODS: [(&str, u32); 4] =
 const RULE: &str = "a rate is `none`, or for example 5/s, 100/min, 20/h or 3/10m";
 
 /// Parses a rate. Its burst is the number of requests in one period, unless the text names it.
-pub(crate) fn parse_rate(text: &str) -> Result<RateLimit, String> {
+///
+/// # Errors
+/// The rule that the text breaks.
+pub fn parse_rate(text: &str) -> Result<RateLimit, String> {
     if text == "none" {
         return Ok(RateLimit::NONE);
     }
     let (text, burst) = text.split_once(", burst ").map_or((text, None), |(a, b)| (a, Some(b)));
     let (requests, period) = text.split_once('/').ok_or(RULE)?;
-    let requests = parse_small(requests, 1..=u32::MAX, RULE)?;
+    let requests = parse_requests(requests, RULE)?;
     let one = if period.trim_start().starts_with(char::is_alphabetic) { "1" } else { "" };
     let period = read_duration(&format!("{one}{period}"));
     let period_ms = period.map_err(|error| error.explain(RULE))?.as_millis();
@@ -33,16 +37,41 @@ pub(crate) fn parse_rate(text: &str) -> Result<RateLimit, String> {
     })
 }
 
-pub(crate) fn parse_burst(text: &str) -> Result<u32, String> {
-    parse_small(text, 1..=u32::MAX, "the burst is a number of requests, for example 10")
+/// Parses the burst of a rate.
+///
+/// # Errors
+/// As [`parse_rate`].
+pub fn parse_burst(text: &str) -> Result<u32, String> {
+    parse_requests(text, "the burst is a number of requests, for example 10")
+}
+
+/// Parses a rate, and returns the users in one minute.
+///
+/// # Errors
+/// As [`parse_rate`].
+pub fn parse_line_rate(text: &str) -> Result<u32, String> {
+    let rule = "the rate is a whole number of users in a minute, for example 6000/min or 100/s";
+    let rate = parse_rate(text).ok().filter(|rate| *rate != RateLimit::NONE).ok_or(rule)?;
+    let scaled = u64::from(rate.requests) * 60_000;
+    let period_ms = u64::from(rate.period_ms);
+    let per_minute = u32::try_from(scaled / period_ms).ok();
+    Ok(per_minute.filter(|_| scaled.is_multiple_of(period_ms)).ok_or(rule)?)
 }
 
 /// Formats a rate as [`parse_rate`] reads it.
-pub(crate) fn format_rate(rate: RateLimit) -> String {
+pub fn format_rate(rate: RateLimit) -> String {
     if rate == RateLimit::NONE {
         return "none".to_owned();
     }
     format!("{}/{}, burst {}", rate.requests, period_text(rate.period_ms), rate.burst)
+}
+
+fn parse_requests(text: &str, rule: &str) -> Result<u32, String> {
+    match read_count(text).map(u32::try_from) {
+        Ok(Ok(requests @ 1..)) => Ok(requests),
+        Ok(_) | Err(InputError::TooLarge) => Err(format!("{rule}. Allowed is 1 to {}", u32::MAX)),
+        Err(error) => Err(error.explain(rule)),
+    }
 }
 
 /// Formats a period exactly, so that [`parse_rate`] accepts it.

@@ -31,6 +31,8 @@ mod destination_tls;
 mod digest;
 mod disaster;
 mod drill;
+mod drop_file;
+mod drop_interrupted;
 mod dry_runs;
 mod http_tools;
 mod input_files;

@@ -5,6 +5,7 @@
 //! comments start with `#`. Deliberately not here: all other outputs of the commands; see
 //! `arguments` and `serve`.
 
+use std::path::Path;
 use std::process::Command;
 
 use serde_json::Value;
@@ -19,10 +20,11 @@ fn commands() -> Vec<(&'static str, &'static str)> {
 }
 
 /// Runs a command and parses each line that it prints.
-fn run(server: &TestServer, arguments: &str) -> Vec<Value> {
+fn run(server: &TestServer, folder: &Path, arguments: &str) -> Vec<Value> {
     let output = Command::new(env!("CARGO_BIN_EXE_sluice"))
         .args(arguments.split_whitespace())
         .args(["--json", "--server", &server.url()])
+        .current_dir(folder)
         .output()
         .expect("the binary has been built");
     let (out, err) =
@@ -36,13 +38,16 @@ fn run(server: &TestServer, arguments: &str) -> Vec<Value> {
 #[test]
 fn the_first_sale_in_the_readme_works() {
     let server = TestServer::start();
+    let folder = tempfile::tempdir().unwrap();
+    let file = README.split("```").find_map(|block| block.strip_prefix("toml")).unwrap();
+    std::fs::write(folder.path().join("drop.toml"), file).unwrap();
     let commands = commands();
     let verbs: Vec<_> =
         commands.iter().filter_map(|(command, _)| command.split(' ').next()).collect();
-    assert_eq!(verbs, ["product", "reserve", "confirm", "product", "tail"]);
+    assert_eq!(verbs, ["apply", "sale", "reserve", "confirm", "product", "tail"]);
 
     for (command, comment) in commands {
-        let lines = run(&server, command);
+        let lines = run(&server, folder.path(), command);
         if command.starts_with("tail") {
             let kinds: Vec<_> = lines.iter().filter_map(|line| line["kind"].as_str()).collect();
             assert!(kinds.ends_with(&["reserved", "confirmed"]), "{lines:?}");

@@ -100,6 +100,7 @@ const EXAMPLES: &str = "
     door capacity room --visitors 1 --rate 1/s
     door off room
     door on room
+    apply drop.toml
     product seal 1
     ? product retire 2
     ? status
@@ -116,7 +117,8 @@ const EXAMPLES: &str = "
 const CONNECTORS: [&str; 5] = ["front", "mysql-sink", "postgres-sink", "reconcile", "relay"];
 
 /// The commands that need two roles together.
-const DOOR_EXAMPLES: [&str; 3] = [
+const TWO_ROLE_EXAMPLES: [&str; 4] = [
+    "sale export room",
     "door show room",
     "door unban room 192.0.2.1",
     "door check room --protect /a --site http://$ops",
@@ -205,6 +207,7 @@ impl NodeWithAccounts {
 fn each_command_needs_exactly_its_documented_roles() {
     let node = NodeWithAccounts::start();
     fs::write(node.directory.path().join("drop.key"), "5a".repeat(32)).unwrap();
+    fs::write(node.directory.path().join("drop.toml"), "sale = 'filed'").unwrap();
     let mut values = ["id", "place", "ticket"].map(|name| (name, String::new()));
     for example in EXAMPLES.trim().lines().map(str::trim) {
         let fill =
@@ -223,16 +226,17 @@ fn each_command_needs_exactly_its_documented_roles() {
 }
 
 #[test]
-fn the_commands_of_a_door_need_both_of_their_roles() {
+fn commands_with_two_roles_need_both() {
     let node = NodeWithAccounts::start();
     assert_eq!(node.run_as(OPERATE, "door capacity room --visitors 1 --rate 1/s").0, 0);
-    for example in DOOR_EXAMPLES {
+    for example in TWO_ROLE_EXAMPLES {
         let line = example.replace("$ops", node.server.ops.trim_start_matches("http://"));
         let grants = documented_grants(&line);
         let (_, json) = node.run_as(grants, &line);
         assert!(json["sale"] == "room", "{line}: {json}");
         for grant in (0..GRANTS.len()).map(|bit| 1 << bit).filter(|grant| grants & grant != 0) {
-            node.assert_needs(grant, &line);
+            // A consumer of all groups may list them too.
+            node.assert_needs(grant | ALL_GROUPS, &line);
         }
     }
 }
@@ -262,7 +266,7 @@ fn each_command_that_needs_an_account_has_an_example() {
     let examples = EXAMPLES.lines().map(|line| line.trim_start_matches([' ', '?']));
     let examples: Vec<String> = examples
         .chain(CONNECTORS)
-        .chain(DOOR_EXAMPLES)
+        .chain(TWO_ROLE_EXAMPLES)
         // These need more than one node, so other tests run them.
         .chain(["resume", "product import-redis", "node rollout"])
         .map(|line| format!("{}-", line.replace(' ', "-")))

@@ -15,7 +15,9 @@ use crate::shop::{OPEN_SALE, TestShop};
 /// Runs all commands of a guide, checks that their output fits the terminal, and returns it.
 fn run_guide(guide: &str) -> String {
     let blocks = guide.split("```sh\n").skip(1).map(|rest| rest.split_once("```").unwrap().0);
-    let output = TestShop::start().run(&blocks.collect::<String>());
+    let shop = TestShop::start();
+    shop.write("drop.toml", guide.split("```").find_map(|it| it.strip_prefix("toml")).unwrap());
+    let output = shop.run(&blocks.collect::<String>());
     // A line break would make a URL unusable.
     let mut lines = output.lines().filter(|line| !line.trim_start().starts_with("https://"));
     assert_eq!(lines.find(|line| line.chars().count() > 80), None);

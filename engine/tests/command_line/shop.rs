@@ -86,6 +86,10 @@ impl TestShop {
         json
     }
 
+    pub fn write(&self, name: &str, contents: impl AsRef<[u8]>) {
+        fs::write(self.dir.path().join(name), contents).unwrap();
+    }
+
     /// The text of a file in the directory.
     pub fn read(&self, name: &str) -> String {
         fs::read_to_string(self.dir.path().join(name)).unwrap()

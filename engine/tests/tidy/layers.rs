@@ -25,6 +25,7 @@ const MAY_USE: &[(&str, &[&str])] = &[
     ("sluice-relay", &["sluice-protocol", "sluice-client", "sluice-json", "sluice-connector-base"]),
     ("sluice-access", &["sluice-protocol"]),
     ("sluice-door", &["sluice-protocol", "sluice-client", "sluice-access"]),
+    ("sluice-drop", &["sluice-protocol", "sluice-client", "sluice-stock-file"]),
     ("sluice-adapter", &["sluice-protocol", "sluice-client", "sluice-json", "sluice-access"]),
     (
         "sluice-server",
@@ -73,6 +74,7 @@ const MAY_USE: &[(&str, &[&str])] = &[
             "sluice-relay",
             "sluice-access",
             "sluice-door",
+            "sluice-drop",
             "sluice-server",
             "sluice-launcher",
             "sluice-audit",

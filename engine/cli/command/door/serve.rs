@@ -16,13 +16,13 @@ use sluice_door::{
     CaptchaService, CaptchaSettings, Colour, DoorSettings, LimitSettings, LoginSettings,
     PageSettings, PathPattern, RunningDoor, SiteUrl, TrustedProxy,
 };
+use sluice_input::parse_rate;
 
 use crate::command::cluster::serve::{log_to_stderr, notify_systemd};
 use crate::command::connector::parse_listen;
 use crate::command::credentials::CredentialArgs;
 use crate::command::input::arguments::{parse_quantity, parse_sale};
 use crate::command::input::file::{read_secret_text, usage_error};
-use crate::command::input::rate::parse_rate;
 use crate::command::input::signals::{stop_signal, survive_hangups};
 use crate::command::input::time::parse_duration;
 use crate::command::output::{CommandError, Exit, printer};

@@ -8,10 +8,10 @@ use serde_json::json;
 use sluice_client::RateLimit;
 use sluice_door::Subscriber;
 use sluice_door::staff::{self, AddressBan, RoomCapacity};
+use sluice_input::parse_rate;
 
 use crate::command::admission::SaleNameArgs;
 use crate::command::input::arguments::parse_small;
-use crate::command::input::rate::parse_rate;
 use crate::command::input::time::parse_duration;
 use crate::command::output::{CommandOutput, Exit, count_of, printer};
 

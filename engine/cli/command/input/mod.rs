@@ -2,7 +2,6 @@
 //!
 //! - `arguments`: ids, numbers and addresses
 //! - [`time`]: times, durations and positions in the stream
-//! - `rate`: rate limits
 //! - `file`: a file or standard input
 //! - `question`: the answer of a person
 //! - `signals`: the signal to stop
@@ -11,7 +10,6 @@
 pub(super) mod arguments;
 pub(super) mod file;
 pub(super) mod question;
-pub(super) mod rate;
 pub(super) mod signals;
 pub mod time;
 pub(super) mod trace;

@@ -4,11 +4,10 @@ use std::fmt::Display;
 
 use serde_json::Value as Json;
 use sluice_client::{NOT_SCHEDULED, RateLimit};
-use sluice_input::is_unprintable;
+use sluice_input::{format_rate, is_unprintable};
 
 use super::command_output::OutputFields;
 use super::layout::TableCell;
-use crate::command::input::rate::format_rate;
 use crate::command::input::time::{HumanDuration, Utc};
 
 /// The text of a value that does not apply or is not known.

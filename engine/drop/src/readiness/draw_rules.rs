@@ -3,13 +3,11 @@
 
 use std::collections::HashMap;
 
-use futures_util::future::try_join_all;
-use sluice_client::{Client, Error, Product, ProductId, ProductKey, RateLimit, Sale};
+use sluice_client::{ProductKey, RateLimit};
 
-use super::facts::{
-    CONCURRENT_READS, DrawnProduct, ProductFacts, SaleMembers, end_ms, is_parked, start_ms,
-};
+use super::facts::{DrawnProduct, ProductFacts, end_ms, is_parked, start_ms};
 use super::{ProblemSeverity, ReadinessRule};
+use crate::catalogue::{ListedProduct, ListedSale, SaleCatalogue};
 
 /// What is wrong with a draw. Only the first fault of a pair is reported.
 #[derive(Clone, Copy, PartialEq, Eq)]
@@ -89,48 +87,38 @@ pub(super) const DRAW_RULES: &[ReadinessRule<DrawFault>] = &[
 ];
 
 /// Finds the faults of the draws of a sale, and of those that reach its units from outside.
-pub(super) async fn read_faults(
-    client: &Client,
-    sale: &Sale,
-    products: &[ProductFacts],
-    members: &SaleMembers,
-) -> Result<Vec<FaultyDraw>, Error> {
+pub(super) fn find_faults(catalogue: &SaleCatalogue, products: &[ProductFacts]) -> Vec<FaultyDraw> {
+    let sale = &catalogue.sale;
     let mut faults = Vec::new();
     // For each product whose units the sale sells, the fault of a draw on it from outside.
-    let mut if_drawn: HashMap<ProductId, DrawFault> = HashMap::new();
+    let mut if_drawn: HashMap<&ProductKey, DrawFault> = HashMap::new();
     for facts in products {
-        if facts.product.is_drawn_on {
-            if_drawn.insert(facts.product.id, DrawFault::FromOutside);
-        }
+        if_drawn.insert(&facts.product.key, DrawFault::FromOutside);
         for source in &facts.sources {
             let is_protected = is_protected(sale, facts, source);
             if is_protected {
-                if_drawn.insert(source.product.id, DrawFault::FromOutside);
+                if_drawn.insert(&source.product.key, DrawFault::FromOutside);
             } else if !source.is_member && !source.product.terms.unlimited {
-                if_drawn.entry(source.product.id).or_insert(DrawFault::Shared);
+                if_drawn.entry(&source.product.key).or_insert(DrawFault::Shared);
             }
-            let is_open = !source.is_member && sells_during(sale, &source.product, members);
+            let is_open = !source.is_member && sells_during(catalogue, &source.product);
             let fault = own_fault(facts, source).or(match is_open {
                 true if is_protected && source.sale.is_none() => Some(DrawFault::OpenSource),
                 true if !source.product.terms.unlimited => Some(DrawFault::Shared),
                 _ => None,
             });
-            faults.extend(fault.map(|fault| (facts.product.key(), source.product.key(), fault)));
+            let pair = |fault| (facts.product.key.clone(), source.product.key.clone(), fault);
+            faults.extend(fault.map(pair));
         }
     }
-    if if_drawn.is_empty() {
-        return Ok(faults);
-    }
-    for chunk in read_outside(client, sale, members).await?.chunks(CONCURRENT_READS) {
-        let draws = try_join_all(chunk.iter().map(|product| client.draws(product.id))).await?;
-        for (product, draws) in chunk.iter().zip(draws) {
-            for (source, _) in draws.unwrap_or_default() {
-                faults
-                    .extend(if_drawn.get(&source.id).map(|it| (product.key(), source.key(), *it)));
-            }
+    let outside = catalogue.products.iter().filter(|product| product.sale != Some(sale.name));
+    for product in outside.filter(|product| sells_during(catalogue, product)) {
+        for (source, _) in &product.draws {
+            faults
+                .extend(if_drawn.get(source).map(|it| (product.key.clone(), source.clone(), *it)));
         }
     }
-    Ok(faults)
+    faults
 }
 
 /// Why buyers in the sale cannot get the drawn units.
@@ -152,7 +140,7 @@ fn own_fault(facts: &ProductFacts, source: &DrawnProduct) -> Option<DrawFault> {
 }
 
 /// Whether the sale has rules for buyers, and this product has no stock but what lies outside it.
-fn is_protected(sale: &Sale, facts: &ProductFacts, source: &DrawnProduct) -> bool {
+fn is_protected(sale: &ListedSale, facts: &ProductFacts, source: &DrawnProduct) -> bool {
     let has_rules = sale.settings.requires_ticket
         || sale.per_user_limit > 0
         || [sale.settings.user_rate, sale.settings.sale_rate] != [RateLimit::NONE; 2];
@@ -163,30 +151,13 @@ fn is_protected(sale: &Sale, facts: &ProductFacts, source: &DrawnProduct) -> boo
 }
 
 /// Whether a product outside a sale can be ordered before this sale has closed.
-fn sells_during(sale: &Sale, product: &Product, members: &SaleMembers) -> bool {
-    let other = members.sale_of(product.id).map(|other| other.settings);
-    let now_ms = sale.at.time_ms;
+fn sells_during(catalogue: &SaleCatalogue, product: &ListedProduct) -> bool {
+    let sale = &catalogue.sale;
+    let other = product.sale.and_then(|name| catalogue.other_sales.get(&name).copied());
+    let now_ms = sale.now_ms;
     let from_ms = other.map_or(now_ms, |it| start_ms(&it, now_ms)).max(product.terms.opens_ms);
     let closes_ms =
         [product.terms.closes_ms, other.map_or(0, |it| it.closes_ms), sale.settings.closes_ms];
     closes_ms.into_iter().all(|closes_ms| from_ms < end_ms(closes_ms))
         && !is_parked(product, start_ms(&sale.settings, now_ms))
-}
-
-/// The products outside a sale that draw on others. The ledger has no list of them, so this reads
-/// all products.
-async fn read_outside(
-    client: &Client,
-    sale: &Sale,
-    members: &SaleMembers,
-) -> Result<Vec<Product>, Error> {
-    let mut outside = Vec::new();
-    let mut all = client.products();
-    while let Some(product) = all.next().await? {
-        let is_member = members.sale_of(product.id).is_some_and(|it| it.name == sale.name);
-        if product.draws > 0 && !is_member && sells_during(sale, &product, members) {
-            outside.push(product);
-        }
-    }
-    Ok(outside)
 }

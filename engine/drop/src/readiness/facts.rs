@@ -1,23 +1,17 @@
-//! Reads the products of a sale with their tiers and their draws, and works out who can buy them.
+//! Works out who can buy each product of a sale.
 
-use std::collections::{HashMap, HashSet};
+use std::collections::HashSet;
 
-use futures_util::future::try_join_all;
-use sluice_client::{
-    Client, Error, Group, NOT_SCHEDULED, Product, ProductId, Sale, SaleName, SaleSettings, Tier,
-    TierTerms,
-};
+use sluice_client::{NOT_SCHEDULED, SaleName, SaleSettings, TierTerms};
 
-/// The number of products whose tiers or draws are read at the same time.
-pub(super) const CONCURRENT_READS: usize = 64;
+use crate::catalogue::{ListedGroup, ListedProduct, SaleCatalogue};
 
 /// A product that opens this long after its sale was parked, and is not meant to be bought.
 const DISTANT_MS: u64 = 365 * 24 * 3600 * 1000;
 
 /// What the rules for one product read.
 pub(super) struct ProductFacts {
-    pub(super) product: Product,
-    pub(super) tiers: Vec<Tier>,
+    pub(super) product: ListedProduct,
     pub(super) sources: Vec<DrawnProduct>,
     /// Whether another product of the sale draws on it. Its own times then do not matter.
     pub(super) is_source: bool,
@@ -31,27 +25,27 @@ pub(super) struct ProductFacts {
 
 /// A product on which a product of the sale draws.
 pub(super) struct DrawnProduct {
-    pub(super) product: Product,
+    pub(super) product: ListedProduct,
     /// The units that each unit takes.
     pub(super) each: u32,
     pub(super) sale: Option<SaleName>,
     /// Whether it is in the checked sale. Otherwise no tier applies to it.
     pub(super) is_member: bool,
-    tiers: Vec<Tier>,
+    now_ms: u64,
 }
 
 impl DrawnProduct {
     /// Whether its own limit lets a user of this tier take the drawn units.
     pub(super) fn allows(&self, tier: u8) -> bool {
-        let own = self.tiers.iter().find(|it| self.is_member && it.number == tier);
-        let own = own.map(|it| it.terms.per_user_limit).filter(|limit| *limit > 0);
+        let own = self.product.tiers.get(&tier).filter(|_| self.is_member);
+        let own = own.map(|terms| terms.per_user_limit).filter(|limit| *limit > 0);
         !(1..self.each).contains(&own.unwrap_or(self.product.terms.per_user_limit))
     }
 
     /// Whether a user of this tier can get the drawn units before this time.
     pub(super) fn has_units(&self, tier: u8, closes_ms: u64) -> bool {
         let tier = if self.is_member { tier } else { 0 };
-        units_for(&self.product, &self.tiers, tier, closes_ms) >= self.each.into()
+        units_for(&self.product, tier, self.now_ms, closes_ms) >= self.each.into()
     }
 }
 
@@ -93,13 +87,14 @@ impl ProductFacts {
     }
 
     pub(super) fn tiers_with_units(&self) -> impl Iterator<Item = &TierTerms> {
-        self.tiers.iter().map(|tier| &tier.terms).filter(|terms| terms.set_aside > 0)
+        self.product.tiers.values().filter(|terms| terms.set_aside > 0)
     }
 
     /// The tiers whose users get different answers. 0 stands for all others.
     pub(super) fn buyer_tiers(&self) -> impl Iterator<Item = u8> {
-        let tiers = self.tiers.iter().chain(self.sources.iter().flat_map(|source| &source.tiers));
-        [0].into_iter().chain(tiers.filter(|_| self.sale_has_signer).map(|tier| tier.number))
+        let of_sources = self.sources.iter().flat_map(|source| source.product.tiers.keys());
+        let tiers = self.product.tiers.keys().chain(of_sources).copied();
+        [0].into_iter().chain(tiers.filter(|_| self.sale_has_signer))
     }
 
     /// Whether one unit takes more from the sale of this source than the sale allows a user.
@@ -113,7 +108,7 @@ impl ProductFacts {
     pub(super) fn can_be_bought(&self) -> bool {
         let closes_ms = self.closes_ms();
         let can_buy = |tier| {
-            units_for(&self.product, &self.tiers, tier, closes_ms) > 0
+            units_for(&self.product, tier, self.now_ms, closes_ms) > 0
                 && self.sources.iter().all(|it| it.allows(tier) && it.has_units(tier, closes_ms))
         };
         self.is_offered()
@@ -126,64 +121,36 @@ impl ProductFacts {
     }
 }
 
-/// The sale of each product of the ledger that has one.
-pub(super) struct SaleMembers {
-    sales: Vec<Sale>,
-    positions: HashMap<ProductId, usize>,
-}
-
-impl SaleMembers {
-    /// Reads nothing if the sale has no draws, because then no other sale concerns it.
-    pub(super) async fn read(client: &Client, products: &[Product]) -> Result<Self, Error> {
-        let mut members = Self { sales: Vec::new(), positions: HashMap::new() };
-        if products.iter().any(|product| product.draws > 0 || product.is_drawn_on) {
-            members.sales = client.sales().await?;
-        }
-        for (position, sale) in members.sales.iter().enumerate().filter(|(_, it)| it.products > 0) {
-            let products = client.sale_products(sale.name.as_str()).await?.unwrap_or_default();
-            members.positions.extend(products.iter().map(|product| (product.id, position)));
-        }
-        Ok(members)
-    }
-
-    pub(super) fn sale_of(&self, product: ProductId) -> Option<&Sale> {
-        self.positions.get(&product).map(|position| &self.sales[*position])
-    }
-}
-
-/// Without `groups`, the account may not list them, and no rule about them applies.
-pub(super) async fn read_products(
-    client: &Client,
-    (sale, sale_has_signer): (&Sale, bool),
-    products: &[Product],
-    members: &SaleMembers,
-    groups: Option<&[Group]>,
-) -> Result<Vec<ProductFacts>, Error> {
-    let read = async |product: &Product| -> Result<ProductFacts, Error> {
-        let receives = |group: &&Group| {
-            let selected = &group.settings.products;
-            selected.contains(&product.id) || selected.iter().all(|id| id.0 == 0)
-        };
-        Ok(ProductFacts {
-            product: *product,
-            tiers: read_tiers(client, product.id).await?,
-            sources: read_sources(client, product, sale, members).await?,
-            is_source: false,
-            settings: sale.settings,
-            now_ms: sale.at.time_ms,
-            sale_has_signer,
-            has_group: groups.is_none_or(|groups| groups.iter().any(|group| receives(&group))),
-            must_queue: groups.unwrap_or_default().iter().filter(receives).any(stops_reserves),
+/// If the account may not list the consumer groups, no rule about them applies.
+pub(super) fn of_members(catalogue: &SaleCatalogue, sale_has_signer: bool) -> Vec<ProductFacts> {
+    let SaleCatalogue { sale, groups, .. } = catalogue;
+    let sources: HashSet<_> =
+        catalogue.members().flat_map(|it| &it.draws).map(|(key, _)| key).collect();
+    let drawn = |(key, each): &(_, u32)| {
+        let product = catalogue.find(key)?.clone();
+        let is_member = product.sale == Some(sale.name);
+        Some(DrawnProduct {
+            sale: product.sale,
+            product,
+            each: *each,
+            is_member,
+            now_ms: sale.now_ms,
         })
     };
-    let mut facts = Vec::new();
-    for chunk in products.chunks(CONCURRENT_READS) {
-        facts.extend(try_join_all(chunk.iter().map(&read)).await?);
-    }
-    let sources = facts.iter().flat_map(|it| &it.sources).map(|source| source.product.id);
-    let sources: HashSet<ProductId> = sources.collect();
-    facts.iter_mut().for_each(|it| it.is_source = sources.contains(&it.product.id));
-    Ok(facts)
+    let facts = |product: &ListedProduct| {
+        let mut receivers = groups.iter().flatten().filter(|group| group.receives(product));
+        ProductFacts {
+            product: product.clone(),
+            sources: product.draws.iter().filter_map(drawn).collect(),
+            is_source: sources.contains(&product.key),
+            settings: sale.settings,
+            now_ms: sale.now_ms,
+            sale_has_signer,
+            has_group: groups.is_none() || receivers.clone().next().is_some(),
+            must_queue: receivers.any(stops_reserves),
+        }
+    };
+    catalogue.members().map(facts).collect()
 }
 
 /// When a sale opens, but not before now.
@@ -196,48 +163,17 @@ pub(super) fn end_ms(closes_ms: u64) -> u64 {
     if closes_ms == 0 { u64::MAX } else { closes_ms }
 }
 
-pub(super) fn is_parked(product: &Product, sale_from_ms: u64) -> bool {
+pub(super) fn is_parked(product: &ListedProduct, sale_from_ms: u64) -> bool {
     product.terms.opens_ms > sale_from_ms.saturating_add(DISTANT_MS)
 }
 
-/// The free and the held units that exist.
-pub(super) fn unsold(product: &Product) -> u64 {
-    product.available() + product.held - product.shortfall
-}
-
 /// The unsold units, without those that other tiers keep until `closes_ms`.
-fn units_for(product: &Product, tiers: &[Tier], tier: u8, closes_ms: u64) -> u64 {
-    let is_kept = |it: &&Tier| it.number != tier && it.terms.set_aside_until_ms >= closes_ms;
-    unsold(product).saturating_sub(tiers.iter().filter(is_kept).map(|it| it.free).sum())
+fn units_for(product: &ListedProduct, tier: u8, now_ms: u64, closes_ms: u64) -> u64 {
+    let others = product.tiers.iter().filter(|(number, _)| **number != tier);
+    let lasting = others.filter(|(_, terms)| terms.set_aside_until_ms >= closes_ms);
+    product.unsold().saturating_sub(lasting.map(|(it, _)| product.kept_for(*it, now_ms)).sum())
 }
 
-fn stops_reserves(group: &Group) -> bool {
-    let lag = group.last.saturating_sub(group.cursor).saturating_sub(group.acked_after_cursor);
-    (1..=lag).contains(&group.settings.admission_lag_max)
-}
-
-async fn read_tiers(client: &Client, product: ProductId) -> Result<Vec<Tier>, Error> {
-    let mut tiers = client.tiers(product).await?.unwrap_or_default();
-    tiers.retain(|tier| tier.terms != TierTerms::default());
-    Ok(tiers)
-}
-
-async fn read_sources(
-    client: &Client,
-    product: &Product,
-    checked: &Sale,
-    members: &SaleMembers,
-) -> Result<Vec<DrawnProduct>, Error> {
-    let mut sources = Vec::new();
-    // A node of an older release has no draws, and no request for them.
-    if product.draws == 0 {
-        return Ok(sources);
-    }
-    for (product, each) in client.draws(product.id).await?.unwrap_or_default() {
-        let sale = members.sale_of(product.id).map(|sale| sale.name);
-        let is_member = sale == Some(checked.name);
-        let tiers = read_tiers(client, product.id).await?;
-        sources.push(DrawnProduct { product, each, sale, is_member, tiers });
-    }
-    Ok(sources)
+fn stops_reserves(group: &ListedGroup) -> bool {
+    (1..=group.lag).contains(&group.settings.admission_lag_max)
 }

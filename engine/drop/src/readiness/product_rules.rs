@@ -2,7 +2,7 @@
 
 use sluice_client::TierTerms;
 
-use super::facts::{ProductFacts, unsold};
+use super::facts::ProductFacts;
 use super::{ProblemSeverity, ReadinessRule};
 
 /// No payment is faster than this.
@@ -62,7 +62,7 @@ pub(super) const PRODUCT_RULES: &[ReadinessRule<ProductFacts>] = &[
         code: "tiers_without_key",
         message: "It has tiers, but the sale has no key, so no user can get a tier. Add a key with \
             `sluice sale key add`.",
-        applies: |facts| !facts.tiers.is_empty() && !facts.sale_has_signer,
+        applies: |facts| !facts.product.tiers.is_empty() && !facts.sale_has_signer,
     },
     ReadinessRule {
         severity: ProblemSeverity::Error,
@@ -108,7 +108,7 @@ pub(super) const PRODUCT_RULES: &[ReadinessRule<ProductFacts>] = &[
             it with `sluice sale limit`.",
         applies: |facts| {
             let limit = facts.product.sale_limit;
-            limit > 0 && facts.tiers.iter().any(|tier| tier.terms.per_user_limit > limit)
+            limit > 0 && facts.product.tiers.values().any(|tier| tier.per_user_limit > limit)
         },
     },
     ReadinessRule {
@@ -150,7 +150,7 @@ fn has_no_stock(facts: &ProductFacts) -> bool {
 }
 
 fn is_sold_out(facts: &ProductFacts) -> bool {
-    facts.product.stock > 0 && unsold(&facts.product) == 0
+    facts.product.stock > 0 && facts.product.unsold() == 0
 }
 
 fn has_short_hold(facts: &ProductFacts) -> bool {

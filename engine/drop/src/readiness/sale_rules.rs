@@ -1,9 +1,10 @@
 //! The rules for a whole sale, and for its line.
 
-use sluice_client::{Beacon, LineView, NOT_SCHEDULED, RateLimit, Sale, SaleSettings};
+use sluice_client::{Beacon, NOT_SCHEDULED, RateLimit, SaleSettings};
 
 use super::facts::{ProductFacts, end_ms};
 use super::{ProblemSeverity, ReadinessRule};
+use crate::catalogue::{ListedLine, ListedSale};
 
 /// What the rules for a whole sale read.
 pub(super) struct SaleFacts {
@@ -19,12 +20,12 @@ pub(super) struct SaleFacts {
 }
 
 impl SaleFacts {
-    pub(super) fn new(sale: &Sale, has_signer: bool, products: &[ProductFacts]) -> Self {
+    pub(super) fn new(sale: &ListedSale, has_signer: bool, products: &[ProductFacts]) -> Self {
         let in_use = products.iter().filter(|facts| !facts.product.retired);
         let limited = in_use.clone().filter(|facts| facts.product.terms.per_user_limit > 0);
         Self {
             settings: sale.settings,
-            now_ms: sale.at.time_ms,
+            now_ms: sale.now_ms,
             has_signer,
             has_products: !products.is_empty(),
             has_limit: sale.per_user_limit > 0,
@@ -96,7 +97,7 @@ pub(super) const NOTHING_TO_BUY_RULE: ReadinessRule<SaleFacts> = ReadinessRule {
 
 /// What the rules for the line of a sale read.
 pub(super) struct LineFacts {
-    line: LineView,
+    line: ListedLine,
     /// The time of the draw. `None` if the sale is not scheduled.
     start_ms: Option<u64>,
     now_ms: u64,
@@ -106,31 +107,25 @@ pub(super) struct LineFacts {
 }
 
 impl LineFacts {
-    pub(super) fn new(line: LineView, sale: &Sale, products: &[ProductFacts]) -> Self {
+    pub(super) fn new(line: ListedLine, sale: &ListedSale, products: &[ProductFacts]) -> Self {
         // The start in the state of the line follows a change of the sale only after a moment.
         let in_use = products.iter().filter(|facts| !facts.product.retired);
         let closes_ms = in_use.clone().map(ProductFacts::closes_ms).max();
         let closes_ms = closes_ms.unwrap_or(end_ms(sale.settings.closes_ms));
-        let early_ms = in_use.flat_map(|facts| &facts.tiers).map(|tier| tier.terms.early_ms).max();
+        let early_ms = in_use.flat_map(|it| it.product.tiers.values()).map(|it| it.early_ms).max();
         let opens_ms = Some(sale.settings.opens_ms).filter(|time| *time != NOT_SCHEDULED);
         let start_ms = opens_ms.map(|opens_ms| opens_ms.saturating_sub(early_ms.unwrap_or(0)));
-        Self {
-            line,
-            start_ms,
-            closes_ms,
-            now_ms: sale.at.time_ms,
-            sale_has_keys: !sale.keys.is_empty(),
-        }
+        Self { line, start_ms, closes_ms, now_ms: sale.now_ms, sale_has_keys: sale.has_keys }
     }
 
     /// The announced beacon, while the line does not have its value.
     fn beacon_without_value(&self) -> Option<Beacon> {
-        self.line.settings.announcement.beacon.filter(|_| self.line.beacon_value.is_none())
+        self.line.settings.announcement.beacon.filter(|_| !self.line.has_beacon_value)
     }
 
     /// The time of the value, while the line can still take it.
     fn value_due_ms(&self) -> Option<u64> {
-        let beacon = self.beacon_without_value().filter(|_| self.line.ordering_key.is_none());
+        let beacon = self.beacon_without_value().filter(|_| !self.line.is_drawn);
         beacon.map(|beacon| beacon.time_ms)
     }
 }
@@ -173,16 +168,14 @@ pub(super) const LINE_RULES: &[ReadinessRule<LineFacts>] = &[
         message: "The early list has closed. When the beacon publishes its value, pass it in with \
             `sluice line value`.",
         applies: |facts| {
-            facts.line.root.is_some() && facts.value_due_ms().is_some_and(|due| due > facts.now_ms)
+            facts.line.is_listed && facts.value_due_ms().is_some_and(|due| due > facts.now_ms)
         },
     },
     ReadinessRule {
         severity: ProblemSeverity::Hint,
         code: "drawn_without_value",
         message: "The line has started without the value of its beacon, so its order is not proven.",
-        applies: |facts| {
-            facts.line.ordering_key.is_some() && facts.beacon_without_value().is_some()
-        },
+        applies: |facts| facts.line.is_drawn && facts.beacon_without_value().is_some(),
     },
     ReadinessRule {
         severity: ProblemSeverity::Hint,

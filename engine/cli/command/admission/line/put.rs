@@ -5,23 +5,18 @@ use std::time::Duration;
 use clap::Args;
 use serde_json::json;
 use sluice_client::outcome::Outcome;
-use sluice_client::{
-    Beacon, BeaconSchedule, BeaconSource, Client, LineAnnouncement, LineChange, RateLimit,
-};
+use sluice_client::{Beacon, BeaconSchedule, BeaconSource, Client, LineAnnouncement, LineChange};
+use sluice_drop::ROUND_GAP_MS;
+use sluice_input::parse_line_rate;
 
 use super::SaleNameArgs;
 use super::state::{value_location, with_settings};
 use crate::command::input::arguments::parse_count;
 use crate::command::input::file::usage_error;
-use crate::command::input::rate::parse_rate;
 use crate::command::input::time::{
     TimeArg, Utc, millis_saturating, now_ms, parse_duration, parse_time,
 };
 use crate::command::output::{CommandError, CommandOutput, Exit};
-
-/// The command chooses a round at least this many milliseconds after the end of the early list. In
-/// this time the line publishes its root, and observers save it.
-const ROUND_GAP_MS: u64 = 10_000;
 
 /// The end of `sluice line put --help`.
 const PUT_EXAMPLES: &str = "\
@@ -162,16 +157,6 @@ fn choose_round(
         )),
         Some(time_ms) => Ok((round, time_ms)),
     }
-}
-
-/// Parses a rate, and returns the users in one minute.
-fn parse_line_rate(text: &str) -> Result<u32, String> {
-    let rule = "the rate is a whole number of users in a minute, for example 6000/min or 100/s";
-    let rate = parse_rate(text).ok().filter(|rate| *rate != RateLimit::NONE).ok_or(rule)?;
-    let scaled = u64::from(rate.requests) * 60_000;
-    let period_ms = u64::from(rate.period_ms);
-    let per_minute = u32::try_from(scaled / period_ms).ok();
-    Ok(per_minute.filter(|_| scaled.is_multiple_of(period_ms)).ok_or(rule)?)
 }
 
 /// Parses the end of the early list. The protocol encodes `start` like `never`.

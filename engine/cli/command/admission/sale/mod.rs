@@ -1,5 +1,6 @@
 //! `sluice sale …`: prepares, checks, opens and closes sales.
 //!
+//! - `apply`, `plan_text`, `export`: the file of a drop
 //! - `put`: creates a sale, or changes its settings
 //! - `products`: adds, removes and lists the products of a sale
 //! - `keys`: adds and removes ticket keys, and issues a ticket
@@ -8,8 +9,11 @@
 //!
 //! Commands that remove something require `--yes`.
 
+pub(crate) mod apply;
+mod export;
 mod key_file;
 mod keys;
+mod plan_text;
 mod products;
 mod put;
 mod readiness;
@@ -17,18 +21,19 @@ mod readiness;
 use clap::{Args, Subcommand};
 use serde_json::{Value as Json, json};
 use sluice_client::outcome::Outcome;
-use sluice_client::{Client, NOT_SCHEDULED, Sale, SaleSettings};
+use sluice_client::{Client, LinePhase, NOT_SCHEDULED, Sale, SaleSettings};
+use sluice_drop::{SaleCatalogue, SaleReadiness};
 use sluice_json::views::{RateJson, SaleJson};
 use sluice_protocol::report::{Report, ReportStatus};
 
 use super::SaleNameArgs;
 use crate::command::input::arguments::parse_user_limit;
-use crate::command::output::{CommandError, CommandOutput, Exit, merged};
+use crate::command::output::{CommandError, CommandOutput, Exit, merged, printer};
 use crate::command::server_client::ServerArgs;
 use keys::{KeySubcommand, TicketArgs};
 use products::SaleProductSubcommand;
 use put::SalePutArgs;
-use readiness::SaleReadiness;
+use readiness::with_readiness;
 
 /// The end of `sluice sale check --help`.
 const CHECK_EXIT_CODES: &str = "\
@@ -51,6 +56,10 @@ pub enum SaleSubcommand {
     /// Check that a sale is ready for buyers, and list what is missing
     #[command(after_help = CHECK_EXIT_CODES)]
     Check(SaleNameArgs),
+    /// Print a sale as a file for `sluice apply`, without its keys
+    Export(export::SaleExportArgs),
+    /// Print the JSON schema of such a file, with which editors complete it
+    Schema,
     /// Open a sale now. A closing time in the future stays
     ///
     /// A sale that was closed during the early access of a tier opens only for this tier, and keeps
@@ -87,6 +96,8 @@ impl SaleSubcommand {
                 Ok(output.columns(&["sale", "state", "product_count", "keys", "opens_ms"]))
             }),
             Self::Check(args) => args.remote.run(async |client| check(&client, &args.name).await),
+            Self::Export(args) => args.run(),
+            Self::Schema => printer::print(&sluice_drop::drop_schema(), Exit::Done),
             Self::Open(args) => args.remote.run(async |client| {
                 let outcome = client.open_sale(&args.name).await?;
                 schedule_output(&client, "sale open", &args.name, &outcome.report()).await
@@ -155,9 +166,9 @@ impl SaleRemoveArgs {
 
 async fn show(client: &Client, name: &str) -> Result<CommandOutput, CommandError> {
     let Some(sale) = client.sale(name).await? else { return Ok(unknown_sale(name)) };
-    let readiness = SaleReadiness::read(client, &sale).await?;
+    let readiness = SaleReadiness::of(&SaleCatalogue::read(client, &sale).await?);
     let view = SaleJson::from(&sale);
-    let line = readiness.line_phase();
+    let line = readiness.line_phase.map(LinePhase::name);
     let output = CommandOutput::success("sale", state_fields(&sale))
         .json_only(json!(view))
         .fields(settings_fields(&sale.settings))
@@ -165,18 +176,18 @@ async fn show(client: &Client, name: &str) -> Result<CommandOutput, CommandError
         .json_only(json!({ "line": line }))
         .show(line.and(Some("line")))
         .table("keys", view.keys.iter().map(|key| json!(key)));
-    Ok(readiness.add_to(output).at(sale.at))
+    Ok(with_readiness(output, &readiness).at(sale.at))
 }
 
 async fn check(client: &Client, name: &str) -> Result<CommandOutput, CommandError> {
     let Some(sale) = client.sale(name).await? else { return Ok(unknown_sale(name)) };
-    let readiness = SaleReadiness::read(client, &sale).await?;
+    let readiness = SaleReadiness::of(&SaleCatalogue::read(client, &sale).await?);
     let output = if readiness.is_ready() {
         CommandOutput::success("ready", state_fields(&sale))
     } else {
         CommandOutput::refusal("not_ready", state_fields(&sale))
     };
-    Ok(readiness.add_to(output).at(sale.at))
+    Ok(with_readiness(output, &readiness).at(sale.at))
 }
 
 /// The output of `open` or `close`, with the new schedule. The change is certain even if the

@@ -4,10 +4,10 @@ use clap::{Args, ValueEnum};
 use serde_json::json;
 use sluice_client::outcome::Outcome;
 use sluice_client::{Client, NOT_SCHEDULED, RateLimit, SaleChange};
+use sluice_input::{parse_burst, parse_rate};
 
 use super::{SaleNameArgs, settings_fields};
 use crate::command::input::file::usage_error;
-use crate::command::input::rate::{parse_burst, parse_rate};
 use crate::command::input::time::{TimeArg, now_ms, parse_time};
 use crate::command::output::{CommandError, CommandOutput, Exit};
 

@@ -1,10 +1,10 @@
 //! The sale and the terms that both imports give their products.
 
-use sluice_client::{NOT_SCHEDULED, TermsChange};
+use sluice_client::TermsChange;
 
 /// The opening time of a new unlimited product until it is in its sale. It has no count that would
 /// keep buyers away meanwhile. No other product has this time, so a repeat recognises it.
-pub(super) const AWAITING_SALE_MS: u64 = NOT_SCHEDULED - 1;
+pub(super) const AWAITING_SALE_MS: u64 = sluice_drop::UNFINISHED_MS;
 
 /// What all products of an import get beside their counts.
 #[derive(Clone, Copy, Debug)]

@@ -1,0 +1,137 @@
+//! `sluice apply`: shows what the file of a drop would change, and changes it.
+
+use std::path::PathBuf;
+
+use clap::Args;
+use serde_json::json;
+use sluice_client::Client;
+use sluice_drop::{DropError, DropPlan, PlanOptions, WantedDrop, read_drop_file};
+
+use super::plan_text::{plan_json, plan_text, remark_lines};
+use crate::command::input::question::QuestionArgs;
+use crate::command::output::{CommandError, CommandOutput, Exit, count_of, layout, printer};
+use crate::command::server_client::ServerArgs;
+
+/// The end of `sluice apply --help`.
+const EXAMPLE: &str = "\
+A file:
+  sale = \"drop\"
+  time_zone = \"Europe/Berlin\"
+  opens = \"2027-01-15 20:00\"
+  limit = 2
+  products.SNK-AIR-42.stock = 100
+
+Exit codes:
+   0  the cluster matches the file
+   1  it differs: after --dry-run, or because somebody else has changed it
+   2  the file is wrong, or asks for a change that is not possible
+   3  no server answered: repeat the command";
+
+const CHANGED_MEANWHILE: &str = "Somebody else has changed the sale meanwhile. Repeat the command.";
+
+/// With more changes, the command shows its progress.
+const QUICK_CHANGES_MAX: usize = 1000;
+
+/// Make the cluster match the file of a drop.
+#[derive(Debug, Args)]
+#[command(after_help = EXAMPLE)]
+pub struct ApplyArgs {
+    /// The file, such as drop.toml
+    file: PathBuf,
+    /// Only show what would change
+    #[arg(long)]
+    dry_run: bool,
+    /// Remove the products, the tiers and the waiting room that the file lacks
+    #[arg(long)]
+    prune: bool,
+    /// Also change the stock of products whose sale has begun
+    #[arg(long)]
+    change_stock: bool,
+    /// Open a sale or a product again that has closed
+    #[arg(long)]
+    reopen: bool,
+    #[command(flatten)]
+    question: QuestionArgs,
+    #[command(flatten)]
+    remote: ServerArgs,
+}
+
+impl ApplyArgs {
+    pub(crate) fn run(&self) -> Exit {
+        match read_drop_file(&self.file) {
+            Ok(wanted) => self.remote.run_lines(async |client| self.apply(&client, &wanted).await),
+            Err(error) => {
+                let error = CommandError::from(error).concerning(self.file.display());
+                printer::print_result(Err(error), self.remote.is_json())
+            }
+        }
+    }
+
+    async fn apply(&self, client: &Client, wanted: &WantedDrop) -> Result<Exit, CommandError> {
+        let options = PlanOptions {
+            prunes: self.prune,
+            changes_stock: self.change_stock,
+            reopens: self.reopen,
+        };
+        let plan = DropPlan::read(client, wanted, options).await?;
+        if !plan.obstacles.is_empty() {
+            let message = "the file cannot be applied, so nothing was changed";
+            let error = CommandError::new(Exit::Usage, "not_possible", message);
+            let error = error.field("obstacles", plan_json(&plan)["obstacles"].take());
+            return Err(error.with_lines(&remark_lines(&plan.obstacles)));
+        }
+        if !self.remote.is_json() {
+            printer::try_print(&layout::wrap(&plan_text(&plan, wanted)))?;
+        }
+        let changes = count_of(plan.changes.len() as u64, "change");
+        let (is_matching, outcome, summary) = match (plan.changes.is_empty(), self.dry_run) {
+            (true, _) => (true, "unchanged", "The cluster matches the file.".to_owned()),
+            (false, true) => (false, "differs", format!("Dry run: {changes} not made.")),
+            (false, false) => {
+                self.change(client, &plan).await?;
+                match DropPlan::read(client, wanted, options).await?.changes.is_empty() {
+                    true => (true, "applied", format!("Done: {changes}.")),
+                    false => (false, "differs", CHANGED_MEANWHILE.to_owned()),
+                }
+            }
+        };
+        let output = if is_matching { CommandOutput::success } else { CommandOutput::refusal };
+        let output =
+            output(outcome, json!({ "sale": wanted.sale.as_str() })).fields(plan_json(&plan));
+        Ok(match self.remote.is_json() {
+            true => printer::print_result(Ok(output), true),
+            false => printer::print(&format!("{summary}\n"), output.exit()),
+        })
+    }
+
+    async fn change(&self, client: &Client, plan: &DropPlan) -> Result<(), CommandError> {
+        if self.prune || self.change_stock || plan.pauses_buyers() {
+            self.question.ask("Buyers can be affected at once.")?;
+        }
+        let progress = |stage: &str| {
+            if plan.changes.len() > QUICK_CHANGES_MAX {
+                printer::report(stage);
+            }
+        };
+        plan.apply(client, progress).await.map_err(|error| {
+            CommandError::from(error).map_message(|cause| {
+                format!(
+                    "only a part of the file is applied, and products with incomplete terms stay \
+                     closed. Repeat the command to finish. The cause: {cause}"
+                )
+            })
+        })
+    }
+}
+
+impl From<DropError> for CommandError {
+    fn from(error: DropError) -> Self {
+        match error {
+            DropError::File { line, .. } => {
+                Self::new(Exit::Usage, "usage", error.to_string()).field("line", line)
+            }
+            DropError::Refused(why) => Self::new(Exit::Refused, "refused", why),
+            DropError::Cluster(error) => error.into(),
+        }
+    }
+}

@@ -1,0 +1,98 @@
+//! Shows the plan of `sluice apply`. Products with the same change share its line.
+
+use std::collections::HashMap;
+
+use serde_json::{Value as Json, json};
+use sluice_drop::{DropPlan, PlanRemark, PlanSubject, WantedDrop};
+
+use super::readiness::{readiness_json, readiness_lines};
+use crate::command::output::{grouped, merged, printable, product_json};
+
+/// A heading names this many products, and a list has this many headings. JSON has everything.
+const PRODUCTS_NAMED_MAX: usize = 5;
+const HEADINGS_MAX: usize = 40;
+
+pub(super) fn plan_text(plan: &DropPlan, wanted: &WantedDrop) -> String {
+    let pause = "The sale is open. Buyers get \"not open\" for the moment of these changes.";
+    let changes = format!("Changes of the sale {} (times in {})", wanted.sale, wanted.zone.name());
+    let mut changed = remark_lines(&plan.changes);
+    changed.extend(plan.pauses_buyers().then(|| format!("  {pause}")));
+    let checked = readiness_lines(&plan.readiness()).into_iter().map(|line| format!("  {line}"));
+    let sections = [
+        (changes.as_str(), changed),
+        ("Notes", remark_lines(&plan.notes)),
+        ("Afterwards, `sluice sale check` says", checked.collect()),
+    ];
+    let filled = sections.into_iter().filter(|(_, lines)| !lines.is_empty());
+    filled.map(|(title, lines)| format!("{title}:\n{}\n\n", lines.join("\n"))).collect()
+}
+
+pub(super) fn plan_json(plan: &DropPlan) -> Json {
+    let list = |remarks: &[PlanRemark]| remarks.iter().map(remark_json).collect::<Json>();
+    let own = json!({
+        "changes": list(&plan.changes),
+        "notes": list(&plan.notes),
+        "obstacles": list(&plan.obstacles),
+        "pauses_buyers": plan.pauses_buyers(),
+    });
+    merged([own, readiness_json(&plan.readiness())])
+}
+
+/// A heading for each subject, or for products that share a text, with the texts below it.
+pub(super) fn remark_lines(remarks: &[PlanRemark]) -> Vec<String> {
+    let mut shared: Vec<(&str, Vec<&PlanSubject>)> = Vec::new();
+    let mut positions = HashMap::new();
+    for PlanRemark { subject, text } in remarks {
+        let at = match subject {
+            PlanSubject::Product(_) => *positions.entry(text).or_insert(shared.len()),
+            _ => shared.len(),
+        };
+        if at == shared.len() {
+            shared.push((text, Vec::new()));
+        }
+        shared[at].1.push(subject);
+    }
+    let mut blocks: Vec<_> = shared.chunk_by(|a, b| a.1 == b.1).collect();
+    // What concerns one product is the first to be left out.
+    let is_single =
+        |block: &[(&str, Vec<&PlanSubject>)]| matches!(block[0].1[..], [PlanSubject::Product(_)]);
+    if blocks.len() > HEADINGS_MAX {
+        blocks.sort_by_key(|block| is_single(block));
+    }
+    let mut lines = Vec::new();
+    for block in blocks.iter().take(HEADINGS_MAX) {
+        lines.push(format!("  {}", heading(&block[0].1)));
+        lines.extend(block.iter().map(|(text, _)| format!("    {}", printable(text))));
+    }
+    if let Some(more @ 1..) = blocks.len().checked_sub(HEADINGS_MAX) {
+        lines.push(format!("  and {} more, which --json lists", grouped(more as u64)));
+    }
+    lines
+}
+
+fn heading(subjects: &[&PlanSubject]) -> String {
+    let name = |subject: &&PlanSubject| match subject {
+        PlanSubject::Sale => "the sale".to_owned(),
+        PlanSubject::WaitingRoom => "the waiting room".to_owned(),
+        PlanSubject::StockFile => "the stock file".to_owned(),
+        PlanSubject::Product(key) => printable(key),
+        PlanSubject::Group(name) => format!("the consumer group {name}"),
+    };
+    let names: Vec<_> = subjects.iter().take(PRODUCTS_NAMED_MAX).map(name).collect();
+    match subjects.len() - names.len() {
+        0 => names.join(", "),
+        more => format!("{} and {} more", names.join(", "), grouped(more as u64)),
+    }
+}
+
+fn remark_json(PlanRemark { subject, text }: &PlanRemark) -> Json {
+    match subject {
+        PlanSubject::Sale => json!({ "subject": "sale", "text": text }),
+        PlanSubject::WaitingRoom => json!({ "subject": "waiting_room", "text": text }),
+        PlanSubject::StockFile => json!({ "subject": "stock_file", "text": text }),
+        PlanSubject::Product(key) => {
+            json!({ "subject": "product", "product": product_json(key), "text": text })
+        }
+        PlanSubject::Group(name) => json!({ "subject": "group", "group": name, "text": text }),
+    }
+}

@@ -1,0 +1,68 @@
+//! Shows what is missing in a sale.
+
+use std::collections::HashSet;
+
+use serde_json::{Value as Json, json};
+use sluice_client::ProductKey;
+use sluice_drop::{ProblemSeverity, SaleProblem, SaleReadiness};
+
+use crate::command::output::{CommandOutput, printable, product_json};
+
+/// The number of products that a message names. The JSON format lists all of them.
+const PRODUCTS_NAMED_MAX: usize = 5;
+
+/// Adds the problems to the end of an output.
+pub(super) fn with_readiness(output: CommandOutput, readiness: &SaleReadiness) -> CommandOutput {
+    let output = output.json_only(readiness_json(readiness));
+    readiness_lines(readiness).into_iter().fold(output, CommandOutput::note)
+}
+
+pub(super) fn readiness_json(readiness: &SaleReadiness) -> Json {
+    let problems: Json = readiness.problems.iter().map(problem_json).collect();
+    json!({ "ready": readiness.is_ready(), "problems": problems })
+}
+
+pub(super) fn readiness_lines(readiness: &SaleReadiness) -> Vec<String> {
+    let summary = match (readiness.knows_groups, readiness.problems.is_empty()) {
+        (false, _) => Some("Checking the consumer groups needs the role observe."),
+        (true, true) => Some("Nothing is missing."),
+        (true, false) => None,
+    };
+    summary
+        .map(str::to_owned)
+        .into_iter()
+        .chain(readiness.problems.iter().map(problem_text))
+        .collect()
+}
+
+fn severity_word(problem: &SaleProblem) -> &'static str {
+    match problem.severity {
+        ProblemSeverity::Error => "error",
+        ProblemSeverity::Hint => "hint",
+    }
+}
+
+fn problem_text(problem: &SaleProblem) -> String {
+    let name = |(product, source): &(ProductKey, Option<ProductKey>)| match source {
+        Some(source) => printable(format_args!("{product} (draws on {source})")),
+        None => printable(product),
+    };
+    let named: Vec<String> = problem.products.iter().take(PRODUCTS_NAMED_MAX).map(name).collect();
+    let subject = match (problem.products.len(), named.join(", ")) {
+        (0, _) => String::new(),
+        (1, id) => format!("product {id}: "),
+        (..=PRODUCTS_NAMED_MAX, ids) => format!("each of the products {ids}: "),
+        (len, ids) => format!("each of the products {ids} and {} more: ", len - named.len()),
+    };
+    format!("{}: {subject}{}", severity_word(problem), problem.message)
+}
+
+fn problem_json(problem: &SaleProblem) -> Json {
+    let all = problem.products.iter().flat_map(|(own, source)| [own].into_iter().chain(source));
+    let mut seen = HashSet::new();
+    let products: Json = all.filter(|key| seen.insert(*key)).map(product_json).collect();
+    json!({
+        "severity": severity_word(problem), "code": problem.code, "message": problem.message,
+        "products": products,
+    })
+}

@@ -1,0 +1,259 @@
+//! Compares a file with the cluster. It only reads.
+//!
+//! A plan has the catalogue before and after the file. Everything else follows from these two:
+//!
+//! - `obstacles`: the changes that the ledger would refuse
+//! - `words`: the changes in a shop's words
+
+mod obstacles;
+mod words;
+
+use std::collections::HashSet;
+use std::time::Duration;
+
+use sluice_client::outcome::Outcome;
+use sluice_client::{Client, GroupSettings, ProductKey, SaleSettings};
+
+use crate::catalogue::{ListedGroup, ListedLine, ListedProduct, ListedSale, SaleCatalogue};
+use crate::error::DropError;
+use crate::readiness::SaleReadiness;
+use crate::values::ShopZone;
+use crate::wanted::{WantedDrop, WantedProduct};
+
+const NOT_IN_FILE: &str = "is not in the file, and stays. --prune removes it";
+
+/// The changes that a plan makes only on request.
+#[derive(Clone, Copy, Debug, Default)]
+pub struct PlanOptions {
+    /// Removes the products, the tiers and the waiting room that the file lacks.
+    pub prunes: bool,
+    /// Changes the stock of products whose sale has begun.
+    pub changes_stock: bool,
+    /// Opens a sale or a product again that has closed.
+    pub reopens: bool,
+}
+
+/// What a remark is about.
+#[derive(Clone, Debug, PartialEq, Eq)]
+pub enum PlanSubject {
+    /// The sale itself.
+    Sale,
+    /// Its waiting room.
+    WaitingRoom,
+    /// The stock file.
+    StockFile,
+    /// A product.
+    Product(ProductKey),
+    /// A consumer group.
+    Group(String),
+}
+
+/// One change, note or obstacle. Its text follows the name of its subject.
+#[derive(Clone, Debug)]
+pub struct PlanRemark {
+    /// What it is about.
+    pub subject: PlanSubject,
+    /// What it says.
+    pub text: String,
+}
+
+/// What a file would change.
+#[derive(Debug)]
+pub struct DropPlan {
+    /// The changes. A cluster that matches the file has none.
+    pub changes: Vec<PlanRemark>,
+    /// What stays different from the file on purpose.
+    pub notes: Vec<PlanRemark>,
+    /// With any of these, the plan cannot be applied.
+    pub obstacles: Vec<PlanRemark>,
+    pub(crate) before: SaleCatalogue,
+    pub(crate) after: SaleCatalogue,
+    /// The products of the file.
+    named: HashSet<ProductKey>,
+    zone: ShopZone,
+    options: PlanOptions,
+}
+
+impl DropPlan {
+    /// Reads the cluster, and makes the plan.
+    ///
+    /// # Errors
+    /// The cluster does not answer, or the account may not make changes.
+    pub async fn read(
+        client: &Client,
+        wanted: &WantedDrop,
+        options: PlanOptions,
+    ) -> Result<Self, DropError> {
+        // This changes nothing. It needs the role of the changes, and has the time of the ledger.
+        let at = client.raise_limits(0, Duration::ZERO).await?.report().at;
+        let sale = client.sale(wanted.sale.as_str()).await?;
+        let new = ListedSale {
+            name: wanted.sale,
+            settings: SaleSettings::default(),
+            per_user_limit: 0,
+            has_keys: false,
+            now_ms: at.map_or(0, |at| at.time_ms),
+        };
+        let listed = sale.as_ref().map_or(new, ListedSale::from);
+        let sources = wanted.products.iter().flat_map(|it| &it.draws).map(|(key, _)| key);
+        let keys = wanted.products.iter().map(|it| &it.key).chain(sources);
+        let keys: Vec<_> = keys.cloned().collect();
+        let gets_draws = keys.len() > wanted.products.len();
+        let before =
+            SaleCatalogue::read_with(client, listed, sale.is_some(), &keys, gets_draws).await?;
+        Ok(Self::new(before, wanted, options))
+    }
+
+    /// What `sluice sale check` would say afterwards.
+    pub fn readiness(&self) -> SaleReadiness {
+        SaleReadiness::of(&self.after)
+    }
+
+    /// Each product before and after. A new one was a product without anything.
+    pub(crate) fn products(&self) -> impl Iterator<Item = (ListedProduct, &ListedProduct)> {
+        self.after.products.iter().enumerate().map(|(at, after)| {
+            let before = self.before.products.get(at).cloned();
+            (before.unwrap_or_else(|| ListedProduct::planned(after.key.clone())), after)
+        })
+    }
+
+    /// A retired product is not in the file if a newer one has its name.
+    pub(crate) fn is_in_file(&self, product: &ListedProduct) -> bool {
+        let is_found = self.after.find(&product.key).is_some_and(|found| found.id == product.id);
+        is_found && self.named.contains(&product.key)
+    }
+
+    fn new(before: SaleCatalogue, wanted: &WantedDrop, options: PlanOptions) -> Self {
+        let note =
+            |text: &String| PlanRemark { subject: PlanSubject::StockFile, text: text.clone() };
+        let mut plan = Self {
+            changes: Vec::new(),
+            notes: wanted.stock_notes.iter().map(note).collect(),
+            obstacles: Vec::new(),
+            after: before.clone(),
+            before,
+            named: HashSet::new(),
+            zone: wanted.zone.clone(),
+            options,
+        };
+        plan.plan_sale(wanted);
+        plan.plan_groups(wanted);
+        for product in &wanted.products {
+            let after = plan.planned_product(product);
+            if !plan.named.insert(after.key.clone()) {
+                let subject = PlanSubject::Product(product.key.clone());
+                let text = format!("is in the file twice, also as {}", after.key);
+                plan.obstacles.push(PlanRemark { subject, text });
+            }
+            plan.after.put(after);
+        }
+        plan.plan_unnamed();
+        plan.find_obstacles();
+        plan.changes = plan.describe();
+        plan
+    }
+
+    fn plan_sale(&mut self, wanted: &WantedDrop) {
+        self.after.exists = true;
+        match (wanted.line, self.before.line) {
+            (Some(settings), line) => {
+                self.after.line = Some(ListedLine { settings, ..line.unwrap_or_default() });
+            }
+            (None, Some(_)) if self.options.prunes => self.after.line = None,
+            (None, Some(_)) => self.note(PlanSubject::WaitingRoom, NOT_IN_FILE),
+            (None, None) => {}
+        }
+        let sale = &mut self.after.sale;
+        sale.per_user_limit = wanted.limit;
+        sale.settings = wanted.settings.settings(&sale.settings);
+        sale.settings.requires_ticket |= self.after.line.is_some();
+    }
+
+    fn plan_groups(&mut self, wanted: &WantedDrop) {
+        let groups = self.after.groups.get_or_insert_default();
+        for group in &wanted.groups {
+            match groups.iter_mut().find(|it| it.name == group.name) {
+                Some(known) => {
+                    known.settings = group.change.settings(&known.settings);
+                    known.is_pool |= group.is_pool;
+                }
+                None => groups.push(ListedGroup {
+                    name: group.name.clone(),
+                    settings: group.change.settings(&GroupSettings::default()),
+                    is_pool: group.is_pool,
+                    lag: 0,
+                }),
+            }
+        }
+    }
+
+    fn planned_product(&mut self, wanted: &WantedProduct) -> ListedProduct {
+        let known = self.before.find(&wanted.key).cloned();
+        let before = known.unwrap_or_else(|| ListedProduct::planned(wanted.key.clone()));
+        let subject = || PlanSubject::Product(before.key.clone());
+        let mut tiers = wanted.tiers.clone();
+        for (number, terms) in before.tiers.iter().filter(|(it, _)| !wanted.tiers.contains_key(it))
+        {
+            if !self.options.prunes {
+                self.note(subject(), format!("its tier {number} {NOT_IN_FILE}"));
+                tiers.insert(*number, *terms);
+            }
+        }
+        // Write-offs and returns make the stock differ from the file, and must not be undone.
+        let is_on_sale = before.sale.is_some() && self.before.sale.has_opened();
+        let has_begun = is_on_sale || before.held + before.sold > 0 || before.has_returns;
+        let differs = !before.terms.unlimited && before.total() != wanted.stock;
+        let keeps_stock = has_begun && !self.options.changes_stock;
+        if differs && keeps_stock && !wanted.terms.unlimited {
+            let text = format!(
+                "keeps its {} units, because its sale has begun. With --change-stock, it gets the \
+                 {} of the file",
+                before.total(),
+                wanted.stock
+            );
+            self.note(subject(), text);
+        }
+        let source = |key| self.before.find(key).map_or(key, |source| &source.key).clone();
+        let mut draws: Vec<_> =
+            wanted.draws.iter().map(|(key, each)| (source(key), *each)).collect();
+        // A file has no order of its own, and the draws of a bundle with sales cannot change.
+        draws.sort_by_key(|(key, _)| before.draws.iter().position(|(old, _)| old == key));
+        ListedProduct {
+            stock: if differs && !keeps_stock {
+                wanted.stock + before.shortfall
+            } else {
+                before.stock
+            },
+            terms: wanted.terms,
+            late_confirms: wanted.late_confirms,
+            sale: Some(self.after.sale.name),
+            sale_limit: self.after.sale.per_user_limit,
+            tiers,
+            draws,
+            ..before
+        }
+    }
+
+    /// The products of the sale that the file lacks. One that leaves is closed, because everybody
+    /// could buy it otherwise.
+    fn plan_unnamed(&mut self) {
+        let sale = self.after.sale;
+        let is_unnamed = |it: &&ListedProduct| !it.retired && !self.named.contains(&it.key);
+        for mut product in self.before.members().filter(is_unnamed).cloned().collect::<Vec<_>>() {
+            product.sale_limit = sale.per_user_limit;
+            if self.options.prunes {
+                product.sale = None;
+                product.sale_limit = 0;
+                product.terms.opens_ms = 0;
+                product.terms.closes_ms = sale.now_ms.max(1);
+            } else {
+                self.note(PlanSubject::Product(product.key.clone()), NOT_IN_FILE);
+            }
+            self.after.put(product);
+        }
+    }
+
+    fn note(&mut self, subject: PlanSubject, text: impl Into<String>) {
+        self.notes.push(PlanRemark { subject, text: text.into() });
+    }
+}

@@ -1,0 +1,193 @@
+//! Foresees the refusals of the ledger, so that a file is refused before its first change. Others
+//! may change the ledger afterwards, so the ledger checks each request again.
+
+use std::collections::HashSet;
+
+use sluice_client::{NOT_SCHEDULED, RateLimit};
+use sluice_protocol::limits::{
+    GROUPS_MAX, PRODUCT_TIERS_MAX, QUANTITY_MAX, RATE_PERIOD_MS_MAX, SALE_PRODUCTS_MAX,
+};
+
+use super::{DropPlan, PlanRemark, PlanSubject};
+use crate::catalogue::ListedProduct;
+use crate::values::{format_span, nearest};
+
+const HAS_CLOSED: &str = "has closed, and the file would open it again. Add --reopen for this";
+
+/// An error is the text of the obstacle.
+type Foreseen = Result<(), String>;
+
+impl DropPlan {
+    pub(super) fn find_obstacles(&mut self) {
+        let mut results = vec![
+            (PlanSubject::Sale, self.check_sale()),
+            (PlanSubject::WaitingRoom, self.check_line()),
+        ];
+        for group in self.after.groups.iter().flatten() {
+            if self.before.group(&group.name).is_some_and(|it| it.is_pool != group.is_pool) {
+                let why = "exists, and cannot become a pool. Choose another name".to_owned();
+                results.push((PlanSubject::Group(group.name.clone()), Err(why)));
+            }
+        }
+        for (before, after) in self.products() {
+            let result = match self.is_in_file(after) {
+                true => self.check_product(&before, after),
+                false => check_buyers(after),
+            };
+            results.push((PlanSubject::Product(after.key.clone()), result));
+        }
+        for (subject, result) in results {
+            self.obstacles.extend(result.err().map(|text| PlanRemark { subject, text }));
+        }
+    }
+
+    fn check_sale(&self) -> Foreseen {
+        let before = &self.before.sale;
+        let after = &self.after.sale;
+        let settings = after.settings;
+        if before.has_closed() && !after.has_closed() && !self.options.reopens {
+            return Err(HAS_CLOSED.to_owned());
+        }
+        if settings != before.settings
+            && settings.opens_ms != NOT_SCHEDULED
+            && (1..=settings.opens_ms).contains(&settings.closes_ms)
+        {
+            return Err("would close before it opens. Set both opens and closes".to_owned());
+        }
+        if [settings.user_rate, settings.sale_rate].into_iter().any(has_long_burst) {
+            return Err("has a rate whose burst is larger than its requests of a day".to_owned());
+        }
+        if self.after.members().count() > SALE_PRODUCTS_MAX {
+            return Err(format!("would have more than {SALE_PRODUCTS_MAX} products"));
+        }
+        if self.after.groups.iter().flatten().count() > GROUPS_MAX {
+            return Err(format!(
+                "would need more than {GROUPS_MAX} consumer groups in the cluster"
+            ));
+        }
+        Ok(())
+    }
+
+    fn check_line(&self) -> Foreseen {
+        let before = self.before.line.unwrap_or_default();
+        let Some(new) = self.after.line.map(|line| line.settings.announcement) else {
+            return Ok(());
+        };
+        if new == before.settings.announcement {
+            return Ok(());
+        }
+        if before.is_listed {
+            return Err(
+                "has closed its early list, so early_until and the beacon cannot change".into()
+            );
+        }
+        if (1..=self.after.sale.now_ms).contains(&new.early_until_ms) {
+            return Err("needs an early_until in the future".to_owned());
+        }
+        Ok(())
+    }
+
+    fn check_product(&self, before: &ListedProduct, after: &ListedProduct) -> Foreseen {
+        let now_ms = self.after.sale.now_ms;
+        if before.retired {
+            return Err("is retired. Remove it from the file, or give its name to a new product \
+                with `sluice product put --reuse-name`"
+                .to_owned());
+        }
+        if let Some(other) = before.sale.filter(|sale| Some(*sale) != after.sale) {
+            return Err(format!("is in the sale {other}. Use `sluice sale product remove` first"));
+        }
+        let has_closed = |it: &ListedProduct| (1..=now_ms).contains(&it.terms.closes_ms);
+        if has_closed(before) && !has_closed(after) && !self.options.reopens {
+            return Err(HAS_CLOSED.to_owned());
+        }
+        if let Some(age_ms) = before.hold_age_ms_max.filter(|age_ms| after.terms.hold_ms > *age_ms)
+        {
+            let age = format_span(age_ms.into());
+            return Err(format!(
+                "allows holds of {age}. Raise `sluice product put --max-hold-age`"
+            ));
+        }
+        let tiers: HashSet<_> = after.tiers.keys().chain(before.taken.keys()).collect();
+        if tiers.len() > PRODUCT_TIERS_MAX {
+            return Err(format!(
+                "would have more than {PRODUCT_TIERS_MAX} tiers, with its old ones"
+            ));
+        }
+        check_buyers(after)?;
+        check_stock(before, after, now_ms)?;
+        self.check_draws(before, after)
+    }
+
+    fn check_draws(&self, before: &ListedProduct, after: &ListedProduct) -> Foreseen {
+        if before.draws == after.draws {
+            return Ok(());
+        }
+        if before.held + before.sold > 0 {
+            return Err("has orders, so what it contains cannot change any more".to_owned());
+        }
+        let is_sealed = |(key, _): &(_, u32)| self.before.find(key).is_some_and(|it| it.sealed);
+        if before.draws.iter().any(is_sealed) {
+            return Err("contains a sealed product, so this cannot change any more".to_owned());
+        }
+        let contains = |it: &&ListedProduct| it.draws.iter().any(|(key, _)| *key == after.key);
+        if let Some(bundle) = self.after.products.iter().find(contains)
+            && !after.draws.is_empty()
+        {
+            return Err(format!("is a part of {}, so it cannot contain products", bundle.key));
+        }
+        for (at, (key, _)) in after.draws.iter().enumerate() {
+            let Some(source) = self.after.find(key) else {
+                let names: Vec<_> = self.after.members().map(|it| it.key.to_string()).collect();
+                let near = nearest(&key.to_string(), names.iter().map(String::as_str));
+                let advice = near.map_or("Add it".to_owned(), |it| format!("Did you mean {it}?"));
+                return Err(format!("contains {key}, which does not exist. {advice}"));
+            };
+            if source.retired || !source.draws.is_empty() {
+                return Err(format!("contains {key}, which is retired or a bundle itself"));
+            }
+            if after.draws[..at].iter().any(|(earlier, _)| earlier == key) {
+                return Err(format!("contains {key} twice"));
+            }
+        }
+        Ok(())
+    }
+}
+
+fn has_long_burst(rate: RateLimit) -> bool {
+    let [requests, period_ms, burst] = [rate.requests, rate.period_ms, rate.burst].map(u64::from);
+    burst * period_ms > requests * u64::from(RATE_PERIOD_MS_MAX)
+}
+
+fn check_buyers(product: &ListedProduct) -> Foreseen {
+    let of_tiers = product.tiers.values().map(|tier| tier.per_user_limit);
+    let mut limits = of_tiers.chain([product.terms.per_user_limit, product.sale_limit]);
+    if product.has_forgotten_buyers && !product.retired && limits.any(|limit| limit > 0) {
+        return Err("was sold without a limit, and its buyers are forgotten. So it cannot come \
+            under a limit"
+            .to_owned());
+    }
+    Ok(())
+}
+
+fn check_stock(before: &ListedProduct, after: &ListedProduct, now_ms: u64) -> Foreseen {
+    if before.id.is_some() && before.terms.unlimited != after.terms.unlimited {
+        return Err("cannot change between a limited and an unlimited stock".to_owned());
+    }
+    if before.sealed && after.stock > before.stock {
+        return Err("is sealed, so it cannot get more units".to_owned());
+    }
+    if before.id.is_some() && after.stock.abs_diff(before.stock) > QUANTITY_MAX.into() {
+        return Err(format!("cannot gain or lose more than {QUANTITY_MAX} units at once"));
+    }
+    let ordered = before.held + before.sold;
+    if after.stock < before.stock && after.stock < ordered {
+        return Err(format!("has {ordered} units in orders, which is more than the file has"));
+    }
+    let kept: u64 = after.tiers.keys().map(|tier| after.kept_for(*tier, now_ms)).sum();
+    let free = after.stock.saturating_sub(ordered);
+    if kept > free && (after.tiers != before.tiers || after.stock < before.stock) {
+        return Err(format!("would set {kept} units aside for tiers, and has only {free} free"));
+    }
+    Ok(())
+}
