@@ -154,9 +154,9 @@ class Runtime(unittest.TestCase):
                     client.confirm("A-1")
 
     def test_a_caller_that_a_signal_suspends_stops_no_other(self) -> None:
-        def buy(_: int) -> None:
+        def buy(nth: int) -> None:
             while not stop.is_set():
-                self.client.resolve(self.product)
+                self.client.resolve(f"{self.product}-{nth}")
                 has_bought.release()
 
         def wait_and_stall(waiter: ThreadWaiter, deadline: float) -> bool:

@@ -11,7 +11,7 @@ use sluice_client::outcome::Outcome;
 use sluice_client::pool::PoolError;
 use sluice_client::{
     Client, Error, GroupSettingsChange, LineChange, ProductKey, ProductPut, SaleChange, Start,
-    TermsChange, TierTerms,
+    TermsChange,
 };
 
 use crate::catalogue::{ListedGroup, ListedProduct, UNFINISHED_MS};
@@ -27,6 +27,7 @@ struct ProductMove<'a> {
     after: &'a ListedProduct,
     /// Whether nobody may buy it until its last request.
     must_pause: bool,
+    now_ms: u64,
 }
 
 impl DropPlan {
@@ -59,11 +60,17 @@ impl DropPlan {
                 .filter(|it| it.must_pause && it.after.key.text().is_some() == has_name);
             put_all(client, paused.map(|it| (it.after, it.pausing_put()))).await?;
         }
+        let leaving = moves.iter().filter(|it| it.before.sale.is_some() && it.after.sale.is_none());
+        put_all(client, leaving.map(|it| (it.after, it.final_put()))).await?;
         progress("changing the sale");
         for group in self.after.groups.iter().flatten() {
             self.put_group(client, group).await?;
         }
-        self.put_sale(client).await?;
+        // The products that the file lacks have no pause, so the sale opens after its other terms.
+        let opens_last = self.before.exists && self.opens_sooner();
+        if !opens_last {
+            self.put_sale(client).await?;
+        }
         self.move_members(client, &moves).await?;
         progress("changing stock, tiers and bundles");
         // A former bundle can become a part of another one, so its draws end first.
@@ -75,6 +82,9 @@ impl DropPlan {
             }
         }
         self.put_line(client).await?;
+        if opens_last {
+            self.put_sale(client).await?;
+        }
         progress("setting the terms");
         // The times of a part do not stop its bundle, so the bundle opens last.
         for is_bundle in [false, true] {
@@ -86,8 +96,14 @@ impl DropPlan {
         Ok(())
     }
 
+    fn opens_sooner(&self) -> bool {
+        let [before, after] = [&self.before.sale, &self.after.sale];
+        after.settings.opens_ms < before.settings.opens_ms || before.has_closed()
+    }
+
     fn moves(&self) -> Vec<ProductMove<'_>> {
-        let new = |(before, after)| ProductMove { before, after, must_pause: false };
+        let now_ms = self.after.sale.now_ms;
+        let new = |(before, after)| ProductMove { before, after, must_pause: false, now_ms };
         let mut moves: Vec<_> = self.products().map(new).collect();
         let own: HashMap<_, _> = moves.iter().map(|it| (&it.after.key, it.requests())).collect();
         let before = &self.before;
@@ -167,7 +183,6 @@ impl DropPlan {
         let name = sale.name.as_str();
         let moved = moves.iter().filter(|it| it.before.sale != it.after.sale);
         let (joining, leaving): (Vec<_>, Vec<_>) = moved.partition(|it| it.after.sale.is_some());
-        put_all(client, leaving.iter().map(|it| (it.after, it.final_put()))).await?;
         let ids: Vec<_> = leaving.iter().filter_map(|it| it.before.id).collect();
         if !ids.is_empty() {
             all_done(&leaving, client.remove_sale_products(name, &ids).await)?;
@@ -204,10 +219,8 @@ impl ProductMove<'_> {
     fn requests(&self) -> usize {
         let Self { before, after, .. } = self;
         let single = [self.changes_terms(), before.sale != after.sale, before.draws != after.draws];
-        // Further units must not reach all buyers before a tier has set them aside.
-        let tiers = self.changed_tiers().len();
-        let restock = usize::from(tiers > 0 && after.stock > before.stock);
-        single.into_iter().filter(|differs| *differs).count() + tiers + restock
+        let stock = usize::from(before.stock != after.stock);
+        single.into_iter().filter(|differs| *differs).count() + self.changed_tiers().len() + stock
     }
 
     fn changes_terms(&self) -> bool {
@@ -220,8 +233,8 @@ impl ProductMove<'_> {
         let [old, new] = [&self.before.tiers, &self.after.tiers];
         let all: BTreeSet<u8> = old.keys().chain(new.keys()).copied().collect();
         let mut changed: Vec<_> = all.into_iter().filter(|it| old.get(it) != new.get(it)).collect();
-        let set_aside = |tier: Option<&TierTerms>| tier.map_or(0, |it| it.set_aside);
-        changed.sort_by_key(|it| set_aside(new.get(it)) >= set_aside(old.get(it)));
+        let kept = |product: &ListedProduct, tier: u8| product.kept_for(tier, self.now_ms);
+        changed.sort_by_key(|tier| kept(self.after, *tier) >= kept(&self.before, *tier));
         changed
     }
 

@@ -110,6 +110,14 @@ fn a_repeat_during_the_sale_brings_no_unit_back() {
     }
     apply(&shop, &LIVE.replace("10", "4"), "--change-stock", 2, "not_possible");
 
+    let postponed = format!("{}products.B.stock = 1\n", LIVE.replace("2026", "2097"));
+    apply(&shop, &postponed, "", 0, "applied");
+    shop.run("sluice product write-off B 1");
+    apply(&shop, &postponed, "", 0, "unchanged");
+    apply(&shop, &postponed, "--change-stock=A", 0, "applied");
+    assert_eq!([units(&shop, "A"), units(&shop, "B")], [[5, 1, 4], [0, 0, 0]]);
+    apply(&shop, LIVE, "", 0, "applied");
+
     shop.run("sluice sale close drop");
     apply(&shop, LIVE, "", 0, "unchanged");
     let longer = format!("closes = '2097-01-01T00:00Z'\n{LIVE}");
@@ -127,6 +135,17 @@ fn only_a_prune_removes_and_what_leaves_the_sale_is_closed() {
     assert_eq!(pruned["pauses_buyers"], true);
     shop.expect("sluice reserve A --user 1", 0, "reserved");
     shop.expect("sluice reserve B --user 1", 1, "closed");
+}
+
+#[test]
+fn set_aside_units_move_from_one_tier_to_another() {
+    let shop = TestShop::start();
+    let tier = |number: u8, until: &str| {
+        format!("products.A.tiers.{number} = {{ set_aside = 10, set_aside_until = '{until}' }}\n")
+    };
+    apply(&shop, &format!("{LIVE}{}", tier(2, "never")), "", 0, "applied");
+    let moved = format!("{LIVE}{}{}", tier(1, "never"), tier(2, "2026-01-01T00:00Z"));
+    apply(&shop, &moved, "", 0, "applied");
 }
 
 #[test]
@@ -154,6 +173,7 @@ fn what_cannot_change_is_refused_before_the_first_change() {
         let refusal = apply(&shop, &file, "", 2, "not_possible");
         assert!(refusal["message"].as_str().unwrap().contains(cause), "{refusal}");
     }
+    apply(&shop, &base.replace("products.A.stock = 10", ""), "--prune", 2, "not_possible");
     assert_eq!(shop.run("sluice sale export drop"), before);
     shop.expect("sluice product show NEW", 1, "unknown_product");
 }

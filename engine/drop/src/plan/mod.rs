@@ -23,12 +23,12 @@ use crate::wanted::{WantedDrop, WantedProduct};
 const NOT_IN_FILE: &str = "is not in the file, and stays. --prune removes it";
 
 /// The changes that a plan makes only on request.
-#[derive(Clone, Copy, Debug, Default)]
+#[derive(Clone, Debug, Default)]
 pub struct PlanOptions {
     /// Removes the products, the tiers and the waiting room that the file lacks.
     pub prunes: bool,
-    /// Changes the stock of products whose sale has begun.
-    pub changes_stock: bool,
+    /// The existing products that get the stock of the file in any case. An empty list means all.
+    pub changes_stock: Option<Vec<ProductKey>>,
     /// Opens a sale or a product again that has closed.
     pub reopens: bool,
 }
@@ -82,7 +82,7 @@ impl DropPlan {
     pub async fn read(
         client: &Client,
         wanted: &WantedDrop,
-        options: PlanOptions,
+        options: &PlanOptions,
     ) -> Result<Self, DropError> {
         // This changes nothing. It needs the role of the changes, and has the time of the ledger.
         let at = client.raise_limits(0, Duration::ZERO).await?.report().at;
@@ -101,7 +101,7 @@ impl DropPlan {
         let gets_draws = keys.len() > wanted.products.len();
         let before =
             SaleCatalogue::read_with(client, listed, sale.is_some(), &keys, gets_draws).await?;
-        Ok(Self::new(before, wanted, options))
+        Ok(Self::new(before, wanted, options.clone()))
     }
 
     /// What `sluice sale check` would say afterwards.
@@ -199,31 +199,14 @@ impl DropPlan {
                 tiers.insert(*number, *terms);
             }
         }
-        // Write-offs and returns make the stock differ from the file, and must not be undone.
-        let is_on_sale = before.sale.is_some() && self.before.sale.has_opened();
-        let has_begun = is_on_sale || before.held + before.sold > 0 || before.has_returns;
-        let differs = !before.terms.unlimited && before.total() != wanted.stock;
-        let keeps_stock = has_begun && !self.options.changes_stock;
-        if differs && keeps_stock && !wanted.terms.unlimited {
-            let text = format!(
-                "keeps its {} units, because its sale has begun. With --change-stock, it gets the \
-                 {} of the file",
-                before.total(),
-                wanted.stock
-            );
-            self.note(subject(), text);
-        }
+        let stock = self.planned_stock(&before, wanted);
         let source = |key| self.before.find(key).map_or(key, |source| &source.key).clone();
         let mut draws: Vec<_> =
             wanted.draws.iter().map(|(key, each)| (source(key), *each)).collect();
         // A file has no order of its own, and the draws of a bundle with sales cannot change.
         draws.sort_by_key(|(key, _)| before.draws.iter().position(|(old, _)| old == key));
         ListedProduct {
-            stock: if differs && !keeps_stock {
-                wanted.stock + before.shortfall
-            } else {
-                before.stock
-            },
+            stock,
             terms: wanted.terms,
             late_confirms: wanted.late_confirms,
             sale: Some(self.after.sale.name),
@@ -232,6 +215,28 @@ impl DropPlan {
             draws,
             ..before
         }
+    }
+
+    /// Write-offs, counts and restocks make the stock differ from the file. A repeat must not undo
+    /// them, and above all must not bring units back.
+    fn planned_stock(&mut self, before: &ListedProduct, wanted: &WantedProduct) -> u64 {
+        if before.terms.unlimited || wanted.terms.unlimited || before.total() == wanted.stock {
+            return before.stock;
+        }
+        let is_on_sale = before.sale.is_some() && self.before.sale.has_opened();
+        let has_begun = is_on_sale || before.held + before.sold > 0 || before.has_returns;
+        let is_harmless = before.id.is_none() || !has_begun && wanted.stock < before.total();
+        let is_named = |keys: &Vec<ProductKey>| keys.is_empty() || keys.contains(&wanted.key);
+        if is_harmless || self.options.changes_stock.as_ref().is_some_and(is_named) {
+            return wanted.stock + before.shortfall;
+        }
+        let text = format!(
+            "keeps its {} units. With --change-stock, it gets the {} of the file",
+            before.total(),
+            wanted.stock
+        );
+        self.note(PlanSubject::Product(before.key.clone()), text);
+        before.stock
     }
 
     /// The products of the sale that the file lacks. One that leaves is closed, because everybody

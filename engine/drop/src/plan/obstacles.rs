@@ -32,7 +32,7 @@ impl DropPlan {
         for (before, after) in self.products() {
             let result = match self.is_in_file(after) {
                 true => self.check_product(&before, after),
-                false => check_buyers(after),
+                false => self.check_unnamed(&before, after),
             };
             results.push((PlanSubject::Product(after.key.clone()), result));
         }
@@ -85,6 +85,19 @@ impl DropPlan {
             return Err("needs an early_until in the future".to_owned());
         }
         Ok(())
+    }
+
+    fn check_unnamed(&self, before: &ListedProduct, after: &ListedProduct) -> Foreseen {
+        let contains = |it: &&ListedProduct| it.draws.iter().any(|(key, _)| *key == after.key);
+        if before.sale != after.sale
+            && let Some(bundle) = self.after.members().find(contains)
+        {
+            return Err(format!(
+                "is a part of {}. Keep it in the file, or remove both",
+                bundle.key
+            ));
+        }
+        check_buyers(after)
     }
 
     fn check_product(&self, before: &ListedProduct, after: &ListedProduct) -> Foreseen {

@@ -4,10 +4,11 @@ use std::path::PathBuf;
 
 use clap::Args;
 use serde_json::json;
-use sluice_client::Client;
+use sluice_client::{Client, ProductKey};
 use sluice_drop::{DropError, DropPlan, PlanOptions, WantedDrop, read_drop_file};
 
 use super::plan_text::{plan_json, plan_text, remark_lines};
+use crate::command::input::arguments::parse_product_key;
 use crate::command::input::question::QuestionArgs;
 use crate::command::output::{CommandError, CommandOutput, Exit, count_of, layout, printer};
 use crate::command::server_client::ServerArgs;
@@ -22,12 +23,12 @@ A file:
   products.SNK-AIR-42.stock = 100
 
 Exit codes:
-   0  the cluster matches the file
+   0  the cluster matches the file, apart from the notes
    1  it differs: after --dry-run, or because somebody else has changed it
    2  the file is wrong, or asks for a change that is not possible
    3  no server answered: repeat the command";
 
-const CHANGED_MEANWHILE: &str = "Somebody else has changed the sale meanwhile. Repeat the command.";
+const STILL_DIFFERS: &str = "The changes are made, but the cluster still differs: see --dry-run.";
 
 /// With more changes, the command shows its progress.
 const QUICK_CHANGES_MAX: usize = 1000;
@@ -44,9 +45,10 @@ pub struct ApplyArgs {
     /// Remove the products, the tiers and the waiting room that the file lacks
     #[arg(long)]
     prune: bool,
-    /// Also change the stock of products whose sale has begun
-    #[arg(long)]
-    change_stock: bool,
+    /// Give existing products the stock of the file, or only this one. It undoes write-offs
+    #[arg(long, value_name = "PRODUCT", num_args = 0..=1, require_equals = true)]
+    #[arg(value_parser = parse_product_key)]
+    change_stock: Option<Vec<ProductKey>>,
     /// Open a sale or a product again that has closed
     #[arg(long)]
     reopen: bool,
@@ -70,10 +72,10 @@ impl ApplyArgs {
     async fn apply(&self, client: &Client, wanted: &WantedDrop) -> Result<Exit, CommandError> {
         let options = PlanOptions {
             prunes: self.prune,
-            changes_stock: self.change_stock,
+            changes_stock: self.change_stock.clone(),
             reopens: self.reopen,
         };
-        let plan = DropPlan::read(client, wanted, options).await?;
+        let plan = DropPlan::read(client, wanted, &options).await?;
         if !plan.obstacles.is_empty() {
             let message = "the file cannot be applied, so nothing was changed";
             let error = CommandError::new(Exit::Usage, "not_possible", message);
@@ -85,13 +87,13 @@ impl ApplyArgs {
         }
         let changes = count_of(plan.changes.len() as u64, "change");
         let (is_matching, outcome, summary) = match (plan.changes.is_empty(), self.dry_run) {
-            (true, _) => (true, "unchanged", "The cluster matches the file.".to_owned()),
+            (true, _) => (true, "unchanged", "Nothing changes.".to_owned()),
             (false, true) => (false, "differs", format!("Dry run: {changes} not made.")),
             (false, false) => {
                 self.change(client, &plan).await?;
-                match DropPlan::read(client, wanted, options).await?.changes.is_empty() {
+                match DropPlan::read(client, wanted, &options).await?.changes.is_empty() {
                     true => (true, "applied", format!("Done: {changes}.")),
-                    false => (false, "differs", CHANGED_MEANWHILE.to_owned()),
+                    false => (false, "differs", STILL_DIFFERS.to_owned()),
                 }
             }
         };
@@ -105,7 +107,7 @@ impl ApplyArgs {
     }
 
     async fn change(&self, client: &Client, plan: &DropPlan) -> Result<(), CommandError> {
-        if self.prune || self.change_stock || plan.pauses_buyers() {
+        if self.prune || self.change_stock.is_some() || plan.pauses_buyers() {
             self.question.ask("Buyers can be affected at once.")?;
         }
         let progress = |stage: &str| {
