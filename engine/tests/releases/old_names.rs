@@ -188,6 +188,8 @@ fn the_help_the_manual_and_the_completions_have_no_old_names() {
     assert!(text.contains("--max-lag") && text.contains("--deferred-requests-max"));
     // In `sluice relay`, this is a current name.
     assert!(!shown[2].contains("--kinds"));
+    // This current flag begins like an old one.
+    let text = text.replace("--change-stock", "");
     for old_name in ["hand-off", "--parked-max", "--required-lag", "--change"] {
         assert!(!text.contains(old_name), "{old_name}");
     }
