@@ -285,13 +285,11 @@ async fn the_gateway_pushes_each_change_of_an_order() {
 }
 
 #[tokio::test]
-async fn a_turn_moves_to_the_account_that_orders_and_to_no_second_one() {
+async fn a_turn_belongs_to_the_account_that_has_waited() {
     let mut fixture = GatewayFixture::new("1h").await;
     fixture.open_sale().await;
     fixture.get_admitted().await;
-    for (name, state) in
-        [("Bo", "admitted"), ("Cy", "passed"), ("Ada", "passed"), ("Bo", "admitted")]
-    {
+    for (name, state) in [("Bo", "passed"), ("Ada", "admitted")] {
         fixture.send("/api/login", Some(json!({ "name": name }))).await;
         assert_eq!(fixture.send("/api/me", None).await["state"], state, "{name}");
     }
