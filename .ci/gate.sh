@@ -83,7 +83,7 @@ client_scenarios() { engine/tests/clients/check run "$clients_folder" "$built"; 
 
 # Uses the dashboard, buys in the reference shop, and waits at a door.
 browser() {
-    in_browser engine/shop/tests/browser/{dashboard,search}.test.mjs
+    in_browser engine/shop/tests/browser/{console,dashboard,search}.test.mjs
     in_browser --test-name-pattern='sells by keyboard' engine/shop/tests/browser/buyer.test.mjs
     in_browser --test-name-pattern='from the countdown' engine/shop/tests/browser/door.test.mjs
 }

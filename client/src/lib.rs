@@ -159,6 +159,7 @@ mod sales;
 mod send_queues;
 mod server_failure;
 mod session;
+mod staff;
 pub mod statement;
 mod tail;
 #[cfg(test)]

@@ -78,6 +78,8 @@ pub mod response;
 pub mod restore;
 pub mod returns;
 pub mod sale;
+#[doc(hidden)]
+pub mod staff;
 mod status;
 pub mod stock;
 pub mod text;

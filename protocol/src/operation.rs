@@ -12,7 +12,7 @@ mod declaration;
 
 use self::declaration::Effect::{Read, ReadStream, Write};
 use self::declaration::ReplyLength::{Delivery, Each, Page};
-use self::declaration::Role::{Buy, Consume, Issue, Observe, Operate};
+use self::declaration::Role::{Buy, Consume, Issue, Observe, Operate, Support};
 use self::declaration::WriteLevel::{AllRequests, ExistingReservations, GroupCommands};
 use self::declaration::operations;
 pub use self::declaration::{Declaration, Effect, ReplyLength, Role, WriteLevel};
@@ -48,6 +48,9 @@ use crate::response::{Answer, ProductReply, ReservationReply};
 use crate::restore::{RestoreReply, ResumeItem, TakeOverItem};
 use crate::returns::ReturnTermsItem;
 use crate::sale::{PutSaleItem, SaleKeyItem, SaleName, SalePageItem, SaleProductItem, SaleReply};
+use crate::staff::{
+    PURCHASES_MAX, PurchaseItem, PurchaseReply, RefusalReply, SaleLockItem, USER_REFUSALS_MAX,
+};
 use crate::stock::{BuyerItem, CountItem, ListReservationsItem};
 use crate::ticket::{SignTicketItem, TicketReserveItem};
 use crate::tier::{PutTierItem, TierReply};
@@ -70,10 +73,10 @@ operations! {
         [Buy], Write(ExistingReservations), texts ID => NONE;
     /// Reads a reservation.
     QueryReservation = 0x14, since 1: [ReservationIdItem], ITEMS_MAX => ReservationReply, Each;
-        [Buy], Read, texts ID => STORED;
+        [Buy, Support], Read, texts ID => STORED;
     /// Reads a product.
     QueryProduct = 0x15, since 1: [ProductIdItem], ITEMS_MAX => ProductReply, Each;
-        [Buy], Read, texts PRODUCT => PRODUCT;
+        [Buy, Support], Read, texts PRODUCT => PRODUCT;
     /// Reserves units with a ticket.
     ReserveWithTicket = 0x16, since 1: [TicketReserveItem], ITEMS_MAX => Answer, Each;
         [Buy], Write(AllRequests), texts REQUEST => NONE;
@@ -85,7 +88,7 @@ operations! {
         [Buy], Write(ExistingReservations), texts TRACED_ID => NONE;
     /// Reads a page of the reservations of a user or of a product.
     ListReservations = 0x19, since 2: ListReservationsItem, 1 => ReservationReply, Page(ITEMS_MAX);
-        [Buy], Read, texts USER => STORED;
+        [Buy, Support], Read, texts USER => STORED;
     /// Reserves all lines of a basket or none, or replaces the lines of a hold.
     ReserveBasket = 0x1A, since 2: [BasketItem], ITEMS_MAX => Answer, Each;
         [Buy], Write(AllRequests), texts REQUEST => NONE;
@@ -189,7 +192,8 @@ operations! {
     /// Removes a sale with its keys.
     RemoveSale = 0x43, since 1: SaleName, 1 => Answer, Each; [Operate], Write(AllRequests);
     /// Reads a page of sales, sorted by name.
-    ListSales = 0x44, since 1: SalePageItem, 1 => SaleReply, Page(SALES_PAGE_MAX); [Buy], Read;
+    ListSales = 0x44, since 1: SalePageItem, 1 => SaleReply, Page(SALES_PAGE_MAX);
+        [Buy, Support], Read;
     /// Adds a product to a sale.
     AddSaleProduct = 0x45, since 1: [SaleProductItem], SALE_PRODUCTS_PER_FRAME_MAX => Answer, Each;
         [Operate], Write(AllRequests);
@@ -287,4 +291,12 @@ operations! {
     /// Makes the events describe each change of the catalogue, for the catch-up after a restore.
     RecordCatalogue = 0x76, since 3: RecordCatalogueItem, 1 => Answer, Each;
         [Consume], Write(GroupCommands);
+    /// Returns the answer that a reserve would get now, and takes nothing.
+    QueryPurchase = 0x77, since 3: [PurchaseItem], PURCHASES_MAX => PurchaseReply, Each;
+        [Buy, Support], Read;
+    /// Reads the last refusals of a user from the memory of the leader.
+    ListRefusals = 0x78, since 3: UserIdItem, 1 => RefusalReply, Page(USER_REFUSALS_MAX);
+        [Buy, Support], ReadStream;
+    /// Locks a sale in the memory of the leader, so that two consoles do not change it at once.
+    LockSale = 0x79, since 3: SaleLockItem, 1 => Answer, Each; [Operate], ReadStream;
 }

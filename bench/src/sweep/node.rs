@@ -82,7 +82,8 @@ impl SweepNode {
     fn start(ledger: Ledger, term: u64, now: Moment) -> Self {
         let events = RecentEvents::new(usize::MAX, 1 << 15);
         let published =
-            PublishedState::with_recent_events(NodeId(1), 1024, HashKey::new(3), events);
+            PublishedState::with_recent_events(NodeId(1), 1024, HashKey::new(3), events)
+                .with_recent_refusals(1024);
         let (published, index) = (Arc::new(published), ledger.index());
         let membership = Membership { voters: vec![1], ..Membership::default() };
         let recovered = RecoveredState {

@@ -11,7 +11,7 @@ use std::sync::atomic::{AtomicU64, Ordering};
 use arc_swap::ArcSwap;
 use thiserror::Error;
 
-use crate::accounts_file::{ANONYMOUS_ACCOUNT, AccountsFile, NODE_ACCOUNT};
+use crate::accounts_file::{ANONYMOUS_ACCOUNT, AccountEntry, AccountsFile, NODE_ACCOUNT};
 use crate::role::{Account, Permission};
 use crate::token::{AccessToken, TokenHash};
 
@@ -27,6 +27,12 @@ pub enum LoginError {
     /// The client has sent a token, so it expects a check. But the server accepts every client.
     #[error("this server has no accounts and cannot check a token: connect without one")]
     NoAccounts,
+    /// The authenticating proxy has named somebody whom no account lists.
+    #[error("no account lists you or one of your teams: ask an operator to add you")]
+    UnknownPerson,
+    /// The header of the proxy is repeated, or has no name.
+    #[error("the proxy has not sent one printable name: an operator must check its headers")]
+    UnclearPerson,
 }
 
 /// The account of one connection or one request.
@@ -71,6 +77,8 @@ pub struct Accounts {
 struct AccountTable {
     by_token: HashMap<TokenHash, Arc<Account>>,
     anonymous: Option<Arc<Account>>,
+    /// The accounts that list people or teams.
+    of_staff: Vec<AccountEntry>,
     /// Whether the node has no accounts file.
     is_open: bool,
 }
@@ -81,6 +89,7 @@ impl Accounts {
         let open = || AccountTable {
             by_token: HashMap::new(),
             anonymous: Some(Arc::new(Account::operator(ANONYMOUS_ACCOUNT))),
+            of_staff: Vec::new(),
             is_open: true,
         };
         let node_token = AccessToken::generate();
@@ -126,6 +135,28 @@ impl Accounts {
         self.find((!token.is_empty()).then(|| TokenHash::of(token)))
     }
 
+    /// Gives a person whom the proxy has named the roles of each account that lists them, in any
+    /// letter case, or one of their teams. The login is for one request.
+    ///
+    /// # Errors
+    /// [`LoginError::UnknownPerson`].
+    pub fn log_in_person(&self, name: &str, teams: &[&str]) -> Result<Login, LoginError> {
+        let version = self.version.load(Ordering::Acquire);
+        let mut account = Account { name: name.to_owned(), roles: Vec::new(), groups: Vec::new() };
+        for entry in &self.table.load().of_staff {
+            if entry.people.iter().any(|person| person.eq_ignore_ascii_case(name))
+                || entry.teams.iter().any(|team| teams.contains(&team.as_str()))
+            {
+                account.roles.extend(&entry.roles);
+                account.groups.extend_from_slice(&entry.groups);
+            }
+        }
+        if account.roles.is_empty() {
+            return Err(LoginError::UnknownPerson);
+        }
+        Ok(Login { account: Arc::new(account), hash: None, version })
+    }
+
     /// Updates a login if the accounts have changed. Returns whether its own account has changed.
     ///
     /// # Errors
@@ -167,7 +198,10 @@ impl Accounts {
 
 impl AccountTable {
     fn new(file: &AccountsFile) -> Self {
-        let mut table = Self { by_token: HashMap::new(), anonymous: None, is_open: false };
+        let lists_staff = |it: &&AccountEntry| !it.people.is_empty() || !it.teams.is_empty();
+        let of_staff = file.0.values().filter(lists_staff).cloned().collect();
+        let mut table =
+            Self { by_token: HashMap::new(), anonymous: None, of_staff, is_open: false };
         for (name, entry) in &file.0 {
             let roles = entry.roles.clone();
             let groups = entry.groups.clone();

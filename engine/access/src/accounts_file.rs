@@ -40,6 +40,12 @@ pub struct AccountEntry {
     /// The hashes of the valid tokens, the oldest first. There are several during a rotation.
     #[serde(default)]
     pub tokens: Vec<TokenHash>,
+    /// The people who get these roles when the authenticating proxy names them.
+    #[serde(default, skip_serializing_if = "Vec::is_empty")]
+    pub people: Vec<String>,
+    /// The same for the members of these teams, which the proxy names too.
+    #[serde(default, skip_serializing_if = "Vec::is_empty")]
+    pub teams: Vec<String>,
 }
 
 /// Why an accounts file cannot be used.
@@ -116,6 +122,8 @@ impl AccountEntry {
             "the role consume needs a list of groups, and other roles have none"
         } else if !self.groups.iter().all(|group| group == ALL_GROUPS || is_name(group)) {
             "each of its groups must be the name of a consumer group, or *"
+        } else if self.people.iter().chain(&self.teams).any(|it| it.is_empty() || it.trim() != it) {
+            "the name of a person or a team must not be empty, or have blanks around it"
         } else {
             return Ok(());
         })

@@ -21,6 +21,10 @@ pub enum Permission<'a> {
     Issue,
     /// Read metrics and the status of the cluster.
     Observe,
+    /// Prepare and steer drops in the console.
+    Merchandise,
+    /// Find customers in the console, and change their orders and bans.
+    Support,
     /// Make any other change, or read any other data.
     Operate,
 }
@@ -81,6 +85,8 @@ impl Account {
             Permission::Consume(group) => (Role::Consume, group),
             Permission::Issue => (Role::Issue, ALL_GROUPS),
             Permission::Observe => (Role::Observe, ALL_GROUPS),
+            Permission::Merchandise => (Role::Merchandise, ALL_GROUPS),
+            Permission::Support => (Role::Support, ALL_GROUPS),
             Permission::Operate => (Role::Operate, ALL_GROUPS),
         };
         if self.has_role(role, group) { Ok(()) } else { Err(self.error(role, group)) }

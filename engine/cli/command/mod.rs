@@ -96,6 +96,8 @@ pub enum SluiceCommand {
     Resume(stream::resume::ResumeArgs),
     /// Make the cluster match the file of a drop: a sale with its products
     Apply(admission::sale::apply::ApplyArgs),
+    /// Run the file of a drop on a throw-away node, with a simulated crowd
+    Rehearse(admission::sale::rehearse::RehearseArgs),
     /// Create, change, show and list products; add and remove stock
     #[command(subcommand)]
     Product(stock::product::ProductCommand),
@@ -130,6 +132,8 @@ pub enum SluiceCommand {
     Show(stock::reservation::ReservationArgs),
     /// List the reservations of a user or of a product
     Reservations(stock::lookup::ReservationsArgs),
+    /// Say whether a user can buy a product now, and why not
+    Explain(Box<stock::explain::ExplainArgs>),
     /// Show the state of a reservation, and each change until it has ended
     Watch(stream::position::WatchArgs),
     /// Show how many events an order system must process until it reaches a reservation
@@ -186,6 +190,7 @@ impl SluiceCli {
             SluiceCommand::Reconcile(args) => args.run(),
             SluiceCommand::Resume(args) => args.run(),
             SluiceCommand::Apply(args) => args.run(),
+            SluiceCommand::Rehearse(args) => args.run(),
             SluiceCommand::Product(command) => command.run(),
             SluiceCommand::Sale(command) => command.run(),
             SluiceCommand::Line(command) => command.run(),
@@ -201,6 +206,7 @@ impl SluiceCli {
             SluiceCommand::Resolve(args) => args.run(),
             SluiceCommand::Show(args) => args.show(),
             SluiceCommand::Reservations(args) => args.run(),
+            SluiceCommand::Explain(args) => args.run(),
             SluiceCommand::Watch(args) => args.run(),
             SluiceCommand::Position(args) => args.run(),
             SluiceCommand::Tail(args) => args.run(),

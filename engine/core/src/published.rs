@@ -2,7 +2,8 @@
 //! index with its ledger time, the ReadIndex numbers, the bans, and the ledger's tables of keys.
 //!
 //! Only the replica thread writes this state, except for the requests for a ReadIndex, the
-//! buckets of rate limits, the refusal memory and the bulletins of doors, which net threads write.
+//! buckets of rate limits, the refusals, the locks of sales and the bulletins of doors, which net
+//! threads write.
 //!
 //! After each apply, the replica writes in this order:
 //! the returned tokens of the gate, the changed bans and product states, then
@@ -15,6 +16,8 @@
 
 mod bulletin_board;
 mod read_indexes;
+mod recent_refusals;
+mod sale_locks;
 
 use std::hash::BuildHasher;
 use std::sync::Arc;
@@ -42,6 +45,10 @@ use crate::stream::{EventStream, RecentEvents};
 use crate::time::Moment;
 use bulletin_board::BulletinBoard;
 pub use read_indexes::ReadIndexes;
+pub(crate) use recent_refusals::ItemBuyer;
+pub use recent_refusals::REFUSAL_BYTES;
+use recent_refusals::RecentRefusals;
+use sale_locks::SaleLocks;
 
 /// How long clients wait before they try again while the leader's gate is shut, in milliseconds.
 const GATE_SHUT_RETRY_MS: u32 = 50;
@@ -99,6 +106,8 @@ pub struct PublishedState {
     /// The lines of these sales.
     pub(crate) lines: PublishedLines,
     pub(crate) bulletins: BulletinBoard,
+    pub(crate) recent_refusals: RecentRefusals,
+    pub(crate) sale_locks: SaleLocks,
     user_buckets: UserBuckets,
     keys: ArcSwapOption<LedgerKeys>,
     /// The ledger may have forgotten ids that were created before this time.
@@ -146,6 +155,8 @@ impl PublishedState {
             sales: papaya::HashMap::with_hasher(hash_key),
             lines: papaya::HashMap::with_hasher(hash_key),
             bulletins: BulletinBoard::default(),
+            recent_refusals: RecentRefusals::default(),
+            sale_locks: SaleLocks::default(),
             user_buckets: UserBuckets::with_capacity(capacity),
             keys: ArcSwapOption::empty(),
             hash_key,
@@ -160,6 +171,11 @@ impl PublishedState {
     /// Sets how the leader remembers the refusals of unmarked requests.
     pub fn with_refusal_limits(self, limits: RefusalLimits) -> Self {
         Self { refusals: RefusalMemory::new(limits, self.hash_key), ..self }
+    }
+
+    /// Lets the leader keep about this many refusals for support. By default it keeps none.
+    pub fn with_recent_refusals(self, refusals: usize) -> Self {
+        Self { recent_refusals: RecentRefusals::new(refusals), ..self }
     }
 
     /// The id of this node.

@@ -9,6 +9,7 @@ use sluice_protocol::consumer_response::DeliveryHeader;
 use sluice_protocol::event::EventRecord;
 use sluice_protocol::group::GroupName;
 use sluice_protocol::sale::{SaleName, SalePageItem};
+use sluice_protocol::staff::PurchaseItem;
 use sluice_protocol::stock::ListReservationsItem;
 use sluice_protocol::text::{TextFields, TextList};
 use sluice_protocol::{Answer, ProductId, ReservationId};
@@ -68,6 +69,8 @@ pub enum ReplicaOperation {
     ReadReservations(Vec<ReservationId>),
     /// Reads a page of reservations.
     ListReservations(ListReservationsItem),
+    /// Judges purchases without making them.
+    ReadPurchases(Vec<PurchaseItem>),
     /// Reads products.
     ReadProducts(Vec<ProductId>),
     /// Reads the last restore, and what it has added to these products.
@@ -283,6 +286,7 @@ impl ReplicaRequest {
             ReplicaOperation::ReadProducts(ids)
             | ReplicaOperation::ReadRestore(ids)
             | ReplicaOperation::ReadReturnTerms(ids) => ids.len(),
+            ReplicaOperation::ReadPurchases(items) => items.len(),
             ReplicaOperation::ListProducts { .. }
             | ReplicaOperation::ListReservations(_)
             | ReplicaOperation::ListGroups(_)

@@ -10,8 +10,8 @@ use futures_util::future::try_join_all;
 use sluice_client::outcome::Outcome;
 use sluice_client::pool::PoolError;
 use sluice_client::{
-    Client, Error, GroupSettingsChange, LineChange, ProductKey, ProductPut, SaleChange, Start,
-    TermsChange,
+    Client, Error, GroupSettingsChange, LineChange, ProductKey, ProductPut, SaleChange, SaleName,
+    Start, TermsChange,
 };
 
 use crate::catalogue::{ListedGroup, ListedProduct, UNFINISHED_MS};
@@ -34,7 +34,9 @@ impl DropPlan {
     /// Whether buyers could get "not open" for a moment while the plan is applied.
     pub fn pauses_buyers(&self) -> bool {
         let is_selling = self.before.sale.has_opened() && !self.before.sale.has_closed();
-        let is_open = |it: &ProductMove<'_>| it.before.sale.is_some() && !it.before.is_unfinished();
+        let is_open = |it: &ProductMove<'_>| {
+            it.before.sale == Some(self.before.sale.name) && !it.before.is_unfinished()
+        };
         is_selling && self.moves().iter().any(|it| it.must_pause && is_open(it))
     }
 
@@ -116,7 +118,8 @@ impl DropPlan {
         let of_sale = of_sale.into_iter().filter(|differs| *differs).count();
         for it in moves.iter_mut().filter(|it| self.is_in_file(it.after)) {
             let of_parts: usize = it.after.draws.iter().filter_map(|(key, _)| own.get(key)).sum();
-            it.must_pause = it.before.id.is_none() || of_sale + it.requests() + of_parts > 1;
+            let requests = of_sale + it.requests() + of_parts;
+            it.must_pause = it.before.id.is_none() || it.other_sale().is_some() || requests > 1;
         }
         moves
     }
@@ -193,6 +196,11 @@ impl DropPlan {
         if joining.is_empty() {
             return Ok(());
         }
+        for run in joining.chunk_by(|a, b| a.other_sale() == b.other_sale()) {
+            let Some(other) = run[0].other_sale() else { continue };
+            let ids: Vec<_> = run.iter().filter_map(|it| it.before.id).collect();
+            all_done(run, client.remove_sale_products(other.as_str(), &ids).await)?;
+        }
         let keys: Vec<ProductKey> = joining.iter().map(|it| it.after.key.clone()).collect();
         let ids = client.find_products(&keys).await?.into_iter().map(|it| Some(it?.id));
         let ids = ids.collect::<Option<Vec<_>>>().ok_or(Error::Unanswered)?;
@@ -221,6 +229,11 @@ impl ProductMove<'_> {
         let single = [self.changes_terms(), before.sale != after.sale, before.draws != after.draws];
         let stock = usize::from(before.stock != after.stock);
         single.into_iter().filter(|differs| *differs).count() + self.changed_tiers().len() + stock
+    }
+
+    /// The sale from which it moves to this one. In between, no sale keeps it closed.
+    fn other_sale(&self) -> Option<SaleName> {
+        self.before.sale.filter(|sale| self.after.sale.is_some_and(|new| new != *sale))
     }
 
     fn changes_terms(&self) -> bool {

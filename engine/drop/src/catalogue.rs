@@ -4,8 +4,10 @@
 //! The reads are not atomic, so a concurrent change can be missed.
 
 use std::collections::{BTreeMap, HashMap, HashSet};
+use std::fmt::Debug;
 
 use futures_util::future::try_join_all;
+use ring::digest::{Context, SHA256};
 use sluice_client::{
     Client, Error, Group, GroupSettings, LinePhase, LineSettings, LineView, NOT_SCHEDULED, Product,
     ProductId, ProductKey, ProductTerms, Sale, SaleName, SaleSettings, TierTerms,
@@ -96,6 +98,51 @@ impl SaleCatalogue {
     /// The cluster does not answer.
     pub async fn read(client: &Client, sale: &Sale) -> Result<Self, Error> {
         Self::read_with(client, ListedSale::from(sale), true, &[], false).await
+    }
+
+    /// A text that changes with each term of the sale and of its products, but not with orders.
+    pub fn revision(&self) -> String {
+        self.revision_of(self.members())
+    }
+
+    /// Treats the products that an interrupted change has left closed as if they opened with the
+    /// sale. Returns them.
+    pub fn take_unfinished(&mut self) -> Vec<ProductKey> {
+        let mut keys = Vec::new();
+        for product in self.products.iter_mut().filter(|product| product.is_unfinished()) {
+            product.terms.opens_ms = 0;
+            keys.push(product.key.clone());
+        }
+        keys
+    }
+
+    /// Each product of the sale with its held and sold units.
+    pub fn ordered_units(&self) -> impl Iterator<Item = (&ProductKey, u64)> {
+        self.members().map(|product| (&product.key, product.held + product.sold))
+    }
+
+    pub(crate) fn revision_of<'a>(
+        &self,
+        products: impl Iterator<Item = &'a ListedProduct>,
+    ) -> String {
+        let mut hash = Context::new(&SHA256);
+        let mut add = |terms: &dyn Debug| hash.update(format!("{terms:?}").as_bytes());
+        let line = self.line.map(|line| line.settings);
+        add(&(self.exists, self.sale.settings, self.sale.per_user_limit, line));
+        for it in products {
+            let stock = (!it.terms.unlimited).then(|| it.total());
+            add(&(
+                it.id,
+                it.sale,
+                it.retired,
+                stock,
+                it.terms,
+                it.late_confirms,
+                &it.tiers,
+                &it.draws,
+            ));
+        }
+        hash.finish().as_ref()[..16].iter().map(|byte| format!("{byte:02x}")).collect()
     }
 
     /// Also reads the products with these keys. With `gets_draws`, bundles are about to be added.

@@ -23,8 +23,8 @@ mod wanted;
 
 pub use catalogue::{SaleCatalogue, UNFINISHED_MS};
 pub use error::DropError;
-pub use file::{ROUND_GAP_MS, drop_schema, read_drop_file, write_drop_file};
-pub use plan::{DropPlan, PlanOptions, PlanRemark, PlanSubject};
+pub use file::{ROUND_GAP_MS, drop_schema, read_drop_file, read_drop_text, write_drop_file};
+pub use plan::{DropPlan, PlanOptions, PlanRemark, PlanSubject, RemarkBlock};
 pub use readiness::{ProblemSeverity, SaleProblem, SaleReadiness};
 pub use values::ShopZone;
 pub use wanted::WantedDrop;

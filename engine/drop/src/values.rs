@@ -45,6 +45,11 @@ impl ShopZone {
         self.0.iana_name().unwrap_or("UTC")
     }
 
+    /// The time in whole seconds, for a sentence.
+    pub fn format_seconds(&self, ms: u64) -> String {
+        self.format(ms - ms % 1000)
+    }
+
     /// The text that [`read_time`] reads as this time.
     pub(crate) fn format(&self, ms: u64) -> String {
         let time = i64::try_from(ms).ok().and_then(|ms| Timestamp::from_millisecond(ms).ok());

@@ -3,7 +3,8 @@
 use std::collections::BTreeMap;
 
 use sluice_client::{
-    GroupSettingsChange, LineSettings, ProductKey, ProductTerms, SaleChange, SaleName, TierTerms,
+    GroupSettingsChange, LineSettings, NOT_SCHEDULED, ProductKey, ProductTerms, SaleChange,
+    SaleName, TierTerms,
 };
 
 use crate::values::ShopZone;
@@ -22,6 +23,21 @@ pub struct WantedDrop {
     pub(crate) groups: Vec<WantedGroup>,
     /// What the reader of the stock file has to say.
     pub(crate) stock_notes: Vec<String>,
+}
+
+impl WantedDrop {
+    /// Prepares the drop for a node without order systems. If it has no opening time, it begins at
+    /// `default_ms`. Returns the first moment at which something happens to customers.
+    pub fn prepare_rehearsal(&mut self, default_ms: u64) -> u64 {
+        self.groups.clear();
+        let tiers = self.products.iter().flat_map(|product| product.tiers.values());
+        let early_ms = tiers.map(|tier| tier.early_ms).max().unwrap_or(0);
+        let list_ms = self.line.map(|it| it.announcement.early_until_ms).filter(|ms| *ms > 0);
+        let opens_ms = self.settings.opens_ms.filter(|ms| *ms != NOT_SCHEDULED);
+        let opens_ms = opens_ms.unwrap_or(list_ms.unwrap_or(default_ms) + early_ms);
+        self.settings.opens_ms = Some(opens_ms);
+        opens_ms.saturating_sub(early_ms).min(list_ms.unwrap_or(u64::MAX))
+    }
 }
 
 #[derive(Clone, Debug)]

@@ -32,6 +32,7 @@
 //!
 //! Deliberately not here: files, and decoding (`image_loader`).
 
+mod names;
 mod secrets;
 
 use std::fmt;
@@ -58,6 +59,7 @@ use crate::sales::LedgerSale;
 use crate::settings::LedgerSettings;
 use crate::text_table::TextTable;
 
+pub use self::names::NamedRow;
 pub use crate::image_parts::{IMAGE_FORMAT, ImageError};
 
 /// The format from which digests are computed: the oldest one with the present layout. So nodes of

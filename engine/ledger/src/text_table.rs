@@ -111,6 +111,11 @@ impl<const N: usize> TextTable<N> {
         bytes
     }
 
+    /// Drops the texts of the chunk with this slot.
+    pub(super) fn release(&mut self, slot: u32) {
+        self.chunks.get_mut(slot as usize / N).map(Option::take);
+    }
+
     /// Adds the appendix of a section. Returns `false` unless an image could have it.
     pub(super) fn load(&mut self, first: u32, rows: usize, appendix: &[u8]) -> bool {
         let Ok(list) = TextList::decode(appendix, rows) else { return false };

@@ -11,6 +11,7 @@ use sluice_client::member_requests::FetchConnection;
 use sluice_client::{Client, LineCache, SaleName};
 use sluice_input::NamePattern;
 use sluice_protocol::ticket::TicketKey;
+use sluice_support::BanReasons;
 use tokio::sync::{OwnedSemaphorePermit, Semaphore};
 
 use crate::drain::PortDrain;
@@ -101,6 +102,8 @@ pub struct AdapterNode {
     pub sentinel: Arc<SentinelState>,
     /// The only key of the stream. With `None`, each key names it.
     pub stream_key: Option<String>,
+    /// The words for the reasons of bans.
+    pub ban_reasons: Arc<BanReasons>,
     /// The limits.
     pub limits: AdapterLimits,
     /// The metrics.

@@ -10,6 +10,7 @@ use hyper::Response;
 use hyper::http::request::Parts;
 use serde_json::Value as Json;
 use sluice_access::role::Account;
+use sluice_client::Client;
 
 use crate::command::{AdapterReply, execute};
 use crate::context::{AdapterContext, AdapterNode};
@@ -37,12 +38,18 @@ impl AdapterHandle {
         if reply.report.is_success { Ok(sluice_json::port::to_value(&reply)) } else { Err(reply) }
     }
 
+    /// The client of the handle. It has the account of the node, so check each permission first.
+    pub fn client(&self) -> &Client {
+        self.0.client()
+    }
+
     /// A log index that includes all answers before this call. `None` without a majority.
     pub async fn current_index(&self) -> Option<u64> {
         self.0.client().current_index().await.ok()
     }
 
-    /// Answers a request as the HTTP port does, with all its checks.
+    /// Answers a request as the HTTP port does, with all its checks. A `Login` in the extensions
+    /// replaces the token.
     pub async fn respond(&self, head: Parts, body: Vec<u8>) -> Response<Body> {
         http::respond(Arc::clone(&self.0), head, body).await
     }

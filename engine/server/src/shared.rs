@@ -136,7 +136,7 @@ pub(crate) struct NodeShared {
     /// Queue from the log thread and the snapshot thread to the replica thread.
     pub(crate) reports: ArrayQueue<StorageReport>,
     /// Queue from any thread to the replica thread, with requests for the current state. It has one
-    /// slot for a statement and one for a backup.
+    /// slot each for a statement, a backup and the index of the console.
     pub(crate) freeze_requests: ArrayQueue<SyncSender<Image>>,
     /// Wakes the replica thread.
     pub(crate) replica: Arc<ThreadWaker>,

@@ -4,6 +4,7 @@
 //! and it skips empty lines, which count for the number of a row.
 
 use std::borrow::Cow;
+use std::cmp::Reverse;
 use std::io::{self, Read};
 
 use sluice_input::{ENCODING_ADVICE, TextEncoding, TextReader, trim};
@@ -12,7 +13,7 @@ use crate::layout::{HeaderSearch, TableLayout, find_header};
 use crate::reader::read_records;
 use crate::records::StockRecords;
 use crate::stock::{StockFileError, StockOptions};
-use crate::table::{COLUMNS_MAX, TableCell, TableRow, TableRows};
+use crate::table::{COLUMNS_MAX, TableCell, TableGlance, TableRow, TableRows};
 use crate::totals::name_of;
 
 const SEPARATORS: [u8; 4] = *b",;\t|";
@@ -50,6 +51,15 @@ pub(crate) fn read_text(
         }
     }
     Err(format!("{cause}. The file is not UTF-8. If names are misspelt, {ENCODING_ADVICE}").into())
+}
+
+/// The first rows with the separator of the header, or else with the one that gives most cells.
+pub(crate) fn glance_at_text(bytes: Vec<u8>, options: &StockOptions) -> io::Result<TableGlance> {
+    let text = DelimitedText::new(bytes, options.encoding)?;
+    let separator = find_table(&text, options).ok().map(|(_, rows)| rows.separator);
+    let tables = text.tables().filter(|rows| separator.is_none_or(|it| it == rows.separator));
+    let glances = tables.map(|mut rows| TableGlance::of(&mut rows));
+    Ok(glances.min_by_key(|glance| Reverse(glance.width())).unwrap_or_default())
 }
 
 /// A text whose lines end with line feeds.

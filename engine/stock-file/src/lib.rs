@@ -54,6 +54,7 @@ pub use stock::{
     FILE_BYTES_MAX, FILE_PRODUCTS_MAX, FILE_ROWS_MAX, LeftOutRows, RowRemarks, StockFile,
     StockFileError, StockOptions, StockRow, Supply, UNPACKED_BYTES_MAX, UnclearRows,
 };
+pub use table::TableGlance;
 pub use value::push_stock_row;
 
 /// Like [`read_stock_file`]. It refuses a file that is too large before it reads it.
@@ -90,6 +91,16 @@ pub fn read_stock_file(
         _ => delimited::read_text(bytes, options)?,
     };
     verdict::judge(records, options)
+}
+
+/// The beginning of a file, also if it has no usable header. It is empty if the file is damaged,
+/// and [`read_stock_file`] then says why.
+pub fn glance_at_stock_file(bytes: &[u8], options: &StockOptions) -> TableGlance {
+    match bytes {
+        [b'P', b'K', 3, 4, ..] => workbook::glance_at_workbook(bytes, options).unwrap_or_default(),
+        [0xD0, 0xCF, 0x11, 0xE0, ..] => TableGlance::default(),
+        _ => delimited::glance_at_text(bytes.to_vec(), options).unwrap_or_default(),
+    }
 }
 
 fn check_size(bytes: u64) -> Result<(), String> {

@@ -59,11 +59,12 @@ pub(crate) fn read_records(
         store_views: HashMap::new(),
         numbers: Vec::new(),
     };
+    let rows_max = options.rows_max.unwrap_or(FILE_ROWS_MAX);
     let mut counts = 0;
     while let Some(row) = rows.next_row()? {
         counts += reader.records.layout.counts.len();
-        if counts > FILE_ROWS_MAX {
-            return Err(format!("it has more than {FILE_ROWS_MAX} rows: divide it"));
+        if counts > rows_max {
+            return Err(format!("it has more than {rows_max} rows: divide it"));
         }
         reader.read_row(&row)?;
     }

@@ -21,7 +21,7 @@ pub const FILE_PRODUCTS_MAX: usize = 1 << 20;
 /// The number of remarks that keep their text.
 const REMARKS_KEPT_MAX: usize = 1000;
 
-/// What the header and the cells do not show. Each field is a flag of `sluice product import`.
+/// What the header and the cells do not show. `sluice product import` has a flag for each choice.
 #[derive(Clone, Debug, Default)]
 #[non_exhaustive]
 pub struct StockOptions {
@@ -45,6 +45,10 @@ pub struct StockOptions {
     pub sheet: Option<String>,
     /// `.` or `,`: the character before the decimals of a count.
     pub decimal_mark: Option<char>,
+    /// Fewer rows than [`FILE_ROWS_MAX`], for a process that needs its memory for a sale.
+    pub rows_max: Option<usize>,
+    /// The same for [`UNPACKED_BYTES_MAX`].
+    pub unpacked_bytes_max: Option<u64>,
 }
 
 /// How many units of a product a file has.

@@ -11,6 +11,11 @@ pub(crate) const COLUMNS_MAX: usize = 16_384;
 /// A message names at most this many columns, sheets or locations.
 const NAMES_SHOWN_MAX: usize = 20;
 
+/// The size of a [`TableGlance`]. Shopify's export has about 60 columns.
+const GLANCE_ROWS: usize = 12;
+const GLANCE_COLUMNS: usize = 200;
+const GLANCE_CELL_CHARS: usize = 100;
+
 /// A cell with a value.
 #[derive(Clone, Debug)]
 pub(crate) struct TableCell<'a> {
@@ -74,6 +79,34 @@ pub(crate) trait TableRows<'a> {
     /// Whether a sheet hides this column.
     fn is_hidden(&self, _column: usize) -> bool {
         false
+    }
+}
+
+/// The beginning of a file, so that a person can choose its columns.
+#[derive(Clone, Debug, Default)]
+pub struct TableGlance {
+    /// The visible sheets of a workbook.
+    pub sheets: Vec<String>,
+    /// The first rows that have a value, each with its number. Long cells are cut.
+    pub rows: Vec<(u32, Vec<String>)>,
+}
+
+impl TableGlance {
+    pub(crate) fn of(table: &mut dyn TableRows<'_>) -> Self {
+        let mut rows = Vec::new();
+        while rows.len() < GLANCE_ROWS
+            && let Ok(Some(row)) = table.next_row()
+        {
+            let width = row.cells.last().map_or(0, |(column, _)| column + 1).min(GLANCE_COLUMNS);
+            let cell = |column| row.text(column).chars().take(GLANCE_CELL_CHARS).collect();
+            rows.push((row.number, (0..width).map(cell).collect()));
+        }
+        Self { sheets: Vec::new(), rows }
+    }
+
+    /// The number of cells in the widest row.
+    pub(crate) fn width(&self) -> usize {
+        self.rows.iter().map(|(_, cells)| cells.len()).max().unwrap_or(0)
     }
 }
 

@@ -15,7 +15,7 @@ use crate::layout::{HeaderSearch, find_header, is_same_name};
 use crate::reader::read_records;
 use crate::records::StockRecords;
 use crate::stock::{StockFileError, StockOptions};
-use crate::table::quote_all;
+use crate::table::{TableGlance, quote_all};
 use crate::xml::{XmlCursor, XmlElement};
 
 /// The most sheets, relations or styles. Excel allows 65,490 styles.
@@ -42,7 +42,7 @@ pub(crate) fn read_workbook(
     bytes: &[u8],
     options: &StockOptions,
 ) -> Result<StockRecords, StockFileError> {
-    let mut archive = PartArchive::open(bytes)?;
+    let mut archive = PartArchive::open(bytes, options)?;
     let (sheets, shared) = read_index(&mut archive)?;
     let is_chosen = |sheet: &&SheetEntry| match &options.sheet {
         Some(name) => is_same_name(name, &sheet.name),
@@ -71,6 +71,33 @@ pub(crate) fn read_workbook(
         records.file_notes.push(note);
     }
     Ok(records)
+}
+
+/// The first rows of the sheet that the options name, or else of the first one with a header.
+pub(crate) fn glance_at_workbook(
+    bytes: &[u8],
+    options: &StockOptions,
+) -> Result<TableGlance, String> {
+    let mut archive = PartArchive::open(bytes, options)?;
+    let (sheets, shared) = read_index(&mut archive)?;
+    let visible: Vec<_> = sheets.iter().filter(|sheet| !sheet.is_hidden).collect();
+    let is_chosen = |sheet: &&&SheetEntry| {
+        options.sheet.as_ref().is_none_or(|it| is_same_name(it, &sheet.name))
+    };
+    let mut glance = TableGlance::default();
+    for sheet in visible.iter().filter(is_chosen) {
+        let xml = archive.read(&sheet.path)?.unwrap_or_default();
+        let mut search = HeaderSearch::default();
+        let has_header = find_header(&mut SheetRows::new(&xml, &shared), options, &mut search);
+        if has_header.is_some() || glance.rows.is_empty() {
+            glance = TableGlance::of(&mut SheetRows::new(&xml, &shared));
+        }
+        if has_header.is_some() {
+            break;
+        }
+    }
+    glance.sheets = visible.iter().map(|sheet| sheet.name.clone()).collect();
+    Ok(glance)
 }
 
 fn read_index(archive: &mut PartArchive<'_>) -> Result<(Vec<SheetEntry>, SharedValues), String> {

@@ -55,8 +55,11 @@ fn changes_are_logged_with_the_account_and_without_secrets() {
         let (directory, mut file) = (tempfile::tempdir().unwrap(), AccountsFile::default());
         let [alice, shop] = [("alice", Role::Operate), ("shop", Role::Buy)].map(|(name, role)| {
             let token = AccessToken::generate();
-            let entry =
-                AccountEntry { roles: vec![role], groups: Vec::new(), tokens: vec![token.hash()] };
+            let entry = AccountEntry {
+                roles: vec![role],
+                tokens: vec![token.hash()],
+                ..AccountEntry::default()
+            };
             file.0.insert(name.to_owned(), entry);
             token.reveal().to_owned()
         });

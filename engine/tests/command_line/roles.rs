@@ -50,6 +50,7 @@ const EXAMPLES: &str = "
     reserve 1 --user 7
     show $id
     reservations --user 7
+    explain 1 --user 7
     position orders $id
     extend $id --until +16m
     confirm $id

@@ -51,7 +51,12 @@ impl ServerWithAccounts {
         for (name, role, groups) in ACCOUNTS {
             let token = AccessToken::generate();
             let groups = groups.iter().map(|group| (*group).to_owned()).collect();
-            let entry = AccountEntry { roles: vec![role], groups, tokens: vec![token.hash()] };
+            let entry = AccountEntry {
+                roles: vec![role],
+                groups,
+                tokens: vec![token.hash()],
+                ..AccountEntry::default()
+            };
             file.0.insert(name.to_owned(), entry);
             tokens.insert(name, token);
         }

@@ -129,7 +129,8 @@ fn the_answer_to_an_unknown_path_lists_the_known_ones() {
             "/stats",
             "/digest",
             "/statement",
-            "/dashboard"
+            "/dashboard",
+            "/console"
         ])
     );
     let address = ops.server.address().to_string();

@@ -26,7 +26,23 @@ const MAY_USE: &[(&str, &[&str])] = &[
     ("sluice-access", &["sluice-protocol"]),
     ("sluice-door", &["sluice-protocol", "sluice-client", "sluice-access"]),
     ("sluice-drop", &["sluice-protocol", "sluice-client", "sluice-stock-file"]),
-    ("sluice-adapter", &["sluice-protocol", "sluice-client", "sluice-json", "sluice-access"]),
+    ("sluice-rehearsal", &["sluice-protocol", "sluice-core", "sluice-client", "sluice-drop"]),
+    ("sluice-support", &["sluice-protocol", "sluice-client"]),
+    (
+        "sluice-console",
+        &[
+            "sluice-protocol",
+            "sluice-client",
+            "sluice-stock-file",
+            "sluice-access",
+            "sluice-drop",
+            "sluice-support",
+        ],
+    ),
+    (
+        "sluice-adapter",
+        &["sluice-protocol", "sluice-client", "sluice-json", "sluice-access", "sluice-support"],
+    ),
     (
         "sluice-server",
         &[
@@ -36,6 +52,8 @@ const MAY_USE: &[(&str, &[&str])] = &[
             "sluice-client",
             "sluice-json",
             "sluice-access",
+            "sluice-support",
+            "sluice-console",
             "sluice-adapter",
         ],
     ),
@@ -75,6 +93,8 @@ const MAY_USE: &[(&str, &[&str])] = &[
             "sluice-access",
             "sluice-door",
             "sluice-drop",
+            "sluice-rehearsal",
+            "sluice-support",
             "sluice-server",
             "sluice-launcher",
             "sluice-audit",

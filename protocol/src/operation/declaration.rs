@@ -145,12 +145,24 @@ pub enum Role {
     Observe,
     /// Everything.
     Operate,
+    /// In the console: prepare and steer drops, and read their results.
+    Merchandise,
+    /// In the console: find customers, and change their orders and bans. On the other ports: read
+    /// what is needed to explain a refusal.
+    Support,
 }
 
 impl Role {
     /// All roles.
-    pub const ALL: [Self; 5] =
-        [Self::Buy, Self::Consume, Self::Issue, Self::Observe, Self::Operate];
+    pub const ALL: [Self; 7] = [
+        Self::Buy,
+        Self::Consume,
+        Self::Issue,
+        Self::Observe,
+        Self::Operate,
+        Self::Merchandise,
+        Self::Support,
+    ];
 
     /// The name in the accounts file and on the command line.
     pub fn name(self) -> &'static str {
@@ -169,7 +181,8 @@ impl std::str::FromStr for Role {
 
     fn from_str(text: &str) -> Result<Self, Self::Err> {
         let role = Self::ALL.iter().find(|role| role.name() == text);
-        role.copied().ok_or("expected buy, consume, issue, observe or operate")
+        role.copied()
+            .ok_or("expected buy, consume, issue, merchandise, support, observe or operate")
     }
 }
 

@@ -1,11 +1,14 @@
 //! The requests of buyers.
 
+use sluice_core::request::FrameTexts;
 use sluice_core::session::RequestItems as R;
+use sluice_protocol::ban::UserIdItem;
 use sluice_protocol::basket::{BasketItem, ReturnItem, TicketBasketItem, VersionItem};
 use sluice_protocol::door::ExchangeItem;
 use sluice_protocol::hold::{ExtendItem, ReserveForItem};
 use sluice_protocol::line::{BindTicketItem, SignedReply};
 use sluice_protocol::request::{ProductIdItem, ReservationIdItem, ReserveItem};
+use sluice_protocol::staff::PurchaseItem;
 use sluice_protocol::stock::ListReservationsItem;
 use sluice_protocol::ticket::{SignTicketItem, TicketClaims, TicketReserveItem};
 use sluice_protocol::{ProductId, ReservationState, Status};
@@ -29,6 +32,10 @@ pub(super) fn buy_and_return(shop: &mut SweepShop) -> SweepResult {
     let page =
         ListReservationsItem::new(Some(order.user()), ProductId(0), ReservationState::None, 0, 10);
     shop.time_done(R::ListReservations(&page))?;
+    shop.time_done(R::QueryPurchase(&[PurchaseItem::new(HOT, order.user(), 1, 0)]))?;
+    let refused = shop.new_order(GONE);
+    shop.node.call(R::Reserve(&[refused]), FrameTexts::default());
+    shop.time_done(R::ListRefusals(&UserIdItem::new(refused.user())))?;
     let item = ReturnItem::new(shop.new_id(), order.id(), Some(order.user()));
     shop.time_done(R::Return(&[item.with_line(HOT, 1, 1)])).map(drop)
 }

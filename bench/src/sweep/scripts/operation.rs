@@ -11,6 +11,7 @@ use sluice_protocol::line::{Beacon, BeaconSource, BeaconValueItem, LineAnnouncem
 use sluice_protocol::request::{ListProductsItem, ProductIdItem, StockChangeItem};
 use sluice_protocol::returns::ReturnTermsItem;
 use sluice_protocol::sale::{PutSaleItem, SaleChange, SaleKeyItem, SalePageItem, SaleProductItem};
+use sluice_protocol::staff::SaleLockItem;
 use sluice_protocol::stock::{BuyerItem, CountItem};
 use sluice_protocol::text::TextFields;
 use sluice_protocol::ticket::KeySecret;
@@ -61,6 +62,7 @@ pub(super) fn change_sale(shop: &mut SweepShop) -> SweepResult {
     let closes_ms = Some(shop.node.ledger().now_ms() + 3_600_000);
     let change = SaleChange { closes_ms, ..SaleChange::default() };
     shop.time_done(R::PutSale(&PutSaleItem::new(sale, change)))?;
+    shop.time_done(R::LockSale(&SaleLockItem::new(sale, 1, 0)))?;
     shop.time_done(R::CloseSale(&sale))?;
     shop.time_done(R::OpenSale(&sale))?;
     shop.time_done(R::AddSaleKey(&SaleKeyItem::new(sale, key_id, KeySecret([4; 32]))))?;

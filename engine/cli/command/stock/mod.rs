@@ -5,13 +5,14 @@
 //! - `checkout`: `sluice basket`, `change`, `return` and `product draw`
 //! - `return_terms`: `sluice product returns`
 //! - `import`, `export`: `sluice product import` and `export`
-//! - `lookup`: `sluice reservations`
+//! - `lookup`: `sluice reservations`; `explain`: `sluice explain`
 //! - `reservation`: `sluice reserve`, `extend`, `confirm`, `cancel`, `resolve` and `show`
 //! - `product_output`: what several of them print about a product
 
 mod change;
 pub(super) mod checkout;
 mod count;
+pub(super) mod explain;
 mod export;
 mod import;
 pub(super) mod list;

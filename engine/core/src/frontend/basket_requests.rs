@@ -34,7 +34,10 @@ impl Frontend {
         let texts = frame.texts.clone();
         let term = self.gate.as_ref().map_or(0, |gate| gate.term());
         let serial = self.next_serial();
-        let key = self.pending_frames.insert(PendingFrame::new(frame, serial, items.len())) as u32;
+        let mut frame = PendingFrame::new(frame, serial, items.len());
+        frame.buyers = self.buyers_of(items.iter().map(|item| (&parts(item).0.reserve).into()));
+        frame.has_baskets = true;
+        let key = self.pending_frames.insert(frame) as u32;
         let mut routed = RoutedRequests { frame: Some(key), ..RoutedRequests::default() };
         let lines: Vec<BasketLine> = items.iter().map(|item| to_line(parts(item).0)).collect();
         let mut start = 0;
@@ -93,6 +96,7 @@ impl Frontend {
         for (nth, item) in (*item_index..).zip(&mut basket.items) {
             if let name @ [_, ..] = self.pending_frames[frame].texts.get(nth).product {
                 item.reserve.product = self.number_of(name);
+                self.pending_frames[frame].set_product(nth, item.reserve.product);
             }
         }
         match self.decide_basket((attempt, basket), ticket.as_deref(), applied, is_confirmed, now) {

@@ -46,7 +46,9 @@ impl Frontend {
             | LeaveLine(_) | CreatePool(_) | AckEvents(_) | SetReturnTerms(_) | BindGroup(_)
             | RecordCatalogue(_) | BindTicket(_) => false,
             // These write nothing to the log.
-            Ping(()) | ExchangeBulletins(_) => false,
+            Ping(()) | ExchangeBulletins(_) | QueryPurchase(_) | ListRefusals(_) | LockSale(_) => {
+                false
+            }
             QueryReservation(_) | ListReservations(_) | QueryProduct(_) | ListProducts(_)
             | ListDraws(_) | QueryReturnTerms(_) | SignTicket(_) | ListSales(_)
             | ListSaleProducts(_) | ListTiers(_) | ListBans(_) | QueryLine(_) => false,

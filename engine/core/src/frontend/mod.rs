@@ -10,6 +10,7 @@
 //! - `line_requests`: joins of lines, and claims of tickets
 //! - `event_fetches`: fetches that wait for events
 //! - `pool_requests`: the requests of the workers of pools
+//! - `staff_requests`: the requests of the console
 //! - `padded_users`: users with leading zeros, in a ledger that is older than names
 //! - `pending_frames`: frames that wait for answers
 //! - `operations`: what the frontend does with each kind of request
@@ -50,6 +51,7 @@ mod published_view;
 mod reserve_decision;
 mod reserve_requests;
 mod routing;
+mod staff_requests;
 
 use std::collections::VecDeque;
 use std::sync::Arc;
@@ -461,8 +463,8 @@ impl Frontend {
     /// Sends the reply of a frame if all its items have answers.
     fn finish_frame(&mut self, key: usize) {
         if self.pending_frames.get(key).is_some_and(PendingFrame::is_complete) {
-            let (target, answers) = self.pending_frames.remove(key).into_parts();
-            self.reply_answers(target, answers);
+            let frame = self.pending_frames.remove(key);
+            self.reply_frame(frame);
         }
     }
 

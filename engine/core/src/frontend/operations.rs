@@ -131,6 +131,11 @@ impl Frontend {
             R::ListPending(item) => return self.list_pending(&frame, item, now),
             R::QueryPool(item) => return self.query_pool(target, item, now),
 
+            // Staff.
+            R::QueryPurchase(items) => return self.judge_purchases(frame, items),
+            R::ListRefusals(item) => return self.list_refusals(target, item),
+            R::LockSale(item) => return self.lock_sale(target, item, now),
+
             // The ledger as a whole.
             R::RaiseLimits(item) => Commands(Batch::RaiseLimits(vec![item.into()])),
             R::RecordCatalogue(_) => Commands(Batch::RecordCatalogue(vec![0])),

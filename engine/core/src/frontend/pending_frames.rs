@@ -4,6 +4,7 @@
 use sluice_protocol::Answer;
 use sluice_protocol::operation::Operation;
 
+use crate::published::ItemBuyer;
 use crate::request::{FrameTexts, ReplyItems};
 
 /// Identifies the frame that a reply belongs to.
@@ -45,6 +46,9 @@ pub(super) struct PendingFrame {
     /// Distinguishes this frame from earlier ones with the same key.
     pub(super) serial: u32,
     pub(super) texts: FrameTexts,
+    /// The buyer of each item, if the node keeps its refusal for support.
+    pub(super) buyers: Vec<ItemBuyer>,
+    pub(super) has_baskets: bool,
     answers: Vec<Answer>,
     /// The number of items without an answer.
     unanswered: usize,
@@ -55,7 +59,16 @@ impl PendingFrame {
         let NewFrame { target, deadline_ms, texts } = frame;
         // The answer for items that are still with the replica when the frame's deadline passes.
         let answers = vec![Answer::outcome_unknown(); item_count];
-        Self { target, deadline_ms, serial, texts, answers, unanswered: item_count }
+        Self {
+            target,
+            deadline_ms,
+            serial,
+            texts,
+            buyers: Vec::new(),
+            has_baskets: false,
+            answers,
+            unanswered: item_count,
+        }
     }
 
     /// Stores the answer of one item.
@@ -66,6 +79,14 @@ impl PendingFrame {
 
     pub(super) fn set_answers(&mut self, first: u16, items: usize, answer: Answer) {
         (first..).take(items).for_each(|item_index| self.set_answer(item_index, answer));
+    }
+
+    /// Records the number that the name of an item's product has found.
+    #[inline]
+    pub(super) fn set_product(&mut self, item_index: u16, product: u64) {
+        if let Some(buyer) = self.buyers.get_mut(usize::from(item_index)) {
+            buyer.product = product;
+        }
     }
 
     pub(super) fn is_complete(&self) -> bool {

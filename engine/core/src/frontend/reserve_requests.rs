@@ -189,6 +189,7 @@ impl Frontend {
         let term = self.gate.as_ref().map_or(0, |gate| gate.term());
         let serial = self.next_serial();
         let mut frame = PendingFrame::new(frame, serial, items.len());
+        frame.buyers = self.buyers_of(items.iter().map(|item| item.parts().0.into()));
         let key = self.pending_frames.vacant_key() as u32;
         let mut routed = RoutedRequests { frame: Some(key), ..RoutedRequests::default() };
         let texts = frame.texts.clone();
@@ -205,6 +206,7 @@ impl Frontend {
                     last_name = (name, self.number_of(name));
                 }
                 attempt.command.product = last_name.1;
+                frame.set_product(item_index, last_name.1);
             }
             let decision = self.decide(&mut attempt, ticket, applied, is_confirmed, now);
             if let Some(later) = items.get(usize::from(item_index) + PREFETCH_DISTANCE) {
@@ -234,9 +236,7 @@ impl Frontend {
             }
         }
         if frame.is_complete() {
-            let (target, answers) = frame.into_parts();
-            self.reply_answers(target, answers);
-            return;
+            return self.reply_frame(frame);
         }
         self.pending_frames.insert(frame);
         self.dispatch(&mut routed, key);

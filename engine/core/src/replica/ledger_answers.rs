@@ -6,10 +6,12 @@ use sluice_protocol::group::GroupName;
 use sluice_protocol::line::LineReply;
 use sluice_protocol::response::{ProductReply, ProductView, RefusedField};
 use sluice_protocol::sale::{SalePageItem, SaleReply};
+use sluice_protocol::staff::PurchaseReply;
 use sluice_protocol::text::TextFields;
 use sluice_protocol::tier::TierReply;
 use sluice_protocol::{Answer, ProductId, Status, limits, pool};
 
+use crate::frontend::BUSY_RETRY_MS;
 use crate::ledger::Ledger;
 use crate::ledger::groups::GroupDeadLetter;
 use crate::request::{ReplicaOperation, ReplicaRequest, ReplyItems};
@@ -44,6 +46,10 @@ pub(super) fn answer_query(ledger: &Ledger, request: &mut ReplicaRequest) {
         ReplicaOperation::ReadProducts(ids) => ReplyItems::from_named_rows(
             ids.iter().enumerate().map(|(nth, id)| product(ledger, *id, texts.get(nth).product)),
         ),
+        ReplicaOperation::ReadPurchases(items) => {
+            let busy = PurchaseReply::undecided(Answer::busy(BUSY_RETRY_MS));
+            ReplyItems::from_rows(items.iter().map(|it| ledger.purchase_reply(it).unwrap_or(busy)))
+        }
         ReplicaOperation::ListProducts { from, limit } => {
             product_page(ledger, ledger.products_from(*from), *limit)
         }

@@ -12,5 +12,5 @@ mod read;
 mod write;
 
 pub use format::drop_schema;
-pub use read::{ROUND_GAP_MS, read_drop_file};
+pub use read::{ROUND_GAP_MS, read_drop_file, read_drop_text};
 pub use write::write_drop_file;

@@ -41,7 +41,7 @@ impl FieldReader<'_> {
     pub(super) fn products(
         &self,
         file: &DropTable,
-        folder: &Path,
+        folder: Option<&Path>,
     ) -> Result<(Vec<WantedProduct>, Vec<String>), DropError> {
         let each = &file.each_product;
         if let Some(part) = each.contains.keys().next() {
@@ -50,6 +50,8 @@ impl FieldReader<'_> {
         let mut products = Vec::new();
         let mut notes = Vec::new();
         if let Some(table) = &file.stock_file {
+            let folder =
+                folder.ok_or_else(|| self.error(&table.path, "upload the file instead"))?;
             let stock = self.stock_file(table, folder)?;
             for row in &stock.products {
                 let supply = Some(row.supply.units().map(u64::from));

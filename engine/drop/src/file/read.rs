@@ -35,14 +35,26 @@ const NAME_RULE: &str = "a name has 1 to 32 characters: a-z, 0-9, '-', '_' and '
 /// [`DropError::File`] with the first mistake.
 pub fn read_drop_file(path: &Path) -> Result<WantedDrop, DropError> {
     let text = read_text(path).map_err(|message| DropError::File { line: None, message })?;
-    let mut reader = FieldReader { text: &text, zone: None };
-    let file: DropTable = toml::from_str(&text).map_err(|error| reader.syntax_error(&error))?;
+    read_drop(&text, Some(path.parent().unwrap_or(Path::new(""))))
+}
+
+/// Reads the text of a file. It may name no stock file, so a server can take it from a browser.
+///
+/// # Errors
+/// As [`read_drop_file`].
+pub fn read_drop_text(text: &str) -> Result<WantedDrop, DropError> {
+    read_drop(text, None)
+}
+
+fn read_drop(text: &str, folder: Option<&Path>) -> Result<WantedDrop, DropError> {
+    let mut reader = FieldReader { text, zone: None };
+    let file: DropTable = toml::from_str(text).map_err(|error| reader.syntax_error(&error))?;
     reader.zone = reader.field(&file.time_zone, str::parse)?;
     let sale = reader.value(&file.sale, |name| match SaleName::new(name) {
         Some(_) if !is_usable_name(name) => Err(NEW_NAME_RULE.to_owned()),
         sale => sale.ok_or_else(|| NAME_RULE.to_owned()),
     })?;
-    let (products, stock_notes) = reader.products(&file, path.parent().unwrap_or(Path::new("")))?;
+    let (products, stock_notes) = reader.products(&file, folder)?;
     let groups = file.groups.iter().map(|(name, table)| reader.group(name, table));
     Ok(WantedDrop {
         sale,

@@ -8,7 +8,7 @@
 mod obstacles;
 mod words;
 
-use std::collections::HashSet;
+use std::collections::{HashMap, HashSet};
 use std::time::Duration;
 
 use sluice_client::outcome::Outcome;
@@ -31,6 +31,8 @@ pub struct PlanOptions {
     pub changes_stock: Option<Vec<ProductKey>>,
     /// Opens a sale or a product again that has closed.
     pub reopens: bool,
+    /// Takes products out of another sale that has closed.
+    pub moves_products: bool,
 }
 
 /// What a remark is about.
@@ -55,6 +57,38 @@ pub struct PlanRemark {
     pub subject: PlanSubject,
     /// What it says.
     pub text: String,
+}
+
+/// Texts that apply to each of some subjects.
+#[derive(Clone, Debug)]
+pub struct RemarkBlock<'a> {
+    /// Several only if they are products.
+    pub subjects: Vec<&'a PlanSubject>,
+    /// The texts.
+    pub texts: Vec<&'a str>,
+}
+
+impl<'a> RemarkBlock<'a> {
+    /// Groups remarks, so that products with the same text share it.
+    pub fn group(remarks: &'a [PlanRemark]) -> Vec<Self> {
+        let mut shared: Vec<(&str, Vec<&PlanSubject>)> = Vec::new();
+        let mut positions = HashMap::new();
+        for PlanRemark { subject, text } in remarks {
+            let at = match subject {
+                PlanSubject::Product(_) => *positions.entry(text).or_insert(shared.len()),
+                _ => shared.len(),
+            };
+            if at == shared.len() {
+                shared.push((text, Vec::new()));
+            }
+            shared[at].1.push(subject);
+        }
+        let block = |run: &[(&'a str, Vec<&'a PlanSubject>)]| Self {
+            subjects: run[0].1.clone(),
+            texts: run.iter().map(|(text, _)| *text).collect(),
+        };
+        shared.chunk_by(|a, b| a.1 == b.1).map(block).collect()
+    }
 }
 
 /// What a file would change.
@@ -107,6 +141,29 @@ impl DropPlan {
     /// What `sluice sale check` would say afterwards.
     pub fn readiness(&self) -> SaleReadiness {
         SaleReadiness::of(&self.after)
+    }
+
+    /// Whether the plan lets buyers in at once, who cannot buy now.
+    pub fn opens_now(&self) -> bool {
+        let is_selling =
+            |it: &SaleCatalogue| it.exists && it.sale.has_opened() && !it.sale.has_closed();
+        is_selling(&self.after) && !is_selling(&self.before)
+    }
+
+    /// Whether the plan ends the sale at once.
+    pub fn closes_now(&self) -> bool {
+        self.after.sale.has_closed() && !self.before.sale.has_closed()
+    }
+
+    /// The [revision](SaleCatalogue::revision) of the sale before the plan. `None` for a new sale.
+    pub fn sale_revision(&self) -> Option<String> {
+        self.before.exists.then(|| self.before.revision())
+    }
+
+    /// Like the revision of the sale, but it also covers the other products that the plan has read.
+    /// Two plans for one file make the same changes if they have the same.
+    pub fn revision(&self) -> String {
+        self.before.revision_of(self.before.products.iter())
     }
 
     /// Each product before and after. A new one was a product without anything.

@@ -108,7 +108,17 @@ impl DropPlan {
                 .to_owned());
         }
         if let Some(other) = before.sale.filter(|sale| Some(*sale) != after.sale) {
-            return Err(format!("is in the sale {other}. Use `sluice sale product remove` first"));
+            let closes_ms = self.before.other_sales.get(&other).map_or(0, |sale| sale.closes_ms);
+            if !(1..=now_ms).contains(&closes_ms) {
+                return Err(format!(
+                    "is in the sale {other}, which has not closed. A product can be in only one sale"
+                ));
+            }
+            if !self.options.moves_products {
+                return Err(format!(
+                    "is in the sale {other}. Add --move-products to take it from there"
+                ));
+            }
         }
         let has_closed = |it: &ListedProduct| (1..=now_ms).contains(&it.terms.closes_ms);
         if has_closed(before) && !has_closed(after) && !self.options.reopens {

@@ -71,7 +71,12 @@ impl DropPlan {
             texts.push(format!("stock: {old} → {}, of which {} are sold", units(new), after.sold));
         }
         if !is_new && before.sale != after.sale {
-            texts.push("joins the sale".to_owned());
+            texts.push(match before.sale {
+                Some(other) => format!(
+                    "moves here from the sale {other}. Earlier purchases count towards the limits"
+                ),
+                None => "joins the sale".to_owned(),
+            });
         }
         texts
     }

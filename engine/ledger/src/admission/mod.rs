@@ -19,6 +19,7 @@
 //! - `basket`: the demand of a basket, a change or an expired order
 //! - `sweeps`: expires due holds before a log entry refuses
 //! - `without_log`: the refusals that need no log entry
+//! - `inquiry`: the answer that a reserve would get, for staff
 //!
 //! The caller has already checked that the id has no outcome. So no check can hide one.
 //!
@@ -27,6 +28,7 @@
 
 mod basket;
 mod fields;
+mod inquiry;
 mod ledger_view;
 mod rule;
 mod sweeps;

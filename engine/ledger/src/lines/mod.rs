@@ -133,6 +133,11 @@ impl LineTable {
         }
     }
 
+    /// The tier of the user's valid ticket, if the sale has a line that has issued one.
+    pub(super) fn ticket_tier(&self, sale: u64, user: u64) -> Option<u8> {
+        Some(self.lines.get(&sale)?.admissions.ticket(user)?.tier)
+    }
+
     /// Deletes the ticket with which a user has reserved units, if the sale has a line.
     #[inline]
     pub(super) fn use_ticket(&mut self, sale: u64, user: u64) {

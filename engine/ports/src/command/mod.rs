@@ -9,7 +9,7 @@
 //! - `table`: all commands; `declaration`: its columns
 //! - `reserve`, `basket`, `reservations`, `checkout`, `lookups`, `products`, `sales`, `lines`,
 //!   `groups`, `pools`: the inputs, and the longer calls
-//! - `available`: the same for reads for display
+//! - `available`, `explanation`: the same for reads for display, and for support
 //! - `group_reader`: reads the events of a member; `receipt`: what the member acknowledges
 //! - `values`: the types of the fields in inputs; `rules`: the forms that they accept
 //! - `number_pattern`: a range of numbers as a regular expression
@@ -23,6 +23,7 @@ mod checkout;
 mod declaration;
 mod direct;
 mod execute;
+mod explanation;
 mod forwarded;
 mod group_reader;
 mod groups;

@@ -17,6 +17,7 @@ use sluice_protocol::operation::Operation;
 use sluice_protocol::outcome::Outcome;
 use sluice_protocol::report::{Report, ReportStatus, refusal, success};
 use sluice_protocol::{Answer, FrameKind, RefusedField};
+use sluice_support::PurchaseExplanation;
 
 /// The reply to a command. Serialise it with [`sluice_json::port`].
 #[derive(Clone, Debug, PartialEq, Eq, Serialize)]
@@ -79,6 +80,7 @@ pub(super) enum ReplyView {
     Products(ProductPageJson),
     ProductNumber(ProductNumberJson),
     Reservations(ReservationPageJson),
+    Explanation(PurchaseExplanation),
     Items(OrderItemsJson),
     Draws(DrawListJson),
     ReturnTerms(ReturnTermsJson),

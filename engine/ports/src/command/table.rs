@@ -14,6 +14,7 @@ use sluice_json::views::{
 use sluice_protocol::operation::{Effect, Operation as Op};
 use sluice_protocol::outcome::Outcome;
 use sluice_protocol::report::ReportStatus::{Invalid, UnknownLine, UnknownProduct, UnknownSale};
+use sluice_support::PurchaseExplanation;
 
 use super::arguments::{Argument, ArgumentError};
 use super::available::AvailableInput;
@@ -24,6 +25,7 @@ use super::declaration::CommandSubject::{self, Figures, Reservation, WaitingUser
 use super::declaration::ReplyDelivery::{Cacheable, JsonOrCsv, Streamed};
 use super::declaration::{ReplyShape, SchemaSource, commands, first, report, view};
 use super::direct::DirectCommand;
+use super::explanation::ExplanationInput;
 use super::groups::*;
 use super::lines::*;
 use super::lookups::*;
@@ -190,6 +192,12 @@ commands! { |context, client, it|
         redis "USER user RESERVATIONS [PRODUCT product] [STATE state] [CURSOR cursor] \
             [LIMIT limit]";
         call it.look_up(client).await?;
+    /// Say whether a user can buy a product now, and take nothing
+    ExplainPurchase(ExplanationInput): Sends(Op::QueryPurchase);
+        http "GET /v1/users/{user}/explanation?product&quantity&tier"
+            => view::<PurchaseExplanation>();
+        redis "USER user EXPLAIN product [QUANTITY quantity] [TIER tier]";
+        call it.explain(context, client).await?;
 
     /// List products
     ListProducts(PageInput<()>): Sends(Op::ListProducts);

@@ -54,22 +54,22 @@ pub(super) enum WhenIdle {
     Wait,
 }
 
-/// Answers the requests of one connection with these routes. Each request gets `extension`, and
-/// must be complete within `timeout`.
+/// Answers the requests of one connection with these routes. Each must be complete within `timeout`.
+/// `prepare` gets each head before the body is read, and can return another limit for this body.
 pub async fn serve_routes(
     rules: RequestRules,
     stream: impl AsyncRead + AsyncWrite + Unpin,
     timeout: Duration,
     routes: Router,
-    extension: impl Clone + Send + Sync + 'static,
+    prepare: impl Fn(&mut Parts) -> Option<usize>,
 ) {
     let routes = TowerToHyperService::new(routes);
-    let respond = |mut head: Parts, body: Vec<u8>| {
-        head.extensions.insert(extension.clone());
+    let respond = |head: Parts, body: Vec<u8>| {
         let response = routes.call(Request::from_parts(head, Body::from(body)));
         async { response.await.unwrap_or_else(|never: Infallible| match never {}) }
     };
-    serve(&rules, stream, (timeout, Instant::now() + timeout), WhenIdle::Wait, respond).await;
+    let deadline = Instant::now() + timeout;
+    serve(&rules, stream, (timeout, deadline), WhenIdle::Wait, prepare, respond).await;
 }
 
 /// Passes the head and the body of each request to `respond`. The first request must be complete at
@@ -79,16 +79,18 @@ pub(super) async fn serve<S: AsyncRead + AsyncWrite + Unpin, F: Future<Output = 
     stream: S,
     (timeout, deadline): (Duration, Instant),
     when_idle: WhenIdle,
+    prepare: impl Fn(&mut Parts) -> Option<usize>,
     respond: impl Fn(Parts, Vec<u8>) -> F,
 ) -> Option<(Bytes, S)> {
     let (stream, flags) = TimedStream::new(stream, timeout, deadline.into());
+    let prepare = &prepare;
     let respond = &respond;
     let flags = &flags;
     let has_refused = &AtomicBool::new(false);
     let answer = move |request: Request<Incoming>| async move {
         // The stream does not notice the start of a request that hyper has already buffered. So
         // the body needs its own timeout.
-        let request = rules.read(request, timeout).await;
+        let request = rules.read(request, timeout, prepare).await;
         flags.is_receiving.store(false, Ordering::Relaxed);
         Ok::<_, Infallible>(match request {
             Ok((head, body)) => {

@@ -63,14 +63,16 @@ impl RequestRules {
         &self,
         request: Request<Incoming>,
         timeout: Duration,
+        prepare: impl Fn(&mut Parts) -> Option<usize>,
     ) -> Result<(Parts, Vec<u8>), RequestFault> {
-        let (head, body) = request.into_parts();
+        let (mut head, body) = request.into_parts();
         self.check_host(&head)?;
         check_headers(&head)?;
+        let body_bytes_max = prepare(&mut head).unwrap_or(self.body_bytes_max);
         tokio::select! {
             // The input may end directly after a complete body.
             biased;
-            body = self.read_body(body) => Ok((head, body?)),
+            body = Self::read_body(body, body_bytes_max) => Ok((head, body?)),
             _ = tokio::time::timeout(timeout, await_input_end()) => {
                 Err(RequestFault::malformed(INCOMPLETE_BODY))
             }
@@ -138,9 +140,8 @@ impl RequestRules {
         Err(RequestFault::malformed(detail))
     }
 
-    async fn read_body(&self, mut body: Incoming) -> Result<Vec<u8>, RequestFault> {
+    async fn read_body(mut body: Incoming, max: usize) -> Result<Vec<u8>, RequestFault> {
         let mut bytes = Vec::new();
-        let max = self.body_bytes_max;
         loop {
             // The hint is the rest of `Content-Length`, so a long body is refused before it comes.
             if body.size_hint().lower().saturating_add(bytes.len() as u64) > max as u64 {

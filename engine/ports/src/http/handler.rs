@@ -151,6 +151,9 @@ fn check_web_guard(context: &AdapterContext, head: &Parts) -> Result<bool, HttpP
 }
 
 fn log_in(context: &AdapterContext, head: &Parts) -> Result<Login, HttpProblem> {
+    if let Some(login) = head.extensions.get::<Login>() {
+        return Ok(login.clone());
+    }
     let refuse = |detail: String| {
         context.node.metrics.logins_refused.inc();
         HttpProblem::from(AdapterReply::error(ReportStatus::Unauthenticated, detail))

@@ -42,7 +42,8 @@ pub fn parse_connection(bytes: &[u8]) -> Vec<Result<AdapterCommand, HttpProblem>
         let stream = tokio::io::join(&rest[..], tokio::io::sink());
         let limits = (timeout, Instant::now() + timeout);
         // Malformed HTTP ends the connection. The results before it are valid.
-        let served = connection::serve(&rules, stream, limits, WhenIdle::GiveBack, respond);
+        let served =
+            connection::serve(&rules, stream, limits, WhenIdle::GiveBack, |_| None, respond);
         let unused = runtime.block_on(served);
         rest = unused.map_or(Vec::new(), |(read, stream)| [&read[..], *stream.reader()].concat());
     }

@@ -42,7 +42,8 @@ impl HyperTunnel {
         let task = worker.runtime.spawn(async move {
             let limits = (context.node.limits.request_timeout, deadline);
             let answer = |head, body| respond_on_port(&context, is_late, head, body);
-            connection::serve(&PORT_RULES, far_end, limits, WhenIdle::GiveBack, answer).await
+            connection::serve(&PORT_RULES, far_end, limits, WhenIdle::GiveBack, |_| None, answer)
+                .await
         });
         Self { stream, task, waker }
     }

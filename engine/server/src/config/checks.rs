@@ -26,6 +26,7 @@ const PORTS: [(&str, Option<u16>); 5] = [
 pub(super) fn check_combinations(resolved: &ResolvedConfig) -> Vec<ConfigError> {
     let mut errors = check_exposure(resolved);
     errors.extend(check_tls_settings(resolved));
+    errors.extend(check_proxy(resolved));
     errors.extend(check_request_budgets(resolved));
     errors.extend(check_port_conflicts(resolved));
     errors.extend(check_advertised_addresses(resolved));
@@ -87,6 +88,19 @@ fn check_exposure(resolved: &ResolvedConfig) -> Vec<ConfigError> {
     let problem = SettingProblem::Unprotected { lacks_accounts, lacks_tls };
     let exposed = listeners(resolved).into_iter().filter(|(_, at)| !at.ip().is_loopback());
     exposed.map(|(setting, _)| setting_error(setting, problem.clone())).collect()
+}
+
+fn check_proxy(resolved: &ResolvedConfig) -> Option<ConfigError> {
+    let off = SettingValue::Text("off".to_owned());
+    let setting = resolved.find("console.proxy_addresses").filter(|it| it.value != off)?;
+    let why = if is_off(resolved, "access.accounts") {
+        "needs --accounts, because the accounts file gives people their roles"
+    } else if has_value(resolved, "console.proxy_user_header", &off) {
+        "needs console.proxy_user_header, in which the proxy names the person"
+    } else {
+        return None;
+    };
+    Some(setting_error(setting, SettingProblem::Conflict { why: why.to_owned() }))
 }
 
 fn check_tls_settings(resolved: &ResolvedConfig) -> Vec<ConfigError> {

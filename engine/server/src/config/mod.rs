@@ -5,7 +5,7 @@
 //! 1. `source` reads the flags, the variables of the `environment`, and the file. Each of them
 //!    takes precedence over the later ones.
 //! 2. `value` parses the text into a typed value and checks its range, as declared in `settings`.
-//!    `address` and `log_filter` parse their kinds of values.
+//!    `address`, `log_filter` and `text_rules` parse their kinds of values.
 //! 3. `checks` finds values that contradict each other, and ports that lack protection.
 //! 4. `error` collects all errors, each with its key, its value, where it was set, and what is
 //!    allowed.
@@ -25,6 +25,7 @@ mod log_filter;
 mod peer_list;
 mod settings;
 mod source;
+pub(crate) mod text_rules;
 mod value;
 
 use std::net::SocketAddr;
@@ -39,8 +40,8 @@ pub use environment::{misspelt_variables, setting_variables};
 pub use error::{ConfigError, ConfigErrors, SettingOrigin, SettingProblem};
 pub(crate) use peer_list::read_secret_lines;
 pub use settings::{
-    AccessConfig, AdaptersConfig, ClusterConfig, Config, LimitsConfig, LogConfig, NodeConfig,
-    OpsConfig, PeersConfig, StreamConfig, TimeConfig, TlsConfig,
+    AccessConfig, AdaptersConfig, ClusterConfig, Config, ConsoleConfig, LimitsConfig, LogConfig,
+    NodeConfig, OpsConfig, PeersConfig, StreamConfig, TimeConfig, TlsConfig,
 };
 pub use source::{ConfigArgs, FrontConfigArgs};
 pub use value::{AdapterAddress, IoChoice, MemoryChoice, SettingValue};

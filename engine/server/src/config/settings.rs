@@ -12,6 +12,7 @@ use sluice_protocol::limits::{
 use sluice_storage::wal::Backend;
 
 use super::ResolvedConfig;
+use super::text_rules::{BAN_REASONS, HEADER, NETWORKS};
 use super::value::{AdapterAddress, FromValue, IoChoice, MemoryChoice, SettingKind};
 
 /// The declaration of a setting.
@@ -319,5 +320,24 @@ sections! {
         /// Maximum time for one request to the ops port, from its first byte to the last byte of
         /// the response.
         request_timeout: Duration = "ops-request-timeout", "5s", SettingKind::duration(100, MINUTE);
+    }
+
+    /// The pages for merchandisers and support, on the ops port.
+    console: ConsoleConfig {
+        /// Memory for the search by the beginning of a name, and for the charts over time. At most
+        /// a sixteenth of the memory limit is used. 0B switches both off.
+        index_memory: usize = "console-index-memory", "256MiB", SettingKind::size(0, 32 * GIB);
+        /// About how many refusals the leader keeps for support, with 24 bytes each. 0 = none.
+        refusals_kept: usize = "console-refusals-kept", "1000000", SettingKind::count(0, 100_000_000);
+        /// Words for the reason codes of your bans.
+        ban_reasons: String = "ban-reasons", "off", SettingKind::Checked(&BAN_REASONS);
+        /// Addresses or networks of the authenticating proxy. The ops port believes the name of a
+        /// person only from these.
+        proxy_addresses: String = "console-proxy-addresses", "off", SettingKind::Checked(&NETWORKS);
+        /// Header in which the proxy names the person.
+        proxy_user_header: String = "console-proxy-user-header", "X-Forwarded-Email", SettingKind::Checked(&HEADER);
+        /// Header in which the proxy lists the teams of the person. Name it only if the proxy always
+        /// replaces it.
+        proxy_teams_header: String = "console-proxy-teams-header", "off", SettingKind::Checked(&HEADER);
     }
 }

@@ -37,6 +37,7 @@ const FRONT_KEYS: &[&str] = &[
     "limits.handshake_timeout",
     "limits.frame_timeout",
     "ops.",
+    "console.ban_reasons",
 ];
 
 /// The configuration arguments of the command line: a file, and one flag for each setting.
@@ -202,6 +203,7 @@ fn clap_arg(setting: &'static SettingDeclaration) -> Arg {
         SettingKind::Count { .. } | SettingKind::Threads => arg.value_name("N"),
         SettingKind::Size { .. } | SettingKind::Memory => arg.value_name("SIZE"),
         SettingKind::Duration { .. } => arg.value_name("TIME"),
+        SettingKind::Checked(rule) => arg.value_name(rule.placeholder),
         SettingKind::RedisKey => arg.value_name("KEY"),
         SettingKind::Filter => arg.value_name("FILTER"),
         SettingKind::Io => arg.value_name("DRIVER"),
@@ -310,7 +312,10 @@ impl ConfigFile<'_> {
                 (Some(setting), DeValue::Array(names))
                     if matches!(
                         setting.kind,
-                        SettingKind::HostNames | SettingKind::PeerList | SettingKind::KeyPatterns
+                        SettingKind::HostNames
+                            | SettingKind::PeerList
+                            | SettingKind::KeyPatterns
+                            | SettingKind::Checked(_)
                     ) =>
                 {
                     let names: Vec<_> = names.iter().map(|name| self.plain_text(name)).collect();

@@ -20,6 +20,7 @@ use sluice_storage::wal::Backend;
 use super::address::{look_up, parse_peer_list, split_host_and_port, without_scheme};
 use super::error::SettingProblem;
 use super::log_filter::read_log_filter;
+use super::text_rules::TextRule;
 
 /// Units in bytes. The largest is first, so that the formatter finds the largest unit that divides
 /// a value.
@@ -58,6 +59,8 @@ pub(super) enum SettingKind {
     KeyPatterns,
     /// A key of Redis, or `*`.
     RedisKey,
+    /// A text with its own rule, or `off`.
+    Checked(&'static TextRule),
     /// `true` or `false`.
     Bool,
     /// A number without a unit.
@@ -175,6 +178,11 @@ impl SettingKind {
             Self::AdapterAddress | Self::Advertised | Self::Memory if word == AUTO => {
                 Ok(SettingValue::Text(AUTO.to_owned()))
             }
+            Self::Checked(_) if word == OFF => Ok(SettingValue::Text(OFF.to_owned())),
+            Self::Checked(rule) if (rule.accepts)(trim(text)) => {
+                Ok(SettingValue::Text(trim(text).to_owned()))
+            }
+            Self::Checked(_) => Err(unreadable()),
             Self::KeyPatterns => parse_key_patterns(text).ok_or_else(unreadable),
             Self::PeerList => parse_peer_list(text).map(SettingValue::Text).ok_or_else(unreadable),
             Self::HostNames => {
@@ -245,6 +253,7 @@ impl SettingKind {
             Self::KeyPatterns => {
                 "off, or keys with one {product} each, such as stock:{product}".to_owned()
             }
+            Self::Checked(rule) => rule.expected.to_owned(),
             Self::Bool => "true or false".to_owned(),
             Self::Count { low, high } => format!("a whole number from {low} to {high}"),
             Self::Memory => {

@@ -205,6 +205,8 @@ metrics! {
     memory_limit_bytes: UnsignedGauge = "sluice_memory_limit_bytes",
     /// Memory of the process, without the pages of files.
     memory_resident_bytes: UnsignedGauge = "sluice_memory_resident_bytes",
+    /// Memory of the names and the charts of the console.
+    console_index_bytes: UnsignedGauge = "sluice_console_index_bytes",
     /// How much is used of what the memory limit allows. At 1, the node is full.
     memory_fill_ratio: Gauge<f64, AtomicU64> = "sluice_memory_fill_ratio",
     /// 1 on a leader that answers Full, because it or a majority lacks memory.

@@ -53,6 +53,7 @@ pub(super) fn refuse_mistakes(
         ListTiers(_) | RemoveBan(_) | ListBans(_) | ImportBuyers(_) => None,
         RemoveLine(_) | PutBeaconValue(_) | JoinLine(_) | ClaimTicket(_) | ClaimItems(_)
         | BindTicket(_) | LeaveLine(_) | QueryLine(_) | ExchangeBulletins(_) => None,
+        QueryPurchase(_) | ListRefusals(_) | LockSale(_) => None,
         Fetch(_) | QueryStream(_) | QueryQueuePosition(_) => None,
         RemoveGroup(_) | SeekGroup(_) | BindGroup(_) | Join(_) | Leave(_) | Ack(_) | Nak(_)
         | Redrive(_) | DropDeadLetter(_) | ListGroups(_) | ListMembers(_) | QueryBinding(_)

@@ -86,6 +86,7 @@ pub(super) fn check_frame(
         | ClaimItems(_) | BindTicket(_) | LeaveLine(_) | QueryLine(_) | ExchangeBulletins(_) => {
             false
         }
+        QueryPurchase(_) | ListRefusals(_) | LockSale(_) => false,
         RemoveGroup(_) | Redrive(_) | DropDeadLetter(_) => false,
         RaiseLimits(_) | TakeOver(_) | Resume(_) | QueryRestore(_) | CheckOldNodes(_) => false,
     };

@@ -15,12 +15,15 @@ use sluice_adapter::{
     AdapterUpstream, LocalConnect, PortLink, RedisTopology, ReplicaStock, SentinelState,
     StockFigures,
 };
+use sluice_console::{Console, ConsoleParts};
 use sluice_core::published::PublishedState;
 use sluice_protocol::ProductKey;
+use sluice_storage::events::EventReader;
 
 use super::NodeError;
 use super::redis_topology::own_address;
 use crate::config::{AdapterAddress, Config, LimitsConfig};
+use crate::console_index;
 use crate::listener;
 use crate::metrics::Metrics;
 use crate::ops::server::OpsServer;
@@ -74,13 +77,14 @@ pub(super) fn check_addresses(config: &Config) -> Result<(), NodeError> {
     open_both(config, listener::bind).map(drop)
 }
 
-/// Opens both ports, starts their threads, and gives the dashboard its adapter. Returns a link for
-/// each net thread.
+/// Opens both ports, starts their threads, and connects the dashboard and the console. Returns a
+/// link for each net thread.
 pub(super) fn start(
     config: &Config,
     limits: &LimitsConfig,
     shared: &Arc<NodeShared>,
     ops: &OpsServer,
+    for_console: EventReader,
 ) -> Result<(AdapterPorts, Vec<PortLink>), NodeError> {
     let listeners = listen(config)?;
     let metrics = &shared.metrics;
@@ -94,6 +98,7 @@ pub(super) fn start(
         ..adapter_node(config, limits, &shared.access, metrics, upstream)
     };
     ops.set_adapter(AdapterHandle::new(node.clone()));
+    ops.set_console(new_console(config, shared, &node, for_console).map_err(NodeError::Thread)?);
     let address = |socket: &Option<TcpListener>| {
         socket.as_ref().map(TcpListener::local_addr).transpose().map_err(NodeError::Thread)
     };
@@ -137,6 +142,7 @@ pub(super) fn adapter_node(
             .collect(),
         sentinel: new_sentinel(config),
         stream_key: Some(config.adapters.stream_key.clone()).filter(|key| key != "*"),
+        ban_reasons: Arc::new(config.console.ban_reasons.parse().expect("the setting was checked")),
         limits: AdapterLimits {
             connections_max: limits.connections_max,
             deadline: config.adapters.deadline,
@@ -163,6 +169,25 @@ pub(super) fn adapter_node(
 pub(super) fn new_sentinel(config: &Config) -> Arc<SentinelState> {
     let adapters = &config.adapters;
     Arc::new(SentinelState::new(adapters.sentinel_names.clone(), adapters.sentinel_closes_all))
+}
+
+fn new_console(
+    config: &Config,
+    shared: &Arc<NodeShared>,
+    node: &AdapterNode,
+    events: EventReader,
+) -> io::Result<Console> {
+    let index = match config.console.index_memory {
+        0 => None,
+        bytes_max => Some(console_index::start(shared, events, bytes_max)?),
+    };
+    let adapter = AdapterHandle::new(node.clone());
+    let start_client = Box::new(move || adapter.client().clone());
+    Ok(Console::new(ConsoleParts {
+        start_client,
+        index,
+        ban_reasons: Arc::clone(&node.ban_reasons),
+    }))
 }
 
 fn new_figures(replica: Option<Box<dyn ReplicaStock>>, metrics: &Metrics) -> Arc<StockFigures> {

@@ -1,8 +1,8 @@
 //! Divides the memory limit of a node, and measures how much of it is used.
 //!
 //! The ledger gets a fifth. A follower that receives a snapshot holds its old ledger, the file
-//! and the new ledger at once. A start, and a snapshot during a sale, need less than that. Buffers
-//! and the log share the rest.
+//! and the new ledger at once. A start, and a snapshot during a sale, need less than that. Buffers,
+//! the log and the index of the console share the rest.
 //!
 //! The size of the process cannot be the main measure, because it does not fall when records are
 //! freed. It only covers what the ledger does not count.
@@ -15,7 +15,7 @@ use std::fs::{self, File};
 use std::os::unix::fs::FileExt;
 
 use sluice_core::ledger::{LedgerTotals, PURCHASE_BYTES};
-use sluice_core::published::MemoryLevel;
+use sluice_core::published::{MemoryLevel, REFUSAL_BYTES};
 use sluice_core::replica::Replica;
 
 use super::cgroup;
@@ -82,6 +82,8 @@ pub(super) fn fit_to_memory(config: &Config) -> Config {
         ("limits.refusals_remembered", &mut limits.refusals_remembered, 1024),
         ("limits.replica_items_max", &mut limits.replica_items_max, 16384 * threads),
         ("peers.queue_bytes_max", &mut config.peers.queue_bytes_max, 16),
+        ("console.index_memory", &mut config.console.index_memory, 16),
+        ("console.refusals_kept", &mut config.console.refusals_kept, 128 * REFUSAL_BYTES),
         ("log.snapshot_every_bytes", &mut snapshot_every, 32),
     ] {
         let share = (limit.max(BASE_BYTES) as usize / divisor).max(1024);

@@ -173,6 +173,7 @@ impl Node {
             None => (None, None, None),
         };
         let event_readers = [opened.events.reader(), opened.events.reader()];
+        let for_console = opened.events.reader();
         let (workers, event_queues) = event_threads::new_workers(opened.events);
         let shared = new_shared(config, Arc::clone(&published), services, rivals, event_queues);
         let shared = Arc::new(NodeShared { replica: replica_waker, peer_inbox: inbox, ..shared });
@@ -193,7 +194,7 @@ impl Node {
         let log_writer = spawn("log", &data_dir, move || for_log.run_log_thread())?;
         let replica = spawn("replica", &data_dir, move || for_replica.run_replica_thread())?;
         offer_state(&ops, &shared, identity, config, address, event_readers);
-        let (adapters, links) = adapters::start(config, &limits, &shared, &ops)?;
+        let (adapters, links) = adapters::start(config, &limits, &shared, &ops, for_console)?;
         let nets = client_port
             .start(&limits, &server_info(identity, &limits), &shared, &(scheduler as _), links)
             .map_err(NodeError::Thread)?;
@@ -400,6 +401,7 @@ fn new_published(config: &Config, opened: &RecoveredNode) -> PublishedState {
     let events = RecentEvents::within(part_of_memory(config, 32) as usize);
     PublishedState::with_recent_events(opened.identity.node, keys, opened.hash_key, events)
         .with_lookup_index(config.node.lookup_index)
+        .with_recent_refusals(config.console.refusals_kept)
         .with_refusal_limits(config.limits.refusal_limits())
 }
 
@@ -454,7 +456,7 @@ fn new_shared(
         // The queue must hold every step in progress, because a failed push panics.
         log_steps: ArrayQueue::new(limits.log_queue_max.max(LOG_STEPS_MAX)),
         reports: ArrayQueue::new(REPORT_QUEUE_LEN),
-        freeze_requests: ArrayQueue::new(2),
+        freeze_requests: ArrayQueue::new(3),
         replica: Arc::default(),
         event_writer,
         event_read_queue,

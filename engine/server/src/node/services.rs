@@ -12,6 +12,7 @@ use crate::config::Config;
 use crate::metrics::Metrics;
 use crate::metrics::health::NodeHealth;
 use crate::ops::server::{OpsScope, OpsServer};
+use crate::ops::staff_proxy::StaffProxy;
 
 /// The parts that all threads of a node use.
 pub(super) struct NodeServices {
@@ -41,6 +42,7 @@ impl NodeServices {
         let ops = OpsServer::start_for(
             scope,
             &config.ops,
+            StaffProxy::new(&config.console),
             access.clone(),
             metrics.clone(),
             health.clone(),

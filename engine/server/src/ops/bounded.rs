@@ -7,6 +7,7 @@
 //! handler can grant more time ([`TimeExtension`]) to a request that needs it.
 
 use std::io;
+use std::net::IpAddr;
 use std::pin::Pin;
 use std::sync::Arc;
 use std::sync::atomic::{AtomicU64, Ordering};
@@ -15,6 +16,7 @@ use std::time::Duration;
 
 use axum::Router;
 use axum::extract::ConnectInfo;
+use axum::http::request::Parts;
 use axum::serve::Listener;
 use serde_json::json;
 use sluice_adapter::http::{RequestRules, serve_routes};
@@ -36,14 +38,19 @@ const RULES: RequestRules = RequestRules {
     document: |fault| json!({ "error": fault.detail, "code": "invalid" }).to_string(),
 };
 
-/// Answers the request on a [`BoundedStream`], or on TLS above it, in a new task.
+/// Answers the request on a [`BoundedStream`], or on TLS above it, in a new task. `prepare` gets
+/// its head, and can return another limit for its body.
 pub(super) fn spawn_connection(
     stream: impl AsyncRead + AsyncWrite + Unpin + Send + 'static,
     time_extension: TimeExtension,
     routes: &Router,
+    prepare: impl Fn(&mut Parts, &TimeExtension) -> Option<usize> + Send + Sync + 'static,
 ) {
-    let extension = ConnectInfo(time_extension);
-    tokio::spawn(serve_routes(RULES, stream, NO_TIMEOUT, routes.clone(), extension));
+    let prepare = move |head: &mut Parts| {
+        head.extensions.insert(ConnectInfo(time_extension.clone()));
+        prepare(head, &time_extension)
+    };
+    tokio::spawn(serve_routes(RULES, stream, NO_TIMEOUT, routes.clone(), prepare));
 }
 
 /// Accepts connections up to the maximum. Further connections wait in the kernel's backlog.
@@ -67,9 +74,15 @@ impl BoundedListener {
             .expect("the semaphore is never closed");
         // After an error such as a lack of descriptors, axum's listener waits one second and tries
         // again.
-        let (stream, _) = Listener::accept(&mut self.listener).await;
+        let (stream, peer) = Listener::accept(&mut self.listener).await;
         let deadline = Box::pin(tokio::time::sleep_until(Instant::now() + self.lifetime));
-        BoundedStream { stream, deadline, time_extension: TimeExtension::default(), _slot: slot }
+        BoundedStream {
+            stream,
+            peer: peer.ip(),
+            deadline,
+            time_extension: TimeExtension::default(),
+            _slot: slot,
+        }
     }
 }
 
@@ -92,6 +105,7 @@ impl TimeExtension {
 #[derive(Debug)]
 pub(super) struct BoundedStream {
     stream: TcpStream,
+    pub(super) peer: IpAddr,
     deadline: Pin<Box<Sleep>>,
     time_extension: TimeExtension,
     /// Counts this connection until it is dropped.

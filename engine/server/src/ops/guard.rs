@@ -11,11 +11,12 @@ use axum::middleware::Next;
 use axum::response::{IntoResponse, Json, Response};
 use serde_json::json;
 use sluice_access::accounts::{Login, LoginError};
-use sluice_access::role::{Account, Permission};
+use sluice_access::role::Permission;
 use sluice_access::web_guard::WebRequest;
 use sluice_access::{Access, RECHECK_INTERVAL};
 use tokio::time::timeout;
 
+use super::staff_proxy::StaffProxy;
 use crate::metrics::Metrics;
 
 /// Checks the requests of the ops port, and counts those that it rejects.
@@ -23,6 +24,7 @@ use crate::metrics::Metrics;
 pub(super) struct OpsGuard {
     pub(super) access: Arc<Access>,
     pub(super) metrics: Arc<Metrics>,
+    pub(super) proxy: Option<Arc<StaffProxy>>,
 }
 
 impl OpsGuard {
@@ -32,8 +34,16 @@ impl OpsGuard {
         self.log_in(headers).is_ok_and(|login| login.account().check(permission).is_ok())
     }
 
-    fn log_in(&self, headers: &HeaderMap) -> Result<Login, LoginError> {
-        self.access.accounts.log_in(bearer_token(headers).unwrap_or_default())
+    /// The name from the proxy counts first, because a proxy may also pass on a token of its own.
+    pub(super) fn log_in(&self, headers: &HeaderMap) -> Result<Login, LoginError> {
+        match self.naming_proxy(headers) {
+            Some(proxy) => proxy.log_in(&self.access.accounts, headers),
+            None => self.access.accounts.log_in(bearer_token(headers).unwrap_or_default()),
+        }
+    }
+
+    fn naming_proxy(&self, headers: &HeaderMap) -> Option<&StaffProxy> {
+        self.proxy.as_deref().filter(|proxy| proxy.names_person(headers))
     }
 }
 
@@ -59,9 +69,9 @@ pub(super) async fn reject_web_pages(
     }
 }
 
-/// Rejects a request whose account does not have the permission. Otherwise adds the account to the
-/// extensions of the request. A statement or a digest can wait for minutes, so a read is checked
-/// again while it waits, and before it is answered.
+/// Rejects a request whose account does not have the permission. Otherwise adds the login and its
+/// account to the extensions of the request. A statement or a digest can wait for minutes, so a
+/// read is checked again while it waits, and before it is answered.
 pub(super) async fn require(
     State((guard, permission)): State<(OpsGuard, Permission<'static>)>,
     mut request: Request,
@@ -69,10 +79,12 @@ pub(super) async fn require(
 ) -> Response {
     let headers = request.headers().clone();
     let is_read = request.method().is_safe();
-    match authorize(&guard, &headers, permission) {
-        Ok(account) => request.extensions_mut().insert(account),
+    let login = match authorize(&guard, &headers, permission) {
+        Ok(login) => login,
         Err(rejection) => return *rejection,
     };
+    request.extensions_mut().insert(login.account().clone());
+    request.extensions_mut().insert(login);
     let mut answered = pin!(next.run(request));
     if !is_read {
         return answered.await;
@@ -86,35 +98,36 @@ pub(super) async fn require(
     }
 }
 
-/// Returns the account of a request, or the response that rejects it.
+/// The response to a request that has no account.
+pub(super) fn refuse_login(guard: &OpsGuard, error: LoginError) -> Response {
+    guard.metrics.logins_refused.inc();
+    let challenge = match error {
+        LoginError::UnknownPerson | LoginError::UnclearPerson => {
+            return rejection(StatusCode::FORBIDDEN, "forbidden", &error);
+        }
+        LoginError::MissingToken => r#"Bearer realm="sluice""#,
+        LoginError::UnknownToken | LoginError::NoAccounts => {
+            r#"Bearer realm="sluice", error="invalid_token""#
+        }
+    };
+    let response = rejection(StatusCode::UNAUTHORIZED, "unauthenticated", &error);
+    ([(header::WWW_AUTHENTICATE, challenge)], response).into_response()
+}
+
+/// Returns the login of a request, or the response that rejects it.
 fn authorize(
     guard: &OpsGuard,
     headers: &HeaderMap,
     permission: Permission<'_>,
-) -> Result<Account, Box<Response>> {
-    let checked = guard.log_in(headers).and_then(|login| {
-        match login.account().check(permission) {
-            // The anonymous account does not have the permission, but an account with a token may.
-            Err(_) if bearer_token(headers).is_none() => Err(LoginError::MissingToken),
-            checked => Ok(checked.map(|()| login.account().clone())),
-        }
-    });
-    Err(Box::new(match checked {
-        Ok(Ok(account)) => return Ok(account),
-        Ok(Err(error)) => {
-            guard.metrics.requests_forbidden.inc();
-            rejection(StatusCode::FORBIDDEN, "forbidden", &error)
-        }
-        Err(error) => {
-            guard.metrics.logins_refused.inc();
-            let challenge = match error {
-                LoginError::MissingToken => r#"Bearer realm="sluice""#,
-                _ => r#"Bearer realm="sluice", error="invalid_token""#,
-            };
-            let response = rejection(StatusCode::UNAUTHORIZED, "unauthenticated", &error);
-            ([(header::WWW_AUTHENTICATE, challenge)], response).into_response()
-        }
-    }))
+) -> Result<Login, Box<Response>> {
+    let login = guard.log_in(headers).map_err(|error| refuse_login(guard, error))?;
+    let Err(error) = login.account().check(permission) else { return Ok(login) };
+    // The anonymous account does not have the permission, but an account with a token may.
+    if bearer_token(headers).is_none() && guard.naming_proxy(headers).is_none() {
+        return Err(refuse_login(guard, LoginError::MissingToken).into());
+    }
+    guard.metrics.requests_forbidden.inc();
+    Err(rejection(StatusCode::FORBIDDEN, "forbidden", &error).into())
 }
 
 /// Returns the token in `Authorization: Bearer …`. Other schemes are ignored, because they may be

@@ -35,7 +35,7 @@ pub fn serve_metrics(
         loop {
             let stream = listener.accept().await;
             let time_extension = stream.time_extension();
-            spawn_connection(stream, time_extension, &router);
+            spawn_connection(stream, time_extension, &router, |_, _| None);
         }
     });
     Ok(address)

@@ -4,6 +4,8 @@
 //! - [`metrics_port`]: only `/metrics`, for connectors
 //! - `stream`: a connection with or without TLS
 //! - `guard`: checks the headers and the token of each request
+//! - `staff_proxy`: the sign-in through an authenticating proxy
+//! - `console`: the pages for merchandisers and support
 //! - `dashboard`: the page for operators, with its data and its changes
 //! - `statement`: the responses to auditors
 //! - `backup`: streams a backup; `pieces`: how both send a long response
@@ -14,6 +16,7 @@
 
 mod backup;
 mod bounded;
+mod console;
 mod dashboard;
 mod guard;
 pub mod metrics_port;
@@ -21,5 +24,6 @@ mod paths;
 mod pieces;
 mod reports;
 pub mod server;
+pub(crate) mod staff_proxy;
 mod statement;
 mod stream;

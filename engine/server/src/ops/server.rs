@@ -1,10 +1,10 @@
-//! The HTTP port for operators: the probes, `/metrics` and `/stats`, the dashboard, and
-//! for auditors `/digest` and `/statement`.
+//! The HTTP port for operators: the probes, `/metrics` and `/stats`, the console, the dashboard,
+//! and for auditors `/digest` and `/statement`.
 //!
 //! The port has its own thread and runtime. So even many requests to it do not use the time of the
 //! threads that serve clients.
 //!
-//! Deliberately not here: the requests of buyers. Only the dashboard can change the ledger.
+//! Deliberately not here: the requests of buyers. Only the two pages can change the ledger.
 
 use std::io;
 use std::net::SocketAddr;
@@ -23,14 +23,17 @@ use serde_json::{Value, json};
 use sluice_access::Access;
 use sluice_access::role::{ALL_GROUPS, Permission};
 use sluice_adapter::AdapterHandle;
+use sluice_console::Console;
 use thiserror::Error;
 use tokio::sync::oneshot;
 
 use super::backup::BackupSourceSlot;
 use super::bounded::BoundedListener;
+use super::console::{self, ConsoleSlot};
 use super::dashboard::Dashboard;
 use super::guard::{self, OpsGuard};
 use super::paths::{PATHS, error_response};
+use super::staff_proxy::StaffProxy;
 use super::statement::{self, StatementBuilderSlot};
 use super::stream::OpsListener;
 use crate::backup::source::BackupSource;
@@ -78,6 +81,7 @@ pub struct OpsServer {
     statement_builder: StatementBuilderSlot,
     dashboard: Arc<Dashboard>,
     backup_source: BackupSourceSlot,
+    console: ConsoleSlot,
 }
 
 /// The state that all HTTP handlers of the ops port share.
@@ -100,12 +104,13 @@ impl OpsServer {
         metrics: Arc<Metrics>,
         health: Arc<NodeHealth>,
     ) -> Result<Self, OpsError> {
-        Self::start_for(OpsScope::Member, config, access, metrics, health)
+        Self::start_for(OpsScope::Member, config, None, access, metrics, health)
     }
 
     pub(crate) fn start_for(
         scope: OpsScope,
         config: &OpsConfig,
+        proxy: Option<StaffProxy>,
         access: Arc<Access>,
         metrics: Arc<Metrics>,
         health: Arc<NodeHealth>,
@@ -118,17 +123,18 @@ impl OpsServer {
             .build()
             .map_err(OpsError::Start)?;
         let statement_builder = StatementBuilderSlot::default();
-        let guard = OpsGuard { access: Arc::clone(&access), metrics: Arc::clone(&metrics) };
+        let guard = OpsGuard { access, metrics, proxy: proxy.map(Arc::new) };
         let dashboard = Dashboard::new(guard.clone(), Arc::clone(&health));
         let backup_source = BackupSourceSlot::default();
+        let console = ConsoleSlot::default();
         let router = router(
             scope,
-            guard,
-            Arc::clone(&metrics),
+            guard.clone(),
             health,
             Arc::clone(&statement_builder),
             &dashboard,
             &backup_source,
+            &console,
         );
         let (stop_sender, stop_receiver) = oneshot::channel::<()>();
         let limits = (config.connections_max, config.request_timeout);
@@ -136,7 +142,7 @@ impl OpsServer {
             let listener = tokio::net::TcpListener::from_std(listener)
                 .expect("the listener is open and non-blocking");
             let listener = BoundedListener::new(listener, limits.0, limits.1);
-            let listener = OpsListener { listener, access, metrics };
+            let listener = OpsListener { listener, guard };
             tokio::select! {
                 () = listener.serve(router) => {}
                 _ = stop_receiver => {}
@@ -153,6 +159,7 @@ impl OpsServer {
             statement_builder,
             dashboard,
             backup_source,
+            console,
         })
     }
 
@@ -160,6 +167,11 @@ impl OpsServer {
     /// started its net threads.
     pub(crate) fn set_adapter(&self, adapter: AdapterHandle) {
         self.dashboard.adapter.set(adapter).expect("a node starts its net threads once");
+    }
+
+    /// Enables the calls of the console, at the same time.
+    pub(crate) fn set_console(&self, console: Console) {
+        self.console.set(console).expect("a node starts its net threads once");
     }
 
     /// Enables stock statements. The node calls this once, after it has loaded its state.
@@ -193,12 +205,13 @@ impl Drop for OpsServer {
 fn router(
     scope: OpsScope,
     guard: OpsGuard,
-    metrics: Arc<Metrics>,
     health: Arc<NodeHealth>,
     statement_builder: StatementBuilderSlot,
     dashboard: &Arc<Dashboard>,
     backup_source: &BackupSourceSlot,
+    console: &ConsoleSlot,
 ) -> Router {
+    let metrics = Arc::clone(&guard.metrics);
     let mut registry = Registry::default();
     registry.register_collector(match scope {
         OpsScope::Member => Box::new(Arc::clone(&metrics)),
@@ -227,6 +240,7 @@ fn router(
             )
             .merge(super::backup::routes(&guard, backup_source, dashboard))
             .merge(dashboard.router())
+            .merge(console::routes(&guard, console))
             .fallback(unknown_path),
         OpsScope::Front => Router::new().fallback(unknown_front_path),
     };

@@ -10,19 +10,19 @@ use std::sync::Arc;
 use std::task::{Context, Poll, ready};
 
 use axum::Router;
-use sluice_access::Access;
 use tokio::io::{AsyncRead, AsyncWrite, ReadBuf};
 use tokio_rustls::{Accept, TlsAcceptor};
 
 use super::bounded::{BoundedListener, BoundedStream, spawn_connection};
+use super::console;
+use super::guard::OpsGuard;
 use crate::metrics::Metrics;
 
 /// Accepts the connections of the ops port. Each one uses the current certificate of the node.
 #[derive(Debug)]
 pub(super) struct OpsListener {
     pub(super) listener: BoundedListener,
-    pub(super) access: Arc<Access>,
-    pub(super) metrics: Arc<Metrics>,
+    pub(super) guard: OpsGuard,
 }
 
 impl OpsListener {
@@ -31,15 +31,22 @@ impl OpsListener {
         loop {
             let stream = self.listener.accept().await;
             let time_extension = stream.time_extension();
-            let state = match self.access.tls() {
+            let peer = stream.peer;
+            let state = match self.guard.access.tls() {
                 None => OpsStreamState::Open(Box::pin(stream)),
                 Some(tls) => {
                     let handshake = TlsAcceptor::from(Arc::clone(&tls.server)).accept(stream);
                     OpsStreamState::Handshake(Box::pin(handshake))
                 }
             };
-            let stream = OpsStream { state, metrics: Arc::clone(&self.metrics) };
-            spawn_connection(stream, time_extension, &routes);
+            let stream = OpsStream { state, metrics: Arc::clone(&self.guard.metrics) };
+            let guard = self.guard.clone();
+            spawn_connection(stream, time_extension, &routes, move |head, time_extension| {
+                if let Some(proxy) = &guard.proxy {
+                    proxy.remove_forged_name(peer, &mut head.headers);
+                }
+                console::body_limit(&guard, head, time_extension)
+            });
         }
     }
 }

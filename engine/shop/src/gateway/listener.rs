@@ -50,7 +50,7 @@ pub(super) async fn serve(listener: TcpListener, routes: Router) {
         match listener.accept().await {
             Ok((socket, _)) => {
                 _ = socket.set_nodelay(true);
-                tokio::spawn(serve_routes(RULES, socket, IDLE_TIMEOUT, routes.clone(), ()));
+                tokio::spawn(serve_routes(RULES, socket, IDLE_TIMEOUT, routes.clone(), |_| None));
             }
             Err(error) => {
                 tracing::warn!(%error, "cannot accept a connection; raise the limit of open files");

@@ -117,7 +117,7 @@ describe("the dashboard of a follower", () => {
   before(async () => {
     shop = await startShop(FLAGS);
     ownNode = ((await leaderKnownTo(1)) % 3) + 1;
-    await openPage(`http://${shop.ops[ownNode - 1]}/`);
+    await openPage(`http://${shop.ops[ownNode - 1]}/dashboard`);
   });
   after(async () => {
     await page?.context().close();
@@ -312,7 +312,7 @@ it("asks for a token, and offers only what its roles allow", LIMIT, async (test)
     ];
     tokens[role] = JSON.parse((await promisify(execFile)(binary, words)).stdout).token;
   }
-  await openPage((await startNode(test, ["--accounts", accounts])).ops);
+  await openPage(new URL("/dashboard", (await startNode(test, ["--accounts", accounts])).ops).href);
 
   async function signIn(token) {
     await page.getByLabel("Token").fill(token);

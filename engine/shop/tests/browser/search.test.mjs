@@ -205,7 +205,7 @@ it("the dashboard with 5,000 products", { timeout: 6 * DEADLINE_MS }, async (tes
   page.setDefaultTimeout(DEADLINE_MS);
   const errors = [];
   page.on("pageerror", (error) => errors.push(error.message));
-  await page.goto(node.ops);
+  await page.goto(new URL("/dashboard", node.ops).href);
   for (const [name, step] of Object.entries(STEPS)) await test.test(name, step);
   assert.deepEqual(errors, []);
 });

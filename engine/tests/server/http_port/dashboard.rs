@@ -73,7 +73,7 @@ fn the_page_and_each_file_that_it_names_need_no_token() {
     let address = ops.server.address().to_string();
     let fetch = |path: &str| http_request::send(&address, None, &format!("GET {path}"), []);
     let redirect = fetch("/");
-    assert!(redirect.status == 307 && redirect.head.contains("location: /dashboard\r"));
+    assert!(redirect.status == 307 && redirect.head.contains("location: /console\r"));
     let (mut paths, mut next) = (vec!["/dashboard".to_owned()], 0);
     while let Some(path) = paths.get(next) {
         let response = fetch(path);

@@ -7,7 +7,7 @@ use serde_json::json;
 use sluice_client::{Client, ProductKey};
 use sluice_drop::{DropError, DropPlan, PlanOptions, WantedDrop, read_drop_file};
 
-use super::plan_text::{plan_json, plan_text, remark_lines};
+use super::plan_text::{plan_json, plan_text, refusal_of};
 use crate::command::input::arguments::parse_product_key;
 use crate::command::input::question::QuestionArgs;
 use crate::command::output::{CommandError, CommandOutput, Exit, count_of, layout, printer};
@@ -52,6 +52,9 @@ pub struct ApplyArgs {
     /// Open a sale or a product again that has closed
     #[arg(long)]
     reopen: bool,
+    /// Take products of the file out of another sale that has closed
+    #[arg(long)]
+    move_products: bool,
     #[command(flatten)]
     question: QuestionArgs,
     #[command(flatten)]
@@ -74,13 +77,11 @@ impl ApplyArgs {
             prunes: self.prune,
             changes_stock: self.change_stock.clone(),
             reopens: self.reopen,
+            moves_products: self.move_products,
         };
         let plan = DropPlan::read(client, wanted, &options).await?;
         if !plan.obstacles.is_empty() {
-            let message = "the file cannot be applied, so nothing was changed";
-            let error = CommandError::new(Exit::Usage, "not_possible", message);
-            let error = error.field("obstacles", plan_json(&plan)["obstacles"].take());
-            return Err(error.with_lines(&remark_lines(&plan.obstacles)));
+            return Err(refusal_of(&plan, "the file cannot be applied, so nothing was changed"));
         }
         if !self.remote.is_json() {
             printer::try_print(&layout::wrap(&plan_text(&plan, wanted)))?;

@@ -1,6 +1,6 @@
 //! `sluice sale …`: prepares, checks, opens and closes sales.
 //!
-//! - `apply`, `plan_text`, `export`: the file of a drop
+//! - `apply`, `plan_text`, `export`, `rehearse`: the file of a drop
 //! - `put`: creates a sale, or changes its settings
 //! - `products`: adds, removes and lists the products of a sale
 //! - `keys`: adds and removes ticket keys, and issues a ticket
@@ -17,6 +17,7 @@ mod plan_text;
 mod products;
 mod put;
 mod readiness;
+pub(crate) mod rehearse;
 
 use clap::{Args, Subcommand};
 use serde_json::{Value as Json, json};

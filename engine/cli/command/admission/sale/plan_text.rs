@@ -1,12 +1,10 @@
 //! Shows the plan of `sluice apply`. Products with the same change share its line.
 
-use std::collections::HashMap;
-
 use serde_json::{Value as Json, json};
-use sluice_drop::{DropPlan, PlanRemark, PlanSubject, WantedDrop};
+use sluice_drop::{DropPlan, PlanRemark, PlanSubject, RemarkBlock, WantedDrop};
 
 use super::readiness::{readiness_json, readiness_lines};
-use crate::command::output::{grouped, merged, printable, product_json};
+use crate::command::output::{CommandError, Exit, grouped, merged, printable, product_json};
 
 /// A heading names this many products, and a list has this many headings. JSON has everything.
 const PRODUCTS_NAMED_MAX: usize = 5;
@@ -38,31 +36,24 @@ pub(super) fn plan_json(plan: &DropPlan) -> Json {
     merged([own, readiness_json(&plan.readiness())])
 }
 
+/// The error for a plan with obstacles.
+pub(super) fn refusal_of(plan: &DropPlan, message: &str) -> CommandError {
+    let obstacles: Json = plan.obstacles.iter().map(remark_json).collect();
+    let error = CommandError::new(Exit::Usage, "not_possible", message);
+    error.field("obstacles", obstacles).with_lines(&remark_lines(&plan.obstacles))
+}
+
 /// A heading for each subject, or for products that share a text, with the texts below it.
-pub(super) fn remark_lines(remarks: &[PlanRemark]) -> Vec<String> {
-    let mut shared: Vec<(&str, Vec<&PlanSubject>)> = Vec::new();
-    let mut positions = HashMap::new();
-    for PlanRemark { subject, text } in remarks {
-        let at = match subject {
-            PlanSubject::Product(_) => *positions.entry(text).or_insert(shared.len()),
-            _ => shared.len(),
-        };
-        if at == shared.len() {
-            shared.push((text, Vec::new()));
-        }
-        shared[at].1.push(subject);
-    }
-    let mut blocks: Vec<_> = shared.chunk_by(|a, b| a.1 == b.1).collect();
+fn remark_lines(remarks: &[PlanRemark]) -> Vec<String> {
+    let mut blocks = RemarkBlock::group(remarks);
     // What concerns one product is the first to be left out.
-    let is_single =
-        |block: &[(&str, Vec<&PlanSubject>)]| matches!(block[0].1[..], [PlanSubject::Product(_)]);
     if blocks.len() > HEADINGS_MAX {
-        blocks.sort_by_key(|block| is_single(block));
+        blocks.sort_by_key(|block| matches!(block.subjects[..], [PlanSubject::Product(_)]));
     }
     let mut lines = Vec::new();
     for block in blocks.iter().take(HEADINGS_MAX) {
-        lines.push(format!("  {}", heading(&block[0].1)));
-        lines.extend(block.iter().map(|(text, _)| format!("    {}", printable(text))));
+        lines.push(format!("  {}", heading(&block.subjects)));
+        lines.extend(block.texts.iter().map(|text| format!("    {}", printable(text))));
     }
     if let Some(more @ 1..) = blocks.len().checked_sub(HEADINGS_MAX) {
         lines.push(format!("  and {} more, which --json lists", grouped(more as u64)));

@@ -59,12 +59,18 @@ pub struct NamedAccountArgs {
 /// A new account.
 #[derive(Debug, Args)]
 pub struct AddAccountArgs {
-    /// Roles of the account: buy, consume, issue, observe or operate
+    /// Roles of the account: buy, consume, issue, merchandise, support, observe or operate
     #[arg(long, value_name = "ROLE,…", value_delimiter = ',', required = true)]
     role: Vec<Role>,
     /// Consumer group for the role consume, or '*' for all. Repeat the flag for several groups
     #[arg(long, value_delimiter = ',')]
     group: Vec<String>,
+    /// Give the roles to this person when the authenticating proxy names them. There is no token
+    #[arg(long, value_name = "NAME", value_delimiter = ',')]
+    person: Vec<String>,
+    /// The same for each member of this team
+    #[arg(long, value_name = "NAME", value_delimiter = ',')]
+    team: Vec<String>,
     #[command(flatten)]
     account: NamedAccountArgs,
 }
@@ -108,12 +114,21 @@ impl AddAccountArgs {
         if !sluice_input::is_usable_name(name) {
             return Err(usage_error(format!("{name:?}: {}", sluice_input::NEW_NAME_RULE)));
         }
-        let token = (name != ANONYMOUS_ACCOUNT).then(AccessToken::generate);
-        let tokens = token.iter().map(AccessToken::hash).collect();
-        let entry = AccountEntry { roles: self.role.clone(), groups: self.group.clone(), tokens };
+        let is_for_proxy = !self.person.is_empty() || !self.team.is_empty();
+        let token = (name != ANONYMOUS_ACCOUNT && !is_for_proxy).then(AccessToken::generate);
+        let entry = AccountEntry {
+            roles: self.role.clone(),
+            groups: self.group.clone(),
+            tokens: token.iter().map(AccessToken::hash).collect(),
+            people: self.person.clone(),
+            teams: self.team.clone(),
+        };
         let note = match token {
             Some(_) => TOKEN_NOTE,
-            None => "Every client without a token now has these roles.",
+            None if name == ANONYMOUS_ACCOUNT => {
+                "Every client without a token now has these roles."
+            }
+            None => "They sign in through the proxy that console.proxy_addresses names.",
         };
         let output = CommandOutput::success("added", account_fields(name, &entry))
             .field("token", token.as_ref().map(AccessToken::reveal))
@@ -194,6 +209,8 @@ fn account_fields(name: &str, entry: &AccountEntry) -> Json {
         "roles": entry.roles.iter().map(Role::to_string).collect::<Json>(),
         "groups": entry.groups,
         "valid_tokens": entry.tokens.len(),
+        "people": entry.people,
+        "teams": entry.teams,
     })
 }
 

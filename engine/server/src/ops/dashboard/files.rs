@@ -37,7 +37,7 @@ pub(super) fn router<S: Clone + Send + Sync + 'static>() -> Router<S> {
     })
 }
 
-pub(super) async fn add_browser_rules(mut response: Response) -> Response {
+pub(in crate::ops) async fn add_browser_rules(mut response: Response) -> Response {
     for (name, value) in [
         (header::CONTENT_SECURITY_POLICY, CONTENT_POLICY),
         (header::X_CONTENT_TYPE_OPTIONS, "nosniff"),

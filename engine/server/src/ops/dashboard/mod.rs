@@ -31,6 +31,7 @@ use sluice_adapter::AdapterHandle;
 use sluice_adapter::command::AdapterReply;
 use sluice_protocol::report::ReportStatus;
 
+pub(super) use self::files::add_browser_rules;
 use self::leader_figures::LeaderFigures;
 use super::guard::{self, OpsGuard};
 use crate::metrics::figures::read_figures;
@@ -52,7 +53,7 @@ impl Dashboard {
         Arc::new(Self { guard, health, leader_figures, adapter: OnceLock::new() })
     }
 
-    /// The routes below `/dashboard`, and the redirect from `/`.
+    /// The routes below `/dashboard`.
     pub(super) fn router<S: Clone + Send + Sync + 'static>(self: &Arc<Self>) -> Router<S> {
         let needs =
             |permission| from_fn_with_state((self.guard.clone(), permission), guard::require);
@@ -76,10 +77,9 @@ impl Dashboard {
             .route("/v1/bans/{user}", put(change).delete(change))
             .route_layer(needs(Permission::Operate));
         Router::new()
-            .route("/", get(Redirect::temporary("/dashboard")))
             .route("/dashboard/", get(Redirect::temporary("/dashboard")))
             .nest("/dashboard", files::router().merge(data).merge(changes))
-            .layer(map_response(files::add_browser_rules))
+            .layer(map_response(add_browser_rules))
             .with_state(Arc::clone(self))
     }
 }
@@ -154,7 +154,7 @@ fn respond(result: Result<Value, AdapterReply>) -> Response {
     (status, Json(body)).into_response()
 }
 
-fn not_started() -> Response {
+pub(super) fn not_started() -> Response {
     let error = "the node has not loaded its state: send the request again later";
     let body = json!({ "error": error, "code": "unavailable" });
     (StatusCode::SERVICE_UNAVAILABLE, Json(body)).into_response()

@@ -1,0 +1,38 @@
+//! The requests behind the console and `sluice explain`. They are internal to Sluice.
+
+use sluice_protocol::ban::UserIdItem;
+use sluice_protocol::operation::RequestItems;
+use sluice_protocol::staff::{PurchaseItem, PurchaseReply, RefusalReply, SaleLockItem};
+use sluice_protocol::{Answer, Status, UserId};
+
+use crate::client::Client;
+use crate::error::Error;
+
+impl Client {
+    /// Returns the answer that a reserve would get now.
+    #[doc(hidden)]
+    pub async fn judge_purchase(&self, item: PurchaseItem) -> Result<PurchaseReply, Error> {
+        let reply = self.send(RequestItems::QueryPurchase(&[item])).await?;
+        let row = reply.rows::<PurchaseReply>().first().filter(|row| is_done(&row.answer));
+        row.copied().ok_or(Error::Unanswered)
+    }
+
+    /// Returns the refusals of a user that the leader still has, the newest first.
+    #[doc(hidden)]
+    pub async fn recent_refusals(&self, user: UserId) -> Result<Vec<RefusalReply>, Error> {
+        let reply = self.send(RequestItems::ListRefusals(&UserIdItem::new(user))).await?;
+        let rows = reply.rows::<RefusalReply>().iter();
+        let rows = rows.map(|row| is_done(&row.answer).then_some(*row));
+        rows.collect::<Option<_>>().ok_or(Error::Unanswered)
+    }
+
+    /// Takes, renews or ends the lock of a sale. Returns `false` if another holder has it.
+    #[doc(hidden)]
+    pub async fn lock_sale(&self, item: &SaleLockItem) -> Result<bool, Error> {
+        Ok(is_done(&self.answer_to(RequestItems::LockSale(item)).await?))
+    }
+}
+
+fn is_done(answer: &Answer) -> bool {
+    answer.status() == Some(Status::Done)
+}

@@ -1,0 +1,115 @@
+//! The changes of support. Each is safe to repeat.
+
+use serde::Deserialize;
+use serde_json::json;
+use sluice_client::outcome::Outcome;
+use sluice_client::{
+    BanTerms, CancelOutcome, Client, Error, ExtendOutcome, ReservationKey, Return, UserKey,
+};
+use sluice_support::REASON_SUPPORT;
+
+use crate::desk::{StaffDesk, parsed};
+use crate::error::{ConsoleError, ConsoleResult};
+
+#[derive(Debug, Deserialize)]
+#[serde(tag = "action", rename_all = "snake_case")]
+pub(crate) enum SupportChange {
+    Extend {
+        #[serde(deserialize_with = "parsed")]
+        order: ReservationKey,
+        deadline_ms: u64,
+    },
+    Cancel {
+        #[serde(deserialize_with = "parsed")]
+        order: ReservationKey,
+    },
+    Return {
+        #[serde(deserialize_with = "parsed")]
+        id: ReservationKey,
+        #[serde(deserialize_with = "parsed")]
+        order: ReservationKey,
+        #[serde(deserialize_with = "parsed")]
+        customer: UserKey,
+        items: Vec<(String, u32)>,
+        writes_off: bool,
+    },
+    Ban {
+        #[serde(deserialize_with = "parsed")]
+        customer: UserKey,
+        reason: u32,
+        until_ms: u64,
+        cancels_holds: bool,
+    },
+    Unban {
+        #[serde(deserialize_with = "parsed")]
+        customer: UserKey,
+    },
+}
+
+pub(crate) async fn make(desk: &StaffDesk<'_>, change: SupportChange) -> ConsoleResult {
+    desk.audited(&change, send(desk, &change)).await.map(|()| json!({}))
+}
+
+async fn send(desk: &StaffDesk<'_>, change: &SupportChange) -> ConsoleResult<()> {
+    let client = desk.client;
+    match change {
+        SupportChange::Extend { order, deadline_ms } => extend(desk, order, *deadline_ms).await,
+        SupportChange::Cancel { order } => cancel(client, order).await,
+        // Without items, the ledger would take the whole order back.
+        SupportChange::Return { items, .. } if items.is_empty() => {
+            Err(ConsoleError::invalid("Enter at least one unit that has come back."))
+        }
+        SupportChange::Return { id, order, customer, items, writes_off } => {
+            let request = Return::new(order).with_id(id).user(customer).write_off(*writes_off);
+            let request =
+                items.iter().fold(request, |it, (product, units)| it.item(product, *units));
+            ConsoleError::check(&client.return_units(&request).await?.outcome)
+        }
+        SupportChange::Ban { customer, reason, until_ms, cancels_holds } => {
+            let terms =
+                BanTerms { until_ms: *until_ms, reason: *reason, cancels_holds: *cancels_holds };
+            ConsoleError::check(
+                &client.add_named_bans(&[(customer.clone(), terms)]).await.remove(0)?,
+            )
+        }
+        SupportChange::Unban { customer } => {
+            let user = client.stored_user(customer).await?.id();
+            ConsoleError::check(&client.remove_bans(&[user]).await.remove(0)?)
+        }
+    }
+}
+
+async fn extend(
+    desk: &StaffDesk<'_>,
+    order: &ReservationKey,
+    deadline_ms: u64,
+) -> ConsoleResult<()> {
+    let outcome = desk.client.extend_order(order, deadline_ms).await?;
+    if let ExtendOutcome::TooLong { latest_ms, .. } = outcome {
+        let latest = desk.zone.format_seconds(latest_ms);
+        return Err(ConsoleError::refused(format_args!(
+            "This cart can be kept until {latest} at most."
+        )));
+    }
+    if matches!(outcome, ExtendOutcome::HoldEnded { .. }) {
+        let state = outcome.report().status.name();
+        return Err(ConsoleError::refused(format_args!("The order is {state} by now.")));
+    }
+    ConsoleError::check(&outcome)
+}
+
+/// The cancel of an unknown id would block this id for ever, so the order must exist.
+async fn cancel(client: &Client, order: &ReservationKey) -> ConsoleResult<()> {
+    let found = match client.order(order).await {
+        Err(Error::TooOld { .. } | Error::MaybeForgotten { .. }) => None,
+        found => found?,
+    };
+    found.ok_or_else(|| ConsoleError::not_found("Sluice does not know this order."))?;
+    let outcome = client.cancel_order(order, REASON_SUPPORT).await?;
+    if matches!(outcome, CancelOutcome::AlreadyConfirmed { .. }) {
+        return Err(ConsoleError::refused(
+            "The customer has paid meanwhile. Record a return instead.",
+        ));
+    }
+    ConsoleError::check(&outcome)
+}

@@ -1,0 +1,60 @@
+//! Finds customers, orders and products by the beginning of their names. The ledger also looks the
+//! whole text up, so an exact name is found while the index lags or is off.
+
+use serde::Deserialize;
+use serde_json::{Value as Json, json};
+use sluice_client::{Error, ProductKey, ReservationKey};
+
+use crate::desk::StaffDesk;
+use crate::error::ConsoleResult;
+use crate::index::NameKind;
+
+/// The names of each kind in one result.
+const FOUND_MAX: usize = 8;
+
+#[derive(Deserialize)]
+pub(crate) struct SearchText {
+    text: String,
+}
+
+pub(crate) async fn find(desk: &StaffDesk<'_>, search: SearchText) -> ConsoleResult {
+    // A blank can be part of a name, but more often it was pasted by mistake.
+    let text = search.text.trim();
+    let (order, product) = tokio::try_join!(exact_order(desk, text), exact_product(desk, text))?;
+    let list = |kind, exact: Option<String>| {
+        let shelf = desk.index.map(|index| index.shelf(kind)).unwrap_or_default();
+        let mut names = shelf.find(text, FOUND_MAX + 1);
+        names.retain(|name| Some(name) != exact.as_ref());
+        let names: Vec<_> = exact.into_iter().chain(names).collect();
+        json!({
+            "names": names.iter().take(FOUND_MAX).map(String::as_str).collect::<Json>(),
+            "has_more": names.len() > FOUND_MAX,
+            "has_forgotten": shelf.has_forgotten(),
+        })
+    };
+    Ok(json!({
+        "customers": list(NameKind::Customer, None),
+        "orders": list(NameKind::Order, order),
+        "products": list(NameKind::Product, product),
+        "has_index": desk.index.is_some(),
+        "is_current": desk.index.is_some_and(|index| index.is_current()),
+    }))
+}
+
+async fn exact_order(desk: &StaffDesk<'_>, text: &str) -> Result<Option<String>, Error> {
+    let Ok(id) = text.parse::<ReservationKey>() else { return Ok(None) };
+    match desk.client.order(&id).await {
+        Err(Error::TooOld { .. } | Error::MaybeForgotten { .. } | Error::InvalidSetting { .. }) => {
+            Ok(None)
+        }
+        found => Ok(found?.map(|_| id.to_string())),
+    }
+}
+
+async fn exact_product(desk: &StaffDesk<'_>, text: &str) -> Result<Option<String>, Error> {
+    let Ok(key) = text.parse::<ProductKey>() else { return Ok(None) };
+    match desk.client.product(key).await {
+        Err(Error::InvalidSetting { .. }) => Ok(None),
+        found => Ok(found?.map(|product| product.key().to_string())),
+    }
+}

@@ -1,0 +1,165 @@
+//! The units that each product has put into carts and has sold, over time.
+
+use std::collections::HashMap;
+
+use sluice_client::{Event, EventType, ProductId, REASON_CHANGED};
+
+/// With more points, neighbours are joined until half of them are left.
+const POINTS_MAX: usize = 512;
+
+/// What a product needs besides its points: its entry in a table that may be half empty.
+const PRODUCT_BYTES: usize = 2 * size_of::<(ProductId, ProductHistory)>();
+
+#[derive(Debug, Default)]
+pub(crate) struct SalesHistory {
+    products: HashMap<ProductId, ProductHistory>,
+    bytes: usize,
+}
+
+#[derive(Debug, Default)]
+pub(crate) struct ProductHistory {
+    pub(crate) first_cart_ms: u64,
+    pub(crate) last_cart_ms: u64,
+    pub(crate) last_payment_ms: u64,
+    /// All units that were put into carts. The change of a cart counts only its difference.
+    pub(crate) carted: i64,
+    /// All units that were paid, with those that have come back.
+    pub(crate) paid: u64,
+    /// Times in ascending order, each with the change of the sold units since the point before.
+    pub(crate) points: Vec<(u64, i64)>,
+}
+
+impl SalesHistory {
+    pub(crate) fn of(&self, product: ProductId) -> Option<&ProductHistory> {
+        self.products.get(&product)
+    }
+
+    pub(super) fn add(&mut self, event: &Event) {
+        let units = event.quantity.cast_signed();
+        let (carted, sold) = match event.kind {
+            EventType::Reserved => (units, 0),
+            EventType::Cancelled if event.detail == u64::from(REASON_CHANGED) => (-units, 0),
+            EventType::Confirmed => (0, units),
+            EventType::Returned => (0, -units),
+            _ => return,
+        };
+        let time_ms = event.time_ms;
+        let product = self.products.entry(event.product).or_insert_with(|| {
+            self.bytes += PRODUCT_BYTES;
+            ProductHistory { first_cart_ms: time_ms, ..ProductHistory::default() }
+        });
+        product.carted += carted;
+        if carted > 0 {
+            product.last_cart_ms = time_ms;
+        }
+        if sold > 0 {
+            product.paid += event.quantity;
+            product.last_payment_ms = time_ms;
+        }
+        if sold != 0 {
+            self.bytes -= product.bytes();
+            product.add_point(time_ms, sold);
+            self.bytes += product.bytes();
+        }
+    }
+
+    /// At the limit, forgets the half of the products that has been quiet for longest.
+    pub(super) fn trim(&mut self, bytes_max: usize) {
+        while self.bytes > bytes_max {
+            let mut times: Vec<_> = self.products.values().map(ProductHistory::last_ms).collect();
+            let middle = (times.len() - 1) / 2;
+            let quiet_until_ms = *times.select_nth_unstable(middle).1;
+            self.products.retain(|_, product| product.last_ms() > quiet_until_ms);
+            self.products.shrink_to_fit();
+            self.bytes = self.products.values().map(ProductHistory::bytes).sum();
+        }
+    }
+
+    pub(super) fn bytes(&self) -> usize {
+        self.bytes
+    }
+}
+
+impl ProductHistory {
+    pub(crate) fn last_ms(&self) -> u64 {
+        self.last_cart_ms.max(self.points.last().map_or(0, |(time_ms, _)| *time_ms))
+    }
+
+    fn bytes(&self) -> usize {
+        PRODUCT_BYTES + self.points.capacity() * size_of::<(u64, i64)>()
+    }
+
+    fn add_point(&mut self, time_ms: u64, sold: i64) {
+        match self.points.last_mut() {
+            Some(last) if last.0 / 1000 == time_ms / 1000 => *last = (time_ms, last.1 + sold),
+            _ => self.points.push((time_ms, sold)),
+        }
+        if self.points.len() < POINTS_MAX {
+            return;
+        }
+        let mut period_ms = 2000;
+        while self.points.len() > POINTS_MAX / 2 {
+            self.points.dedup_by(|later, earlier| {
+                let is_same_period = later.0 / period_ms == earlier.0 / period_ms;
+                if is_same_period {
+                    *earlier = (later.0, earlier.1 + later.1);
+                }
+                is_same_period
+            });
+            period_ms *= 2;
+        }
+    }
+}
+
+#[cfg(test)]
+mod tests {
+    use sluice_client::{EventKind, EventView, ReservationId, UserId};
+
+    use super::*;
+
+    fn event(kind: EventType, product: u64, time_ms: u64, quantity: u64) -> Event {
+        let view = EventView {
+            sequence: 1,
+            index: 1,
+            time_ms,
+            kind: EventKind::Reserved,
+            product: ProductId(product),
+            user: UserId(1),
+            quantity,
+            id: ReservationId(1),
+            detail: REASON_CHANGED.into(),
+        };
+        Event::from(view).with_kind(kind)
+    }
+
+    #[test]
+    fn a_long_sale_keeps_its_sums_and_its_times_in_few_points() {
+        let mut history = SalesHistory::default();
+        for second in 1..=50_000 {
+            let kinds = [
+                EventType::Reserved,
+                EventType::Cancelled,
+                EventType::Reserved,
+                EventType::Confirmed,
+            ];
+            kinds.into_iter().for_each(|kind| history.add(&event(kind, 1, second * 1000, 2)));
+        }
+        history.add(&event(EventType::Returned, 1, 60_000_000, 5));
+        let product = history.of(ProductId(1)).unwrap();
+        assert_eq!((product.carted, product.paid), (100_000, 100_000));
+        assert_eq!((product.first_cart_ms, product.last_payment_ms), (1000, 50_000_000));
+        assert!(product.points.len() < POINTS_MAX && product.points.is_sorted_by_key(|it| it.0));
+        assert_eq!(product.points.iter().map(|it| it.1).sum::<i64>(), 99_995);
+    }
+
+    #[test]
+    fn a_full_history_forgets_the_quiet_products() {
+        let mut history = SalesHistory::default();
+        for product in 1..1000 {
+            history.add(&event(EventType::Confirmed, product, product, 1));
+            history.trim(10_000);
+            assert!(history.bytes() <= 10_000);
+        }
+        assert!(history.of(ProductId(1)).is_none() && history.of(ProductId(999)).is_some());
+    }
+}

@@ -1,0 +1,168 @@
+//! What a node keeps in memory for its console: the names that support searches, and the units that
+//! each product has sold over time. One thread of the node fills both from the events, and the
+//! replica never touches them.
+//!
+//! - `names`: finds names by their beginning
+//! - `history`: the units over time
+//!
+//! Both have a limit of memory. At the limit, they forget what is oldest.
+
+mod history;
+mod names;
+
+use std::sync::Arc;
+use std::sync::atomic::{AtomicBool, Ordering};
+
+use parking_lot::{Mutex, MutexGuard};
+use sluice_client::{Event, EventType, ProductId, ReservationId, UserId};
+use sluice_protocol::text::TextFields;
+
+pub(crate) use self::history::{ProductHistory, SalesHistory};
+use self::names::{NameShelf, NewNames};
+
+/// The history gets the memory limit divided by this, and the names get the rest.
+const HISTORY_DIVISOR: usize = 8;
+
+/// A segment of names has at most the memory limit divided by this. So a merge needs little more.
+const SEGMENT_DIVISOR: usize = 16;
+
+/// What a name belongs to.
+#[derive(Clone, Copy, Debug)]
+pub(crate) enum NameKind {
+    Customer,
+    Order,
+    Product,
+}
+
+/// The part that calls read. An [`IndexWriter`] fills it.
+#[derive(Debug, Default)]
+pub struct StaffIndex {
+    /// One shelf for each [`NameKind`]. A reader takes a copy, which shares the names.
+    shelves: Mutex<[NameShelf; 3]>,
+    history: Mutex<SalesHistory>,
+    is_current: AtomicBool,
+}
+
+impl StaffIndex {
+    pub(crate) fn shelf(&self, kind: NameKind) -> NameShelf {
+        self.shelves.lock()[kind as usize].clone()
+    }
+
+    pub(crate) fn history(&self) -> MutexGuard<'_, SalesHistory> {
+        self.history.lock()
+    }
+
+    /// Whether the writer had read all events when it last looked.
+    pub(crate) fn is_current(&self) -> bool {
+        self.is_current.load(Ordering::Relaxed)
+    }
+}
+
+/// Fills an index. What it gets becomes visible with [`IndexWriter::publish`], or earlier.
+#[derive(Debug)]
+pub struct IndexWriter {
+    index: Arc<StaffIndex>,
+    bytes_max: usize,
+    shelves: [NameShelf; 3],
+    new: [NewNames; 3],
+}
+
+impl IndexWriter {
+    /// Creates a writer that keeps the index within this much memory.
+    pub fn new(index: Arc<StaffIndex>, bytes_max: usize) -> Self {
+        Self { index, bytes_max, shelves: Default::default(), new: Default::default() }
+    }
+
+    /// Adds a product. `name` is empty if it has only a number.
+    pub fn add_product(&mut self, product: ProductId, name: &[u8]) {
+        self.add(NameKind::Product, name, product);
+    }
+
+    /// Adds a customer, like [`Self::add_product`].
+    pub fn add_customer(&mut self, user: UserId, name: &[u8]) {
+        self.add(NameKind::Customer, name, user);
+    }
+
+    /// Adds the order and the customer of a reservation.
+    pub fn add_reservation(&mut self, id: ReservationId, user: UserId, texts: TextFields<'_>) {
+        match texts.link() {
+            Some((link, _)) if link.line() > 1 => return,
+            Some((link, name)) => self.add(NameKind::Order, name, link.order()),
+            None => self.add(NameKind::Order, texts.id, id),
+        }
+        self.add_customer(user, texts.user);
+    }
+
+    /// Adds the names that an event brings.
+    pub fn add_names_of(&mut self, event: &Event, texts: TextFields<'_>) {
+        match event.kind {
+            EventType::Reserved => self.add_reservation(event.id, event.user, texts),
+            EventType::Joined => self.add_customer(event.user, texts.user),
+            EventType::TermsChanged => self.add_product(event.product, texts.product),
+            _ => {}
+        }
+    }
+
+    /// Adds the next events to the history.
+    pub fn add_history(&mut self, events: &[Event]) {
+        let mut history = self.index.history();
+        events.iter().for_each(|event| history.add(event));
+        history.trim(self.bytes_max / HISTORY_DIVISOR);
+    }
+
+    /// Shows all names to the readers. Returns the memory of the index in bytes.
+    pub fn publish(&mut self, is_current: bool) -> usize {
+        self.shelve();
+        self.index.is_current.store(is_current, Ordering::Relaxed);
+        self.name_bytes() + self.index.history().bytes()
+    }
+
+    fn add(&mut self, kind: NameKind, text: &[u8], number: impl std::fmt::Display) {
+        let new = &mut self.new[kind as usize];
+        match str::from_utf8(text) {
+            Ok("") | Err(_) => new.push_number(number),
+            Ok(text) => new.push(text),
+        }
+        if new.is_large(self.bytes_max / SEGMENT_DIVISOR) {
+            self.shelve();
+        }
+    }
+
+    fn shelve(&mut self) {
+        for (shelf, new) in self.shelves.iter_mut().zip(&mut self.new) {
+            shelf.add(std::mem::take(new), self.bytes_max / SEGMENT_DIVISOR);
+        }
+        while self.name_bytes() > self.bytes_max - self.bytes_max / HISTORY_DIVISOR {
+            let largest = self.shelves.iter_mut().max_by_key(|shelf| shelf.bytes());
+            largest.expect("there are three shelves").forget_oldest();
+        }
+        // The old segments are freed after the lock.
+        let old = std::mem::replace(&mut *self.index.shelves.lock(), self.shelves.clone());
+        drop(old);
+    }
+
+    fn name_bytes(&self) -> usize {
+        self.shelves.iter().map(NameShelf::bytes).sum()
+    }
+}
+
+#[cfg(test)]
+mod tests {
+    use super::*;
+
+    #[test]
+    fn a_full_index_forgets_the_oldest_names_of_the_largest_kind_and_says_so() {
+        let index = Arc::new(StaffIndex::default());
+        let mut writer = IndexWriter::new(Arc::clone(&index), 100_000);
+        writer.add_product(ProductId(7), b"SNK");
+        for user in 0..20_000 {
+            writer.add_customer(UserId(1_000_000 + user), b"");
+        }
+        assert!((50_000..=100_000).contains(&writer.publish(true)));
+        let customers = index.shelf(NameKind::Customer);
+        assert_eq!(customers.find("1019999", 9), ["1019999"]);
+        assert!(customers.has_forgotten() && customers.find("1000000", 9).is_empty());
+        let products = index.shelf(NameKind::Product);
+        assert!(!products.has_forgotten() && products.find("sn", 9) == ["SNK"]);
+    }
+}

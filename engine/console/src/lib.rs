@@ -1,0 +1,33 @@
+//! The console: the pages on which merchandisers and support staff work. The ops port of each node
+//! serves it. `docs/guides/console.md` shows how to use it.
+//!
+//! From the lowest layer to the highest:
+//!
+//! - `error`: why a call has failed; `wording`: the words of the command line, for a page
+//! - `index`: the names that support searches, and the sales of each product over time
+//! - `desk`: what one call may use, and the audit log
+//! - `drops`: the calls of merchandisers; `customers`: those of support
+//! - `calls`: the table of all calls, with their roles
+//! - `service`: the thread that runs them
+//! - `pages`: the files in the folder `web`
+//!
+//! Deliberately not here: HTTP and the sign-in (`sluice-server`), plans (`sluice-drop`), and the
+//! sentences about a customer (`sluice-support`).
+//!
+//! This crate is internal to Sluice. Its Rust API promises nothing, and can change in any release.
+
+mod calls;
+mod customers;
+mod desk;
+mod drops;
+mod error;
+mod index;
+mod pages;
+mod service;
+mod wording;
+
+pub use calls::{LARGE_BODY_BYTES_MAX, takes_large_body};
+pub use error::ConsoleError;
+pub use index::{IndexWriter, StaffIndex};
+pub use pages::CONSOLE_FILES;
+pub use service::{Console, ConsoleParts, lower_priority};

@@ -1,0 +1,51 @@
+//! The console shares its messages with the command line. Their advice often names a flag or a
+//! command, which is useless on a page.
+
+/// Leaves out each sentence, or its end after a colon, that names a flag or a command.
+pub(crate) fn without_commands(text: &str) -> String {
+    let mut kept = Vec::new();
+    for sentence in text.split_inclusive(". ") {
+        let sentence = sentence.trim_end();
+        let Some(at) = position_of_command(sentence) else {
+            kept.push(sentence.to_owned());
+            continue;
+        };
+        match sentence[..at].rsplit_once(": ") {
+            Some((cause, _)) => kept.push(format!("{cause}.")),
+            None if kept.is_empty() => kept.push(sentence.to_owned()),
+            None => {}
+        }
+    }
+    kept.join(" ")
+}
+
+/// Quoted texts come from a file, and can contain anything.
+fn position_of_command(sentence: &str) -> Option<usize> {
+    let mut is_quoted = false;
+    sentence.char_indices().find_map(|(at, letter)| {
+        is_quoted ^= letter == '"';
+        let is_command = [" --", "`--", "`sluice "].iter().any(|it| sentence[at..].starts_with(it));
+        (is_command && !is_quoted).then_some(at)
+    })
+}
+
+#[cfg(test)]
+mod tests {
+    use super::*;
+
+    #[test]
+    fn the_cause_stays_and_the_command_goes() {
+        for (text, shown) in [
+            ("It has no stock. Add units with `sluice product restock`.", "It has no stock."),
+            ("Users can buy. To prevent this, set --tickets required.", "Users can buy."),
+            ("several sheets have stock: choose one with --sheet: a", "several sheets have stock."),
+            (
+                "It is wrong. \"a --b\" is no count: correct it",
+                "It is wrong. \"a --b\" is no count: correct it",
+            ),
+            ("name one of its sheets with --sheet", "name one of its sheets with --sheet"),
+        ] {
+            assert_eq!(without_commands(text), shown);
+        }
+    }
+}

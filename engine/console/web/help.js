@@ -1,0 +1,166 @@
+// The changes of support: extend, cancel, return, ban and unban. Each is safe to repeat.
+
+import { call } from "./api.js";
+import { ask, tell } from "./dialog.js";
+import { moment } from "./format.js";
+import { button, choice, field, h, note, select, toast } from "./view.js";
+
+/**
+ * @typedef {import("./customer.js").Order} Order
+ * @typedef {{
+ *   session: import("./api.js").Session, customer: string, story: import("./customer.js").Story,
+ *   reload: () => Promise<void>,
+ * }} Desk
+ * @typedef {Omit<import("./dialog.js").Question, "act"> & {change: () => object, done: string}} Help
+ */
+
+const MINUTE_MS = 60_000;
+const DAY_MS = 86_400_000;
+
+/** @param {Desk} desk @param {Order} order */
+export function orderButtons(desk, order) {
+  const isHeld = order.state === "held";
+  const canReturn =
+    order.state === "confirmed" && order.items.some((item) => item.returned < item.quantity);
+  return [
+    isHeld && helpButton(desk, "Give more time", () => extension(order)),
+    isHeld && helpButton(desk, "Cancel the order", () => cancellation(order)),
+    canReturn && helpButton(desk, "Record a return", () => returning(desk, order)),
+  ];
+}
+
+/** @param {Desk} desk */
+export function banButton(desk) {
+  return desk.story.ban === null
+    ? helpButton(desk, "Ban", () => ban(desk))
+    : helpButton(desk, "Lift the ban", () => unban(desk));
+}
+
+/** @param {Desk} desk @param {string} text @param {() => Help} prepare */
+function helpButton(desk, text, prepare) {
+  return button(text, async () => {
+    const { change, done, ...question } = prepare();
+    if (await ask({ ...question, act: () => call("help", change()) }).closed) toast(done);
+    await desk.reload().catch((error) => tell("The page is not current", error));
+  });
+}
+
+/** @param {Order} order @returns {Help} */
+function extension({ order, deadline_ms }) {
+  const deadlines = select(
+    [5, 10, 15, 30, 60].map((minutes) => {
+      const untilMs = deadline_ms + minutes * MINUTE_MS;
+      return [
+        String(untilMs),
+        `${minutes} minutes more, until ${moment(untilMs, { timeStyle: "short" })}`,
+      ];
+    }),
+  );
+  return {
+    title: `Give more time for the order ${order}?`,
+    content: field("Time to pay", deadlines, "The units stay in the cart until then."),
+    confirm: "Give more time",
+    change: () => ({ action: "extend", order, deadline_ms: Number(deadlines.value) }),
+    done: "The customer has more time.",
+  };
+}
+
+/** @param {Order} order @returns {Help} */
+function cancellation({ order }) {
+  return {
+    title: `Cancel the order ${order}?`,
+    content: h(
+      "p",
+      {},
+      "Its units go to other customers at once, and it can no longer be paid. This cannot be undone.",
+    ),
+    confirm: "Cancel the order",
+    cancel: "Keep it",
+    isDangerous: true,
+    change: () => ({ action: "cancel", order }),
+    done: "The order is cancelled.",
+  };
+}
+
+/** @param {Desk} desk @param {Order} order @returns {Help} */
+function returning({ customer, story }, { order, items }) {
+  const open = items.filter((item) => item.returned < item.quantity);
+  const inputs = open.map(({ quantity, returned }) => {
+    const max = quantity - returned;
+    return h("input", { type: "number", value: max, min: 0, max, required: true });
+  });
+  const resells = h("input", { type: "checkbox", checked: true });
+  const units = () =>
+    open
+      .map(({ product }, nth) => [product, inputs[nth].valueAsNumber])
+      .filter(([, number]) => number !== 0);
+  return {
+    title: `Record a return of the order ${order}?`,
+    content: [
+      open.map(({ product }, nth) => field(`Units of ${product} that have come back`, inputs[nth])),
+      choice("Sell these units again", resells, "Switch this off if they are damaged."),
+      note(
+        "Sluice refunds no money. It tells your order system about the return. This cannot be undone.",
+      ),
+    ],
+    confirm: "Record the return",
+    change: () => ({
+      action: "return",
+      id: story.return_id,
+      order,
+      customer,
+      items: units(),
+      writes_off: !resells.checked,
+    }),
+    done: "The return is recorded.",
+  };
+}
+
+/** @param {Desk} desk @returns {Help} */
+function ban({ session, customer, story }) {
+  const reason = select(session.ban_reasons.map(({ code, words }) => [String(code), words]));
+  const days = select([
+    ["1", "1 day"],
+    ["7", "7 days"],
+    ["30", "30 days"],
+    ["0", "Until staff lift it"],
+  ]);
+  const cancels = h("input", { type: "checkbox" });
+  const loaded = performance.now();
+  const untilMs = () =>
+    Math.round(story.now_ms + performance.now() - loaded) + Number(days.value) * DAY_MS;
+  return {
+    title: `Ban ${customer}?`,
+    content: [
+      h("p", {}, "The customer can then order nothing, in any drop. Paid orders stay."),
+      field("Reason", reason),
+      field("Duration", days),
+      choice("Also cancel the unpaid carts", cancels),
+    ],
+    confirm: "Ban the customer",
+    isDangerous: true,
+    change: () => ({
+      action: "ban",
+      customer,
+      reason: Number(reason.value),
+      until_ms: days.value === "0" ? 0 : untilMs(),
+      cancels_holds: cancels.checked,
+    }),
+    done: "The customer is banned.",
+  };
+}
+
+/** @param {Desk} desk @returns {Help} */
+function unban({ customer }) {
+  return {
+    title: `Lift the ban of ${customer}?`,
+    content: h(
+      "p",
+      {},
+      "The customer can order again. Carts that the ban has cancelled stay cancelled.",
+    ),
+    confirm: "Lift the ban",
+    change: () => ({ action: "unban", customer }),
+    done: "The ban is lifted.",
+  };
+}

@@ -1,0 +1,175 @@
+// Shows what saving a drop would change, and saves it.
+
+import { CallError, call } from "./api.js";
+import { ask } from "./dialog.js";
+import { count, some } from "./format.js";
+import { banner, button, fill, h, name, note, toast } from "./view.js";
+
+/**
+ * `loaded` is the revision on which the form is based, and null for a new drop.
+ * @typedef {{form: import("./form.js").Form, loaded: string | null, restocked: string[]}} Edited
+ * @typedef {{subjects: string[], texts: string[]}} Block
+ * @typedef {{is_error: boolean, code: string, text: string, products: string[]}} Problem
+ * @typedef {{
+ *   planned: string, is_outdated: boolean, pauses_buyers: boolean, opens_now: boolean,
+ *   closes_now: boolean, changes: Block[], notes: Block[], obstacles: Block[], problems: Problem[],
+ * }} Plan
+ */
+
+/** Further blocks of a list are folded. */
+const BLOCKS_SHOWN_MAX = 8;
+
+/** @type {Record<string, string>} The hints that a merchandiser needs in other words. */
+const HINTS = {
+  tickets_optional: "There is no waiting room, so the fastest customers win.",
+  no_user_rate: "A script can send any number of requests.",
+  no_consumer_group: "No order system receives the orders yet. Ask your engineers to connect one.",
+  no_beacon: "The order in the line is random, but outsiders cannot verify it.",
+};
+
+/**
+ * Throws if the form has a mistake. "reload" means that the person wants the current version.
+ * @param {Edited} edited
+ * @returns {Promise<"saved" | "back" | "reload">}
+ */
+export async function review(edited) {
+  /** @type {Plan} */
+  let plan = await call("plan", edited);
+  let wantsReload = false;
+  let hasFailed = false;
+
+  async function save() {
+    try {
+      /** @type {{matches: boolean}} */
+      const { matches } = await call("save", { ...edited, planned: plan.planned });
+      toast(
+        matches
+          ? "The drop is saved."
+          : "Saved, but somebody else has changed the drop at the same time. Check it.",
+      );
+    } catch (error) {
+      // A part may be saved, so the drop may exist by now.
+      if (error instanceof CallError && [0, 503].includes(error.status)) {
+        edited.loaded ??= "";
+        hasFailed = true;
+      }
+      plan = await call("plan", edited).then(
+        (next) => /** @type {Plan} */ (next),
+        () => plan,
+      );
+      // The dialog restores its button first.
+      setTimeout(draw);
+      throw error;
+    }
+  }
+
+  function draw() {
+    const isOthers = plan.is_outdated && !hasFailed;
+    const reload = () => {
+      wantsReload = true;
+      dialog.close();
+    };
+    fill(dialog.body, isOthers && conflict(reload), planContent(plan, edited.form.time_zone));
+    fill(dialog.submit, isOthers ? "Save my version anyway" : "Save the drop");
+    dialog.submit.classList.toggle("danger", isOthers);
+    dialog.submit.hidden = plan.obstacles.length > 0 || plan.changes.length === 0;
+  }
+
+  const title = `Review ${edited.form.sale}`;
+  const dialog = ask({
+    title,
+    content: null,
+    confirm: "",
+    act: save,
+    cancel: "Back",
+    isWide: true,
+  });
+  draw();
+  if (await dialog.closed) return "saved";
+  return wantsReload ? "reload" : "back";
+}
+
+/** @param {() => void} reload */
+function conflict(reload) {
+  const effect =
+    "The list below compares your version with the drop as it is now. Saving yours can undo their changes.";
+  return banner(
+    "warn",
+    "Somebody has changed this drop since you opened it",
+    h("p", {}, effect),
+    h("p", {}, button("Load their version", reload)),
+  );
+}
+
+/** @param {Plan} plan @param {string} zone */
+function planContent(plan, zone) {
+  if (plan.obstacles.length > 0)
+    return [banner("bad", "This cannot be saved", blocks(plan.obstacles))];
+  const problems = (/** @type {boolean} */ isError) =>
+    plan.problems
+      .filter((problem) => problem.is_error === isError)
+      .map(({ code, text, products }) =>
+        h(
+          "li",
+          {},
+          HINTS[code] ?? [products.length > 0 && [name(some(products, 3)), ": "], text].flat(),
+        ),
+      );
+  const errors = problems(true);
+  const hints = problems(false);
+  return [
+    plan.opens_now &&
+      banner(
+        "warn",
+        "The start is in the past",
+        h("p", {}, "Customers can order as soon as you save."),
+      ),
+    plan.closes_now &&
+      banner("warn", "The end is in the past", h("p", {}, "The drop ends as soon as you save.")),
+    plan.pauses_buyers &&
+      banner(
+        "warn",
+        "The drop is on sale",
+        h("p", {}, "For a moment, customers cannot order the products that change."),
+      ),
+    errors.length > 0 &&
+      banner("warn", "After saving, the drop is not ready yet", h("ul", {}, errors)),
+    plan.changes.length === 0
+      ? h("p", {}, "Nothing changes.")
+      : note(`This is what changes. Times are in ${zone}.`),
+    blocks(plan.changes),
+    plan.notes.length > 0 && banner("quiet", "This stays as it is", blocks(plan.notes)),
+    hints.length > 0 && banner("quiet", "Good to know", h("ul", {}, hints)),
+  ];
+}
+
+/** @param {Block[]} list */
+function blocks(list) {
+  const item = (/** @type {Block} */ { subjects, texts }) =>
+    h(
+      "li",
+      {},
+      h(
+        "h3",
+        {},
+        subjects.length > 1 && `${count(subjects.length)} products: `,
+        name(some(subjects)),
+      ),
+      h(
+        "ul",
+        {},
+        texts.map((text) => h("li", {}, text)),
+      ),
+    );
+  const rest = list.slice(BLOCKS_SHOWN_MAX);
+  const more = h("details", {}, h("summary", {}, `Show ${count(rest.length)} more`));
+  more.addEventListener("toggle", () =>
+    more.append(h("ul", { class: "list" }, rest.splice(0).map(item))),
+  );
+  return h(
+    "div",
+    { class: "stack" },
+    h("ul", { class: "list" }, list.slice(0, BLOCKS_SHOWN_MAX).map(item)),
+    rest.length > 0 && more,
+  );
+}

@@ -1,0 +1,140 @@
+// Finds a customer, an order or a product while the person types.
+
+import { call } from "./api.js";
+import { sentence } from "./format.js";
+import { address, banner, card, fill, h, heading, link, name, note, textInput } from "./view.js";
+
+/**
+ * @typedef {{names: string[], has_more: boolean, has_forgotten: boolean}} Names
+ * @typedef {{
+ *   customers: Names, orders: Names, products: Names, has_index: boolean, is_current: boolean,
+ * }} Found
+ */
+
+/** The page searches after this pause between two keys. */
+const TYPING_MS = 120;
+
+/** @param {string} text @returns {Promise<Found>} */
+export const find = (text) => call("search", { text });
+
+/** @param {string} customer */
+export const customerAddress = (customer) => address("customer", { name: customer });
+
+/** @param {string} id */
+export const orderAddress = (id) => address("order", { id });
+
+/** @param {string} sku */
+export const productAddress = (sku) => address("product", { sku });
+
+/** @param {HTMLElement} root @param {import("./api.js").Visit} visit */
+export function searchPage(root, { query, left }) {
+  const label = "Customer, order number or SKU";
+  const input = textInput({
+    type: "search",
+    class: "search",
+    value: query.get("text"),
+    placeholder: label,
+    "aria-label": label,
+    maxlength: 200,
+  });
+  const results = h("div", { class: "stack", "aria-live": "polite" });
+  /** @type {ReturnType<typeof setTimeout> | undefined} */
+  let timer;
+
+  /** Returns the addresses of all results, unless the text has changed meanwhile. */
+  async function search() {
+    const text = input.value.trim();
+    if (left.aborted) return [];
+    history.replaceState(null, "", address("search", { text }));
+    try {
+      const found = text === "" ? null : await find(text);
+      if (text !== input.value.trim()) return [];
+      fill(results, found ? resultsOf(found, text) : welcome());
+      return found
+        ? [
+            ...found.customers.names.map(customerAddress),
+            ...found.orders.names.map(orderAddress),
+            ...found.products.names.map(productAddress),
+          ]
+        : [];
+    } catch (error) {
+      fill(results, banner("bad", "The search has failed", h("p", {}, sentence(error))));
+      return [];
+    }
+  }
+
+  input.addEventListener("input", () => {
+    clearTimeout(timer);
+    timer = setTimeout(search, TYPING_MS);
+  });
+  const form = h("form", { role: "search" }, input);
+  form.addEventListener("submit", async (event) => {
+    event.preventDefault();
+    clearTimeout(timer);
+    const addresses = await search();
+    if (addresses.length === 1 && !left.aborted) location.hash = addresses[0];
+  });
+  fill(root, heading({ title: "Customers" }), form, results);
+  input.focus();
+  search();
+}
+
+function welcome() {
+  const advice =
+    "Type the beginning of an email address, a customer number, an order number or a SKU. Capitals do not matter.";
+  return h(
+    "div",
+    { class: "card empty" },
+    h("h2", {}, "Why could a customer not buy?"),
+    h("p", {}, advice),
+  );
+}
+
+/** @param {Found} found @param {string} text */
+function resultsOf({ customers, orders, products, has_index, is_current }, text) {
+  /** @param {string} title @param {Names} list @param {(name: string) => string} addressOf */
+  const list = (title, { names, has_more }, addressOf) =>
+    names.length > 0 &&
+    card(
+      title,
+      h(
+        "ul",
+        { class: "list" },
+        names.map((found) => h("li", {}, link(addressOf(found), found))),
+      ),
+      has_more && note("There are more. Type more of the name."),
+    );
+  const lists = [
+    list("Customers", customers, customerAddress),
+    list("Orders", orders, orderAddress),
+    list("Products", products, productAddress),
+  ];
+  const exact = h(
+    "a",
+    { href: customerAddress(text) },
+    "Open the customer ",
+    h("b", {}, name(text)),
+  );
+  const unlisted =
+    "A customer who was only refused is not listed here. Type the whole name, exactly as the shop has it, and open it.";
+  return [
+    h("div", { class: "columns" }, lists),
+    !customers.names.includes(text) &&
+      h(
+        "div",
+        { class: "card" },
+        !lists.some(Boolean) && h("h2", {}, "Nothing with an order begins like this"),
+        note(unlisted),
+        h("p", {}, exact),
+      ),
+    !has_index &&
+      note(
+        "The search by the beginning is switched off on this node, so only whole names are found.",
+      ),
+    has_index &&
+      !is_current &&
+      note("The newest orders are not in the search yet. Their whole numbers are found."),
+    [customers, orders, products].some((names) => names.has_forgotten) &&
+      note("Older names are found only if you type them whole."),
+  ];
+}

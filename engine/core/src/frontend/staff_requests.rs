@@ -1,0 +1,67 @@
+//! What the frontend does for staff: it keeps the refusals of buyers and lists them, judges
+//! purchases, and locks sales.
+
+use sluice_protocol::ban::UserIdItem;
+use sluice_protocol::staff::{PurchaseItem, PurchaseReply, SaleLockItem};
+use sluice_protocol::{Answer, Status};
+
+use super::pending_frames::{NewFrame, PendingFrame};
+use super::{FrameReply, Frontend, ReplyTarget};
+use crate::ledger::settings::FULL_RETRY_MS;
+use crate::published::ItemBuyer;
+use crate::request::{ReplicaOperation, ReplyItems};
+use crate::time::Moment;
+
+impl Frontend {
+    /// The buyers for a [`PendingFrame`]. There are none if the node keeps no refusals.
+    #[inline]
+    pub(super) fn buyers_of(&self, items: impl Iterator<Item = ItemBuyer>) -> Vec<ItemBuyer> {
+        if self.published.recent_refusals.is_on() { items.collect() } else { Vec::new() }
+    }
+
+    /// Sends the reply of a frame whose items have all their answers.
+    pub(super) fn reply_frame(&mut self, mut frame: PendingFrame) {
+        let buyers = std::mem::take(&mut frame.buyers);
+        let has_baskets = frame.has_baskets;
+        let (target, answers) = frame.into_parts();
+        if !buyers.is_empty() {
+            let time_ms = self.published.applied().time_ms;
+            // In a basket, an item that could be had repeats the refusal of another item.
+            let is_own = |answer: &Answer| {
+                !has_baskets
+                    || answer.is_failed_line()
+                    || matches!(
+                        answer.status(),
+                        Some(Status::Banned | Status::Limited | Status::Queueing)
+                    )
+            };
+            let items = buyers.into_iter().zip(&answers).filter(|(_, answer)| is_own(answer));
+            self.published.recent_refusals.record(items, time_ms);
+        }
+        self.reply_answers(target, answers);
+    }
+
+    pub(super) fn list_refusals(&mut self, target: ReplyTarget, item: &UserIdItem) {
+        let done = Answer::done(self.published.applied(), 0);
+        let rows = self.published.recent_refusals.of_user(item.user().0, done);
+        self.replies.push(FrameReply { target, items: ReplyItems::from_rows(rows) });
+    }
+
+    /// The ledger does not know what stops all reserves before they reach it.
+    pub(super) fn judge_purchases(&mut self, frame: NewFrame, items: &[PurchaseItem]) {
+        let published = &self.published;
+        if published.can_sell() && !published.is_paused() && !published.is_fenced() {
+            return self.send_to_replica(frame, ReplicaOperation::ReadPurchases(items.to_vec()));
+        }
+        let at = published.applied();
+        let stop = Answer::full(at, FULL_RETRY_MS);
+        let rows = items.iter().map(|it| PurchaseReply::new(at, stop, it.product(), it.tier()));
+        self.replies.push(FrameReply { target: frame.target, items: ReplyItems::from_rows(rows) });
+    }
+
+    pub(super) fn lock_sale(&mut self, target: ReplyTarget, item: &SaleLockItem, now: Moment) {
+        let is_free = self.published.sale_locks.lock(item, now.mono_ms);
+        let status = if is_free { Status::Done } else { Status::SaleInUse };
+        self.reply_answers(target, vec![Answer::status_only(self.published.applied(), status)]);
+    }
+}

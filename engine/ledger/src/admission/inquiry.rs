@@ -1,0 +1,88 @@
+//! Tells staff which answer a reserve would get. It passes a basket of one item to the rule, and
+//! changes nothing.
+
+use sluice_protocol::sale::SaleName;
+use sluice_protocol::staff::{PurchaseItem, PurchaseReply};
+use sluice_protocol::{Answer, ProductId, Status};
+
+use super::ledger_view::LedgerView;
+use super::rule::{AdmissionView, check_units};
+use crate::Ledger;
+use crate::command::{ReserveCommand, TicketVerdict};
+use crate::demand::{BasketDemand, ItemRefusal, ProductDemand};
+use crate::formats::Formats;
+use crate::sales::NO_SALE;
+use crate::settings::FULL_RETRY_MS;
+
+impl Ledger {
+    /// Judges a purchase as if the user had a valid ticket. `None` if holds must expire first.
+    pub fn purchase_reply(&self, item: &PurchaseItem) -> Option<PurchaseReply> {
+        let at = self.position();
+        let user = item.user().0;
+        let product = item.product();
+        let sale = self.products.find(product.0).map_or(NO_SALE, |it| self.products.get(it).sale);
+        let ticket = match sale {
+            NO_SALE => TicketVerdict::Absent,
+            _ => TicketVerdict::Valid(self.lines.ticket_tier(sale, user).unwrap_or(item.tier())),
+        };
+        let reply = |verdict: Answer, part: ProductId| {
+            let mut reply = PurchaseReply::new(at, verdict, part, ticket.tier());
+            reply.sale = self.name_of_sale(sale);
+            reply
+        };
+        let quantity = item.quantity();
+        let command =
+            ReserveCommand { id: 1, product: product.0, user, quantity, ticket, hold_ms: None };
+        if let Some(invalid) = command.invalid_answer(false, at) {
+            return Some(reply(invalid, product));
+        }
+        let mut demand = BasketDemand::default();
+        let lines = [command.into()];
+        if let Err(whole) = self.assess_basket(&lines, &[], Formats::LATEST_RULES, &mut demand) {
+            return Some(reply(whole, product));
+        }
+
+        let view = LedgerView::of_late_confirm(self, user);
+        let first = demand.products[0].refusal;
+        let of_line = first.map(ItemRefusal::answer);
+        let of_line = of_line.filter(|answer| answer.status() == Some(Status::BadTicket));
+        // Staff also want to know whether a turn in the line would help.
+        let refusal = match of_line {
+            Some(_) => check_units(&view, &demand.products[0], demand.draws_of(0)).err(),
+            None => first,
+        };
+        if first.into_iter().chain(refusal).any(ItemRefusal::depends_on_holds)
+            && self.has_due_holds()
+        {
+            return None;
+        }
+        let verdict = refusal.map_or_else(|| self.verdict_after_rule(&demand), ItemRefusal::answer);
+        let part = demand.parts(0).nth(verdict.refusing_draw().unwrap_or(0));
+        let (part, _) = part.expect("a refusal names one of the draws");
+        let mut reply = reply(verdict, ProductId(part.product));
+        if verdict.status() == Some(Status::LimitReached) && !exceeds_own_limit(&view, part) {
+            reply.limiting_sale = self.name_of_sale(part.sale);
+        }
+        Some(reply.with_line_fault(of_line.and_then(|answer| answer.ticket_fault())))
+    }
+
+    /// The checks that a basket meets after it has passed the rule.
+    fn verdict_after_rule(&self, demand: &BasketDemand) -> Answer {
+        if let Some(lag) = demand.products.iter().find_map(|it| self.check_lag(it.product).err()) {
+            return lag;
+        }
+        if self.records.len() as usize + demand.lines().len() > self.settings.records_max as usize {
+            return Answer::full(self.position(), FULL_RETRY_MS);
+        }
+        Answer::done(self.position(), 0)
+    }
+
+    fn name_of_sale(&self, sale: u64) -> SaleName {
+        self.sales.get(sale).map_or(SaleName::NONE, |sale| sale.name)
+    }
+}
+
+fn exceeds_own_limit(view: &impl AdmissionView, part: &ProductDemand) -> bool {
+    let limit = part.known_offer().state.per_user_limit;
+    limit > 0 && view.product_units(part) + part.growth() > limit.into()
+}

@@ -1,0 +1,243 @@
+//! What one simulated customer does. `docs/guides/drop.md` lists these habits for users.
+
+use std::ops::Range;
+
+use serde::Serialize;
+use sluice_client::outcome::Outcome;
+use sluice_client::{ClaimOutcome, Error, NamedReserve, Place, ProductId, Ticket};
+use sluice_protocol::report::{Report, ReportStatus};
+
+use crate::shop::RehearsalShop;
+
+/// A reseller stops at this many units.
+pub(crate) const RESELLER_UNITS: u32 = 50;
+
+/// The time from the order to the payment.
+const PAYING_MS: Range<u64> = 30_000..180_000;
+
+/// After a refusal, a customer tries another product after this time, and this often.
+const CLICK_MS: Range<u64> = 1000..4000;
+const MISSES_MAX: u32 = 6;
+
+/// A reseller's script needs this long for each order.
+const SCRIPT_MS: u64 = 250;
+
+/// When units may come back, a customer looks again within this time after that, and this often.
+const COMING_BACK_MS: Range<u64> = 0..120_000;
+const VISITS_MAX: u32 = 3;
+
+/// Nobody waits for longer than this after their start.
+pub(crate) const PATIENCE_MS: u64 = 24 * 3_600_000;
+
+/// Why a customer has got nothing.
+#[derive(Clone, Copy, Debug, PartialEq, Eq, PartialOrd, Ord, Serialize)]
+#[serde(rename_all = "snake_case")]
+pub enum Disappointment {
+    /// No unit was free.
+    NothingLeft,
+    /// A limit does not allow even the first purchase.
+    Limit,
+    /// The product did not open in time.
+    NotOpen,
+    /// The sale or the product had closed.
+    Closed,
+    /// The waiting room or a rate limit did not let the customer order in time.
+    NoTurn,
+    /// The customer left the cart.
+    DidNotPay,
+    /// The hold had expired at the payment, and the units were not to be had again.
+    PaidTooLate,
+}
+
+/// What a customer does next.
+#[derive(Clone, Debug)]
+pub(crate) enum CustomerStep {
+    Join,
+    Claim,
+    Order,
+    Pay { order: String, product: ProductId, units: u32 },
+}
+
+/// The steps that follow one step, each with its time.
+pub(crate) type NextSteps = Vec<(u64, CustomerStep)>;
+
+#[derive(Debug)]
+pub(crate) struct Customer {
+    pub(crate) user: u64,
+    pub(crate) tier: u8,
+    pub(crate) is_reseller: bool,
+    pub(crate) will_pay: bool,
+    /// From when on the customer waits: the arrival, but not before the start of the tier.
+    pub(crate) ready_ms: u64,
+    pub(crate) place: Option<Place>,
+    pub(crate) first_cart_ms: Option<u64>,
+    /// Each payment with its time.
+    pub(crate) purchases: Vec<(ProductId, u32, u64)>,
+    /// It counts only without a purchase.
+    pub(crate) disappointment: Disappointment,
+    pub(crate) random: fastrand::Rng,
+    /// The ticket of the line, with the units to order.
+    turn: Option<(Ticket, u32)>,
+    orders: u32,
+    carted_units: u32,
+    misses: u32,
+    visits: u32,
+}
+
+impl Customer {
+    pub(crate) fn new(user: u64, tier: u8, seed: u64) -> Self {
+        Self {
+            user,
+            tier,
+            is_reseller: false,
+            will_pay: true,
+            ready_ms: 0,
+            place: None,
+            first_cart_ms: None,
+            purchases: Vec::new(),
+            disappointment: Disappointment::NoTurn,
+            random: fastrand::Rng::with_seed(seed),
+            turn: None,
+            orders: 0,
+            carted_units: 0,
+            misses: 0,
+            visits: 0,
+        }
+    }
+
+    /// After a join that has no next step, the crowd calls the customer when the line does.
+    pub(crate) async fn act(
+        &mut self,
+        shop: &RehearsalShop,
+        step: CustomerStep,
+        now_ms: u64,
+    ) -> Result<NextSteps, Error> {
+        let mut steps = match step {
+            CustomerStep::Join => self.join(shop, now_ms).await?,
+            CustomerStep::Claim => self.claim(shop, now_ms).await?,
+            CustomerStep::Order => self.order(shop, now_ms).await?,
+            CustomerStep::Pay { order, product, units } => {
+                match shop.client.confirm_order(order).await?.report().is_success {
+                    true => self.purchases.push((product, units, now_ms)),
+                    false => self.disappointment = Disappointment::PaidTooLate,
+                }
+                Vec::new()
+            }
+        };
+        steps.retain(|(time_ms, step)| {
+            *time_ms <= self.ready_ms + PATIENCE_MS || matches!(step, CustomerStep::Pay { .. })
+        });
+        Ok(steps)
+    }
+
+    async fn join(&mut self, shop: &RehearsalShop, now_ms: u64) -> Result<NextSteps, Error> {
+        let outcome = shop.client.join_line(shop.sale.as_str(), self.user, self.tier).await?;
+        self.place = outcome.place();
+        let report = outcome.report();
+        if report.status == ReportStatus::Closed {
+            self.disappointment = Disappointment::Closed;
+        }
+        Ok(Vec::from_iter(self.retry_ms(&report, now_ms).map(|ms| (ms, CustomerStep::Join))))
+    }
+
+    async fn claim(&mut self, shop: &RehearsalShop, now_ms: u64) -> Result<NextSteps, Error> {
+        let place = self.place.expect("the line calls only customers who have joined");
+        let wanted = if self.is_reseller { RESELLER_UNITS } else { 1 };
+        let outcome =
+            shop.client.claim_ticket(shop.sale.as_str(), self.user, &place, wanted).await?;
+        if let ClaimOutcome::Admitted { ticket, units, .. } = outcome {
+            self.turn = Some((ticket, units));
+            return Ok(vec![(now_ms + self.pause_ms(), CustomerStep::Order)]);
+        }
+        let report = outcome.report();
+        self.disappointment = disappointment_of(report.status);
+        Ok(Vec::from_iter(self.retry_ms(&report, now_ms).map(|ms| (ms, CustomerStep::Claim))))
+    }
+
+    async fn order(&mut self, shop: &RehearsalShop, now_ms: u64) -> Result<NextSteps, Error> {
+        let Some(product) = self.random.choice(&shop.page().available).copied() else {
+            self.disappointment = Disappointment::NothingLeft;
+            let return_ms = shop.page().return_ms;
+            return Ok(self.come_back(return_ms, now_ms));
+        };
+        self.orders += 1;
+        let id = format!("order-{}-{}", self.user, self.orders);
+        let units = self.turn.map_or(1, |(_, units)| units);
+        let mut request = NamedReserve::new(product, self.user, units).with_new_id(&id);
+        let of_line = self.turn.map(|(ticket, _)| ticket);
+        if let Some(ticket) = of_line.or_else(|| shop.own_ticket(self.user, self.tier, now_ms)) {
+            request = request.with_ticket(ticket);
+        }
+        let report = shop.client.reserve_order(&request).await?.report();
+        if report.is_success {
+            return Ok(self.fill_cart(
+                CustomerStep::Pay { order: id, product, units },
+                units,
+                now_ms,
+            ));
+        }
+        self.disappointment = disappointment_of(report.status);
+        if report.status == ReportStatus::Limited {
+            return Ok(Vec::from_iter(
+                self.retry_ms(&report, now_ms).map(|ms| (ms, CustomerStep::Order)),
+            ));
+        }
+        if self.disappointment == Disappointment::NothingLeft {
+            shop.doubt_page();
+        }
+        if let Some((_, units @ 2..)) = &mut self.turn {
+            *units /= 2;
+        } else {
+            self.misses += 1;
+        }
+        if self.misses < MISSES_MAX {
+            return Ok(vec![(now_ms + self.pause_ms(), CustomerStep::Order)]);
+        }
+        let chance_ms = report.opens_ms.or(report.earliest_return_ms).filter(|ms| *ms > 0);
+        Ok(self.come_back(chance_ms, now_ms))
+    }
+
+    fn fill_cart(&mut self, payment: CustomerStep, units: u32, now_ms: u64) -> NextSteps {
+        self.first_cart_ms.get_or_insert(now_ms);
+        self.carted_units += units;
+        self.disappointment = Disappointment::DidNotPay;
+        let mut steps = Vec::new();
+        if self.will_pay {
+            steps.push((now_ms + self.random.u64(PAYING_MS), payment));
+        }
+        if self.is_reseller && self.turn.is_none() && self.carted_units < RESELLER_UNITS {
+            steps.push((now_ms + SCRIPT_MS, CustomerStep::Order));
+        }
+        steps
+    }
+
+    /// A turn in the line does not last that long.
+    fn come_back(&mut self, chance_ms: Option<u64>, now_ms: u64) -> NextSteps {
+        self.visits += 1;
+        self.misses = 0;
+        let chance_ms = chance_ms.filter(|_| self.visits <= VISITS_MAX && self.turn.is_none());
+        let time_ms =
+            chance_ms.map(|ms| ms.max(now_ms + 1).saturating_add(self.random.u64(COMING_BACK_MS)));
+        Vec::from_iter(time_ms.map(|ms| (ms, CustomerStep::Order)))
+    }
+
+    /// When to send the same request again, if its answer asks for this.
+    fn retry_ms(&mut self, report: &Report, now_ms: u64) -> Option<u64> {
+        let wait_ms = u64::from(report.retry_after_ms?);
+        Some(now_ms + wait_ms + self.pause_ms())
+    }
+
+    fn pause_ms(&mut self) -> u64 {
+        if self.is_reseller { SCRIPT_MS } else { self.random.u64(CLICK_MS) }
+    }
+}
+
+fn disappointment_of(status: ReportStatus) -> Disappointment {
+    match status {
+        ReportStatus::Insufficient | ReportStatus::SoldOut => Disappointment::NothingLeft,
+        ReportStatus::LimitReached => Disappointment::Limit,
+        ReportStatus::NotOpen => Disappointment::NotOpen,
+        ReportStatus::Closed => Disappointment::Closed,
+        _ => Disappointment::NoTurn,
+    }
+}

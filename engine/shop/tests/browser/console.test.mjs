@@ -1,0 +1,248 @@
+// Tests the console in a real Chromium. Staff use only the pages. The HTTP port plays the shop, and
+// checks what the pages have done.
+
+import assert from "node:assert/strict";
+import { readFileSync } from "node:fs";
+import { join } from "node:path";
+import { it } from "node:test";
+import { DEADLINE_MS, launchBrowser, startNode, waitUntil } from "./shop.mjs";
+
+const PRODUCTS = 200;
+const HOSTILE = `=1+1<img src=x onerror=alert(1)>"\u202e`;
+const HOSTILE_SHOWN = `=1+1<img src=x onerror=alert(1)>"\\u{202e}`;
+
+let node;
+let browser;
+let page;
+const errors = [];
+
+const sku = (n) => `SNK-${String(n).padStart(3, "0")}`;
+const button = (name, where = page) => where.getByRole("button", { name, exact: true });
+const link = (name, where = page) => where.getByRole("link", { name, exact: true }).first();
+const field = (name, where = page) => where.getByLabel(name, { exact: true });
+const dialog = (where = page) => where.getByRole("dialog");
+const sees = (text, where = page) => where.getByText(text).first().waitFor();
+
+async function openTab(address = "") {
+  const options = { viewport: { width: 1280, height: 860 }, timezoneId: "Europe/Berlin" };
+  const tab = await browser.newPage({ ...options, locale: "en-GB" });
+  tab.setDefaultTimeout(Number(process.env.SLUICE_PAGE_TIMEOUT_MS ?? DEADLINE_MS));
+  tab.on("pageerror", (error) => errors.push(error.message));
+  tab.on("request", (request) => {
+    if (new URL(request.url()).origin !== new URL(node.ops).origin) errors.push(request.url());
+  });
+  await tab.goto(new URL(address, node.ops).href);
+  return tab;
+}
+
+async function screenshot(name, where = page) {
+  const folder = process.env.SLUICE_SCREENSHOTS;
+  const fullPage = (await dialog(where).count()) === 0;
+  if (folder) await where.screenshot({ path: join(folder, `console-${name}.png`), fullPage });
+}
+
+/** Sends a request to the HTTP port, and repeats it while its outcome is unknown. */
+function shop(method, path, body, id) {
+  const headers = { "content-type": "application/json" };
+  if (id) headers["idempotency-key"] = `%"${encodeURIComponent(id)}"`;
+  return waitUntil(`${path} has an answer`, async () => {
+    const options = { method, headers, body: JSON.stringify(body) };
+    const response = await fetch(new URL(`/v1/${path}`, node.http), options);
+    return response.status < 500 && response.json();
+  });
+}
+
+const hold = (id, product, user, note) =>
+  shop("POST", "reservations", { product, user, quantity: 1, note }, id);
+const pay = (id) => shop("POST", `reservations/${encodeURIComponent(id)}/confirm`, {});
+const opening = async () => Number((await shop("GET", "sales/summer")).opens_ms);
+
+async function confirm(opener, name = opener) {
+  await button(opener).click();
+  await button(name, dialog()).click();
+  await dialog().waitFor({ state: "detached" });
+}
+
+async function save(where = page, name = "Save the drop") {
+  await button(name, dialog(where)).click();
+  await sees("The drop is saved.", where);
+}
+
+async function search(text, result) {
+  await link("Customers").click();
+  // The index follows the ledger, so a name can take a moment to appear.
+  await waitUntil(`the search lists ${result}`, async () => {
+    await page.getByRole("searchbox").fill(text);
+    return (await link(result).count()) > 0;
+  });
+  await screenshot("search");
+  await link(result).click();
+}
+
+const STEPS = {
+  async "an empty server gets a scheduled drop of 200 products"() {
+    await screenshot("empty");
+    await link("Create a drop").click();
+    await field("Name").fill("Summer");
+    await field("Start").fill("2097-07-01T20:00");
+    await field("End").fill("2097-07-01T22:00");
+
+    const rows = Array.from({ length: PRODUCTS }, (_, n) => `Größe ${n};${sku(n)};99;${n + 1}`);
+    const text = ["Titel;Hausnummer;Gesamt;Für den Drop", ...rows, "Falsch;SNK-X;9;viele"];
+    const buffer = Buffer.from(text.join("\r\n"), "latin1");
+    const chooser = page.waitForEvent("filechooser");
+    await button("Upload a stock file").click();
+    await (await chooser).setFiles({ name: "stock.csv", mimeType: "text/csv", buffer });
+    await sees("Choose the two columns above");
+    await field("Column with the SKUs").selectOption("Hausnummer");
+    await field("Column with the units").selectOption("Für den Drop");
+    await sees("200 products with 20,100 units");
+    await sees("Row 202");
+    await screenshot("upload");
+    await button("Take 200 products, and skip 1 row").click();
+
+    await field("Most units").fill("one");
+    await button("Review and save").click();
+    await page.locator("[aria-invalid]").waitFor();
+    await screenshot("editor");
+    await field("Most units").fill("1");
+    await button("Review and save").click();
+    await sees("opens: 2097-07-01 20:00");
+    await screenshot("plan");
+    assert.equal((await shop("GET", "sales")).sales.length, 0);
+    await save();
+    await sees("Scheduled");
+    await screenshot("scheduled");
+    assert.equal(await opening(), Date.parse("2097-07-01T18:00Z"));
+    assert.equal(Number((await shop("GET", `products/${sku(199)}`)).free), 200);
+    assert.equal((await hold("early", sku(0), "ann@example.com")).status, "not_open");
+  },
+
+  async "a postponed drop keeps its length"() {
+    await button("Postpone").click();
+    await field("New start").fill("2097-12-02T21:00");
+    await button("Review the changes").click();
+    await sees("2097-12-02 23:00");
+    await save();
+    await waitUntil("it is later", async () => (await opening()) === Date.parse("2097-12-02T20:00Z"));
+  },
+
+  async "the second of two editors is told of the first"() {
+    const other = await openTab("/console#edit?sale=summer");
+    await field(`Units of ${sku(1)}`, other).fill("77");
+    await link("Edit").click();
+    await field("Minutes to pay").fill("20");
+    await button("Review and save", other).click();
+    await button("Save the drop", other).waitFor();
+    await button("Review and save").click();
+    await button("Save the drop").click();
+    await sees("Scheduled");
+
+    await button("Save the drop", other).click();
+    await sees("Somebody has changed this drop since you opened it", other);
+    await screenshot("conflict", other);
+    assert.equal(Number((await shop("GET", `products/${sku(1)}`)).free), 2);
+    await button("Load their version", other).click();
+    await waitUntil("it is loaded", async () => (await field("Minutes to pay", other).inputValue()) === "20");
+    await other.close();
+  },
+
+  async "it starts, pauses and resumes"() {
+    await confirm("Start now");
+    assert.equal((await hold("A-1", sku(5), "ann@example.com", "gift wrap")).status, "reserved");
+    await confirm("Pause", "Pause the drop");
+    assert.equal((await hold("B-0", sku(5), "bob@example.com")).status, "not_open");
+    assert.equal((await pay("A-1")).status, "confirmed");
+    await confirm("Resume", "Resume the drop");
+    for (let buyer = 0; buyer < 90; buyer++) {
+      await hold(`C-${buyer}`, sku(10 + (buyer % 7) * (buyer % 3)), `buyer${buyer}@example.com`);
+      if (buyer % 9 > 0) await pay(`C-${buyer}`);
+    }
+    await hold(HOSTILE, sku(0), HOSTILE, HOSTILE);
+    await pay(HOSTILE);
+    await page.getByRole("region", { name: "Units by product" }).getByText(sku(10)).waitFor();
+    await screenshot("results");
+  },
+
+  async "a complaint gets its answer"() {
+    assert.equal((await hold("A-2", sku(6), "ann@example.com")).status, "limit_reached");
+    await search("ANN@", "ann@example.com");
+    await sees("ann@example.com has 1 of 1 allowed in the sale summer, by order A-1.");
+    await sees(`Paid for 1 × ${sku(5)}`);
+    await sees("would have exceeded the limit");
+    await screenshot("customer");
+    await confirm("Record a return", "Record the return");
+    await sees("Yes, the customer can buy this now");
+    assert.equal((await hold("A-3", sku(6), "ann@example.com")).status, "reserved");
+  },
+
+  async "support extends, cancels, bans and unbans"() {
+    const order = () => shop("GET", "reservations/A-3");
+    const deadline = Number((await order()).deadline_ms);
+    await search("a-3", "A-3");
+    await confirm("Give more time");
+    assert.equal(Number((await order()).deadline_ms), deadline + 300_000);
+    await confirm("Cancel the order");
+    await sees("Support cancelled it.");
+    await confirm("Ban", "Ban the customer");
+    await sees("No, the customer cannot buy this now");
+    await screenshot("banned");
+    assert.equal((await hold("A-4", sku(6), "ann@example.com")).status, "banned");
+    await confirm("Lift the ban");
+    assert.equal((await hold("A-5", sku(6), "ann@example.com")).status, "reserved");
+  },
+
+  async "names stay text on the pages and in the spreadsheet"() {
+    await search("snk-000", sku(0));
+    await link(HOSTILE_SHOWN).click();
+    await sees(`The shop's note: ${HOSTILE_SHOWN}`);
+    assert.equal(await page.locator("main img").count(), 0);
+    await link("Drops").click();
+    await link("summer").waitFor();
+    await screenshot("list");
+    await link("summer").click();
+    const download = page.waitForEvent("download");
+    await button("Download the winners").click();
+    const rows = readFileSync(await (await download).path(), "utf8").trim().split("\n");
+    assert.equal(rows.length, 1 + 82);
+    assert.ok(rows.some((row) => row.includes("onerror")));
+    assert.ok(rows.every((row) => !/(^|,)"?=/.test(row)));
+  },
+
+  async "an ended drop is copied with its products"() {
+    await confirm("End", "End the drop");
+    assert.equal((await hold("late", sku(99), "zoe@example.com")).status, "closed");
+    await link("Copy").click();
+    await sees("The products move here from summer");
+    await field("Start").fill("2098-01-01T10:00");
+    await button("Review and save").click();
+    await save();
+    await sees("in 200 products");
+    assert.equal((await hold("next", sku(99), "zoe@example.com")).status, "not_open");
+  },
+
+  async "no page is wider than a phone"() {
+    await page.setViewportSize({ width: 375, height: 740 });
+    await page.emulateMedia({ colorScheme: "dark" });
+    for (const [name, text] of [
+      ["drops", "summer-copy"],
+      ["drop?sale=summer-copy", "Funnel"],
+      ["edit?sale=summer-copy", "Minutes to pay"],
+      ["customer?name=ann@example.com", "checked at"],
+    ]) {
+      await page.goto(new URL(`/console#${name}`, node.ops).href);
+      await sees(text);
+      await screenshot(`phone-${name.split("?")[0]}`);
+      assert.equal(await page.evaluate("document.documentElement.scrollWidth"), 375, name);
+    }
+  },
+};
+
+it("the console", { timeout: 6 * DEADLINE_MS }, async (test) => {
+  node = await startNode(test, ["--adapter-deadline", "30s"]);
+  browser = await launchBrowser();
+  test.after(() => browser.close());
+  page = await openTab();
+  for (const [name, step] of Object.entries(STEPS)) await test.test(name, step);
+  assert.deepEqual(errors, []);
+});

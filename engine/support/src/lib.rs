@@ -1,0 +1,21 @@
+//! Says in sentences what a customer has done, and why they cannot buy. The console, the ports and
+//! `sluice explain` share these sentences. They contain names as plain text, which the caller must
+//! escape.
+//!
+//! - `words`: times, units and the reasons of bans
+//! - `orders`: reads the orders of a customer
+//! - `story`: their orders, their ban and their refusals
+//! - `explanation`: whether they can buy a product now
+//!
+//! Deliberately not here: the rules. The ledger judges each purchase.
+//!
+//! This crate is internal to Sluice. Its Rust API promises nothing, and can change in any release.
+
+mod explanation;
+mod orders;
+mod story;
+mod words;
+
+pub use explanation::{PurchaseExplanation, PurchaseQuestion};
+pub use story::CustomerStory;
+pub use words::{BanReasons, REASON_SUPPORT, SupportWords};

@@ -1,0 +1,98 @@
+//! `sluice explain`, its route and its Redis command say what a reserve then gets.
+
+use std::io::{Read, Write};
+use std::net::TcpStream;
+
+use serde_json::Value;
+use sluice_launcher::free_address;
+use sluice_testkit::http_request;
+
+use crate::shop::TestShop;
+
+const DROP: &str = "
+sale = 'drop'
+opens = '2026-01-01T00:00Z'
+limit = 2
+[products]
+SHOE = { stock = 9, limit = 1 }
+CAP = { stock = 9 }
+LAST = { stock = 1 }
+LATER = { stock = 1, opens = '2097-01-01T00:00Z' }
+SET = { contains = { LAST = 1 } }
+";
+
+fn open_drop(flags: &[&str]) -> TestShop {
+    let shop = TestShop::start_with(flags);
+    shop.write("drop.toml", DROP);
+    shop.run("sluice apply drop.toml; sluice reserve SHOE --user ann --id A-1; sluice confirm A-1");
+    shop
+}
+
+fn json_of(shop: &TestShop, command: &str) -> Value {
+    serde_json::from_slice(&shop.shell(&format!("sluice {command} --json")).stdout).unwrap()
+}
+
+fn log_index(shop: &TestShop) -> u64 {
+    json_of(shop, "product show CAP")["at"]["index"].as_u64().unwrap()
+}
+
+#[test]
+fn each_obstacle_is_named_and_is_the_answer_of_a_reserve() {
+    let shop = open_drop(&[]);
+    shop.run("sluice reserve CAP --user bob --quantity 2 --id B-1; sluice reserve LAST --user cy");
+    shop.run("sluice ban add eve --reason 7");
+    for (purchase, answer, sentence) in [
+        ("SHOE --user ann", "limit_reached", "ann has 1 of 1 allowed of SHOE, by order A-1."),
+        ("SHOE --user bob", "limit_reached", "has 2 of 2 allowed in the sale drop, by order B-1."),
+        ("CAP --user ann --quantity 2", "limit_reached", "2 × CAP would exceed this."),
+        ("LAST --user dan", "insufficient", "Carts hold 1 unit."),
+        ("SET --user dan", "insufficient", "LAST, a part of SET,"),
+        ("LATER --user dan", "not_open", "begins at 2097-01-01 00:00:00 UTC"),
+        ("CAP --user eve", "banned", "a stolen card"),
+    ] {
+        let command = format!("sluice explain {purchase} --ban-reasons '7=a stolen card'");
+        let explained = shop.expect(&command, 1, "cannot_buy");
+        assert!(explained["obstacles"][0].as_str().unwrap().contains(sentence), "{explained}");
+        assert_eq!(explained["answer"], answer, "{explained}");
+        assert_eq!(json_of(&shop, &format!("reserve {purchase}"))["outcome"], answer);
+    }
+    shop.expect("sluice explain NOTHING --user dan", 1, "unknown_product");
+    shop.run("sluice line put drop --rate 10/s");
+    let in_line = shop.expect("sluice explain CAP --user dan", 1, "cannot_buy");
+    assert!(in_line["obstacles"][0].as_str().unwrap().contains("no turn"), "{in_line}");
+}
+
+#[test]
+fn refusals_are_told_and_neither_they_nor_explanations_enter_the_log() {
+    let shop = open_drop(&[]);
+    shop.run("sluice reserve LAST --user cy --id C-1; sluice confirm C-1");
+    let before = log_index(&shop);
+    shop.expect("sluice explain CAP --user dan", 0, "can_buy");
+    assert_eq!(json_of(&shop, "reserve LAST --user dan")["outcome"], "insufficient");
+    assert_eq!(json_of(&shop, "basket CAP=1 LATER=1 --user eve")["outcome"], "not_open");
+    for (user, product) in [("dan", "LAST"), ("eve", "LATER")] {
+        let refusals = &json_of(&shop, &format!("explain CAP --user {user}"))["refusals"];
+        let told = refusals[0].as_str().unwrap_or_default();
+        assert!(told.starts_with(&format!("Could not have {product} at")), "{refusals}");
+    }
+    assert_eq!(log_index(&shop), before);
+    assert_eq!(json_of(&shop, "product show CAP")["free"], 9);
+}
+
+#[test]
+fn the_other_ports_give_the_same_sentence() {
+    let http = free_address().unwrap().to_string();
+    let shop = open_drop(&["--http-listen", &http, "--console-refusals-kept", "0"]);
+    shop.expect("sluice reserve SHOE --user ann", 1, "limit_reached");
+    let sentence = "ann has 1 of 1 allowed of SHOE, by order A-1.";
+    let response = http_request::send(&http, None, "GET /v1/users/ann/explanation?product=SHOE", []);
+    let explained: Value = response.text().parse().unwrap();
+    assert_eq!(explained["obstacles"][0], sentence, "{explained}");
+    assert_eq!(explained["refusals"], Value::Array(Vec::new()));
+
+    let mut redis = TcpStream::connect(shop.server.redis.trim_start_matches("redis://")).unwrap();
+    redis.write_all(b"USER ann EXPLAIN SHOE\r\nQUIT\r\n").unwrap();
+    let mut reply = String::new();
+    redis.read_to_string(&mut reply).unwrap();
+    assert!(reply.contains(sentence), "{reply}");
+}
