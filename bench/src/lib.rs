@@ -12,8 +12,8 @@
 //! - [`measure`]: the results of a measurement; [`machine`]: the machine on which it ran;
 //!   [`chart`]: draws the results
 //! - [`load`], [`restart`], [`idle`], [`soak`], [`failover`], [`catch_up`], [`stream`],
-//!   [`connectors`], [`compare`], [`packages`], [`line`](mod@line), [`door`], [`names`], [`sweep`]:
-//!   the commands of the binary; [`args`]: the arguments that they share
+//!   [`connectors`], [`compare`], [`packages`], [`line`](mod@line), [`door`], [`names`], [`sweep`],
+//!   [`console`]: the commands of the binary; [`args`]: the arguments that they share
 //!
 //! Benchmarks of single stages (codec, ticket, gate, ledger, log) are in `benches/`. Deliberately
 //! not here: the correctness of the answers, which other tests check. The rates of a system that
@@ -29,6 +29,7 @@ pub mod chart;
 pub mod compare;
 pub mod connection;
 pub mod connectors;
+pub mod console;
 pub mod door;
 pub mod driver;
 pub mod error;

@@ -7,6 +7,7 @@ use sluice_bench::catch_up::CatchUpArgs;
 use sluice_bench::compare::CompareCommand;
 use sluice_bench::compare::goals::GoalsArgs;
 use sluice_bench::connectors::{BacklogArgs, RelayBenchArgs, SinkBenchArgs};
+use sluice_bench::console::ConsoleArgs;
 use sluice_bench::door::{DoorBenchCommand, DoorCrowdArgs};
 use sluice_bench::failover::FailoverArgs;
 use sluice_bench::idle::IdleArgs;
@@ -42,6 +43,8 @@ enum BenchCommand {
     Sweep(SweepArgs),
     /// Compare texts with numbers, and measure lookups
     Names(NamesArgs),
+    /// Measure the search of the console, and what staff cost a running sale
+    Console(ConsoleArgs),
     /// Kill the leader of a cluster under load, and measure how long sales are interrupted
     Failover(FailoverArgs),
     /// Measure how fast a node catches up with a cluster under load
@@ -88,6 +91,7 @@ fn main() -> ExitCode {
         BenchCommand::Soak(args) => args.run(),
         BenchCommand::Sweep(args) => args.run(),
         BenchCommand::Names(args) => args.run(),
+        BenchCommand::Console(args) => args.run(),
         BenchCommand::Idle(args) => args.run(),
         BenchCommand::Failover(args) => args.run(),
         BenchCommand::CatchUp(args) => args.run(),

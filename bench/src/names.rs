@@ -117,13 +117,22 @@ impl NamesArgs {
 
 /// A shop that has one product, and names everything by number or by text.
 #[derive(Clone)]
-struct NamingShop {
+pub(crate) struct NamingShop {
     client: Client,
     has_texts: bool,
 }
 
 impl NamingShop {
-    fn product(&self) -> ProductKey {
+    pub(crate) async fn open(server: &SluiceServer, has_texts: bool) -> Result<Self, BenchError> {
+        let client = Client::connect(&server.url()).await?.with_deadline(Duration::from_secs(60));
+        let shop = Self { client, has_texts };
+        let terms =
+            ProductTerms { per_user_limit: 1, hold_ms: 3_600_000, ..ProductTerms::default() };
+        let _ = shop.client.put_product(shop.product(), 1 << 30, terms).await?;
+        Ok(shop)
+    }
+
+    pub(crate) fn product(&self) -> ProductKey {
         if self.has_texts { "SNK-AIR-42-BLK".into() } else { 1.into() }
     }
 
@@ -156,7 +165,7 @@ impl NamingShop {
     }
 
     /// Returns the reservations in a second.
-    async fn sell(&self, numbers: Range<u64>) -> Result<f64, BenchError> {
+    pub(crate) async fn sell(&self, numbers: Range<u64>) -> Result<f64, BenchError> {
         let (began, mut callers) = (Instant::now(), JoinSet::new());
         for caller in 0..CALLERS {
             let (shop, Range { start, end }) = (self.clone(), numbers.clone());
@@ -212,10 +221,7 @@ async fn measure(
     has_texts: bool,
     live: u64,
 ) -> Result<NamingFigures, BenchError> {
-    let client = Client::connect(&server.url()).await?.with_deadline(Duration::from_secs(60));
-    let shop = NamingShop { client, has_texts };
-    let terms = ProductTerms { per_user_limit: 1, hold_ms: 3_600_000, ..ProductTerms::default() };
-    let _ = shop.client.put_product(shop.product(), 1 << 30, terms).await?;
+    let shop = NamingShop::open(server, has_texts).await?;
     let resident = || server.process().resident_bytes().unwrap_or(0) as f64;
     let empty_bytes = resident();
     let reserved_per_second = shop.sell(0..live).await?;

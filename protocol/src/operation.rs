@@ -232,7 +232,8 @@ operations! {
     PutBeaconValue = 0x52, since 1: BeaconValueItem, 1 => Answer, Each;
         [Operate], Write(ExistingReservations);
     /// Reads the public state of a line.
-    QueryLine = 0x53, since 1: SaleName, 1 => LineReply, Each; [Buy, Consume], Read;
+    QueryLine = 0x53, since 1: SaleName, 1 => LineReply, Each;
+        [Buy, Consume, Support], Read;
     /// Adds a user to a line, and returns a place. Like a ticket, this decides who may buy.
     JoinLine = 0x54, since 1: [JoinLineItem], LINE_ITEMS_MAX => SignedReply, Each;
         [Issue], Write(AllRequests), texts TRACED_USER => NONE;

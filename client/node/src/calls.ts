@@ -80,6 +80,13 @@ export interface ListUserReservationsOptions extends CallOptions {
   pageSize?: number | undefined;
 }
 
+export interface ExplainPurchaseOptions extends CallOptions {
+  /** A number of units. */
+  quantity?: number | undefined;
+  /** The tier of the user. 0 = none. */
+  tier?: number | undefined;
+}
+
 export interface ListProductsOptions extends CallOptions {
   /** How many entries one request fetches. */
   pageSize?: number | undefined;
@@ -396,6 +403,15 @@ export abstract class Calls {
   listUserReservations(user: Name, options?: ListUserReservationsOptions): Listing<Reservation> {
     const paging = { type: "Reservation", entries: "reservations", cursor: "cursor" };
     return this.list(paging, routes.LIST_USER_RESERVATIONS, { user }, options);
+  }
+
+  /**
+   * Say whether a user can buy a product now, and take nothing.
+   * @param user The number of the user, or a name of up to 128 bytes.
+   * @param product The number of the product, or its name of up to 128 bytes, such as a SKU.
+   */
+  explainPurchase(user: Name, product: Name, options?: ExplainPurchaseOptions): Promise<Answer> {
+    return this.call(routes.EXPLAIN_PURCHASE, { user, product }, options);
   }
 
   /** List products. */

@@ -47,6 +47,10 @@ export const LIST_USER_RESERVATIONS: Route = {
   lane: "alone", takesId: false, query: ["product", "state", "cursor", "limit"], waitMs: 0,
   isView: true,
 };
+export const EXPLAIN_PURCHASE: Route = {
+  operation: "explainPurchase", method: "GET", path: "/v1/users/{user}/explanation", lane: "alone",
+  takesId: false, query: ["product", "quantity", "tier"], waitMs: 0, isView: false,
+};
 export const LIST_PRODUCTS: Route = {
   operation: "listProducts", method: "GET", path: "/v1/products", lane: "alone", takesId: false,
   query: ["from", "limit"], waitMs: 0, isView: true,

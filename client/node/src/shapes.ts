@@ -71,6 +71,6 @@ export const SHAPES: Record<string, Record<string, string | ((text: string) => u
     value: BigInt, min: BigInt, max: BigInt, last_sequence: BigInt, products: BigInt,
     records: BigInt, records_max: BigInt, retention_ms: Number, shortfall: BigInt,
     returnable: BigInt, returned: BigInt, failed_items: "FailedItem", free_before: BigInt,
-    may_be_sold: BigInt, product_number: BigInt,
+    may_be_sold: BigInt, product_number: BigInt, time_ms: Number,
   },
 };

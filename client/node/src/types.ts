@@ -628,6 +628,20 @@ export interface Answer {
   readonly lookup?: string;
   /** The number that the ledger has given to a product with a name. */
   readonly productNumber?: bigint;
+  /** Whether a reserve would succeed. */
+  readonly canBuy?: boolean;
+  /** The status that this reserve would get, such as `reserved` or `limit_reached`. */
+  readonly answer?: string;
+  /** One sentence for each obstacle that was found. The first is that of `answer`. */
+  readonly obstacles?: readonly string[];
+  /** The orders that count towards a limit which refuses. */
+  readonly orders?: readonly string[];
+  /** Sentences about what the answer assumes. */
+  readonly remarks?: readonly string[];
+  /** Sentences about the last refusals of the customer that the leader still knows. */
+  readonly refusals?: readonly string[];
+  /** The ledger time at which the answer was true. */
+  readonly timeMs?: number;
   /** The id of the key that has signed it. */
   readonly key?: number;
 }

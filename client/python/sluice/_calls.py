@@ -233,6 +233,28 @@ class Calls(ABC, Generic[Result]):
         }
         return self._call(routes.RETURN_UNITS, fields, timeout, traceparent)
 
+    def explain_purchase(
+        self,
+        user: str | int,
+        product: str | int,
+        *,
+        quantity: int | None = None,
+        tier: int | None = None,
+        timeout: float | None = None,
+        traceparent: str | None = None,
+    ) -> Result:
+        """Say whether a user can buy a product now, and take nothing.
+
+        :param user: The number of the user, or a name of up to 128 bytes.
+        :param product: The number of the product, or its name of up to 128 bytes, such as a SKU.
+        :param quantity: A number of units.
+        :param tier: The tier of the user. 0 = none.
+        """
+        fields: Fields = {
+            "user": user, "product": product, "quantity": quantity, "tier": tier,
+        }
+        return self._call(routes.EXPLAIN_PURCHASE, fields, timeout, traceparent)
+
     def put_product(
         self,
         product: str | int,

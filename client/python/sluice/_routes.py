@@ -36,6 +36,10 @@ LIST_USER_RESERVATIONS = Route(
     "listUserReservations", "GET", "/v1/users/{user}/reservations", "alone",
     query=("product", "state", "cursor", "limit"), is_view=True
 )
+EXPLAIN_PURCHASE = Route(
+    "explainPurchase", "GET", "/v1/users/{user}/explanation", "alone",
+    query=("product", "quantity", "tier")
+)
 LIST_PRODUCTS = Route(
     "listProducts", "GET", "/v1/products", "alone", query=("from", "limit"), is_view=True
 )

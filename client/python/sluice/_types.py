@@ -676,6 +676,20 @@ class Answer(Record):
     """After `limit_reached`, the path that lists what the user has."""
     product_number: int | None = None
     """The number that the ledger has given to a product with a name."""
+    can_buy: bool | None = None
+    """Whether a reserve would succeed."""
+    answer: str | None = None
+    """The status that this reserve would get, such as `reserved` or `limit_reached`."""
+    obstacles: tuple[str, ...] | None = None
+    """One sentence for each obstacle that was found. The first is that of `answer`."""
+    orders: tuple[str, ...] | None = None
+    """The orders that count towards a limit which refuses."""
+    remarks: tuple[str, ...] | None = None
+    """Sentences about what the answer assumes."""
+    refusals: tuple[str, ...] | None = None
+    """Sentences about the last refusals of the customer that the leader still knows."""
+    time_ms: int | None = None
+    """The ledger time at which the answer was true."""
     key: int | None = None
     """The id of the key that has signed it."""
 

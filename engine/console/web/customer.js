@@ -1,7 +1,7 @@
 // The page of a customer: their story in sentences, and whether they can buy a product now.
 
 import { call } from "./api.js";
-import { moment, sentence } from "./format.js";
+import { moment, plural, sentence } from "./format.js";
 import { banButton, orderButtons } from "./help.js";
 import { find, productAddress } from "./search.js";
 import {
@@ -41,6 +41,9 @@ const STATES = {
   expired: ["quiet", "Not paid"],
 };
 
+const SPELLING =
+  "The customer may still have tried. Copy the name from your shop, because each capital counts here.";
+
 /** @param {HTMLElement} root @param {Visit} visit */
 export function customerPage(root, visit) {
   return showCustomer(root, visit, visit.query.get("name") ?? "");
@@ -68,22 +71,22 @@ async function showCustomer(root, { session }, customer, marked) {
     /** @type {Story} */
     const story = await call("customer", { customer });
     const desk = { session, customer, story, reload: () => load().then(question.askAgain) };
+    const isUnknown = !story.ban && story.orders.length + story.refusals.length === 0;
     const state = story.ban !== null && badge("bad", "Banned");
     fill(
       top,
       heading({ title: customer, back: ["Customers", "#search"], state }, banButton(desk)),
       story.ban && banner("bad", "Banned", h("p", {}, story.ban)),
+      isUnknown && banner("warn", "Nothing is known under exactly this name", h("p", {}, SPELLING)),
     );
     const orders = story.orders.map((order) =>
       orderItem(order, orderButtons(desk, order), order.order === marked),
     );
-    const noOrders =
-      "Sluice knows no order of this customer. If you expect one, check the spelling and the capitals.";
     fill(
       past,
       card(
         "Orders",
-        orders.length > 0 ? h("ul", { class: "list" }, orders) : h("p", {}, noOrders),
+        orders.length > 0 ? h("ul", { class: "list" }, orders) : h("p", {}, "None is known."),
         story.gaps.map((gap) => note(gap)),
       ),
       card(
@@ -158,11 +161,11 @@ function purchaseQuestion(customer) {
       };
       /** @type {Explanation} */
       const { can_buy, obstacles, remarks, time_ms } = await call("explain", question);
+      const units = plural(question.quantity, "unit");
       const verdict = can_buy
-        ? "Yes, the customer can buy this now"
-        : "No, the customer cannot buy this now";
+        ? `Yes, the customer can buy ${units} now`
+        : `No, the customer cannot buy ${units} now`;
       const asOf = note(
-        `${question.quantity} × `,
         link(productAddress(question.product), question.product),
         `, checked at ${moment(time_ms, { timeStyle: "medium" })}. The check takes no unit.`,
       );
@@ -195,7 +198,7 @@ function purchaseQuestion(customer) {
     { class: "inline" },
     field("Product", product),
     field("Units", quantity),
-    field("Tier", tier),
+    field("Tier, if any", tier),
     check,
     skus,
   );

@@ -40,7 +40,9 @@ const STEERING = {
 };
 
 /** @param {Drop} drop @param {() => Promise<void>} refresh */
-export function actionsOf({ sale, state }, refresh) {
+export function actionsOf({ sale, state, held, sold }, refresh) {
+  // A tier with early access can buy before the start.
+  const isSelling = state === "open" || (state === "scheduled" && held + sold > 0);
   /** @param {keyof typeof STEERING} kind */
   function steering(kind) {
     const { action, verb, effect, done } = STEERING[kind];
@@ -63,7 +65,7 @@ export function actionsOf({ sale, state }, refresh) {
     postpone(sale, refresh).catch((error) => tell("The drop cannot be postponed", error));
   return [
     state !== "ended" && steering("end"),
-    state === "open" && steering("pause"),
+    isSelling && steering("pause"),
     state === "paused" && steering("resume"),
     (state === "scheduled" || state === "unscheduled") && steering("start"),
     state === "scheduled" && button("Postpone", postponing),
@@ -74,13 +76,17 @@ export function actionsOf({ sale, state }, refresh) {
 
 /** @param {string} sale */
 export function downloads(sale) {
-  const winners = button("Download the winners", async () => {
-    winners.disabled = true;
+  const winners = button("Download the winners", () => {
+    const since = h("input", { type: "datetime-local" });
+    const hint = `In ${zone()}. A product that was in an earlier drop brings its orders along. Leave this empty to get all.`;
     const progress = (/** @type {number} */ rows) =>
-      fill(winners, `Reading… ${plural(rows, "row")}`);
-    await downloadWinners(sale, progress).catch((error) => tell("Nothing was downloaded", error));
-    fill(winners, "Download the winners");
-    winners.disabled = false;
+      fill(dialog.submit, `Reading… ${plural(rows, "row")}`);
+    const dialog = ask({
+      title: `The winners of ${sale}`,
+      content: field("Only orders that were paid since", since, hint),
+      confirm: "Download the spreadsheet",
+      act: () => downloadWinners({ sale, since: since.value || undefined }, progress),
+    });
   });
   const file = async () => {
     /** @type {{file: string}} */
@@ -108,12 +114,12 @@ async function postpone(sale, refresh) {
     act: () => {},
   });
   if (!(await dialog.closed)) return;
-  moveStart(form, fromInput(start.value), true);
+  moveStart(form, fromInput(start.value), { movesEnd: true });
   if ((await review({ form, loaded: revision, restocked: [] })) !== "back") await refresh();
 }
 
-/** @param {string} sale @param {(rows: number) => void} progress */
-async function downloadWinners(sale, progress) {
+/** @param {{sale: string, since?: string}} query @param {(rows: number) => void} progress */
+async function downloadWinners({ sale, since }, progress) {
   const parts = [];
   let rows = 0;
   let forgottenBeforeMs = 0;
@@ -121,7 +127,7 @@ async function downloadWinners(sale, progress) {
   let from;
   do {
     /** @type {{csv: string, rows: number, forgotten_before_ms: number, next?: object | null}} */
-    const part = await call("winners", { sale, from });
+    const part = await call("winners", { sale, since, from });
     parts.push(part.csv);
     rows += part.rows;
     forgottenBeforeMs = Math.max(forgottenBeforeMs, part.forgotten_before_ms);

@@ -76,8 +76,9 @@ export async function dropPage(root, { query, left }) {
     const { drop } = results;
     const state = stateBadge(drop);
     // A button that is drawn again loses the focus.
-    if (lastTop !== state.textContent + schedule(drop)) {
-      lastTop = state.textContent + schedule(drop);
+    const nextTop = `${state.textContent} ${schedule(drop)} ${drop.held + drop.sold > 0}`;
+    if (lastTop !== nextTop) {
+      lastTop = nextTop;
       const words = { title: sale, state, below: note(schedule(drop)) };
       fill(top, heading({ ...words, back: ["Drops", "#drops"] }, actionsOf(drop, refresh)));
     }
@@ -125,7 +126,7 @@ function summary(results) {
     [
       "Units sold",
       count(drop.sold),
-      drop.returned > 0 ? `${count(drop.returned)} more came back` : limit,
+      drop.returned > 0 ? `without ${plural(drop.returned, "returned unit")}` : limit,
     ],
     ["In carts", count(drop.held), "waiting for payment"],
     [

@@ -127,7 +127,9 @@ export class ProductEditor {
     const uploaded = new Map(
       rows.map(([sku, stock]) => [sku, { ...this.#products.get(sku), stock }]),
     );
-    this.#products = replaces ? uploaded : new Map([...this.#products, ...uploaded]);
+    // A stock file cannot name a bundle.
+    const kept = [...this.#products].filter(([, { contains }]) => !replaces || contains);
+    this.#products = new Map([...kept, ...uploaded]);
     this.#touch();
     this.show("");
   }
@@ -168,6 +170,7 @@ export class ProductEditor {
     const hasOrders = this.#ordered.size > 0;
     fill(
       this.#rows,
+      this.#opener(),
       hasOrders &&
         note("The units include those that are sold. To sell 20 more, add 20 to the number."),
       table(
@@ -192,6 +195,20 @@ export class ProductEditor {
           ),
       ),
     );
+  }
+
+  /** An unlimited product that an interrupted save has left closed may be a bundle without parts. */
+  #opener() {
+    const closed = this.all().filter(
+      ({ opens, stock, contains }) => opens === "never" && (stock !== "unlimited" || contains),
+    );
+    const open = () => {
+      for (const product of closed) delete product.opens;
+      this.#touch();
+      this.#draw();
+    };
+    const text = `Let ${plural(closed.length, "closed product")} open with the drop`;
+    return closed.length > 0 && h("p", {}, button(text, open));
   }
 
   /** @param {string} sku @param {Product} product */
@@ -219,7 +236,9 @@ export class ProductEditor {
     const terms = [
       product.contains && "bundle",
       product.tiers && "tiers",
-      (product.opens ?? product.closes) !== undefined && "own times",
+      product.opens === "never"
+        ? "closed"
+        : (product.opens ?? product.closes) !== undefined && "own times",
     ];
     return [
       h(

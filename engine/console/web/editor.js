@@ -3,7 +3,15 @@
 import { CallError, setZone, zone } from "./api.js";
 import { tell } from "./dialog.js";
 import { ProductEditor } from "./editor-products.js";
-import { fromInput, fromMinutes, loadDrop, moveStart, toInput, toMinutes } from "./form.js";
+import {
+  fromInput,
+  fromMinutes,
+  hasHiddenTimes,
+  loadDrop,
+  moveStart,
+  toInput,
+  toMinutes,
+} from "./form.js";
 import { plural, sentence, zoneChoices } from "./format.js";
 import { review } from "./plan.js";
 import {
@@ -27,6 +35,7 @@ import {
  * @typedef {{
  *   title: string, back: [string, string], form: Form, loaded: string | null,
  *   ordered?: [string, number][], notice?: import("./view.js").Part, copiedStart?: string,
+ *   hasEnded?: boolean,
  * }} Draft
  */
 
@@ -47,8 +56,8 @@ export function newPage(root, visit) {
 /** @param {HTMLElement} root @param {Visit} visit */
 export async function editPage(root, visit) {
   const sale = visit.query.get("sale") ?? "";
-  const { form, revision, ordered, unfinished } = await loadDrop(sale);
-  const advice = `Check the ${plural(unfinished, "product")} that it has left closed, and save again.`;
+  const { form, revision, ordered, unfinished, has_ended } = await loadDrop(sale);
+  const advice = `It has left ${plural(unfinished, "product")} closed, whose terms may be incomplete. If the drop comes from a file, apply this file again. Otherwise check them below, and let them open.`;
   const notice = unfinished > 0 && banner("warn", "A save was interrupted", h("p", {}, advice));
   edit(root, visit, {
     title: `Edit ${sale}`,
@@ -57,6 +66,7 @@ export async function editPage(root, visit) {
     loaded: revision,
     ordered,
     notice,
+    hasEnded: has_ended,
   });
 }
 
@@ -66,11 +76,14 @@ export async function copyPage(root, visit) {
   const { form, ordered, has_ended } = await loadDrop(sale);
   const { opens: copiedStart, ...copy } = { ...form, sale: `${sale.slice(0, 27)}-copy` };
   delete copy.closes;
-  if (!has_ended) delete copy.products;
+  if (!has_ended) {
+    copy.each_product = { hold: Object.values(form.products ?? {})[0]?.hold };
+    delete copy.products;
+  }
   const [title, effect] = has_ended
     ? [
         `The products move here from ${sale}`,
-        `Download the winners of ${sale} first. Their purchases count towards the limits here too.`,
+        `They bring their orders along: ${sale} then shows no results, and its purchases count towards the limits and the figures here. Download its winners first.`,
       ]
     : [
         "The copy has the settings, but no products",
@@ -125,7 +138,7 @@ function edit(root, visit, draft) {
     for (const old of page.querySelectorAll("[aria-invalid]")) old.removeAttribute("aria-invalid");
     if (!products.addTyped()) return;
     const edited = {
-      form: wholeForm(form, products, firstStart),
+      form: wholeForm(draft, products, firstStart),
       loaded: draft.loaded,
       restocked: products.restocked(),
     };
@@ -143,15 +156,17 @@ function edit(root, visit, draft) {
 
 /**
  * The times that the editor does not show follow the start.
- * @param {Form} form @param {ProductEditor} products @param {string | undefined} firstStart
+ * @param {Draft} draft @param {ProductEditor} products @param {string | undefined} firstStart
  */
-function wholeForm(form, products, firstStart) {
+function wholeForm({ form, copiedStart, hasEnded }, products, firstStart) {
   /** @type {Form} */
   const whole = structuredClone({ ...form, products: products.toForm() });
   if (form.opens !== undefined) {
     whole.opens = firstStart;
-    moveStart(whole, form.opens, false);
+    moveStart(whole, form.opens, { isCopy: copiedStart !== undefined });
   }
+  // A drop that has ended before its start has no end in its form. A new start revives it.
+  if (hasEnded && form.opens !== firstStart) whole.closes ??= "never";
   return whole;
 }
 
@@ -170,6 +185,7 @@ function showMistake(page, products, error) {
   input.setAttribute("aria-invalid", "true");
   input.after(h("p", { class: "mistake", role: "alert" }, sentence(error)));
   input.focus();
+  input.scrollIntoView({ block: "center" });
 }
 
 /**
@@ -185,8 +201,10 @@ function bound(path, attributes, store) {
 }
 
 /** @param {Draft} draft */
-function scheduleCard({ form, loaded }) {
+function scheduleCard({ form, loaded, copiedStart }) {
   const isNew = loaded === null;
+  // The other times of a copy follow its start, and so does its state if it brings orders along.
+  const needsStart = copiedStart !== undefined && (hasHiddenTimes(form) || "products" in form);
   const sale = bound(
     ["sale"],
     { value: form.sale, required: true, maxlength: 32, placeholder: "summer-sneakers" },
@@ -203,6 +221,7 @@ function scheduleCard({ form, loaded }) {
       type: "datetime-local",
       value: toInput(form[key]),
       max: "9999-12-31T23:59",
+      required: key === "opens" && needsStart,
     };
     return bound(
       [key],
@@ -221,10 +240,14 @@ function scheduleCard({ form, loaded }) {
       field(
         "Start",
         time("opens"),
-        isNew ? "Leave it empty to decide later." : `In ${form.time_zone}.`,
+        isNew
+          ? needsStart
+            ? undefined
+            : "Leave it empty to decide later."
+          : `In ${form.time_zone}.`,
       ),
       field("End", time("closes"), "Leave it empty to sell until nothing is left."),
-      isNew && field("Time zone", zones),
+      isNew && field("Time zone", zones, "The console then shows all times in this zone."),
     ),
   );
 }
@@ -237,7 +260,7 @@ function limitsCard(form, products) {
     (text) => (form.limit = text),
   );
   const holds = new Set(products.all().map((product) => product.hold ?? DEFAULT_HOLD));
-  const [shared = DEFAULT_HOLD] = holds;
+  const [shared = form.each_product?.hold ?? DEFAULT_HOLD] = holds;
   // A product that is added gets the time of the others.
   if (holds.size <= 1) form.each_product = { hold: shared };
   const shown =
@@ -287,7 +310,7 @@ function roomCard(form) {
       h(
         "p",
         {},
-        "Otherwise nobody can order. Ask your engineers whether a door of Sluice stands in front of the shop for this drop.",
+        "Otherwise nobody can order. Ask your engineers whether the shop is connected to the waiting room of this drop.",
       ),
     ),
   );

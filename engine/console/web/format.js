@@ -2,6 +2,17 @@
 
 import { zone } from "./api.js";
 
+/** @type {Intl.DateTimeFormatOptions} */
+const WHOLE_TIME = {
+  weekday: "short",
+  day: "numeric",
+  month: "short",
+  year: "numeric",
+  hour: "2-digit",
+  minute: "2-digit",
+  timeZoneName: "short",
+};
+
 /** @param {number} value */
 export const count = (value) => Math.round(value).toLocaleString("en-US");
 
@@ -22,7 +33,7 @@ export function duration(ms) {
 }
 
 /** @param {number} ms @param {Intl.DateTimeFormatOptions} style */
-export function moment(ms, style = { dateStyle: "medium", timeStyle: "short" }) {
+export function moment(ms, style = WHOLE_TIME) {
   const date = new Date(ms);
   if (Number.isNaN(date.getTime())) return "the far future";
   return date.toLocaleString("en-GB", { ...style, timeZone: zone() });

@@ -132,7 +132,11 @@ function ban({ session, customer, story }) {
   return {
     title: `Ban ${customer}?`,
     content: [
-      h("p", {}, "The customer can then order nothing, in any drop. Paid orders stay."),
+      h(
+        "p",
+        {},
+        "The customer can then order nothing under exactly this name, in any drop. Paid orders stay.",
+      ),
       field("Reason", reason),
       field("Duration", days),
       choice("Also cancel the unpaid carts", cancels),

@@ -133,7 +133,7 @@ function planContent(plan, zone) {
         h("p", {}, "For a moment, customers cannot order the products that change."),
       ),
     errors.length > 0 &&
-      banner("warn", "After saving, the drop is not ready yet", h("ul", {}, errors)),
+      banner("warn", "You can save, but correct this before the start", h("ul", {}, errors)),
     plan.changes.length === 0
       ? h("p", {}, "Nothing changes.")
       : note(`This is what changes. Times are in ${zone}.`),

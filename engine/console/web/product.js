@@ -19,7 +19,7 @@ export async function productPage(root, { query }) {
   const { product, free, held, sold, limit, sale_limit, carts, buyers } = await call("product", {
     product: query.get("sku"),
   });
-  const ofDrop = sale_limit > 0 ? `${count(sale_limit)} in its whole drop` : undefined;
+  const ofDrop = sale_limit > 0 ? `the whole drop allows ${count(sale_limit)}` : undefined;
   fill(
     root,
     heading({ title: product, back: ["Customers", "#search"] }),

@@ -81,7 +81,7 @@ export function searchPage(root, { query, left }) {
 
 function welcome() {
   const advice =
-    "Type the beginning of an email address, a customer number, an order number or a SKU. Capitals do not matter.";
+    "Type the beginning of an email address, a customer number, an order number or a SKU. For all who have ordered, capitals do not matter.";
   return h(
     "div",
     { class: "card empty" },
@@ -116,14 +116,15 @@ function resultsOf({ customers, orders, products, has_index, is_current }, text)
     h("b", {}, name(text)),
   );
   const unlisted =
-    "A customer who was only refused is not listed here. Type the whole name, exactly as the shop has it, and open it.";
+    "A customer who was only refused is found only by the whole name, with the capitals that the shop has.";
   return [
     h("div", { class: "columns" }, lists),
     !customers.names.includes(text) &&
       h(
         "div",
         { class: "card" },
-        !lists.some(Boolean) && h("h2", {}, "Nothing with an order begins like this"),
+        !lists.some(Boolean) &&
+          h("h2", {}, "No order, and no customer with an order, begins like this"),
         note(unlisted),
         h("p", {}, exact),
       ),

@@ -2,7 +2,7 @@
 
 import { call } from "./api.js";
 import { ask, tell } from "./dialog.js";
-import { count, plural, sentence } from "./format.js";
+import { count, plural, sentence, some } from "./format.js";
 import { banner, button, choice, field, fill, h, name, note, select } from "./view.js";
 
 /**
@@ -112,6 +112,9 @@ async function showPreview(file, present, take) {
       ["", found ? `Automatic: ${found.join(" + ")}` : "Choose a column"],
       ...same(headerOf(preview)),
     ];
+    // The product of a row that cannot be read would be removed too.
+    const mayReplace = present > 0 && stock?.skipped_rows === 0;
+    replaces.checked &&= mayReplace;
     const isText = sheets.length === 0;
     fill(
       dialog.body,
@@ -129,19 +132,18 @@ async function showPreview(file, present, take) {
           "count_column",
           columns(choices.count_column ? undefined : stock?.count_columns),
         ),
-        isText && chooser("Letters", "encoding", ENCODINGS),
+        isText && chooser("Text encoding", "encoding", ENCODINGS),
       ),
       firstRows(preview),
       findings(preview),
-      stock &&
-        present > 0 &&
+      mayReplace &&
         choice(
           "Remove the products that the file lacks",
           replaces,
           `The drop has ${plural(present, "product")}. Those in the file get its units in any case.`,
         ),
     );
-    const skipping = stock?.skipped_rows ? `, and skip ${plural(stock.skipped_rows, "row")}` : "";
+    const skipping = stock?.skipped_rows ? ", and skip the rest" : "";
     fill(
       dialog.submit,
       stock ? `Take ${plural(stock.products.length, "product")}${skipping}` : "Take the products",
@@ -183,17 +185,16 @@ function firstRows({ first_rows, stock }) {
 /** @param {Preview} preview */
 function findings({ fault, bad_rows, stock }) {
   const units = stock?.products.reduce((sum, [, number]) => sum + (Number(number) || 0), 0) ?? 0;
+  const skus = stock?.products.map(([sku]) => sku) ?? [];
+  const byLetters = Map.groupBy(skus, (sku) => sku.toLowerCase());
+  const twins = [...byLetters.values()].filter((group) => group.length > 1).flat();
   const asksForColumns = fault?.startsWith("no header has");
   return [
     asksForColumns &&
       banner(
         "info",
         "Choose the two columns above",
-        h(
-          "p",
-          {},
-          "Sluice does not know their names. The file needs a row that names its columns.",
-        ),
+        h("p", {}, "Sluice cannot tell which column has the SKUs, and which has the units."),
       ),
     fault &&
       !asksForColumns &&
@@ -203,6 +204,12 @@ function findings({ fault, bad_rows, stock }) {
         "good",
         `${plural(stock.products.length, "product")} with ${plural(units, "unit")}`,
         stock.notes.map((text) => h("p", {}, text)),
+      ),
+    twins.length > 0 &&
+      banner(
+        "warn",
+        "These SKUs differ only in capitals, and count as different products",
+        h("p", {}, name(some(twins))),
       ),
     bad_rows &&
       banner(

@@ -105,12 +105,12 @@ impl SaleCatalogue {
         self.revision_of(self.members())
     }
 
-    /// Treats the products that an interrupted change has left closed as if they opened with the
-    /// sale. Returns them.
+    /// Treats the products that an interrupted change has left closed as if they opened "never". So
+    /// they can be written to a file, which keeps them closed. Returns them.
     pub fn take_unfinished(&mut self) -> Vec<ProductKey> {
         let mut keys = Vec::new();
         for product in self.products.iter_mut().filter(|product| product.is_unfinished()) {
-            product.terms.opens_ms = 0;
+            product.terms.opens_ms = NOT_SCHEDULED;
             keys.push(product.key.clone());
         }
         keys

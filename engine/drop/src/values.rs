@@ -45,6 +45,14 @@ impl ShopZone {
         self.0.iana_name().unwrap_or("UTC")
     }
 
+    /// Reads a time on the clocks of this zone, or one with its own offset, as milliseconds.
+    ///
+    /// # Errors
+    /// The text is no time, or the clocks skip or repeat it.
+    pub fn read(&self, text: &str) -> Result<u64, String> {
+        read_time(text, Some(self))
+    }
+
     /// The time in whole seconds, for a sentence.
     pub fn format_seconds(&self, ms: u64) -> String {
         self.format(ms - ms % 1000)

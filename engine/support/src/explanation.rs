@@ -7,7 +7,7 @@ use schemars::JsonSchema;
 use serde::Serialize;
 use sluice_client::{
     BanTerms, Client, Error, NOT_SCHEDULED, Product, ProductId, ProductKey, RateLimit,
-    ReservationState, Status, TicketFault, UserKey,
+    ReservationState, Sale, Status, TicketFault, UserKey,
 };
 use sluice_protocol::report::ReportStatus;
 use sluice_protocol::staff::{PurchaseItem, PurchaseReply};
@@ -56,6 +56,9 @@ struct JudgedPurchase<'a> {
     quantity: u32,
     product: Product,
     reply: PurchaseReply,
+    sale: Option<Sale>,
+    /// Whether the sale needs a ticket that nobody can issue.
+    lacks_issuer: bool,
 }
 
 impl PurchaseQuestion {
@@ -73,9 +76,16 @@ impl PurchaseQuestion {
         let quantity = self.quantity;
         let item = PurchaseItem::new(product.id, user.id(), quantity, self.tier);
         let reply = client.judge_purchase(item).await?;
-        let judged = JudgedPurchase { client, words, user, quantity, product, reply };
+        let name = reply.sale;
+        let sale = if name.is_valid() { client.sale(name.as_str()).await? } else { None };
+        let lacks_issuer = match &sale {
+            Some(sale) => lacks_issuer(client, sale).await?,
+            None => false,
+        };
+        let judged =
+            JudgedPurchase { client, words, user, quantity, product, reply, sale, lacks_issuer };
         let orders = judged.limiting_orders().await?;
-        let obstacles = judged.line_obstacle().into_iter().chain(judged.obstacle(&orders).await?);
+        let obstacles = judged.ticket_obstacle().into_iter().chain(judged.obstacle(&orders).await?);
         let obstacles: Vec<_> = obstacles.collect();
         let refusals = tell_refusals(client, judged.user.id(), words).await?;
         Ok(Some(PurchaseExplanation {
@@ -83,11 +93,18 @@ impl PurchaseQuestion {
             answer: judged.answer().name().to_owned(),
             obstacles,
             orders: orders.names,
-            remarks: judged.remarks().await?,
+            remarks: judged.remarks(),
             refusals: refusals.into_iter().map(|refusal| refusal.sentence).collect(),
             time_ms: reply.answer.as_of().time_ms,
         }))
     }
+}
+
+async fn lacks_issuer(client: &Client, sale: &Sale) -> Result<bool, Error> {
+    if !sale.settings.requires_ticket || !sale.keys.is_empty() {
+        return Ok(false);
+    }
+    Ok(client.line(sale.name.as_str()).await?.is_none())
 }
 
 /// The orders of a customer that count towards a limit.
@@ -100,7 +117,7 @@ struct LimitingOrders {
 impl JudgedPurchase<'_> {
     fn answer(&self) -> ReportStatus {
         match self.reply.verdict.status() {
-            _ if self.reply.line_fault().is_some() => ReportStatus::BadTicket,
+            _ if self.lacks_issuer || self.reply.line_fault().is_some() => ReportStatus::BadTicket,
             Some(Status::Done) => ReportStatus::Reserved,
             Some(Status::Queueing) => ReportStatus::Queueing,
             Some(Status::Invalid) => ReportStatus::Invalid,
@@ -109,16 +126,20 @@ impl JudgedPurchase<'_> {
         }
     }
 
-    fn line_obstacle(&self) -> Option<String> {
+    fn ticket_obstacle(&self) -> Option<String> {
         let Self { user, reply, .. } = self;
+        if self.lacks_issuer {
+            let lack = "needs a ticket, but has neither a waiting room nor a key to issue one";
+            return Some(format!("The sale {} {lack}.", reply.sale));
+        }
         Some(match reply.line_fault()? {
             TicketFault::TooManyUnits => format!(
                 "The waiting room of the sale {} has not promised these units to {user}.",
                 reply.sale
             ),
             _ => format!(
-                "{user} has no turn in the waiting room of the sale {}. The customer is still \
-                 waiting, or has missed or used the turn.",
+                "{user} has no turn in the waiting room of the sale {}. The customer has not \
+                 joined, is still waiting, or has missed or used the turn.",
                 reply.sale
             ),
         })
@@ -251,10 +272,10 @@ impl JudgedPurchase<'_> {
         Ok(self.client.judge_purchase(item).await?.sale == sale)
     }
 
-    async fn remarks(&self) -> Result<Vec<String>, Error> {
-        let name = self.reply.sale;
-        let sale = if name.is_valid() { self.client.sale(name.as_str()).await? } else { None };
-        let Some(settings) = sale.map(|sale| sale.settings) else { return Ok(Vec::new()) };
+    fn remarks(&self) -> Vec<String> {
+        let Some(settings) = self.sale.as_ref().map(|sale| sale.settings) else {
+            return Vec::new();
+        };
         let is_yes = self.answer() == ReportStatus::Reserved;
         let mut remarks = Vec::new();
         if self.reply.tier() > 0 {
@@ -266,6 +287,6 @@ impl JudgedPurchase<'_> {
         if is_yes && [settings.user_rate, settings.sale_rate] != [RateLimit::NONE; 2] {
             remarks.push("If too many requests come at once, the customer must try again.".into());
         }
-        Ok(remarks)
+        remarks
     }
 }

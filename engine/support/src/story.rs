@@ -172,7 +172,7 @@ pub(crate) async fn tell_refusals(
         let product = product.map(|it| it.key().to_string());
         let name = product.as_deref().unwrap_or("a product");
         let time = words.time(refusal.time_ms());
-        let sentence = format!("Could not have {name} at {time}: {}.", cause_of(&refusal));
+        let sentence = format!("Was refused {name} at {time}: {}.", cause_of(&refusal));
         told.push(ToldRefusal { sentence, product });
     }
     Ok(told)
@@ -183,7 +183,7 @@ fn cause_of(refusal: &RefusalReply) -> &'static str {
         Some(Status::Insufficient) => "too few units were free",
         Some(Status::SoldOut) => "it was sold out",
         Some(Status::LimitReached) => "the order would have exceeded the limit for each customer",
-        Some(Status::NotOpen) => "the sale was not open",
+        Some(Status::NotOpen) => "the sale had not begun, or was paused",
         Some(Status::Closed) => "the sale had ended",
         Some(Status::Banned) => "the customer was banned",
         Some(Status::UnknownProduct) => "the shop asked for a product that Sluice does not have",

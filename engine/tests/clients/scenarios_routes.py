@@ -64,6 +64,8 @@ async def use_orders(shop: Client, name: str) -> None:
     [ban] = await entries(shop, "list_bans", user=user)
     assert (ban["user"], int(ban["reason"])) == (user, 7)
     await shop.reserve("banned", user=user)
+    explained = await shop.explain_purchase(user=user, **product)
+    assert (explained["can_buy"], explained["answer"]) == (False, "banned")
     await shop.remove_ban("done", user=user)
 
 

@@ -5,6 +5,8 @@ use std::thread;
 
 use base64::prelude::{BASE64_STANDARD, Engine};
 use serde_json::{Value, json};
+use sluice_client::{Client, ProductPut, TermsChange};
+use sluice_drop::UNFINISHED_MS;
 use sluice_testkit::{http_request, until};
 
 use crate::accounts::{account, new_token};
@@ -67,11 +69,13 @@ fn the_page_and_each_file_that_it_names_are_served() {
 fn roles_separate_the_two_jobs_and_each_change_has_a_name() {
     let directory = tempfile::tempdir().unwrap();
     let file = directory.path().join("accounts.toml");
-    let [mia, sam, other] = ["mia --role merchandise", "sam --role support", "app --role buy,observe"]
-        .map(|line| format!("Bearer {}", new_token(&file, &format!("add {line}"))));
+    let [mia, sam, other] =
+        ["mia --role merchandise", "sam --role support", "app --role buy,observe"]
+            .map(|line| format!("Bearer {}", new_token(&file, &format!("add {line}"))));
     let [mia, sam, other] = [&mia, &sam, &other].map(|token| [("Authorization", token.as_str())]);
     let shop = TestShop::start_with(&["--accounts", file.to_str().unwrap()]);
-    let status = |who: Headers<'_>, name, body: &Value| call_with(&shop.server.ops, who, name, body).0;
+    let status =
+        |who: Headers<'_>, name, body: &Value| call_with(&shop.server.ops, who, name, body).0;
 
     let of_merchandise = "drops steer drop-form drop-file upload plan save results winners";
     let of_support = "search customer order product explain help";
@@ -105,7 +109,9 @@ fn only_the_proxy_can_name_a_person() {
     account(&file, "add desk --role support --team helpdesk");
     let start = |proxy| {
         let accounts = ["--accounts", file.to_str().unwrap(), "--console-proxy-addresses", proxy];
-        TestShop::start_with(&[&accounts[..], &["--console-proxy-teams-header", "X-Teams"]].concat())
+        TestShop::start_with(
+            &[&accounts[..], &["--console-proxy-teams-header", "X-Teams"]].concat(),
+        )
     };
     let session = |shop: &TestShop, headers: Headers<'_>| {
         let (status, it) = call_with(&shop.server.ops, headers, "session", &json!({}));
@@ -121,7 +127,10 @@ fn only_the_proxy_can_name_a_person() {
     assert_eq!(session(&shop, &[sam]), (403, false, false));
     assert_eq!(session(&shop, &[mia, sam]), (403, false, false));
     assert_eq!(session(&shop, &[teams]), (401, false, false));
-    assert_eq!(call_with(&shop.server.ops, &[mia], "save", &planned(&shop, &[mia], new_drop())).0, 200);
+    assert_eq!(
+        call_with(&shop.server.ops, &[mia], "save", &planned(&shop, &[mia], new_drop())).0,
+        200
+    );
     let log = shop.read("server.log");
     assert!(log.lines().any(|line| line.contains("SaveDrop") && line.contains(mia.1)));
     let from_other_site = [mia, ("Origin", "https://other.example")];
@@ -156,6 +165,32 @@ fn of_several_saves_at_once_one_succeeds_and_the_others_are_told() {
 }
 
 #[test]
+fn a_product_with_incomplete_terms_stays_closed_when_its_drop_is_saved() {
+    let shop = TestShop::start();
+    call(&shop, "save", &planned(&shop, &[], new_drop()));
+    run(async {
+        let client = Client::connect(&shop.server.url).await.unwrap();
+        let terms = TermsChange { opens_ms: Some(UNFINISHED_MS), ..TermsChange::default() };
+        assert!(client.put_products(&[ProductPut::existing("SHOE").terms(terms)]).await[0].is_ok());
+    });
+    let loaded = call(&shop, "drop-form", &json!({ "sale": "drop" }));
+    assert_eq!(loaded["unfinished"], 1);
+    let edited = json!({ "form": loaded["form"], "loaded": loaded["revision"], "restocked": [] });
+    call(&shop, "save", &planned(&shop, &[], edited));
+    shop.expect("sluice reserve SHOE --user ann", 1, "not_open");
+}
+
+#[test]
+fn the_winners_can_leave_earlier_orders_out() {
+    let shop = TestShop::start();
+    call(&shop, "save", &planned(&shop, &[], new_drop()));
+    shop.run("sluice reserve SHOE --user =ann --id A-1; sluice confirm A-1");
+    let since = |time| call(&shop, "winners", &json!({ "sale": "drop", "since": time }));
+    assert!(since("2026-01-01 00:00")["csv"].as_str().unwrap().contains("'=ann"));
+    assert_eq!(since("2097-01-01 00:00")["rows"], 0);
+}
+
+#[test]
 fn the_plan_of_the_console_is_that_of_the_file() {
     let shop = TestShop::start();
     shop.write("drop.toml", "sale = 'drop'\nopens = '2026-01-01T00:00Z'\nproducts.SHOE.stock = 5");
@@ -175,7 +210,8 @@ fn an_upload_may_be_saved_in_any_form() {
         let preview = call(&shop, "upload", &json!({ "base64": BASE64_STANDARD.encode(&bytes) }));
         assert_eq!(preview["stock"]["products"], json!([["Größe-42", "5"], ["CAP", "7"]]));
     }
-    let preview = call(&shop, "upload", &json!({ "base64": BASE64_STANDARD.encode("%PDF-1.7\n\0") }));
+    let preview =
+        call(&shop, "upload", &json!({ "base64": BASE64_STANDARD.encode("%PDF-1.7\n\0") }));
     assert!(preview["fault"].is_string() && preview["stock"].is_null(), "{preview}");
 }
 
@@ -193,6 +229,8 @@ fn the_search_finds_beginnings_after_a_restart_and_whole_names_without_its_index
     };
     let shop = TestShop::start();
     shop.run(sell);
+    shop.expect("sluice reserve SNK-42 --user sue@example.com --quantity 9", 1, "insufficient");
+    assert_eq!(found(&shop, "Sue@Example.com", "customers"), json!(["sue@example.com"]));
     check(&shop);
     let shop = shop.kill_and_restart();
     check(&shop);

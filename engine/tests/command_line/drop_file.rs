@@ -179,6 +179,19 @@ fn what_cannot_change_is_refused_before_the_first_change() {
 }
 
 #[test]
+fn a_product_moves_only_from_a_closed_sale_and_only_on_request() {
+    let shop = TestShop::start();
+    apply(&shop, LIVE, "", 0, "applied");
+    let next = LIVE.replace("'drop'", "'next'").replace("2026", "2097");
+    apply(&shop, &next, "--move-products", 2, "not_possible");
+    shop.run("sluice reserve A --user 1 --id A-1; sluice confirm A-1; sluice sale close drop");
+    apply(&shop, &next, "", 2, "not_possible");
+    apply(&shop, &next, "--move-products", 0, "applied");
+    shop.expect("sluice reserve A --user 2", 1, "not_open");
+    assert_eq!(units(&shop, "A"), [9, 0, 1]);
+}
+
+#[test]
 fn an_error_names_the_line_and_the_nearest_spelling() {
     let shop = TestShop::start();
     shop.write("stock.csv", "sku,stock\nB,many\n");

@@ -57,6 +57,11 @@ fn each_obstacle_is_named_and_is_the_answer_of_a_reserve() {
         assert_eq!(json_of(&shop, &format!("reserve {purchase}"))["outcome"], answer);
     }
     shop.expect("sluice explain NOTHING --user dan", 1, "unknown_product");
+    shop.run("sluice sale put drop --tickets required");
+    assert_eq!(
+        shop.expect("sluice explain CAP --user dan", 1, "cannot_buy")["answer"],
+        "bad_ticket"
+    );
     shop.run("sluice line put drop --rate 10/s");
     let in_line = shop.expect("sluice explain CAP --user dan", 1, "cannot_buy");
     assert!(in_line["obstacles"][0].as_str().unwrap().contains("no turn"), "{in_line}");
@@ -73,7 +78,7 @@ fn refusals_are_told_and_neither_they_nor_explanations_enter_the_log() {
     for (user, product) in [("dan", "LAST"), ("eve", "LATER")] {
         let refusals = &json_of(&shop, &format!("explain CAP --user {user}"))["refusals"];
         let told = refusals[0].as_str().unwrap_or_default();
-        assert!(told.starts_with(&format!("Could not have {product} at")), "{refusals}");
+        assert!(told.starts_with(&format!("Was refused {product} at")), "{refusals}");
     }
     assert_eq!(log_index(&shop), before);
     assert_eq!(json_of(&shop, "product show CAP")["free"], 9);
@@ -85,7 +90,8 @@ fn the_other_ports_give_the_same_sentence() {
     let shop = open_drop(&["--http-listen", &http, "--console-refusals-kept", "0"]);
     shop.expect("sluice reserve SHOE --user ann", 1, "limit_reached");
     let sentence = "ann has 1 of 1 allowed of SHOE, by order A-1.";
-    let response = http_request::send(&http, None, "GET /v1/users/ann/explanation?product=SHOE", []);
+    let response =
+        http_request::send(&http, None, "GET /v1/users/ann/explanation?product=SHOE", []);
     let explained: Value = response.text().parse().unwrap();
     assert_eq!(explained["obstacles"][0], sentence, "{explained}");
     assert_eq!(explained["refusals"], Value::Array(Vec::new()));

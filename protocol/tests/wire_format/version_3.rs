@@ -10,6 +10,7 @@ use sluice_protocol::operation::{Operation, RequestItems};
 use sluice_protocol::response::LedgerPosition;
 use sluice_protocol::returns::ReturnTermsItem;
 use sluice_protocol::sale::SaleName;
+use sluice_protocol::staff::{PurchaseItem, PurchaseReply, RefusalReply, SaleLockItem};
 use sluice_protocol::ticket::{KeySecret, Ticket, TicketKey};
 use sluice_protocol::{Answer, ProductId, ReservationState, UserId};
 use zerocopy::IntoBytes;
@@ -98,4 +99,23 @@ fn the_secrets_of_doors_move_on_with_each_period() {
     let (still_lasting, new) = secrets_at(101);
     assert_eq!((lasting, &old[1..]), (still_lasting, &new[..5]));
     assert!(!new.contains(&old[0]) && !new.contains(&lasting) && !new.contains(&[5; 32]));
+}
+
+#[test]
+fn the_requests_of_staff_have_their_bytes() {
+    let item = [PurchaseItem::new(ProductId(42), UserId(7), 2, 1)];
+    let request = RequestItems::QueryPurchase(&item);
+    let bytes = [[42, 0, 0, 0, 0, 0, 0, 0], [7, 0, 0, 0, 0, 0, 0, 0], [2, 0, 0, 0, 1, 0, 0, 0]];
+    assert_eq!((request.operation() as u8, request.bytes()), (0x77, bytes.as_flattened()));
+    let at = LedgerPosition::default();
+    let reply = PurchaseReply::new(at, Answer::done(at, 0), ProductId(42), 3);
+    let bytes = reply.as_bytes();
+    assert_eq!((bytes.len(), bytes[96], bytes[169]), (176, 42, 3));
+
+    let row = RefusalReply::new(Answer::done(at, 0), ProductId(42), 9, [5, 6]);
+    assert_eq!(row.as_bytes()[48..66], [42, 0, 0, 0, 0, 0, 0, 0, 9, 0, 0, 0, 0, 0, 0, 0, 5, 6]);
+    let lock = SaleLockItem::new(SaleName::new("s").unwrap(), 7, 9);
+    let bytes = lock.as_bytes();
+    assert_eq!((bytes.len(), bytes[0], bytes[32], bytes[40]), (48, b's', 7, 9));
+    assert_eq!([Operation::ListRefusals as u8, Operation::LockSale as u8], [0x78, 0x79]);
 }

@@ -3,7 +3,7 @@
 
 use serde::Deserialize;
 use serde_json::{Value as Json, json};
-use sluice_client::{Error, ProductKey, ReservationKey};
+use sluice_client::{Error, ProductKey, ReservationKey, UserKey};
 
 use crate::desk::StaffDesk;
 use crate::error::ConsoleResult;
@@ -20,7 +20,11 @@ pub(crate) struct SearchText {
 pub(crate) async fn find(desk: &StaffDesk<'_>, search: SearchText) -> ConsoleResult {
     // A blank can be part of a name, but more often it was pasted by mistake.
     let text = search.text.trim();
-    let (order, product) = tokio::try_join!(exact_order(desk, text), exact_product(desk, text))?;
+    let (customer, order, product) = tokio::try_join!(
+        exact_customer(desk, text),
+        exact_order(desk, text),
+        exact_product(desk, text)
+    )?;
     let list = |kind, exact: Option<String>| {
         let shelf = desk.index.map(|index| index.shelf(kind)).unwrap_or_default();
         let mut names = shelf.find(text, FOUND_MAX + 1);
@@ -33,12 +37,24 @@ pub(crate) async fn find(desk: &StaffDesk<'_>, search: SearchText) -> ConsoleRes
         })
     };
     Ok(json!({
-        "customers": list(NameKind::Customer, None),
+        "customers": list(NameKind::Customer, customer),
         "orders": list(NameKind::Order, order),
         "products": list(NameKind::Product, product),
         "has_index": desk.index.is_some(),
         "is_current": desk.index.is_some_and(|index| index.is_current()),
     }))
+}
+
+/// A refusal stores only the hash of a name. Many shops write addresses in small letters.
+async fn exact_customer(desk: &StaffDesk<'_>, text: &str) -> Result<Option<String>, Error> {
+    let mut spellings = vec![text.to_owned(), text.to_lowercase()];
+    spellings.dedup();
+    for user in spellings.iter().filter_map(|name| name.parse::<UserKey>().ok()) {
+        if !desk.client.recent_refusals(user.id()).await?.is_empty() {
+            return Ok(Some(user.to_string()));
+        }
+    }
+    Ok(None)
 }
 
 async fn exact_order(desk: &StaffDesk<'_>, text: &str) -> Result<Option<String>, Error> {

@@ -10,6 +10,9 @@ use crate::error::{ConsoleError, ConsoleResult};
 /// The consumer groups belong to the order systems, so a merchandiser cannot change them.
 const OPERATORS_TABLE: &str = "groups";
 
+/// Each line repeats its keys, so a small form could become a huge text.
+const TEXT_BYTES_MAX: usize = 8 << 20;
+
 /// The form of a text that `write_drop_file` has written.
 pub(super) fn form_of(file: &str) -> Json {
     let mut table: toml::Table = file.parse().expect("an exported file is valid");
@@ -49,6 +52,11 @@ impl<'a> FormFile<'a> {
         table: &'a Map<String, Json>,
     ) -> ConsoleResult<()> {
         for (key, value) in table {
+            if self.text.len() > TEXT_BYTES_MAX {
+                return Err(ConsoleError::invalid(
+                    "The drop is too large for the console. Apply it as a file.",
+                ));
+            }
             path.push(key);
             match value {
                 Json::Object(inner) if inner.is_empty() => self.add_line(path, "{}"),
@@ -102,6 +110,13 @@ mod tests {
         let form =
             json!({ "sale": "d", "products": { sku: { "stock": "1", "limit": "x\ny = 1" } } });
         assert_eq!(mistake_in(&form)["field"], json!(["products", sku, "limit"]));
+    }
+
+    #[test]
+    fn a_long_key_with_many_values_is_refused() {
+        let values: Map<_, _> = (0..1000).map(|key| (key.to_string(), json!(""))).collect();
+        let mistake = mistake_in(&json!({ "k".repeat(50_000): values }));
+        assert!(mistake["error"].as_str().unwrap().contains("too large"));
     }
 
     #[test]

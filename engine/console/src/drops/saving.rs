@@ -5,6 +5,7 @@
 //! the person has seen.
 
 use std::cell::Cell;
+use std::collections::HashSet;
 use std::time::Duration;
 
 use serde::Deserialize;
@@ -122,7 +123,7 @@ async fn save_locked(
 impl EditedDrop {
     /// The editor shows the whole drop. So what the form lacks or reopens, a person has chosen.
     fn options(&self) -> PlanOptions {
-        let restocked: Vec<_> = self.restocked.iter().map(ProductKey::from).collect();
+        let restocked: HashSet<_> = self.restocked.iter().map(ProductKey::from).collect();
         PlanOptions {
             prunes: true,
             changes_stock: Some(restocked).filter(|keys| !keys.is_empty()),

@@ -21,6 +21,8 @@ const ROWS_PER_READ: u32 = 1000;
 #[derive(Deserialize)]
 pub(crate) struct WinnersQuery {
     sale: String,
+    /// Leaves out what was paid before this time, such as the orders of an earlier drop.
+    since: Option<String>,
     /// `None` for the first part.
     from: Option<WinnersCursor>,
 }
@@ -34,29 +36,15 @@ struct WinnersCursor {
 
 pub(crate) async fn read_page(desk: &StaffDesk<'_>, query: WinnersQuery) -> ConsoleResult {
     let started = Instant::now();
-    let mut csv = String::new();
-    if query.from.is_none() {
-        let paid_at = format!("paid at ({})", desk.zone.name());
-        csv += BYTE_ORDER_MARK;
-        push_row(
-            &mut csv,
-            [
-                "order",
-                "customer",
-                "product",
-                "units",
-                "returned",
-                &paid_at,
-                "part of a bundle",
-                "note",
-            ],
-        );
-    }
+    let since_ms = query.since.map_or(Ok(0), |time| desk.zone.read(&time));
+    let since_ms = since_ms.map_err(ConsoleError::invalid)?;
+    let mut csv = if query.from.is_none() { header(desk) } else { String::new() };
     let mut at = query.from.unwrap_or_default();
     let products =
         desk.client.list_sale_products(&query.sale, ProductId(at.product), PRODUCTS_PER_PART);
     let products = products.await?.ok_or_else(|| unknown_drop(&query.sale))?;
     let mut rows = 0;
+    let mut has_read = false;
     let mut forgotten_before_ms = 0;
     'products: for product in &products {
         if at.product != product.id.0 {
@@ -64,15 +52,17 @@ pub(crate) async fn read_page(desk: &StaffDesk<'_>, query: WinnersQuery) -> Cons
         }
         let mut has_rows = product.sold + product.returned > 0;
         while has_rows {
-            if started.elapsed() > PART_TIME && rows > 0 {
+            if started.elapsed() > PART_TIME && has_read {
                 break 'products;
             }
             let lookup = Lookup::of_product(product.id).state(ReservationState::Confirmed);
             let page = desk.client.look_up(&lookup.cursor(at.row).limit(ROWS_PER_READ)).await?;
             let mut page =
                 page.ok_or_else(|| ConsoleError::unavailable("A product is missing."))?;
+            page.reservations.retain(|winner| winner.ended_ms >= since_ms);
             page.reservations.sort_by_key(|winner| winner.sequence);
             page.reservations.iter().for_each(|winner| push_row(&mut csv, cells(desk, winner)));
+            has_read = true;
             rows += page.reservations.len();
             forgotten_before_ms = page.remembers_from_ms;
             has_rows = page.next.is_some();
@@ -89,6 +79,17 @@ pub(crate) async fn read_page(desk: &StaffDesk<'_>, query: WinnersQuery) -> Cons
     Ok(
         json!({ "csv": csv, "rows": rows, "forgotten_before_ms": forgotten_before_ms, "next": next }),
     )
+}
+
+fn header(desk: &StaffDesk<'_>) -> String {
+    let paid_at = format!("paid at ({})", desk.zone.name());
+    let bundle = "part of a bundle";
+    let mut csv = BYTE_ORDER_MARK.to_owned();
+    push_row(
+        &mut csv,
+        ["order", "customer", "product", "units", "returned", &paid_at, bundle, "note"],
+    );
+    csv
 }
 
 fn cells(desk: &StaffDesk<'_>, winner: &NamedReservation) -> [String; 8] {

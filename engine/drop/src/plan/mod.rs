@@ -27,8 +27,8 @@ const NOT_IN_FILE: &str = "is not in the file, and stays. --prune removes it";
 pub struct PlanOptions {
     /// Removes the products, the tiers and the waiting room that the file lacks.
     pub prunes: bool,
-    /// The existing products that get the stock of the file in any case. An empty list means all.
-    pub changes_stock: Option<Vec<ProductKey>>,
+    /// The existing products that get the stock of the file in any case. An empty set means all.
+    pub changes_stock: Option<HashSet<ProductKey>>,
     /// Opens a sale or a product again that has closed.
     pub reopens: bool,
     /// Takes products out of another sale that has closed.
@@ -283,7 +283,7 @@ impl DropPlan {
         let is_on_sale = before.sale.is_some() && self.before.sale.has_opened();
         let has_begun = is_on_sale || before.held + before.sold > 0 || before.has_returns;
         let is_harmless = before.id.is_none() || !has_begun && wanted.stock < before.total();
-        let is_named = |keys: &Vec<ProductKey>| keys.is_empty() || keys.contains(&wanted.key);
+        let is_named = |keys: &HashSet<_>| keys.is_empty() || keys.contains(&wanted.key);
         if is_harmless || self.options.changes_stock.as_ref().is_some_and(is_named) {
             return wanted.stock + before.shortfall;
         }

@@ -1,9 +1,9 @@
 //! Foresees the refusals of the ledger, so that a file is refused before its first change. Others
 //! may change the ledger afterwards, so the ledger checks each request again.
 
-use std::collections::HashSet;
+use std::collections::{HashMap, HashSet};
 
-use sluice_client::{NOT_SCHEDULED, RateLimit};
+use sluice_client::{NOT_SCHEDULED, ProductKey, RateLimit};
 use sluice_protocol::limits::{
     GROUPS_MAX, PRODUCT_TIERS_MAX, QUANTITY_MAX, RATE_PERIOD_MS_MAX, SALE_PRODUCTS_MAX,
 };
@@ -29,10 +29,12 @@ impl DropPlan {
                 results.push((PlanSubject::Group(group.name.clone()), Err(why)));
             }
         }
+        let in_any_bundle = bundles_by_part(self.after.products.iter());
+        let in_own_bundle = bundles_by_part(self.after.members());
         for (before, after) in self.products() {
             let result = match self.is_in_file(after) {
-                true => self.check_product(&before, after),
-                false => self.check_unnamed(&before, after),
+                true => self.check_product(&before, after, in_any_bundle.get(&after.key).copied()),
+                false => check_unnamed(&before, after, in_own_bundle.get(&after.key).copied()),
             };
             results.push((PlanSubject::Product(after.key.clone()), result));
         }
@@ -87,20 +89,13 @@ impl DropPlan {
         Ok(())
     }
 
-    fn check_unnamed(&self, before: &ListedProduct, after: &ListedProduct) -> Foreseen {
-        let contains = |it: &&ListedProduct| it.draws.iter().any(|(key, _)| *key == after.key);
-        if before.sale != after.sale
-            && let Some(bundle) = self.after.members().find(contains)
-        {
-            return Err(format!(
-                "is a part of {}. Keep it in the file, or remove both",
-                bundle.key
-            ));
-        }
-        check_buyers(after)
-    }
-
-    fn check_product(&self, before: &ListedProduct, after: &ListedProduct) -> Foreseen {
+    /// `bundle` is one that will contain the product.
+    fn check_product(
+        &self,
+        before: &ListedProduct,
+        after: &ListedProduct,
+        bundle: Option<&ProductKey>,
+    ) -> Foreseen {
         let now_ms = self.after.sale.now_ms;
         if before.retired {
             return Err("is retired. Remove it from the file, or give its name to a new product \
@@ -139,10 +134,15 @@ impl DropPlan {
         }
         check_buyers(after)?;
         check_stock(before, after, now_ms)?;
-        self.check_draws(before, after)
+        self.check_draws(before, after, bundle)
     }
 
-    fn check_draws(&self, before: &ListedProduct, after: &ListedProduct) -> Foreseen {
+    fn check_draws(
+        &self,
+        before: &ListedProduct,
+        after: &ListedProduct,
+        bundle: Option<&ProductKey>,
+    ) -> Foreseen {
         if before.draws == after.draws {
             return Ok(());
         }
@@ -153,11 +153,8 @@ impl DropPlan {
         if before.draws.iter().any(is_sealed) {
             return Err("contains a sealed product, so this cannot change any more".to_owned());
         }
-        let contains = |it: &&ListedProduct| it.draws.iter().any(|(key, _)| *key == after.key);
-        if let Some(bundle) = self.after.products.iter().find(contains)
-            && !after.draws.is_empty()
-        {
-            return Err(format!("is a part of {}, so it cannot contain products", bundle.key));
+        if let Some(bundle) = bundle.filter(|_| !after.draws.is_empty()) {
+            return Err(format!("is a part of {bundle}, so it cannot contain products"));
         }
         for (at, (key, _)) in after.draws.iter().enumerate() {
             let Some(source) = self.after.find(key) else {
@@ -175,6 +172,23 @@ impl DropPlan {
         }
         Ok(())
     }
+}
+
+fn bundles_by_part<'a>(
+    products: impl Iterator<Item = &'a ListedProduct>,
+) -> HashMap<&'a ProductKey, &'a ProductKey> {
+    products.flat_map(|it| it.draws.iter().map(move |(part, _)| (part, &it.key))).collect()
+}
+
+fn check_unnamed(
+    before: &ListedProduct,
+    after: &ListedProduct,
+    bundle: Option<&ProductKey>,
+) -> Foreseen {
+    if let Some(bundle) = bundle.filter(|_| before.sale != after.sale) {
+        return Err(format!("is a part of {bundle}. Keep it in the file, or remove both"));
+    }
+    check_buyers(after)
 }
 
 fn has_long_burst(rate: RateLimit) -> bool {
@@ -205,7 +219,7 @@ fn check_stock(before: &ListedProduct, after: &ListedProduct, now_ms: u64) -> Fo
     }
     let ordered = before.held + before.sold;
     if after.stock < before.stock && after.stock < ordered {
-        return Err(format!("has {ordered} units in orders, which is more than the file has"));
+        return Err(format!("has {ordered} units in orders, which is more than its new stock"));
     }
     let kept: u64 = after.tiers.keys().map(|tier| after.kept_for(*tier, now_ms)).sum();
     let free = after.stock.saturating_sub(ordered);

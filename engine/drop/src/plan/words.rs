@@ -44,7 +44,13 @@ impl DropPlan {
 
     fn product_changes(&self, before: &ListedProduct, after: &ListedProduct) -> Vec<String> {
         if before.sale.is_some() && after.sale.is_none() {
-            return vec!["closes, and leaves the sale".to_owned()];
+            let orders = "keeps its orders, which the sale's results and winners then lack";
+            let orders = (before.held + before.sold > 0).then_some(orders);
+            return ["closes, and leaves the sale"]
+                .into_iter()
+                .chain(orders)
+                .map(Into::into)
+                .collect();
         }
         let is_new = before.id.is_none();
         let mut old = self.product_words(before);
@@ -73,7 +79,8 @@ impl DropPlan {
         if !is_new && before.sale != after.sale {
             texts.push(match before.sale {
                 Some(other) => format!(
-                    "moves here from the sale {other}. Earlier purchases count towards the limits"
+                    "moves here with its orders. They count towards the limits and results of \
+                     this sale, and the sale {other} no longer shows them"
                 ),
                 None => "joins the sale".to_owned(),
             });
@@ -142,7 +149,11 @@ impl DropPlan {
     }
 
     fn time(&self, ms: u64, without: &str) -> String {
-        if ms == 0 { without.to_owned() } else { self.zone.format(ms) }
+        match ms {
+            0 => without.to_owned(),
+            NOT_SCHEDULED => "never".to_owned(),
+            _ => self.zone.format(ms),
+        }
     }
 }
 

@@ -14,6 +14,7 @@ const HOSTILE_SHOWN = `=1+1<img src=x onerror=alert(1)>"\\u{202e}`;
 let node;
 let browser;
 let page;
+let paid = 0;
 const errors = [];
 
 const sku = (n) => `SNK-${String(n).padStart(3, "0")}`;
@@ -48,14 +49,21 @@ function shop(method, path, body, id) {
   return waitUntil(`${path} has an answer`, async () => {
     const options = { method, headers, body: JSON.stringify(body) };
     const response = await fetch(new URL(`/v1/${path}`, node.http), options);
-    return response.status < 500 && response.json();
+    const answer = await response.json();
+    const status = response.ok ? answer.status : answer.code;
+    return response.status < 500 && { ...answer, status };
   });
 }
 
 const hold = (id, product, user, note) =>
   shop("POST", "reservations", { product, user, quantity: 1, note }, id);
-const pay = (id) => shop("POST", `reservations/${encodeURIComponent(id)}/confirm`, {});
 const opening = async () => Number((await shop("GET", "sales/summer")).opens_ms);
+
+async function pay(id) {
+  const answer = await shop("POST", `reservations/${encodeURIComponent(id)}/confirm`, {});
+  if (answer.status === "confirmed") paid += 1;
+  return answer;
+}
 
 async function confirm(opener, name = opener) {
   await button(opener).click();
@@ -99,7 +107,7 @@ const STEPS = {
     await sees("200 products with 20,100 units");
     await sees("Row 202");
     await screenshot("upload");
-    await button("Take 200 products, and skip 1 row").click();
+    await button("Take 200 products, and skip the rest").click();
 
     await field("Most units").fill("one");
     await button("Review and save").click();
@@ -124,7 +132,10 @@ const STEPS = {
     await button("Review the changes").click();
     await sees("2097-12-02 23:00");
     await save();
-    await waitUntil("it is later", async () => (await opening()) === Date.parse("2097-12-02T20:00Z"));
+    await waitUntil(
+      "it is later",
+      async () => (await opening()) === Date.parse("2097-12-02T20:00Z"),
+    );
   },
 
   async "the second of two editors is told of the first"() {
@@ -143,7 +154,10 @@ const STEPS = {
     await screenshot("conflict", other);
     assert.equal(Number((await shop("GET", `products/${sku(1)}`)).free), 2);
     await button("Load their version", other).click();
-    await waitUntil("it is loaded", async () => (await field("Minutes to pay", other).inputValue()) === "20");
+    await waitUntil(
+      "it is loaded",
+      async () => (await field("Minutes to pay", other).inputValue()) === "20",
+    );
     await other.close();
   },
 
@@ -172,7 +186,7 @@ const STEPS = {
     await sees("would have exceeded the limit");
     await screenshot("customer");
     await confirm("Record a return", "Record the return");
-    await sees("Yes, the customer can buy this now");
+    await sees("Yes, the customer can buy 1 unit now");
     assert.equal((await hold("A-3", sku(6), "ann@example.com")).status, "reserved");
   },
 
@@ -185,7 +199,7 @@ const STEPS = {
     await confirm("Cancel the order");
     await sees("Support cancelled it.");
     await confirm("Ban", "Ban the customer");
-    await sees("No, the customer cannot buy this now");
+    await sees("No, the customer cannot buy 1 unit now");
     await screenshot("banned");
     assert.equal((await hold("A-4", sku(6), "ann@example.com")).status, "banned");
     await confirm("Lift the ban");
@@ -202,9 +216,11 @@ const STEPS = {
     await screenshot("list");
     await link("summer").click();
     const download = page.waitForEvent("download");
-    await button("Download the winners").click();
-    const rows = readFileSync(await (await download).path(), "utf8").trim().split("\n");
-    assert.equal(rows.length, 1 + 82);
+    await confirm("Download the winners", "Download the spreadsheet");
+    const rows = readFileSync(await (await download).path(), "utf8")
+      .trim()
+      .split("\n");
+    assert.equal(rows.length, 1 + paid);
     assert.ok(rows.some((row) => row.includes("onerror")));
     assert.ok(rows.every((row) => !/(^|,)"?=/.test(row)));
   },

@@ -75,7 +75,7 @@ impl ApplyArgs {
     async fn apply(&self, client: &Client, wanted: &WantedDrop) -> Result<Exit, CommandError> {
         let options = PlanOptions {
             prunes: self.prune,
-            changes_stock: self.change_stock.clone(),
+            changes_stock: self.change_stock.clone().map(FromIterator::from_iter),
             reopens: self.reopen,
             moves_products: self.move_products,
         };

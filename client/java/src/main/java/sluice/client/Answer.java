@@ -264,6 +264,29 @@ public final class Answer extends View {
     /** The number that the ledger has given to a product with a name. */
     public Long productNumber() { return number("product_number"); }
 
+    /** Whether a reserve would succeed. */
+    public Boolean canBuy() { return flag("can_buy"); }
+
+    /**
+     * The status that this reserve would get, such as {@code reserved} or {@code limit_reached}.
+     */
+    public String answer() { return text("answer"); }
+
+    /** One sentence for each obstacle that was found. The first is that of {@code answer}. */
+    public List<String> obstacles() { return text("obstacles"); }
+
+    /** The orders that count towards a limit which refuses. */
+    public List<String> orders() { return text("orders"); }
+
+    /** Sentences about what the answer assumes. */
+    public List<String> remarks() { return text("remarks"); }
+
+    /** Sentences about the last refusals of the customer that the leader still knows. */
+    public List<String> refusals() { return text("refusals"); }
+
+    /** The ledger time at which the answer was true. */
+    public Long timeMs() { return number("time_ms"); }
+
     /** The id of the key that has signed it. */
     public Long key() { return number("key"); }
 
@@ -397,6 +420,13 @@ public final class Answer extends View {
         public Builder productNumber(long value) {
             return set("product_number", Long.toUnsignedString(value));
         }
+        public Builder canBuy(boolean value) { return set("can_buy", value); }
+        public Builder answer(String value) { return set("answer", value); }
+        public Builder obstacles(List<String> value) { return set("obstacles", value); }
+        public Builder orders(List<String> value) { return set("orders", value); }
+        public Builder remarks(List<String> value) { return set("remarks", value); }
+        public Builder refusals(List<String> value) { return set("refusals", value); }
+        public Builder timeMs(long value) { return set("time_ms", Long.toUnsignedString(value)); }
         public Builder key(long value) { return set("key", value); }
     }
 }

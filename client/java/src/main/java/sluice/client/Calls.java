@@ -701,6 +701,77 @@ public abstract class Calls {
         }
     }
 
+    /**
+     * Say whether a user can buy a product now, and take nothing.
+     * @param user The number of the user, or a name of up to 128 bytes.
+     * @param product The number of the product, or its name of up to 128 bytes, such as a SKU.
+     */
+    public Answer explainPurchase(String user, String product) {
+        return explainPurchase(user, product, options -> {});
+    }
+
+    /** Say whether a user can buy a product now, and take nothing. */
+    public Answer explainPurchase(String user, String product,
+            Consumer<ExplainPurchaseOptions> options) {
+        var fields = ExplainPurchaseOptions.of(options)
+            .put("user", user).put("product", product);
+        return call(Routes.EXPLAIN_PURCHASE, fields).answer();
+    }
+
+    /**
+     * Say whether a user can buy a product now, and take nothing.
+     * @param user The number of the user, or a name of up to 128 bytes.
+     * @param product The number of the product, or its name of up to 128 bytes, such as a SKU.
+     */
+    public CompletableFuture<Answer> explainPurchaseAsync(String user, String product) {
+        return explainPurchaseAsync(user, product, options -> {});
+    }
+
+    /** Say whether a user can buy a product now, and take nothing. */
+    public CompletableFuture<Answer> explainPurchaseAsync(String user, String product,
+            Consumer<ExplainPurchaseOptions> options) {
+        var fields = ExplainPurchaseOptions.of(options)
+            .put("user", user).put("product", product);
+        return callAsync(Routes.EXPLAIN_PURCHASE, fields, reply -> reply.answer());
+    }
+
+    /** The options of {@link Calls#explainPurchase}. */
+    public static final class ExplainPurchaseOptions {
+        private final Fields fields = new Fields();
+
+        ExplainPurchaseOptions() {}
+
+        /** A number of units. */
+        public ExplainPurchaseOptions quantity(long quantity) {
+            fields.put("quantity", quantity);
+            return this;
+        }
+
+        /** The tier of the user. 0 = none. */
+        public ExplainPurchaseOptions tier(long tier) {
+            fields.put("tier", tier);
+            return this;
+        }
+
+        /** How long this call is retried. Default: the timeout of the client. */
+        public ExplainPurchaseOptions timeout(Duration time) {
+            fields.timeoutMs = ClientOptions.toMs("timeout", time);
+            return this;
+        }
+
+        /** The W3C trace context of this call. Default: that of the current span. */
+        public ExplainPurchaseOptions traceparent(String traceparent) {
+            fields.traceparent = traceparent;
+            return this;
+        }
+
+        private static Fields of(Consumer<ExplainPurchaseOptions> options) {
+            var chosen = new ExplainPurchaseOptions();
+            options.accept(chosen);
+            return chosen.fields;
+        }
+    }
+
     /** List products. */
     public Listing<Product> listProducts() {
         return listProducts(options -> {});

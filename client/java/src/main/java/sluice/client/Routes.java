@@ -38,6 +38,9 @@ final class Routes {
     static final Route LIST_USER_RESERVATIONS = new Route(
         "listUserReservations", "GET", "/v1/users/{user}/reservations", Route.Kind.ALONE,
         false, List.of("product", "state", "cursor", "limit"), 0, true);
+    static final Route EXPLAIN_PURCHASE = new Route(
+        "explainPurchase", "GET", "/v1/users/{user}/explanation", Route.Kind.ALONE,
+        false, List.of("product", "quantity", "tier"), 0, false);
     static final Route LIST_PRODUCTS = new Route(
         "listProducts", "GET", "/v1/products", Route.Kind.ALONE,
         false, List.of("from", "limit"), 0, true);
