@@ -122,7 +122,7 @@ def reader(field: Field) -> str:
     if field.kind == "bool":
         return f"{'isSet' if field.required else 'flag'}({name})"
     if field.kind == "text":
-        return f"text({name})"
+        return f"{'texts' if field.is_list else 'text'}({name})"
     return f"{'numberOrZero' if field.required else 'number'}({name})"
 
 

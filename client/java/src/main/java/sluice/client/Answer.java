@@ -273,16 +273,16 @@ public final class Answer extends View {
     public String answer() { return text("answer"); }
 
     /** One sentence for each obstacle that was found. The first is that of {@code answer}. */
-    public List<String> obstacles() { return text("obstacles"); }
+    public List<String> obstacles() { return texts("obstacles"); }
 
     /** The orders that count towards a limit which refuses. */
-    public List<String> orders() { return text("orders"); }
+    public List<String> orders() { return texts("orders"); }
 
     /** Sentences about what the answer assumes. */
-    public List<String> remarks() { return text("remarks"); }
+    public List<String> remarks() { return texts("remarks"); }
 
     /** Sentences about the last refusals of the customer that the leader still knows. */
-    public List<String> refusals() { return text("refusals"); }
+    public List<String> refusals() { return texts("refusals"); }
 
     /** The ledger time at which the answer was true. */
     public Long timeMs() { return number("time_ms"); }

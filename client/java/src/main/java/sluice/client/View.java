@@ -54,6 +54,12 @@ abstract class View {
         return Objects.toString(fields.get(name), null);
     }
 
+    List<String> texts(String name) {
+        return fields.get(name) instanceof List<?> list
+            ? list.stream().map(Object::toString).toList()
+            : List.of();
+    }
+
     Boolean flag(String name) {
         return (Boolean) fields.get(name);
     }
