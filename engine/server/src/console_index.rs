@@ -1,5 +1,5 @@
-//! The thread that fills the index of the console. It takes the names from a frozen ledger once, and
-//! then reads the event files. So the replica does no work for it.
+//! The thread that fills the index of the console. It takes the names from a frozen ledger once,
+//! and then reads the event files. So the replica does no work for it.
 //!
 //! While new events keep coming, it rests nine tenths of the time, and catches up afterwards.
 

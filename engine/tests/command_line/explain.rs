@@ -1,11 +1,9 @@
 //! `sluice explain`, its route and its Redis command say what a reserve then gets.
 
-use std::io::{Read, Write};
-use std::net::TcpStream;
-
 use serde_json::Value;
 use sluice_launcher::free_address;
 use sluice_testkit::http_request;
+use sluice_testkit::resp_client::RespClient;
 
 use crate::shop::TestShop;
 
@@ -32,8 +30,14 @@ fn json_of(shop: &TestShop, command: &str) -> Value {
     serde_json::from_slice(&shop.shell(&format!("sluice {command} --json")).stdout).unwrap()
 }
 
+fn redis_client(shop: &TestShop) -> RespClient {
+    RespClient::connect(shop.server.redis.trim_start_matches("redis://")).unwrap()
+}
+
 fn log_index(shop: &TestShop) -> u64 {
-    json_of(shop, "product show CAP")["at"]["index"].as_u64().unwrap()
+    let stats =
+        http_request::send(shop.server.ops.trim_start_matches("http://"), None, "GET /stats", []);
+    stats.text().parse::<Value>().unwrap()["ledger"]["index"].as_u64().unwrap()
 }
 
 #[test]
@@ -47,7 +51,7 @@ fn each_obstacle_is_named_and_is_the_answer_of_a_reserve() {
         ("CAP --user ann --quantity 2", "limit_reached", "2 × CAP would exceed this."),
         ("LAST --user dan", "insufficient", "Carts hold 1 unit."),
         ("SET --user dan", "insufficient", "LAST, a part of SET,"),
-        ("LATER --user dan", "not_open", "begins at 2097-01-01 00:00:00 UTC"),
+        ("LATER --user dan", "not_open", "begins at 2097-01-01 00:00 UTC"),
         ("CAP --user eve", "banned", "a stolen card"),
     ] {
         let command = format!("sluice explain {purchase} --ban-reasons '7=a stolen card'");
@@ -71,7 +75,6 @@ fn each_obstacle_is_named_and_is_the_answer_of_a_reserve() {
 fn refusals_are_told_and_neither_they_nor_explanations_enter_the_log() {
     let shop = open_drop(&[]);
     shop.run("sluice reserve LAST --user cy --id C-1; sluice confirm C-1");
-    let before = log_index(&shop);
     shop.expect("sluice explain CAP --user dan", 0, "can_buy");
     assert_eq!(json_of(&shop, "reserve LAST --user dan")["outcome"], "insufficient");
     assert_eq!(json_of(&shop, "basket CAP=1 LATER=1 --user eve")["outcome"], "not_open");
@@ -80,7 +83,15 @@ fn refusals_are_told_and_neither_they_nor_explanations_enter_the_log() {
         let told = refusals[0].as_str().unwrap_or_default();
         assert!(told.starts_with(&format!("Was refused {product} at")), "{refusals}");
     }
-    assert_eq!(log_index(&shop), before);
+    // The clock of the ledger needs about one entry a second.
+    let before = log_index(&shop);
+    let mut redis = redis_client(&shop);
+    for user in 1..=200 {
+        let refusal = redis.call(&format!("SLUICE.RESERVE LAST R-{user} {user} 1")).unwrap();
+        assert_eq!(refusal.status(), "insufficient");
+        redis.call(&format!("SLUICE.USER {user} EXPLAIN CAP")).unwrap();
+    }
+    assert!(log_index(&shop) < before + 200);
     assert_eq!(json_of(&shop, "product show CAP")["free"], 9);
 }
 
@@ -96,9 +107,6 @@ fn the_other_ports_give_the_same_sentence() {
     assert_eq!(explained["obstacles"][0], sentence, "{explained}");
     assert_eq!(explained["refusals"], Value::Array(Vec::new()));
 
-    let mut redis = TcpStream::connect(shop.server.redis.trim_start_matches("redis://")).unwrap();
-    redis.write_all(b"USER ann EXPLAIN SHOE\r\nQUIT\r\n").unwrap();
-    let mut reply = String::new();
-    redis.read_to_string(&mut reply).unwrap();
+    let reply = format!("{:?}", redis_client(&shop).call("SLUICE.USER ann EXPLAIN SHOE").unwrap());
     assert!(reply.contains(sentence), "{reply}");
 }

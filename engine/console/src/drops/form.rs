@@ -1,6 +1,6 @@
-//! The *form* of a drop is its file as JSON, with a text for each value. The editor changes the keys
-//! that it knows, and passes the others back. So one reader checks a file and a form, and one plan
-//! serves both.
+//! The *form* of a drop is its file as JSON, with a text for each value. The editor changes the
+//! keys that it knows, and passes the others back. So one reader checks a file and a form, and one
+//! plan serves both.
 
 use serde_json::{Map, Value as Json};
 use sluice_drop::{DropError, WantedDrop, read_drop_text};

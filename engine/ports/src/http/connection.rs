@@ -54,7 +54,7 @@ pub(super) enum WhenIdle {
     Wait,
 }
 
-/// Answers the requests of one connection with these routes. Each must be complete within `timeout`.
+/// Answers the requests of one connection with these routes. Each must arrive within `timeout`.
 /// `prepare` gets each head before the body is read, and can return another limit for this body.
 pub async fn serve_routes(
     rules: RequestRules,
@@ -125,10 +125,9 @@ pub(super) async fn serve<S: AsyncRead + AsyncWrite + Unpin, F: Future<Output = 
         Poll::Ready(None)
     })
     .await;
-    let (unread, timed) = {
-        let parts = connection.into_parts();
-        (parts.read_buf, parts.io.into_inner())
-    };
+    let parts = connection.into_parts();
+    let unread = parts.read_buf;
+    let timed = parts.io.into_inner();
     let Some(result) = end else { return Some((unread, timed.stream)) };
     let refusal = match result {
         Err(error) if timed.has_dropped_refusal || is_cut_off(&error, &unread) => {

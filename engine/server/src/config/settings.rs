@@ -336,8 +336,8 @@ sections! {
         proxy_addresses: String = "console-proxy-addresses", "off", SettingKind::Checked(&NETWORKS);
         /// Header in which the proxy names the person.
         proxy_user_header: String = "console-proxy-user-header", "X-Forwarded-Email", SettingKind::Checked(&HEADER);
-        /// Header in which the proxy lists the teams of the person. Name it only if the proxy always
-        /// replaces it.
+        /// Header in which the proxy lists the teams of the person. Name it only if the proxy
+        /// always replaces it.
         proxy_teams_header: String = "console-proxy-teams-header", "off", SettingKind::Checked(&HEADER);
     }
 }

@@ -184,9 +184,8 @@ impl Node {
         set_log_metrics(&shared.metrics, &replica, opened.log_first);
         let log = opened.log;
         let data_dir = Arc::new(opened.data_dir);
-        let records_expected = config.limits.records_expected;
         let snapshot_files =
-            SnapshotFiles::new(opened.snapshots, records_expected, opened.hash_key);
+            SnapshotFiles::new(opened.snapshots, config.limits.records_expected, opened.hash_key);
         let events = workers.start(&shared, &data_dir, identity.0, config.peers.snapshot_rate)?;
         let (jobs, snapshots) = start_snapshots(&shared, &data_dir, snapshot_files)?;
         let scheduler = new_scheduler(config, &shared, replica, log, jobs, outbox);

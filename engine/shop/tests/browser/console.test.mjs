@@ -221,8 +221,9 @@ const STEPS = {
       .trim()
       .split("\n");
     assert.equal(rows.length, 1 + paid);
-    assert.ok(rows.some((row) => row.includes("onerror")));
-    assert.ok(rows.every((row) => !/(^|,)"?=/.test(row)));
+    // An apostrophe keeps the order, the customer and the note from being formulas.
+    const hostile = rows.find((row) => row.includes("onerror"));
+    assert.deepEqual(hostile.match(/.=1\+1/g), ["'=1+1", "'=1+1", "'=1+1"]);
   },
 
   async "an ended drop is copied with its products"() {

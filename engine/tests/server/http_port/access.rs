@@ -46,7 +46,7 @@ fn roles_of(operation: &str) -> &'static [&'static str] {
         }
         "listUserReservations" | "listProductReservations" => &["buy"],
         "reserveBasket" | "changeItems" | "showOrder" | "listDraws" | "showAvailable" => &["buy"],
-        "showReturnTerms" => &["buy"],
+        "showReturnTerms" | "explainPurchase" => &["buy"],
         "showGroup" => &["consume", "observe", "buy"],
         "join" | "leave" | "poll" | "streamEvents" | "ack" | "nak" => &["consume"],
         "createPool" | "takeEvents" | "ackEvents" => &["consume"],
@@ -78,6 +78,7 @@ fn each_route_needs_a_token_and_its_role() {
             _ => segment,
         });
         let path = segments.collect::<Vec<_>>().join("/").replace("/take", "/take?wait_ms=0");
+        let path = path.replace("/explanation", "/explanation?product=1");
         for (method, operation) in methods.as_object().unwrap() {
             if operation["operationId"] == "batch" {
                 // Its calls have the roles. The module `batch` tests them.

@@ -91,7 +91,8 @@ impl AccountCommand {
 impl AccountsFileArgs {
     fn list(&self) -> Result<CommandOutput, CommandError> {
         let accounts = read_accounts(&self.file)?;
-        let rows = accounts.0.iter().map(|(name, entry)| account_fields(name, entry));
+        let lists_staff = accounts.0.values().any(is_for_staff);
+        let rows = accounts.0.iter().map(|(name, entry)| fields_of(name, entry, lists_staff));
         Ok(CommandOutput::list("accounts", rows))
     }
 }
@@ -204,14 +205,25 @@ impl NamedAccountArgs {
 }
 
 fn account_fields(name: &str, entry: &AccountEntry) -> Json {
-    json!({
+    fields_of(name, entry, is_for_staff(entry))
+}
+
+fn fields_of(name: &str, entry: &AccountEntry, with_staff: bool) -> Json {
+    let mut fields = json!({
         "account": name,
         "roles": entry.roles.iter().map(Role::to_string).collect::<Json>(),
         "groups": entry.groups,
         "valid_tokens": entry.tokens.len(),
-        "people": entry.people,
-        "teams": entry.teams,
-    })
+    });
+    if with_staff {
+        fields["people"] = json!(entry.people);
+        fields["teams"] = json!(entry.teams);
+    }
+    fields
+}
+
+fn is_for_staff(entry: &AccountEntry) -> bool {
+    !entry.people.is_empty() || !entry.teams.is_empty()
 }
 
 fn parse_file(text: &str) -> Result<Box<Path>, String> {
