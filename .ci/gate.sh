@@ -13,9 +13,9 @@ is_thorough='test(/(^|::)thorough::/)'
 # nodes would start elections.
 gate() {
     in_order compilers format nightly_parts
-    side_by_side build "tools scripts install_clients dependencies"
+    side_by_side build "tools scripts install_clients spring_starter dependencies"
     side_by_side tests "after_tests_have_begun lint"
-    side_by_side tests_with_tools "instructions client_scenarios browser demo"
+    side_by_side tests_with_tools "instructions client_scenarios spring browser demo"
 }
 
 format() { cargo fmt --all --check; }
@@ -81,7 +81,14 @@ install_clients() {
 
 client_scenarios() { engine/tests/clients/check run "$clients_folder" "$built"; }
 
-# Uses the dashboard, buys in the reference shop, and waits at a door.
+spring() { with_spring_boot 4.2.0; }
+
+# with_spring_boot VERSION: tests an application that uses the installed starter.
+with_spring_boot() {
+    SLUICE_BINARY=$built/sluice maven --file "$libraries"/spring/spring/tests/pom.xml "-Dboot=$1" test
+}
+
+# Uses the console and the dashboard, buys in the reference shop, and waits at a door.
 browser() {
     in_browser engine/shop/tests/browser/{console,dashboard,search}.test.mjs
     in_browser --test-name-pattern='sells by keyboard' engine/shop/tests/browser/buyer.test.mjs

@@ -76,6 +76,48 @@ connector_servers() {
     "$libraries"/python/bin/python -m pip install --quiet --disable-pip-version-check standardwebhooks==1.4.2
 }
 
+# maven ARGUMENT…: keeps what it installs apart from the user's repository.
+maven() {
+    MAVEN_OPTS=-XX:TieredStopAtLevel=1 mvn --batch-mode --quiet "-Dmaven.repo.local=$libraries/maven" "$@"
+}
+
+# java_programs FOLDER NAME: installs the jars that its pom.xml lists, and compiles its programs.
+java_programs() {
+    if ! cmp -s "$1"/pom.xml "$libraries/$2"/pom.xml; then
+        rm -rf "${libraries:?}/$2"
+        maven --file "$1"/pom.xml dependency:copy-dependencies "-DoutputDirectory=$libraries/$2"
+        cp "$1"/pom.xml "$libraries/$2"
+    fi
+    javac -J-XX:TieredStopAtLevel=1 -proc:none -classpath "$libraries/$2/*" -d "$libraries/$2" "$1"/*.java
+}
+
+kafka_broker() { java_programs engine/checks/testkit/java/kafka kafka; }
+
+rocketmq_broker() { java_programs engine/checks/testkit/java/rocketmq rocketmq; }
+
+# Installs the Redis libraries for Java and go-redis, with their programs.
+sentinel_libraries() {
+    java_programs engine/tests/cluster/sentinel/programs/java redis-java
+    go build -C engine/tests/cluster/sentinel/programs/go-redis -o "$libraries"/go-redis
+}
+
+# Builds the starter for Spring Boot and the Java package in a copy of their folder.
+spring_starter() {
+    rm -rf "$libraries"/spring && cp -R client/java "$libraries"/spring
+    maven --file "$libraries"/spring/pom.xml -Dmaven.javadoc.skip -Dmaven.source.skip install
+    maven --file "$libraries"/spring/spring/pom.xml install
+}
+
+# Builds the example for Spring Boot, and its load plan.
+seckill_example() {
+    local example=$libraries/spring/spring/example
+    spring_starter
+    rm -rf "$libraries"/seckill
+    maven --file "$example"/pom.xml compile dependency:copy-dependencies "-DoutputDirectory=$libraries/seckill"
+    cp -R "$example"/target/classes/. "$libraries"/seckill
+    java_programs "$example"/load seckill-load
+}
+
 # Installs what a build needs.
 compilers() {
     need cc build-essential
@@ -113,6 +155,7 @@ tools() {
     cargo_deny
     cargo_tool cargo-nextest 0.9.132
     connector_servers
+    rocketmq_broker
     # Debian installs these servers outside the usual PATH.
     compgen -G '/usr/lib/postgresql/*/bin/postgres' >/dev/null || need postgres postgresql
     PATH=$PATH:/usr/sbin need nats-server nats-server

@@ -37,6 +37,7 @@ jobs:
           - disks
           - commands
           - connectors
+          - java
           - simulations
           - simulated-bugs
           - fail-points
@@ -61,29 +62,3 @@ jobs:
         with:
           init-shell: none
       - run: .ci/run thorough ${{ matrix.part }}
-  # The suite of the connectors against Apache Kafka, which neither Debian nor conda-forge has.
-  kafka:
-    runs-on: ubuntu-24.04
-    timeout-minutes: 60
-    services:
-      kafka:
-        image: apache/kafka:4.1.0
-        ports: ["9092:9092"]
-        env:
-          KAFKA_NODE_ID: 1
-          KAFKA_PROCESS_ROLES: broker,controller
-          KAFKA_LISTENERS: PLAINTEXT://:9092,CONTROLLER://:9093
-          KAFKA_ADVERTISED_LISTENERS: PLAINTEXT://127.0.0.1:9092
-          KAFKA_CONTROLLER_LISTENER_NAMES: CONTROLLER
-          KAFKA_CONTROLLER_QUORUM_VOTERS: 1@localhost:9093
-          KAFKA_AUTO_CREATE_TOPICS_ENABLE: "false"
-          KAFKA_OFFSETS_TOPIC_REPLICATION_FACTOR: 1
-          KAFKA_TRANSACTION_STATE_LOG_REPLICATION_FACTOR: 1
-          KAFKA_TRANSACTION_STATE_LOG_MIN_ISR: 1
-    steps:
-      - uses: actions/checkout@v4
-      - run: rustup toolchain install 1.95 --profile minimal && rustup default 1.95
-      - run: .ci/run only compilers kafka_by_address
-        env:
-          SLUICE_TEST_KAFKA: 127.0.0.1:9092
-          SLUICE_TEST_KAFKA_CONTAINER: ${{ job.services.kafka.id }}

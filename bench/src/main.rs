@@ -6,7 +6,7 @@ use clap::{Parser, Subcommand};
 use sluice_bench::catch_up::CatchUpArgs;
 use sluice_bench::compare::CompareCommand;
 use sluice_bench::compare::goals::GoalsArgs;
-use sluice_bench::connectors::{BacklogArgs, RelayBenchArgs, SinkBenchArgs};
+use sluice_bench::connectors::{BacklogArgs, RelayBenchArgs, SeckillArgs, SinkBenchArgs};
 use sluice_bench::console::ConsoleArgs;
 use sluice_bench::door::{DoorBenchCommand, DoorCrowdArgs};
 use sluice_bench::failover::FailoverArgs;
@@ -61,6 +61,8 @@ enum BenchCommand {
     Mariadb(SinkBenchArgs),
     /// Measure the memory of each connector while it works through a backlog
     Backlog(BacklogArgs),
+    /// Compare the example for Spring Boot on Sluice with the same service on Redis and Lua
+    Seckill(SeckillArgs),
     /// Compare Sluice with Valkey and PostgreSQL, or run one detailed comparison
     #[command(args_conflicts_with_subcommands = true)]
     Compare {
@@ -100,6 +102,7 @@ fn main() -> ExitCode {
         BenchCommand::Postgres(args) => args.run(None),
         BenchCommand::Mysql(args) => args.run(Some(MysqlFlavour::Mysql)),
         BenchCommand::Mariadb(args) => args.run(Some(MysqlFlavour::Mariadb)),
+        BenchCommand::Seckill(args) => args.run(),
         BenchCommand::Backlog(args) => args.run(),
         BenchCommand::Compare { command: Some(command), .. } => command.run(),
         BenchCommand::Compare { command: None, goals } => goals.run(),

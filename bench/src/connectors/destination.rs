@@ -7,11 +7,9 @@ use clap::ValueEnum;
 use serde::Serialize;
 use serde_json::json;
 use sluice_client::Client;
-#[cfg(feature = "kafka")]
-use sluice_relay::kafka::rdkafka::{mocking::MockCluster, producer::DefaultProducerContext};
 use sluice_testkit::{
-    MysqlFlavour, MysqlServer, NatsServer, PostgresServer, RabbitmqServer, WEBHOOK_SECRET,
-    WebhookReceiver,
+    JavaUse, KafkaCluster, MysqlFlavour, MysqlServer, NatsServer, PostgresServer, RabbitmqServer,
+    RocketmqCluster, WEBHOOK_SECRET, WebhookReceiver,
 };
 use tempfile::NamedTempFile;
 
@@ -39,6 +37,7 @@ pub(super) enum DestinationKind {
     Mariadb,
     Nats,
     Rabbitmq,
+    Rocketmq,
     Kafka,
     Webhook,
 }
@@ -48,8 +47,8 @@ pub(super) enum DestinationServer {
     Mysql(MysqlServer),
     Nats(NatsServer),
     Rabbitmq(RabbitmqServer),
-    #[cfg(feature = "kafka")]
-    Kafka(MockCluster<'static, DefaultProducerContext>),
+    Rocketmq(RocketmqCluster),
+    Kafka(KafkaCluster),
     Webhook(WebhookReceiver),
 }
 
@@ -76,16 +75,8 @@ impl DestinationKind {
                 server.declare_queue("orders", TOPIC, "#", json!({ "x-max-length": 1_000_000 }));
                 Server::Rabbitmq(server)
             }
-            #[cfg(feature = "kafka")]
-            Self::Kafka => {
-                let cluster = MockCluster::new(1).expect("the mock cluster finds a port");
-                for (topic, partitions) in [(TOPIC, 6), ("sluice.position", 1)] {
-                    cluster.create_topic(topic, partitions, 1).expect("the topic is new");
-                }
-                Server::Kafka(cluster)
-            }
-            #[cfg(not(feature = "kafka"))]
-            Self::Kafka => unreachable!("the build was checked"),
+            Self::Rocketmq => Server::Rocketmq(RocketmqCluster::start(1, None, JavaUse::Benchmark)),
+            Self::Kafka => Server::Kafka(KafkaCluster::start(3, None, JavaUse::Benchmark)),
         }
     }
 }
@@ -95,14 +86,24 @@ impl DestinationServer {
         self.command().2
     }
 
+    /// A broker in Java stays for all rounds, because it needs time to compile itself.
+    pub(super) fn is_reused(&self) -> bool {
+        matches!(self, Self::Kafka(_) | Self::Rocketmq(_))
+    }
+
+    /// A relay to Kafka would leave out the events that its topic has.
+    fn new_topic(&self) -> Option<String> {
+        matches!(self, Self::Kafka(_)).then(|| format!("{TOPIC}-{}", fastrand::u32(..)))
+    }
+
     fn command(&self) -> (&'static str, &'static str, String) {
         match self {
             Self::Postgres(server) => ("postgres-sink", "--postgres", server.url()),
             Self::Mysql(server) => ("mysql-sink", "--mysql", server.url() + "?ssl-mode=disabled"),
             Self::Nats(server) => ("relay", "--nats", server.url()),
             Self::Rabbitmq(server) => ("relay", "--rabbitmq", server.url()),
-            #[cfg(feature = "kafka")]
-            Self::Kafka(cluster) => ("relay", "--kafka", cluster.bootstrap_servers()),
+            Self::Rocketmq(cluster) => ("relay", "--rocketmq", cluster.address().to_string()),
+            Self::Kafka(cluster) => ("relay", "--kafka", cluster.open_addresses()),
             Self::Webhook(receiver) => ("relay", "--webhook", receiver.url()),
         }
     }
@@ -130,6 +131,7 @@ impl MeasuredConnector {
         if name == "relay" {
             command.args(["--source", SOURCE]).env("SLUICE_WEBHOOK_SECRET", WEBHOOK_SECRET);
         }
+        command.args(destination.new_topic().iter().flat_map(|topic| ["--topic", topic]));
         let spawned =
             NamedTempFile::new().and_then(|log| Ok((command.stdout(log.reopen()?).spawn()?, log)));
         let (child, log) = spawned.map_err(BenchError::io("starting a connector"))?;

@@ -4,18 +4,22 @@
 //! - `destination`: starts a server, and its connector as a process
 //! - `events`: makes the events
 //! - `sink`, `row_inserts`: the speed of the sinks, and their baseline
-//! - `relay`, `producers`, `rabbitmq`: the speed of the relays, and their baselines
+//! - `relay`, `producers`, `java_producers`, `rabbitmq`: the relays' speed, and their baselines
+//! - `seckill`: a whole service in Java, on Sluice and on Redis
 //! - `backlog`: the memory of all connectors
 
 mod backlog;
 mod destination;
 mod events;
+mod java_producers;
 mod producers;
 mod rabbitmq;
 mod relay;
 mod row_inserts;
+mod seckill;
 mod sink;
 
 pub use backlog::BacklogArgs;
 pub use relay::RelayBenchArgs;
+pub use seckill::SeckillArgs;
 pub use sink::SinkBenchArgs;

@@ -10,6 +10,7 @@ use sluice_client::{Client, Start};
 use sluice_relay::{PayloadFormat, TrueMessage};
 
 use super::destination::{DestinationServer, SILENCE_MAX, SOURCE, TOPIC};
+use super::java_producers::{self, product};
 use super::rabbitmq;
 use crate::error::BenchError;
 
@@ -38,14 +39,10 @@ pub(super) async fn produce(
         DestinationServer::Rabbitmq(server) => {
             rabbitmq::publish(server.address(), messages, IN_FLIGHT_MAX)
         }
-        #[cfg(feature = "kafka")]
-        DestinationServer::Kafka(_) => to_kafka(&broker.url(), messages),
+        DestinationServer::Kafka(cluster) => java_producers::to_kafka(cluster, messages),
+        DestinationServer::Rocketmq(cluster) => java_producers::to_rocketmq(cluster, messages),
         _ => to_nats(&broker.url(), messages).await,
     }
-}
-
-fn product(message: &TrueMessage) -> String {
-    message.event().map(|event| event.product.to_string()).unwrap_or_default()
 }
 
 async fn to_nats(url: &str, messages: &[TrueMessage]) -> Result<Duration, Error> {
@@ -75,46 +72,4 @@ async fn to_nats(url: &str, messages: &[TrueMessage]) -> Result<Duration, Error>
         answer.await?;
     }
     Ok(began.elapsed())
-}
-
-/// The producer is idempotent and waits for all replicas, but has no transactions.
-#[cfg(feature = "kafka")]
-fn to_kafka(brokers: &str, messages: &[TrueMessage]) -> Result<Duration, Error> {
-    use sluice_relay::kafka::rdkafka::ClientConfig;
-    use sluice_relay::kafka::rdkafka::message::{Header, OwnedHeaders};
-    use sluice_relay::kafka::rdkafka::producer::{
-        BaseRecord, DefaultProducerContext, Producer, ThreadedProducer,
-    };
-
-    let producer: ThreadedProducer<DefaultProducerContext> = ClientConfig::new()
-        .set("bootstrap.servers", brokers)
-        .set("enable.idempotence", "true")
-        .set("queue.buffering.max.messages", "0")
-        .create()?;
-    // `flush` would look only every 100 ms. A message is given up after 5 minutes.
-    let drain = || {
-        while producer.in_flight_count() > 0 {
-            std::thread::sleep(Duration::from_millis(1));
-        }
-    };
-    // The first message waits for the metadata and for the id of the producer.
-    producer.send(BaseRecord::to(TOPIC).key("").payload("")).map_err(|(error, _)| error)?;
-    drain();
-    let prepare = |it| (product(it), it.headers(SOURCE), PayloadFormat::Json.encode_true(it));
-    let prepared: Vec<_> = messages.iter().map(prepare).collect();
-    let began = Instant::now();
-    for (key, pairs, payload) in &prepared {
-        let mut headers = OwnedHeaders::new_with_capacity(pairs.len());
-        for (key, value) in pairs {
-            headers = headers.insert(Header { key, value: Some(value) });
-        }
-        let record = BaseRecord::to(TOPIC).key(key).payload(&payload[..]).headers(headers);
-        producer.send(record).map_err(|(error, _)| error)?;
-    }
-    drain();
-    let (time, client, mut stored) = (began.elapsed(), producer.client(), 0);
-    for partition in client.fetch_metadata(Some(TOPIC), SILENCE_MAX)?.topics()[0].partitions() {
-        stored += client.fetch_watermarks(TOPIC, partition.id(), SILENCE_MAX)?.1 as usize;
-    }
-    if stored > messages.len() { Ok(time) } else { Err("Kafka has lost messages".into()) }
 }

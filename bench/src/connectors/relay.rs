@@ -1,6 +1,6 @@
 //! `sluice-bench relay`: how fast a relay is, compared with a plain producer.
 //!
-//! Both send the same messages to a new broker, and wait until it has stored them. The producer's
+//! Both send the same messages to a broker, and wait until it has stored them. The producer's
 //! messages are ready before its time starts. The relay also reads its events from Sluice, encodes
 //! them, and acknowledges them there. Neither time includes the connection.
 
@@ -10,7 +10,7 @@ use clap::Args;
 use serde::Serialize;
 use sluice_client::Client;
 
-use super::destination::{DestinationKind, MeasuredConnector, failed};
+use super::destination::{DestinationKind, DestinationServer, MeasuredConnector, failed};
 use super::events::make_events;
 use super::producers::{produce, read_messages};
 use crate::args::ServerBenchArgs;
@@ -23,7 +23,7 @@ use crate::server::sluice::SluiceServer;
 /// Measure a relay
 #[derive(Debug, Args)]
 pub struct RelayBenchArgs {
-    /// Use this broker: nats, rabbitmq or kafka
+    /// Use this broker: nats, rabbitmq, rocketmq or kafka
     #[arg(long, default_value = "nats", hide_possible_values = true)]
     to: DestinationKind,
     /// Relay at least this many events in a round
@@ -56,9 +56,9 @@ impl RelayBenchArgs {
     /// # Errors
     /// If a server cannot be started or reached, or the connection to it is lost.
     pub fn run(self) -> Result<(), BenchError> {
-        use DestinationKind::{Kafka, Nats, Rabbitmq};
-        if !matches!(self.to, Nats | Rabbitmq | Kafka) {
-            return Err(BenchError::Usage("--to must be nats, rabbitmq or kafka"));
+        use DestinationKind::{Kafka, Nats, Rabbitmq, Rocketmq};
+        if !matches!(self.to, Nats | Rabbitmq | Rocketmq | Kafka) {
+            return Err(BenchError::Usage("--to must be nats, rabbitmq, rocketmq or kafka"));
         }
         self.to.check_built()?;
         let ServerBenchArgs { bench, settings } = &self.server;
@@ -68,9 +68,16 @@ impl RelayBenchArgs {
             let client = Client::connect(&sluice.url()).await?;
             let messages = read_messages(&client).await?;
             let (events, mut relayed, mut published) = (messages.len() as u64, vec![], vec![]);
-            for _ in 0..self.rounds {
-                relayed.push(self.relay(&sluice.url(), events).await?);
-                let time = produce(&self.to.start(), &messages).await.map_err(failed)?;
+            let mut broker = self.to.start();
+            if broker.is_reused() {
+                relay(&broker, &sluice.url(), events).await?;
+            }
+            for round in 1..=self.rounds {
+                eprintln!("round {round} of {}", self.rounds);
+                relayed.push(relay(&broker, &sluice.url(), events).await?);
+                broker = self.renew(broker);
+                let time = produce(&broker, &messages).await.map_err(failed)?;
+                broker = self.renew(broker);
                 published.push(events as f64 / time.as_secs_f64());
             }
             let (machine, ratio) =
@@ -81,21 +88,30 @@ impl RelayBenchArgs {
         })
     }
 
-    /// Returns the events a second.
-    async fn relay(&self, url: &str, events: u64) -> Result<f64, BenchError> {
-        let (broker, client) = (self.to.start(), Client::connect(url).await?);
-        let mut relay = MeasuredConnector::start(&client, url, &broker).await?;
-        let began = Instant::now();
-        while relay.poll(&client).await? < events {}
-        Ok(events as f64 / began.elapsed().as_secs_f64())
+    fn renew(&self, broker: DestinationServer) -> DestinationServer {
+        if broker.is_reused() {
+            return broker;
+        }
+        drop(broker);
+        self.to.start()
     }
+}
+
+/// Returns the events a second.
+async fn relay(broker: &DestinationServer, url: &str, events: u64) -> Result<f64, BenchError> {
+    let client = Client::connect(url).await?;
+    let mut relay = MeasuredConnector::start(&client, url, broker).await?;
+    let began = Instant::now();
+    while relay.poll(&client).await? < events {}
+    Ok(events as f64 / began.elapsed().as_secs_f64())
 }
 
 /// The report as text.
 fn format_report(report: &RelayReport) -> String {
     let broker = match report.to {
         DestinationKind::Rabbitmq => "a quorum queue of one RabbitMQ node, with files in memory",
-        DestinationKind::Kafka => "the mock cluster of librdkafka, which writes no files",
+        DestinationKind::Kafka => "three partitions on three brokers of Apache Kafka",
+        DestinationKind::Rocketmq => "eight queues on one RocketMQ broker that syncs each batch",
         _ => "a NATS JetStream stream with file storage",
     };
     let rates =

@@ -23,13 +23,21 @@ mod thorough {
     #[test]
     #[ignore = "needs the brokers: .ci/run only connector_servers"]
     fn each_relay_has_its_baseline() {
-        for broker in
-            ["nats", "rabbitmq"].into_iter().chain(cfg!(feature = "kafka").then_some("kafka"))
+        for broker in ["nats", "rabbitmq", "rocketmq"]
+            .into_iter()
+            .chain(cfg!(feature = "kafka").then_some("kafka"))
         {
             assert!(
                 measure(&format!("relay --rounds 1 --to {broker}"))["ratio"].as_f64() > Some(0.0)
             );
         }
+    }
+
+    #[test]
+    #[ignore = "needs the example: .ci/run only seckill_example"]
+    fn the_example_for_spring_sells_its_stock_and_its_breaker_opens_only_at_an_outage() {
+        let report = report(&["seckill", "--stock", "200", "--rounds", "1"]);
+        assert!(report["sluice"]["requests_per_second"].as_f64() > Some(0.0), "{report}");
     }
 
     #[test]

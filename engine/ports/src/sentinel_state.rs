@@ -64,6 +64,7 @@ pub struct SentinelState {
     pub closes_all: bool,
     is_used: AtomicBool,
     has_silent_clients: AtomicBool,
+    refuses_hellos: AtomicBool,
     dismissal: AtomicU64,
     view: Mutex<SentinelView>,
 }
@@ -88,6 +89,7 @@ impl SentinelState {
         let now = Instant::now();
         if topology.is_some() {
             view.next_dismissal = None;
+            self.refuses_hellos.store(false, Relaxed);
             if view.topology.as_deref() == topology.as_ref() {
                 return;
             }
@@ -112,8 +114,8 @@ impl SentinelState {
         self.is_used.store(true, Relaxed);
     }
 
-    /// Whether redis-py or ioredis has used Sentinel on any node. Their connections to the master
-    /// do not show it, so all that name these libraries then count as clients of Sentinel.
+    /// Whether a library such as redis-py has used Sentinel on any node. Its connections to the
+    /// master do not show it, so all that name such a library then count as clients of Sentinel.
     pub fn has_silent_clients(&self) -> bool {
         self.has_silent_clients.load(Relaxed)
     }
@@ -122,6 +124,16 @@ impl SentinelState {
     pub fn mark_silent_clients(&self) {
         self.mark_used();
         self.has_silent_clients.store(true, Relaxed);
+    }
+
+    /// Makes [`Self::refuses_hellos`] true until the node has a leader.
+    pub(crate) fn refuse_hellos(&self) {
+        self.refuses_hellos.store(true, Relaxed);
+    }
+
+    /// Whether this node is cut off, and Lettuce has asked it for the master.
+    pub(crate) fn refuses_hellos(&self) -> bool {
+        self.refuses_hellos.load(Relaxed)
     }
 
     /// Whether the node has had no leader yet, or none for a while.

@@ -23,6 +23,7 @@ fn an_address_of_another_kind_says_what_to_use_and_shows_no_password() {
         ("relay", "nats"),
         ("relay", "kafka"),
         ("relay", "rabbitmq"),
+        ("relay", "rocketmq"),
         ("relay", "webhook"),
     ];
     for (scheme, right_flag, advice) in [
@@ -35,7 +36,8 @@ fn an_address_of_another_kind_says_what_to_use_and_shows_no_password() {
         ("jdbc:mysql://", "", "--mysql mysql://"),
         ("mysql:host=", "", "--mysql mysql://"),
         ("postgresql+psycopg://", "", "--postgres postgres://"),
-        ("rocketmq://", "", "sluice relay --webhook"),
+        ("rocketmq://", "rocketmq", "sluice relay --rocketmq"),
+        ("pulsar://", "", "sluice relay --webhook"),
     ] {
         for (command, flag) in commands.iter().filter(|(_, flag)| *flag != right_flag) {
             let line =

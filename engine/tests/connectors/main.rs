@@ -66,6 +66,7 @@ mod mysql;
 mod nats;
 mod postgres;
 mod rabbitmq;
+mod rocketmq;
 #[cfg(feature = "mysql")]
 mod sinks;
 mod webhook;

@@ -3,8 +3,9 @@
 //!
 //! - [`TestServer`]: a Sluice server inside the test process
 //! - [`cluster_security`]: certificates and accounts for a cluster
-//! - [`PostgresServer`], [`MysqlServer`], [`NatsServer`], [`RabbitmqServer`], [`ForeignProcess`]:
-//!   other servers as processes. They end when they are dropped
+//! - [`PostgresServer`], [`MysqlServer`], [`NatsServer`], [`RabbitmqServer`], [`KafkaCluster`],
+//!   [`RocketmqCluster`], [`ForeignProcess`]: other servers as processes. They end when they are
+//!   dropped
 //! - [`WebhookReceiver`]: records webhooks
 //! - [`proxy`]: watches or disturbs connections; [`Acceptor`]: the port of a stand-in for a server
 //! - [`PgBouncer`], [`psql`]: a pooler, and the reference client of PostgreSQL
@@ -31,6 +32,8 @@ pub mod event_reader;
 mod fixed_port;
 mod foreign_process;
 pub mod http_request;
+mod java;
+mod kafka;
 mod memory_dir;
 mod mysql;
 mod nats;
@@ -40,6 +43,7 @@ pub mod proxy;
 mod rabbitmq;
 pub mod raw_client;
 pub mod resp_client;
+mod rocketmq;
 pub mod sample_checkout;
 pub mod sample_events;
 mod test_server;
@@ -51,12 +55,15 @@ pub use background_task::{BackgroundTask, Shutdown};
 pub use copy_dir::copy_dir;
 pub use fixed_port::fixed_address;
 pub use foreign_process::{ForeignProcess, PASSWORD, installed_program};
+pub use java::JavaUse;
+pub use kafka::KafkaCluster;
 pub use memory_dir::memory_dir;
 pub use mysql::{MysqlFlavour, MysqlServer};
 pub use nats::NatsServer;
 pub use pgbouncer::PgBouncer;
 pub use postgres::{PostgresServer, psql};
 pub use rabbitmq::RabbitmqServer;
+pub use rocketmq::RocketmqCluster;
 pub use test_server::TestServer;
 pub use until::{TIMEOUT, until};
 pub use webhook::{WEBHOOK_SECRET, WebhookAnswer, WebhookReceiver, WebhookRequest};

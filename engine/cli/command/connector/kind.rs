@@ -12,24 +12,25 @@ pub(crate) enum ConnectorKind {
     Nats,
     Kafka,
     Rabbitmq,
+    Rocketmq,
     Webhook,
 }
 
-use ConnectorKind::{Kafka, Mysql, Nats, Postgres, Rabbitmq, Webhook};
+use ConnectorKind::{Kafka, Mysql, Nats, Postgres, Rabbitmq, Rocketmq, Webhook};
 
 /// The schemes by which programs name each kind, whether or not its parser accepts them.
-const SCHEMES: [(ConnectorKind, &[&str]); 6] = [
+const SCHEMES: [(ConnectorKind, &[&str]); 7] = [
     (Postgres, &["postgres", "postgresql", "pgsql"]),
     (Mysql, &["mysql", "mariadb", "mysql2"]),
     (Nats, &["nats"]),
     (Kafka, &["kafka", "plaintext", "sasl_plaintext", "sasl_ssl"]),
     (Rabbitmq, &["amqp", "amqps", "rabbitmq"]),
+    (Rocketmq, &["rocketmq"]),
     (Webhook, &["http", "https"]),
 ];
 
 /// The schemes of destinations that have no connector.
-const OTHER_SCHEMES: [&str; 11] = [
-    "rocketmq",
+const OTHER_SCHEMES: [&str; 10] = [
     "pulsar",
     "mqtt",
     "sqs",
@@ -107,6 +108,7 @@ impl ConnectorKind {
             Nats => ["NATS", "nats", "HOST:4222"],
             Kafka => ["Kafka", "kafka", "HOST:9092"],
             Rabbitmq => ["RabbitMQ", "rabbitmq", "amqp://USER:PASSWORD@HOST:5672"],
+            Rocketmq => ["RocketMQ", "rocketmq", "HOST:9876"],
             Webhook => ["webhooks", "webhook", "https://HOST/PATH"],
         }
     }

@@ -4,7 +4,7 @@ use std::path::PathBuf;
 
 use clap::{Args, ValueEnum, ValueHint};
 #[cfg(feature = "kafka")]
-use sluice_relay::kafka::{KafkaDestination, KafkaTarget, SaslMechanism};
+use sluice_relay::kafka::{KafkaTarget, SaslMechanism};
 
 #[cfg(feature = "kafka")]
 use crate::command::output::{CommandError, Exit};
@@ -15,9 +15,6 @@ pub(super) struct KafkaArgs {
     /// Publish to these Kafka brokers, such as a:9092,b:9092 or tls://user:password@a:9093
     #[arg(long, value_name = "HOST:PORT,…", env = "SLUICE_KAFKA", hide_env_values = true)]
     pub(super) kafka: Option<String>,
-    /// Publish to this topic of Kafka. It and NAME.position are created if they are missing
-    #[arg(long, value_name = "NAME", default_value = "sluice")]
-    topic: String,
     /// Log in to Kafka in this way [default: plain with TLS, else scram-sha-512]
     #[arg(long, value_name = "MECHANISM", value_enum, ignore_case = true)]
     kafka_sasl: Option<SaslArg>,
@@ -70,13 +67,5 @@ impl KafkaArgs {
             Some(SaslArg::ScramSha256) => target.sasl(SaslMechanism::ScramSha256),
             Some(SaslArg::ScramSha512) => target.sasl(SaslMechanism::ScramSha512),
         })
-    }
-
-    pub(super) fn destination(
-        &self,
-        target: KafkaTarget,
-        source: String,
-    ) -> Result<KafkaDestination, CommandError> {
-        Ok(KafkaDestination::new(target, source)?.topic(&self.topic)?)
     }
 }

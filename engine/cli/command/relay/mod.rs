@@ -6,6 +6,7 @@
 mod kafka;
 mod nats;
 mod rabbitmq;
+mod rocketmq;
 mod webhook;
 
 use std::env;
@@ -14,7 +15,10 @@ use std::time::Duration;
 use clap::{ArgGroup, Args};
 use serde_json::json;
 use sluice_client::{Client, ConsumeError, EventType};
+#[cfg(feature = "kafka")]
+use sluice_relay::kafka::KafkaDestination;
 use sluice_relay::nats::NatsTarget;
+use sluice_relay::rocketmq::RocketmqTarget;
 use sluice_relay::webhook::{WebhookSecrets, WebhookTarget};
 use sluice_relay::{
     Destination, DestinationError, GROUP_DEFAULT, PushDestination, PushRelay, Relay, RelayError,
@@ -29,27 +33,33 @@ use super::stream::tail::parse_kind;
 /// How old the totals in the metrics and in the progress can be.
 const COUNT_INTERVAL: Duration = Duration::from_millis(100);
 
-/// Copy the events to NATS, Kafka, RabbitMQ or a webhook.
+/// Copy the events to NATS, Kafka, RabbitMQ, RocketMQ or a webhook.
 #[derive(Debug, Args)]
 #[command(group(
     ArgGroup::new("destination")
-        .args(["nats", "kafka", "rabbitmq", "webhook"])
+        .args(["nats", "kafka", "rabbitmq", "rocketmq", "webhook"])
         .required(true)
         .multiple(true)
 ))]
+#[command(group(ArgGroup::new("has_topics").args(["kafka", "rocketmq"]).multiple(true)))]
 #[command(
-    override_usage = "sluice relay <--nats|--kafka|--rabbitmq|--webhook> <ADDRESS> [OPTIONS]"
+    override_usage = "sluice relay <--nats|--kafka|--rabbitmq|--rocketmq|--webhook> <ADDRESS> [OPTIONS]"
 )]
 pub struct RelayArgs {
     /// Consumer group of this command. No other consumer may use it. It is created if it does not
-    /// exist [default: relay-nats, relay-kafka, relay-rabbitmq or relay-webhook]
+    /// exist [default: relay-nats, relay-kafka, relay-rabbitmq, relay-rocketmq or relay-webhook]
     #[arg(long, value_parser = parse_group)]
     group: Option<String>,
     /// Name that distinguishes these messages from those of other clusters [default: the id of the
     /// cluster, from before any restore]
     #[arg(long, value_name = "NAME")]
     source: Option<String>,
-    /// Send only these kinds to RabbitMQ or the webhook, such as confirmed,returned [default: all]
+    /// Publish to this topic of Kafka or RocketMQ. In Kafka, it and NAME.position are created if
+    /// they are missing
+    #[arg(long, value_name = "NAME", default_value = "sluice", requires = "has_topics")]
+    topic: String,
+    /// Send only these kinds to RabbitMQ, RocketMQ or the webhook, such as confirmed,returned
+    /// [default: all]
     #[arg(long, value_name = "KIND,…", value_parser = parse_kind, value_delimiter = ',')]
     kinds: Vec<EventType>,
     /// Leave out a gap message that RabbitMQ or the webhook refuses, instead of repeating it
@@ -61,6 +71,8 @@ pub struct RelayArgs {
     kafka: kafka::KafkaArgs,
     #[command(flatten)]
     rabbitmq: rabbitmq::RabbitmqArgs,
+    #[command(flatten)]
+    rocketmq: rocketmq::RocketmqArgs,
     #[command(flatten)]
     webhook: webhook::WebhookArgs,
     #[command(flatten)]
@@ -74,6 +86,7 @@ enum RelayTarget {
     Kafka(sluice_relay::kafka::KafkaTarget),
     #[cfg(feature = "rabbitmq")]
     Rabbitmq(sluice_relay::rabbitmq::RabbitmqTarget),
+    Rocketmq(RocketmqTarget),
     Webhook((WebhookTarget, WebhookSecrets)),
 }
 
@@ -99,8 +112,12 @@ impl RelayArgs {
                 }
                 #[cfg(feature = "kafka")]
                 RelayTarget::Kafka(target) => {
-                    let kafka = self.kafka.destination(target, source)?;
+                    let kafka = KafkaDestination::new(target, source)?.topic(&self.topic)?;
                     self.copy(client, kafka, "relay-kafka", monitor).await
+                }
+                RelayTarget::Rocketmq(target) => {
+                    let rocketmq = self.rocketmq.destination(target, source, &self.topic)?;
+                    self.push(client, rocketmq.into(), monitor).await
                 }
                 RelayTarget::Webhook(target) => {
                     let webhook = self.webhook.destination(target, source)?;
@@ -114,9 +131,9 @@ impl RelayArgs {
         let (kind, address) = self.address()?;
         kind.check_address(address)?;
         if matches!(kind, ConnectorKind::Nats | ConnectorKind::Kafka) && !self.kinds.is_empty() {
-            let why = "--kinds is for RabbitMQ and webhooks. NATS and Kafka get every event, so \
-                that the relay can notice a loss. Their readers select by the subject or by the \
-                header Sluice-Kind";
+            let why = "--kinds is for RabbitMQ, RocketMQ and webhooks. NATS and Kafka get every \
+                event, so that the relay can notice a loss. Their readers select by the subject or \
+                by the header Sluice-Kind";
             return Err(CommandError::new(Exit::Usage, "usage", why));
         }
         Ok(match kind {
@@ -125,6 +142,7 @@ impl RelayArgs {
             ConnectorKind::Rabbitmq => RelayTarget::Rabbitmq(self.rabbitmq.target(address)?),
             #[cfg(feature = "kafka")]
             ConnectorKind::Kafka => RelayTarget::Kafka(self.kafka.target(address)?),
+            ConnectorKind::Rocketmq => RelayTarget::Rocketmq(self.rocketmq.target(address)?),
             ConnectorKind::Webhook => RelayTarget::Webhook(self.webhook.target(address)?),
             other => return Err(other.not_built()),
         })
@@ -137,6 +155,7 @@ impl RelayArgs {
             (ConnectorKind::Nats, "--nats", &self.nats.nats),
             (ConnectorKind::Kafka, "--kafka", &self.kafka.kafka),
             (ConnectorKind::Rabbitmq, "--rabbitmq", &self.rabbitmq.rabbitmq),
+            (ConnectorKind::Rocketmq, "--rocketmq", &self.rocketmq.rocketmq),
             (ConnectorKind::Webhook, "--webhook", &self.webhook.webhook),
         ];
         given.retain(|(.., address)| address.is_some());

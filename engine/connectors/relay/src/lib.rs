@@ -49,7 +49,8 @@
 //! - [`nats`]: NATS JetStream
 //! - [`PushRelay`]: its loop. `push_queue` has the messages that are not confirmed, and
 //!   [`PushDestination`] sends them.
-//! - [`webhook`], and `rabbitmq` with the feature of this name. `socket` connects to both.
+//! - [`webhook`], [`rocketmq`], and `rabbitmq` with the feature of this name. `socket` connects to
+//!   them.
 //! - [`event_json`]: the JSON form of an event
 //! - [`RelayNotice`], [`RelayCounts`]: progress reports. [`RelayError`]: the reason why the relay
 //!   stopped.
@@ -72,6 +73,7 @@ mod push_relay;
 #[cfg(feature = "rabbitmq")]
 pub mod rabbitmq;
 mod relay;
+pub mod rocketmq;
 mod sequence_tracker;
 mod session;
 mod setting;

@@ -80,7 +80,7 @@ impl TrueMessage {
         }
     }
 
-    /// The names and values of the headers that the message has in RabbitMQ and Kafka.
+    /// The names and values of the headers that the message has in RabbitMQ, RocketMQ and Kafka.
     pub fn headers(&self, source: &str) -> Vec<(&'static str, String)> {
         let mut headers = Vec::with_capacity(6);
         self.visit_headers(source, |name, value| headers.push((name, value.to_owned())));

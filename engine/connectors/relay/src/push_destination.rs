@@ -6,6 +6,7 @@ use crate::destination::{DestinationError, DestinationLoss};
 use crate::push_queue::{PushError, PushQueue};
 #[cfg(feature = "rabbitmq")]
 use crate::rabbitmq::RabbitmqDestination;
+use crate::rocketmq::RocketmqDestination;
 use crate::webhook::WebhookDestination;
 
 /// The destination of a [`crate::PushRelay`].
@@ -17,6 +18,14 @@ pub enum PushDestination {
     /// An exchange of RabbitMQ.
     #[cfg(feature = "rabbitmq")]
     Rabbitmq(Box<RabbitmqDestination>),
+    /// A topic of RocketMQ.
+    Rocketmq(Box<RocketmqDestination>),
+}
+
+impl From<RocketmqDestination> for PushDestination {
+    fn from(rocketmq: RocketmqDestination) -> Self {
+        Self::Rocketmq(Box::new(rocketmq))
+    }
 }
 
 impl From<WebhookDestination> for PushDestination {
@@ -39,6 +48,7 @@ impl PushDestination {
             Self::Webhook(_) => "relay-webhook",
             #[cfg(feature = "rabbitmq")]
             Self::Rabbitmq(_) => "relay-rabbitmq",
+            Self::Rocketmq(_) => "relay-rocketmq",
         }
     }
 
@@ -47,6 +57,7 @@ impl PushDestination {
             Self::Webhook(webhook) => webhook.identity(),
             #[cfg(feature = "rabbitmq")]
             Self::Rabbitmq(rabbitmq) => rabbitmq.identity(),
+            Self::Rocketmq(rocketmq) => rocketmq.identity(),
         }
     }
 
@@ -56,6 +67,7 @@ impl PushDestination {
             Self::Webhook(_) => None,
             #[cfg(feature = "rabbitmq")]
             Self::Rabbitmq(rabbitmq) => rabbitmq.loss.take(),
+            Self::Rocketmq(rocketmq) => rocketmq.loss.take(),
         }
     }
 
@@ -65,6 +77,7 @@ impl PushDestination {
             Self::Webhook(_) => None,
             #[cfg(feature = "rabbitmq")]
             Self::Rabbitmq(rabbitmq) => rabbitmq.warning.take(),
+            Self::Rocketmq(rocketmq) => rocketmq.warning.take(),
         }
     }
 
@@ -76,6 +89,7 @@ impl PushDestination {
             }
             #[cfg(feature = "rabbitmq")]
             Self::Rabbitmq(_) => "no queue takes it. Bind a queue to the routing key gap".into(),
+            Self::Rocketmq(_) => format!("RocketMQ answers {code}. Raise its maxMessageSize"),
         }
     }
 
@@ -85,13 +99,14 @@ impl PushDestination {
             Self::Webhook(webhook) => webhook.connect().await,
             #[cfg(feature = "rabbitmq")]
             Self::Rabbitmq(rabbitmq) => rabbitmq.connect().await,
+            Self::Rocketmq(rocketmq) => rocketmq.connect().await,
         }
     }
 
     /// Creates what is missing. It follows [`Self::connect`] and the claim of the group.
     pub(crate) async fn declare(&mut self) -> Result<(), DestinationError> {
         match self {
-            Self::Webhook(_) => Ok(()),
+            Self::Webhook(_) | Self::Rocketmq(_) => Ok(()),
             #[cfg(feature = "rabbitmq")]
             Self::Rabbitmq(rabbitmq) => rabbitmq.declare().await,
         }
@@ -104,6 +119,7 @@ impl PushDestination {
             Self::Webhook(webhook) => webhook.push(queue).await,
             #[cfg(feature = "rabbitmq")]
             Self::Rabbitmq(rabbitmq) => Ok(rabbitmq.push(queue).await?),
+            Self::Rocketmq(rocketmq) => Ok(rocketmq.push(queue).await?),
         }
     }
 
@@ -113,6 +129,7 @@ impl PushDestination {
             Self::Webhook(webhook) => webhook.close(),
             #[cfg(feature = "rabbitmq")]
             Self::Rabbitmq(rabbitmq) => rabbitmq.close().await,
+            Self::Rocketmq(rocketmq) => rocketmq.close(),
         }
     }
 }

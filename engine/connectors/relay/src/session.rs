@@ -76,6 +76,7 @@ impl<'a, D: Destination> RelaySession<'a, D> {
         let mut membership_timer = timer(MEMBERSHIP_CHECK_INTERVAL);
         let outstanding_max = self.destination.outstanding_max();
         let mut reported = *self.counts;
+        let mut advice = self.destination.advice();
         loop {
             let capacity =
                 outstanding_max.saturating_sub(self.destination.outstanding()).min(BATCH_MAX);
@@ -100,6 +101,10 @@ impl<'a, D: Destination> RelaySession<'a, D> {
                     // Without this check it would notice only when a later event arrives.
                     if self.consumer.epoch() != self.epoch {
                         return Err(RelayError::OtherMemberJoined);
+                    }
+                    if let Some(text) = self.destination.advice().filter(|it| Some(*it) != advice) {
+                        advice = Some(text);
+                        on_notice(RelayNotice::Advice(text));
                     }
                 }
                 _ = progress_timer.tick() => {

@@ -1,6 +1,10 @@
 //! The checks of settings that all destinations share.
 
+use std::path::Path;
+
 use thiserror::Error;
+
+use crate::socket::TargetSyntaxError;
 
 /// A setting has a value that is not allowed.
 #[derive(Clone, Debug, PartialEq, Eq, Error)]
@@ -22,4 +26,12 @@ pub(crate) fn check_source(source: String) -> Result<String, SettingError> {
     }
     let allowed = "1 to 64 letters, digits, -, _ and .";
     Err(SettingError { setting: "source", got: source, allowed })
+}
+
+/// Returns the first line of a file.
+pub(crate) fn read_password(path: &Path) -> Result<String, TargetSyntaxError> {
+    match sluice_input::read_text_file(path) {
+        Ok(text) => Ok(text.lines().next().unwrap_or_default().to_owned()),
+        Err(error) => Err(TargetSyntaxError(format!("cannot read {}: {error}", path.display()))),
+    }
 }

@@ -1,4 +1,4 @@
-//! The address of a server and the connection to it, perhaps with TLS, for RabbitMQ and webhooks.
+//! The address of a server and the connection to it, perhaps with TLS, for each push destination.
 
 use std::error::Error;
 use std::fmt;

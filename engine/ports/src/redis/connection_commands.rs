@@ -65,7 +65,11 @@ impl<'a> RedisClientState<'a> {
             }
             (Ping, [], _) => out.simple("PONG"),
             (Ping | Echo, [message], _) => out.bulk(message),
-            (Hello, _, _) => self.hello(arguments, out),
+            (Hello, _, sentinel) => {
+                if !sentinel.is_some_and(SentinelConnection::refuses_hello) {
+                    self.hello(arguments, out);
+                }
+            }
             (Auth, [token], _) => self.auth(DEFAULT_NAME, token, out),
             (Auth, [name, token], _) => self.auth(name, token, out),
             (Client, [subcommand, rest @ ..], sentinel) => {

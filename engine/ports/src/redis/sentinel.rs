@@ -13,7 +13,10 @@ use crate::sentinel_state::{RedisAddress, RedisMember, RedisTopology, SentinelSt
 static NEXT_SUBSCRIBER_ID: AtomicU64 = AtomicU64::new(0);
 
 /// Libraries whose connections to the master look the same with and without Sentinel.
-const SILENT_LIBRARIES: [&[u8]; 2] = [b"redis-py", b"ioredis"];
+const SILENT_LIBRARIES: [&[u8]; 4] = [b"redis-py", b"ioredis", b"go-redis", LETTUCE];
+
+/// It asks the first Sentinel whose `HELLO` succeeds, again and again.
+const LETTUCE: &[u8] = b"Lettuce";
 
 /// The part of a connection that acts as a Sentinel.
 pub(super) struct SentinelConnection<'a> {
@@ -27,6 +30,7 @@ pub(super) struct SentinelConnection<'a> {
     is_guided: bool,
     /// Whether the client has named one of the [`SILENT_LIBRARIES`].
     is_silent: bool,
+    is_lettuce: bool,
     subscriber: Option<Box<SentinelSubscriber>>,
 }
 
@@ -47,6 +51,7 @@ impl<'a> SentinelConnection<'a> {
             dismissal,
             is_guided: state.closes_all,
             is_silent: false,
+            is_lettuce: false,
             subscriber: None,
         }
     }
@@ -85,7 +90,18 @@ impl<'a> SentinelConnection<'a> {
     pub(super) fn note_client_info(&mut self, attribute: &[u8], value: &[u8]) {
         if attribute.eq_ignore_ascii_case(b"LIB-NAME") {
             self.is_silent = SILENT_LIBRARIES.iter().any(|library| value.starts_with(library));
+            self.is_lettuce = value.starts_with(LETTUCE);
         }
+    }
+
+    /// Whether `HELLO` must end the connection instead of getting a reply.
+    pub(super) fn refuses_hello(&mut self) -> bool {
+        let refuses = self.state.refuses_hellos();
+        if refuses {
+            self.is_guided = true;
+            self.dismissal = None;
+        }
+        refuses
     }
 
     /// Writes the events since the last call.
@@ -172,7 +188,12 @@ impl<'a> SentinelConnection<'a> {
             (b"CKQUORUM", _) => out.simple("OK this node has a leader"),
             // No reply would make all libraries ask the next Sentinel: redis-rb gives up after an
             // error, and predis after nil.
-            (_, None) => self.dismissal = None,
+            (_, None) => {
+                self.dismissal = None;
+                if self.is_lettuce {
+                    self.state.refuse_hellos();
+                }
+            }
             (b"MASTER", Some(all)) => self.describe(name, "master", &all.master, all, out),
             (b"MASTERS", Some(all)) => {
                 out.array(names.len());

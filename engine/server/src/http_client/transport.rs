@@ -76,7 +76,13 @@ impl Transport for HttpTransport {
         let request = std::mem::take(&mut self.unsent);
         self.stream.write_all(&request)?;
         self.stream.flush()?;
-        let len = self.stream.read(self.buffers.input_append_buf())?;
+        let len = loop {
+            match self.stream.read(self.buffers.input_append_buf()) {
+                // The kernel does not restart a read with a timeout, such as after Ctrl-Z and `fg`.
+                Err(error) if error.kind() == io::ErrorKind::Interrupted => {}
+                result => break result?,
+            }
+        };
         self.buffers.input_appended(len);
         if !request.is_empty() && self.buffers.input().first() == Some(&TLS_ALERT) {
             return Err(TlsMismatch::io_error("this port requires TLS".to_owned()).into());

@@ -51,6 +51,7 @@ impl SentinelBuyer {
     async fn buy(&mut self) {
         self.free -= 1;
         let (name, free) = (self.name, self.free.to_string());
+        let began = std::time::Instant::now();
         let id = sluice_client::new_reservation_id();
         for (line, expected) in [
             (format!("SLUICE.RESERVE 7 {id} 1 1"), "reserved"),
@@ -60,7 +61,7 @@ impl SentinelBuyer {
             until(&line, async || {
                 writeln!(self.process.stdin.as_ref().unwrap(), "{line}").unwrap();
                 let reply = self.replies.next().expect("the program still runs").unwrap();
-                println!("{name}: {line}: {reply}");
+                println!("{name} after {:.1?}: {line}: {reply}", began.elapsed());
                 reply == expected
             })
             .await;
@@ -110,19 +111,56 @@ mod thorough {
         OTHERS.into_iter().for_each(buy_through_a_pause_and_a_kill);
     }
 
+    /// The master is also the first Sentinel of the program.
+    fn leave_an_isolated_master(name: &'static str) {
+        run(async {
+            let proxies = PeerProxies::start(3);
+            let harness = proxies.cluster(seed()).await;
+            let mut buyer = SentinelBuyer::start(name, &harness, None).await;
+            buyer.buy().await;
+            proxies.isolate(harness.leader().await);
+            buyer.buy().await;
+            assert!(buyer.process.wait().unwrap().success());
+        });
+    }
+
     #[test]
     #[ignore = "needs the Redis libraries"]
     fn each_library_leaves_an_isolated_master() {
-        for name in OTHERS.into_iter().chain(["redis-py.py", "ioredis.cjs"]) {
-            run(async {
-                let proxies = PeerProxies::start(3);
-                let harness = proxies.cluster(seed()).await;
-                let mut buyer = SentinelBuyer::start(name, &harness, None).await;
-                buyer.buy().await;
-                proxies.isolate(harness.leader().await);
-                buyer.buy().await;
-                assert!(buyer.process.wait().unwrap().success());
-            });
-        }
+        OTHERS.into_iter().chain(["redis-py.py", "ioredis.cjs"]).for_each(leave_an_isolated_master);
+    }
+
+    macro_rules! with_libraries {
+        ($($test:ident: $program:literal,)*) => {$(
+            #[test]
+            #[ignore = "needs the libraries: .ci/run only sentinel_libraries"]
+            fn $test() {
+                buy_through_a_pause_and_a_kill($program);
+                leave_an_isolated_master($program);
+            }
+        )*};
+    }
+
+    with_libraries! {
+        jedis_follows_the_master: "java/WithJedis.java",
+        lettuce_follows_the_master: "java/WithLettuce.java",
+        redisson_follows_the_master: "java/WithRedisson.java",
+        spring_data_redis_follows_the_master: "java/WithSpring.java",
+        go_redis_follows_the_master: "go-redis/main.go",
+    }
+
+    #[test]
+    #[ignore = "needs the libraries: .ci/run only sentinel_libraries"]
+    fn the_stream_listener_of_spring_goes_on_after_an_isolation_and_a_kill() {
+        leave_an_isolated_master("java/SpringListener.java");
+        run(async {
+            let mut harness = ClusterHarness::start(seed(), &[]).await;
+            let mut buyer = SentinelBuyer::start("java/SpringListener.java", &harness, None).await;
+            buyer.buy().await;
+            let leader = harness.leader().await;
+            harness.kill(leader);
+            buyer.buy().await;
+            assert!(buyer.process.wait().unwrap().success());
+        });
     }
 }

@@ -2,7 +2,7 @@
 //! the examples.
 //!
 //! The comment after a command is the expected status. An HTML comment before a block of code names
-//! the examples that contain it. Deliberately not here: the code for Redis, and that for Java.
+//! the examples that contain it. The tests of Sentinel run those that begin with `sentinel/`.
 
 use std::collections::BTreeSet;
 use std::fs;
@@ -12,6 +12,8 @@ use super::library::{EXAMPLES, limited, succeed};
 use super::server::RedisPortServer;
 
 const GUIDE: &str = include_str!("../../../../docs/start/from-redis.md");
+const SENTINEL_PROGRAMS: &str =
+    concat!(env!("CARGO_MANIFEST_DIR"), "/tests/cluster/sentinel/programs");
 
 #[test]
 #[ignore = "needs redis-cli"]
@@ -43,11 +45,15 @@ fn the_code_in_the_guide_is_that_of_the_examples() {
         let (files, rest) = part.split_once(" -->\n```").unwrap();
         let code = rest.split_once('\n').unwrap().1.split_once("```").unwrap().0;
         for file in files.split(' ') {
-            let example = fs::read_to_string(Path::new(EXAMPLES).join(file)).unwrap();
+            let path = match file.strip_prefix("sentinel/") {
+                Some(program) => Path::new(SENTINEL_PROGRAMS).join(program),
+                None => Path::new(EXAMPLES).join(file),
+            };
+            let example = fs::read_to_string(path).unwrap();
             let has_code = without_spaces(&example).contains(&without_spaces(code));
             assert!(has_code, "{file} does not contain\n{code}");
             compared.insert(file);
         }
     }
-    assert_eq!(compared.len(), 8, "each library except redis-cli has a block: {compared:?}");
+    assert_eq!(compared.len(), 13, "each library except redis-cli has a block: {compared:?}");
 }

@@ -29,6 +29,16 @@ impl LibraryProgram {
             "cjs" => "node".into(),
             "php" => "php".into(),
             "rb" => "ruby".into(),
+            // These two are built when their libraries are installed.
+            "java" => {
+                let path = format!("{0}:{0}/*", libraries().join("redis-java").display());
+                let class = source.file_stem().unwrap().to_str().unwrap();
+                let words = ["java", "-XX:TieredStopAtLevel=1", "-cp", &path, class];
+                return Self(words.map(OsString::from).into());
+            }
+            "go" if source.ends_with("go-redis/main.go") => {
+                return Self(vec![libraries().join("go-redis").into()]);
+            }
             "go" => {
                 let mut go = limited("go");
                 go.env("GO111MODULE", "off").env("GOPATH", "/usr/share/gocode");

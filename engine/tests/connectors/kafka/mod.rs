@@ -1,9 +1,12 @@
-//! `sluice relay --kafka` against three kinds of broker, each reached through a `gateway`.
+//! `sluice relay --kafka` against three kinds of broker.
 //!
+//! - `apache`: Apache Kafka. The others are reached through a `gateway`, and make faults that a
+//!   real broker cannot be told to make.
 //! - `subject`: the brokers and their faults. `client`: what another program does with a topic.
 //! - `model`: a broker with transactions. `wire`: the protocol.
 //! - `transactions`, `losses`, `settings`: the tests that only Kafka needs
 
+mod apache;
 mod client;
 mod gateway;
 mod losses;
@@ -15,12 +18,6 @@ mod wire;
 
 mod on_the_model {
     connector_suite!(super::subject::start_model, #[ignore = "takes many seconds"]);
-}
-
-/// `SLUICE_TEST_KAFKA` is `127.0.0.1:PORT`, the advertised address of a single broker. If
-/// `SLUICE_TEST_KAFKA_CONTAINER` names its Docker container, the tests also kill and pause that.
-mod by_address {
-    connector_suite!(super::subject::start_external, #[ignore = "needs SLUICE_TEST_KAFKA"]);
 }
 
 /// The mock fences no relay, and has no logins and no settings. It gets the other scenarios.

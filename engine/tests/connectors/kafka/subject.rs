@@ -4,9 +4,7 @@
 //! connections. The replica that lags is a pair of new topics with the messages of an earlier time.
 
 use std::cell::RefCell;
-use std::env;
 use std::path::Path;
-use std::process::Command;
 use std::rc::Rc;
 
 use sluice_relay::kafka::rdkafka::message::OwnedMessage;
@@ -25,7 +23,6 @@ pub(super) type MockBrokers = MockCluster<'static, DefaultProducerContext>;
 pub(super) enum KafkaBroker {
     Model(ModelBroker),
     Mock(RefCell<MockBrokers>),
-    External(String),
 }
 
 pub(super) struct KafkaServers {
@@ -41,11 +38,6 @@ pub(super) fn start_model(setup: Setup<'_>) -> Box<dyn Subject> {
 
 pub(super) fn start_mock(setup: Setup<'_>) -> Box<dyn Subject> {
     Box::new(KafkaServers::start(KafkaBroker::Mock(mock_brokers(1).into()), setup))
-}
-
-pub(super) fn start_external(setup: Setup<'_>) -> Box<dyn Subject> {
-    let address = env::var("SLUICE_TEST_KAFKA").expect("set SLUICE_TEST_KAFKA to 127.0.0.1:PORT");
-    Box::new(KafkaServers::start(KafkaBroker::External(address), setup))
 }
 
 /// A trial without a connector, whose test can reach into the broker.
@@ -72,27 +64,16 @@ impl KafkaBroker {
         match self {
             Self::Model(model) => model.listener.address().to_string(),
             Self::Mock(mock) => mock.borrow().bootstrap_servers(),
-            Self::External(address) => address.clone(),
-        }
-    }
-
-    fn control_container(&self, verb: &str) {
-        if let (Self::External(_), Ok(name)) = (self, env::var("SLUICE_TEST_KAFKA_CONTAINER")) {
-            assert!(Command::new("docker").args([verb, &name]).status().unwrap().success());
         }
     }
 }
 
 impl KafkaServers {
     fn start(broker: KafkaBroker, setup: Setup<'_>) -> Rc<Self> {
-        let (gateway, mut topic) = (KafkaGateway::start(broker.address()), "sluice".to_owned());
+        let (gateway, topic) = (KafkaGateway::start(broker.address()), "sluice".to_owned());
         if let Setup::Tls(certificates) = setup {
             gateway.require_tls(certificates, false);
             gateway.rules().mechanism = Some("PLAIN");
-        }
-        if let KafkaBroker::External(address) = &broker {
-            topic = format!("sluice-test-{}", fastrand::u64(..));
-            TopicClient::new(address).renew(&topic, 3);
         }
         Rc::new(Self { gateway: gateway.into(), broker, topic, replica: RefCell::default() })
     }
@@ -125,22 +106,18 @@ impl Subject for Rc<KafkaServers> {
     }
 
     fn kill(&mut self) {
-        self.broker.control_container("kill");
         self.gateway.borrow_mut().close();
     }
 
     fn restart(&mut self) {
-        self.broker.control_container("start");
         self.gateway.borrow_mut().open();
     }
 
     fn pause(&mut self) {
-        self.broker.control_container("pause");
         self.gateway.borrow().rules().is_paused = true;
     }
 
     fn resume(&mut self) {
-        self.broker.control_container("unpause");
         self.gateway.borrow().rules().is_paused = false;
     }
 

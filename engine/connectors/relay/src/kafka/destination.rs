@@ -15,6 +15,9 @@ use crate::destination::{Destination, DestinationError};
 use crate::message::{Message, TrueMessage};
 use crate::setting::{SettingError, check_source};
 
+/// A broker that hangs up on this many first attempts in a row is not just stopping.
+const HANG_UPS_MAX: u32 = 4;
+
 /// A [`Destination`] that publishes to one Kafka topic. Pass it to [`crate::Relay::new`].
 pub struct KafkaDestination {
     worker: KafkaWorker,
@@ -22,6 +25,7 @@ pub struct KafkaDestination {
     advice: Option<&'static str>,
     cluster_id: Option<String>,
     has_connected: bool,
+    hang_ups: u32,
 }
 
 /// The channels of a running worker. [`Destination::outstanding_max`] limits both.
@@ -52,7 +56,14 @@ impl KafkaDestination {
             TopicNames { source: check_source(source.into())?, events: "sluice".to_owned() };
         let worker =
             KafkaWorker { target, names, after: None, batch_messages_max: 4_096, suspect: None };
-        Ok(Self { worker, link: None, advice: None, cluster_id: None, has_connected: false })
+        Ok(Self {
+            worker,
+            link: None,
+            advice: None,
+            cluster_id: None,
+            has_connected: false,
+            hang_ups: 0,
+        })
     }
 
     /// Sets the topic. The relay creates it and `<name>.position` if they are missing.
@@ -94,7 +105,13 @@ impl KafkaDestination {
             self.worker.batch_messages_max = (refused_max / 8).max(1);
             self.worker.suspect = Some(sequence);
         }
-        error.classify(self.has_connected)
+        self.hang_ups = if matches!(error, KafkaError::HungUp(_)) { self.hang_ups + 1 } else { 0 };
+        match error {
+            KafkaError::HungUp(cause) if self.hang_ups >= HANG_UPS_MAX => {
+                KafkaError::Handshake(cause).classify(self.has_connected)
+            }
+            error => error.classify(self.has_connected),
+        }
     }
 }
 
@@ -132,7 +149,8 @@ impl Destination for KafkaDestination {
         let Some(link) = &mut self.link else { return std::future::pending().await };
         link.flush();
         match link.receive().await {
-            Ok(KafkaProgress::Committed { after, sequence, records }) => {
+            Ok(KafkaProgress::Committed { after, sequence, records, advice }) => {
+                self.advice = advice.or(self.advice);
                 link.outstanding -= records;
                 self.worker.after = Some(after);
                 Ok(sequence)

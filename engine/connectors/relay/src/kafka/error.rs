@@ -12,8 +12,11 @@ pub enum KafkaError {
     #[error("{0}")]
     Setting(String),
     /// The TLS handshake or the login has failed.
-    #[error("cannot connect to Kafka: {0}. Check the certificates and the login")]
+    #[error("cannot connect to Kafka: {0}. Check the port, TLS, the certificates and the login")]
     Handshake(String),
+    /// A broker has closed a new connection. It may be stopping, or expect another protocol.
+    #[error("Kafka: {0}")]
+    HungUp(String),
     /// The user lacks a permission.
     #[error(
         "Kafka denies access: {0}. The relay needs Read and Write on <topic> and <topic>.position, \
@@ -66,7 +69,10 @@ impl KafkaError {
         let is_transient = match self {
             Self::Setting(_) | Self::Handshake(_) => has_connected,
             Self::Denied(_) | Self::Topic { .. } | Self::EventRefused { .. } => false,
-            Self::BatchRefused { .. } | Self::Truncated(_) | Self::Interrupted(_) => true,
+            Self::BatchRefused { .. }
+            | Self::Truncated(_)
+            | Self::HungUp(_)
+            | Self::Interrupted(_) => true,
         };
         if is_transient {
             DestinationError::Transient(Box::new(self))

@@ -2,6 +2,10 @@
 
 use serde_json::{Value as Json, json};
 
+/// The first message of each transaction in each partition has the number of partitions in this
+/// header, in case the position is lost.
+pub(super) const PARTITIONS_HEADER: &str = "Sluice-Partitions";
+
 /// The last message of the relay in a partition.
 #[derive(Clone, Copy, Debug, PartialEq, Eq)]
 pub(super) struct PartitionEnd {

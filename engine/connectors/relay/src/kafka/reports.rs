@@ -9,7 +9,7 @@ use rdkafka::config::RDKafkaLogLevel;
 use rdkafka::consumer::ConsumerContext;
 use rdkafka::error::{KafkaError as LibraryError, RDKafkaErrorCode as Code};
 use rdkafka::producer::{DeliveryResult, ProducerContext};
-use rdkafka::{ClientContext, Message};
+use rdkafka::{ClientContext, Message, Statistics};
 
 use super::error::KafkaError;
 
@@ -26,6 +26,8 @@ pub(super) struct PendingReports {
     /// The last failure of a connection.
     pub(super) connection: Option<KafkaError>,
     pub(super) are_all_brokers_down: bool,
+    /// Whether a quota has delayed an answer.
+    pub(super) was_throttled: bool,
     /// Why the transaction has failed.
     pub(super) transaction: Option<String>,
     /// The first message that was not stored.
@@ -48,6 +50,11 @@ impl ClientContext for ClientReports {
         }
     }
 
+    fn stats(&self, statistics: Statistics) {
+        let mut delays = statistics.brokers.values().filter_map(|broker| broker.throttle.as_ref());
+        self.lock().was_throttled |= delays.any(|delay_ms| delay_ms.max > 0);
+    }
+
     fn error(&self, error: LibraryError, reason: &str) {
         // A broker that stops during a handshake causes the same codes as one that refuses it.
         let has = |words: &[&str]| words.iter().any(|word| reason.contains(word));
@@ -62,7 +69,11 @@ impl ClientContext for ClientReports {
         };
         if is_refusal {
             reports.connection = Some(KafkaError::Handshake(reason.to_owned()));
-        } else if !matches!(reports.connection, Some(KafkaError::Handshake(_))) {
+        } else if matches!(reports.connection, Some(KafkaError::Handshake(_))) {
+            // The refusal says more than what follows it.
+        } else if has(&["broker listener?", "SSL listener?", "require SASL authentication"]) {
+            reports.connection = Some(KafkaError::HungUp(reason.to_owned()));
+        } else {
             reports.connection = Some(KafkaError::Interrupted(reason.to_owned()));
         }
     }

@@ -10,7 +10,7 @@ use rdkafka::metadata::Metadata;
 use rdkafka::{ClientConfig, Message, Offset, TopicPartitionList};
 
 use super::error::KafkaError;
-use super::position::{PartitionEnd, TopicPosition};
+use super::position::{PARTITIONS_HEADER, PartitionEnd, TopicPosition};
 use super::reports::{ANSWER_TIMEOUT, ClientReports};
 use super::topics::{TopicNames, create_topic};
 
@@ -164,6 +164,21 @@ impl TopicReader {
             Ok(true)
         })?;
         Ok(firsts.into_iter().zip(ends).collect())
+    }
+
+    /// The number in a [`PARTITIONS_HEADER`]. Older releases did not write it.
+    pub(super) fn announced_partitions(
+        &self,
+        names: &TopicNames,
+        partitions: usize,
+    ) -> Result<Option<usize>, KafkaError> {
+        let mut announced = None;
+        self.read_backwards(&names.events, partitions, &mut |message| {
+            let count = header(message, PARTITIONS_HEADER).and_then(|text| text.parse().ok());
+            announced = announced.max(count);
+            Ok(count.is_some())
+        })?;
+        Ok(announced.filter(|count| (1..=partitions).contains(count)))
     }
 
     /// Reads ever longer ends of each partition, until `accept` has taken one of its messages.

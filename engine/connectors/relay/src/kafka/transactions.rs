@@ -6,10 +6,11 @@ use std::time::{Duration, Instant};
 
 use rdkafka::ClientConfig;
 use rdkafka::error::{KafkaError as LibraryError, RDKafkaErrorCode as Code};
+use rdkafka::message::Header;
 use rdkafka::producer::{BaseProducer, BaseRecord, Producer};
 
 use super::error::KafkaError;
-use super::position::{TopicPosition, partition_of_key};
+use super::position::{PARTITIONS_HEADER, TopicPosition, partition_of_key};
 use super::records::KafkaRecord;
 use super::reports::{ANSWER_TIMEOUT, ClientReports};
 use super::topics::TopicNames;
@@ -27,6 +28,8 @@ pub(super) struct TransactionWriter {
     names: TopicNames,
     /// The number of sent messages whose reports have not been taken.
     unreported: usize,
+    /// Whether this transaction has sent a message to each partition.
+    is_used: Vec<bool>,
     /// The offset of the last position that this producer has written.
     position_offset: i64,
     /// The end of each partition after the claim. One that becomes shorter may have lost the marker
@@ -46,6 +49,8 @@ impl TransactionWriter {
             .set("transaction.timeout.ms", TRANSACTION_TIMEOUT_MS)
             .set("batch.num.messages", batch_messages_max.to_string())
             .set("linger.ms", "2")
+            // Only the statistics tell of a quota.
+            .set("statistics.interval.ms", "1000")
             // The worker limits the size of a transaction.
             .set("queue.buffering.max.messages", "0")
             .create_with_context(ClientReports::default())?;
@@ -58,12 +63,18 @@ impl TransactionWriter {
             producer,
             names: names.clone(),
             unreported: 0,
+            is_used: Vec::new(),
             position_offset: -1,
             claimed_ends: Vec::new(),
         })
     }
 
-    pub(super) fn begin(&self) -> Result<(), KafkaError> {
+    pub(super) fn was_throttled(&self) -> bool {
+        self.producer.context().lock().was_throttled
+    }
+
+    pub(super) fn begin(&mut self) -> Result<(), KafkaError> {
+        self.is_used = vec![false; self.claimed_ends.len()];
         Ok(self.producer.begin_transaction()?)
     }
 
@@ -89,6 +100,11 @@ impl TransactionWriter {
             let mut sent = BaseRecord::with_opaque_to(&self.names.events, sequence as usize);
             sent.key = record.key;
             sent.headers = record.headers(&self.names.source);
+            if !std::mem::replace(&mut self.is_used[at], true) {
+                let value = Some(&count.to_string());
+                sent.headers =
+                    sent.headers.map(|all| all.insert(Header { key: PARTITIONS_HEADER, value }));
+            }
             let sent = sent.partition(at as i32).payload(record.payload);
             self.producer.send(sent).map_err(|(error, _)| self.first_cause(error.into()))?;
             self.unreported += 1;
@@ -161,7 +177,10 @@ impl TransactionWriter {
                 return Ok(std::mem::take(&mut reports.offsets));
             }
             if Instant::now() > deadline {
-                let cause = "no broker confirms the messages; check the replicas that are in sync";
+                let cause = match reports.was_throttled {
+                    true => "a quota such as producer_byte_rate delays the messages too long",
+                    false => "no broker confirms the messages; check the replicas that are in sync",
+                };
                 return Err(reports
                     .connection
                     .take()

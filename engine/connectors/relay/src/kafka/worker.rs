@@ -10,7 +10,7 @@ use std::time::{Duration, Instant};
 use tokio::sync::mpsc::UnboundedSender;
 
 use super::error::KafkaError;
-use super::position::TopicPosition;
+use super::position::{PartitionEnd, TopicPosition};
 use super::records::KafkaRecords;
 use super::target::KafkaTarget;
 use super::topic_reader::TopicReader;
@@ -20,6 +20,12 @@ use super::transactions::TransactionWriter;
 /// The most records in a transaction. More would spread the round trips of a commit further, and
 /// need more memory.
 pub(super) const TRANSACTION_RECORDS_MAX: usize = 32_768;
+
+/// The limit of a new producer. It grows while commits are quick, and shrinks when they are slow. A
+/// quota delays the answers, and a transaction that is too large for it would time out each time.
+const TRANSACTION_RECORDS_FIRST: usize = 128;
+const QUICK_COMMIT: Duration = Duration::from_millis(500);
+const SLOW_COMMIT: Duration = Duration::from_secs(2);
 
 /// A transaction takes no more records after this time. Consumers wait for its end.
 const TRANSACTION_TIME_MAX: Duration = Duration::from_millis(100);
@@ -40,6 +46,12 @@ const UNUSED_PARTITIONS: &str = "the topic has got more partitions. The relay le
     that the events of each product stay in order. To use more partitions, relay to a new topic \
     with a new group";
 
+const HAS_QUOTA: &str = "a quota of Kafka slows the relay down. Raise producer_byte_rate or \
+    request_percentage for its user, or for the client id sluice-relay";
+
+const UNKNOWN_PARTITIONS: &str = "its position is lost, and its last partition has no event. So \
+    it may have got more partitions, and products would move. Relay to a new topic with a new group";
+
 const UNKNOWN_SETTINGS: &str = "Kafka does not show the settings of the topics. Allow \
     DescribeConfigs, or check yourself that cleanup.policy is delete, and compact for the position";
 
@@ -55,7 +67,7 @@ pub(super) enum KafkaJob {
 pub(super) enum KafkaProgress {
     Connected { cluster_id: Option<String> },
     Claimed { after: Option<u64>, stored: Option<u64>, advice: Option<&'static str> },
-    Committed { after: u64, sequence: u64, records: usize },
+    Committed { after: u64, sequence: u64, records: usize, advice: Option<&'static str> },
 }
 
 /// What a worker needs to know, including what its predecessors have learnt.
@@ -92,6 +104,7 @@ impl KafkaWorker {
         let mut settings_read = Instant::now();
         let mut queue = KafkaRecords::default();
         let mut checked = Instant::now();
+        let mut records_max = TRANSACTION_RECORDS_FIRST;
         while !progress.is_closed() {
             if checked.elapsed() >= CHECK_INTERVAL {
                 writer.poll();
@@ -108,10 +121,19 @@ impl KafkaWorker {
                 settings_read = Instant::now();
             }
             if next_sequence(&mut queue, jobs, CHECK_INTERVAL).is_some() {
-                let records = self.write(&mut writer, &mut position, &mut queue, jobs)?;
+                let began = Instant::now();
+                let records =
+                    self.write(&mut writer, &mut position, &mut queue, jobs, records_max)?;
+                records_max = next_limit(records_max, records, began.elapsed());
+                let advice = writer.was_throttled().then_some(HAS_QUOTA);
                 let after = position.after;
                 let sequence = position.sequence;
-                let _ = progress.send(Ok(KafkaProgress::Committed { after, sequence, records }));
+                let _ = progress.send(Ok(KafkaProgress::Committed {
+                    after,
+                    sequence,
+                    records,
+                    advice,
+                }));
             }
         }
         Ok(())
@@ -148,12 +170,14 @@ impl KafkaWorker {
         let is_known = recorded.is_some() || self.after.is_some();
         // Without a position, the group's cursor decides, and the first record sets `after`.
         let after = self.after.unwrap_or(u64::MAX);
-        let mut position = recorded.unwrap_or_else(|| TopicPosition {
-            source: names.source.clone(),
-            after,
-            sequence: after,
-            ends: found.iter().map(|(_, end)| *end).collect(),
-        });
+        let mut position = match recorded {
+            Some(position) => position,
+            None => {
+                let used = found.iter().take(used_partitions(reader, names, &found)?);
+                let ends = used.map(|(_, end)| *end).collect();
+                TopicPosition { source: names.source.clone(), after, sequence: after, ends }
+            }
+        };
         position.correct(&found);
         if position.ends.len() > partitions {
             let cause = "it was created again with fewer partitions, and is not empty. Add some";
@@ -177,11 +201,12 @@ impl KafkaWorker {
         position: &mut TopicPosition,
         queue: &mut KafkaRecords,
         jobs: &Receiver<KafkaJob>,
+        records_max: usize,
     ) -> Result<usize, KafkaError> {
         let began = Instant::now();
         let mut records = 0;
         // Small batches need many round trips, which must fit into the timeouts.
-        let records_max = TRANSACTION_RECORDS_MAX.min(64 * self.batch_messages_max);
+        let records_max = records_max.min(64 * self.batch_messages_max);
         writer.begin()?;
         while let Some(record) = queue.pop() {
             let is_suspect = self.suspect == Some(record.message.sequence());
@@ -204,6 +229,30 @@ impl KafkaWorker {
             result => result.map(|()| records),
         }
     }
+}
+
+fn next_limit(limit: usize, records: usize, commit_time: Duration) -> usize {
+    if commit_time > SLOW_COMMIT {
+        (limit / 2).max(TRANSACTION_RECORDS_FIRST)
+    } else if commit_time < QUICK_COMMIT {
+        limit.max(2 * records).min(TRANSACTION_RECORDS_MAX)
+    } else {
+        limit
+    }
+}
+
+/// Without a position, the messages say among how many partitions the products were spread.
+fn used_partitions(
+    reader: &TopicReader,
+    names: &TopicNames,
+    found: &[(i64, PartitionEnd)],
+) -> Result<usize, KafkaError> {
+    let has_events = |(_, end): &(i64, PartitionEnd)| *end != PartitionEnd::EMPTY;
+    if !found.iter().any(has_events) || found.last().is_some_and(has_events) {
+        return Ok(found.len());
+    }
+    let announced = reader.announced_partitions(names, found.len())?;
+    announced.ok_or_else(|| KafkaError::topic(&names.events, UNKNOWN_PARTITIONS))
 }
 
 /// Refills an empty queue, and returns the sequence of its first record.

@@ -5,6 +5,7 @@ use std::path::{Path, PathBuf};
 
 use percent_encoding::percent_decode_str;
 
+use crate::setting::read_password;
 use crate::socket::{DestinationHost, DestinationTls, TargetSyntaxError};
 
 /// The nodes of one RabbitMQ cluster.
@@ -84,13 +85,6 @@ impl RabbitmqTarget {
     pub(super) fn plain_login(&self) -> Result<String, TargetSyntaxError> {
         let current = self.password_file.as_deref().map(read_password).transpose()?;
         Ok(format!("\0{}\0{}", self.user, current.as_ref().unwrap_or(&self.password)))
-    }
-}
-
-fn read_password(path: &Path) -> Result<String, TargetSyntaxError> {
-    match sluice_input::read_text_file(path) {
-        Ok(text) => Ok(text.lines().next().unwrap_or_default().to_owned()),
-        Err(error) => Err(TargetSyntaxError(format!("cannot read {}: {error}", path.display()))),
     }
 }
 

@@ -3,6 +3,7 @@ package sluice.client;
 import java.util.Objects;
 import java.util.concurrent.CompletableFuture;
 import java.util.concurrent.atomic.AtomicInteger;
+import java.util.function.BiConsumer;
 import java.util.function.Consumer;
 import java.util.function.Function;
 import sluice.client.SluiceException.OutcomeUnknown;
@@ -20,6 +21,8 @@ import sluice.client.SluiceException.Unavailable;
  * client has made the id of a reserve or a basket, it then cancels the hold.
  */
 public final class Client extends Calls implements AutoCloseable {
+    private static final BiConsumer<Reply, Throwable> UNOBSERVED = (reply, error) -> {};
+
     private final Cluster cluster;
     private final Outcomes outcomes;
     /** The calls and the consumers that {@link #close} waits for. */
@@ -86,8 +89,15 @@ public final class Client extends Calls implements AutoCloseable {
     @Override
     Reply call(Route route, Fields fields) {
         enter();
+        BiConsumer<Reply, Throwable> end = UNOBSERVED;
         try {
-            return outcomes.call(route, fields);
+            end = observe(route, fields);
+            Reply reply = outcomes.call(route, fields);
+            end.accept(reply, null);
+            return reply;
+        } catch (RuntimeException error) {
+            end.accept(null, error);
+            throw error;
         } finally {
             running.decrementAndGet();
         }
@@ -96,10 +106,12 @@ public final class Client extends Calls implements AutoCloseable {
     @Override
     <T> CompletableFuture<T> callAsync(Route route, Fields fields, Function<Reply, T> result) {
         var caller = Caller.inBackground();
+        var end = observe(route, fields);
         CompletableFuture<Reply> call;
         try {
             call = start(route, fields, caller);
         } catch (SluiceException error) {
+            end.accept(null, error);
             return CompletableFuture.failedFuture(error);
         }
         var future = new CompletableFuture<T>();
@@ -109,10 +121,10 @@ public final class Client extends Calls implements AutoCloseable {
                 caller.stop();
             }
         });
-        boolean hasOwnHold = route.kind() == Route.Kind.TAKE && !fields.values.containsKey("id")
-            && Ids.ofTicket(fields.values.get("ticket")).isEmpty();
+        boolean hasOwnHold = hasNewId(route, fields);
         call.whenComplete((reply, failure) -> {
             var error = Outcomes.causeOf(failure);
+            end.accept(reply, error);
             if (!future.isDone()) {
                 var lane = cluster.laneOf(route);
                 lane.startWaking();
@@ -128,6 +140,21 @@ public final class Client extends Calls implements AutoCloseable {
             running.decrementAndGet();
         });
         return future;
+    }
+
+    private static boolean hasNewId(Route route, Fields fields) {
+        return route.kind() == Route.Kind.TAKE && !fields.values.containsKey("id")
+            && Ids.ofTicket(fields.values.get("ticket")).isEmpty();
+    }
+
+    /** Tells the observers of a call. Returns what tells them of its end. */
+    private BiConsumer<Reply, Throwable> observe(Route route, Fields fields) {
+        BiConsumer<Reply, Throwable> all = UNOBSERVED;
+        for (var observer : cluster.options.observers) {
+            var end = observer.begin(new CallObserver.Call(route.operation(), hasNewId(route, fields)));
+            all = all.andThen((reply, error) -> end.accept(reply == null ? null : reply.answer(), error));
+        }
+        return all;
     }
 
     private CompletableFuture<Reply> start(Route route, Fields fields, Caller caller) {

@@ -7,6 +7,8 @@ import java.security.GeneralSecurityException;
 import java.security.KeyStore;
 import java.security.cert.CertificateFactory;
 import java.time.Duration;
+import java.util.ArrayList;
+import java.util.List;
 import java.util.Objects;
 import java.util.function.Supplier;
 import javax.net.ssl.SSLContext;
@@ -20,6 +22,7 @@ public final class ClientOptions {
     long attemptTimeoutMs = 2500;
     long resolveTimeoutMs = 5000;
     int callsMax = 100_000;
+    final List<CallObserver> observers = new ArrayList<>();
     Supplier<String> trace = Tracing.OF_CURRENT_SPAN;
 
     ClientOptions() {}
@@ -84,6 +87,12 @@ public final class ClientOptions {
     /** Gives the {@code traceparent} of a call, or null. Default: the current span of OpenTelemetry. */
     public ClientOptions trace(Supplier<String> traceparent) {
         trace = Objects.requireNonNull(traceparent);
+        return this;
+    }
+
+    /** Adds an observer of all calls. It does not see those of {@link Client#consume}. */
+    public ClientOptions observer(CallObserver observer) {
+        observers.add(Objects.requireNonNull(observer));
         return this;
     }
 

@@ -1,0 +1,92 @@
+package sluice.spring;
+
+import org.springframework.beans.factory.ObjectProvider;
+import org.springframework.beans.factory.config.ConfigurableListableBeanFactory;
+import org.springframework.boot.autoconfigure.AutoConfiguration;
+import org.springframework.boot.autoconfigure.condition.ConditionalOnBean;
+import org.springframework.boot.autoconfigure.condition.ConditionalOnClass;
+import org.springframework.boot.autoconfigure.condition.ConditionalOnMissingBean;
+import org.springframework.boot.context.properties.EnableConfigurationProperties;
+import org.springframework.context.annotation.Bean;
+import org.springframework.context.annotation.Configuration;
+import sluice.client.CallObserver;
+import sluice.client.Client;
+
+/** Creates the client from {@link SluiceProperties}, and what fits the libraries of the application. */
+@AutoConfiguration
+@EnableConfigurationProperties(SluiceProperties.class)
+public class SluiceAutoConfiguration {
+    @Bean
+    @ConditionalOnMissingBean
+    Client sluiceClient(SluiceProperties settings, ObjectProvider<CallObserver> observers) {
+        if (settings.nodes().isEmpty()) {
+            throw new IllegalStateException(
+                    "set sluice.nodes to the HTTP ports of Sluice, such as http://127.0.0.1:7380");
+        }
+        return new Client(String.join(",", settings.nodes()), options -> {
+            options.token(settings.token()).timeout(settings.timeout());
+            if (settings.caFile() != null) {
+                options.caFile(settings.caFile().toPath());
+            }
+            observers.orderedStream().forEach(options::observer);
+        });
+    }
+
+    @Bean
+    SluiceListeners sluiceListeners(Client client, ConfigurableListableBeanFactory beans) {
+        return new SluiceListeners(client, beans);
+    }
+
+    @Configuration(proxyBeanMethods = false)
+    @ConditionalOnClass(name = "org.springframework.transaction.PlatformTransactionManager")
+    static class Transactions {
+        @Bean
+        HoldRollback sluiceHoldRollback(ObjectProvider<Client> client) {
+            return new HoldRollback(client);
+        }
+
+        @Bean
+        @ConditionalOnBean(PendingConfirms.class)
+        SluiceConfirms sluiceConfirms(
+                Client client, ObjectProvider<PendingConfirms> orders, SluiceProperties settings) {
+            return new SluiceConfirms(client, orders, settings.repairInterval());
+        }
+    }
+
+    @Configuration(proxyBeanMethods = false)
+    @ConditionalOnClass(name = "io.micrometer.core.instrument.MeterRegistry")
+    static class Metrics {
+        @Bean
+        SluiceMetrics sluiceMetrics() {
+            return new SluiceMetrics();
+        }
+    }
+
+    @Configuration(proxyBeanMethods = false)
+    @ConditionalOnClass(name = "org.springframework.boot.actuate.health.HealthIndicator")
+    static class HealthOfBoot3 {
+        @Bean
+        org.springframework.boot.actuate.health.HealthIndicator sluiceHealthIndicator(
+                Client client, SluiceListeners listeners) {
+            return () -> {
+                var health = SluiceHealth.check(client, listeners);
+                return org.springframework.boot.actuate.health.Health.status(health.status())
+                        .withDetails(health.details()).build();
+            };
+        }
+    }
+
+    @Configuration(proxyBeanMethods = false)
+    @ConditionalOnClass(name = "org.springframework.boot.health.contributor.HealthIndicator")
+    static class HealthOfBoot4 {
+        @Bean
+        org.springframework.boot.health.contributor.HealthIndicator sluiceHealthIndicator(
+                Client client, SluiceListeners listeners) {
+            return () -> {
+                var health = SluiceHealth.check(client, listeners);
+                return org.springframework.boot.health.contributor.Health.status(health.status())
+                        .withDetails(health.details()).build();
+            };
+        }
+    }
+}

@@ -1,0 +1,120 @@
+package sluice.spring;
+
+import java.lang.System.Logger.Level;
+import java.time.Duration;
+import java.util.concurrent.CompletableFuture;
+import java.util.concurrent.Executors;
+import java.util.concurrent.ScheduledExecutorService;
+import java.util.concurrent.TimeUnit;
+import org.springframework.beans.factory.ObjectProvider;
+import org.springframework.context.SmartLifecycle;
+import org.springframework.scheduling.concurrent.CustomizableThreadFactory;
+import org.springframework.transaction.support.TransactionSynchronization;
+import org.springframework.transaction.support.TransactionSynchronizationManager;
+import sluice.client.Answer;
+import sluice.client.Client;
+import sluice.client.Status;
+
+/**
+ * Confirms a hold after the commit of its order. If the process dies in between, the order is still one
+ * of the {@link PendingConfirms}, and each running process confirms those regularly.
+ */
+public final class SluiceConfirms implements SmartLifecycle {
+    private static final System.Logger LOG = System.getLogger("sluice");
+
+    /** They run {@link PendingConfirms#settle}, outside of the transaction that has ended. */
+    private static final int THREADS = 4;
+
+    private final Client client;
+    private final ObjectProvider<PendingConfirms> orders;
+    private final Duration repairInterval;
+    private volatile ScheduledExecutorService threads;
+
+    SluiceConfirms(Client client, ObjectProvider<PendingConfirms> orders, Duration repairInterval) {
+        this.client = client;
+        this.orders = orders;
+        this.repairInterval = repairInterval;
+    }
+
+    /**
+     * Call it in the transaction that stores the order as pending. The future has the answer once it is
+     * settled, so wait for it only after the transaction. It is cancelled if there is no commit. If it
+     * fails otherwise, the repair confirms the order later.
+     */
+    public CompletableFuture<Answer> afterCommit(String id) {
+        if (!TransactionSynchronizationManager.isActualTransactionActive()) {
+            throw new IllegalStateException("afterCommit needs a transaction: add @Transactional");
+        }
+        var settled = new CompletableFuture<Answer>();
+        TransactionSynchronizationManager.registerSynchronization(new TransactionSynchronization() {
+            @Override
+            public void afterCompletion(int status) {
+                if (status != STATUS_COMMITTED) {
+                    settled.cancel(false);
+                    return;
+                }
+                confirm(id).whenComplete((answer, error) -> {
+                    if (error == null) {
+                        settled.complete(answer);
+                    } else {
+                        settled.completeExceptionally(error);
+                    }
+                });
+            }
+        });
+        return settled;
+    }
+
+    @Override
+    public void start() {
+        var factory = new CustomizableThreadFactory("sluice-confirms-");
+        threads = Executors.newScheduledThreadPool(THREADS, factory);
+        threads.scheduleWithFixedDelay(this::repair, 0, repairInterval.toMillis(), TimeUnit.MILLISECONDS);
+    }
+
+    @Override
+    public void stop() {
+        threads.shutdown();
+    }
+
+    @Override
+    public boolean isRunning() {
+        return threads != null && !threads.isShutdown();
+    }
+
+    /** It starts before the web server, and stops after it. */
+    @Override
+    public int getPhase() {
+        return 0;
+    }
+
+    private CompletableFuture<Answer> confirm(String id) {
+        return client.confirmAsync(id).thenCompose(answer -> makeFinal(id, answer)).thenApplyAsync(answer -> {
+            orders.getObject().settle(id, answer);
+            return answer;
+        }, task -> threads.execute(task));
+    }
+
+    /** Another confirm could still buy an expired hold. So a refund needs a cancel first. */
+    private CompletableFuture<Answer> makeFinal(String id, Answer confirm) {
+        if (confirm.ok()) {
+            return CompletableFuture.completedFuture(confirm);
+        }
+        return client.cancelAsync(id).thenCompose(cancel -> {
+            if (cancel.status() == Status.CONFIRMED) {
+                return client.confirmAsync(id);
+            }
+            return cancel.ok() ? CompletableFuture.completedFuture(confirm)
+                    : CompletableFuture.failedFuture(new IllegalStateException("cannot cancel: " + cancel));
+        });
+    }
+
+    private void repair() {
+        try {
+            var confirms = orders.getObject().find().stream().map(this::confirm);
+            CompletableFuture.allOf(confirms.toArray(CompletableFuture<?>[]::new)).join();
+        } catch (RuntimeException error) {
+            LOG.log(Level.WARNING, "some paid orders are not confirmed yet, and are tried again", error);
+        }
+    }
+}

@@ -1,0 +1,64 @@
+//! The failures of a name server or a broker.
+
+use thiserror::Error;
+
+use crate::socket::{SocketError, TargetSyntaxError};
+
+/// The codes of answers.
+pub(super) const SUCCESS: u16 = 0;
+pub(super) const MESSAGE_ILLEGAL: u16 = 13;
+pub(super) const NO_PERMISSION: u16 = 16;
+pub(super) const TOPIC_NOT_EXIST: u16 = 17;
+
+/// The broker has stored the messages, but not as safely as its settings demand.
+const FLUSH_DISK_TIMEOUT: u16 = 10;
+const SLAVE_NOT_AVAILABLE: u16 = 11;
+const FLUSH_SLAVE_TIMEOUT: u16 = 12;
+
+#[derive(Debug, Error)]
+pub(super) enum RemotingError {
+    #[error(transparent)]
+    Socket(#[from] SocketError),
+    #[error(transparent)]
+    Password(#[from] TargetSyntaxError),
+    #[error("it has closed the connection. If it requires TLS, start the address with tls://")]
+    Closed,
+    #[error(
+        "it does not speak the remoting protocol of RocketMQ. Use the port of a name server (9876), \
+         and not the gRPC port of a proxy"
+    )]
+    Protocol,
+    #[error("{}", explain(*code, remark))]
+    Answer { code: u16, remark: String },
+    /// What is wrong with the topic, and what to do.
+    #[error("{0}")]
+    Topic(String),
+    #[error("the topic {0} has no broker that takes messages")]
+    NoMaster(String),
+}
+
+impl RemotingError {
+    pub(super) fn is_about_settings(&self) -> bool {
+        match self {
+            Self::Socket(error) => error.is_about_settings(),
+            Self::Answer { code, .. } => *code == NO_PERMISSION,
+            Self::Password(_) | Self::Protocol | Self::Topic(_) => true,
+            Self::Closed | Self::NoMaster(_) => false,
+        }
+    }
+}
+
+fn explain(code: u16, remark: &str) -> String {
+    // Some remarks go on with a stack trace.
+    let remark = remark.lines().next().unwrap_or_default();
+    match code {
+        FLUSH_DISK_TIMEOUT => "its disk has not confirmed the messages in time".to_owned(),
+        SLAVE_NOT_AVAILABLE | FLUSH_SLAVE_TIMEOUT => {
+            "too few replicas have confirmed the messages in time".to_owned()
+        }
+        NO_PERMISSION => format!(
+            "it denies access ({remark}). Check the login. The user needs the action Pub on the topic"
+        ),
+        _ => format!("it answers {code}: {remark}"),
+    }
+}

@@ -1,0 +1,24 @@
+//! Publishes events to a topic of RocketMQ 5. `docs/guides/rocketmq.md` describes the messages.
+//!
+//! The relay speaks the *remoting* protocol of RocketMQ's classic Java client, of which it needs
+//! four requests. The crate `rocketmq` speaks only gRPC to a proxy, and sends one message in each
+//! request. So each event of a product would wait for a round trip and a sync.
+//! `rocketmq-client-rust` brings hundreds of crates into the build.
+//!
+//! - [`RocketmqTarget`]: the name servers, the login and TLS
+//! - `remoting`: requests and answers on one connection; `error`: their failures
+//! - `route`: finds the broker that takes the messages of the topic
+//! - `durability`: the settings with which a broker can lose messages
+//! - `batch`: the messages for one queue of the topic
+//! - `topic`: [`RocketmqDestination`], which sends the batches
+
+mod batch;
+mod durability;
+mod error;
+mod remoting;
+mod route;
+mod target;
+mod topic;
+
+pub use target::RocketmqTarget;
+pub use topic::RocketmqDestination;

@@ -1,0 +1,265 @@
+//! [`RocketmqDestination`]: sends one batch at a time to each queue of a topic, and decides which
+//! errors end the relay.
+
+use std::collections::HashMap;
+use std::time::{Duration, Instant, SystemTime};
+
+use sluice_connector_base::DestinationIdentity;
+
+use super::batch::{MessageSource, QueueBatch, queue_of};
+use super::durability::read_warning;
+use super::error::{MESSAGE_ILLEGAL, NO_PERMISSION, RemotingError, SUCCESS};
+use super::remoting::{RemotingConnection, RequestFields};
+use super::route::TopicRoute;
+use super::target::RocketmqTarget;
+use crate::destination::{DestinationError, DestinationLoss};
+use crate::push_queue::{PushQueue, PushState};
+use crate::setting::{SettingError, check_source};
+
+const SEND_BATCH_MESSAGE: u16 = 320;
+
+/// A broker takes 4 MiB by default.
+const BATCH_BYTES_MAX: usize = 1 << 20;
+
+/// A broker closes a connection that is silent for 2 minutes, so the relay replaces it earlier.
+const IDLE_MAX: Duration = Duration::from_secs(30);
+
+/// Publishes the events of a [`crate::PushRelay`] to one topic.
+#[derive(Debug)]
+pub struct RocketmqDestination {
+    target: RocketmqTarget,
+    source: MessageSource,
+    topic: String,
+    broker_group: Option<String>,
+    /// It exists from the first connection on. Afterwards only its master changes.
+    route: Option<TopicRoute>,
+    /// With the time of its last use.
+    broker: Option<(RemotingConnection, Instant)>,
+    batch_bytes_max: usize,
+    /// A broker that lacks its replicas stores each attempt. So after a failure, one message goes
+    /// alone until it succeeds.
+    has_failed: bool,
+    /// The offset in each queue after the last confirmed message.
+    queue_ends: HashMap<usize, u64>,
+    /// What the relay has not reported yet.
+    pub(crate) loss: Option<DestinationLoss>,
+    pub(crate) warning: Option<String>,
+}
+
+impl RocketmqDestination {
+    /// Publishes to the topic `sluice`. `source` names the cluster in the key of each message.
+    ///
+    /// # Errors
+    /// The source is not 1 to 64 letters, digits, `-`, `_` and `.`.
+    pub fn new(target: RocketmqTarget, source: impl Into<String>) -> Result<Self, SettingError> {
+        Ok(Self {
+            target,
+            source: MessageSource::new(check_source(source.into())?),
+            topic: "sluice".to_owned(),
+            broker_group: None,
+            route: None,
+            broker: None,
+            batch_bytes_max: BATCH_BYTES_MAX,
+            has_failed: false,
+            queue_ends: HashMap::new(),
+            loss: None,
+            warning: None,
+        })
+    }
+
+    /// Sets the topic, which must exist.
+    ///
+    /// # Errors
+    /// RocketMQ would refuse the name.
+    pub fn topic(mut self, name: impl Into<String>) -> Result<Self, SettingError> {
+        let name = name.into();
+        let is_allowed = |c: char| c.is_ascii_alphanumeric() || "-_%|".contains(c);
+        if !(1..=127).contains(&name.len()) || !name.chars().all(is_allowed) {
+            let allowed = "1 to 127 letters, digits, -, _, % and |";
+            return Err(SettingError { setting: "topic", got: name, allowed });
+        }
+        self.topic = name;
+        Ok(self)
+    }
+
+    /// Uses the brokers with this `brokerName`. A topic on several broker groups needs this.
+    #[must_use]
+    pub fn broker_group(mut self, name: impl Into<String>) -> Self {
+        self.broker_group = Some(name.into());
+        self
+    }
+
+    pub(crate) fn identity(&self) -> DestinationIdentity {
+        let name = format!("RocketMQ topic {}", self.topic);
+        let route = self.route.as_ref();
+        DestinationIdentity {
+            label: name.clone(),
+            name,
+            hosts: self.target.name_servers.iter().map(ToString::to_string).collect(),
+            server: route.map(|it| format!("{}/{}", it.cluster, it.broker_group)),
+            is_server_unique: true,
+            ..DestinationIdentity::default()
+        }
+    }
+
+    pub(crate) async fn connect(&mut self) -> Result<(), DestinationError> {
+        if self.broker.as_ref().is_some_and(|(_, used)| used.elapsed() < IDLE_MAX) {
+            return Ok(());
+        }
+        self.broker = None;
+        let route = self.find_route().await?;
+        let opened = self.open_broker(&route).await;
+        let broker = opened.map_err(|error| self.classify(&[(route.master.to_string(), error)]))?;
+        self.broker = Some((broker, Instant::now()));
+        self.broker_group = Some(route.broker_group.clone());
+        self.batch_bytes_max = BATCH_BYTES_MAX;
+        match &mut self.route {
+            // With further queues, products would move while consumers still read the old ones.
+            Some(known) if known.queues <= route.queues => known.master = route.master,
+            _ => self.route = Some(route),
+        }
+        Ok(())
+    }
+
+    pub(crate) async fn push(&mut self, queue: &mut PushQueue) -> Result<(), DestinationError> {
+        // If this future is dropped, the connection goes with its open requests.
+        let (Some((mut broker, _)), Some(route)) = (self.broker.take(), self.route.clone()) else {
+            return Err(DestinationError::Transient("RocketMQ is not connected".into()));
+        };
+        let result = self.send_batches(&mut broker, &route, queue).await;
+        self.has_failed = result.is_err();
+        result.map_err(|error| self.classify(&[(broker.host.to_string(), error)]))?;
+        self.broker = Some((broker, Instant::now()));
+        Ok(())
+    }
+
+    pub(crate) fn close(&mut self) {
+        self.broker = None;
+    }
+
+    /// Like the Java client, it keeps its last route while no name server has one.
+    async fn find_route(&self) -> Result<TopicRoute, DestinationError> {
+        let mut errors = Vec::new();
+        for host in &self.target.name_servers {
+            let find = async {
+                let mut name_server = RemotingConnection::open(&self.target, host).await?;
+                TopicRoute::find(&mut name_server, &self.topic, self.broker_group.as_deref()).await
+            };
+            match find.await {
+                Ok(route) => return Ok(route),
+                Err(error) => errors.push((host.to_string(), error)),
+            }
+        }
+        self.route.clone().ok_or_else(|| self.classify(&errors))
+    }
+
+    async fn open_broker(
+        &mut self,
+        route: &TopicRoute,
+    ) -> Result<RemotingConnection, RemotingError> {
+        let mut broker = RemotingConnection::open(&self.target, &route.master).await?;
+        if self.route.is_none() {
+            // The broker checks the login and the permission first, and then refuses this queue.
+            let fields = self.batch_fields(route, i32::MAX as usize);
+            let answer = broker.call(SEND_BATCH_MESSAGE, fields).await?;
+            if answer.code == NO_PERMISSION {
+                answer.check()?;
+            }
+            self.warning = read_warning(&mut broker).await?;
+        }
+        Ok(broker)
+    }
+
+    async fn send_batches(
+        &mut self,
+        broker: &mut RemotingConnection,
+        route: &TopicRoute,
+        queue: &mut PushQueue,
+    ) -> Result<(), RemotingError> {
+        let mut open = HashMap::new();
+        for (number, batch) in self.fill_batches(queue, route.queues) {
+            let fields = self.batch_fields(route, number);
+            open.insert(
+                broker.send(SEND_BATCH_MESSAGE, fields, &batch.bytes).await?,
+                (number, batch),
+            );
+        }
+        let mut result = Ok(());
+        while !open.is_empty() {
+            let answer = broker.receive().await?;
+            let (number, batch) = open.remove(&answer.request).ok_or(RemotingError::Protocol)?;
+            match (answer.code, &batch.entries[..]) {
+                (SUCCESS, entries) => {
+                    entries.iter().for_each(|entry| queue[*entry].state = PushState::Stored);
+                    let offset = answer.field("queueOffset").and_then(|text| text.parse().ok());
+                    self.record_end(number, offset.ok_or(RemotingError::Protocol)?, entries.len());
+                }
+                (MESSAGE_ILLEGAL, [entry]) => {
+                    queue[*entry].state = PushState::Refused(MESSAGE_ILLEGAL);
+                }
+                (MESSAGE_ILLEGAL, _) => {
+                    self.batch_bytes_max = self.batch_bytes_max.min(batch.bytes.len() / 2);
+                }
+                _ => result = answer.check().map(drop),
+            }
+        }
+        result
+    }
+
+    /// Each batch has the first waiting messages of its queue.
+    fn fill_batches(&self, queue: &PushQueue, queues: usize) -> Vec<(usize, QueueBatch)> {
+        let mut batches: Vec<_> =
+            (0..queues).map(|number| (number, QueueBatch::default())).collect();
+        let mut is_full = vec![false; queues];
+        let waiting = queue.iter().enumerate().filter(|(_, it)| it.state == PushState::Waiting);
+        for (at, entry) in waiting.take(if self.has_failed { 1 } else { usize::MAX }) {
+            let number = queue_of(&entry.message, queues);
+            if !is_full[number] {
+                let (_, batch) = &mut batches[number];
+                is_full[number] =
+                    !batch.add(at, &entry.message, &self.source, self.batch_bytes_max);
+            }
+        }
+        batches.retain(|(_, batch)| !batch.entries.is_empty());
+        batches
+    }
+
+    /// The protocol names the fields of this request with single letters.
+    fn batch_fields(&self, route: &TopicRoute, queue_number: usize) -> RequestFields {
+        let now = SystemTime::UNIX_EPOCH.elapsed().unwrap_or_default();
+        let producer_group = ("a", "sluice-relay".to_owned());
+        let topic = ("b", self.topic.clone());
+        // The broker would create a missing topic after this pattern, so it creates none.
+        let pattern = [("c", self.topic.clone()), ("d", "1".to_owned())];
+        let queue = [("n", route.broker_group.clone()), ("e", queue_number.to_string())];
+        let flags = [("f", "0".to_owned()), ("h", "0".to_owned())];
+        let time = ("g", now.as_millis().to_string());
+        // The broker answers only when the batch is as safe as its settings demand.
+        let properties = ("i", "WAIT\x01true\x02".to_owned());
+        let is_batch = ("m", "true".to_owned());
+        let single = [producer_group, topic, time, properties, is_batch];
+        single.into_iter().chain(pattern).chain(queue).chain(flags).collect()
+    }
+
+    /// A queue that has become shorter has lost messages.
+    fn record_end(&mut self, number: usize, offset: u64, messages: usize) {
+        let end_before = self.queue_ends.insert(number, offset + messages as u64);
+        if end_before.is_some_and(|end| offset < end) {
+            let cause = format!("the RocketMQ topic {} has lost confirmed messages", self.topic);
+            self.loss = Some(DestinationLoss { cause, first_steps: "" });
+            self.queue_ends.retain(|other, _| *other == number);
+        }
+    }
+
+    /// After a first connection, a refusal means that a certificate or a login is being replaced.
+    fn classify(&self, errors: &[(String, RemotingError)]) -> DestinationError {
+        let describe =
+            |(host, error): &(String, RemotingError)| format!("RocketMQ at {host}: {error}");
+        let message = errors.iter().map(describe).collect::<Vec<_>>().join("; ").into();
+        if self.route.is_none() && errors.iter().all(|(_, error)| error.is_about_settings()) {
+            DestinationError::Permanent(message)
+        } else {
+            DestinationError::Transient(message)
+        }
+    }
+}

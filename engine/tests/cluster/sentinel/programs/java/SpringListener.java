@@ -1,0 +1,36 @@
+import java.time.Duration;
+import java.util.Set;
+import java.util.concurrent.ConcurrentHashMap;
+import org.springframework.data.redis.connection.stream.Consumer;
+import org.springframework.data.redis.connection.stream.ReadOffset;
+import org.springframework.data.redis.connection.stream.StreamOffset;
+import org.springframework.data.redis.core.StringRedisTemplate;
+import org.springframework.data.redis.stream.StreamMessageListenerContainer;
+
+/**
+ * Like {@link WithSpring}, with a stream listener that has its default settings. The page counts the
+ * confirms that the listener has got, instead of asking for the free units.
+ */
+final class SpringListener {
+    private static final int STOCK = 9;
+
+    private SpringListener() {}
+
+    public static void main(String[] nodes) throws Exception {
+        var factory = WithSpring.connect(nodes, Duration.ofSeconds(60));
+        var template = new StringRedisTemplate(factory);
+        template.opsForStream().createGroup("shop:orders", ReadOffset.from("0"), "mailers");
+        Set<String> paid = ConcurrentHashMap.newKeySet();
+        var container = StreamMessageListenerContainer.create(factory);
+        var events = StreamOffset.create("shop:orders", ReadOffset.lastConsumed());
+        container.receive(Consumer.from("mailers", "worker-1"), events, event -> {
+            if (event.getValue().get("kind").equals("confirmed")) {
+                paid.add(event.getValue().get("id"));
+            }
+            template.opsForStream().acknowledge("mailers", event);
+        });
+        container.start();
+        Lines.answer((command, words) -> command.equals("GET")
+                ? String.valueOf(STOCK - paid.size()) : WithSpring.call(template, command, words));
+    }
+}
