@@ -186,14 +186,14 @@ impl<'a> SentinelConnection<'a> {
         match (verb, self.state.topology().as_deref()) {
             (b"CKQUORUM", None) => out.error("NOQUORUM", "this node has no leader"),
             (b"CKQUORUM", _) => out.simple("OK this node has a leader"),
+            // Without a reply, it would send the question here again until its timeout.
+            (_, None) if self.is_lettuce => {
+                self.state.refuse_hellos();
+                out.error("NOQUORUM", "this node has no leader");
+            }
             // No reply would make all libraries ask the next Sentinel: redis-rb gives up after an
             // error, and predis after nil.
-            (_, None) => {
-                self.dismissal = None;
-                if self.is_lettuce {
-                    self.state.refuse_hellos();
-                }
-            }
+            (_, None) => self.dismissal = None,
             (b"MASTER", Some(all)) => self.describe(name, "master", &all.master, all, out),
             (b"MASTERS", Some(all)) => {
                 out.array(names.len());

@@ -44,9 +44,12 @@ impl ClientReports {
 
 impl ClientContext for ClientReports {
     fn log(&self, _: RDKafkaLogLevel, facility: &str, line: &str) {
+        let cause = line.split_once("]: ").map_or(line, |(_thread, cause)| cause);
         if facility == "TXNERR" {
-            let cause = line.split_once("]: ").map_or(line, |(_thread, cause)| cause);
             self.lock().transaction.get_or_insert_with(|| cause.to_owned());
+        } else if facility == "FAIL" && is_hang_up(cause) {
+            // For a missing login, there is only this line, and no error.
+            self.lock().connection.get_or_insert_with(|| KafkaError::HungUp(cause.to_owned()));
         }
     }
 
@@ -71,12 +74,18 @@ impl ClientContext for ClientReports {
             reports.connection = Some(KafkaError::Handshake(reason.to_owned()));
         } else if matches!(reports.connection, Some(KafkaError::Handshake(_))) {
             // The refusal says more than what follows it.
-        } else if has(&["broker listener?", "SSL listener?", "require SASL authentication"]) {
+        } else if is_hang_up(reason) {
             reports.connection = Some(KafkaError::HungUp(reason.to_owned()));
         } else {
             reports.connection = Some(KafkaError::Interrupted(reason.to_owned()));
         }
     }
+}
+
+/// librdkafka adds one of these guesses if a broker closes a new connection.
+fn is_hang_up(reason: &str) -> bool {
+    let guesses = ["broker listener?", "SSL listener?", "require SASL authentication"];
+    guesses.iter().any(|guess| reason.contains(guess))
 }
 
 impl ConsumerContext for ClientReports {}

@@ -8,6 +8,7 @@ use std::{env, fmt, fs, io};
 
 use percent_encoding::percent_decode_str;
 use rdkafka::ClientConfig;
+use rdkafka::config::RDKafkaLogLevel;
 use sluice_input::read_text_file;
 
 use super::error::KafkaError;
@@ -118,6 +119,7 @@ impl KafkaTarget {
     pub(super) fn client_config(&self) -> Result<ClientConfig, KafkaError> {
         let mut config = ClientConfig::new();
         config
+            .set_log_level(RDKafkaLogLevel::Info)
             .set("bootstrap.servers", &self.brokers)
             .set("client.id", "sluice-relay")
             .set("allow.auto.create.topics", "false")

@@ -1,9 +1,8 @@
 //! Publishes events to a topic of RocketMQ 5. `docs/guides/rocketmq.md` describes the messages.
 //!
 //! The relay speaks the *remoting* protocol of RocketMQ's classic Java client, of which it needs
-//! four requests. The crate `rocketmq` speaks only gRPC to a proxy, and sends one message in each
-//! request. So each event of a product would wait for a round trip and a sync.
-//! `rocketmq-client-rust` brings hundreds of crates into the build.
+//! four requests. The crate `rocketmq` needs `protoc` for its build and a proxy for its messages,
+//! and cannot read the settings of a broker. `rocketmq-client-rust` brings hundreds of crates.
 //!
 //! - [`RocketmqTarget`]: the name servers, the login and TLS
 //! - `remoting`: requests and answers on one connection; `error`: their failures

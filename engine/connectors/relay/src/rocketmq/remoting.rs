@@ -14,7 +14,7 @@ use sluice_client::certificates::TlsSettingNames;
 use tokio::io::{AsyncReadExt, AsyncWriteExt, BufReader};
 use tokio::time::timeout;
 
-use super::error::{RemotingError, SUCCESS};
+use super::error::{MESSAGE_ILLEGAL, RemotingError, SUCCESS};
 use super::target::RocketmqTarget;
 use crate::socket::{DestinationHost, DestinationSocket, DestinationTls, SocketError};
 
@@ -133,6 +133,12 @@ impl RemotingConnection {
 impl RemotingAnswer {
     pub(super) fn field(&self, name: &str) -> Option<&str> {
         self.header["extFields"][name].as_str()
+    }
+
+    /// For a batch, the broker reports this as a failure of its own.
+    pub(super) fn is_too_large(&self) -> bool {
+        let remark = self.header["remark"].as_str().unwrap_or_default();
+        self.code == MESSAGE_ILLEGAL || self.code != SUCCESS && remark.contains("size exceeded")
     }
 
     pub(super) fn check(self) -> Result<Self, RemotingError> {

@@ -194,10 +194,10 @@ impl RocketmqDestination {
                     let offset = answer.field("queueOffset").and_then(|text| text.parse().ok());
                     self.record_end(number, offset.ok_or(RemotingError::Protocol)?, entries.len());
                 }
-                (MESSAGE_ILLEGAL, [entry]) => {
+                (_, [entry]) if answer.is_too_large() => {
                     queue[*entry].state = PushState::Refused(MESSAGE_ILLEGAL);
                 }
-                (MESSAGE_ILLEGAL, _) => {
+                _ if answer.is_too_large() => {
                     self.batch_bytes_max = self.batch_bytes_max.min(batch.bytes.len() / 2);
                 }
                 _ => result = answer.check().map(drop),

@@ -199,10 +199,7 @@ impl StreamJob {
                     return Ok(None);
                 }
                 Ok(_) => {}
-                Err(error) if !error.is_temporary() => return Err(error),
-                Err(error) if time_left().is_zero() && !self.awaits_leader(options) => {
-                    return Err(error);
-                }
+                Err(error) if time_left().is_zero() || !error.is_temporary() => return Err(error),
                 Err(_) => tokio::time::sleep(RETRY_PAUSE).await,
             }
             self.is_blocked.notify_one();
@@ -215,12 +212,6 @@ impl StreamJob {
         out.bulk(&request.key);
         write_entries(out, &events)?;
         Ok(receipt)
-    }
-
-    /// An error would end the subscription of Spring's listener. So the blocked read of a client of
-    /// Sentinel waits until there is a leader, or until its connection is closed.
-    fn awaits_leader(&self, options: &ReadOptions) -> bool {
-        self.is_guided && !options.block.is_zero()
     }
 
     /// Uses the present roles of the account, because a read may have waited.
