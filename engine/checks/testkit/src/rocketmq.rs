@@ -124,6 +124,7 @@ impl RocketmqCluster {
     fn java(&self, class: &str) -> Command {
         let mut command = self.java.command("rocketmq", self.folder.path());
         command.env("ROCKETMQ_HOME", self.folder.path()).args(&self.tls_options);
+        command.arg("--add-opens=java.base/java.lang=ALL-UNNAMED");
         // By default, a broker refuses messages while its disk is 90 % full.
         command.args(["-Drocketmq.broker.diskSpaceWarningLevelRatio=0.99", class]);
         command

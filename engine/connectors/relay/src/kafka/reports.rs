@@ -82,10 +82,11 @@ impl ClientContext for ClientReports {
     }
 }
 
-/// librdkafka adds one of these guesses if a broker closes a new connection.
+/// Whether a broker has closed a connection, as it does for the wrong protocol or without a login.
 fn is_hang_up(reason: &str) -> bool {
-    let guesses = ["broker listener?", "SSL listener?", "require SASL authentication"];
-    guesses.iter().any(|guess| reason.contains(guess))
+    let states = ["in state APIVERSION_QUERY", "in state UP"];
+    reason.contains("broker listener?")
+        || reason.contains("Disconnected") && states.iter().any(|state| reason.contains(state))
 }
 
 impl ConsumerContext for ClientReports {}
