@@ -82,7 +82,7 @@ impl RocketmqCluster {
         let mut name_server = self.name_server.1.take().expect("the name server runs");
         let mut master = None;
         name_server.wait_until("the replicas of RocketMQ", || {
-            let state = self.try_run(&format!("in-sync {} group-a", self.address()));
+            let state = self.try_run(&format!("in-sync {} group-a", self.controller));
             let is_master = |(address, _): &(SocketAddr, _)| {
                 state.as_ref().is_ok_and(|it| it.ends_with(&format!("{address} {count}")))
             };
@@ -178,12 +178,13 @@ impl RocketmqCluster {
                 autoCreateTopicEnable=false
                 flushDiskType=SYNC_FLUSH
                 enableControllerMode={has_controller}
-                controllerAddr={name_server}
+                controllerAddr={}
                 allAckInSyncStateSet={has_controller}
                 minInSyncReplicas={}\n",
                 address.port(),
                 fixed_address().port(),
                 folder.display(),
+                self.controller,
                 1 + u8::from(has_controller),
             );
             write(&format!("broker-{at}"), settings + if has_logins { ACL_SETTINGS } else { "" });

@@ -60,6 +60,10 @@ final class RocketmqTool {
                 var topic = new TopicConfig(values.get(0), 8, 8);
                 topic.setAttributes(Map.of("+message.type", "FIFO"));
                 admin.createAndUpdateTopicConfig(broker, topic);
+                // The broker tells the name server a moment later.
+                while (!admin.fetchAllTopicList().getTopicList().contains(values.get(0))) {
+                    Thread.sleep(50);
+                }
             }
             case "configure" -> {
                 var settings = new Properties();
