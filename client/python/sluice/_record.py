@@ -55,7 +55,8 @@ def _converter(hint: Any) -> Callable[[Any], object] | None:
     if isinstance(hint, UnionType):
         hint = get_args(hint)[0]
     if get_origin(hint) is tuple:
-        return lambda items: tuple(map(get_args(hint)[0].from_json, items))
+        convert = _converter(get_args(hint)[0])
+        return tuple if convert is None else lambda items: tuple(map(convert, items))
     if isinstance(hint, type) and issubclass(hint, Record):
         return hint.from_json
     return int if hint is int else None

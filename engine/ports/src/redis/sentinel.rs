@@ -186,11 +186,7 @@ impl<'a> SentinelConnection<'a> {
         match (verb, self.state.topology().as_deref()) {
             (b"CKQUORUM", None) => out.error("NOQUORUM", "this node has no leader"),
             (b"CKQUORUM", _) => out.simple("OK this node has a leader"),
-            // Without a reply, it would send the question here again until its timeout.
-            (_, None) if self.is_lettuce => {
-                self.state.refuse_hellos();
-                out.error("NOQUORUM", "this node has no leader");
-            }
+            (_, None) if self.is_lettuce => self.turn_lettuce_away(out),
             // No reply would make all libraries ask the next Sentinel: redis-rb gives up after an
             // error, and predis after nil.
             (_, None) => self.dismissal = None,
@@ -216,6 +212,12 @@ impl<'a> SentinelConnection<'a> {
                 }
             }
         }
+    }
+
+    /// Without a reply, Lettuce would send its question here again until its timeout.
+    fn turn_lettuce_away(&self, out: &mut RespEncoder) {
+        self.state.refuse_hellos();
+        out.error("NOQUORUM", "this node has no leader");
     }
 
     fn describe(
