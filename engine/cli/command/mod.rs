@@ -144,7 +144,7 @@ pub enum SluiceCommand {
     PostgresSink(sink::PostgresSinkArgs),
     /// Maintain a table of orders in MySQL or MariaDB
     MysqlSink(sink::MysqlSinkArgs),
-    /// Copy the events to NATS, Kafka, RabbitMQ or a webhook
+    /// Copy the events to NATS, Kafka, RabbitMQ, RocketMQ or a webhook
     Relay(Box<relay::RelayArgs>),
     /// List, show, create, move and remove consumer groups
     #[command(subcommand)]

@@ -43,7 +43,7 @@ const COUNT_INTERVAL: Duration = Duration::from_millis(100);
 ))]
 #[command(group(ArgGroup::new("has_topics").args(["kafka", "rocketmq"]).multiple(true)))]
 #[command(
-    override_usage = "sluice relay <--nats|--kafka|--rabbitmq|--rocketmq|--webhook> <ADDRESS> [OPTIONS]"
+    override_usage = "sluice relay <--nats|--kafka|--rabbitmq|--rocketmq|--webhook> <ADDRESS>"
 )]
 pub struct RelayArgs {
     /// Consumer group of this command. No other consumer may use it. It is created if it does not
