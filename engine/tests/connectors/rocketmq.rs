@@ -32,6 +32,7 @@ fn arrival(message: &Value) -> Arrival {
     assert_eq!(message["TAGS"], event["kind"]);
     let key = format!("{}-{}", text("Sluice-Source").unwrap(), event["sequence"]);
     assert_eq!(text("KEYS").unwrap(), key);
+    assert_eq!(text("__SHARDINGKEY").unwrap(), event["product"].to_string().trim_matches('"'));
     Arrival { id: text("id").unwrap(), traceparent: text("traceparent"), event }
 }
 
@@ -102,10 +103,30 @@ fn each_event_arrives_despite_a_kill_of_the_relay() {
 
 mod thorough {
     use super::*;
+    use crate::comparison::compare;
     use crate::connector::ConnectorProcess;
     use crate::push_trial::{catch_up, follow_advice, sell, shop_with_events, start_relay};
 
     connector_suite!(start, #[ignore = "needs RocketMQ: .ci/run only rocketmq_broker"]);
+
+    #[test]
+    #[ignore = "needs RocketMQ: .ci/run only rocketmq_broker rocketmq_proxy"]
+    fn a_proxy_of_rocketmq_passes_each_event_and_its_refusals_are_named() {
+        let cluster = RocketmqCluster::start(1, None, JavaUse::Test);
+        cluster.create_topic("unordered", "NORMAL");
+        let (address, _proxy) = cluster.start_proxy();
+        let shop = shop_with_events();
+        for (topic, cause) in [("other", "mqadmin updateTopic"), ("unordered", "another type")] {
+            let flags = format!("--rocketmq {address} --topic {topic}");
+            let error = start_relay(&shop, &flags).expect_exit(2);
+            assert!(error["message"].as_str().unwrap().contains(cause), "{error}");
+        }
+        let mut relay = start_relay(&shop, &format!("--rocketmq {address}"));
+        catch_up(&shop, &mut relay);
+        assert!(relay.process.log_text().contains("A proxy never does"));
+        let arrivals = RocketmqSubject { cluster, master: 0 }.arrivals();
+        assert_eq!(compare(&arrivals, &shop.events(), &[]), Ok(()));
+    }
 
     #[test]
     #[ignore = "needs RocketMQ: .ci/run only rocketmq_broker"]

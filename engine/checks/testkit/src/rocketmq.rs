@@ -4,7 +4,7 @@ use std::fs;
 use std::net::SocketAddr;
 use std::process::Command;
 
-use serde_json::Value;
+use serde_json::{Value, json};
 use sluice_access::test_certificates::TestCertificates;
 use tempfile::TempDir;
 
@@ -50,7 +50,7 @@ impl RocketmqCluster {
         (0..size).for_each(|at| cluster.restart(at));
         let master = if size == 1 { 0 } else { cluster.wait_for_replicas(size) };
         let master = cluster.brokers[master].0;
-        cluster.run(&format!("create {master} sluice"));
+        cluster.run(&format!("create {master} sluice FIFO"));
         if tls.is_some() {
             cluster.run(&format!("user {master} shop {PASSWORD} sluice"));
         }
@@ -62,9 +62,37 @@ impl RocketmqCluster {
         self.name_server.0
     }
 
+    /// Starts a proxy before the brokers. Returns the address of its port for classic clients.
+    pub fn start_proxy(&self) -> (SocketAddr, ForeignProcess) {
+        let address = fixed_address();
+        let settings = json!({
+            "proxyMode": "CLUSTER",
+            "rocketMQClusterName": "DefaultCluster",
+            "namesrvAddr": self.address().to_string(),
+            "remotingAccessAddr": address.ip().to_string(),
+            "remotingListenPort": address.port(),
+            "grpcServerPort": fixed_address().port(),
+        });
+        let folder = self.folder.path();
+        fs::write(folder.join("proxy.json"), settings.to_string()).expect("the folder is writable");
+        let mut command = self.java.command("rocketmq-proxy", folder);
+        command.env("ROCKETMQ_HOME", folder);
+        command.args(["org.apache.rocketmq.proxy.ProxyStartup", "-pc", "proxy.json"]);
+        let log = folder.join("proxy.log");
+        let mut process = ForeignProcess::spawn(&mut command, &log);
+        let has_started = || fs::read_to_string(&log).is_ok_and(|it| it.contains("successfully"));
+        process.wait_until("the proxy of RocketMQ", has_started);
+        (address, process)
+    }
+
     /// Changes a setting of the first broker.
     pub fn configure(&self, name: &str, value: &str) {
         self.run(&format!("configure {} {name} {value}", self.brokers[0].0));
+    }
+
+    /// Creates a further topic on the first broker, with a type such as `NORMAL`.
+    pub fn create_topic(&self, name: &str, message_type: &str) {
+        self.run(&format!("create {} {name} {message_type}", self.brokers[0].0));
     }
 
     /// Runs a command of `RocketmqTool.java`, and returns its output.

@@ -58,7 +58,7 @@ final class RocketmqTool {
         switch (command) {
             case "create" -> {
                 var topic = new TopicConfig(values.get(0), 8, 8);
-                topic.setAttributes(Map.of("+message.type", "FIFO"));
+                topic.setAttributes(Map.of("+message.type", values.get(1)));
                 admin.createAndUpdateTopicConfig(broker, topic);
                 // The broker tells the name server a moment later.
                 while (!admin.fetchAllTopicList().getTopicList().contains(values.get(0))) {

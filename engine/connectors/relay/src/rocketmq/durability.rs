@@ -7,8 +7,9 @@ use super::remoting::{RemotingConnection, RequestFields};
 
 const GET_BROKER_CONFIG: u16 = 26;
 
-const UNKNOWN: &str = "RocketMQ does not show the settings of its broker. Allow the action Get on \
-    the cluster, or check yourself that a failover or a power loss loses no message";
+const UNKNOWN: &str = "RocketMQ does not show the settings of its broker. A proxy never does, and \
+    a broker needs the action Get on the cluster. Check yourself that a failover or a power loss \
+    loses no message";
 
 /// `None` if the broker waits for a replica.
 pub(super) async fn read_warning(

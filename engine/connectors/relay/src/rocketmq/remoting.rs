@@ -137,17 +137,26 @@ impl RemotingAnswer {
 
     /// For a batch, the broker reports this as a failure of its own.
     pub(super) fn is_too_large(&self) -> bool {
-        let remark = self.header["remark"].as_str().unwrap_or_default();
-        self.code == MESSAGE_ILLEGAL || self.code != SUCCESS && remark.contains("size exceeded")
+        match self.code {
+            SUCCESS => false,
+            MESSAGE_ILLEGAL => !self.is_about_topic_type(),
+            _ => self.remark().contains("size exceeded"),
+        }
+    }
+
+    /// A proxy refuses each message that does not have the type of its topic.
+    pub(super) fn is_about_topic_type(&self) -> bool {
+        self.code == MESSAGE_ILLEGAL && self.remark().contains("TopicMessageType")
+    }
+
+    fn remark(&self) -> &str {
+        self.header["remark"].as_str().unwrap_or_default()
     }
 
     pub(super) fn check(self) -> Result<Self, RemotingError> {
         match self.code {
             SUCCESS => Ok(self),
-            code => {
-                let remark = self.header["remark"].as_str().unwrap_or_default().to_owned();
-                Err(RemotingError::Answer { code, remark })
-            }
+            code => Err(RemotingError::Answer { code, remark: self.remark().to_owned() }),
         }
     }
 

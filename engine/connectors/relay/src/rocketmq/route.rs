@@ -6,7 +6,7 @@
 
 use serde_json::Value as Json;
 
-use super::error::{RemotingError, TOPIC_NOT_EXIST};
+use super::error::{RemotingError, SUCCESS, TOPIC_NOT_EXIST};
 use super::remoting::{RemotingConnection, RequestFields};
 use crate::socket::DestinationHost;
 
@@ -76,12 +76,13 @@ async fn explain_missing(
     topic: &str,
     chosen: Option<&str>,
 ) -> Result<RemotingError, RemotingError> {
-    let answer = name_server.call(GET_BROKER_CLUSTER_INFO, RequestFields::new()).await?.check()?;
+    let answer = name_server.call(GET_BROKER_CLUSTER_INFO, RequestFields::new()).await?;
     // The table of addresses has keys without quotes, so this reads the text.
     let text = String::from_utf8_lossy(&answer.body);
     let entry =
         chosen.map_or(r#""brokerName":"#.to_owned(), |it| format!(r#""brokerName":"{it}""#));
-    if !text.contains(&entry) {
+    // A proxy does not list its brokers.
+    if answer.code == SUCCESS && !text.contains(&entry) {
         return Ok(no_master(topic));
     }
     Ok(RemotingError::Topic(format!(

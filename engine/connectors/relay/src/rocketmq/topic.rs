@@ -162,6 +162,13 @@ impl RocketmqDestination {
             // The broker checks the login and the permission first, and then refuses this queue.
             let fields = self.batch_fields(route, i32::MAX as usize);
             let answer = broker.call(SEND_BATCH_MESSAGE, fields).await?;
+            if answer.is_about_topic_type() {
+                return Err(RemotingError::Topic(format!(
+                    "the proxy takes ordered messages only for a topic with message.type=FIFO, and \
+                     {} has another type",
+                    self.topic
+                )));
+            }
             if answer.code == NO_PERMISSION {
                 answer.check()?;
             }
@@ -231,14 +238,17 @@ impl RocketmqDestination {
         let topic = ("b", self.topic.clone());
         // The broker would create a missing topic after this pattern, so it creates none.
         let pattern = [("c", self.topic.clone()), ("d", "1".to_owned())];
-        let queue = [("n", route.broker_group.clone()), ("e", queue_number.to_string())];
+        // A proxy reads the long name.
+        let group = [("n", route.broker_group.clone()), ("bname", route.broker_group.clone())];
+        let queue = ("e", queue_number.to_string());
         let flags = [("f", "0".to_owned()), ("h", "0".to_owned())];
         let time = ("g", now.as_millis().to_string());
-        // The broker answers only when the batch is as safe as its settings demand.
-        let properties = ("i", "WAIT\x01true\x02".to_owned());
+        // The broker answers only when the batch is as safe as its settings demand. A proxy
+        // recognises ordered messages by the second property.
+        let properties = ("i", format!("WAIT\x01true\x02__SHARDINGKEY\x01{queue_number}\x02"));
         let is_batch = ("m", "true".to_owned());
-        let single = [producer_group, topic, time, properties, is_batch];
-        single.into_iter().chain(pattern).chain(queue).chain(flags).collect()
+        let single = [producer_group, topic, queue, time, properties, is_batch];
+        single.into_iter().chain(pattern).chain(group).chain(flags).collect()
     }
 
     /// A queue that has become shorter has lost messages.
