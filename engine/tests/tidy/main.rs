@@ -19,6 +19,7 @@ mod modules;
 mod outcomes;
 mod packing;
 mod scan;
+mod snippets;
 mod switches;
 mod tables;
 
