@@ -15,7 +15,8 @@ gate() {
     in_order compilers format nightly_parts
     side_by_side build "tools scripts install_clients spring_starter dependencies"
     side_by_side tests "after_tests_have_begun lint"
-    side_by_side tests_with_tools "instructions client_scenarios spring browser demo"
+    side_by_side tests_with_tools instructions
+    side_by_side short_kafka "client_scenarios spring browser demo"
 }
 
 format() { cargo fmt --all --check; }
@@ -46,11 +47,20 @@ build() {
 tests() { cargo test --workspace; }
 
 # The tests that need more than Rust. Some of them fail if the system forbids io_uring.
-tests_with_tools() { ignored_tests "not $is_thorough" --test-threads 3; }
+tests_with_tools() { ignored_tests "not $is_thorough"; }
 
 # ignored_tests FILTER OPTION…: runs the ignored tests that a filter of nextest selects. Each test
 # has its own process. It is an error if the filter selects nothing.
 ignored_tests() { cargo nextest run --workspace --run-ignored only --filterset "$@"; }
+
+# with_kafka COMMAND ARGUMENT…: runs cargo with all connectors, and an unoptimised librdkafka.
+# The variable CFLAGS would also rebuild all other C code.
+with_kafka() {
+    GNUMAKEFLAGS='CFLAGS=-O0\ -g0' cargo "$1" --workspace --features sluice-engine/connectors "${@:2}"
+}
+
+# The README's test command builds no relay to Kafka. This build replaces its binary `sluice`.
+short_kafka() { with_kafka test --test connectors -- --ignored kafka::apache::each_event_arrives_despite_a_kill; }
 
 # The linter locks the target directory, so the tests would wait for it if it came first. From then
 # on, it gets only the time in which they wait for disks and clients.

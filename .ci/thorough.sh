@@ -9,7 +9,7 @@ declare -A parts=(
     [disks]="build disk_tests power_with_sled"
     [commands]="build other_slow_tests shop_in_browser benchmarks packed_client"
     [connectors]="build connector_tests newer_nats newest_postgres"
-    [java]="build sentinel_libraries seckill_example java_tests with_spring_boot_3 kafka_broker kafka"
+    [java]="build go_redis rocketmq_proxy seckill_example java_tests with_spring_boot_3 kafka"
     [simulations]="build simulations new_simulations"
     [simulated-bugs]="build simulated_bugs"
     [fail-points]="fail_points"
@@ -26,7 +26,7 @@ declare -A parts=(
     [install-git]="install_from_git"
 )
 
-of_java='test(/thorough::(\w+_follows_the_master|the_stream_listener|.*the_example_for_spring)/)'
+of_java='test(/thorough::(\w+_follows_the_master|the_stream_listener|a_proxy_of_rocketmq|.*the_example_for_spring)/)'
 # These tests need another build or a server from outside, so their own checks run them.
 needs_set_up='test(/thorough::(two_builds::|gaps::|upgrade::|the_lists_of)/) | '$of_java
 of_connectors='binary(connectors) | binary(postgres_sink) | binary(nats_relay)'
@@ -70,12 +70,6 @@ connector_tests() { slow_tests "$of_connectors"; }
 other_slow_tests() { slow_tests "not (binary(cluster) | binary(faults) | $of_connectors)"; }
 
 shop_in_browser() { in_browser engine/shop/tests/browser/{buyer,door}.test.mjs; }
-
-# with_kafka COMMAND ARGUMENT…: runs cargo with all connectors, and an unoptimised librdkafka.
-# The variable CFLAGS would also rebuild all other C code.
-with_kafka() {
-    GNUMAKEFLAGS='CFLAGS=-O0\ -g0' cargo "$1" --workspace --features sluice-engine/connectors "${@:2}"
-}
 
 kafka() { with_kafka test --test connectors -- --include-ignored --test-threads 1 kafka::; }
 

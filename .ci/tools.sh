@@ -81,13 +81,18 @@ maven() {
     MAVEN_OPTS=-XX:TieredStopAtLevel=1 mvn --batch-mode --quiet "-Dmaven.repo.local=$libraries/maven" "$@"
 }
 
-# java_programs FOLDER NAME: installs the jars that its pom.xml lists, and compiles its programs.
-java_programs() {
+# jars FOLDER NAME: installs the jars that its pom.xml lists.
+jars() {
     if ! cmp -s "$1"/pom.xml "$libraries/$2"/pom.xml; then
         rm -rf "${libraries:?}/$2"
         maven --file "$1"/pom.xml dependency:copy-dependencies "-DoutputDirectory=$libraries/$2"
         cp "$1"/pom.xml "$libraries/$2"
     fi
+}
+
+# java_programs FOLDER NAME: installs its jars, and compiles its programs.
+java_programs() {
+    jars "$@"
     javac -J-XX:TieredStopAtLevel=1 -proc:none -classpath "$libraries/$2/*" -d "$libraries/$2" "$1"/*.java
 }
 
@@ -95,11 +100,11 @@ kafka_broker() { java_programs engine/checks/testkit/java/kafka kafka; }
 
 rocketmq_broker() { java_programs engine/checks/testkit/java/rocketmq rocketmq; }
 
-# Installs the Redis libraries for Java and go-redis, with their programs.
-sentinel_libraries() {
-    java_programs engine/tests/cluster/sentinel/programs/java redis-java
-    go build -C engine/tests/cluster/sentinel/programs/go-redis -o "$libraries"/go-redis
-}
+rocketmq_proxy() { jars engine/checks/testkit/java/rocketmq-proxy rocketmq-proxy; }
+
+redis_for_java() { java_programs engine/tests/cluster/sentinel/programs/java redis-java; }
+
+go_redis() { go build -C engine/tests/cluster/sentinel/programs/go-redis -o "$libraries"/go-redis; }
 
 # Builds the starter for Spring Boot and the Java package in a copy of their folder.
 spring_starter() {
@@ -155,7 +160,9 @@ tools() {
     cargo_deny
     cargo_tool cargo-nextest 0.9.132
     connector_servers
+    kafka_broker
     rocketmq_broker
+    redis_for_java
     # Debian installs these servers outside the usual PATH.
     compgen -G '/usr/lib/postgresql/*/bin/postgres' >/dev/null || need postgres postgresql
     PATH=$PATH:/usr/sbin need nats-server nats-server

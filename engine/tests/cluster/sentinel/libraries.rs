@@ -98,6 +98,12 @@ fn ioredis_follows_the_master() {
     buy_through_a_pause_and_a_kill("ioredis.cjs");
 }
 
+#[test]
+#[ignore = "needs Spring Data Redis"]
+fn spring_data_redis_on_lettuce_buys_after_a_pause_and_a_kill() {
+    buy_through_a_pause_and_a_kill("java/WithSpring.java");
+}
+
 mod thorough {
     use super::*;
     use crate::harness::network_faults::PeerNetwork;
@@ -133,7 +139,7 @@ mod thorough {
     macro_rules! with_libraries {
         ($($test:ident: $program:literal,)*) => {$(
             #[test]
-            #[ignore = "needs the libraries: .ci/run only sentinel_libraries"]
+            #[ignore = "needs the libraries: .ci/run only redis_for_java go_redis"]
             fn $test() {
                 buy_through_a_pause_and_a_kill($program);
                 leave_an_isolated_master($program);
@@ -150,7 +156,7 @@ mod thorough {
     }
 
     #[test]
-    #[ignore = "needs the libraries: .ci/run only sentinel_libraries"]
+    #[ignore = "needs the libraries: .ci/run only redis_for_java"]
     fn the_stream_listener_of_spring_goes_on_after_an_isolation_and_a_kill() {
         leave_an_isolated_master("java/SpringListener.java");
         run(async {

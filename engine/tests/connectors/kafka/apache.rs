@@ -125,6 +125,15 @@ connector_suite!(start, #[ignore = "needs Kafka: .ci/run only kafka_broker"]);
 
 #[test]
 #[ignore = "needs Kafka: .ci/run only kafka_broker"]
+fn each_event_arrives_despite_a_kill_of_the_relay() {
+    let mut trial = Trial::new(start, Setup::Single, 1);
+    trial.start_connector();
+    trial.sell();
+    scenarios::kill_the_connector(&mut trial, 1);
+}
+
+#[test]
+#[ignore = "needs Kafka: .ci/run only kafka_broker"]
 fn three_brokers_lose_the_leader_the_coordinator_and_relays() {
     let (mut trial, mut kafka) = open_trial(Setup::Replicated);
     trial.begin();

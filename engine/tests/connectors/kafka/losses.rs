@@ -1,7 +1,7 @@
 //! Kafka loses or deletes messages, or Sluice is restored from a backup.
 
 use sluice_relay::kafka::rdkafka::Message;
-use sluice_relay::kafka::rdkafka::message::{OwnedMessage, Timestamp};
+use sluice_relay::kafka::rdkafka::message::{Headers, OwnedHeaders, OwnedMessage, Timestamp};
 
 use super::client::header;
 use super::subject::model_trial;
@@ -39,6 +39,26 @@ fn an_unclean_election_in_one_partition_loses_and_repeats_nothing() {
         trial.sell();
         wait_until_complete(&mut trial);
     }
+}
+
+/// The release 856d6e24 has not written how many partitions it uses.
+#[test]
+fn old_messages_without_a_position_and_with_an_empty_last_partition_end_the_relay() {
+    let (mut trial, kafka) = model_trial();
+    trial.begin();
+    trial.take_connector().stop();
+    let without_count = |message: OwnedMessage| {
+        let kept = message.headers().unwrap().iter().filter(|it| it.key != "Sluice-Partitions");
+        let headers = kept.fold(OwnedHeaders::new(), OwnedHeaders::insert);
+        message.replace_headers(Some(headers))
+    };
+    let client = kafka.client();
+    let first_of_one_partition = without_count(client.read("sluice").remove(0));
+    client.renew("sluice", 50);
+    client.renew("sluice.position", 1);
+    client.write("sluice", &[first_of_one_partition]);
+    let error = trial.spawn(&trial.arguments).expect_exit(2);
+    assert!(error["message"].as_str().unwrap().contains("may have got more partitions"), "{error}");
 }
 
 #[test]

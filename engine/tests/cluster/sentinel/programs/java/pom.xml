@@ -1,5 +1,5 @@
 <?xml version="1.0" encoding="UTF-8"?>
-<!-- Lists the Redis libraries for Java, which `.ci/run only sentinel_libraries` installs. -->
+<!-- Lists the Redis libraries for Java, which `.ci/run only redis_for_java` installs. -->
 <project xmlns="http://maven.apache.org/POM/4.0.0">
   <modelVersion>4.0.0</modelVersion>
   <groupId>sluice.tests</groupId>
