@@ -6,17 +6,17 @@ const { createSentinel } = require("redis");
 const { SLUICE_TOKEN: password, SLUICE_TRUST: ca } = process.env;
 const tls = ca ? { tls: true, ca: readFileSync(ca) } : {};
 const nodes = process.argv.slice(2).map((node) => node.split(":"));
-// It listens to only one Sentinel, so it must notice when this one is silent.
-const options = {
+const options = (timeout) => ({
   password,
-  pingInterval: 1000,
-  socket: { ...tls, connectTimeout: 1000, socketTimeout: 3000 },
-};
+  pingInterval: timeout / 4,
+  socket: { ...tls, connectTimeout: 1000, socketTimeout: timeout },
+});
 const client = createSentinel({
   name: "mymaster",
   sentinelRootNodes: nodes.map(([host, port]) => ({ host, port: Number(port) })),
-  nodeClientOptions: options,
-  sentinelClientOptions: options,
+  nodeClientOptions: options(3000),
+  // It listens to only one Sentinel, so it must notice soon when this one is silent.
+  sentinelClientOptions: options(1000),
   replicaPoolSize: 1,
 }).on("error", () => {});
 const connected = client.connect();
