@@ -7,11 +7,13 @@ import java.util.HashMap;
 import java.util.List;
 import java.util.Map;
 import java.util.Properties;
+import java.util.Set;
 import java.util.concurrent.Callable;
 import java.util.concurrent.Executors;
 import org.apache.rocketmq.acl.common.AclClientRPCHook;
 import org.apache.rocketmq.acl.common.SessionCredentials;
 import org.apache.rocketmq.client.consumer.DefaultMQPullConsumer;
+import org.apache.rocketmq.client.exception.MQClientException;
 import org.apache.rocketmq.client.producer.DefaultMQProducer;
 import org.apache.rocketmq.client.producer.SendStatus;
 import org.apache.rocketmq.common.TopicConfig;
@@ -90,7 +92,7 @@ final class RocketmqTool {
         // Only this consumer reads a queue without joining a group.
         var consumer = new DefaultMQPullConsumer("reader", LOGIN);
         consumer.start();
-        for (MessageQueue queue : consumer.fetchSubscribeMessageQueues(topic)) {
+        for (MessageQueue queue : waitForQueues(consumer, topic)) {
             long end = consumer.maxOffset(queue);
             for (long offset = 0; offset < end; ) {
                 var pulled = consumer.pull(queue, "*", offset, 1000, 60_000);
@@ -98,6 +100,22 @@ final class RocketmqTool {
                     pulled.getMsgFoundList().forEach(RocketmqTool::print);
                 }
                 offset = pulled.getNextBeginOffset();
+            }
+        }
+    }
+
+    /** A restarted broker takes messages before the name server knows it again. */
+    @SuppressWarnings("deprecation")
+    private static Set<MessageQueue> waitForQueues(DefaultMQPullConsumer consumer, String topic)
+            throws Exception {
+        for (int second = 0; ; second++) {
+            try {
+                return consumer.fetchSubscribeMessageQueues(topic);
+            } catch (MQClientException unknown) {
+                if (second == 60) {
+                    throw unknown;
+                }
+                Thread.sleep(1000);
             }
         }
     }
