@@ -3,8 +3,8 @@
 //! They share one buffer, and the worker makes the headers. Memory that one thread allocates and
 //! another frees would cost more time than the encoding.
 
-use std::collections::VecDeque;
 use std::io::Write;
+use std::rc::Rc;
 
 use rdkafka::message::{Header, OwnedHeaders};
 
@@ -14,20 +14,29 @@ use crate::message::{PayloadFormat, TrueMessage};
 /// The worker gets up to this many records at once, so that it wakes less often.
 pub(super) const JOB_RECORDS_MAX: usize = 256;
 
-/// A queue that is filled once, and then emptied.
+/// About the most that the headers and the lengths add to a record.
+const OVERHEAD_BYTES: usize = 200;
+
+/// The records of one job.
 #[derive(Default)]
 pub(super) struct KafkaRecords {
     /// Each message with the start of its key, the start of its payload, and its end in `bytes`.
-    messages: VecDeque<(TrueMessage, [usize; 3])>,
+    messages: Vec<(TrueMessage, [usize; 3])>,
     bytes: Vec<u8>,
 }
 
+/// The records of a job that the worker has not taken yet.
+#[derive(Default)]
+pub(super) struct RecordQueue {
+    job: Rc<KafkaRecords>,
+    next: usize,
+}
+
 /// An encoded event or gap.
-pub(super) struct KafkaRecord<'a> {
-    pub(super) message: TrueMessage,
-    /// The product. A gap has none, and goes to each partition.
-    pub(super) key: Option<&'a [u8]>,
-    pub(super) payload: &'a [u8],
+#[derive(Clone)]
+pub(super) struct KafkaRecord {
+    job: Rc<KafkaRecords>,
+    at: usize,
 }
 
 impl KafkaRecords {
@@ -43,34 +52,69 @@ impl KafkaRecords {
         } else {
             bytes.extend_from_slice(&PayloadFormat::Json.encode_true(message));
         }
-        self.messages.push_back((message.clone(), [start, middle, bytes.len()]));
+        self.messages.push((message.clone(), [start, middle, bytes.len()]));
     }
 
     /// Takes all records, and leaves room for as many.
     pub(super) fn take(&mut self) -> Self {
         let bytes = Vec::with_capacity(self.bytes.len() * 9 / 8);
-        std::mem::replace(self, Self { messages: VecDeque::with_capacity(self.len()), bytes })
-    }
-
-    pub(super) fn pop(&mut self) -> Option<KafkaRecord<'_>> {
-        let (message, [start, middle, end]) = self.messages.pop_front()?;
-        let key = message.event().map(|_| &self.bytes[start..middle]);
-        Some(KafkaRecord { message, key, payload: &self.bytes[middle..end] })
+        std::mem::replace(self, Self { messages: Vec::with_capacity(self.len()), bytes })
     }
 
     pub(super) fn len(&self) -> usize {
         self.messages.len()
     }
+}
 
-    pub(super) fn first_sequence(&self) -> Option<u64> {
-        self.messages.front().map(|(message, _)| message.sequence())
+impl From<KafkaRecords> for RecordQueue {
+    fn from(job: KafkaRecords) -> Self {
+        Self { job: Rc::new(job), next: 0 }
     }
 }
 
-impl KafkaRecord<'_> {
+impl RecordQueue {
+    pub(super) fn pop(&mut self) -> Option<KafkaRecord> {
+        if self.is_empty() {
+            return None;
+        }
+        self.next += 1;
+        Some(KafkaRecord { job: Rc::clone(&self.job), at: self.next - 1 })
+    }
+
+    pub(super) fn is_empty(&self) -> bool {
+        self.next == self.job.len()
+    }
+
+    pub(super) fn first_sequence(&self) -> Option<u64> {
+        self.job.messages.get(self.next).map(|(message, _)| message.sequence())
+    }
+}
+
+impl KafkaRecord {
+    pub(super) fn message(&self) -> &TrueMessage {
+        &self.job.messages[self.at].0
+    }
+
+    /// The product. A gap has none, and goes to each partition.
+    pub(super) fn key(&self) -> Option<&[u8]> {
+        let (message, [start, middle, _]) = &self.job.messages[self.at];
+        message.event().map(|_| &self.job.bytes[*start..*middle])
+    }
+
+    pub(super) fn payload(&self) -> &[u8] {
+        let [_, middle, end] = self.job.messages[self.at].1;
+        &self.job.bytes[middle..end]
+    }
+
+    /// An estimate of its size in a batch.
+    pub(super) fn batch_bytes(&self) -> usize {
+        let [start, _, end] = self.job.messages[self.at].1;
+        end - start + OVERHEAD_BYTES
+    }
+
     pub(super) fn headers(&self, source: &str) -> Option<OwnedHeaders> {
         let mut headers = Some(OwnedHeaders::new_with_capacity(6));
-        self.message.visit_headers(source, |key, value| {
+        self.message().visit_headers(source, |key, value| {
             headers = headers.take().map(|all| all.insert(Header { key, value: Some(value) }));
         });
         headers

@@ -1,6 +1,11 @@
 //! The transactional producer. All calls block. After an error, it is replaced by a new one, which
 //! also aborts its transaction.
+//!
+//! librdkafka has one batch in flight for each partition. While further messages wait in its own
+//! queue, its threads poll without a pause, and use a core for each broker. So the records wait
+//! here, and it gets the next batch of a partition only when the last one is stored.
 
+use std::collections::VecDeque;
 use std::thread::sleep;
 use std::time::{Duration, Instant};
 
@@ -22,19 +27,32 @@ const TRANSACTION_TIMEOUT_MS: &str = "30000";
 /// The pause between two looks at the delivery reports. The crate's `flush` pauses for 100 ms.
 const REPORT_PAUSE: Duration = Duration::from_micros(500);
 
-/// Call `begin`, `send` for each record, and `commit`, all with the same position.
+/// The default of `batch.size` in librdkafka.
+const BATCH_BYTES_MAX: usize = 1_000_000;
+
+/// Call `begin`, `add` for each record, and `commit`, all with the same position.
 pub(super) struct TransactionWriter {
     producer: BaseProducer<ClientReports>,
     names: TopicNames,
     /// The number of sent messages whose reports have not been taken.
     unreported: usize,
-    /// Whether this transaction has sent a message to each partition.
-    is_used: Vec<bool>,
+    /// How many of their reports `partitions` has counted.
+    counted_reports: usize,
+    partitions: Vec<PartitionQueue>,
+    batch_messages_max: usize,
     /// The offset of the last position that this producer has written.
     position_offset: i64,
     /// The end of each partition after the claim. One that becomes shorter may have lost the marker
     /// of an abort, and the next commit would then include the aborted messages.
     pub(super) claimed_ends: Vec<i64>,
+}
+
+/// What the open transaction has for one partition.
+#[derive(Clone, Default)]
+struct PartitionQueue {
+    waiting: VecDeque<KafkaRecord>,
+    in_flight: usize,
+    is_used: bool,
 }
 
 impl TransactionWriter {
@@ -48,7 +66,8 @@ impl TransactionWriter {
             .set("transactional.id", names.transactional_id())
             .set("transaction.timeout.ms", TRANSACTION_TIMEOUT_MS)
             .set("batch.num.messages", batch_messages_max.to_string())
-            .set("linger.ms", "2")
+            // The worker needs about 2 ms to fill a batch.
+            .set("linger.ms", "4")
             // Only the statistics tell of a quota.
             .set("statistics.interval.ms", "1000")
             // The worker limits the size of a transaction.
@@ -63,7 +82,9 @@ impl TransactionWriter {
             producer,
             names: names.clone(),
             unreported: 0,
-            is_used: Vec::new(),
+            counted_reports: 0,
+            partitions: Vec::new(),
+            batch_messages_max,
             position_offset: -1,
             claimed_ends: Vec::new(),
         })
@@ -74,38 +95,66 @@ impl TransactionWriter {
     }
 
     pub(super) fn begin(&mut self) -> Result<(), KafkaError> {
-        self.is_used = vec![false; self.claimed_ends.len()];
+        self.partitions.clear();
         Ok(self.producer.begin_transaction()?)
     }
 
-    /// Sends a record, unless its partition has it already.
-    pub(super) fn send(
-        &mut self,
-        position: &mut TopicPosition,
-        record: &KafkaRecord<'_>,
-    ) -> Result<(), KafkaError> {
-        let (first_sequence, sequence) = match *record.message.stand_in() {
+    /// Adds a record to the transaction, unless its partition has it already.
+    pub(super) fn add(&mut self, position: &mut TopicPosition, record: &KafkaRecord) {
+        let (first_sequence, sequence) = match *record.message().stand_in() {
             Message::Event(event) => (event.sequence, event.sequence),
             Message::Gap { from, to } => (from, to),
         };
         position.after = position.after.min(first_sequence.saturating_sub(1));
         position.sequence = sequence;
         let count = position.ends.len();
-        let partition = record.key.map(|key| partition_of_key(key, count));
+        self.partitions.resize_with(count, PartitionQueue::default);
+        let partition = record.key().map(|key| partition_of_key(key, count));
         for at in partition.map_or(0..count, |at| at..at + 1) {
-            if position.ends[at].sequence >= sequence {
-                continue;
+            if position.ends[at].sequence < sequence {
+                position.ends[at].sequence = sequence;
+                self.partitions[at].waiting.push_back(record.clone());
             }
-            position.ends[at].sequence = sequence;
-            let mut sent = BaseRecord::with_opaque_to(&self.names.events, sequence as usize);
-            sent.key = record.key;
+        }
+    }
+
+    /// Sends the next batch to each partition that has none in flight.
+    pub(super) fn send_batches(&mut self) -> Result<(), KafkaError> {
+        self.poll();
+        let reports = self.producer.context().lock();
+        for (at, _) in &reports.offsets[self.counted_reports..] {
+            // The report of the position comes when no event is in flight.
+            let in_flight = &mut self.partitions[*at].in_flight;
+            *in_flight = in_flight.saturating_sub(1);
+        }
+        self.counted_reports = reports.offsets.len();
+        drop(reports);
+        for at in 0..self.partitions.len() {
+            if self.partitions[at].in_flight == 0 {
+                self.send_batch(at)?;
+            }
+        }
+        Ok(())
+    }
+
+    fn send_batch(&mut self, at: usize) -> Result<(), KafkaError> {
+        let count = self.partitions.len();
+        let mut bytes = 0;
+        while self.partitions[at].in_flight < self.batch_messages_max && bytes < BATCH_BYTES_MAX {
+            let partition = &mut self.partitions[at];
+            let Some(record) = partition.waiting.pop_front() else { break };
+            partition.in_flight += 1;
+            bytes += record.batch_bytes();
+            let sequence = record.message().sequence() as usize;
+            let mut sent = BaseRecord::with_opaque_to(&self.names.events, sequence);
+            sent.key = record.key();
             sent.headers = record.headers(&self.names.source);
-            if !std::mem::replace(&mut self.is_used[at], true) {
+            if !std::mem::replace(&mut partition.is_used, true) {
                 let value = Some(&count.to_string());
                 sent.headers =
                     sent.headers.map(|all| all.insert(Header { key: PARTITIONS_HEADER, value }));
             }
-            let sent = sent.partition(at as i32).payload(record.payload);
+            let sent = sent.partition(at as i32).payload(record.payload());
             self.producer.send(sent).map_err(|(error, _)| self.first_cause(error.into()))?;
             self.unreported += 1;
         }
@@ -158,11 +207,11 @@ impl TransactionWriter {
         }
     }
 
-    /// Waits until all sent messages are stored.
+    /// Sends the waiting records, and waits until all messages are stored.
     fn take_offsets(&mut self) -> Result<Vec<(usize, i64)>, KafkaError> {
         let deadline = Instant::now() + ANSWER_TIMEOUT;
         loop {
-            self.poll();
+            self.send_batches()?;
             let mut reports = self.producer.context().lock();
             if let Some(error) = reports.delivery.clone() {
                 drop(reports);
@@ -170,6 +219,7 @@ impl TransactionWriter {
             }
             if reports.offsets.len() == self.unreported {
                 self.unreported = 0;
+                self.counted_reports = 0;
                 reports.connection = None;
                 if reports.offsets.iter().any(|(_, offset)| *offset < 0) {
                     return Err(KafkaError::Interrupted("a retry got no offset".to_owned()));

@@ -11,7 +11,7 @@ use tokio::sync::mpsc::UnboundedSender;
 
 use super::error::KafkaError;
 use super::position::{PartitionEnd, TopicPosition};
-use super::records::KafkaRecords;
+use super::records::{KafkaRecords, RecordQueue};
 use super::target::KafkaTarget;
 use super::topic_reader::TopicReader;
 use super::topics::{TopicFitness, TopicNames, check_settings};
@@ -19,7 +19,7 @@ use super::transactions::TransactionWriter;
 
 /// The most records in a transaction. More would spread the round trips of a commit further, and
 /// need more memory.
-pub(super) const TRANSACTION_RECORDS_MAX: usize = 32_768;
+pub(super) const TRANSACTION_RECORDS_MAX: usize = 65_536;
 
 /// The limit of a new producer. It grows while commits are quick, and shrinks when they are slow. A
 /// quota delays the answers, and a transaction that is too large for it would time out each time.
@@ -102,7 +102,7 @@ impl KafkaWorker {
         }
         let (mut writer, mut position, fitness) = self.claim(&reader, progress)?;
         let mut settings_read = Instant::now();
-        let mut queue = KafkaRecords::default();
+        let mut queue = RecordQueue::default();
         let mut checked = Instant::now();
         let mut records_max = TRANSACTION_RECORDS_FIRST;
         while !progress.is_closed() {
@@ -199,7 +199,7 @@ impl KafkaWorker {
         &self,
         writer: &mut TransactionWriter,
         position: &mut TopicPosition,
-        queue: &mut KafkaRecords,
+        queue: &mut RecordQueue,
         jobs: &Receiver<KafkaJob>,
         records_max: usize,
     ) -> Result<usize, KafkaError> {
@@ -209,14 +209,13 @@ impl KafkaWorker {
         let records_max = records_max.min(64 * self.batch_messages_max);
         writer.begin()?;
         while let Some(record) = queue.pop() {
-            let is_suspect = self.suspect == Some(record.message.sequence());
-            writer.send(position, &record)?;
+            let is_suspect = self.suspect == Some(record.message().sequence());
+            writer.add(position, &record);
             records += 1;
-            if queue.len() == 0 {
-                // This frees the stored messages while they are still in the cache.
-                writer.poll();
+            if queue.is_empty() {
+                writer.send_batches()?;
             }
-            let is_late = queue.len() == 0 && began.elapsed() >= TRANSACTION_TIME_MAX;
+            let is_late = queue.is_empty() && began.elapsed() >= TRANSACTION_TIME_MAX;
             let is_full = is_suspect || is_late || records == records_max;
             if is_full || next_sequence(queue, jobs, LINGER) == self.suspect {
                 break;
@@ -257,14 +256,14 @@ fn used_partitions(
 
 /// Refills an empty queue, and returns the sequence of its first record.
 fn next_sequence(
-    queue: &mut KafkaRecords,
+    queue: &mut RecordQueue,
     jobs: &Receiver<KafkaJob>,
     timeout: Duration,
 ) -> Option<u64> {
-    if queue.len() == 0
+    if queue.is_empty()
         && let Ok(KafkaJob::Records(records)) = jobs.recv_timeout(timeout)
     {
-        *queue = records;
+        *queue = records.into();
     }
     queue.first_sequence()
 }
