@@ -36,10 +36,7 @@ fn scram_and_client_certificates_work_and_their_mistakes_are_named() {
     assert_refused(&trial, &format!("shop:{PASSWORD}x@{address}"), "Invalid username or password");
     assert_refused(&trial, &format!("{login} --kafka-sasl plain"), "SCRAM-SHA-512");
     assert_refused(&trial, &format!("shop@{address}"), "needs a user and a password");
-    // Kafka just closes such a connection, so the relay cannot tell this from an outage.
-    trial.spawn(&arguments(&address.to_string())).wait_until("a hint", &|relay| {
-        relay.process.log_text().contains("check the address, TLS and the login")
-    });
+    assert_refused(&trial, &address.to_string(), "Check the port, TLS, the certificates and the");
     assert_works(&mut trial, &login);
 
     gateway.rules().mechanism = Some("SCRAM-SHA-256");
