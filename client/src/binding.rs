@@ -20,6 +20,8 @@ pub struct StoredBinding {
     pub members: u64,
     /// The destination.
     pub destination: DestinationRecord,
+    /// Whether the group has accepted exchanges and transfers.
+    pub accepts_replacements: bool,
 }
 
 impl StoredBinding {
@@ -40,7 +42,9 @@ impl StoredBinding {
         let Some(reply) = rows.unwrap_or_default().pop() else { return Ok(None) };
         let [version, members, can_bind] = reply.answer.numbers();
         let destination = reply.destination;
-        Ok((can_bind != 0).then_some(Self { group, version, members, destination }))
+        let accepts_replacements = reply.answer.has_consent();
+        let stored = Self { group, version, members, destination, accepts_replacements };
+        Ok((can_bind != 0).then_some(stored))
     }
 
     /// Stores another destination. Returns `false` if the binding has changed since it was read.

@@ -205,7 +205,7 @@ impl Client {
         }
     }
 
-    async fn decide_items<O: Outcome>(
+    pub(crate) async fn decide_items<O: Outcome>(
         &self,
         request: &impl IdempotentRequest,
         items: &[(ProductKey, u32)],

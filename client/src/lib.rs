@@ -149,6 +149,7 @@ mod pauses;
 pub mod pool;
 mod products;
 mod read_router;
+mod replacements;
 mod reply_channel;
 mod request;
 mod restore;
@@ -191,13 +192,15 @@ pub use outcome::{
     BanOutcome, BindTicketOutcome, CancelOutcome, ClaimOutcome, ConfirmOutcome, CountReport,
     DeadLetterOutcome, Detailed, DrawsOutcome, ExtendOutcome, FailedItem, GroupOutcome,
     HoldOutcome, InvalidField, Itemised, JoinLineOutcome, LeaveLineOutcome, LedgerPosition,
-    LimitsOutcome, LineOutcome, OutcomeDetails, PutProductOutcome, PutReport, ReserveOutcome,
-    Resolution, RetireOutcome, ReturnOutcome, SaleOutcome, SaleProductOutcome, SealOutcome,
-    StockChangeOutcome, TierOutcome,
+    LimitsOutcome, LineOutcome, MoveOutcome, OutcomeDetails, PutProductOutcome, PutReport,
+    ReplaceOutcome, ReserveOutcome, Resolution, RetireOutcome, ReturnOutcome, SaleOutcome,
+    SaleProductOutcome, SealOutcome, StockChangeOutcome, TierOutcome,
 };
 pub use products::Products;
 pub use read_router::ReadFrom;
-pub use request::{Basket, Count, NamedReserve, ProductPut, Reserve, Return, StockChange};
+pub use request::{
+    Basket, Count, NamedReserve, ProductPut, Replacement, Reserve, Return, StockChange,
+};
 pub use server_failure::{ServerAttempt, ServerFailure};
 pub use sluice_protocol::ban::BanTerms;
 pub use sluice_protocol::basket::{REASON_CHANGED, ReturnedUnits};
@@ -208,6 +211,7 @@ pub use sluice_protocol::line::{
     Beacon, BeaconSource, LineAnnouncement, LineChange, LinePhase, LineSettings, LineView, Place,
     PlaceClaims, TierProgress, WaitEstimate, WaitStage, WishObstacle,
 };
+pub use sluice_protocol::replacement::ReplacementKind;
 pub use sluice_protocol::request::{ProductTerms, TermsChange};
 pub use sluice_protocol::response::ExistingStock;
 pub use sluice_protocol::restore::RestoreStatus;

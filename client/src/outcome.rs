@@ -11,9 +11,9 @@ pub use sluice_protocol::outcome::Outcome;
 pub use sluice_protocol::outcome::{
     BanOutcome, BindTicketOutcome, CancelOutcome, ClaimOutcome, ConfirmOutcome, CountReport,
     DeadLetterOutcome, Detailed, DrawsOutcome, ExtendOutcome, GroupOutcome, HoldOutcome,
-    InvalidField, JoinLineOutcome, LeaveLineOutcome, LimitsOutcome, LineOutcome, OutcomeDetails,
-    PutProductOutcome, ReserveOutcome, Resolution, RetireOutcome, ReturnOutcome, SaleOutcome,
-    SaleProductOutcome, SealOutcome, StockChangeOutcome, TierOutcome,
+    InvalidField, JoinLineOutcome, LeaveLineOutcome, LimitsOutcome, LineOutcome, MoveOutcome,
+    OutcomeDetails, PutProductOutcome, ReplaceOutcome, ReserveOutcome, Resolution, RetireOutcome,
+    ReturnOutcome, SaleOutcome, SaleProductOutcome, SealOutcome, StockChangeOutcome, TierOutcome,
 };
 pub use sluice_protocol::response::LedgerPosition;
 

@@ -7,6 +7,7 @@
 
 mod checkout;
 mod named;
+mod replacement;
 mod stock;
 
 use std::time::Duration;
@@ -23,6 +24,7 @@ use sluice_protocol::{
 
 pub use self::checkout::{Basket, Return};
 pub use self::named::NamedReserve;
+pub use self::replacement::Replacement;
 pub use self::stock::{Count, ProductPut, StockChange};
 pub(crate) use self::stock::{StockChangeKind, StockChangeRequest};
 use crate::call::CallRequest;

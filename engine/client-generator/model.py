@@ -112,7 +112,7 @@ class Reader:
     def field(self, name: str, schema: Schema, required: bool, is_input: bool) -> Field:
         usual = schema.get("anyOf", [schema])[0]
         is_list = usual.get("type") == "array"
-        if is_list and is_input and name in ("items", "draws"):
+        if is_list and is_input and name in ("items", "new_items", "draws"):
             return Field(name, "items", required, doc_of(schema))
         if is_list:
             usual = usual["items"].get("anyOf", [usual["items"]])[0]

@@ -8,6 +8,9 @@ operation, and its required fields as arguments.
 CALLS = {
     "reserveBasket": ("basket", "user items"),
     "changeItems": ("change", "id user items version"),
+    "moveHold": ("move_hold", "id user to"),
+    "exchange": ("exchange", "order new_items"),
+    "transfer": ("transfer", "order to"),
     "issueTicket": ("ticket", "sale user"),
     "joinLine": ("join", "sale user"),
     "claimTicket": ("claim", "sale user place"),

@@ -301,7 +301,10 @@ impl ObservedState {
             LedgerChange::Extended { .. } => {
                 assert_eq!(self.reservations[&event.id.0].state, ReservationState::Held);
             }
-            LedgerChange::Confirmed | LedgerChange::Cancelled { .. } | LedgerChange::Expired => {
+            LedgerChange::Confirmed
+            | LedgerChange::ConfirmedAs(_)
+            | LedgerChange::Cancelled { .. }
+            | LedgerChange::Expired => {
                 self.change_reservation(event);
             }
         }
@@ -341,13 +344,13 @@ impl ObservedState {
         );
         let old_state = reservation.state;
         reservation.state = match event.change {
-            LedgerChange::Confirmed => ReservationState::Confirmed,
+            LedgerChange::Confirmed | LedgerChange::ConfirmedAs(_) => ReservationState::Confirmed,
             LedgerChange::Expired => ReservationState::Expired,
             _ => ReservationState::Cancelled,
         };
         let is_final = reservation.is_final;
         match (old_state, event.change) {
-            (ReservationState::Held, LedgerChange::Confirmed) => {
+            (ReservationState::Held, LedgerChange::Confirmed | LedgerChange::ConfirmedAs(_)) => {
                 self.move_units(product, [0, -quantity, quantity]);
             }
             (ReservationState::Expired, LedgerChange::Confirmed) => {

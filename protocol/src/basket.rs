@@ -9,6 +9,7 @@ use zerocopy::{FromBytes, FromZeros, IntoBytes};
 
 use crate::folded::hash_words;
 use crate::limits::{BASKET_LINES_MAX, PRODUCT_DRAWS_MAX};
+use crate::replacement_kind::ReplacementKind;
 use crate::request::{RequestItem, ReserveItem};
 use crate::response::LedgerPosition;
 use crate::sale::SaleName;
@@ -201,6 +202,12 @@ impl ReturnItem {
         Self { flags: self.flags & FLAG_HAS_USER | flags_where(terms) as u8, ..self }
     }
 
+    /// Returns this item with the id of another return.
+    #[must_use]
+    pub fn with_id(self, id: ReservationId) -> Self {
+        Self { id: id.0.into(), ..self }
+    }
+
     /// What all lines of a return have in common, for [`split_run`].
     pub fn shared(&self) -> (u8, Self) {
         (self.lines, self.with_line(ProductId(0), 0, 0))
@@ -287,6 +294,8 @@ pub struct ReturnedUnits {
     pub order_line: u16,
     /// The ledger had no record of the order, and has checked only the sums of the product.
     pub is_unverified: bool,
+    /// The exchange or the transfer in which they come back. No refund is due then.
+    pub part_of: Option<ReplacementKind>,
 }
 
 /// The bit in the detail of a return whose order was folded, but had a purchase record.
@@ -297,19 +306,22 @@ impl ReturnedUnits {
     pub fn new(item: &ReturnItem, order_line: u16) -> Self {
         let is_written_off = item.writes_off();
         let keeps_limit = item.keeps_limit();
-        Self { is_written_off, keeps_limit, order_line, is_unverified: order_line == 0 }
+        let is_unverified = order_line == 0;
+        Self { is_written_off, keeps_limit, order_line, is_unverified, part_of: None }
     }
 
     pub fn from_detail(detail: u64) -> Self {
         let [is_written_off, keeps_limit] = [1, 2].map(|bit| detail & bit != 0);
         let order_line = (detail >> 16) as u16;
         let is_unverified = order_line == 0 && detail & HAD_PURCHASE_RECORD == 0;
-        Self { is_written_off, keeps_limit, order_line, is_unverified }
+        let part_of = ReplacementKind::from_detail(detail);
+        Self { is_written_off, keeps_limit, order_line, is_unverified, part_of }
     }
 
     pub fn detail(self) -> u64 {
         let had_purchase_record = self.order_line == 0 && !self.is_unverified;
         u64::from(self.order_line) << 16
+            | self.part_of.map_or(0, ReplacementKind::detail)
             | if had_purchase_record { HAD_PURCHASE_RECORD } else { 0 }
             | u64::from(self.keeps_limit) << 1
             | u64::from(self.is_written_off)

@@ -49,7 +49,8 @@ layouts! {
     /// The reply to QueryBinding.
     pub struct BindingReply: Debug {
         /// `Done` with a = the version of the binding, which is 0 before its first change, b = the
-        /// number of members, c = 1 if all nodes can store bindings. Or `UnknownGroup`.
+        /// number of members, c = 1 if all nodes can store bindings, aux = 1 if the group
+        /// accepts exchanges and transfers. Or `UnknownGroup`.
         pub answer: Answer,
         /// The destination.
         pub destination: DestinationRecord,

@@ -9,6 +9,7 @@ use zerocopy::little_endian::{U32, U64, U128};
 
 use crate::basket::ReturnedUnits;
 use crate::ids::{ProductId, ReservationId, UserId};
+use crate::replacement_kind::ReplacementKind;
 use crate::status::byte_enum;
 use crate::wire_type::layouts;
 
@@ -247,6 +248,13 @@ impl Event {
         (self.kind == EventType::Returned).then(|| ReturnedUnits::from_detail(self.detail))
     }
 
+    /// For a return or a confirm: the exchange or the transfer of which it is a part. No money is
+    /// due for such an event, and after a transfer nothing must be shipped.
+    pub fn part_of(&self) -> Option<ReplacementKind> {
+        let has_mark = matches!(self.kind, EventType::Returned | EventType::Confirmed);
+        ReplacementKind::from_detail(self.detail).filter(|_| has_mark)
+    }
+
     /// Returns this event with another kind.
     #[inline]
     #[must_use]
@@ -284,7 +292,8 @@ layouts! {
         /// `Reserved` and `Extended`: the deadline. `Cancelled`: the reason. `Joined`: the id of
         /// the line. `Counted`: its moment. `Returned`: bit 0 = written off, bit 1 = keeps the
         /// limit, bit 3 = the folded order had a purchase record, bits 16 to 31 = the line of the
-        /// order, or 0 if it is folded. With neither, the return is unverified. Otherwise 0.
+        /// order, or 0 if it is folded. With neither, the return is unverified. `Returned` and
+        /// `Confirmed`: bit 4 = part of an exchange, bit 5 = part of a transfer. Otherwise 0.
         detail: U64,
         /// The [`EventType`].
         kind: u8,

@@ -71,6 +71,8 @@ pub mod operation;
 pub mod outcome;
 #[doc(hidden)]
 pub mod pool;
+pub mod replacement;
+mod replacement_kind;
 #[doc(hidden)]
 pub mod report;
 pub mod request;

@@ -40,6 +40,7 @@ use crate::line::{
 };
 use crate::old_nodes::{CheckOldNodesItem, OLD_NODES_MAX, OldNodeReply};
 use crate::pool::{PendingReply, PoolAckItem, PoolChangeItem, PoolReply, SelectionItem, TakeItem};
+use crate::replacement::{AcceptReplacementsItem, MoveHoldItem, ReplaceItem};
 use crate::request::{
     ListProductsItem, ProductIdItem, PutProductItem, ReservationIdItem, ReserveItem,
     StockChangeItem,
@@ -98,6 +99,12 @@ operations! {
     /// Confirms a reservation, unless a change has given it another version.
     ConfirmVersion = 0x1C, since 2: [VersionItem], ITEMS_MAX => Answer, Each;
         [Buy], Write(ExistingReservations), texts TRACED_ID => NONE;
+    /// Gives a hold to another user, with its units and its deadline.
+    MoveHold = 0x1D, since 3: [MoveHoldItem], ITEMS_MAX => Answer, Each;
+        [Buy], Write(AllRequests), texts TRACED_OWNER => NONE;
+    /// Takes sold units back, and sells a new order in their place: an exchange or a transfer.
+    ReplaceOrder = 0x1E, since 3: [ReplaceItem], ITEMS_MAX => Answer, Each;
+        [Operate], Write(AllRequests), texts RETURN => NONE;
 
     /// Creates a product, or changes its terms.
     PutProduct = 0x20, since 1: [PutProductItem], ITEMS_MAX => Answer, Each;
@@ -300,4 +307,7 @@ operations! {
         [Buy, Support], ReadStream;
     /// Locks a sale in the memory of the leader, so that two consoles do not change it at once.
     LockSale = 0x79, since 3: SaleLockItem, 1 => Answer, Each; [Operate], ReadStream;
+    /// Says whether the consumers of a group understand exchanges and transfers.
+    AcceptReplacements = 0x7A, since 3: AcceptReplacementsItem, 1 => Answer, Each;
+        [Consume], Write(GroupCommands);
 }

@@ -28,6 +28,7 @@ mod details;
 mod hold_outcome;
 mod invalid_field;
 mod products;
+mod replacements;
 mod reservations;
 
 pub use self::access::{
@@ -44,6 +45,7 @@ pub use self::products::{
     DeadLetterOutcome, DrawsOutcome, GroupOutcome, LimitsOutcome, PutProductOutcome, RetireOutcome,
     ReturnOutcome, SealOutcome, StockChangeOutcome,
 };
+pub use self::replacements::{MoveOutcome, ReplaceOutcome};
 pub use self::reservations::{
     CancelOutcome, ConfirmOutcome, ExtendOutcome, ReserveOutcome, Resolution,
 };

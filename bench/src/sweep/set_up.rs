@@ -8,6 +8,7 @@ use sluice_protocol::limits::{HOLD_MS_MAX, LINE_ITEMS_MAX, LINE_PERIOD_MS_MIN};
 use sluice_protocol::line::{
     ClaimItem, JoinLineItem, LineChange, Place, PutLineItem, SignedReply, WantedUnits, WishItem,
 };
+use sluice_protocol::replacement::AcceptReplacementsItem;
 use sluice_protocol::request::{ProductIdItem, ProductTerms, PutProductItem, ReservationIdItem};
 use sluice_protocol::sale::{PutSaleItem, SaleChange, SaleKeyItem, SaleName, SaleProductItem};
 use sluice_protocol::ticket::KeySecret;
@@ -128,6 +129,7 @@ impl ShopSetUp {
                 settings.products[0] = HOT;
                 for group in numbers.map(|number| group_name(&format!("group-{number}"))) {
                     self.send(R::PutGroup(&PutGroupItem::new(group, 0, &settings)))?;
+                    self.send(R::AcceptReplacements(&AcceptReplacementsItem::new(group, true)))?;
                 }
             }
             _ => {}

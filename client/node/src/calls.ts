@@ -71,6 +71,30 @@ export interface ReturnUnitsOptions extends CallOptions {
   keepLimit?: boolean | undefined;
 }
 
+export interface ExchangeOptions extends CallOptions {
+  /** Your own id. Default: a new one. */
+  id?: string | undefined;
+  /** What comes back. Default: all units that are left. */
+  items?: readonly Item[] | undefined;
+  /** The buyer. The exchange fails if the order belongs to somebody else. */
+  user?: Name | undefined;
+  /** Whether the old units leave the stock, instead of being sold again. */
+  writeOff?: boolean | undefined;
+  /** Whether the new items may be of a sale that has closed. */
+  afterClosing?: boolean | undefined;
+}
+
+export interface TransferOptions extends CallOptions {
+  /** Your own id. Default: a new one. */
+  id?: string | undefined;
+  /** What the new owner gets. Default: all units that are left. */
+  items?: readonly Item[] | undefined;
+  /** The giver. The transfer fails if the order belongs to somebody else. */
+  user?: Name | undefined;
+  /** Whether the units still count towards the limits of the giver. */
+  keepLimit?: boolean | undefined;
+}
+
 export interface ListUserReservationsOptions extends CallOptions {
   /** The number of the product, or its name of up to 128 bytes, such as a SKU. */
   product?: Name | undefined;
@@ -267,6 +291,11 @@ export interface CreateGroupOptions extends CallOptions {
   sessionTimeoutMs?: number | undefined;
 }
 
+export interface AcceptExchangesOptions extends CallOptions {
+  /** Whether its consumers read `part_of`. Default: true. */
+  accepts?: boolean | undefined;
+}
+
 export interface PollOptions extends CallOptions {
   /** The most events in a batch. */
   limit?: number | undefined;
@@ -394,6 +423,34 @@ export abstract class Calls {
    */
   returnUnits(order: string, options?: ReturnUnitsOptions): Promise<Answer> {
     return this.call(routes.RETURN_UNITS, { order }, options);
+  }
+
+  /**
+   * Give a hold to another user.
+   * @param id The id of the reservation: a UUID, or a text of up to 128 bytes.
+   * @param user The present owner, such as the session of a guest.
+   * @param to The new owner.
+   */
+  moveHold(id: string, user: Name, to: string, options?: CallOptions): Promise<Answer> {
+    return this.call(routes.MOVE_HOLD, { id, user, to }, options);
+  }
+
+  /**
+   * Take sold units back, and sell others to their buyer in the same step.
+   * @param order The id of the confirmed reservation or basket.
+   * @param newItems What the buyer gets instead.
+   */
+  exchange(order: string, newItems: readonly Item[], options?: ExchangeOptions): Promise<Answer> {
+    return this.call(routes.EXCHANGE, { order, newItems }, options);
+  }
+
+  /**
+   * Give sold units to another user.
+   * @param order The id of the confirmed reservation or basket.
+   * @param to The new owner.
+   */
+  transfer(order: string, to: string, options?: TransferOptions): Promise<Answer> {
+    return this.call(routes.TRANSFER, { order, to }, options);
   }
 
   /**
@@ -774,6 +831,14 @@ export abstract class Calls {
    */
   createGroup(group: string, options?: CreateGroupOptions): Promise<Group> {
     return this.record("Group", routes.CREATE_GROUP, { group }, options);
+  }
+
+  /**
+   * Say that the consumers of a group understand exchanges and transfers.
+   * @param group The name of the consumer group.
+   */
+  acceptExchanges(group: string, options?: AcceptExchangesOptions): Promise<Answer> {
+    return this.call(routes.ACCEPT_EXCHANGES, { group }, options);
   }
 
   /**

@@ -131,7 +131,7 @@ function json(name: string, value: unknown): string {
     return text;
   }
   if (Array.isArray(value)) {
-    const isItems = name === "items" || name === "draws";
+    const isItems = ["items", "newItems", "draws"].includes(name);
     return `[${Array.from(value, (it) => (isItems ? item(it as Item) : json(name, it))).join(",")}]`;
   }
   // Such as a `Date`.

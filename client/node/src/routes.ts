@@ -42,6 +42,18 @@ export const RETURN_UNITS: Route = {
   operation: "returnUnits", method: "POST", path: "/v1/returns", lane: "ask", takesId: true,
   query: [], waitMs: 0, isView: false,
 };
+export const MOVE_HOLD: Route = {
+  operation: "moveHold", method: "POST", path: "/v1/reservations/{id}/move", lane: "ask",
+  takesId: false, query: [], waitMs: 0, isView: false,
+};
+export const EXCHANGE: Route = {
+  operation: "exchange", method: "POST", path: "/v1/exchanges", lane: "alone", takesId: true,
+  query: [], waitMs: 0, isView: false,
+};
+export const TRANSFER: Route = {
+  operation: "transfer", method: "POST", path: "/v1/transfers", lane: "alone", takesId: true,
+  query: [], waitMs: 0, isView: false,
+};
 export const LIST_USER_RESERVATIONS: Route = {
   operation: "listUserReservations", method: "GET", path: "/v1/users/{user}/reservations",
   lane: "alone", takesId: false, query: ["product", "state", "cursor", "limit"], waitMs: 0,
@@ -222,6 +234,10 @@ export const SHOW_GROUP: Route = {
 export const CREATE_GROUP: Route = {
   operation: "createGroup", method: "PUT", path: "/v1/groups/{group}", lane: "alone",
   takesId: false, query: [], waitMs: 0, isView: true,
+};
+export const ACCEPT_EXCHANGES: Route = {
+  operation: "acceptExchanges", method: "POST", path: "/v1/groups/{group}/accept-exchanges",
+  lane: "alone", takesId: false, query: [], waitMs: 0, isView: false,
 };
 export const JOIN_GROUP: Route = {
   operation: "join", method: "PUT", path: "/v1/groups/{group}/members/{member}", lane: "alone",

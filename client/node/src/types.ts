@@ -4,12 +4,13 @@
 export const STATUSES = [
   "reserved", "confirmed", "cancelled", "expired", "done", "insufficient", "sold_out",
   "limit_reached", "not_open", "closed", "banned", "bad_ticket", "limited", "queueing", "refused",
-  "tombstone", "id_conflict", "too_long", "changed", "not_sold", "folded", "unverifiable", "nested",
-  "unknown_product", "unknown_reservation", "stock_differs", "sealed", "bad_moment", "retired",
-  "in_use", "unknown_sale", "sale_in_use", "in_other_sale", "key_conflict", "no_key", "has_line",
-  "joined", "admitted", "place_passed", "bad_place", "unknown_line", "wrong_phase", "unknown_group",
-  "not_member", "parked", "unknown_dead_letter", "gap", "invalid", "too_old", "maybe_forgotten",
-  "full", "unavailable", "outcome_unknown", "unauthenticated", "forbidden",
+  "tombstone", "id_conflict", "too_long", "changed", "not_sold", "folded", "unverifiable",
+  "not_accepted", "nested", "unknown_product", "unknown_reservation", "stock_differs", "sealed",
+  "bad_moment", "retired", "in_use", "unknown_sale", "sale_in_use", "in_other_sale", "key_conflict",
+  "no_key", "has_line", "joined", "admitted", "place_passed", "bad_place", "unknown_line",
+  "wrong_phase", "unknown_group", "not_member", "parked", "unknown_dead_letter", "gap", "invalid",
+  "too_old", "maybe_forgotten", "full", "unavailable", "outcome_unknown", "unauthenticated",
+  "forbidden",
 ] as const;
 export type Status = (typeof STATUSES)[number];
 
@@ -422,6 +423,11 @@ export interface Event {
   readonly unverified?: boolean;
   /** What the catch-up after a restore needs to repeat this change, in base64. Keep it as it is. */
   readonly definition?: string;
+  /**
+   * `exchange` or `transfer`, if this return or confirm is a part of one. No money is due for it,
+   * and after a transfer nothing must be shipped.
+   */
+  readonly partOf?: string;
   /** The failed deliveries of the event. */
   readonly attempts: number;
   /** Whether this is a dead letter that is delivered again. */

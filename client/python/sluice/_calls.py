@@ -233,6 +233,82 @@ class Calls(ABC, Generic[Result]):
         }
         return self._call(routes.RETURN_UNITS, fields, timeout, traceparent)
 
+    def move_hold(
+        self,
+        id: str,
+        user: str | int,
+        to: str,
+        *,
+        timeout: float | None = None,
+        traceparent: str | None = None,
+    ) -> Result:
+        """Give a hold to another user.
+
+        :param id: The id of the reservation: a UUID, or a text of up to 128 bytes.
+        :param user: The present owner, such as the session of a guest.
+        :param to: The new owner.
+        """
+        fields: Fields = {
+            "id": id, "user": user, "to": to,
+        }
+        return self._call(routes.MOVE_HOLD, fields, timeout, traceparent)
+
+    def exchange(
+        self,
+        order: str,
+        new_items: Items,
+        *,
+        id: str | None = None,
+        items: Items | None = None,
+        user: str | int | None = None,
+        write_off: bool | None = None,
+        after_closing: bool | None = None,
+        timeout: float | None = None,
+        traceparent: str | None = None,
+    ) -> Result:
+        """Take sold units back, and sell others to their buyer in the same step.
+
+        :param order: The id of the confirmed reservation or basket.
+        :param new_items: What the buyer gets instead.
+        :param id: Your own id. Default: a new one.
+        :param items: What comes back. Default: all units that are left.
+        :param user: The buyer. The exchange fails if the order belongs to somebody else.
+        :param write_off: Whether the old units leave the stock, instead of being sold again.
+        :param after_closing: Whether the new items may be of a sale that has closed.
+        """
+        fields: Fields = {
+            "order": order, "new_items": new_items, "id": id, "items": items, "user": user,
+            "write_off": write_off, "after_closing": after_closing,
+        }
+        return self._call(routes.EXCHANGE, fields, timeout, traceparent)
+
+    def transfer(
+        self,
+        order: str,
+        to: str,
+        *,
+        id: str | None = None,
+        items: Items | None = None,
+        user: str | int | None = None,
+        keep_limit: bool | None = None,
+        timeout: float | None = None,
+        traceparent: str | None = None,
+    ) -> Result:
+        """Give sold units to another user.
+
+        :param order: The id of the confirmed reservation or basket.
+        :param to: The new owner.
+        :param id: Your own id. Default: a new one.
+        :param items: What the new owner gets. Default: all units that are left.
+        :param user: The giver. The transfer fails if the order belongs to somebody else.
+        :param keep_limit: Whether the units still count towards the limits of the giver.
+        """
+        fields: Fields = {
+            "order": order, "to": to, "id": id, "items": items, "user": user,
+            "keep_limit": keep_limit,
+        }
+        return self._call(routes.TRANSFER, fields, timeout, traceparent)
+
     def explain_purchase(
         self,
         user: str | int,
@@ -888,6 +964,24 @@ class Calls(ABC, Generic[Result]):
             "sale": sale, "value": value,
         }
         return self._call(routes.PUT_BEACON_VALUE, fields, timeout, traceparent)
+
+    def accept_exchanges(
+        self,
+        group: str,
+        *,
+        accepts: bool | None = None,
+        timeout: float | None = None,
+        traceparent: str | None = None,
+    ) -> Result:
+        """Say that the consumers of a group understand exchanges and transfers.
+
+        :param group: The name of the consumer group.
+        :param accepts: Whether its consumers read `part_of`. Default: true.
+        """
+        fields: Fields = {
+            "group": group, "accepts": accepts,
+        }
+        return self._call(routes.ACCEPT_EXCHANGES, fields, timeout, traceparent)
 
     def join_group(
         self,

@@ -114,7 +114,7 @@ def _json(name: str, value: Any) -> str:
         return str(value) if value < 2**53 else f'"{value}"'
     if isinstance(value, str):
         return string(value)
-    if name in ("items", "draws"):
+    if name in ("items", "new_items", "draws"):
         pairs = value.items() if isinstance(value, Mapping) else list(value)
         if isinstance(pairs, list) and any(isinstance(pair, Mapping) for pair in pairs):
             raise TypeError(f"{name} must be pairs or a mapping, such as {{'SNK-AIR-42': 1}}")

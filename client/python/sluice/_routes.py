@@ -32,6 +32,15 @@ SHOW_ORDER = Route(
 RETURN_UNITS = Route(
     "returnUnits", "POST", "/v1/returns", "ask", takes_id=True
 )
+MOVE_HOLD = Route(
+    "moveHold", "POST", "/v1/reservations/{id}/move", "ask"
+)
+EXCHANGE = Route(
+    "exchange", "POST", "/v1/exchanges", "alone", takes_id=True
+)
+TRANSFER = Route(
+    "transfer", "POST", "/v1/transfers", "alone", takes_id=True
+)
 LIST_USER_RESERVATIONS = Route(
     "listUserReservations", "GET", "/v1/users/{user}/reservations", "alone",
     query=("product", "state", "cursor", "limit"), is_view=True
@@ -170,6 +179,9 @@ SHOW_GROUP = Route(
 )
 CREATE_GROUP = Route(
     "createGroup", "PUT", "/v1/groups/{group}", "alone", is_view=True
+)
+ACCEPT_EXCHANGES = Route(
+    "acceptExchanges", "POST", "/v1/groups/{group}/accept-exchanges", "alone"
 )
 JOIN_GROUP = Route(
     "join", "PUT", "/v1/groups/{group}/members/{member}", "alone"

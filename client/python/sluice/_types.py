@@ -11,11 +11,12 @@ Status = Literal[
     "reserved", "confirmed", "cancelled", "expired", "done", "insufficient", "sold_out",
     "limit_reached", "not_open", "closed", "banned", "bad_ticket", "limited", "queueing", "refused",
     "tombstone", "id_conflict", "too_long", "changed", "not_sold", "folded", "unverifiable",
-    "nested", "unknown_product", "unknown_reservation", "stock_differs", "sealed", "bad_moment",
-    "retired", "in_use", "unknown_sale", "sale_in_use", "in_other_sale", "key_conflict", "no_key",
-    "has_line", "joined", "admitted", "place_passed", "bad_place", "unknown_line", "wrong_phase",
-    "unknown_group", "not_member", "parked", "unknown_dead_letter", "gap", "invalid", "too_old",
-    "maybe_forgotten", "full", "unavailable", "outcome_unknown", "unauthenticated", "forbidden",
+    "not_accepted", "nested", "unknown_product", "unknown_reservation", "stock_differs", "sealed",
+    "bad_moment", "retired", "in_use", "unknown_sale", "sale_in_use", "in_other_sale",
+    "key_conflict", "no_key", "has_line", "joined", "admitted", "place_passed", "bad_place",
+    "unknown_line", "wrong_phase", "unknown_group", "not_member", "parked", "unknown_dead_letter",
+    "gap", "invalid", "too_old", "maybe_forgotten", "full", "unavailable", "outcome_unknown",
+    "unauthenticated", "forbidden",
 ]
 # Later servers may add kinds.
 EventKind = Literal[
@@ -461,6 +462,9 @@ class Event(Record):
     definition: str | None = None
     """What the catch-up after a restore needs to repeat this change, in base64. Keep it as it
     is."""
+    part_of: str | None = None
+    """`exchange` or `transfer`, if this return or confirm is a part of one. No money is due for it,
+    and after a transfer nothing must be shipped."""
     attempts: int
     """The failed deliveries of the event."""
     redriven: bool

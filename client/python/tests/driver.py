@@ -84,7 +84,7 @@ async def execute(n: int, client: str, call: str, **fields: object) -> dict:
 
 
 def typed(fields: dict) -> dict:
-    for name in fields.keys() & {"items", "draws"}:
+    for name in fields.keys() & {"items", "new_items", "draws"}:
         fields[name] = ((item["product"], item["quantity"]) for item in fields[name])
     for name in fields.keys() & RECORDS:
         fields[name] = RECORDS[name](**typed(fields[name]))

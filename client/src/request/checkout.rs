@@ -47,6 +47,8 @@ macro_rules! item_list_methods {
     };
 }
 
+pub(super) use item_list_methods;
+
 /// A request to reserve 1 to 100 items for a user, all or none, or to replace the items of a hold.
 /// Pass it to [`Client::reserve_basket`](crate::Client::reserve_basket).
 #[derive(Clone, Debug, PartialEq, Eq)]
@@ -281,17 +283,23 @@ impl IdempotentRequest for Return {
     }
 
     fn to_request(&self, attempt: u8) -> CallRequest {
-        let mut order = Vec::new();
-        if let Some(name) = self.order.text() {
-            OrderLink::new(self.order.id(), 0, 0, 0, false).write(name.as_bytes(), &mut order);
-        }
+        let order = order_text(&self.order);
         let first = TextFields { order: &order, ..self.texts() };
         self.with_item(attempt, |run| request_of(run, first, &self.items))
     }
 }
 
+/// The text with which a request names its order. Empty if the id is a UUID.
+pub(super) fn order_text(order: &ReservationKey) -> Vec<u8> {
+    let mut text = Vec::new();
+    if let Some(name) = order.text() {
+        OrderLink::new(order.id(), 0, 0, 0, false).write(name.as_bytes(), &mut text);
+    }
+    text
+}
+
 /// A run with a wrong number of items would also spoil the other calls in its frame.
-fn check_items(items: &[(ProductKey, u32)]) -> Result<(), Error> {
+pub(super) fn check_items(items: &[(ProductKey, u32)]) -> Result<(), Error> {
     if !(1..=BASKET_LINES_MAX).contains(&items.len()) {
         let got = items.len().to_string();
         return Err(Error::InvalidSetting { setting: "items", got, allowed: "1 to 100 items" });
@@ -299,12 +307,12 @@ fn check_items(items: &[(ProductKey, u32)]) -> Result<(), Error> {
     items.iter().try_for_each(|(product, _)| product_texts(product).map(drop))
 }
 
-fn bytes_of(text: Option<&str>) -> &[u8] {
+pub(super) fn bytes_of(text: Option<&str>) -> &[u8] {
     text.unwrap_or("").as_bytes()
 }
 
 /// Each item has the name of its product, and the first also has the other texts.
-fn request_of(
+pub(super) fn request_of(
     run: RequestItems<'_>,
     first: TextFields<'_>,
     items: &[(ProductKey, u32)],

@@ -120,10 +120,16 @@ pub enum SluiceCommand {
     Change(Box<stock::checkout::BasketChangeArgs>),
     /// Move the deadline of a hold to a later time
     Extend(stock::reservation::ExtendArgs),
+    /// Give a hold to another user, such as a guest who has logged in
+    Move(Box<stock::replacement::MoveArgs>),
     /// Confirm a reservation after the payment. Its units are sold
     Confirm(stock::reservation::ConfirmArgs),
     /// Take sold units of an order back
     Return(Box<stock::checkout::ReturnArgs>),
+    /// Take sold units back, and sell others to their buyer in the same step
+    Exchange(Box<stock::replacement::ExchangeArgs>),
+    /// Give sold units to another user
+    Transfer(Box<stock::replacement::TransferArgs>),
     /// Cancel a reservation, or prevent it if it does not exist yet
     Cancel(stock::reservation::CancelArgs),
     /// Show the outcome of an id. If it has none, make sure that it never gets one
@@ -202,6 +208,9 @@ impl SluiceCli {
             SluiceCommand::Extend(args) => args.run(),
             SluiceCommand::Confirm(args) => args.run(),
             SluiceCommand::Return(args) => args.run(),
+            SluiceCommand::Move(args) => args.run(),
+            SluiceCommand::Exchange(args) => args.run(),
+            SluiceCommand::Transfer(args) => args.run(),
             SluiceCommand::Cancel(args) => args.run(),
             SluiceCommand::Resolve(args) => args.run(),
             SluiceCommand::Show(args) => args.show(),

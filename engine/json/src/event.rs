@@ -103,6 +103,10 @@ pub struct EventJson {
     /// What the catch-up after a restore needs to repeat this change, in base64. Keep it as it is.
     #[serde(skip_serializing_if = "Option::is_none")]
     pub definition: Option<String>,
+    /// `exchange` or `transfer`, if this return or confirm is a part of one. No money is due for
+    /// it, and after a transfer nothing must be shipped.
+    #[serde(skip_serializing_if = "Option::is_none")]
+    pub part_of: Option<&'static str>,
 }
 
 impl EventJson {
@@ -152,6 +156,7 @@ impl EventJson {
             traceparent: texts.traceparent().map(|trace| trace.to_string()),
             unverified: returned.map(|units| units.is_unverified),
             definition: definition.map(|bytes| BASE64_STANDARD.encode(bytes)),
+            part_of: event.part_of().map(|kind| kind.name()),
         }
     }
 }

@@ -12,6 +12,7 @@ use serde_json::{Map, Value as Json};
 use sluice_client::{Event, EventKind, EventType, EventView, Texts, TraceParent};
 use sluice_protocol::basket::{OrderLink, ReturnedUnits};
 use sluice_protocol::limits::NOTE_MAX;
+use sluice_protocol::replacement::ReplacementKind;
 use sluice_protocol::text::TextFields;
 use sluice_protocol::{ProductId, ProductKey, ReservationId, ReservationKey, UserId, UserKey};
 
@@ -103,8 +104,10 @@ impl<'a> SavedEvent<'a> {
                     units.order_line = self.necessary("item")?;
                 }
                 units.is_unverified = self.flag("unverified").unwrap_or(units.order_line == 0);
+                units.part_of = self.part_of();
                 Ok(units.detail())
             }
+            EventType::Confirmed => Ok(self.part_of().map_or(0, ReplacementKind::detail)),
             _ => Ok(0),
         }
     }
@@ -149,6 +152,11 @@ impl<'a> SavedEvent<'a> {
 
     fn text(self, name: &str) -> Option<&'a str> {
         self.get(name)?.as_str()
+    }
+
+    fn part_of(self) -> Option<ReplacementKind> {
+        let name = self.text("part_of")?;
+        ReplacementKind::ALL.iter().copied().find(|kind| kind.name() == name)
     }
 
     fn flag(self, name: &str) -> Option<bool> {

@@ -3,9 +3,9 @@
 
 use base64::prelude::{BASE64_STANDARD, Engine};
 use sluice_client::{
-    Beacon, Client, CountEffect, Group, KeyView, Line, Name, NamedReservation, Product, ProductKey,
-    REASON_CHANGED, REASON_SHORTFALL, RateLimit, ReservationId, ReservationPage, ReservationState,
-    ReturnTerms, Sale, Texts, TierProgress, WholeOrder,
+    Beacon, Client, CountEffect, Group, Itemised, KeyView, Line, Name, NamedReservation, Product,
+    ProductKey, REASON_CHANGED, REASON_SHORTFALL, RateLimit, ReplaceOutcome, ReservationId,
+    ReservationPage, ReservationState, ReturnTerms, Sale, Texts, TierProgress, WholeOrder,
 };
 use sluice_protocol::report::{NumberOrText, Report, ReportStatus, count, refusal, success};
 
@@ -351,6 +351,17 @@ pub async fn basket_report(
 ) -> Report {
     let report = with_basket_terms(report, version, confirms);
     with_cause(client, id, with_finality(client, id, report).await).await
+}
+
+/// The report of an exchange or a transfer. It names a group that has not accepted them.
+pub async fn replacement_report(client: &Client, result: &Itemised<ReplaceOutcome>) -> Report {
+    let mut report = result.report();
+    if let ReplaceOutcome::NotAccepted { group: Some(id), .. } = result.outcome {
+        let groups = client.groups().await.unwrap_or_default();
+        let group = groups.into_iter().find(|group| group.id == id);
+        report.group_name = group.map(|group| group.name.to_string());
+    }
+    report
 }
 
 /// The part of [`basket_report`] that needs no read. It is all, unless the status is `cancelled` or

@@ -30,6 +30,7 @@ use sluice_protocol::basket::{DrawsItem, ReturnItem};
 use sluice_protocol::binding::BindGroupItem;
 use sluice_protocol::limits_request::RaiseLimitsItem;
 use sluice_protocol::line::JoinLineItem;
+use sluice_protocol::replacement::{AcceptReplacementsItem, MoveHoldItem, ReplaceItem};
 use sluice_protocol::request::{PUT_UNLIMITED, PutProductItem};
 use sluice_protocol::restore::{ResumeItem, TakeOverItem};
 use sluice_protocol::returns::ReturnTermsItem;
@@ -170,6 +171,12 @@ pub enum CommandBatch {
     RecordCatalogue(Vec<u8>),
     /// Move tickets of lines to other users.
     BindTicket(Vec<BindCommand>),
+    /// Give holds to other users.
+    MoveHold(#[rkyv(with = Map<WireBytes<32>>)] Vec<MoveHoldItem>),
+    /// Exchange or transfer sold units.
+    ReplaceOrder(#[rkyv(with = Map<WireBytes<72>>)] Vec<ReplaceItem>),
+    /// Say whether consumer groups understand exchanges and transfers.
+    AcceptReplacements(#[rkyv(with = Map<WireBytes<40>>)] Vec<AcceptReplacementsItem>),
 }
 
 /// Refusals of unmarked requests that one process has given without the log.

@@ -76,9 +76,13 @@ pub struct ProductDemand {
     pub ordered: u64,
     /// The units that other items draw.
     pub drawn: u64,
-    /// The units of the hold that a change replaces.
+    /// The units that the request makes free: those of the hold that a change replaces, or those
+    /// that come back in an exchange.
     pub replaced: u64,
-    /// Those of them that were ordered, and not drawn.
+    /// The units that the request takes out of the limits of its user. Those of another user stay
+    /// out of them anyway.
+    pub(crate) released: u64,
+    /// The old units that were ordered, and not drawn.
     pub(crate) ordered_before: u64,
     /// The further units of the whole request that count towards the limit of its sale.
     pub sale_growth: u64,
@@ -114,6 +118,7 @@ impl ProductDemand {
             ordered: quantity.into(),
             drawn: 0,
             replaced: 0,
+            released: 0,
             ordered_before: 0,
             sale_growth: quantity.into(),
             ticket,
@@ -134,6 +139,12 @@ impl ProductDemand {
     #[inline]
     pub fn growth(&self) -> u64 {
         self.units().saturating_sub(self.replaced)
+    }
+
+    /// The further units that count towards the limits of the user.
+    #[inline]
+    pub(crate) fn user_growth(&self) -> u64 {
+        self.units().saturating_sub(self.released)
     }
 
     /// Whether too few units are free. Panics if the product is unknown.
@@ -202,6 +213,8 @@ pub struct BasketDemand {
     lines: Vec<(usize, bool)>,
     /// Sorted by product.
     draws: Vec<DemandDraw>,
+    /// Whether its products may have closed, as in an exchange after the sale.
+    pub(crate) ignores_closing: bool,
 }
 
 impl BasketDemand {
@@ -236,6 +249,17 @@ impl BasketDemand {
         }
         self.products[source].drawn += drawn;
         self.draws.push(DemandDraw { product: nth, source, each });
+    }
+
+    /// Lowers the drawn units of each product to `left`. Returns whether it has lowered any.
+    pub(crate) fn limit_draws(&mut self, left: impl Fn(&ProductDemand) -> u64) -> bool {
+        let mut has_lowered = false;
+        for source in self.products.iter_mut().filter(|wanted| wanted.drawn > 0) {
+            has_lowered |= left(source) < source.drawn;
+            source.drawn = source.drawn.min(left(source));
+        }
+        self.lines.retain(|(nth, is_drawn)| !is_drawn || self.products[*nth].drawn > 0);
+        has_lowered
     }
 
     /// The products of the items, in the order of their first item.

@@ -6,6 +6,7 @@
 
 use sluice_protocol::basket::ReturnedUnits;
 use sluice_protocol::event::{Event, EventKind, EventRecord, EventType, EventView};
+use sluice_protocol::replacement::ReplacementKind;
 use sluice_protocol::text::TextFields;
 use sluice_protocol::{Answer, ProductId, ReservationId, UserId};
 
@@ -162,6 +163,8 @@ pub enum LedgerChange {
     },
     /// Sold units have come back: sold and stock shrank.
     Returned(ReturnedUnits),
+    /// The new order of an exchange or a transfer was confirmed: held → sold.
+    ConfirmedAs(ReplacementKind),
 }
 
 impl From<LedgerEvent> for EventRecord {
@@ -170,6 +173,7 @@ impl From<LedgerEvent> for EventRecord {
         let (kind, detail) = match event.change {
             LedgerChange::Reserved { deadline_ms } => (EventType::Reserved, deadline_ms),
             LedgerChange::Confirmed => (EventType::Confirmed, 0),
+            LedgerChange::ConfirmedAs(kind) => (EventType::Confirmed, kind.detail()),
             LedgerChange::Cancelled { reason } => (EventType::Cancelled, u64::from(reason)),
             LedgerChange::Expired => (EventType::Expired, 0),
             LedgerChange::Restocked => (EventType::Restocked, 0),

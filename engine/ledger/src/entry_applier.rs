@@ -4,6 +4,7 @@
 
 use std::collections::BTreeSet;
 
+use sluice_protocol::replacement::ReplacementKind;
 use sluice_protocol::response::LedgerPosition;
 use sluice_protocol::text::TextFields;
 use sluice_protocol::{Answer, ProductId, RefusedField, ReservationId, Status, Texts, UserId};
@@ -56,6 +57,8 @@ pub(super) struct EntryApplier<'a, E> {
     pub(super) defined_texts: Texts,
     /// The number of events that bans have caused.
     pub(super) ban_events: u32,
+    /// The exchange or the transfer that the present command is.
+    pub(super) replacement: Option<ReplacementKind>,
 }
 
 impl<'a, E: EffectSink> EntryApplier<'a, E> {
@@ -76,6 +79,7 @@ impl<'a, E: EffectSink> EntryApplier<'a, E> {
             link_buffer: Vec::new(),
             defined_texts: Texts::default(),
             ban_events: 0,
+            replacement: None,
         }
     }
 

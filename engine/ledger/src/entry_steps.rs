@@ -72,6 +72,10 @@ impl<'a, E: EffectSink> EntryApplier<'a, E> {
                 applier.extend(item.0.to_native(), item.1.to_native())
             }),
             Batch::Return(items) => self.apply_returns(items),
+            Batch::MoveHold(items) => self.apply_each(items, |applier, item| {
+                applier.move_hold(&read_item(item)).unwrap_or_else(|refusal| refusal)
+            }),
+            Batch::ReplaceOrder(items) => self.apply_replacements(items),
 
             // Products and their stock.
             Batch::PutProduct(items) => {
@@ -141,6 +145,8 @@ impl<'a, E: EffectSink> EntryApplier<'a, E> {
             Batch::BindGroup(items) => {
                 self.apply_each(items, |applier, item| applier.bind_group(&read_item(item)))
             }
+            Batch::AcceptReplacements(items) => self
+                .apply_each(items, |applier, item| applier.accept_replacements(&read_item(item))),
             Batch::CreatePool(items) => self.apply_each(items, Self::create_pool),
             Batch::AckEvents(items) => self.apply_each(items, Self::ack_in_pool),
 

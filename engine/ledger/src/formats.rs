@@ -28,6 +28,7 @@
 //! | 3 | In a ledger of 71fa258f, new users and products with leading zeros are numbers. |
 //! | 3 | A reserve and a basket of one item get the same decision. |
 //! | 3 | The ticket of a line can move to another user. |
+//! | 3 | A hold can move to another user, a paid order can be replaced, and a part can come back. |
 //!
 //! Deliberately not here: the formats of files that never leave their node.
 
@@ -131,6 +132,10 @@ impl Formats {
 
     /// The first format of entries in which the ticket of a line can move to another user.
     pub const BOUND_TICKETS_FROM: u8 = 3;
+
+    /// The first format of entries and snapshots with moves of holds, exchanges, transfers, and
+    /// returns of single parts.
+    pub const REPLACEMENTS_FROM: u8 = 3;
 
     /// The newest formats that two builds both read.
     pub fn shared_with(self, other: Self) -> Self {

@@ -17,7 +17,7 @@
 //! - `prefetch`: loads the memory for a batch of commands into the processor cache;
 //!   [`prefetch_batch`] does this for one table
 //! - `reservation`: reserve, confirm, cancel, resolve
-//! - `orders`: baskets, changes, returns and draws
+//! - `orders`: baskets, changes, returns, exchanges, transfers and draws
 //! - `extension`: later deadlines, and the maximum age of a hold
 //! - `stored_outcome`: the answer to a repeated request
 //! - [`admission`]: whether a user may have units; [`demand`]: what a request wants of each product

@@ -273,7 +273,8 @@ impl<E: EffectSink> EntryApplier<'_, E> {
     }
 
     pub(super) fn record_confirmation(&mut self, slot: u32, record: &OutcomeRecord) -> Answer {
-        let sequence = self.emit_about(LedgerChange::Confirmed, slot);
+        let change = self.replacement.map_or(LedgerChange::Confirmed, LedgerChange::ConfirmedAs);
+        let sequence = self.emit_about(change, slot);
         let sold_before =
             self.ledger.products.get(record.product).ever_sold() - u64::from(record.quantity);
         self.ledger.sales_history.add(record.product, self.at.time_ms, sold_before);

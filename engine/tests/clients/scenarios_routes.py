@@ -57,8 +57,12 @@ async def use_orders(shop: Client, name: str) -> None:
     items = [{"product": name, "quantity": 2}]
     await shop.basket("reserved", user=user, items=items, id=name)
     await shop.change("reserved", id=name, user=user, items=items, version=2)
+    await shop.move_hold("reserved", id=holds[2], user=user, to=f"{name}-account")
     await shop.confirm("confirmed", id=name)
     await shop.return_units("done", order=name)
+    # Other scenarios have groups that would refuse a new exchange.
+    for call, fields in [("exchange", {"new_items": items}), ("transfer", {"to": user})]:
+        await getattr(shop, call)("id_conflict", id=name, order=name, **fields)
     assert numbers((await shop.show_order("confirmed", id=name))["items"][0], "returned") == [2]
     await shop.put_ban("done", user=user, reason=7, cancels_holds=False)
     [ban] = await entries(shop, "list_bans", user=user)
@@ -111,6 +115,7 @@ async def use_groups(shop: Client, name: str) -> None:
     assert numbers(created, "attempts_max") == [9]
     await shop.create_pool("done", kinds=["sealed"], **pool)
     await shop.seal("done", product=name)
+    await shop.accept_exchanges("done", **group)
     await shop.join_group("done", member=1, **group)
     while not (batch := await shop.poll("done", member=1, limit=1, **group))["events"]:
         await shop.ack("done", receipt=batch["receipt"], **group)

@@ -18,6 +18,7 @@ use sluice_model::log_command::CommandKind;
 use sluice_protocol::basket::{BasketItem, ReturnItem};
 use sluice_protocol::consumer_request::{FetchItem, MemberItem};
 use sluice_protocol::operation::{Effect, Operation, RequestItems};
+use sluice_protocol::replacement::ReplaceItem;
 use sluice_protocol::text::TextList;
 use sluice_testkit::TestServer;
 
@@ -80,6 +81,9 @@ fn each_request_that_changes_the_ledger_is_recorded_as_itself() {
                 item[offset_of!(BasketItem, lines)] = 1;
             }
             Operation::Return => item[offset_of!(ReturnItem, lines)] = 1,
+            Operation::ReplaceOrder => {
+                item[offset_of!(ReplaceItem, line) + offset_of!(ReturnItem, lines)] = 1;
+            }
             _ => {}
         }
         let items = RequestItems::parse(operation, &item).unwrap();

@@ -7,8 +7,17 @@ const GUIDE: &str = include_str!("../../../docs/guides/checkout.md");
 /// A comment such as `# refused: changed, version 2` has the outcome and fields of its command.
 #[test]
 fn each_command_of_the_guide_has_the_outcome_in_its_comment() {
+    follow(GUIDE);
+}
+
+#[test]
+fn each_command_of_the_guide_about_exchanges_has_the_outcome_in_its_comment() {
+    follow(include_str!("../../../docs/guides/exchanges.md"));
+}
+
+fn follow(guide: &str) {
     let (shop, mut checked) = (TestShop::start(), 0);
-    for line in GUIDE.lines().filter(|line| line.starts_with("sluice ")) {
+    for line in guide.lines().filter(|line| line.starts_with("sluice ")) {
         let Some((command, comment)) = line.split_once(" # ") else {
             shop.run(line);
             continue;
@@ -22,7 +31,7 @@ fn each_command_of_the_guide_has_the_outcome_in_its_comment() {
         if json["failed_items"].as_array().is_some_and(|items| items.len() > 1) {
             let text = shop.shell(&command.replace("--id ", "--id again-")).stdout;
             let text = String::from_utf8(text).unwrap();
-            assert!(GUIDE.contains(text.split("\n\n").nth(1).unwrap()), "{text}");
+            assert!(guide.contains(text.split("\n\n").nth(1).unwrap()), "{text}");
         }
         checked += 1;
     }

@@ -60,6 +60,11 @@ const EXAMPLES: &str = "
     return $id
     basket 1=2 --user 8
     change $id 1 --user 8 --order-version 2
+    move $id --user 8 --to-user 9
+    confirm $id
+    group accept-exchanges orders
+    transfer $id --to-user 8
+    exchange $id --for 1
     tail --from 10m --no-follow
     group show orders
     group list

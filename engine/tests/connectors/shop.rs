@@ -6,8 +6,8 @@ use std::sync::LazyLock;
 
 use serde_json::{Value, json};
 use sluice_client::{
-    Basket, CancelOutcome, Client, ExtendOutcome, GroupSettings, ProductTerms, ReserveOutcome,
-    Return, Start, TraceParent,
+    Basket, CancelOutcome, Client, ExtendOutcome, GroupSettings, ProductTerms, ReplaceOutcome,
+    Replacement, ReserveOutcome, Return, Start, TraceParent,
 };
 use sluice_launcher::cluster::{ClusterLaunch, LocalCluster};
 use sluice_testkit::{TIMEOUT, http_request, memory_dir};
@@ -69,6 +69,7 @@ impl BusyShop {
             ..GroupSettings::default()
         };
         assert!(client.put_group(GROUP, Start::Beginning, &settings).await.unwrap().is_done());
+        assert!(client.accept_replacements(GROUP, true).await.unwrap().is_done());
         let holds = SKUS.map(|sku| (sku, 3_600_000));
         for (sku, hold_ms) in holds.into_iter().chain([(ABANDONED_SKU, 100)]) {
             let terms = ProductTerms { hold_ms, ..ProductTerms::default() };
@@ -186,6 +187,8 @@ async fn visit(client: &Client, number: u64) {
             let deadline_ms = client.order(order).await.unwrap().unwrap().deadline_ms + 1_000;
             let extended = client.extend_order(order, deadline_ms).await.unwrap();
             assert!(matches!(extended, ExtendOutcome::Held { .. }), "{extended:?}");
+            let moved = client.move_hold(order, user, format!("account-{number}")).await.unwrap();
+            assert!(moved.is_moved(), "{moved:?}");
         }
         _ => {}
     }
@@ -194,5 +197,15 @@ async fn visit(client: &Client, number: u64) {
         let parcel = Return::new(order).with_id(format!("RMA-{number}").as_str()).item(sku(0), 1);
         let outcome = client.return_units(&parcel.user(user).write_off(habit == 7)).await.unwrap();
         assert!(outcome.is_done(), "{outcome:?}");
+        let request = match habit {
+            6 => Replacement::transfer(order, format!("friend-{number}")),
+            _ => Replacement::exchange(order, [(sku(2), 1)]),
+        };
+        let request = request.item(sku(1), 1).with_id(format!("NEW-{number}"));
+        let outcome = client.replace_order(&request).await.unwrap().outcome;
+        // Some tests create further groups.
+        let has_other_group =
+            matches!(outcome, ReplaceOutcome::NotAccepted { group: Some(2..), .. });
+        assert!(outcome.is_done() || has_other_group, "{outcome:?}");
     }
 }

@@ -7,7 +7,7 @@ use std::sync::Mutex;
 
 use sluice_core::ledger::command::{LineCommand, SaleCommand};
 use sluice_model::access_operation::{AccessOperation, AccessQuery};
-use sluice_model::checkout_request::{BasketRequest, RunItem, RunItems};
+use sluice_model::checkout_request::{BasketRequest, ReplaceRequest, RunItem, RunItems};
 use sluice_model::group_operation::GroupOperation;
 use sluice_model::history::{RecordedReply, RecordedRequest};
 use sluice_model::line_request::LineRequest;
@@ -15,6 +15,7 @@ use sluice_protocol::basket::{BasketItem, ReturnItem};
 use sluice_protocol::consumer_request::{FetchItem, MemberItem};
 use sluice_protocol::consumer_response::DeliveryHeader;
 use sluice_protocol::operation::{Operation, RequestItems};
+use sluice_protocol::replacement::ReplaceItem;
 use sluice_protocol::response::parse_items;
 use sluice_protocol::text::{TextFields, TextList};
 use sluice_protocol::ticket::Ticket;
@@ -53,6 +54,8 @@ pub fn calls_in(items: RequestItems<'_>, texts: &TextList) -> Option<Vec<FrameCa
         R::Cancel(items) => each(items, texts, Call::Cancel),
         R::Resolve(items) => each(items, texts, Call::Resolve),
         R::Return(items) => returns(items, texts),
+        R::MoveHold(items) => each(items, texts, Call::MoveHold),
+        R::ReplaceOrder(items) => replacements(items, texts),
         R::QueryReservation(items) => each(items, texts, Call::QueryReservation),
         R::ListReservations(item) => one(Call::ListReservations(*item)),
 
@@ -76,6 +79,7 @@ pub fn calls_in(items: RequestItems<'_>, texts: &TextList) -> Option<Vec<FrameCa
             one(Call::Group(put))
         }
         R::RemoveGroup(item) => one(Call::Group(GroupOperation::Remove(item.name()))),
+        R::AcceptReplacements(item) => one(Call::Group(GroupOperation::Accept(*item))),
         R::BindGroup(item) => one(Call::Group(GroupOperation::Bind(*item))),
         R::SeekGroup(item) => {
             one(Call::Group(GroupOperation::Seek(item.name(), item.member_or_sequence())))
@@ -240,6 +244,16 @@ fn baskets<T>(
 fn returns(items: &[ReturnItem], texts: &TextList) -> Vec<FrameCall> {
     let to_line = |item: &ReturnItem| (item.product(), item.quantity(), item.lines);
     runs(items, texts, to_line, |first, items| RecordedRequest::Return(*first, items))
+}
+
+fn replacements(all: &[ReplaceItem], texts: &TextList) -> Vec<FrameCall> {
+    let to_line = |it: &ReplaceItem| (it.line.product(), it.line.quantity(), it.line.lines);
+    runs(all, texts, to_line, |first, items| {
+        let run = &all[all.iter().position(|it| std::ptr::eq(it, first)).unwrap()..];
+        let run = run.iter().take(items.iter().count());
+        let old_items = run.take_while(|item| !item.is_new_line()).count() as u8;
+        RecordedRequest::Replace(ReplaceRequest { shared: *first, items, old_items })
+    })
 }
 
 /// Splits a frame into its baskets or returns. `to_line` returns the product and the quantity of an

@@ -93,6 +93,8 @@ statuses! {
     Folded: Decided,
     /// The ledger has no record of the order, and a product forbids unverified returns.
     Unverifiable: Decided,
+    /// A consumer group has not accepted exchanges and transfers. Nothing was done.
+    NotAccepted: Decided,
     /// A product cannot both draw and be drawn on, and cannot draw on one product twice.
     Nested: Decided,
     /// The product does not exist.

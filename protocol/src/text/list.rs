@@ -37,6 +37,7 @@ impl TextKinds {
     pub const RETURN: Self = Self(23 | Self::TRACE);
     pub const TRACED_USER: Self = Self(2 | Self::TRACE);
     pub const TRACED_ID: Self = Self(4 | Self::TRACE);
+    pub const TRACED_OWNER: Self = Self(6 | Self::TRACE);
     /// What the ledger stores with a reservation.
     pub const STORED: Self = Self(31);
     /// What an event can have.

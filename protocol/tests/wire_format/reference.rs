@@ -233,6 +233,8 @@ fn outcomes() -> String {
         outcome_row::<outcome::PutProductOutcome>,
         outcome_row::<outcome::StockChangeOutcome>,
         outcome_row::<outcome::ReturnOutcome>,
+        outcome_row::<outcome::MoveOutcome>,
+        outcome_row::<outcome::ReplaceOutcome>,
         outcome_row::<outcome::DrawsOutcome>,
         outcome_row::<outcome::SealOutcome>,
         outcome_row::<outcome::RetireOutcome>,

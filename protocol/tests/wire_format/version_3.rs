@@ -1,5 +1,6 @@
 //! The bytes that version 3 adds. They are written by hand, and must not change.
 
+use sluice_protocol::basket::ReturnItem;
 use sluice_protocol::basket::ReturnedUnits;
 use sluice_protocol::binding::{BindGroupItem, DestinationRecord};
 use sluice_protocol::door::{ExchangeItem, ExchangeReply, KEY_PERIOD_MS};
@@ -7,6 +8,7 @@ use sluice_protocol::group::GroupName;
 use sluice_protocol::line::BindTicketItem;
 use sluice_protocol::old_nodes::{CheckOldNodesItem, OldNodeReply, OldNodeState};
 use sluice_protocol::operation::{Operation, RequestItems};
+use sluice_protocol::replacement::{AcceptReplacementsItem, MoveHoldItem, ReplaceItem};
 use sluice_protocol::response::LedgerPosition;
 use sluice_protocol::returns::ReturnTermsItem;
 use sluice_protocol::sale::SaleName;
@@ -73,6 +75,30 @@ fn the_binding_of_a_ticket_has_its_bytes() {
     let request = RequestItems::BindTicket(&item);
     let bytes = [&[2, 1, 0, 0, 0, 0, 0, 0], &[7; 112][..]].concat();
     assert_eq!((request.operation() as u8, request.bytes()), (0x5A, &bytes[..]));
+}
+
+#[test]
+fn moves_and_replacements_have_their_bytes() {
+    use sluice_protocol::ReservationId;
+    let with = |len, set: &[(usize, u8)]| {
+        let mut bytes = vec![0; len];
+        set.iter().for_each(|(at, byte)| bytes[*at] = *byte);
+        bytes
+    };
+    let check = |request: RequestItems<'_>, kind: u8, bytes: Vec<u8>| {
+        assert_eq!((request.operation() as u8, request.bytes()), (kind, &bytes[..]));
+    };
+    let item = MoveHoldItem::new(ReservationId(1), UserId(2), UserId(3));
+    check(RequestItems::MoveHold(&[item]), 0x1D, with(32, &[(0, 1), (16, 3), (24, 2)]));
+    let line = ReturnItem::new(ReservationId(1), ReservationId(2), None);
+    let transfer = [ReplaceItem::transfer(line, UserId(3))];
+    let bytes = with(72, &[(0, 3), (8, 1), (24, 2), (60, 1), (64, 2)]);
+    check(RequestItems::ReplaceOrder(&transfer), 0x1E, bytes);
+    let exchange = [ReplaceItem::exchange(line, true).for_new_order()];
+    let bytes = with(72, &[(8, 1), (24, 2), (60, 1), (64, 5)]);
+    check(RequestItems::ReplaceOrder(&exchange), 0x1E, bytes);
+    let consent = AcceptReplacementsItem::new(GroupName::new("g").unwrap(), true);
+    check(RequestItems::AcceptReplacements(&consent), 0x7A, with(40, &[(0, b'g'), (32, 1)]));
 }
 
 #[test]

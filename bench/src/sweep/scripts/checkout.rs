@@ -7,6 +7,7 @@ use sluice_protocol::basket::{BasketItem, ReturnItem, TicketBasketItem, VersionI
 use sluice_protocol::door::ExchangeItem;
 use sluice_protocol::hold::{ExtendItem, ReserveForItem};
 use sluice_protocol::line::{BindTicketItem, SignedReply};
+use sluice_protocol::replacement::{MoveHoldItem, ReplaceItem};
 use sluice_protocol::request::{ProductIdItem, ReservationIdItem, ReserveItem};
 use sluice_protocol::staff::PurchaseItem;
 use sluice_protocol::stock::ListReservationsItem;
@@ -38,6 +39,17 @@ pub(super) fn buy_and_return(shop: &mut SweepShop) -> SweepResult {
     shop.time_done(R::ListRefusals(&UserIdItem::new(refused.user())))?;
     let item = ReturnItem::new(shop.new_id(), order.id(), Some(order.user()));
     shop.time_done(R::Return(&[item.with_line(HOT, 1, 1)])).map(drop)
+}
+
+pub(super) fn change_hands(shop: &mut SweepShop) -> SweepResult {
+    let order = shop.new_order(HOT);
+    let [account, friend] = [(); 2].map(|()| shop.new_order(HOT).user());
+    shop.node.call(R::Reserve(&[order]), FrameTexts::default());
+    let item = MoveHoldItem::new(order.id(), order.user(), account);
+    shop.time("", R::MoveHold(&[item]), Status::Reserved)?;
+    shop.node.call(R::Confirm(&[ReservationIdItem::new(order.id())]), FrameTexts::default());
+    let line = ReturnItem::new(shop.new_id(), order.id(), Some(account));
+    shop.time_done(R::ReplaceOrder(&[ReplaceItem::transfer(line, friend)])).map(drop)
 }
 
 pub(super) fn give_up(shop: &mut SweepShop) -> SweepResult {

@@ -12,6 +12,7 @@ use sluice_protocol::group::{
     GroupName, GroupNameItem, GroupSettings, JoinOrSeekItem, PutGroupItem,
 };
 use sluice_protocol::pool::{PoolAckItem, PoolChange, PoolChangeItem, SelectionItem, TakeItem};
+use sluice_protocol::replacement::AcceptReplacementsItem;
 use sluice_protocol::text::TextFields;
 
 use crate::error::BenchError;
@@ -28,6 +29,7 @@ pub(super) fn consume_as_group(shop: &mut SweepShop) -> SweepResult {
     shop.time_done(R::ListGroups(&name_item))?;
     shop.time_done(R::ListMembers(&name_item))?;
     shop.time_done(R::BindGroup(&BindGroupItem::new(name, 0, DestinationRecord::new(1, "shop"))))?;
+    shop.time_done(R::AcceptReplacements(&AcceptReplacementsItem::new(name, true)))?;
     shop.time_done(R::QueryBinding(&name_item))?;
     create_event(shop)?;
     let event = first_event(&shop.time_done(R::Fetch(&FetchItem::new(member, epoch)))?)?;

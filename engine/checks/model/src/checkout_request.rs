@@ -1,10 +1,11 @@
-//! Baskets and returns. Each is a run of items in one frame, and counts as one call.
+//! Baskets, returns and replacements. Each is a run of items in one frame, and counts as one call.
 //!
 //! Deliberately not here: their effects ([`crate::model`]).
 
 use sluice_ledger::command::{BasketLine, ReserveCommand, TicketVerdict};
 use sluice_protocol::basket::{BasketItem, ReturnItem};
 use sluice_protocol::limits::BASKET_LINES_MAX;
+use sluice_protocol::replacement::ReplaceItem;
 use sluice_protocol::request::ReserveItem;
 use sluice_protocol::text::TextFields;
 use sluice_protocol::ticket::Ticket;
@@ -88,6 +89,29 @@ impl BasketRequest {
     }
 }
 
+/// An exchange or a transfer.
+#[derive(Clone, Copy, Debug, PartialEq, Eq)]
+pub struct ReplaceRequest {
+    /// What all items share.
+    pub shared: ReplaceItem,
+    /// The items that come back, and then the new ones.
+    pub items: RunItems,
+    /// The number of items that come back.
+    pub old_items: u8,
+}
+
+impl ReplaceRequest {
+    /// The items of its frame.
+    pub fn wire_items(&self) -> Vec<ReplaceItem> {
+        let wire_item = |(nth, line)| {
+            let mut item = self.shared;
+            item.line = line;
+            if nth < self.old_items { item } else { item.for_new_order() }
+        };
+        (0..).zip(self.items.to_return(self.shared.line)).map(wire_item).collect()
+    }
+}
+
 /// The command for an item of a basket, without a verdict on a ticket.
 pub(crate) fn basket_line(item: &BasketItem) -> BasketLine {
     let reserve = ReserveCommand {
@@ -110,6 +134,17 @@ pub(crate) fn basket_runs(items: &[BasketLine], texts: &[Texts]) -> Vec<ItemRun<
 
 pub(crate) fn return_runs(items: &[ReturnItem], texts: &[Texts]) -> Vec<ItemRun<ReturnItem>> {
     split_runs(items, texts, ReturnItem::shared)
+}
+
+pub(crate) fn replace_runs(items: &[ReplaceItem], texts: &[Texts]) -> Vec<ItemRun<ReplaceItem>> {
+    split_runs(items, texts, ReplaceItem::shared)
+}
+
+pub(crate) fn replace_command(ItemRun { items, texts, .. }: &ItemRun<ReplaceItem>) -> LogCommand {
+    let hash = hash_items(items.iter().map(|it| (it.line.product().0, it.line.quantity())), texts);
+    let new_items = items.iter().filter(|item| item.is_new_line()).count() as u64;
+    let payload = [hash, hash_of(items[0].shared().1.as_bytes()), new_items];
+    LogCommand::new(CommandKind::ReplaceOrder, items[0].line.id().0, payload)
 }
 
 pub(crate) fn basket_command(ItemRun { items, texts, .. }: &ItemRun<BasketLine>) -> LogCommand {

@@ -9,6 +9,7 @@ use sluice_ledger::command::{
 };
 use sluice_protocol::ban::UserIdItem;
 use sluice_protocol::basket::{DrawsItem, ReturnItem};
+use sluice_protocol::replacement::{MoveHoldItem, ReplaceItem};
 use sluice_protocol::request::PUT_MUST_EXIST;
 use sluice_protocol::restore::{ResumeItem, TakeOverItem};
 use sluice_protocol::returns::ReturnTermsItem;
@@ -18,7 +19,10 @@ use sluice_protocol::{Texts, UserId};
 use zerocopy::{IntoBytes, transmute};
 
 use crate::access_operation::AccessOperation;
-use crate::checkout_request::{ItemRun, basket_command, basket_runs, return_command, return_runs};
+use crate::checkout_request::{
+    ItemRun, basket_command, basket_runs, replace_command, replace_runs, return_command,
+    return_runs,
+};
 use crate::group_operation::GroupOperation;
 use crate::line_request::LoggedLineCommand;
 use crate::log_command::{CommandKind, LogCommand, hash_of};
@@ -42,6 +46,10 @@ pub enum ModelCommand {
     Resolve(u128),
     /// Takes sold units back.
     Return(ItemRun<ReturnItem>),
+    /// Gives a hold to another user.
+    MoveHold(MoveHoldItem),
+    /// Exchanges or transfers sold units.
+    ReplaceOrder(ItemRun<ReplaceItem>),
     /// Creates a product or changes its terms. It can name the maximum age of holds.
     Put(PutProductCommand, Option<u32>),
     /// Like a put, but gives the name of a retired product to a new one.
@@ -88,6 +96,7 @@ impl ModelCommand {
         match self {
             Self::Basket(run) => run.items.len(),
             Self::Return(run) => run.items.len(),
+            Self::ReplaceOrder(run) => run.items.len(),
             Self::TakeOver(items, _) => items.len(),
             _ => 1,
         }
@@ -106,11 +115,15 @@ impl ModelCommand {
                 let command = LogCommand::new(Kind::Reserve, item.id, payload);
                 LogCommand { duration_ms: item.hold_ms, ..command }
             }
-            Self::Basket(_) | Self::Return(_) if position > 0 => {
+            Self::Basket(_) | Self::Return(_) | Self::ReplaceOrder(_) if position > 0 => {
                 LogCommand::new(Kind::LaterItem, 0, [position as u64])
             }
             Self::Basket(run) => basket_command(run),
             Self::Return(run) => return_command(run),
+            Self::MoveHold(it) => {
+                LogCommand::new(Kind::MoveHold, it.id().0, [it.from().0, it.user().0])
+            }
+            Self::ReplaceOrder(run) => replace_command(run),
             Self::Extend(id, deadline_ms) => LogCommand::new(Kind::Extend, *id, [*deadline_ms]),
             Self::Confirm(id) => LogCommand::new(Kind::Confirm, *id, []),
             Self::ConfirmVersion(id, version) => {
@@ -193,6 +206,12 @@ fn decode_batch(batch: &ArchivedCommandBatch, texts: BatchTexts<'_>) -> Vec<(Mod
             let runs = return_runs(&items, &texts.decode(all.len()));
             runs.into_iter().map(Command::Return).map(without_texts).collect()
         }
+        Batch::MoveHold(all) => texts.each(all, |it| Command::MoveHold(transmute!(*it))),
+        Batch::ReplaceOrder(all) => {
+            let items: Vec<ReplaceItem> = all.iter().map(|it| transmute!(*it)).collect();
+            let runs = replace_runs(&items, &texts.decode(all.len()));
+            runs.into_iter().map(Command::ReplaceOrder).map(without_texts).collect()
+        }
         Batch::PutProduct(all) => texts.each(all, |it| Command::Put(put(it), None)),
         Batch::PutProductWithHoldAge(all) => {
             texts.each(all, |it| Command::Put(put(&it.0), Some(it.1.into())))
@@ -224,6 +243,9 @@ fn decode_batch(batch: &ArchivedCommandBatch, texts: BatchTexts<'_>) -> Vec<(Mod
         Batch::LeaveLine(all) => texts.each(all, |it| Command::Line(Leave(it.into()))),
         Batch::BindTicket(all) => texts.each(all, |it| Command::Line(Bind(it.into()))),
         Batch::ConsumerGroups(all) => texts.each(all, |it| Command::Group(it.into())),
+        Batch::AcceptReplacements(all) => {
+            texts.each(all, |it| Command::Group(GroupOperation::Accept(transmute!(*it))))
+        }
         Batch::BindGroup(all) => {
             texts.each(all, |it| Command::Group(GroupOperation::Bind(transmute!(*it))))
         }

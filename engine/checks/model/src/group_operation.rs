@@ -10,6 +10,7 @@ use sluice_protocol::binding::BindGroupItem;
 use sluice_protocol::consumer_request::{AckItem, MemberItem, NakItem};
 use sluice_protocol::event::EventRecord;
 use sluice_protocol::group::{GroupName, GroupSettings, PutGroupItem};
+use sluice_protocol::replacement::AcceptReplacementsItem;
 use zerocopy::{FromBytes, IntoBytes};
 
 use crate::log_command::{CommandKind, LogCommand, hash_of};
@@ -24,6 +25,8 @@ pub enum GroupOperation {
     CreatePool(GroupName, u64, GroupSettings, u32),
     /// Replace the destination of a group.
     Bind(BindGroupItem),
+    /// Say whether a group understands exchanges and transfers.
+    Accept(AcceptReplacementsItem),
     /// Remove a group.
     Remove(GroupName),
     /// Move the cursors of all partitions to this sequence.
@@ -51,6 +54,7 @@ impl GroupOperation {
                 hash_of(PutGroupItem::new(*name, *after, settings).keeping(*keep).as_bytes())
             }
             Self::Bind(item) => hash_of(item.as_bytes()),
+            Self::Accept(item) => hash_of(item.as_bytes()),
             Self::Remove(name) => hash_of(name.bytes()),
             Self::Seek(name, number) | Self::Join(name, number) => hash_of((name.bytes(), number)),
             Self::Leave(group, number)

@@ -171,6 +171,10 @@ pub fn reserve_requests_by_id(calls: &[RecordedCall]) -> BTreeMap<u128, ReserveI
                 requests.remove(&shared.order().0);
                 returned_products.extend(items.iter().map(|item| item.product));
             }
+            RecordedRequest::MoveHold(item) => drop(requests.remove(&item.id().0)),
+            RecordedRequest::Replace(request) => {
+                _ = requests.remove(&request.shared.line.order().0)
+            }
             _ => {}
         }
     }

@@ -20,6 +20,10 @@ pub enum CommandKind {
     Basket,
     /// A whole return. It has the answer to its first item.
     Return,
+    /// Gives a hold to another user.
+    MoveHold,
+    /// A whole exchange or transfer. It has the answer to its first item.
+    ReplaceOrder,
     /// Has the answer to a later item of a basket or a return. Its payload is the item's position.
     LaterItem,
     /// Sets the products on which a product draws.

@@ -11,6 +11,7 @@ use sluice_protocol::hold::{ExtendItem, HoldAgePutItem, ReserveForItem};
 use sluice_protocol::limits::ATTEMPT_UNMARKED;
 use sluice_protocol::limits_request::RaiseLimitsItem;
 use sluice_protocol::pool::{PoolAckItem, PoolChangeItem, TakeItem};
+use sluice_protocol::replacement::MoveHoldItem;
 use sluice_protocol::request::{
     ListProductsItem, PUT_UNLIMITED, ProductIdItem, PutProductItem, ReservationIdItem, ReserveItem,
     StockChangeItem,
@@ -21,7 +22,7 @@ use sluice_protocol::stock::{BuyerItem, CountItem, ListReservationsItem};
 use sluice_protocol::ticket::{Ticket, TicketReserveItem};
 
 use crate::access_operation::{AccessOperation, AccessQuery};
-use crate::checkout_request::{BasketRequest, ItemRun, RunItems, basket_line};
+use crate::checkout_request::{BasketRequest, ItemRun, ReplaceRequest, RunItems, basket_line};
 use crate::command::ModelCommand;
 use crate::group_operation::GroupOperation;
 use crate::line_request::LineRequest;
@@ -42,6 +43,10 @@ pub enum RecordedRequest {
     ConfirmVersion(VersionItem),
     /// Take sold units back: what all items share, and their units.
     Return(ReturnItem, RunItems),
+    /// Give a hold to another user.
+    MoveHold(MoveHoldItem),
+    /// Exchange or transfer sold units.
+    Replace(ReplaceRequest),
     /// Set the products on which a product draws.
     SetDraws(DrawsItem),
     /// Set the return terms of a product.
@@ -150,6 +155,12 @@ impl RecordedRequest {
                 texts: items.texts(texts),
                 wrong_len: None,
             }),
+            Self::MoveHold(item) => Command::MoveHold(*item),
+            Self::Replace(request) => Command::ReplaceOrder(ItemRun {
+                items: request.wire_items(),
+                texts: request.items.texts(texts),
+                wrong_len: None,
+            }),
             Self::Extend(item) => Command::Extend(item.id().0, item.deadline_ms()),
             Self::Confirm(item) => Command::Confirm(item.id().0),
             Self::ConfirmVersion(item) => Command::ConfirmVersion(item.id().0, item.version()),
@@ -211,6 +222,7 @@ impl RecordedRequest {
     pub fn run(&self) -> Option<RunItems> {
         match self {
             Self::Basket(BasketRequest { items, .. }) | Self::Return(_, items) => Some(*items),
+            Self::Replace(request) => Some(request.items),
             _ => None,
         }
     }
@@ -245,6 +257,8 @@ impl RecordedRequest {
         match self {
             Self::ConfirmVersion(item) => Some(item.id().0),
             Self::Return(item, _) => Some(item.id().0),
+            Self::MoveHold(item) => Some(item.id().0),
+            Self::Replace(request) => Some(request.shared.line.id().0),
             Self::Extend(item) => Some(item.id().0),
             Self::SetCount(item) => Some(item.id().0),
             Self::Confirm(item)
@@ -281,6 +295,8 @@ impl RecordedRequest {
             Self::Basket(_) => CommandKind::Basket,
             Self::ConfirmVersion(_) => CommandKind::ConfirmVersion,
             Self::Return(..) => CommandKind::Return,
+            Self::MoveHold(_) => CommandKind::MoveHold,
+            Self::Replace(_) => CommandKind::ReplaceOrder,
             Self::SetDraws(_) => CommandKind::SetDraws,
             Self::SetReturnTerms(_) => CommandKind::SetReturnTerms,
             Self::Confirm(_) => CommandKind::Confirm,

@@ -26,6 +26,8 @@ impl RecordedRequest {
             Self::Basket(basket) => encode_basket(&basket),
             Self::ConfirmVersion(item) => encode(R::ConfirmVersion(&[item])),
             Self::Return(shared, items) => encode(R::Return(&items.to_return(shared))),
+            Self::MoveHold(item) => encode(R::MoveHold(&[item])),
+            Self::Replace(request) => encode(R::ReplaceOrder(&request.wire_items())),
             Self::SetDraws(item) => encode(R::SetDraws(&item)),
             Self::SetReturnTerms(item) => encode(R::SetReturnTerms(&[item])),
             Self::Extend(item) => encode(R::Extend(&[item])),
@@ -111,6 +113,7 @@ fn encode_group_operation(operation: GroupOperation) -> EncodedFrame {
         GroupOperation::CreatePool(name, after, settings, kept) => {
             encode(R::CreatePool(&PutGroupItem::new(name, after, &settings).keeping(kept)))
         }
+        GroupOperation::Accept(item) => encode(R::AcceptReplacements(&item)),
         GroupOperation::Bind(item) => encode(R::BindGroup(&item)),
         GroupOperation::Remove(name) => encode(R::RemoveGroup(&GroupNameItem::new(name))),
         GroupOperation::Seek(name, to) => encode(R::SeekGroup(&JoinOrSeekItem::new(name, to))),

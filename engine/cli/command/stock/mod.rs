@@ -3,6 +3,7 @@
 //! - `product`: `sluice product`, with `list` and `tier` for these subcommands
 //! - `change`: `sluice product restock` and `write-off`; `count`: `sluice product count`
 //! - `checkout`: `sluice basket`, `change`, `return` and `product draw`
+//! - `replacement`: `sluice move`, `exchange` and `transfer`
 //! - `return_terms`: `sluice product returns`
 //! - `import`, `export`: `sluice product import` and `export`
 //! - `lookup`: `sluice reservations`; `explain`: `sluice explain`
@@ -19,6 +20,7 @@ pub(super) mod list;
 pub(super) mod lookup;
 pub(super) mod product;
 mod product_output;
+pub(super) mod replacement;
 pub(super) mod reservation;
 mod return_terms;
 mod tier;

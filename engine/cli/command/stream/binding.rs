@@ -56,7 +56,14 @@ pub(super) async fn destination_field(client: &Client, group: &str) -> Result<Js
         Err(Error::Forbidden { .. }) => None,
         stored => stored?,
     };
-    Ok(stored.as_ref().and_then(label).map_or(json!({}), |label| json!({ "destination": label })))
+    let mut fields = json!({});
+    if let Some(label) = stored.as_ref().and_then(label) {
+        fields["destination"] = label.into();
+    }
+    if stored.is_some_and(|stored| stored.accepts_replacements) {
+        fields["accepts_exchanges"] = true.into();
+    }
+    Ok(fields)
 }
 
 fn label(stored: &StoredBinding) -> Option<String> {

@@ -59,6 +59,8 @@ pub enum GroupCommand {
     Seek(GroupSeekArgs),
     /// Free a group from its destination, so that the next connector that starts binds it
     Rebind(GroupRebindArgs),
+    /// Say that the consumers of a group understand exchanges and transfers
+    AcceptExchanges(super::consent::AcceptExchangesArgs),
     /// Remove a group with its cursor and its dead letters
     Remove(GroupRemoveArgs),
 }
@@ -74,6 +76,7 @@ impl GroupCommand {
             }),
             Self::Seek(args) => args.remote.run(async |client| args.seek(&client).await),
             Self::Rebind(args) => args.remote.run(async |client| args.rebind(&client).await),
+            Self::AcceptExchanges(args) => args.run(),
             Self::Remove(args) => args.remote.run(async |client| args.remove(&client).await),
         }
     }

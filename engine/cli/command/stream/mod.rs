@@ -1,7 +1,7 @@
 //! The commands for the event stream and its consumers.
 //!
 //! - `tail`, `group`, `reconcile`: the commands of these names
-//! - `binding`: `sluice group rebind`
+//! - `binding`: `sluice group rebind`; `consent`: `sluice group accept-exchanges`
 //! - `pool`: `sluice group` for pools
 //! - `reconcile_output`: what `sluice reconcile` prints
 //! - `reconcile_repair`, `table_owner`: its flags `--repair`, `--take-back` and `--new-table`
@@ -17,6 +17,7 @@
 
 mod binding;
 pub(super) mod catch_up;
+mod consent;
 pub(super) mod database;
 pub(super) mod dead_letter;
 pub(super) mod drill;

@@ -170,6 +170,7 @@ fn event_text(event: &Event, texts: &Texts) -> String {
         details.extend(units.is_written_off.then(|| "written off".to_owned()));
         details.extend(units.keeps_limit.then(|| "keeps the limit".to_owned()));
     }
+    details.extend(event.part_of().map(|kind| format!("part of the {}", kind.name())));
     if !details.is_empty() {
         text += &format!("\n    {}", details.join("  "));
     }

@@ -2,7 +2,7 @@
 //! the replica without the others.
 
 use sluice_protocol::Answer;
-use sluice_protocol::basket::{BasketItem, ReturnItem, split_run};
+use sluice_protocol::basket::{BasketItem, split_run};
 use sluice_protocol::request::ReserveItem;
 use sluice_protocol::response::LedgerPosition;
 use sluice_protocol::ticket::Ticket;
@@ -163,13 +163,19 @@ impl Frontend {
         }
     }
 
-    /// Sends the whole returns of a frame to the replica. An incomplete one would otherwise take
-    /// the items of the next frame.
-    pub(super) fn submit_returns(&mut self, frame: NewFrame, items: &[ReturnItem]) {
+    /// Sends the whole returns, exchanges or transfers of a frame to the replica. An incomplete one
+    /// would otherwise take the items of the next frame.
+    pub(super) fn submit_runs<T: Clone + PartialEq>(
+        &mut self,
+        frame: NewFrame,
+        items: &[T],
+        shared: fn(&T) -> (u8, T),
+        to_batch: fn(Vec<T>) -> CommandBatch,
+    ) {
         let at = self.published.applied();
         let mut rest = items;
         let invalid = loop {
-            match split_run(rest, at, ReturnItem::shared) {
+            match split_run(rest, at, shared) {
                 Ok((_, later)) => rest = later,
                 Err(answer) => break answer,
             }
@@ -178,10 +184,9 @@ impl Frontend {
         if whole == 0 {
             return self.reply_all(frame.target, items.len(), invalid);
         }
-        let returns =
-            ReplicaOperation::Commands(CommandBatch::Return(items[..whole.into()].to_vec()));
+        let commands = ReplicaOperation::Commands(to_batch(items[..whole.into()].to_vec()));
         let answered = (whole..items.len() as u16).map(|item_index| (item_index, invalid));
-        self.send_items_to_replica(frame, returns, (0..whole).collect(), answered.collect());
+        self.send_items_to_replica(frame, commands, (0..whole).collect(), answered.collect());
     }
 }
 

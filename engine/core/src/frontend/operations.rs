@@ -1,10 +1,12 @@
 //! What the frontend does with each kind of request. It decides reserves, joins, claims and reads
 //! of the stream item by item. Each other frame becomes one operation of the replica.
 
+use sluice_protocol::basket::ReturnItem;
 use sluice_protocol::basket::{BasketItem, TicketBasketItem, VersionItem};
 use sluice_protocol::consumer_request::MemberItem;
 use sluice_protocol::hold::{ExtendItem, HoldAgePutItem};
 use sluice_protocol::operation::Operation;
+use sluice_protocol::replacement::ReplaceItem;
 use sluice_protocol::request::{ReservationIdItem, StockChangeItem};
 use sluice_protocol::ticket::Ticket;
 
@@ -35,7 +37,13 @@ impl Frontend {
             R::Cancel(items) => Commands(Batch::Cancel(each(items, cancel))),
             R::Resolve(items) => Commands(Batch::Resolve(each(items, |item| item.id().0))),
             R::Extend(items) => Commands(Batch::Extend(each(items, extension))),
-            R::Return(items) => return self.submit_returns(frame, items),
+            R::Return(items) => {
+                return self.submit_runs(frame, items, ReturnItem::shared, Batch::Return);
+            }
+            R::MoveHold(items) => Commands(Batch::MoveHold(items.to_vec())),
+            R::ReplaceOrder(items) => {
+                return self.submit_runs(frame, items, ReplaceItem::shared, Batch::ReplaceOrder);
+            }
             R::QueryReservation(ids) => ReplicaOperation::ReadReservations(each(ids, |id| id.id())),
             R::ListReservations(item) => ReplicaOperation::ListReservations(*item),
 
@@ -105,6 +113,7 @@ impl Frontend {
             R::PutGroup(item) => groups(vec![GroupCommand::put(item)]),
             R::RemoveGroup(item) => groups(vec![GroupCommand::remove(item)]),
             R::SeekGroup(item) => groups(vec![GroupCommand::seek(item)]),
+            R::AcceptReplacements(item) => Commands(Batch::AcceptReplacements(vec![*item])),
             R::BindGroup(item) => Commands(Batch::BindGroup(vec![*item])),
             R::Join(item) => groups(vec![GroupCommand::join(item)]),
             R::Leave(item) => groups(vec![item.into()]),

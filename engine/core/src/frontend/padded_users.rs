@@ -109,6 +109,8 @@ mod tests {
             (Operation::ReserveFor, 24),
             (Operation::ReserveBasket, 24),
             (Operation::ReserveBasketWithTicket, 24),
+            (Operation::MoveHold, 16),
+            (Operation::ReplaceOrder, 0),
             (Operation::Return, 40),
             (Operation::AddBan, 0),
             (Operation::JoinLine, 32),

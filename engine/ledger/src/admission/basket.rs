@@ -15,15 +15,20 @@ use crate::formats::Formats;
 use crate::record_row::OutcomeRecord;
 use crate::sales::NO_SALE;
 
-/// A line of the hold that a change replaces.
+/// A line that a request replaces: of the hold in a change or a move, or of a paid order.
 #[derive(Clone, Copy)]
 pub(crate) struct OldLine {
     pub(crate) slot: u32,
     pub(crate) product: u32,
-    sale: u64,
-    units: u64,
-    is_drawn: bool,
-    tier: u8,
+    pub(crate) sale: u64,
+    /// The new lines may have as many without a ticket, also if the product has closed.
+    pub(crate) units: u64,
+    pub(crate) is_drawn: bool,
+    pub(crate) tier: u8,
+    /// Whether the units become free.
+    pub(crate) frees_units: bool,
+    /// Whether they count towards the limits of the request's user now, and will not afterwards.
+    pub(crate) frees_limits: bool,
 }
 
 /// The ordered units in a sale that a ticket must cover.
@@ -49,6 +54,8 @@ impl Ledger {
                 units: line.quantity.into(),
                 is_drawn: self.link_of(slot).is_drawn(),
                 tier: line.tier(),
+                frees_units: true,
+                frees_limits: line.user == first.reserve.user,
             }
         };
         self.lines_of(self.head_of(slot)).into_iter().map(old_line).collect()
@@ -136,8 +143,12 @@ impl Ledger {
             mutant!(BasketSlipsLimit => let growth = demand.products[nth].units());
             demand.products[nth].sale_growth = growth;
         }
+        if demand.ignores_closing && !offer.is_retired {
+            offer.state.closes_ms = 0;
+        }
         let wanted = &mut demand.products[nth];
-        wanted.replaced = units_where(old, |line| line.product == slot);
+        wanted.replaced = units_where(old, |line| line.product == slot && line.frees_units);
+        wanted.released = units_where(old, |line| line.product == slot && line.frees_limits);
         wanted.ordered_before = units_where(old, |line| line.product == slot && !line.is_drawn);
         offer.state.free += wanted.replaced;
         wanted.offer = Some(offer);
@@ -149,7 +160,9 @@ impl Ledger {
         let counts = |slot| !self.products.get(slot).counts_by_draws;
         let counted = demand.all_in_sale(sale).filter(|wanted| counts(wanted.known_slot()));
         let units: u64 = counted.map(ProductDemand::units).sum();
-        units.saturating_sub(units_where(old, |line| line.sale == sale && counts(line.product)))
+        let is_released =
+            |line: &OldLine| line.sale == sale && line.frees_limits && counts(line.product);
+        units.saturating_sub(units_where(old, is_released))
     }
 
     /// The sales of the ordered products, unless no line can have promised any units.

@@ -145,7 +145,8 @@ pub(crate) fn has_closed(closes_ms: u64, now_ms: u64) -> bool {
 fn check_limits(view: &impl AdmissionView, part: &ProductDemand) -> Result<(), Answer> {
     let at = view.position();
     let offer = part.known_offer();
-    check_limit(at, offer.state.per_user_limit, part.growth(), || view.product_units(part))?;
+    let growth = part.user_growth();
+    check_limit(at, offer.state.per_user_limit, growth, || view.product_units(part))?;
     check_limit(at, offer.sale_limit, part.sale_growth, || view.sale_units(part))?;
     Ok(())
 }

@@ -5,6 +5,7 @@ use sluice_protocol::ban::AddBanItem;
 use sluice_protocol::basket::{DrawsItem, ReturnItem};
 use sluice_protocol::binding::BindGroupItem;
 use sluice_protocol::line::JoinLineItem;
+use sluice_protocol::replacement::{AcceptReplacementsItem, MoveHoldItem, ReplaceItem};
 use sluice_protocol::restore::{ResumeItem, TakeOverItem};
 use sluice_protocol::returns::ReturnTermsItem;
 use sluice_protocol::stock::{BuyerItem, CountItem};
@@ -91,6 +92,9 @@ command_lists! {
     RecordCatalogue: u8,
     BindGroup: BindGroupItem,
     BindTicket: ArchivedBindCommand,
+    MoveHold: MoveHoldItem,
+    ReplaceOrder: ReplaceItem,
+    AcceptReplacements: AcceptReplacementsItem,
     ReuseName: Archived<(PutProductCommand, u32)>,
 }
 

@@ -65,6 +65,9 @@ impl CommandBatch {
             Self::SetReturnTerms(_) | Self::ForgetPurchases(_) => Formats::PURCHASES_FROM,
             Self::BindGroup(_) => Formats::BINDINGS_FROM,
             Self::BindTicket(_) => Formats::BOUND_TICKETS_FROM,
+            Self::MoveHold(_) | Self::ReplaceOrder(_) | Self::AcceptReplacements(_) => {
+                Formats::REPLACEMENTS_FROM
+            }
             Self::RecordCatalogue(_) => Formats::DEFINITIONS_FROM,
         }
     }

@@ -55,7 +55,8 @@ impl Ledger {
         let GroupBinding { version, destination } = group.binding;
         let can_bind = self.format_min() >= Formats::BINDINGS_FROM;
         let numbers = [version, group.members.len() as u64, can_bind.into()];
-        BindingReply { answer: pool::done(self.position(), numbers), destination }
+        let answer = pool::done(self.position(), numbers).with_consent(group.accepts_replacements);
+        BindingReply { answer, destination }
     }
 }
 

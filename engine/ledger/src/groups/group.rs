@@ -45,6 +45,7 @@ pub struct ConsumerGroup {
     /// Only a pool has them. It has no members, and all its partitions have the same cursor.
     pub(super) acked: Option<AckedRanges>,
     pub(super) binding: GroupBinding,
+    pub(super) accepts_replacements: bool,
 }
 
 /// The earliest event of a partition whose delivery failed and that is not acknowledged yet. Later
@@ -101,6 +102,7 @@ impl ConsumerGroup {
             min_cursor: 0,
             acked: None,
             binding: GroupBinding::default(),
+            accepts_replacements: false,
         };
         group.update_min_cursor();
         group

@@ -18,6 +18,7 @@ use zerocopy::{FromBytes, IntoBytes};
 use super::ConsumerGroups;
 use super::acked_ranges::AckedRanges;
 use super::binding::GroupBinding;
+use super::consent::CONSENT_MARK;
 use super::dead_letters::{DeadLetterQueue, GroupDeadLetter};
 use super::group::{ArchivedFailingDelivery, ConsumerGroup, FailingDelivery};
 use super::partitions::{
@@ -100,6 +101,9 @@ impl ConsumerGroups {
             let mut appendix = Vec::new();
             if let Some(group) = group {
                 group.binding.encode(&mut appendix);
+                if group.accepts_replacements {
+                    appendix.extend_from_slice(CONSENT_MARK);
+                }
             }
             let letters = || group.into_iter().flat_map(|group| group.dead_letters_from(0));
             if letters().any(|letter| !letter.texts.is_empty()) {
@@ -134,6 +138,8 @@ impl ConsumerGroups {
         self.last_id = last_id;
         let binding = GroupBinding::decode(appendix).filter(|_| len != 0 || appendix.is_empty());
         let (binding, appendix) = binding.ok_or(Damaged("the binding of a group is invalid"))?;
+        let after_consent = appendix.strip_prefix(CONSENT_MARK);
+        let appendix = after_consent.unwrap_or(appendix);
         let letters = section.rows.iter().map(|row| row.dead_letters.len()).sum();
         // A pool has no dead letters, so its appendix has no texts.
         let may_be_pool = letters == 0 && len != 0;
@@ -144,6 +150,7 @@ impl ConsumerGroups {
         for row in section.rows.iter() {
             let mut group = row.restore(&texts, bounds)?;
             group.binding = binding;
+            group.accepts_replacements = after_consent.is_some();
             if !ranges.is_empty() {
                 let acked = AckedRanges::decode(ranges, group.min_cursor(), bounds.sequence);
                 let acked = acked.filter(|_| group.has_form_of_pool());

@@ -14,6 +14,7 @@
 //! - `partitions`: assigns partitions to members
 //! - `acked_ranges`: the single acknowledgements of a pool
 //! - `binding`: the destination of a group
+//! - `consent`: whether a group understands exchanges and transfers
 //! - `dead_letters`: dead letters
 //! - `image_section`: encodes groups for images, and decodes them
 //!
@@ -23,6 +24,7 @@
 mod acked_ranges;
 mod binding;
 mod commands;
+mod consent;
 mod dead_letters;
 mod group;
 mod image_section;

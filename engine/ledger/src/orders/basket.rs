@@ -23,13 +23,21 @@ use crate::record_row::IdPayload;
 use crate::sales::NO_SALE;
 
 /// Why a basket has taken no units.
-enum BasketFailure {
+pub(super) enum BasketFailure {
     /// The answer to all items.
     Whole(Answer),
     /// The reason of the first failed item. The demand knows the others.
     Items(Answer),
     /// The basket names a hold time that some of its products do not allow.
     HoldTime(Answer),
+}
+
+impl BasketFailure {
+    /// The answer for a request that has only one.
+    pub(super) fn answer(self) -> Answer {
+        let (Self::Whole(answer) | Self::Items(answer) | Self::HoldTime(answer)) = self;
+        answer
+    }
 }
 
 impl From<Answer> for BasketFailure {
@@ -75,11 +83,7 @@ impl<'a, E: EffectSink> EntryApplier<'a, E> {
                 self.report_taken(&demand, 1);
                 answer
             }
-            Err(
-                BasketFailure::Whole(answer)
-                | BasketFailure::Items(answer)
-                | BasketFailure::HoldTime(answer),
-            ) => answer,
+            Err(failure) => failure.answer(),
         };
         self.demand = demand;
         answer
@@ -219,15 +223,14 @@ impl<'a, E: EffectSink> EntryApplier<'a, E> {
     }
 
     /// The last checks of a basket whose units are available. Their answers are no outcomes.
-    fn check_new_lines(
+    pub(super) fn check_new_lines(
         &self,
         items: &[BasketLine],
         old: &[OldLine],
         demand: &BasketDemand,
     ) -> Result<HoldTerms, BasketFailure> {
         let first = &items[0];
-        let growing = || demand.products.iter().filter(|wanted| wanted.growth() > 0);
-        for wanted in growing() {
+        for wanted in demand.products.iter().filter(|wanted| wanted.growth() > 0) {
             self.ledger.check_lag(wanted.product)?;
         }
         let terms = match old.first() {
@@ -242,7 +245,8 @@ impl<'a, E: EffectSink> EntryApplier<'a, E> {
             return Err(answer.into());
         }
         // Only the units of an unlimited product can exceed what a quota counts.
-        for wanted in growing().filter(|wanted| wanted.known_offer().state.unlimited) {
+        let growing = demand.products.iter().filter(|wanted| wanted.user_growth() > 0);
+        for wanted in growing.filter(|wanted| wanted.known_offer().state.unlimited) {
             if !self.ledger.quotas.can_add(first.reserve.user, wanted.known_slot(), wanted.units())
             {
                 return Err(self.full_answer().into());
@@ -255,7 +259,7 @@ impl<'a, E: EffectSink> EntryApplier<'a, E> {
     }
 
     /// Reports the units that the lines have taken, except those of the first `skipped` lines.
-    fn report_taken(&mut self, demand: &BasketDemand, skipped: usize) {
+    pub(super) fn report_taken(&mut self, demand: &BasketDemand, skipped: usize) {
         for (wanted, units, _) in demand.lines().skip(skipped) {
             if !wanted.known_offer().state.unlimited {
                 self.effects.on_available_change(wanted.product.into(), -i64::from(units));

@@ -9,14 +9,17 @@
 //! - `basket`: reserves or replaces all lines; `hold_terms`: for how long; `new_lines`: stores them
 //! - `ending`: confirms, cancels, expires and forgets all lines
 //! - `returns`: takes sold units back; `sold_order`: finds their order, and checks them against it
+//! - `moves`: gives a hold to another user; `replacements`: exchanges and transfers
 //! - `draws`: products that draw on others
 
 mod basket;
 mod draws;
 mod ending;
 mod hold_terms;
+mod moves;
 mod new_lines;
 mod repeat;
+mod replacements;
 mod returns;
 mod sold_order;
 

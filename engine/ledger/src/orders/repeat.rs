@@ -67,14 +67,15 @@ impl Ledger {
     }
 
     /// Whether items with these products, names and quantities have made the lines of this head. A
-    /// name can have got a new product since.
+    /// name can have got a new product since. If the head is drawn, the items are parts.
     pub(crate) fn has_lines_for<'t>(
         &self,
         head: u32,
         items: &(impl Iterator<Item = (u64, &'t [u8], u32)> + Clone),
     ) -> bool {
         let mut matched = 0;
-        for slot in self.lines_of(head).into_iter().filter(|slot| !self.link_of(*slot).is_drawn()) {
+        let is_named = |slot: &u32| self.link_of(*slot).is_drawn() == self.link_of(head).is_drawn();
+        for slot in self.lines_of(head).into_iter().filter(is_named) {
             let line = self.records.get(slot);
             let product = self.products.get(line.product);
             let mut units = 0;
@@ -97,11 +98,16 @@ impl Ledger {
         if record.has_state(ReservationState::Tombstone) {
             return !self.belongs_to_other_text(record.id, texts.id);
         }
-        let stored = self.records.texts.get(slot);
+        let is_of_user = |slot| {
+            self.records.get(slot).user == first.reserve.user
+                && self.records.texts.get(slot).user == texts.user
+        };
+        // After a move, the first owner can only learn that the hold has changed.
+        let head = self.head_of(slot);
+        let is_outdated = || first.version < self.link_of(head).version();
         record.kind() == IdUse::Reserve
-            && record.user == first.reserve.user
-            && stored.id == texts.id
-            && stored.user == texts.user
+            && (is_of_user(head) || (is_of_user(slot) && is_outdated()))
+            && self.records.texts.get(slot).id == texts.id
             && self.link_of(slot).order().0 == record.id
     }
 }

@@ -8,10 +8,11 @@
 
 use sluice_protocol::basket::{OrderLink, ReturnItem, ReturnedUnits, line_id, split_run};
 use sluice_protocol::limits::QUANTITY_MAX;
+use sluice_protocol::replacement::ReplacementKind;
 use sluice_protocol::text::TextFields;
 use sluice_protocol::{Answer, RefusedField, ReservationState, Status, UserId};
 
-use super::sold_order::{Evidence, NamedUnits, ReturnPlan, SoldLine, SoldOrder};
+use super::sold_order::{Evidence, NamedUnits, ReturnPlan, SoldLine};
 use super::texts_of;
 use crate::Ledger;
 use crate::demand::BasketDemand;
@@ -24,12 +25,22 @@ use crate::wire_bytes::read_item;
 impl<'a, E: EffectSink> EntryApplier<'a, E> {
     pub(crate) fn apply_returns(&mut self, stored: &[[u8; size_of::<ReturnItem>()]]) -> u32 {
         let items: Vec<ReturnItem> = stored.iter().map(read_item).collect();
+        self.apply_runs(&items, ReturnItem::shared, Self::take_back)
+    }
+
+    /// Executes each run of items as one request. `execute` returns the answer to each item, or as
+    /// an error the answer to all.
+    pub(super) fn apply_runs<T: PartialEq>(
+        &mut self,
+        items: &[T],
+        shared: fn(&T) -> (u8, T),
+        execute: impl Fn(&mut Self, &[T], &[TextFields<'a>]) -> Result<Vec<Answer>, Answer>,
+    ) -> u32 {
         let texts = self.take_texts(items.len());
         let mut start = 0;
         while start < items.len() {
-            let answers = match split_run(&items[start..], self.at, ReturnItem::shared) {
-                Ok((run, _)) => self
-                    .take_back(run, texts.get(start..).unwrap_or_default())
+            let answers = match split_run(&items[start..], self.at, shared) {
+                Ok((run, _)) => execute(self, run, texts.get(start..).unwrap_or_default())
                     .unwrap_or_else(|answer| vec![answer; run.len()]),
                 Err(answer) => vec![answer; items.len() - start],
             };
@@ -59,7 +70,12 @@ impl<'a, E: EffectSink> EntryApplier<'a, E> {
         }
         self.texts = TextFields { id: own.id, trace: own.trace, ..TextFields::NONE };
         let refused = IdPayload { kind: IdUse::Return, id, product: 0, user: 0, quantity: 0 };
-        let Some(plan) = self.choose_plan(first, own, &named)? else {
+        // A takeover repeats a transfer as a return, and then as a sale.
+        let repeats_transfer = self.ledger.is_paused()
+            && self.format >= Formats::REPLACEMENTS_FROM
+            && ReplacementKind::of_return_id(own.id) == Some(ReplacementKind::Transfer);
+        let adds_stock = !first.writes_off() && !repeats_transfer;
+        let Some(plan) = self.choose_plan(first, own, &named, adds_stock)? else {
             let unknown = Answer::status_only(self.at, Status::UnknownReservation);
             return Err(self.refuse(&refused, unknown));
         };
@@ -71,7 +87,7 @@ impl<'a, E: EffectSink> EntryApplier<'a, E> {
             let failure = |nth: usize| plan.failures[nth];
             return Ok(if named.is_empty() { vec![refusal] } else { plan.demand.answers(failure) });
         }
-        let ReturnPlan { order, demand, .. } = plan;
+        let ReturnPlan { order, demand, .. } = &plan;
         self.check_line_ids(id, 1, demand.lines().len())?;
         if let Some(answer) = self.check_new_record(id) {
             return Err(answer);
@@ -82,20 +98,21 @@ impl<'a, E: EffectSink> EntryApplier<'a, E> {
         let units = demand.products.iter().map(|product| product.ordered).sum();
         let is_unverified = order.evidence == Evidence::Forgotten;
         let done = Answer::returned(self.at, self.ledger.sequence + 1, units, is_unverified);
-        self.record_return(first, &order, &demand, named.is_empty());
+        self.record_return(first, self.texts.id, &plan, named.is_empty());
         if !first.writes_off() {
-            self.sell_again(first, &demand);
+            self.sell_again(first, demand);
         }
         Ok(vec![done; items.len()])
     }
 
     /// The plan for the newest order that can take the return, or else the one that says best why
     /// none can. `None` if there is no order. The error is an answer that is no outcome.
-    fn choose_plan(
+    pub(super) fn choose_plan(
         &self,
         item: &ReturnItem,
         texts: TextFields<'_>,
         named: &NamedUnits<'_>,
+        adds_stock: bool,
     ) -> Result<Option<ReturnPlan>, Answer> {
         let mut refused = Vec::new();
         for order in self.ledger.find_sold_orders(item, texts, self.format) {
@@ -103,7 +120,7 @@ impl<'a, E: EffectSink> EntryApplier<'a, E> {
             {
                 return Err(Answer::order_folded(self.at));
             }
-            let plan = self.ledger.plan_return(order, named, item.writes_off(), self.format);
+            let plan = self.ledger.plan_return(order, named, adds_stock, self.format);
             if let Some(answer) = plan.demand.invalid_answer(self.at) {
                 return Err(answer);
             }
@@ -115,7 +132,7 @@ impl<'a, E: EffectSink> EntryApplier<'a, E> {
         Ok(refused.into_iter().min_by_key(|plan| plan.order.evidence == Evidence::Unpaid))
     }
 
-    fn named_units(
+    pub(super) fn named_units(
         &self,
         items: &[ReturnItem],
         texts: &[TextFields<'a>],
@@ -154,18 +171,20 @@ impl<'a, E: EffectSink> EntryApplier<'a, E> {
         Ok(named.into())
     }
 
-    fn record_return(
+    /// `name` is the text of the return's id.
+    pub(super) fn record_return(
         &mut self,
         item: &ReturnItem,
-        order: &SoldOrder,
-        demand: &BasketDemand,
+        name: &[u8],
+        plan: &ReturnPlan,
         is_whole: bool,
     ) {
+        let order = &plan.order;
         let names = order.names.fields();
         let user = order.user;
         let mut link = Vec::new();
-        let lines = demand.lines().len() as u16;
-        for ((wanted, quantity, is_drawn), line) in demand.lines().zip(1..) {
+        let lines = plan.lines().len() as u16;
+        for ((wanted, quantity, is_drawn), line) in plan.lines().zip(1..) {
             let id = line_id(item.id(), 1, line);
             let product_slot = wanted.known_slot();
             let sold = order.line(product_slot, is_drawn);
@@ -182,26 +201,31 @@ impl<'a, E: EffectSink> EntryApplier<'a, E> {
             let slot = records.insert(record.with_return(units, is_whole));
             OrderLink::new(item.order(), order.version, line, lines, is_drawn)
                 .write(names.id, &mut link);
-            let name = if line == 1 { self.texts.id } else { &[] };
+            let name = if line == 1 { name } else { &[] };
             records.texts.insert(slot, TextFields { id: name, order: &link, ..names });
             let product = self.ledger.products.get_mut(product_slot);
             product.stock_changes.push(&mut records.rows, slot);
+            units.part_of = self.replacement;
             self.emit_about(LedgerChange::Returned(units), slot);
             self.effects.on_known_id(id, true);
         }
     }
 
-    /// Makes the returned units free.
-    fn sell_again(&mut self, item: &ReturnItem, demand: &BasketDemand) {
+    /// Makes the returned units free. An exchange or a transfer pays a shortfall later, so that its
+    /// new order can have them.
+    pub(super) fn sell_again(&mut self, item: &ReturnItem, demand: &BasketDemand) {
         for ((wanted, quantity, _), line) in demand.lines().zip(1..) {
             let product = self.ledger.products.get_mut(wanted.known_slot());
             if !product.is_unlimited() {
                 product.change_stock(quantity.into());
                 self.effects.on_available_change(wanted.product.into(), quantity.into());
                 let fields = (UserId(0), quantity.into(), line_id(item.id(), 1, line));
-                let texts = if line == 1 { TextSource::Command } else { TextSource::None };
+                let has_name = line == 1 && self.replacement.is_none();
+                let texts = if has_name { TextSource::Command } else { TextSource::None };
                 self.emit(LedgerChange::Restocked, wanted.known_slot(), fields, texts);
-                self.pay_shortfall(wanted.known_slot());
+                if self.replacement.is_none() {
+                    self.pay_shortfall(wanted.known_slot());
+                }
             }
         }
     }
@@ -243,7 +267,7 @@ impl<'a, E: EffectSink> EntryApplier<'a, E> {
 }
 
 impl Ledger {
-    fn repeated_return_answer(
+    pub(super) fn repeated_return_answer(
         &self,
         slot: u32,
         item: &ReturnItem,

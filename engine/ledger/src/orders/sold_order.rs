@@ -55,12 +55,23 @@ impl SoldOrder {
     pub(super) fn line(&self, product: u32, is_drawn: bool) -> Option<SoldLine> {
         self.lines.iter().copied().find(|it| (it.product, it.is_drawn) == (product, is_drawn))
     }
+
+    /// Whether the order has a product only because a bundle has drawn it.
+    fn has_as_part(&self, wanted: &ProductDemand) -> bool {
+        let Some(product) = wanted.slot else { return false };
+        self.line(product, true).is_some()
+            && self.line(product, false).is_none_or(|ordered| ordered.units == 0)
+    }
 }
 
 /// A return as one order would take it.
 pub(super) struct ReturnPlan {
     pub(super) order: SoldOrder,
     pub(super) demand: BasketDemand,
+    /// Whether the items are parts of a bundle. They come back from the drawn lines of the order.
+    pub(super) has_parts: bool,
+    /// Whether a bundle comes back without a part, which has come back earlier.
+    pub(super) lacks_parts: bool,
     /// For each ordered product of the demand, why its units cannot come back.
     pub(super) failures: Vec<Option<Answer>>,
 }
@@ -68,6 +79,12 @@ pub(super) struct ReturnPlan {
 impl ReturnPlan {
     pub(super) fn refusal(&self) -> Option<Answer> {
         self.failures.iter().find_map(|failure| *failure)
+    }
+
+    /// The product of each line of the return, its units, and whether they were drawn.
+    pub(super) fn lines(&self) -> impl ExactSizeIterator<Item = (&ProductDemand, u32, bool)> {
+        let lines = self.demand.lines();
+        lines.map(|(wanted, units, is_drawn)| (wanted, units, is_drawn || self.has_parts))
     }
 }
 
@@ -121,8 +138,9 @@ impl Ledger {
         let is_paid = self.records.get(head).has_state(ReservationState::Confirmed);
         Some(SoldOrder {
             evidence: if is_paid { Evidence::Reservations } else { Evidence::Unpaid },
-            user: record.user,
-            names: names(stored.user, stored.id),
+            // A move has given the head another user.
+            user: self.records.get(head).user,
+            names: names(self.records.texts.get(head).user, stored.id),
             version: self.link_of(head).version(),
             lines: self.lines_of(head).into_iter().map(line).collect(),
         })
@@ -162,21 +180,31 @@ impl Ledger {
         })
     }
 
+    /// `adds_stock` says that the units become free, which a sealed product forbids.
     pub(super) fn plan_return(
         &self,
         order: SoldOrder,
         named: &NamedUnits<'_>,
-        writes_off: bool,
+        adds_stock: bool,
         format: u8,
     ) -> ReturnPlan {
         let demand = self.returned_demand(&order, named, format);
-        let ordered = 0..demand.ordered().len();
-        let failure = |nth| self.return_failure(&order, &demand, nth, writes_off, format);
-        let failures = match demand.products.len() {
+        let mut plan =
+            ReturnPlan { order, demand, has_parts: false, lacks_parts: false, failures: vec![] };
+        if format >= Formats::REPLACEMENTS_FROM {
+            let order = &plan.order;
+            plan.has_parts = plan.demand.ordered().iter().all(|wanted| order.has_as_part(wanted));
+            plan.lacks_parts = plan.demand.limit_draws(|source| {
+                order.line(source.known_slot(), true).map_or(u64::MAX, |line| line.units.into())
+            });
+        }
+        let ordered = 0..plan.demand.ordered().len();
+        let failure = |nth| self.return_failure(&plan, nth, adds_stock, format);
+        plan.failures = match plan.demand.products.len() {
             0 => vec![Some(Answer::not_sold(self.position(), 0))],
             _ => ordered.map(failure).collect(),
         };
-        ReturnPlan { order, demand, failures }
+        plan
     }
 
     fn returned_demand(
@@ -214,12 +242,12 @@ impl Ledger {
     /// Why the units of the ordered product at this position cannot come back.
     fn return_failure(
         &self,
-        order: &SoldOrder,
-        demand: &BasketDemand,
+        plan: &ReturnPlan,
         nth: usize,
-        writes_off: bool,
+        adds_stock: bool,
         format: u8,
     ) -> Option<Answer> {
+        let ReturnPlan { order, demand, .. } = plan;
         let own = &demand.products[nth];
         let at = self.position();
         let Some(slot) = own.slot else {
@@ -237,7 +265,12 @@ impl Ledger {
         let mut returnable = u64::MAX;
         let mut is_sold = true;
         for (part, units) in demand.parts(nth) {
-            let (wanted, sold) = self.wanted_and_sold(order, part, part.product != own.product);
+            let is_source = part.product != own.product;
+            // The plan takes only what is left of such a line.
+            if is_source && plan.lacks_parts && order.line(part.known_slot(), true).is_some() {
+                continue;
+            }
+            let (wanted, sold) = self.wanted_and_sold(plan, part, is_source);
             returnable = returnable.min(sold / units);
             is_sold &= wanted <= sold;
         }
@@ -248,7 +281,7 @@ impl Ledger {
         if products().any(|product| product.retired) {
             return Some(Answer::status_only(at, Status::Retired));
         }
-        if !writes_off && products().any(|product| product.sealed) {
+        if adds_stock && products().any(|product| product.sealed) {
             return Some(Answer::status_only(at, Status::Sealed));
         }
         // The returns of a takeover have happened, so no term applies to them.
@@ -261,14 +294,15 @@ impl Ledger {
     /// the difference between ordered and drawn units.
     fn wanted_and_sold(
         &self,
-        order: &SoldOrder,
+        plan: &ReturnPlan,
         part: &ProductDemand,
-        is_drawn: bool,
+        is_source: bool,
     ) -> (u64, u64) {
+        let order = &plan.order;
         let slot = part.known_slot();
         if order.evidence != Evidence::Forgotten {
-            let sold = order.line(slot, is_drawn).map_or(0, |line| line.units);
-            return (if is_drawn { part.drawn } else { part.ordered }, sold.into());
+            let sold = order.line(slot, is_source || plan.has_parts).map_or(0, |line| line.units);
+            return (if is_source { part.drawn } else { part.ordered }, sold.into());
         }
         let product = self.products.get(slot);
         if product.has_forgotten_buyers || product.retired {

@@ -14,6 +14,7 @@ use sluice_protocol::{Answer, RefusedField, ReservationState, Status};
 use crate::effect::{EffectSink, LedgerChange};
 use crate::entry_applier::EntryApplier;
 use crate::expiry;
+use crate::formats::Formats;
 use crate::record_row::{IdPayload, IdUse, OutcomeRecord};
 
 fn id_of(item: &TakeOverItem) -> u128 {
@@ -186,7 +187,11 @@ impl EntryApplier<'_, &mut dyn EffectSink> {
         let head = self.ledger.head_of(anchor);
         let earlier = *self.ledger.records.get(head);
         let link = self.ledger.link_of(head);
-        if (earlier.user, link.order()) != (first.user().0, first.id())
+        // A move gives the next version another user.
+        let may_follow =
+            earlier.user == first.user().0 || self.format >= Formats::REPLACEMENTS_FROM;
+        if !may_follow
+            || link.order() != first.id()
             || link.version() >= first.version()
             || earlier.sequence >= first.sequence()
         {

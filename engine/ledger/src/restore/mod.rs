@@ -148,6 +148,8 @@ impl<E: EffectSink> EntryApplier<'_, E> {
             Batch::Cancel(items) => items.len(),
             Batch::Extend(items) => items.len(),
             Batch::Return(items) => items.len(),
+            Batch::MoveHold(items) => items.len(),
+            Batch::ReplaceOrder(items) => items.len(),
             Batch::Seal(products) | Batch::Retire(products) => products.len(),
             Batch::PutProduct(_)
             | Batch::PutProductWithHoldAge(_)
@@ -170,6 +172,7 @@ impl<E: EffectSink> EntryApplier<'_, E> {
             | Batch::BindTicket(_)
             | Batch::ConsumerGroups(_)
             | Batch::BindGroup(_)
+            | Batch::AcceptReplacements(_)
             | Batch::CreatePool(_)
             | Batch::AckEvents(_)
             | Batch::RaiseLimits(_)

@@ -190,7 +190,9 @@ impl<'a> EntryApplier<'a, &mut dyn EffectSink> {
         let terms = ReturnedUnits::from_detail(run[0].detail().into());
         let whole = ReturnItem::new(first.id(), order, Some(first.user()))
             .with_terms(terms.is_written_off, terms.keeps_limit);
-        let ordered = run.iter().filter(|item| !item.is_drawn());
+        // A return of parts has only drawn lines.
+        let has_parts = first.is_drawn() && self.format >= Formats::REPLACEMENTS_FROM;
+        let ordered = run.iter().filter(|item| item.is_drawn() == has_parts);
         let items: Vec<_> =
             ordered.map(|it| whole.with_line(it.product(), it.quantity(), 0)).collect();
         if !(1..=BASKET_LINES_MAX).contains(&items.len()) {

@@ -34,6 +34,7 @@ mod listed_orders;
 mod model;
 mod padded_users;
 mod product_scripts;
+mod replacements;
 mod reservation_scripts;
 mod reserve_or_basket;
 mod restore;

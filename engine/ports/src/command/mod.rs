@@ -6,9 +6,9 @@
 //!
 //! - `direct`: the commands that a net thread submits itself; `forwarded`: all other batches
 //! - `execute`: checks the permission, makes the call, and writes the audit log
-//! - `table`: all commands; `declaration`: its columns
-//! - `reserve`, `basket`, `reservations`, `checkout`, `lookups`, `products`, `sales`, `lines`,
-//!   `groups`, `pools`: the inputs, and the longer calls
+//! - `table`: all commands; `declaration`: its columns; `reply_shapes`: the fields of its replies
+//! - `reserve`, `basket`, `reservations`, `checkout`, `replacements`, `lookups`, `products`,
+//!   `sales`, `lines`, `groups`, `pools`: the inputs, and the longer calls
 //! - `available`, `explanation`: the same for reads for display, and for support
 //! - `group_reader`: reads the events of a member; `receipt`: what the member acknowledges
 //! - `values`: the types of the fields in inputs; `rules`: the forms that they accept
@@ -33,7 +33,9 @@ mod number_pattern;
 mod pools;
 mod products;
 mod receipt;
+mod replacements;
 mod reply;
+mod reply_shapes;
 mod reservations;
 mod reserve;
 mod rules;
@@ -52,8 +54,9 @@ pub(crate) use self::group_reader::GroupReader;
 pub(crate) use self::groups::StreamInput;
 pub(crate) use self::number_pattern::number_pattern;
 pub use self::reply::{AdapterReply, BatchReply, HeldBasket};
+pub(crate) use self::reply_shapes::RESERVATION;
 pub(crate) use self::reserve::ReserveInput;
 pub(crate) use self::rules::OTHER_FORMS;
 pub use self::table::AdapterCommand;
-pub(crate) use self::table::{COMMANDS, CommandDeclaration, RESERVATION};
+pub(crate) use self::table::{COMMANDS, CommandDeclaration};
 pub(crate) use self::values::InputValue;

@@ -4,13 +4,10 @@
 use futures_util::future::BoxFuture;
 use sluice_access::role::ALL_GROUPS;
 use sluice_json::port::{
-    AvailableJson, BanPageJson, BatchJson, FoundGroupJson, IssuedTicketJson, ProductNumberJson,
-    ProductPageJson, SaleListJson, TakenEventsJson,
+    AvailableJson, BanPageJson, BatchJson, IssuedTicketJson, ProductNumberJson, ProductPageJson,
+    SaleListJson, TakenEventsJson,
 };
-use sluice_json::views::{
-    DrawListJson, LineJson, OrderItemsJson, ProductJson, ReservationPageJson, ReturnTermsJson,
-    SaleJson,
-};
+use sluice_json::views::{DrawListJson, LineJson, ProductJson, ReturnTermsJson, SaleJson};
 use sluice_protocol::operation::{Effect, Operation as Op};
 use sluice_protocol::outcome::Outcome;
 use sluice_protocol::report::ReportStatus::{Invalid, UnknownLine, UnknownProduct, UnknownSale};
@@ -22,7 +19,7 @@ use super::basket::{BasketInput, NewBasketInput};
 use super::checkout::*;
 use super::declaration::CommandBasis::{self, IssuesTicket, Sends};
 use super::declaration::CommandSubject::{self, Figures, Reservation, WaitingUser};
-use super::declaration::ReplyDelivery::{Cacheable, JsonOrCsv, Streamed};
+use super::declaration::ReplyDelivery::{Cacheable, Streamed};
 use super::declaration::{ReplyShape, SchemaSource, commands, first, report, view};
 use super::direct::DirectCommand;
 use super::explanation::ExplanationInput;
@@ -31,7 +28,9 @@ use super::lines::*;
 use super::lookups::*;
 use super::pools::*;
 use super::products::*;
+use super::replacements::*;
 use super::reply::{AdapterReply, AdapterResult, ReplyView};
+use super::reply_shapes::*;
 use super::reservations::*;
 use super::reserve::*;
 use super::sales::*;
@@ -69,43 +68,6 @@ const CHANGED: ReplyShape = report(&["changed"], &[]);
 const SEQUENCE: ReplyShape = report(&["sequence"], &["repeated"]);
 const PUT: ReplyShape =
     report(&["sequence"], &["repeated", "stock", "unlimited", "stock_set", "detail"]);
-pub(crate) const RESERVATION: ReplyShape = report(
-    &[],
-    &[
-        "sequence",
-        "deadline_ms",
-        "repeated",
-        "refusal",
-        "reason",
-        "product",
-        "user",
-        "quantity",
-        "final",
-        "note",
-        "note_base64",
-        "cause",
-        "order",
-        "item",
-        "item_count",
-        "drawn",
-        "version",
-        "returned",
-        "returnable",
-        "unverified",
-        "detail",
-    ],
-);
-const BASKET: ReplyShape = report(
-    &["sequence", "repeated", "version"],
-    &["deadline_ms", "returned", "returnable", "detail"],
-);
-const ORDER: ReplyShape = ReplyShape {
-    always: &["sequence", "user", "final", "order", "version"],
-    sometimes: &["deadline_ms", "reason", "note", "note_base64", "cause"],
-    ..view::<OrderItemsJson>()
-};
-const LOOKUP: ReplyShape = ReplyShape { delivery: JsonOrCsv, ..view::<ReservationPageJson>() };
-const GROUP: ReplyShape = ReplyShape { sometimes: &["detail"], ..view::<FoundGroupJson>() };
 
 commands! { |context, client, it|
     /// Hold units of a product for a user
@@ -186,6 +148,28 @@ commands! { |context, client, it|
             [WRITE_OFF write_off] [KEEP_LIMIT keep_limit] [TRACEPARENT traceparent]";
         trace it.traceparent;
         call client.return_units(&it.to_return()).await?.report();
+    /// Give a hold to another user
+    MoveHold(Box<MoveInput>): Sends(Op::MoveHold);
+        http "POST /v1/reservations/{id}/move" => MOVE;
+        redis "ORDER id MOVE user to [TRACEPARENT traceparent]";
+        subject Reservation(it.id.0.id());
+        trace it.traceparent;
+        call it.send(client).await?;
+    /// Take sold units back, and sell others to their buyer in the same step
+    Exchange(Box<ExchangeInput>): Sends(Op::ReplaceOrder);
+        http "POST /v1/exchanges" => REPLACEMENT;
+        redis "ORDER order EXCHANGE id [FOR new_items: product quantity]... \
+            [ITEM items: product quantity]... [USER user] [WRITE_OFF write_off] \
+            [AFTER_CLOSING after_closing] [TRACEPARENT traceparent]";
+        trace it.traceparent;
+        call it.send(client).await?;
+    /// Give sold units to another user
+    Transfer(Box<TransferInput>): Sends(Op::ReplaceOrder);
+        http "POST /v1/transfers" => REPLACEMENT;
+        redis "ORDER order TRANSFER id to [ITEM items: product quantity]... [USER user] \
+            [KEEP_LIMIT keep_limit] [TRACEPARENT traceparent]";
+        trace it.traceparent;
+        call it.send(client).await?;
     /// List the reservations of a user
     ListUserReservations(LookupInput<UserValue, Option<ProductValue>>): Sends(Op::ListReservations);
         http "GET /v1/users/{user}/reservations?product&state&cursor&limit&format" => LOOKUP;
@@ -437,6 +421,10 @@ commands! { |context, client, it|
     CreateGroup(NewGroupInput): Sends(Op::PutGroup), group it.group;
         http "PUT /v1/groups/{group}" => GROUP;
         call create_group(client, it).await?;
+    /// Say that the consumers of a group understand exchanges and transfers
+    AcceptExchanges(AcceptExchangesInput): Sends(Op::AcceptReplacements), group it.group;
+        http "POST /v1/groups/{group}/accept-exchanges" => report(&[], &[]);
+        call it.send(client).await?;
     /// Join a consumer group
     Join(MemberInput): Sends(Op::Join), group it.group;
         http "PUT /v1/groups/{group}/members/{member}" => STATUS;

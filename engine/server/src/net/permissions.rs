@@ -45,6 +45,7 @@ pub(super) fn check_frame(
         Join(item) | SeekGroup(item) => consumes(item.name()),
         PutGroup(item) => is_harmless_creation(item) && consumes(item.name()),
         CreatePool(item) => consumes(item.name()),
+        AcceptReplacements(item) => consumes(item.name),
         BindGroup(item) => consumes(item.name),
         QueryBinding(item) => consumes(item.name()),
         TakeEvents(item) => consumes(item.selection.name),
@@ -70,7 +71,7 @@ pub(super) fn check_frame(
         Reserve(_) | ReserveWithTicket(_) | ReserveFor(_) | Confirm(_) | ConfirmVersion(_)
         | Cancel(_) | Resolve(_) | Extend(_) | Return(_) | QueryReservation(_)
         | ListReservations(_) => false,
-        ReserveBasket(_) | ReserveBasketWithTicket(_) => false,
+        ReserveBasket(_) | ReserveBasketWithTicket(_) | MoveHold(_) | ReplaceOrder(_) => false,
         PutProduct(_) | PutProductWithHoldAge(_) | ReuseName(_) => false,
         SetDraws(_) | SetReturnTerms(_) | Restock(_) | WriteOff(_) | SetCount(_) | Seal(_)
         | Retire(_) | QueryProduct(_) | ListProducts(_) | ListDraws(_) | QueryReturnTerms(_) => {

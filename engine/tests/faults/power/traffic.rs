@@ -165,6 +165,9 @@ fn to_checkout_item(FrameCall { request, texts }: &FrameCall) -> RequestItem {
         RecordedRequest::ConfirmVersion(item) => {
             (id(), OrderStep::Confirm { version: item.version() })
         }
+        RecordedRequest::MoveHold(_) => {
+            (id(), OrderStep::Move { user: texts.user().expect("the user has a name").to_owned() })
+        }
         RecordedRequest::Cancel(_) => (id(), OrderStep::Cancel),
         RecordedRequest::Return(shared, items) => {
             let (_, order) = texts.fields().link().expect("the order has a name");

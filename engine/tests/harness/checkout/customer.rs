@@ -5,7 +5,7 @@ use std::rc::Rc;
 
 use fastrand::Rng;
 use sluice_client::{
-    Basket, CancelOutcome, Client, ConfirmOutcome, Error, ExtendOutcome, ProductTerms,
+    Basket, CancelOutcome, Client, ConfirmOutcome, Error, ExtendOutcome, MoveOutcome, ProductTerms,
     ReserveOutcome, Return, ReturnOutcome,
 };
 
@@ -66,7 +66,8 @@ impl Customer {
         Self { client, log, rng: Rng::with_seed(seed), name, orders: 0 }
     }
 
-    /// Places a new order. Most orders are extended, changed, paid and partly returned. The others
+    /// Places a new order. Most orders are extended, changed, paid and partly returned, and some
+    /// move to an account. The others
     /// stop earlier, so that a server has orders in each state.
     ///
     /// # Errors
@@ -76,16 +77,25 @@ impl Customer {
         let order = format!("{}-{}", self.name, self.orders);
         let mut items = self.random_items();
         let mut version = 1;
-        let StepAnswer::Held(deadline_ms) = self.send(&order, self.basket(1, &items)).await? else {
+        let StepAnswer::Held(deadline_ms) =
+            self.send(&order, self.basket(&self.name, 1, &items)).await?
+        else {
             return Ok(());
         };
         if self.is_leaving() {
             return Ok(());
         }
         self.send(&order, OrderStep::Extend { deadline_ms: deadline_ms + 1_000 }).await?;
+        let mut user = self.name.clone();
+        if self.rng.bool() {
+            user += "@example.org";
+            self.send(&order, OrderStep::Move { user: user.clone() }).await?;
+            version += 1;
+        }
         let new_items = self.random_items();
-        if let StepAnswer::Held(_) = self.send(&order, self.basket(2, &new_items)).await? {
-            (version, items) = (2, new_items);
+        let change = self.basket(&user, version + 1, &new_items);
+        if let StepAnswer::Held(_) = self.send(&order, change).await? {
+            (version, items) = (version + 1, new_items);
         }
         if self.is_leaving() {
             return Ok(());
@@ -115,9 +125,9 @@ impl Customer {
         products.into_iter().map(|product| (product, self.rng.u32(1..=3))).collect()
     }
 
-    fn basket(&self, version: u16, items: &[(String, u32)]) -> OrderStep {
+    fn basket(&self, user: &str, version: u16, items: &[(String, u32)]) -> OrderStep {
         let note = format!("gift {} of {version}", self.orders).into_bytes();
-        OrderStep::Basket { version, user: self.name.clone(), note, items: items.to_vec() }
+        OrderStep::Basket { version, user: user.to_owned(), note, items: items.to_vec() }
     }
 
     async fn send(&self, order: &str, step: OrderStep) -> Result<StepAnswer, Error> {
@@ -166,6 +176,13 @@ async fn request(
         OrderStep::Extend { deadline_ms } => {
             match client.extend_order(order, *deadline_ms).await? {
                 ExtendOutcome::Held { deadline_ms, .. } => Ok(StepAnswer::Held(deadline_ms)),
+                other => Err(format!("{other:?}")),
+            }
+        }
+        OrderStep::Move { user } => {
+            let guest = user.split('@').next().unwrap_or_default();
+            match client.move_hold(order, guest, user).await? {
+                MoveOutcome::Moved { deadline_ms, .. } => Ok(StepAnswer::Held(deadline_ms)),
                 other => Err(format!("{other:?}")),
             }
         }

@@ -74,7 +74,7 @@ impl CheckoutLog {
             OrderStep::Basket { .. } => self.successes.changes += 1,
             OrderStep::Extend { .. } => self.successes.extensions += 1,
             OrderStep::Return { .. } => self.successes.returns += 1,
-            OrderStep::Confirm { .. } | OrderStep::Cancel => {}
+            OrderStep::Move { .. } | OrderStep::Confirm { .. } | OrderStep::Cancel => {}
         }
     }
 

@@ -16,6 +16,10 @@ pub enum OrderStep {
     Extend {
         deadline_ms: u64,
     },
+    /// Gives the hold to this user.
+    Move {
+        user: String,
+    },
     Confirm {
         version: u16,
     },
@@ -71,6 +75,11 @@ impl OrderStep {
             Self::Extend { deadline_ms } => {
                 let order = in_state(ReservationState::Held)?;
                 Some(OrderState { deadline_ms: Some(*deadline_ms), ..order })
+            }
+            Self::Move { user } => {
+                let order = in_state(ReservationState::Held)?;
+                // It skips the version of a refused change, so the customers move a hold first.
+                Some(OrderState { user: user.clone(), version: order.version + 1, ..order })
             }
             Self::Confirm { version } => {
                 let order = in_state(ReservationState::Held).filter(|it| it.version == *version)?;

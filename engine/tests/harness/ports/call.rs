@@ -15,6 +15,9 @@ pub enum Verb {
     Show,
     ShowOrder,
     Return,
+    Move,
+    Exchange,
+    Transfer,
     Join,
     Claim,
     Leave,
@@ -122,6 +125,19 @@ pub fn show_order(id: &str) -> Call {
 
 pub fn take_back(id: &str, order: &str) -> Call {
     Call::new(Verb::Return).with("id", id).with("order", order)
+}
+
+pub fn move_hold(id: &str, user: &str, to: &str) -> Call {
+    Call::new(Verb::Move).with("id", id).with("user", user).with("to", to)
+}
+
+pub fn exchange(id: &str, order: &str, new_items: &[(&str, u32)]) -> Call {
+    let call = Call::new(Verb::Exchange).with("id", id).with("order", order);
+    call.with("new_items", item_list(new_items))
+}
+
+pub fn transfer(id: &str, order: &str, to: &str) -> Call {
+    Call::new(Verb::Transfer).with("id", id).with("order", order).with("to", to)
 }
 
 pub fn join(sale: &str, user: &str) -> Call {

@@ -6,13 +6,14 @@ use std::time::Duration;
 use serde_json::Value;
 use sluice_client::{
     Basket, Beacon, BeaconSource, ClaimOutcome, Client, Count, Error, LineAnnouncement, LineChange,
-    NamedReserve, Place, ProductKey, ProductPut, ReservationKey, Return, StockChange, TermsChange,
-    Wish,
+    NamedReserve, Place, ProductKey, ProductPut, Replacement, ReservationKey, Return, StockChange,
+    TermsChange, Wish,
 };
 use sluice_json::port::{ProductNumberJson, to_value};
 use sluice_json::views::{
     DrawListJson, LineJson, OrderItemsJson, ProductJson, ReturnTermsJson, basket_report,
-    count_report, order_report, reservation_report, with_cause, with_drawn_product, with_finality,
+    count_report, order_report, replacement_report, reservation_report, with_cause,
+    with_drawn_product, with_finality,
 };
 use sluice_protocol::outcome::Outcome;
 use sluice_protocol::report::{self, Report, ReportStatus, refusal, success};
@@ -73,6 +74,10 @@ async fn execute(client: &Client, call: &Call) -> Result<Reply, Error> {
             with_finality(client, id().id(), outcome.report()).await
         }
         Verb::Return => client.return_units(&call.to_return()).await?.report(),
+        Verb::Move => client.move_hold(id(), user(), call.text("to")).await?.report(),
+        Verb::Exchange | Verb::Transfer => {
+            replacement_report(client, &client.replace_order(&call.to_replacement()).await?).await
+        }
         Verb::Join => client.join_line(sale(), user(), 0).await?.report(),
         Verb::Claim => claim(client, call).await?,
         Verb::Leave => client.leave_line(sale(), user(), &call.place()).await?.report(),
@@ -267,6 +272,18 @@ impl Call {
             .items(self.items("items"))
             .write_off(self.flag("write_off") == Some(true))
             .keep_limit(self.flag("keep_limit") == Some(true));
+        if self.fields.contains_key("user") { request.user(self.text("user")) } else { request }
+    }
+
+    fn to_replacement(&self) -> Replacement {
+        let request = match self.verb {
+            Verb::Transfer => Replacement::transfer(self.text("order"), self.text("to")),
+            _ => Replacement::exchange(self.text("order"), self.items("new_items")),
+        };
+        let request = (request.with_id(self.text("id")).items(self.items("items")))
+            .write_off(self.flag("write_off") == Some(true))
+            .keep_limit(self.flag("keep_limit") == Some(true))
+            .after_closing(self.flag("after_closing") == Some(true));
         if self.fields.contains_key("user") { request.user(self.text("user")) } else { request }
     }
 

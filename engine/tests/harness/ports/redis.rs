@@ -89,6 +89,9 @@ fn syntax(verb: Verb) -> &'static str {
         Verb::Show => "SHOW product_of_id id",
         Verb::ShowOrder => "ORDER id SHOW",
         Verb::Return => "ORDER order RETURN id",
+        Verb::Move => "ORDER id MOVE user to",
+        Verb::Exchange => "ORDER order EXCHANGE id",
+        Verb::Transfer => "ORDER order TRANSFER id to",
         Verb::Join => "JOIN sale user",
         Verb::Claim => "CLAIM sale user place",
         Verb::Leave => "LEAVE sale user place",
@@ -117,7 +120,8 @@ fn syntax(verb: Verb) -> &'static str {
 /// An option is its keyword and its values. A list repeats the keyword `ITEM`.
 fn push_option(name: &str, value: &Value, words: &mut Vec<String>) {
     if let Value::Array(items) = value {
-        return items.iter().for_each(|item| push_option("item", item, words));
+        let keyword = if name == "new_items" { "for" } else { "item" };
+        return items.iter().for_each(|item| push_option(keyword, item, words));
     }
     words.push(if name == "announcement" { "ANNOUNCE".into() } else { name.to_uppercase() });
     let Value::Object(fields) = value else { return words.push(as_text(value)) };

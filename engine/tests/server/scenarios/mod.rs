@@ -44,6 +44,7 @@ mod counts;
 mod holds;
 mod lines;
 pub mod names;
+mod replacements;
 mod reserves;
 mod returns;
 pub mod shop;

@@ -38,6 +38,10 @@ impl Claim {
         reply: &RecordedReply,
         source: AnswerSource,
     ) -> Option<(u128, Self)> {
+        // Their answers are about two orders or two users. The model checks them.
+        if matches!(call.request, RecordedRequest::MoveHold(_) | RecordedRequest::Replace(_)) {
+            return None;
+        }
         let (id, answer) = (call.request.id()?, reply.answer()?);
         let claim = Self::new(answer.as_of(), answer.state());
         let is_return = matches!(call.request, RecordedRequest::Return(..));

@@ -29,7 +29,8 @@ pub struct OutcomeChecker {
     pinned_index: BTreeMap<u128, u64>,
     /// The claims about each id, by the log index of the answer.
     claims: BTreeMap<u128, BTreeMap<u64, Vec<Claim>>>,
-    /// The ids for which a client has sent a change. Each version is held by another event.
+    /// The ids for which a client has sent a change or a move. Each version is held by another
+    /// event.
     pub(super) changed_ids: BTreeSet<u128>,
 }
 

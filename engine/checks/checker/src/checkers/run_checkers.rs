@@ -70,7 +70,7 @@ impl RunCheckers {
         self.linearizability.on_request();
         if let Some(id) = call.request.id() {
             self.outcome.on_request(id);
-            if call.request.is_change() {
+            if call.request.is_change() || matches!(call.request, RecordedRequest::MoveHold(_)) {
                 self.outcome.changed_ids.insert(id);
                 self.time.on_change(id);
             }

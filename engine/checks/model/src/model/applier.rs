@@ -9,6 +9,7 @@ use std::ops::RangeInclusive;
 use sluice_ledger::command::{FORMAT, ReserveCommand, TicketVerdict};
 use sluice_ledger::settings::{COMMAND_SWEEPS_PER_ENTRY_MAX, SWEEPS_PER_COMMAND_MIN};
 use sluice_protocol::event::{Event, EventKind, EventType, EventView};
+use sluice_protocol::replacement::ReplacementKind;
 use sluice_protocol::response::{LedgerPosition, RefusedField};
 use sluice_protocol::sale::SaleName;
 use sluice_protocol::text::TextFields;
@@ -60,6 +61,8 @@ pub type CommandAnswer = (LogCommand, Answer);
 #[derive(Debug)]
 pub struct ModelApplier<'a> {
     pub(super) state: &'a mut ModelState,
+    /// The exchange or the transfer that is being executed.
+    pub(super) replacement: Option<ReplacementKind>,
     pub(super) changed: &'a mut EntryChanges,
     /// The log position of all answers.
     pub(super) at: LedgerPosition,
@@ -100,6 +103,7 @@ impl<'a> ModelApplier<'a> {
             format: FORMAT,
             texts: Texts::default(),
             trace: None,
+            replacement: None,
             ban_events: 0,
         }
     }
@@ -130,7 +134,7 @@ impl<'a> ModelApplier<'a> {
         kind: impl Into<EventType>,
         product: u64,
         id_and_user: (u128, u64),
-        quantity_and_detail: (u64, u64),
+        mut quantity_and_detail: (u64, u64),
     ) -> u64 {
         if !self.state.assigns_numbers {
             return self.state.sequence;
@@ -139,6 +143,13 @@ impl<'a> ModelApplier<'a> {
         self.state.products.get_mut(&product).expect("the product exists").last_sequence =
             self.state.sequence;
         let kind = kind.into();
+        if matches!(kind, EventType::Confirmed | EventType::Returned) {
+            quantity_and_detail.1 += match self.replacement {
+                None => 0,
+                Some(ReplacementKind::Exchange) => 16,
+                Some(_) => 32,
+            };
+        }
         if kind == EventType::Confirmed {
             self.state.confirmed.push_back(id_and_user.0);
             self.record_movement(product, -(quantity_and_detail.0 as i64));

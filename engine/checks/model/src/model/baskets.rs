@@ -149,7 +149,7 @@ impl ModelApplier<'_> {
     }
 
     /// Returns reasons that no due hold of any product can change. The error is `Busy`.
-    fn sweep_for(
+    pub(super) fn sweep_for(
         &mut self,
         reasons: impl Fn(&Self) -> Vec<Option<Answer>>,
         meets_promise: impl Fn(&Self) -> bool,
@@ -181,7 +181,7 @@ impl ModelApplier<'_> {
     }
 
     /// Returns a record with what all new lines share, or an answer that is no outcome.
-    fn shared_record(
+    pub(super) fn shared_record(
         &mut self,
         plan: &OrderPlan,
         items: &[BasketLine],
@@ -221,14 +221,26 @@ impl ModelApplier<'_> {
     }
 
     /// Cancels the old lines of an order, and reserves those of a plan of which none fails.
-    fn hold_lines(
+    pub(super) fn hold_lines(
         &mut self,
         plan: &OrderPlan,
         items: &[BasketLine],
         texts: &Texts,
     ) -> Result<Answer, Answer> {
+        let shared = self.shared_record(plan, items)?;
+        Ok(self.store_lines(plan, items, texts, shared))
+    }
+
+    /// The part of [`Self::hold_lines`] that cannot fail.
+    pub(super) fn store_lines(
+        &mut self,
+        plan: &OrderPlan,
+        items: &[BasketLine],
+        texts: &Texts,
+        shared: ModelRecord,
+    ) -> Answer {
         let BasketLine { reserve: ReserveCommand { id: order, user, .. }, version, .. } = items[0];
-        let (shared, old) = (self.shared_record(plan, items)?, self.shop().lines(order));
+        let old = self.shop().lines(order);
         let (mut texts, mut old_note) = (texts.fields(), Vec::new());
         for (id, line) in &old {
             old_note = self.state.texts(line.texts).note.to_vec();
@@ -258,7 +270,7 @@ impl ModelApplier<'_> {
         let with_ticket = plan.lines.iter().filter(|line| plan.ticket_units(line.sale) > 0);
         let sales: BTreeMap<_, _> = with_ticket.map(|line| (line.sale, line.product)).collect();
         sales.into_values().for_each(|product| self.use_line_ticket(product, user));
-        Ok(Answer::reserved(self.at, sequence, shared.deadline_ms))
+        Answer::reserved(self.at, sequence, shared.deadline_ms)
     }
 }
 

@@ -59,4 +59,12 @@ cases! {
     PurchaseForgottenEarly,
     /// A change has made a deadline earlier.
     HoldShortened,
+    /// A hold has got another user.
+    Moved,
+    /// A part of a bundle has come back alone.
+    PartReturned,
+    /// Sold units were exchanged for others.
+    Exchanged,
+    /// Sold units have got another owner.
+    Transferred,
 }

@@ -99,6 +99,7 @@ impl Timeline {
             let reply = ledger.binding_reply(expected.name);
             let binding = (reply.answer.numbers()[0], reply.destination);
             self.check_equal(&binding, &(expected.binding_version, expected.destination))?;
+            self.check_equal(&reply.answer.has_consent(), &expected.accepts_replacements)?;
         }
         Ok(())
     }

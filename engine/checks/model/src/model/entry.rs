@@ -66,6 +66,8 @@ impl ModelApplier<'_> {
             Command::Cancel(id, reason) => Ok(self.cancel(*id, *reason)),
             Command::Resolve(id) => Ok(self.resolve(*id)),
             Command::Return(run) => return self.execute_run(run, Self::take_back),
+            Command::MoveHold(item) => self.move_hold(item),
+            Command::ReplaceOrder(run) => return self.execute_run(run, Self::replace_order),
             Command::Put(put, age_ms) => Ok(self.put(put, *age_ms)),
             Command::ReuseName(put, age_ms) => Ok(self.reuse_name(put, Some(*age_ms))),
             Command::Restock(change) => Ok(self.restock(change)),

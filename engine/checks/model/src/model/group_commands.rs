@@ -36,6 +36,10 @@ impl ModelApplier<'_> {
             GroupOperation::Bind(item) => {
                 self.named_group(item.name).map(|id| self.bind(id, &item))
             }
+            GroupOperation::Accept(item) => self.named_group(item.name).map(|id| {
+                self.group(id).accepts_replacements = item.accepts();
+                Answer::done(self.at, 0)
+            }),
             GroupOperation::Remove(name) => self.named_group(name).map(|id| self.remove_group(id)),
             GroupOperation::Seek(name, to) => self.named_group(name).map(|id| self.seek(id, to)),
             GroupOperation::Join(name, member) => {

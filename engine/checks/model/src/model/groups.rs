@@ -90,6 +90,7 @@ pub struct ModelGroup {
     pub(super) destination: DestinationRecord,
     /// How often the destination has changed.
     pub(super) binding_version: u64,
+    pub(super) accepts_replacements: bool,
 }
 
 impl ModelGroup {
@@ -114,6 +115,7 @@ impl ModelGroup {
             pool: None,
             destination: DestinationRecord::default(),
             binding_version: 0,
+            accepts_replacements: false,
         }
     }
 

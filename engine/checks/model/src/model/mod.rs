@@ -61,6 +61,7 @@ mod pools;
 mod product;
 mod purchases;
 mod record;
+mod replacements;
 mod reservation;
 mod restore_state;
 mod retention;

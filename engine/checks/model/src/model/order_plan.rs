@@ -25,7 +25,19 @@ pub(super) struct PlannedLine {
 pub(super) struct OrderPlan {
     user: u64,
     pub(super) lines: Vec<PlannedLine>,
-    held: Vec<PlannedLine>,
+    old: OldUnits,
+}
+
+/// What the new lines take the place of.
+#[derive(Clone, Debug, Default)]
+pub(super) struct OldUnits {
+    /// The user may have as many again, without a ticket and at any time.
+    pub(super) lines: Vec<PlannedLine>,
+    /// Those of them that become free.
+    pub(super) freed: Vec<PlannedLine>,
+    /// Those of them that leave the limits of the user.
+    pub(super) released: Vec<PlannedLine>,
+    pub(super) is_after_closing: bool,
 }
 
 /// Makes one line of all items of a product, and then the drawn lines. The error is the answer if
@@ -81,14 +93,18 @@ impl OrderPlan {
         items: &[BasketLine],
         format: u8,
     ) -> Result<Self, Answer> {
-        let plan = Self::without_ban(shop, items, format)?;
-        let knows_a_product = plan.lines.iter().any(|line| shop.product(line.product).is_some());
-        if let Some(ban) = shop.access().ban(plan.user, shop.at().time_ms)
+        Self::without_ban(shop, items, format)?.unless_banned(shop, format)
+    }
+
+    /// The error is the answer if the user is banned.
+    pub(super) fn unless_banned(self, shop: &dyn ShopState, format: u8) -> Result<Self, Answer> {
+        let knows_a_product = self.lines.iter().any(|line| shop.product(line.product).is_some());
+        if let Some(ban) = shop.access().ban(self.user, shop.at().time_ms)
             && (knows_a_product || format < 3)
         {
             return Err(Answer::banned(shop.at(), &ban));
         }
-        Ok(plan)
+        Ok(self)
     }
 
     /// Like [`Self::of_basket`], as if the user had no ban.
@@ -98,9 +114,24 @@ impl OrderPlan {
         format: u8,
     ) -> Result<Self, Answer> {
         let ReserveCommand { id, user, .. } = items[0].reserve;
+        let stored = shop.lines(id);
+        let lines = as_planned(shop, &stored);
+        let is_own = stored.iter().all(|(_, line)| line.user == user);
+        let released = if is_own { lines.clone() } else { Vec::new() };
+        let old = OldUnits { freed: lines.clone(), lines, released, is_after_closing: false };
+        Self::replacing(shop, items, old, format)
+    }
+
+    /// The plan of items that take the place of these units. It ignores bans.
+    pub(super) fn replacing(
+        shop: &dyn ShopState,
+        items: &[BasketLine],
+        old: OldUnits,
+        format: u8,
+    ) -> Result<Self, Answer> {
         let units = items.iter().map(|item| (item.reserve.product, item.reserve.quantity));
         let mut lines = plan_lines(shop, &units.collect::<Vec<_>>())?;
-        let held = as_planned(shop, &shop.lines(id));
+        let held = &old.lines;
         for line in &mut lines {
             let is_in_sale = |product| line.sale.is_some() && sale_of(shop, product) == line.sale;
             let kept = held.iter().find(|old| old.product == line.product);
@@ -111,22 +142,26 @@ impl OrderPlan {
             let ticket = item.map_or(TicketVerdict::Absent, |item| item.reserve.ticket);
             line.tier = kept.map_or(tier_of(ticket), |old| old.tier);
         }
-        Ok(Self { user, lines, held })
+        Ok(Self { user: items[0].reserve.user, lines, old })
     }
 
     /// The plan of a late confirm.
     pub(super) fn of_expired(shop: &dyn ShopState, lines: &[StoredLine]) -> Self {
-        Self { user: lines[0].1.user, lines: as_planned(shop, lines), held: Vec::new() }
+        Self { user: lines[0].1.user, lines: as_planned(shop, lines), old: OldUnits::default() }
     }
 
     /// By how many units some of the lines grow together.
     pub(super) fn growth(&self, counts: impl Fn(&PlannedLine) -> bool) -> u64 {
-        sum_units(&self.lines, &counts).saturating_sub(sum_units(&self.held, &counts))
+        self.beyond(&self.old.freed, counts)
+    }
+
+    fn beyond(&self, old: &[PlannedLine], counts: impl Fn(&PlannedLine) -> bool) -> u64 {
+        sum_units(&self.lines, &counts).saturating_sub(sum_units(old, &counts))
     }
 
     /// The units for which a ticket of this sale is needed.
     pub(super) fn ticket_units(&self, sale: Option<SaleName>) -> u64 {
-        self.growth(|line| line.sale == sale && !line.is_drawn)
+        self.beyond(&self.old.lines, |line| line.sale == sale && !line.is_drawn)
     }
 
     /// Why each item fails, as a single reserve would be told.
@@ -184,23 +219,25 @@ impl OrderPlan {
     /// The refusal if the lines exceed the limit of the sale of this product.
     pub(super) fn sale_limit(&self, shop: &dyn ShopState, product: u64) -> Option<Answer> {
         let sale = shop.access().sale_of(product)?;
-        let more = self.growth(|line| shop.is_counted(sale, line.product));
+        let more = self.beyond(&self.old.released, |line| shop.is_counted(sale, line.product));
         exceeded(shop, sale.per_user_limit, shop.sale_units(sale, self.user), more)
     }
 
     fn product_limit(&self, shop: &dyn ShopState, product: u64) -> Option<Answer> {
         let limit = self.offer(shop, product)?.per_user_limit;
-        let more = self.growth(|line| line.product == product);
+        let more = self.beyond(&self.old.released, |line| line.product == product);
         exceeded(shop, limit, shop.units(product, self.user), more)
     }
 
     /// The refusal of a line because of its ticket or its times.
     fn access_reason(&self, shop: &dyn ShopState, item: &ReserveCommand) -> Option<Answer> {
-        if self.growth(|line| line.product == item.product && !line.is_drawn) == 0 {
+        if self.beyond(&self.old.lines, |line| line.product == item.product && !line.is_drawn) == 0
+        {
             return None;
         }
         let (offer, at) = (self.offer(shop, item.product)?, shop.at());
-        let times = offer.closed_answer(at).or(offer.not_open_answer(at));
+        let may_close = !self.old.is_after_closing || shop.product(item.product)?.retired;
+        let times = offer.closed_answer(at).filter(|_| may_close).or(offer.not_open_answer(at));
         match self.ticket_units(sale_of(shop, item.product)).try_into().unwrap_or(u32::MAX) {
             0 => times,
             quantity => (shop.access().ticket_refusal(item, at).or(times))
@@ -211,7 +248,8 @@ impl OrderPlan {
     /// The most units that a line of this product could have alone. `None` = unlimited.
     pub(super) fn most_units(&self, shop: &dyn ShopState, product: u64) -> Option<u64> {
         let most = |(id, each): (u64, u64)| {
-            let free = self.offer(shop, id)?.free + sum_units(&self.held, |it| it.product == id);
+            let free =
+                self.offer(shop, id)?.free + sum_units(&self.old.freed, |it| it.product == id);
             (!shop.product(id)?.terms.unlimited).then_some(free / each)
         };
         parts(shop, product).filter_map(most).min()

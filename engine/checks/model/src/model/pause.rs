@@ -79,7 +79,8 @@ impl ModelApplier<'_> {
     /// retirement.
     pub(super) fn must_await_resume(&self, command: &ModelCommand) -> bool {
         use ModelCommand::{
-            Basket, Cancel, Confirm, ConfirmVersion, Extend, Reserve, Resolve, Retire, Return, Seal,
+            Basket, Cancel, Confirm, ConfirmVersion, Extend, MoveHold, ReplaceOrder, Reserve,
+            Resolve, Retire, Return, Seal,
         };
         self.state.restore.is_paused
             && matches!(
@@ -92,6 +93,8 @@ impl ModelApplier<'_> {
                     | Cancel(..)
                     | Resolve(_)
                     | Return(_)
+                    | MoveHold(_)
+                    | ReplaceOrder(_)
                     | Seal(_)
                     | Retire(_)
             )

@@ -230,7 +230,7 @@ impl ModelApplier<'_> {
     }
 
     /// The lines that a command about a reservation concerns, or its answer if there are none.
-    fn addressed_lines(&mut self, id: u128) -> Result<Vec<StoredLine>, Answer> {
+    pub(super) fn addressed_lines(&mut self, id: u128) -> Result<Vec<StoredLine>, Answer> {
         self.wrong_id(id).map_or(Ok(()), Err)?;
         match self.state.records.get(&id).map(|record| record.kind) {
             None => Err(self.state.horizon.unknown_answer(self.at, id)),

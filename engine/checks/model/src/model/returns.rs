@@ -14,14 +14,14 @@ use super::record::{ModelRecord, RecordKind};
 use super::shop_state::{NamedItem, StoredLine};
 
 /// What the model still knows about the order of a return.
-struct PastOrder {
-    user: u64,
+pub(super) struct PastOrder {
+    pub(super) user: u64,
     /// The texts of its user and its id.
-    texts: Texts,
-    lines: PastLines,
+    pub(super) texts: Texts,
+    pub(super) lines: PastLines,
 }
 
-enum PastLines {
+pub(super) enum PastLines {
     Stored(Vec<StoredLine>),
     /// It is folded. The number is its position among the known purchases.
     Purchased(usize, Vec<PurchasedLine>),
@@ -42,11 +42,30 @@ impl PastOrder {
         }
     }
 
-    fn position(&self, product: u64, is_drawn: bool) -> Option<usize> {
+    pub(super) fn position(&self, product: u64, is_drawn: bool) -> Option<usize> {
         self.units().iter().position(|line| (line.0, line.1) == (product, is_drawn))
     }
 
-    fn is_forgotten(&self) -> bool {
+    /// Makes the lines drawn ones if they name only parts of bundles. Otherwise it leaves out the
+    /// parts that have come back earlier, and returns whether there were any.
+    fn fit_to_parts(&self, lines: &mut Vec<PlannedLine>) -> bool {
+        let left = |product, is_drawn| Some(self.units()[self.position(product, is_drawn)?].2);
+        let is_part = |line: &PlannedLine| {
+            left(line.product, true).is_some() && left(line.product, false).unwrap_or(0) == 0
+        };
+        if lines.iter().all(is_part) {
+            lines.iter_mut().for_each(|line| line.is_drawn = true);
+            return false;
+        }
+        let before = sum_units(lines, |_| true);
+        for line in lines.iter_mut().filter(|line| line.is_drawn) {
+            line.units = line.units.min(left(line.product, true).map_or(u64::MAX, u64::from));
+        }
+        lines.retain(|line| line.units > 0);
+        sum_units(lines, |_| true) < before
+    }
+
+    pub(super) fn is_forgotten(&self) -> bool {
         matches!(self.lines, PastLines::Forgotten)
     }
 
@@ -56,10 +75,12 @@ impl PastOrder {
 }
 
 /// The lines that a return would have for one order, and why each item fails.
-struct TriedReturn {
-    order: PastOrder,
-    lines: Vec<PlannedLine>,
-    reasons: Vec<Option<Answer>>,
+pub(super) struct TriedReturn {
+    pub(super) order: PastOrder,
+    pub(super) lines: Vec<PlannedLine>,
+    pub(super) reasons: Vec<Option<Answer>>,
+    /// Whether a part of a bundle has come back earlier.
+    pub(super) is_incomplete: bool,
 }
 
 impl ModelApplier<'_> {
@@ -78,13 +99,11 @@ impl ModelApplier<'_> {
         }
         self.unusable_id(id).map_or(Ok(()), Err)?;
         let unknown = Answer::status_only(self.at, Status::UnknownReservation);
-        let orders = self.past_orders(first, sent);
-        let tried = orders.into_iter().map(|order| self.try_return(first, &named, order));
-        let tried: Vec<TriedReturn> = tried.collect::<Result<_, _>>()?;
-        let rank =
-            |it: &TriedReturn| (it.reasons.iter().any(Option::is_some), it.order.is_unpaid());
-        let best = tried.into_iter().min_by_key(rank);
-        let TriedReturn { order, lines, reasons } =
+        let is_old_transfer =
+            self.format >= 3 && self.state.restore.is_paused && sent.id.starts_with(b"transfer:");
+        let best =
+            self.best_return(first, sent, &named, !first.writes_off() && !is_old_transfer)?;
+        let TriedReturn { order, lines, reasons, .. } =
             best.ok_or_else(|| self.refuse_return(id, unknown))?;
         if let Some(reason) = reasons.iter().flatten().next() {
             match reason.status() {
@@ -96,26 +115,59 @@ impl ModelApplier<'_> {
         self.check_line_ids(id, 1, lines.len())?;
         let records = if first.keeps_limit() { 2 * lines.len() } else { lines.len() };
         self.check_can_record(id, false).or(self.check_space(records)).map_or(Ok(()), Err)?;
-        let (sequence, units) = (self.state.sequence + 1, sum_units(&lines, |it| !it.is_drawn));
+        let done = self.return_lines(first, &order, &lines, terms);
+        Ok(vec![done; items.len()])
+    }
+
+    /// The return for the order that suits it best. `Err` contains an answer that is no outcome.
+    pub(super) fn best_return(
+        &self,
+        item: &ReturnItem,
+        sent: TextFields<'_>,
+        named: &[NamedItem<'_>],
+        adds_stock: bool,
+    ) -> Result<Option<TriedReturn>, Answer> {
+        let orders = self.past_orders(item, sent);
+        let tried = orders.into_iter().map(|order| self.try_return(item, named, order, adds_stock));
+        let tried: Vec<TriedReturn> = tried.collect::<Result<_, _>>()?;
+        let rank =
+            |it: &TriedReturn| (it.reasons.iter().any(Option::is_some), it.order.is_unpaid());
+        Ok(tried.into_iter().min_by_key(rank))
+    }
+
+    /// Takes all lines back. The texts of the command must be those of the return's id.
+    pub(super) fn return_lines(
+        &mut self,
+        first: &ReturnItem,
+        order: &PastOrder,
+        lines: &[PlannedLine],
+        terms: [bool; 3],
+    ) -> Answer {
+        let are_parts = lines[0].is_drawn;
+        self.note(CheckoutCase::PartReturned, are_parts);
+        let units = sum_units(lines, |it| it.is_drawn == are_parts);
+        let done = Answer::returned(self.at, self.state.sequence + 1, units, order.is_forgotten());
         let id_text = self.texts.clone();
         let version = match &order.lines {
             PastLines::Stored(lines) => lines[0].1.version(),
             _ => 0,
         };
-        for (line, planned) in (1..).zip(&lines) {
+        for (line, planned) in (1..).zip(lines) {
             let (lines, is_drawn) = (lines.len() as u16, planned.is_drawn);
             let link = ModelLink { order: first.order().0, version, line, lines, is_drawn };
-            self.return_line(line_id(first.id(), 1, line).0, (planned, link), &order, terms);
+            self.return_line(line_id(first.id(), 1, line).0, (planned, link), order, terms);
         }
-        self.texts = id_text;
-        for (line, planned) in (1..).zip(&lines).filter(|_| !first.writes_off()) {
+        if self.replacement.is_none() {
+            self.texts = id_text;
+        }
+        for (line, planned) in (1..).zip(lines).filter(|_| !first.writes_off()) {
             self.restock_line(line_id(first.id(), 1, line).0, planned);
         }
-        Ok(vec![Answer::returned(self.at, sequence, units, order.is_forgotten()); items.len()])
+        done
     }
 
     /// The units that a return names. Empty if it means all that are left.
-    fn returned_items<'t>(
+    pub(super) fn returned_items<'t>(
         &self,
         items: &[ReturnItem],
         texts: &'t [Texts],
@@ -139,7 +191,7 @@ impl ModelApplier<'_> {
     }
 
     /// The answer to a return whose id has a record.
-    fn repeated_return(
+    pub(super) fn repeated_return(
         &mut self,
         item: &ReturnItem,
         terms: [bool; 3],
@@ -189,10 +241,11 @@ impl ModelApplier<'_> {
             (record.kind, record.order(id)) == (RecordKind::Reservation, id)
                 && !self.state.is_other_text(record, name)
         });
-        let stored = stored.map(|record| PastOrder {
-            user: record.user,
-            texts: self.state.texts(record.texts).into(),
-            lines: PastLines::Stored(self.shop().lines(id)),
+        let stored = stored.map(|record| {
+            let lines = self.shop().lines(id);
+            let owner = self.state.texts(lines[0].1.texts).user;
+            let texts = TextFields { user: owner, ..self.state.texts(record.texts) }.into();
+            PastOrder { user: lines[0].1.user, texts, lines: PastLines::Stored(lines) }
         });
         folded.sort_by_key(|(_, purchase)| std::cmp::Reverse(purchase.confirmed_ms));
         let folded = folded.into_iter().map(|(nth, purchase)| PastOrder {
@@ -213,6 +266,7 @@ impl ModelApplier<'_> {
         item: &ReturnItem,
         named: &[NamedItem<'_>],
         order: PastOrder,
+        adds_stock: bool,
     ) -> Result<TriedReturn, Answer> {
         if order.is_forgotten() && (named.is_empty() || item.user().is_none()) {
             return Err(Answer::order_folded(self.at));
@@ -229,17 +283,20 @@ impl ModelApplier<'_> {
                 .map(|(id, name, units)| (bought(name).unwrap_or(*id), *units))
                 .collect(),
         };
-        let lines = plan_lines(self.shop(), &wanted)?;
-        let reason = |(product, _): &_| self.return_reason(item, &order, &lines, *product);
+        let mut lines = plan_lines(self.shop(), &wanted)?;
+        let is_incomplete = self.format >= 3 && order.fit_to_parts(&mut lines);
+        let reason = |(product, _): &_| {
+            self.return_reason((adds_stock, is_incomplete), &order, &lines, *product)
+        };
         let mut reasons: Vec<_> = wanted.iter().map(reason).collect();
         reasons.extend(wanted.is_empty().then_some(Some(Answer::not_sold(self.at, 0))));
-        Ok(TriedReturn { order, lines, reasons })
+        Ok(TriedReturn { order, lines, reasons, is_incomplete })
     }
 
     /// Why the ordered units of one product cannot come back with these lines.
     fn return_reason(
         &self,
-        item: &ReturnItem,
+        (adds_stock, is_incomplete): (bool, bool),
         order: &PastOrder,
         lines: &[PlannedLine],
         product: u64,
@@ -263,22 +320,26 @@ impl ModelApplier<'_> {
                 Status::UnknownReservation
             });
         }
+        let is_drawn = |id: u64| id != product || lines[0].is_drawn;
         let sold = |id: u64| match order.is_forgotten() {
             true => self.unverifiable_units(id, order.user),
-            false => order.position(id, id != product).map_or(0, |nth| order.units()[nth].2.into()),
+            false => order.position(id, is_drawn(id)).map_or(0, |nth| order.units()[nth].2.into()),
         };
         // The ordered and the drawn units of a forgotten order count together.
         let wanted = |id: u64| {
-            let is_alike = |is_drawn| order.is_forgotten() || is_drawn == (id != product);
+            let is_alike = |drawn| order.is_forgotten() || drawn == is_drawn(id);
             sum_units(lines, |line| line.product == id && is_alike(line.is_drawn))
         };
-        if parts().any(|(id, _)| wanted(id) > sold(id)) {
-            return Some(Answer::not_sold(self.at, parts().map(|(id, it)| sold(id) / it).min()?));
+        let is_fitted =
+            |id: u64| is_incomplete && id != product && order.position(id, true).is_some();
+        let needed = || parts().filter(|(id, _)| !is_fitted(*id));
+        if needed().any(|(id, _)| wanted(id) > sold(id)) {
+            return Some(Answer::not_sold(self.at, needed().map(|(id, it)| sold(id) / it).min()?));
         }
         if products[&product].retired {
             return refusal(Status::Retired);
         }
-        if !item.writes_off() && parts().any(|(id, _)| products[&id].sealed) {
+        if adds_stock && parts().any(|(id, _)| products[&id].sealed) {
             return refusal(Status::Sealed);
         }
         let is_strict = parts().any(|(id, _)| self.state.purchases.strict.contains(&id));
@@ -297,7 +358,7 @@ impl ModelApplier<'_> {
         }
     }
 
-    fn refuse_return(&mut self, id: u128, reason: Answer) -> Answer {
+    pub(super) fn refuse_return(&mut self, id: u128, reason: Answer) -> Answer {
         self.note(CheckoutCase::NotSold, reason.status() == Some(Status::WrongPhase));
         let record = self.new_record(RecordKind::Return, 0, 0, 0);
         self.record_refusal(id, record, reason)
@@ -336,7 +397,9 @@ impl ModelApplier<'_> {
             self.product_mut(product).stock += units;
             self.record_event(EventType::Restocked, product, (id, 0), (units, 0));
             self.record_movement(product, units as i64);
-            self.pay_shortfall(product);
+            if self.replacement.is_none() {
+                self.pay_shortfall(product);
+            }
         }
         self.texts = Texts::default();
     }

@@ -129,8 +129,12 @@ impl dyn ShopState + '_ {
         let is_own = match record.kind {
             RecordKind::Tombstone => !self.names().is_other_text(&record, sent.id),
             RecordKind::Reservation => {
-                (record.order(id), record.user, stored.id, stored.user)
-                    == (id, user, sent.id, sent.user)
+                let is_users = |it: &ModelRecord| {
+                    (it.user, self.names().texts(it.texts).user) == (user, sent.user)
+                };
+                let was_users = is_users(&record) && version < lines[0].1.version();
+                (record.order(id), stored.id) == (id, sent.id)
+                    && (is_users(&lines[0].1) || was_users)
             }
             _ => false,
         };
@@ -152,13 +156,15 @@ impl dyn ShopState + '_ {
         })
     }
 
-    /// Whether these items add up to the lines that are not drawn.
+    /// Whether these items add up to the lines that are not drawn, or to those of a return of
+    /// parts.
     pub(super) fn are_same_lines(
         &self,
         lines: &[StoredLine],
         mut items: Vec<NamedItem<'_>>,
     ) -> bool {
-        for (_, line) in lines.iter().filter(|(_, line)| !line.is_drawn()) {
+        let are_parts = lines[0].1.is_drawn();
+        for (_, line) in lines.iter().filter(|(_, line)| line.is_drawn() == are_parts) {
             let own_name = self.names().product_name(line.product);
             let own = items.extract_if(.., |(product, name, _)| {
                 *product == line.product || !name.is_empty() && *name == own_name

@@ -14,6 +14,7 @@ use sluice_protocol::group::{
     GroupName, GroupNameItem, GroupSettings, JoinOrSeekItem, PutGroupItem,
 };
 use sluice_protocol::line::{LineChange, PutLineItem};
+use sluice_protocol::replacement::{AcceptReplacementsItem, MoveHoldItem, ReplaceItem};
 use sluice_protocol::request::PUT_FORBID_LATE_CONFIRMS;
 use sluice_protocol::restore::ResumeItem;
 use sluice_protocol::restore::listed::ListedHead;
@@ -121,9 +122,11 @@ impl RandomShop {
         let batches = match self.random.u32(..100) {
             0..18 => basket(&self.new_order(), self.one_in(4)),
             18..24 => self.change_order(),
-            24..38 => self.follow_up(),
-            38..44 => self.take_back(),
-            44..54 => vec![self.change_stock()],
+            24..36 => self.follow_up(),
+            36..38 => self.move_hold(),
+            38..43 => self.take_back(),
+            43..48 => self.replace_order(),
+            48..54 => vec![self.change_stock()],
             54..62 => self.change_product(),
             62..69 => vec![self.change_sale()],
             69..72 => self.change_ban(),
@@ -183,12 +186,62 @@ impl RandomShop {
         let shared = shared.with_terms(self.one_in(3), self.one_in(4));
         let items = match self.random.u32(..3) {
             0 => vec![(0, 0)],
-            1 => vec![(order.items[0].0, 1)],
+            1 => vec![(self.product_or_part(&order), 1)],
             _ => order.items,
         };
         let line =
             |&(product, units): &_| shared.with_line(ProductId(product), units, items.len() as u8);
         vec![Batch::Return(items.iter().map(line).collect())]
+    }
+
+    /// The first product of an order, or one on which it draws.
+    fn product_or_part(&mut self, order: &SentOrder) -> u64 {
+        let first = order.items[0].0;
+        let product = self.pair.model.state().products().get(&first);
+        let parts = product.into_iter().flat_map(|product| product.draws()).map(|draw| draw.0);
+        let choices: Vec<u64> = parts.chain([first]).collect();
+        self.pick(&choices)
+    }
+
+    fn move_hold(&mut self) -> Vec<Batch> {
+        let order = if self.one_in(2) { self.known_order() } else { self.new_order() };
+        let user = self.user();
+        let item = MoveHoldItem::new(order.id.into(), order.user.into(), user.into());
+        let mut batches = basket(&order, false);
+        batches.push(Batch::MoveHold(vec![item]));
+        self.orders.push(SentOrder { user, version: order.version + 1, ..order });
+        batches
+    }
+
+    /// Usually it pays the order, and lets all groups accept first.
+    fn replace_order(&mut self) -> Vec<Batch> {
+        let old = self.known_order();
+        let new = self.new_order();
+        let is_transfer = self.one_in(2);
+        let owner = self.one_in(3).then_some(old.user.into());
+        let shared = ReturnItem::new(new.id.into(), old.id.into(), owner)
+            .with_terms(self.one_in(if is_transfer { 30 } else { 4 }), self.one_in(4));
+        let back = match self.random.u32(..3) {
+            0 => vec![(0, 0)],
+            1 => vec![(self.product_or_part(&old), 1)],
+            _ => old.items.clone(),
+        };
+        let wanted = if is_transfer && !self.one_in(30) { &[][..] } else { &new.items[..] };
+        let is_after_closing = self.one_in(2);
+        let item = |(nth, &(product, units)): (usize, &(u64, u32))| {
+            let line = shared.with_line(product.into(), units, (back.len() + wanted.len()) as u8);
+            let item = match is_transfer {
+                true => ReplaceItem::transfer(line, new.user.into()),
+                false => ReplaceItem::exchange(line, is_after_closing),
+            };
+            if nth < back.len() { item } else { item.for_new_order() }
+        };
+        let replace =
+            Batch::ReplaceOrder(back.iter().chain(wanted).enumerate().map(item).collect());
+        let names: Vec<_> = self.pair.ledger.groups().iter().map(|group| group.name()).collect();
+        let accept = |name| AcceptReplacementsItem::new(name, !self.one_in(10));
+        let accept = Batch::AcceptReplacements(names.into_iter().map(accept).collect());
+        vec![Batch::Confirm(vec![old.id]), accept, replace]
     }
 
     fn change_stock(&mut self) -> Batch {

@@ -5,12 +5,15 @@
 
 use sluice_core::ledger::command::SaleCommand;
 use sluice_model::access_operation::AccessQuery;
-use sluice_model::checkout_request::{BasketRequest, RunItem, RunItems};
+use sluice_model::checkout_request::{BasketRequest, ReplaceRequest, RunItem, RunItems};
+use sluice_model::group_operation::GroupOperation;
 use sluice_model::history::RecordedRequest as Request;
 use sluice_model::model::Timeline;
 use sluice_protocol::basket::{BasketItem, DrawsItem, ReturnItem, SaleLimitItem, VersionItem};
+use sluice_protocol::group::GroupName;
 use sluice_protocol::hold::ExtendItem;
 use sluice_protocol::limits::ATTEMPT_UNMARKED;
+use sluice_protocol::replacement::{AcceptReplacementsItem, MoveHoldItem, ReplaceItem};
 use sluice_protocol::request::{
     ProductIdItem, ProductTerms, PutProductItem, ReservationIdItem, ReserveItem, StockChangeItem,
 };
@@ -177,10 +180,25 @@ impl CheckoutUser<'_> {
         if steps.len() > 2 && self.random.chance(1, 4) {
             steps.swap(1, 2);
         }
+        let mut buyer = buyer;
+        if self.random.chance(1, 5) {
+            let account = UserId(buyer.user().0 ^ 1);
+            let item = MoveHoldItem::new(buyer.id(), buyer.user(), account);
+            steps.push((self.delay_us(2), Request::MoveHold(item)));
+            buyer = ReserveItem::new(buyer.id(), buyer.product(), account, buyer.quantity());
+            version += 1;
+        }
         steps.extend(self.pay(buyer.id(), version));
         for _ in 0..self.random.below(3) {
             let at_us = steps.iter().map(|(after_us, _)| after_us).sum();
-            steps.push(self.send_back(&buyer, &items, at_us));
+            let (delay_us, mut request) = self.send_back(&buyer, &items, at_us);
+            if let Request::Return(shared, back) = request
+                && self.random.chance(1, 3)
+            {
+                steps.extend(accept_replacements());
+                request = Request::Replace(self.replace(shared, back));
+            }
+            steps.push((delay_us, request));
         }
         self.add_copies(&steps);
         self.add_job(0, steps);
@@ -215,10 +233,27 @@ impl CheckoutUser<'_> {
         let shared = shared.with_terms(self.random.chance(1, 4), self.random.chance(1, 4));
         let items = match self.random.below(3) {
             0 => RunItems::new(&[RunItem::default()]),
+            1 if items[0].product == BUNDLE && self.random.chance(2, 3) => {
+                RunItems::new(&[one(SOCKS)])
+            }
             1 => RunItems::new(&[RunItem { quantity: 1, ..items[0] }]),
             _ => RunItems::new(items),
         };
         (delay_us, Request::Return(shared, items))
+    }
+
+    /// Makes an exchange or a transfer of a return.
+    fn replace(&mut self, line: ReturnItem, back: RunItems) -> ReplaceRequest {
+        let mut items: Vec<_> = back.iter().take(3).collect();
+        let old_items = items.len() as u8;
+        let shared = if self.random.chance(1, 2) {
+            let friend = UserId(line.user().unwrap_or_default().0 ^ 2);
+            ReplaceItem::transfer(line.with_terms(false, line.keeps_limit()), friend)
+        } else {
+            items.push(self.draw_item());
+            ReplaceItem::exchange(line, self.random.chance(1, 2))
+        };
+        ReplaceRequest { shared, items: RunItems::new(&items), old_items }
     }
 
     /// Other clients send some baskets, changes and returns again: as retries, or unmarked.
@@ -328,4 +363,13 @@ fn add_to_sale(product: ProductId) -> Request {
 
 fn set_draws(socks: u32) -> Request {
     Request::SetDraws(DrawsItem::new(BUNDLE, &[(SMALL, 1), (SOCKS, socks)]).expect("two draws fit"))
+}
+
+/// The consent of each group that a run can have.
+fn accept_replacements() -> JobSteps {
+    let accept = |name| {
+        let name = GroupName::new(name).expect("the name is valid");
+        (0, Request::Group(GroupOperation::Accept(AcceptReplacementsItem::new(name, true))))
+    };
+    ["orders", "mails", "counts", "packers"].map(accept).into()
 }

@@ -1,6 +1,7 @@
 //! Sends the requests of the simulated clients and processes the replies.
 
 use sluice_checker::checkers::Violation;
+use sluice_model::group_operation::GroupOperation;
 use sluice_model::history::{RecordedCall, RecordedReply, RecordedRequest};
 use sluice_protocol::request::{ReservationIdItem, ReserveItem};
 use sluice_protocol::{ProductId, ReservationId, Status, Texts, UserId};
@@ -254,7 +255,10 @@ impl SimWorkload {
         let job = &mut self.jobs[job_index];
         // A buyer keeps the hold if a change is refused, and a shop can mend a refused return.
         let goes_on = job.requests.pop_front().is_some_and(|done| {
-            done.request.is_change() || matches!(done.request, RecordedRequest::Return(..))
+            use RecordedRequest::{Group, MoveHold, Replace, Return};
+            done.request.is_change()
+                || matches!(done.request, Return(..) | MoveHold(_) | Replace(_))
+                || matches!(done.request, Group(GroupOperation::Accept(_)))
         });
         // The remaining requests use the same id. The server may know it, so they are not first
         // attempts. But each change has a first attempt of its own.
@@ -323,6 +327,7 @@ impl SimWorkload {
                     | RecordedRequest::SetCount(_)
                     | RecordedRequest::Basket(_)
                     | RecordedRequest::Return(..)
+                    | RecordedRequest::Replace(_)
             ) =>
             {
                 if self.frames.values().any(|frame| frame.jobs.contains(&job_index)) {

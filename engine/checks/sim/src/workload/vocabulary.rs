@@ -32,6 +32,8 @@ pub(super) fn texts_of(request: &Request, is_twin: bool, frame: u64) -> Texts {
         Request::Access(AccessOperation::AddBan(item)) => Some(item.user()),
         Request::Line(LineRequest::Join(item)) => Some(item.user()),
         Request::Return(item, _) => item.user(),
+        Request::MoveHold(item) => Some(item.user()),
+        Request::Replace(request) => request.shared.recipient(),
         Request::ListReservations(item) => item.user(),
         _ => request.buyer_item().map(|item| item.user()),
     };
@@ -39,7 +41,12 @@ pub(super) fn texts_of(request: &Request, is_twin: bool, frame: u64) -> Texts {
     let prefix = if is_twin { "Order" } else { "order" };
     let name = |id: u128| (!(id / 2).is_multiple_of(4)).then(|| format!("{prefix}-{id:x}"));
     let (id, mut order) = (request.id().and_then(name), Vec::new());
-    if let Request::Return(item, _) = request
+    let returned = match request {
+        Request::Return(item, _) => Some(item),
+        Request::Replace(request) => Some(&request.shared.line),
+        _ => None,
+    };
+    if let Some(item) = returned
         && let Some(name) = name(item.order().0)
     {
         OrderLink::new(item.order(), 0, 0, 0, false).write(name.as_bytes(), &mut order);
@@ -54,6 +61,8 @@ pub(super) fn texts_of(request: &Request, is_twin: bool, frame: u64) -> Texts {
                 | Request::Cancel(_)
                 | Request::Extend(_)
                 | Request::Return(..)
+                | Request::MoveHold(_)
+                | Request::Replace(_)
                 | Request::Line(LineRequest::Join(_))
         );
     let trace = (is_traced && frame % 2 == 1).then_some(TraceParent::from_wire([frame as u8; 25]));

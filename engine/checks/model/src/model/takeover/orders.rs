@@ -179,7 +179,8 @@ impl ModelApplier<'_> {
     fn cancel_earlier_version(&mut self, first: &TakeOverItem) -> bool {
         let lines = self.shop().lines(first.id().0);
         let Some(&(id, earlier)) = lines.first() else { return false };
-        if earlier.user != first.user().0 || earlier.order(id) != first.id().0 {
+        if (earlier.user != first.user().0 && self.format < 3) || earlier.order(id) != first.id().0
+        {
             return false;
         }
         if earlier.version() >= first.version() || earlier.sequence >= first.sequence() {

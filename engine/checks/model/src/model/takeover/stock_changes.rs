@@ -84,7 +84,8 @@ impl ModelApplier<'_> {
         let terms = ReturnedUnits::from_detail(first.detail().into());
         let shared = ReturnItem::new(first.id(), order, Some(first.user()))
             .with_terms(terms.is_written_off, terms.keeps_limit);
-        let ordered = row.iter().filter(|item| !item.is_drawn());
+        let names_parts = self.format >= 3 && first.is_drawn();
+        let ordered = row.iter().filter(|item| item.is_drawn() == names_parts);
         let items: Vec<_> =
             ordered.map(|it| shared.with_line(it.product(), it.quantity(), 0)).collect();
         if items.is_empty() || items.len() > BASKET_LINES_MAX {

@@ -642,6 +642,214 @@ public abstract class Calls {
     }
 
     /**
+     * Give a hold to another user.
+     * @param id The id of the reservation: a UUID, or a text of up to 128 bytes.
+     * @param user The present owner, such as the session of a guest.
+     * @param to The new owner.
+     */
+    public Answer moveHold(String id, String user, String to) {
+        return moveHold(id, user, to, options -> {});
+    }
+
+    /** Give a hold to another user. */
+    public Answer moveHold(String id, String user, String to,
+            Consumer<CallOptions> options) {
+        var fields = CallOptions.of(options)
+            .put("id", id).put("user", user).put("to", to);
+        return call(Routes.MOVE_HOLD, fields).answer();
+    }
+
+    /**
+     * Give a hold to another user.
+     * @param id The id of the reservation: a UUID, or a text of up to 128 bytes.
+     * @param user The present owner, such as the session of a guest.
+     * @param to The new owner.
+     */
+    public CompletableFuture<Answer> moveHoldAsync(String id, String user, String to) {
+        return moveHoldAsync(id, user, to, options -> {});
+    }
+
+    /** Give a hold to another user. */
+    public CompletableFuture<Answer> moveHoldAsync(String id, String user, String to,
+            Consumer<CallOptions> options) {
+        var fields = CallOptions.of(options)
+            .put("id", id).put("user", user).put("to", to);
+        return callAsync(Routes.MOVE_HOLD, fields, reply -> reply.answer());
+    }
+
+    /**
+     * Take sold units back, and sell others to their buyer in the same step.
+     * @param order The id of the confirmed reservation or basket.
+     * @param newItems What the buyer gets instead.
+     */
+    public Answer exchange(String order, List<Item> newItems) {
+        return exchange(order, newItems, options -> {});
+    }
+
+    /** Take sold units back, and sell others to their buyer in the same step. */
+    public Answer exchange(String order, List<Item> newItems,
+            Consumer<ExchangeOptions> options) {
+        var fields = ExchangeOptions.of(options)
+            .put("order", order).put("new_items", newItems);
+        return call(Routes.EXCHANGE, fields).answer();
+    }
+
+    /**
+     * Take sold units back, and sell others to their buyer in the same step.
+     * @param order The id of the confirmed reservation or basket.
+     * @param newItems What the buyer gets instead.
+     */
+    public CompletableFuture<Answer> exchangeAsync(String order, List<Item> newItems) {
+        return exchangeAsync(order, newItems, options -> {});
+    }
+
+    /** Take sold units back, and sell others to their buyer in the same step. */
+    public CompletableFuture<Answer> exchangeAsync(String order, List<Item> newItems,
+            Consumer<ExchangeOptions> options) {
+        var fields = ExchangeOptions.of(options)
+            .put("order", order).put("new_items", newItems);
+        return callAsync(Routes.EXCHANGE, fields, reply -> reply.answer());
+    }
+
+    /** The options of {@link Calls#exchange}. */
+    public static final class ExchangeOptions {
+        private final Fields fields = new Fields();
+
+        ExchangeOptions() {}
+
+        /** Your own id. Default: a new one. */
+        public ExchangeOptions id(String id) {
+            fields.put("id", id);
+            return this;
+        }
+
+        /** What comes back. Default: all units that are left. */
+        public ExchangeOptions items(List<Item> items) {
+            fields.put("items", items);
+            return this;
+        }
+
+        /** The buyer. The exchange fails if the order belongs to somebody else. */
+        public ExchangeOptions user(String user) {
+            fields.put("user", user);
+            return this;
+        }
+
+        /** Whether the old units leave the stock, instead of being sold again. */
+        public ExchangeOptions writeOff(boolean writeOff) {
+            fields.put("write_off", writeOff);
+            return this;
+        }
+
+        /** Whether the new items may be of a sale that has closed. */
+        public ExchangeOptions afterClosing(boolean afterClosing) {
+            fields.put("after_closing", afterClosing);
+            return this;
+        }
+
+        /** How long this call is retried. Default: the timeout of the client. */
+        public ExchangeOptions timeout(Duration time) {
+            fields.timeoutMs = ClientOptions.toMs("timeout", time);
+            return this;
+        }
+
+        /** The W3C trace context of this call. Default: that of the current span. */
+        public ExchangeOptions traceparent(String traceparent) {
+            fields.traceparent = traceparent;
+            return this;
+        }
+
+        private static Fields of(Consumer<ExchangeOptions> options) {
+            var chosen = new ExchangeOptions();
+            options.accept(chosen);
+            return chosen.fields;
+        }
+    }
+
+    /**
+     * Give sold units to another user.
+     * @param order The id of the confirmed reservation or basket.
+     * @param to The new owner.
+     */
+    public Answer transfer(String order, String to) {
+        return transfer(order, to, options -> {});
+    }
+
+    /** Give sold units to another user. */
+    public Answer transfer(String order, String to,
+            Consumer<TransferOptions> options) {
+        var fields = TransferOptions.of(options)
+            .put("order", order).put("to", to);
+        return call(Routes.TRANSFER, fields).answer();
+    }
+
+    /**
+     * Give sold units to another user.
+     * @param order The id of the confirmed reservation or basket.
+     * @param to The new owner.
+     */
+    public CompletableFuture<Answer> transferAsync(String order, String to) {
+        return transferAsync(order, to, options -> {});
+    }
+
+    /** Give sold units to another user. */
+    public CompletableFuture<Answer> transferAsync(String order, String to,
+            Consumer<TransferOptions> options) {
+        var fields = TransferOptions.of(options)
+            .put("order", order).put("to", to);
+        return callAsync(Routes.TRANSFER, fields, reply -> reply.answer());
+    }
+
+    /** The options of {@link Calls#transfer}. */
+    public static final class TransferOptions {
+        private final Fields fields = new Fields();
+
+        TransferOptions() {}
+
+        /** Your own id. Default: a new one. */
+        public TransferOptions id(String id) {
+            fields.put("id", id);
+            return this;
+        }
+
+        /** What the new owner gets. Default: all units that are left. */
+        public TransferOptions items(List<Item> items) {
+            fields.put("items", items);
+            return this;
+        }
+
+        /** The giver. The transfer fails if the order belongs to somebody else. */
+        public TransferOptions user(String user) {
+            fields.put("user", user);
+            return this;
+        }
+
+        /** Whether the units still count towards the limits of the giver. */
+        public TransferOptions keepLimit(boolean keepLimit) {
+            fields.put("keep_limit", keepLimit);
+            return this;
+        }
+
+        /** How long this call is retried. Default: the timeout of the client. */
+        public TransferOptions timeout(Duration time) {
+            fields.timeoutMs = ClientOptions.toMs("timeout", time);
+            return this;
+        }
+
+        /** The W3C trace context of this call. Default: that of the current span. */
+        public TransferOptions traceparent(String traceparent) {
+            fields.traceparent = traceparent;
+            return this;
+        }
+
+        private static Fields of(Consumer<TransferOptions> options) {
+            var chosen = new TransferOptions();
+            options.accept(chosen);
+            return chosen.fields;
+        }
+    }
+
+    /**
      * List the reservations of a user.
      * @param user The number of the user, or a name of up to 128 bytes.
      */
@@ -2943,6 +3151,69 @@ public abstract class Calls {
 
         private static Fields of(Consumer<CreateGroupOptions> options) {
             var chosen = new CreateGroupOptions();
+            options.accept(chosen);
+            return chosen.fields;
+        }
+    }
+
+    /**
+     * Say that the consumers of a group understand exchanges and transfers.
+     * @param group The name of the consumer group.
+     */
+    public Answer acceptExchanges(String group) {
+        return acceptExchanges(group, options -> {});
+    }
+
+    /** Say that the consumers of a group understand exchanges and transfers. */
+    public Answer acceptExchanges(String group,
+            Consumer<AcceptExchangesOptions> options) {
+        var fields = AcceptExchangesOptions.of(options)
+            .put("group", group);
+        return call(Routes.ACCEPT_EXCHANGES, fields).answer();
+    }
+
+    /**
+     * Say that the consumers of a group understand exchanges and transfers.
+     * @param group The name of the consumer group.
+     */
+    public CompletableFuture<Answer> acceptExchangesAsync(String group) {
+        return acceptExchangesAsync(group, options -> {});
+    }
+
+    /** Say that the consumers of a group understand exchanges and transfers. */
+    public CompletableFuture<Answer> acceptExchangesAsync(String group,
+            Consumer<AcceptExchangesOptions> options) {
+        var fields = AcceptExchangesOptions.of(options)
+            .put("group", group);
+        return callAsync(Routes.ACCEPT_EXCHANGES, fields, reply -> reply.answer());
+    }
+
+    /** The options of {@link Calls#acceptExchanges}. */
+    public static final class AcceptExchangesOptions {
+        private final Fields fields = new Fields();
+
+        AcceptExchangesOptions() {}
+
+        /** Whether its consumers read {@code part_of}. Default: true. */
+        public AcceptExchangesOptions accepts(boolean accepts) {
+            fields.put("accepts", accepts);
+            return this;
+        }
+
+        /** How long this call is retried. Default: the timeout of the client. */
+        public AcceptExchangesOptions timeout(Duration time) {
+            fields.timeoutMs = ClientOptions.toMs("timeout", time);
+            return this;
+        }
+
+        /** The W3C trace context of this call. Default: that of the current span. */
+        public AcceptExchangesOptions traceparent(String traceparent) {
+            fields.traceparent = traceparent;
+            return this;
+        }
+
+        private static Fields of(Consumer<AcceptExchangesOptions> options) {
+            var chosen = new AcceptExchangesOptions();
             options.accept(chosen);
             return chosen.fields;
         }

@@ -102,6 +102,12 @@ public final class Event extends View {
      */
     public String definition() { return text("definition"); }
 
+    /**
+     * {@code exchange} or {@code transfer}, if this return or confirm is a part of one. No money is
+     * due for it, and after a transfer nothing must be shipped.
+     */
+    public String partOf() { return text("part_of"); }
+
     /** The failed deliveries of the event. */
     public long attempts() { return numberOrZero("attempts"); }
 
@@ -164,6 +170,7 @@ public final class Event extends View {
         public Builder traceparent(String value) { return set("traceparent", value); }
         public Builder unverified(boolean value) { return set("unverified", value); }
         public Builder definition(String value) { return set("definition", value); }
+        public Builder partOf(String value) { return set("part_of", value); }
         public Builder attempts(long value) { return set("attempts", value); }
         public Builder redriven(boolean value) { return set("redriven", value); }
     }

@@ -35,6 +35,15 @@ final class Routes {
     static final Route RETURN_UNITS = new Route(
         "returnUnits", "POST", "/v1/returns", Route.Kind.ASK,
         true, List.of(), 0, false);
+    static final Route MOVE_HOLD = new Route(
+        "moveHold", "POST", "/v1/reservations/{id}/move", Route.Kind.ASK,
+        false, List.of(), 0, false);
+    static final Route EXCHANGE = new Route(
+        "exchange", "POST", "/v1/exchanges", Route.Kind.ALONE,
+        true, List.of(), 0, false);
+    static final Route TRANSFER = new Route(
+        "transfer", "POST", "/v1/transfers", Route.Kind.ALONE,
+        true, List.of(), 0, false);
     static final Route LIST_USER_RESERVATIONS = new Route(
         "listUserReservations", "GET", "/v1/users/{user}/reservations", Route.Kind.ALONE,
         false, List.of("product", "state", "cursor", "limit"), 0, true);
@@ -170,6 +179,9 @@ final class Routes {
     static final Route CREATE_GROUP = new Route(
         "createGroup", "PUT", "/v1/groups/{group}", Route.Kind.ALONE,
         false, List.of(), 0, true);
+    static final Route ACCEPT_EXCHANGES = new Route(
+        "acceptExchanges", "POST", "/v1/groups/{group}/accept-exchanges", Route.Kind.ALONE,
+        false, List.of(), 0, false);
     static final Route JOIN_GROUP = new Route(
         "join", "PUT", "/v1/groups/{group}/members/{member}", Route.Kind.ALONE,
         false, List.of(), 0, false);

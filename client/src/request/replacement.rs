@@ -1,0 +1,164 @@
+//! Exchanges and transfers: a return and a new order in one request.
+
+use sluice_protocol::basket::ReturnItem;
+use sluice_protocol::operation::RequestItems;
+use sluice_protocol::replacement::ReplaceItem;
+use sluice_protocol::text::TextFields;
+use sluice_protocol::{ProductId, ProductKey, ReservationId, ReservationKey, UserKey};
+
+use super::checkout::{bytes_of, check_items, item_list_methods, order_text, request_of};
+use super::{IdOrigin, IdempotentRequest, id_texts, invalid_text, user_texts};
+use crate::call::CallRequest;
+use crate::error::Error;
+use crate::ids::new_reservation_id;
+
+/// A request to take sold units back, and to sell a new order in their place: both, or neither.
+/// Its id becomes that of the new order. Pass it to
+/// [`Client::replace_order`](crate::Client::replace_order).
+///
+/// Its *items* are those that come back. Without items, all units that are left come back.
+#[derive(Clone, Debug, PartialEq, Eq)]
+#[must_use = "a replacement does nothing until a client sends it"]
+pub struct Replacement {
+    id: ReservationKey,
+    id_origin: IdOrigin,
+    order: ReservationKey,
+    user: Option<UserKey>,
+    recipient: Option<UserKey>,
+    items: Vec<(ProductKey, u32)>,
+    new_items: Vec<(ProductKey, u32)>,
+    writes_off: bool,
+    keeps_limit: bool,
+    is_after_closing: bool,
+}
+
+impl Replacement {
+    /// Creates an exchange with a new id: the buyer gets these items instead.
+    pub fn exchange(
+        order: impl Into<ReservationKey>,
+        new_items: impl IntoIterator<Item = (impl Into<ProductKey>, u32)>,
+    ) -> Self {
+        let new_items = new_items.into_iter().map(|(product, units)| (product.into(), units));
+        Self { new_items: new_items.collect(), ..Self::of(order.into()) }
+    }
+
+    /// Creates a transfer with a new id: another user gets the units.
+    pub fn transfer(order: impl Into<ReservationKey>, to: impl Into<UserKey>) -> Self {
+        Self { recipient: Some(to.into()), ..Self::of(order.into()) }
+    }
+
+    item_list_methods!();
+
+    /// Makes the request fail unless the old order belongs to this user.
+    pub fn user(self, user: impl Into<UserKey>) -> Self {
+        Self { user: Some(user.into()), ..self }
+    }
+
+    /// Removes the old units of an exchange from the stock, instead of selling them again.
+    pub fn write_off(self, writes_off: bool) -> Self {
+        Self { writes_off, ..self }
+    }
+
+    /// Lets the old units still count towards the limits of their buyer. Then the giver of a
+    /// transfer cannot buy them again.
+    pub fn keep_limit(self, keeps_limit: bool) -> Self {
+        Self { keeps_limit, ..self }
+    }
+
+    /// Lets an exchange take products whose sale has closed.
+    pub fn after_closing(self, is_after_closing: bool) -> Self {
+        Self { is_after_closing, ..self }
+    }
+
+    /// Returns the id of the new order.
+    pub fn key(&self) -> ReservationKey {
+        self.id.clone()
+    }
+
+    pub(crate) fn check(&self) -> Result<(), Error> {
+        id_texts(&self.id)?;
+        self.order.checked_bytes().map_err(invalid_text("order"))?;
+        self.user.as_ref().map(user_texts).transpose()?;
+        self.recipient.as_ref().map(user_texts).transpose()?;
+        if self.recipient.is_none() {
+            check_items(&self.new_items)?;
+        } else if self.writes_off {
+            let allowed = "false in a transfer";
+            return Err(Error::InvalidSetting {
+                setting: "write_off",
+                got: "true".into(),
+                allowed,
+            });
+        }
+        // In the frame, this could mean all units.
+        if self.items.iter().any(|(_, units)| *units == 0) {
+            let allowed = "at least 1";
+            return Err(Error::InvalidSetting { setting: "quantity", got: "0".into(), allowed });
+        }
+        check_items(&self.lines())
+    }
+
+    pub(crate) fn is_whole(&self) -> bool {
+        self.items.is_empty()
+    }
+
+    /// All items in the frame. One without a product stands for all units of the old order.
+    pub(crate) fn lines(&self) -> Vec<(ProductKey, u32)> {
+        let whole = self.is_whole().then(|| (ProductId(0).into(), 0));
+        whole.into_iter().chain(self.items.iter().chain(&self.new_items).cloned()).collect()
+    }
+
+    fn of(order: ReservationKey) -> Self {
+        Self {
+            id: new_reservation_id().into(),
+            id_origin: IdOrigin::Generated,
+            order,
+            user: None,
+            recipient: None,
+            items: Vec::new(),
+            new_items: Vec::new(),
+            writes_off: false,
+            keeps_limit: false,
+            is_after_closing: false,
+        }
+    }
+}
+
+impl IdempotentRequest for Replacement {
+    fn id(&self) -> ReservationId {
+        self.id.id()
+    }
+
+    fn id_origin(&self) -> IdOrigin {
+        self.id_origin
+    }
+
+    fn texts(&self) -> TextFields<'_> {
+        let user = bytes_of(self.recipient.as_ref().and_then(UserKey::text));
+        TextFields { user, id: bytes_of(self.id.text()), ..TextFields::NONE }
+    }
+
+    fn with_item<T>(&self, _: u8, visit: impl FnOnce(RequestItems<'_>) -> T) -> T {
+        let owner = self.user.as_ref().map(UserKey::id);
+        let whole = ReturnItem::new(self.id(), self.order.id(), owner)
+            .with_terms(self.writes_off, self.keeps_limit);
+        let lines = self.lines();
+        let first_new = lines.len() - self.new_items.len();
+        let item = |(nth, (product, units)): (usize, &(ProductKey, u32))| {
+            let line = whole.with_line(product.id(), *units, lines.len() as u8);
+            let item = match &self.recipient {
+                Some(to) => ReplaceItem::transfer(line, to.id()),
+                None => ReplaceItem::exchange(line, self.is_after_closing),
+            };
+            if nth < first_new { item } else { item.for_new_order() }
+        };
+        let items: Vec<_> = lines.iter().enumerate().map(item).collect();
+        visit(RequestItems::ReplaceOrder(&items))
+    }
+
+    fn to_request(&self, attempt: u8) -> CallRequest {
+        let order = order_text(&self.order);
+        let first = TextFields { order: &order, ..self.texts() };
+        self.with_item(attempt, |run| request_of(run, first, &self.lines()))
+    }
+}

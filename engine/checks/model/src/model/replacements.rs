@@ -1,0 +1,293 @@
+//! Executes moves of holds, exchanges and transfers.
+
+use sluice_ledger::command::{BasketLine, ReserveCommand, TicketVerdict};
+use sluice_protocol::basket::{ReturnItem, line_id};
+use sluice_protocol::event::EventType;
+use sluice_protocol::replacement::{MoveHoldItem, ReplaceItem, ReplacementKind};
+use sluice_protocol::text::{ReservationKey, TextFields};
+use sluice_protocol::{Answer, RefusedField, ReservationState, Status, Texts};
+
+use super::applier::ModelApplier;
+use super::checkout_case::CheckoutCase;
+use super::order_plan::{OldUnits, OrderPlan, PlannedLine};
+use super::record::RecordKind;
+use super::returns::{PastLines, TriedReturn};
+use super::shop_state::NamedItem;
+
+/// The parts of an exchange or a transfer.
+struct SplitRequest<'t> {
+    first: ReplaceItem,
+    sent: TextFields<'t>,
+    old: Vec<NamedItem<'t>>,
+    new: Vec<NamedItem<'t>>,
+    return_id: ReservationKey,
+}
+
+impl SplitRequest<'_> {
+    fn id(&self) -> u128 {
+        self.first.line.id().0
+    }
+
+    fn as_return(&self) -> (ReturnItem, Texts, [bool; 3]) {
+        let item = self.first.line.with_id(self.return_id.id());
+        let id = self.return_id.text().unwrap_or_default().as_bytes();
+        let terms = [self.old.is_empty(), item.writes_off(), item.keeps_limit()];
+        (item, TextFields { id, ..TextFields::NONE }.into(), terms)
+    }
+
+    /// The answers to all items, if those of one side have these.
+    fn answers(&self, is_new: bool, own: &[Option<Answer>], first: Answer) -> Vec<Answer> {
+        let mut answers = vec![first; self.old.len().max(1) + self.new.len()];
+        let (start, len) = match is_new {
+            true => (self.old.len().max(1), self.new.len()),
+            false => (0, self.old.len()),
+        };
+        for (answer, own) in answers[start..start + len].iter_mut().zip(own) {
+            *answer = own.unwrap_or(*answer);
+        }
+        answers
+    }
+}
+
+fn basket_item(id: u128, user: u64, product: u64, quantity: u32) -> BasketLine {
+    let ticket = TicketVerdict::Absent;
+    ReserveCommand { id, product, user, quantity, ticket, hold_ms: None }.into()
+}
+
+impl ModelApplier<'_> {
+    /// `Err` contains a refusal.
+    pub(super) fn move_hold(&mut self, item: &MoveHoldItem) -> Result<Answer, Answer> {
+        let id = item.id().0;
+        let to = item.user().0;
+        let lines = self.addressed_lines(id)?;
+        let (first_id, first) = lines[0];
+        let outcome = self.shop().outcome(id);
+        match first.state {
+            state if state.took_nothing() => return Err(outcome),
+            _ if ![to, item.from().0].contains(&first.user) => {
+                return Err(Answer::status_only(self.at, Status::UnknownReservation));
+            }
+            ReservationState::Held if first.user == to => {
+                return Ok(outcome.with_version(first.version()));
+            }
+            ReservationState::Held => {}
+            ReservationState::Confirmed if first.user != to => {
+                return Err(Answer::already_confirmed(self.at, first.sequence));
+            }
+            _ => return Err(outcome),
+        }
+        let order = first.order(first_id);
+        let is_free = |it: &u16| !self.state.records.contains_key(&line_id(order.into(), *it, 1).0);
+        let none_left = Answer::invalid(self.at, RefusedField::Sequence, 1 << 16, 1, 0xffff);
+        let version = (first.version()..=u16::MAX).skip(1).find(is_free).ok_or(none_left)?;
+        let ordered = lines.iter().filter(|(_, line)| !line.is_drawn());
+        let items: Vec<_> = ordered
+            .map(|(_, it)| BasketLine {
+                version,
+                ..basket_item(order, to, it.product, it.quantity)
+            })
+            .collect();
+        let plan = OrderPlan::of_basket(self.shop(), &items, self.format)?;
+        let reasons = self.sweep_for(|it| plan.reasons(it.shop(), &items), |_| false)?;
+        reasons.into_iter().flatten().next().map_or(Ok(()), Err)?;
+        let id_text = self.state.texts(self.state.records[&order].texts).id;
+        let texts = TextFields { id: id_text, user: self.texts.fields().user, ..TextFields::NONE };
+        let answer = self.hold_lines(&plan, &items, &texts.into())?;
+        self.note(CheckoutCase::Moved, true);
+        Ok(answer.with_version(version))
+    }
+
+    /// Returns the answer to each item. `Err` contains the answer to all of them.
+    pub(super) fn replace_order(
+        &mut self,
+        items: &[ReplaceItem],
+        texts: &[Texts],
+    ) -> Result<Vec<Answer>, Answer> {
+        let request = self.split_request(items, texts)?;
+        let id = request.id();
+        self.check_unused_ids(&request)?;
+        self.check_consent()?;
+        self.texts = TextFields { id: request.sent.id, ..TextFields::NONE }.into();
+        let tried = self.returned_side(&request)?;
+        if let Some(reason) = tried.reasons.iter().flatten().next().copied() {
+            self.refuse_return(id, reason);
+            let own = tried.reasons.iter().map(|it| it.map(Answer::for_failed_line));
+            return Ok(request.answers(false, &own.collect::<Vec<_>>(), reason));
+        }
+        let owner = request.first.recipient().map_or(tried.order.user, |user| user.0);
+        let same = tried.lines.iter().filter(|line| line.is_drawn == tried.lines[0].is_drawn);
+        let basket: Vec<_> = match &request.new[..] {
+            [] => same.map(|it| basket_item(id, owner, it.product, it.units as u32)).collect(),
+            new => new.iter().map(|it| basket_item(id, owner, it.0, it.2)).collect(),
+        };
+        let old = old_units(&request.first, &tried, owner);
+        let plan = OrderPlan::replacing(self.shop(), &basket, old, self.format)?;
+        let plan = plan.unless_banned(self.shop(), self.format);
+        let plan = plan.map_err(|banned| self.refuse_return(id, banned))?;
+        let meets_promise = |it: &Self| plan.meets_promise(it.shop(), &basket);
+        let reasons = self.sweep_for(|it| plan.reasons(it.shop(), &basket), meets_promise)?;
+        if let Some(reason) = reasons.into_iter().flatten().next() {
+            let own = plan.refusals(self.shop(), &basket).expect("an item fails");
+            self.refuse_return(id, reason);
+            return Ok(request.answers(
+                true,
+                &own.into_iter().map(Some).collect::<Vec<_>>(),
+                reason,
+            ));
+        }
+        Ok(vec![self.return_and_sell(&request, &tried, &plan, &basket)?; items.len()])
+    }
+
+    fn split_request<'t>(
+        &self,
+        items: &[ReplaceItem],
+        texts: &'t [Texts],
+    ) -> Result<SplitRequest<'t>, Answer> {
+        let first = items[0];
+        let lines = |is_new| -> Vec<ReturnItem> {
+            items.iter().filter(|it| it.is_new_line() == is_new).map(|it| it.line).collect()
+        };
+        let [old, new] = [false, true].map(lines);
+        let changes_units = !new.is_empty() || first.line.writes_off();
+        if old.is_empty()
+            || !items.is_sorted_by_key(ReplaceItem::is_new_line)
+            || (first.recipient().is_some() && changes_units)
+        {
+            return Err(Answer::invalid(self.at, RefusedField::Limit, items.len() as u64, 0, 0));
+        }
+        let mut request = SplitRequest {
+            first,
+            sent: texts[0].fields(),
+            old: self.returned_items(&old, texts)?,
+            new: Vec::new(),
+            return_id: first.kind().return_id(&texts[0].id_key(first.line.id())),
+        };
+        if !new.is_empty() {
+            request.new = self.returned_items(&new, &texts[old.len()..])?;
+            self.check_range(RefusedField::Product, request.new.len() as u64, 1..=u64::MAX)?;
+        }
+        Ok(request)
+    }
+
+    /// `Err` contains the answer to a repeat, or to an id that cannot be used.
+    fn check_unused_ids(&mut self, request: &SplitRequest<'_>) -> Result<(), Answer> {
+        let id = request.id();
+        let conflict = Answer::status_only(self.at, Status::IdConflict);
+        let own = self.state.records.get(&id).copied();
+        if own.is_some_and(|record| self.state.is_other_text(&record, request.sent.id)) {
+            return Err(conflict);
+        }
+        let (item, id_text, terms) = request.as_return();
+        let Some(returned) = self.state.records.get(&item.id().0).copied() else {
+            return match own.map(|record| (record.kind, record.link)) {
+                None => self.unusable_id(id).map_or(Ok(()), Err),
+                Some((RecordKind::Tombstone | RecordKind::Return, None)) => {
+                    Err(self.shop().outcome(id))
+                }
+                Some(_) => Err(conflict),
+            };
+        };
+        let sale = own.filter(|it| it.kind == RecordKind::Reservation && !it.state.took_nothing());
+        let owner = request.first.recipient().map_or(returned.user, |user| user.0);
+        let has_lines = || {
+            let lines = self.shop().lines_of_version(id);
+            request.new.is_empty() || self.shop().are_same_lines(&lines, request.new.clone())
+        };
+        if returned.state.took_nothing() || sale.is_some_and(|it| it.user != owner || !has_lines())
+        {
+            return Err(conflict);
+        }
+        self.texts = id_text;
+        Err(self.repeated_return(&item, terms, request.old.clone()))
+    }
+
+    fn check_consent(&self) -> Result<(), Answer> {
+        let kinds = [EventType::Reserved, EventType::Confirmed, EventType::Returned];
+        for (id, group) in self.state.groups.iter() {
+            let selected = group.settings.selected_kinds();
+            if !group.accepts_replacements && kinds.iter().any(|kind| selected & kind.bit() != 0) {
+                return Err(Answer::not_accepted(self.at, *id));
+            }
+        }
+        Ok(())
+    }
+
+    /// `Err` contains the answer to all items.
+    fn returned_side(&mut self, request: &SplitRequest<'_>) -> Result<TriedReturn, Answer> {
+        let item = &request.first.line;
+        let adds_stock = request.first.recipient().is_none() && !item.writes_off();
+        let unknown = Answer::status_only(self.at, Status::UnknownReservation);
+        let best = self.best_return(item, request.sent, &request.old, adds_stock)?;
+        let tried = best.ok_or_else(|| self.refuse_return(request.id(), unknown))?;
+        if tried.order.is_forgotten() {
+            return Err(Answer::order_folded(self.at));
+        }
+        let has_units = tried.reasons.iter().all(Option::is_none);
+        if has_units && tried.is_incomplete && request.new.is_empty() {
+            return Err(self.refuse_return(request.id(), Answer::not_sold(self.at, 0)));
+        }
+        Ok(tried)
+    }
+
+    /// `Err` contains an answer that is no outcome.
+    fn return_and_sell(
+        &mut self,
+        request: &SplitRequest<'_>,
+        TriedReturn { order, lines, .. }: &TriedReturn,
+        plan: &OrderPlan,
+        basket: &[BasketLine],
+    ) -> Result<Answer, Answer> {
+        let (item, id_text, terms) = request.as_return();
+        let shared = self.shared_record(plan, basket)?;
+        self.check_line_ids(item.id().0, 1, lines.len())?;
+        let records = lines.len() * (1 + usize::from(item.keeps_limit())) + plan.lines.len();
+        self.check_space(records).map_or(Ok(()), Err)?;
+        let kind = request.first.kind();
+        let old_note = match &order.lines {
+            PastLines::Stored(stored) => self.state.texts(stored[0].1.texts).note,
+            _ => &[],
+        };
+        let mut texts = TextFields { id: request.sent.id, ..TextFields::NONE };
+        if kind == ReplacementKind::Transfer {
+            texts.user = request.sent.user;
+        } else {
+            texts = TextFields { user: order.texts.fields().user, note: old_note, ..texts };
+        }
+        let texts = Texts::from(texts);
+        self.replacement = Some(kind);
+        self.texts = id_text;
+        let done = self.return_lines(&item, order, lines, terms);
+        self.store_lines(plan, basket, &texts, shared);
+        self.confirm(request.id());
+        self.replacement = None;
+        lines.iter().for_each(|line| self.pay_shortfall(line.product));
+        self.note(CheckoutCase::Exchanged, kind == ReplacementKind::Exchange);
+        self.note(CheckoutCase::Transferred, kind == ReplacementKind::Transfer);
+        Ok(done)
+    }
+}
+
+/// What the returned lines mean for a new order of this owner.
+fn old_units(first: &ReplaceItem, tried: &TriedReturn, owner: u64) -> OldUnits {
+    let TriedReturn { order, lines, .. } = tried;
+    let is_same_owner = owner == order.user;
+    let mut old = OldUnits { is_after_closing: first.is_after_closing(), ..OldUnits::default() };
+    for line in lines {
+        let nth = order.position(line.product, line.is_drawn).expect("the order has the line");
+        let (tier, is_counted) = match &order.lines {
+            PastLines::Stored(stored) => (stored[nth].1.tier, true),
+            PastLines::Purchased(_, purchased) => (0, purchased[nth].is_in_total),
+            PastLines::Forgotten => (0, false),
+        };
+        let tier = if is_same_owner { tier } else { 0 };
+        let line = PlannedLine { tier, is_drawn: line.is_drawn && !lines[0].is_drawn, ..*line };
+        old.lines.push(line);
+        if !first.line.writes_off() {
+            old.freed.push(line);
+        }
+        if is_same_owner && is_counted && !first.line.keeps_limit() {
+            old.released.push(line);
+        }
+    }
+    old
+}

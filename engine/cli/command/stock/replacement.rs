@@ -1,0 +1,128 @@
+//! `sluice move`, `exchange` and `transfer`: an order gets another owner or other items.
+
+use clap::Args;
+use serde_json::json;
+use sluice_client::outcome::Outcome;
+use sluice_client::{ProductKey, Replacement, ReservationKey, UserKey};
+use sluice_json::views::replacement_report;
+
+use super::checkout::parse_item;
+use crate::command::input::arguments::{parse_reservation_key, parse_user_key};
+use crate::command::input::trace::TraceArgs;
+use crate::command::output::{CommandError, CommandOutput, Exit};
+use crate::command::server_client::ServerArgs;
+
+/// Give a hold to another user.
+#[derive(Debug, Args)]
+pub struct MoveArgs {
+    /// Id of the reservation or basket
+    #[arg(value_parser = parse_reservation_key)]
+    id: ReservationKey,
+    /// The present owner, such as the session of a guest
+    #[arg(long, value_name = "USER", value_parser = parse_user_key)]
+    user: UserKey,
+    /// The new owner
+    #[arg(long, value_name = "USER", value_parser = parse_user_key)]
+    to_user: UserKey,
+    #[command(flatten)]
+    trace: TraceArgs,
+    #[command(flatten)]
+    remote: ServerArgs,
+}
+
+impl MoveArgs {
+    pub(crate) fn run(&self) -> Exit {
+        self.remote.run_repeatable(async |client| {
+            let client = self.trace.apply(&client);
+            let outcome = client.move_hold(&self.id, &self.user, &self.to_user).await?;
+            CommandOutput::of("move", json!({ "id": self.id.to_string() }), &outcome.report())
+        })
+    }
+}
+
+/// What an exchange and a transfer have in common.
+#[derive(Debug, Args)]
+struct OldOrderArgs {
+    /// Id of the confirmed reservation or basket
+    #[arg(value_parser = parse_reservation_key)]
+    order: ReservationKey,
+    /// What the buyer gives up as PRODUCT=UNITS. A product alone is one unit [default: all that is
+    /// left]
+    #[arg(value_name = "ITEM", value_parser = parse_item)]
+    items: Vec<(ProductKey, u32)>,
+    /// Id of the new order: a UUID or a text. If you repeat the request with the same id, it takes
+    /// effect only once [default: a new id]
+    #[arg(long, value_parser = parse_reservation_key)]
+    id: Option<ReservationKey>,
+    /// Fail unless the order belongs to this user
+    #[arg(long, value_name = "USER", value_parser = parse_user_key)]
+    user: Option<UserKey>,
+    #[command(flatten)]
+    trace: TraceArgs,
+    #[command(flatten)]
+    remote: ServerArgs,
+}
+
+impl OldOrderArgs {
+    fn send(&self, command: &'static str, request: Replacement) -> Exit {
+        let request = request.items(self.items.iter().cloned());
+        let request = self.id.iter().fold(request, Replacement::with_id);
+        let request = self.user.iter().fold(request, Replacement::user);
+        let fields = json!({ "id": request.key().to_string(), "order": self.order.to_string() });
+        self.remote.run(async |client| {
+            let client = self.trace.apply(&client);
+            let output = match client.replace_order(&request).await {
+                Ok(it) => {
+                    CommandOutput::of(command, fields, &replacement_report(&client, &it).await)
+                }
+                Err(error) => Err(CommandError::from(error)),
+            };
+            output.map_err(|error| error.naming_id(&request.key()))
+        })
+    }
+}
+
+/// Take sold units back, and sell others to their buyer in the same step.
+#[derive(Debug, Args)]
+pub struct ExchangeArgs {
+    #[command(flatten)]
+    old: OldOrderArgs,
+    /// What the buyer gets instead, as PRODUCT=UNITS. Repeat the flag for further items
+    #[arg(long = "for", value_name = "ITEM", required = true, value_parser = parse_item)]
+    new_items: Vec<(ProductKey, u32)>,
+    /// Remove the old units from the stock, instead of selling them again
+    #[arg(long)]
+    write_off: bool,
+    /// Allow new items whose sale has closed
+    #[arg(long)]
+    after_closing: bool,
+}
+
+impl ExchangeArgs {
+    pub(crate) fn run(&self) -> Exit {
+        let request = Replacement::exchange(&self.old.order, self.new_items.iter().cloned())
+            .write_off(self.write_off)
+            .after_closing(self.after_closing);
+        self.old.send("exchange", request)
+    }
+}
+
+/// Give sold units to another user.
+#[derive(Debug, Args)]
+pub struct TransferArgs {
+    #[command(flatten)]
+    old: OldOrderArgs,
+    /// The new owner
+    #[arg(long, value_name = "USER", value_parser = parse_user_key)]
+    to_user: UserKey,
+    /// Let the units still count towards the limits of the giver, who then cannot buy them again
+    #[arg(long)]
+    keep_limit: bool,
+}
+
+impl TransferArgs {
+    pub(crate) fn run(&self) -> Exit {
+        let request = Replacement::transfer(&self.old.order, &self.to_user);
+        self.old.send("transfer", request.keep_limit(self.keep_limit))
+    }
+}

@@ -1,0 +1,115 @@
+//! Gives a hold to another user, such as a guest's cart to the account.
+//!
+//! A move is a change that keeps all lines and the deadline. Its new version has the other user, so
+//! order systems, sinks and restores follow it like any change. The units are never free, and only
+//! the ban and the limits of the new owner can refuse it. A refusal is no outcome of the id.
+
+use std::mem::take;
+
+use sluice_protocol::basket::line_id;
+use sluice_protocol::replacement::MoveHoldItem;
+use sluice_protocol::text::TextFields;
+use sluice_protocol::{Answer, RefusedField, ReservationState, Status, Texts};
+
+use super::basket::BasketFailure;
+use crate::Ledger;
+use crate::command::{BasketLine, ReserveCommand, TicketVerdict};
+use crate::demand::BasketDemand;
+use crate::effect::EffectSink;
+use crate::entry_applier::EntryApplier;
+use crate::reservation::is_stock_change;
+
+impl<E: EffectSink> EntryApplier<'_, E> {
+    /// The error is an answer too.
+    pub(crate) fn move_hold(&mut self, item: &MoveHoldItem) -> Result<Answer, Answer> {
+        let id = item.id().0;
+        let user = item.user().0;
+        self.check_event_limit()?;
+        if let Some(answer) = self.check_id(id) {
+            return Err(answer);
+        }
+        let Some((head, hold)) = self.find_current(id) else {
+            return Err(self.ledger.horizon.unknown_answer(self.at, id));
+        };
+        if is_stock_change(&hold) {
+            return Err(Answer::status_only(self.at, Status::IdConflict));
+        }
+        if !hold.has_taken_units() {
+            return Err(self.ledger.outcome_answer(&hold));
+        }
+        if hold.user != user && hold.user != item.from().0 {
+            return Err(Answer::status_only(self.at, Status::UnknownReservation));
+        }
+        if hold.user != user && hold.has_state(ReservationState::Confirmed) {
+            return Err(Answer::already_confirmed(self.at, hold.sequence));
+        }
+        if !hold.has_state(ReservationState::Held) {
+            return Err(self.ledger.outcome_answer(&hold));
+        }
+        if hold.user == user {
+            let version = self.ledger.link_of(head).version();
+            return Ok(self.ledger.outcome_answer(&hold).with_version(version));
+        }
+        let items = self.ledger.next_version(head, user)?;
+        let mut demand = take(&mut self.demand);
+        let answer = self.hold_for_new_owner(&items, &mut demand);
+        self.demand = demand;
+        answer
+    }
+
+    fn hold_for_new_owner(
+        &mut self,
+        items: &[BasketLine],
+        demand: &mut BasketDemand,
+    ) -> Result<Answer, Answer> {
+        let first = &items[0];
+        let old = self.ledger.old_lines(first);
+        self.admit_basket(items, &old, demand)?;
+        if let Some((_, refusal)) = demand.first_failure() {
+            return Err(refusal);
+        }
+        let terms = self.check_new_lines(items, &old, demand).map_err(BasketFailure::answer)?;
+        let anchor = self.ledger.records.find(first.reserve.id).expect("the hold has its id");
+        let stored = Texts::from(self.ledger.records.texts.get(anchor));
+        let texts =
+            TextFields { id: stored.fields().id, user: self.texts.user, ..TextFields::NONE };
+        let head = self.replace_lines(first, texts, demand, &terms, &old);
+        self.report_taken(demand, 0);
+        let sequence = self.ledger.records.get(head).sequence;
+        Ok(Answer::reserved(self.at, sequence, terms.deadline_ms).with_version(first.version))
+    }
+}
+
+impl Ledger {
+    /// The items of a change that gives the lines of this head to a user. It skips the versions
+    /// that have a refusal.
+    fn next_version(&self, head: u32, user: u64) -> Result<Vec<BasketLine>, Answer> {
+        let link = self.link_of(head);
+        let id = link.order();
+        let is_unused = |version: &u16| self.records.find(line_id(id, *version, 1).0).is_none();
+        let Some(version) = (link.version()..=u16::MAX).skip(1).find(is_unused) else {
+            let high = u64::from(u16::MAX);
+            return Err(Answer::invalid(
+                self.position(),
+                RefusedField::Sequence,
+                high + 1,
+                1,
+                high,
+            ));
+        };
+        let ordered = self.lines_of(head).into_iter().filter(|it| !self.link_of(*it).is_drawn());
+        let item = |slot| {
+            let line = self.records.get(slot);
+            let reserve = ReserveCommand {
+                id: id.0,
+                product: self.products.get(line.product).id,
+                user,
+                quantity: line.quantity,
+                ticket: TicketVerdict::Absent,
+                hold_ms: None,
+            };
+            BasketLine { version, ..reserve.into() }
+        };
+        Ok(ordered.map(item).collect())
+    }
+}

@@ -1,0 +1,305 @@
+//! Exchanges and transfers: one command returns sold units, and sells a new order in their place.
+//!
+//! The return is an ordinary one, whose id follows from that of the new order. The new order passes
+//! the rule of admission like a change of the returned lines. So it needs no ticket for as many
+//! units, and it can have the returned units themselves. Every check comes before the first change.
+//!
+//! The ledger remembers the return until its product is retired. So it recognises a repeat long
+//! after the new order is folded.
+
+use sluice_protocol::basket::ReturnItem;
+use sluice_protocol::replacement::{ReplaceItem, ReplacementKind};
+use sluice_protocol::text::{ReservationKey, TextFields};
+use sluice_protocol::{Answer, RefusedField, Status, Texts};
+
+use super::basket::BasketFailure;
+use super::hold_terms::HoldTerms;
+use super::sold_order::{Evidence, NamedUnits, ReturnPlan};
+use super::texts_of;
+use crate::Ledger;
+use crate::admission::OldLine;
+use crate::command::{BasketLine, ReserveCommand, TicketVerdict};
+use crate::demand::{BasketDemand, ProductDemand};
+use crate::effect::EffectSink;
+use crate::entry_applier::EntryApplier;
+use crate::record_row::{IdPayload, IdUse};
+use crate::wire_bytes::read_item;
+
+/// An exchange or a transfer whose fields are valid.
+struct ReplaceRequest<'a> {
+    first: ReplaceItem,
+    /// The texts of its first item.
+    texts: TextFields<'a>,
+    /// The number of items that come back. The others are new.
+    old_items: usize,
+    old_units: Box<NamedUnits<'a>>,
+    new_units: Box<NamedUnits<'a>>,
+    return_id: ReservationKey,
+}
+
+/// The new order of a request that has passed all checks.
+struct NewOrder {
+    first: BasketLine,
+    demand: BasketDemand,
+    terms: HoldTerms,
+}
+
+impl ReplaceRequest<'_> {
+    fn id(&self) -> u128 {
+        self.first.line.id().0
+    }
+
+    fn return_item(&self) -> ReturnItem {
+        self.first.line.with_id(self.return_id.id())
+    }
+
+    fn return_name(&self) -> &[u8] {
+        self.return_id.text().expect("the id begins with a word").as_bytes()
+    }
+
+    fn owner(&self, old_owner: u64) -> u64 {
+        self.first.recipient().map_or(old_owner, |user| user.0)
+    }
+}
+
+impl<'a, E: EffectSink> EntryApplier<'a, E> {
+    pub(crate) fn apply_replacements(&mut self, stored: &[[u8; size_of::<ReplaceItem>()]]) -> u32 {
+        let items: Vec<ReplaceItem> = stored.iter().map(read_item).collect();
+        self.apply_runs(&items, ReplaceItem::shared, Self::replace_order)
+    }
+
+    /// Returns the answer to each item, or as an error the answer to all.
+    fn replace_order(
+        &mut self,
+        items: &[ReplaceItem],
+        texts: &[TextFields<'a>],
+    ) -> Result<Vec<Answer>, Answer> {
+        self.check_event_limit()?;
+        let request = self.read_replacement(items, texts)?;
+        if let Some(answer) = self.ledger.repeated_replacement_answer(&request, self.format) {
+            return Err(answer);
+        }
+        if let Some(answer) = self.check_id_time(request.id()) {
+            return Err(answer);
+        }
+        if let Some(group) = self.ledger.groups.first_without_consent() {
+            return Err(Answer::not_accepted(self.at, group));
+        }
+        let own = request.texts;
+        self.texts = TextFields { id: own.id, trace: own.trace, ..TextFields::NONE };
+        let plan = self.plan_old_order(&request)?;
+        if let Some(refusal) = plan.refusal() {
+            self.refuse_replacement(&request, refusal);
+            let failures = plan.demand.answers(|nth| plan.failures[nth]);
+            return Ok(answers_to(items, 0, request.old_units.len(), &failures, refusal));
+        }
+        let basket = new_items(&request, &plan);
+        let old = self.ledger.returned_lines(&request, &plan);
+        let mut demand = BasketDemand::default();
+        demand.ignores_closing = request.first.is_after_closing();
+        if let Err(answer) = self.admit_basket(&basket, &old, &mut demand) {
+            return Err(self.refuse_replacement(&request, answer));
+        }
+        if let Some((_, refusal)) = demand.first_failure() {
+            self.refuse_replacement(&request, refusal);
+            let failures = demand.refusal_answers();
+            return Ok(answers_to(
+                items,
+                request.old_items,
+                request.new_units.len(),
+                &failures,
+                refusal,
+            ));
+        }
+        let terms = self.check_new_lines(&basket, &[], &demand).map_err(BasketFailure::answer)?;
+        self.check_line_ids(request.return_id.id().0, 1, plan.lines().len())?;
+        let totals = if request.first.line.keeps_limit() { plan.lines().len() } else { 0 };
+        if !self.has_capacity_for(plan.lines().len() + totals + demand.lines().len()) {
+            return Err(self.full_answer());
+        }
+        let units = plan.demand.products.iter().map(|product| product.ordered).sum();
+        let done = Answer::returned(self.at, self.ledger.sequence + 1, units, false);
+        self.execute_replacement(&request, &plan, &NewOrder { first: basket[0], demand, terms });
+        Ok(vec![done; items.len()])
+    }
+
+    fn read_replacement(
+        &self,
+        items: &[ReplaceItem],
+        texts: &[TextFields<'a>],
+    ) -> Result<ReplaceRequest<'a>, Answer> {
+        let first = items[0];
+        let old_items = items.iter().take_while(|item| !item.is_new_line()).count();
+        let has_new_lines = old_items < items.len();
+        let is_in_order = old_items > 0 && items[old_items..].iter().all(ReplaceItem::is_new_line);
+        let changes_units = has_new_lines || first.line.writes_off();
+        if !is_in_order || (first.kind() == ReplacementKind::Transfer && changes_units) {
+            return Err(Answer::invalid(self.at, RefusedField::Limit, items.len() as u64, 0, 0));
+        }
+        let lines: Vec<ReturnItem> = items.iter().map(|item| item.line).collect();
+        let old_units = self.named_units(&lines[..old_items], texts)?;
+        let mut new_units = Box::<NamedUnits<'a>>::default();
+        if has_new_lines {
+            let new_texts = texts.get(old_items..).unwrap_or_default();
+            new_units = self.named_units(&lines[old_items..], new_texts)?;
+            if new_units.is_empty() {
+                return Err(self.invalid_product_answer());
+            }
+        }
+        let own = texts_of(texts, 0);
+        let return_id = first.kind().return_id(&Texts::from(own).id_key(first.line.id()));
+        Ok(ReplaceRequest { first, texts: own, old_items, old_units, new_units, return_id })
+    }
+
+    /// The error is the answer to all items.
+    fn plan_old_order(&mut self, request: &ReplaceRequest<'_>) -> Result<ReturnPlan, Answer> {
+        let item = &request.first.line;
+        let is_exchange = request.first.kind() == ReplacementKind::Exchange;
+        let adds_stock = is_exchange && !item.writes_off();
+        let Some(plan) = self.choose_plan(item, request.texts, &request.old_units, adds_stock)?
+        else {
+            let unknown = Answer::status_only(self.at, Status::UnknownReservation);
+            return Err(self.refuse_replacement(request, unknown));
+        };
+        if plan.order.evidence == Evidence::Forgotten {
+            return Err(Answer::order_folded(self.at));
+        }
+        // The same bundle would take a further unit of the part that has come back earlier.
+        if plan.refusal().is_none() && plan.lacks_parts && request.new_units.is_empty() {
+            return Err(self.refuse_replacement(request, Answer::not_sold(self.at, 0)));
+        }
+        Ok(plan)
+    }
+
+    /// Stores a refusal as the outcome of the new order's id.
+    fn refuse_replacement(&mut self, request: &ReplaceRequest<'_>, refusal: Answer) -> Answer {
+        let id = request.id();
+        self.refuse(
+            &IdPayload { kind: IdUse::Return, id, product: 0, user: 0, quantity: 0 },
+            refusal,
+        )
+    }
+
+    fn execute_replacement(
+        &mut self,
+        request: &ReplaceRequest<'_>,
+        plan: &ReturnPlan,
+        new: &NewOrder,
+    ) {
+        let item = request.return_item();
+        let kind = request.first.kind();
+        let old_texts = self.ledger.texts_of_old_order(plan);
+        let TextFields { user, note, .. } = match kind {
+            ReplacementKind::Transfer => TextFields { note: &[], ..request.texts },
+            _ => old_texts.fields(),
+        };
+        self.replacement = Some(kind);
+        self.record_return(&item, request.return_name(), plan, request.old_units.is_empty());
+        if !item.writes_off() {
+            self.sell_again(&item, &plan.demand);
+        }
+        let texts = TextFields { id: request.texts.id, user, note, ..TextFields::NONE };
+        let head = self.insert_lines(&new.first, texts, &new.demand, &new.terms);
+        self.report_taken(&new.demand, 0);
+        let sold = self.confirm_held_order(head);
+        assert_eq!(sold.status(), Some(Status::Confirmed), "a shortfall lacks no new unit");
+        self.replacement = None;
+        plan.lines().for_each(|(wanted, _, _)| self.pay_shortfall(wanted.known_slot()));
+    }
+}
+
+impl Ledger {
+    /// The answer if one of the two ids of a request has a record.
+    fn repeated_replacement_answer(
+        &self,
+        request: &ReplaceRequest<'_>,
+        format: u8,
+    ) -> Option<Answer> {
+        let conflict = Answer::status_only(self.position(), Status::IdConflict);
+        let own = self.records.find(request.id());
+        if self.belongs_to_other_text(request.id(), request.texts.id) {
+            return Some(conflict);
+        }
+        let Some(returned) = self.records.find(request.return_id.id().0) else {
+            let record = self.records.get(own?);
+            let is_outcome = matches!(record.kind(), IdUse::None | IdUse::Return)
+                && record.state().took_nothing();
+            return Some(if is_outcome { self.outcome_answer(record) } else { conflict });
+        };
+        if self.records.get(returned).state().took_nothing() {
+            return Some(conflict);
+        }
+        // A folded order can no longer be compared, and its id can have a late tombstone.
+        if let Some(head) = own.filter(|slot| self.records.get(*slot).has_taken_units()) {
+            let new = &request.new_units;
+            let owner = request.owner(self.records.get(returned).user);
+            let has_lines = new.is_empty() || self.has_lines_for(head, &new.iter().copied());
+            if self.records.get(head).user != owner || !has_lines {
+                return Some(conflict);
+            }
+        }
+        let texts = TextFields { id: request.return_name(), ..TextFields::NONE };
+        let item = request.return_item();
+        Some(self.repeated_return_answer(returned, &item, texts, &request.old_units, format))
+    }
+
+    /// The lines that come back, as the rule of admission sees them.
+    fn returned_lines(&self, request: &ReplaceRequest<'_>, plan: &ReturnPlan) -> Vec<OldLine> {
+        let item = &request.first.line;
+        let keeps_owner = request.owner(plan.order.user) == plan.order.user;
+        let old_line = |(wanted, units, is_drawn): (&ProductDemand, u32, bool)| {
+            let product = wanted.known_slot();
+            let sold = plan.order.line(product, is_drawn).expect("the order has the units");
+            let record = self.records.get(sold.slot);
+            let is_counted = !record.is_purchase() || record.purchase_line().is_in_total;
+            OldLine {
+                slot: sold.slot,
+                product,
+                sale: wanted.sale,
+                units: units.into(),
+                is_drawn: is_drawn && !plan.has_parts,
+                // A tier belongs to its user, and a purchase record has none.
+                tier: if keeps_owner && !record.is_purchase() { record.tier() } else { 0 },
+                frees_units: !item.writes_off(),
+                frees_limits: keeps_owner && is_counted && !item.keeps_limit(),
+            }
+        };
+        plan.lines().map(old_line).collect()
+    }
+
+    /// The name of the user, and the note unless the order is folded.
+    fn texts_of_old_order(&self, plan: &ReturnPlan) -> Texts {
+        let (wanted, _, is_drawn) = plan.lines().next().expect("a return has a line");
+        let line = plan.order.line(wanted.known_slot(), is_drawn).expect("the order has the units");
+        let note = self.records.texts.get(line.slot).note;
+        TextFields { user: plan.order.names.fields().user, note, ..TextFields::NONE }.into()
+    }
+}
+
+/// The items of the new order: those of the request, or else those that come back.
+fn new_items(request: &ReplaceRequest<'_>, plan: &ReturnPlan) -> Vec<BasketLine> {
+    let item = |product, quantity| {
+        let id = request.id();
+        let user = request.owner(plan.order.user);
+        let ticket = TicketVerdict::Absent;
+        ReserveCommand { id, product, user, quantity, ticket, hold_ms: None }.into()
+    };
+    match &*request.new_units {
+        [] => plan.demand.ordered().iter().map(|it| item(it.product, it.ordered as u32)).collect(),
+        named => named.iter().map(|(product, _, quantity)| item(*product, *quantity)).collect(),
+    }
+}
+
+/// The answers to all items. The `named` items from the position `first` on have `failures`, and
+/// the others get the first reason.
+fn answers_to(
+    items: &[ReplaceItem],
+    first: usize,
+    named: usize,
+    failures: &[Answer],
+    reason: Answer,
+) -> Vec<Answer> {
+    let mut answers = vec![reason; items.len()];
+    answers[first..first + named].copy_from_slice(&failures[..named]);
+    answers
+}

@@ -1,0 +1,67 @@
+//! Exchanges and transfers beside folding, counts and images. The model must agree with each
+//! answer.
+
+use sluice_ledger::command::{BasketLine, CommandBatch as Batch, PutProductCommand};
+use sluice_protocol::basket::ReturnItem;
+use sluice_protocol::event::EventType;
+use sluice_protocol::replacement::{ReplaceItem, ReplacementKind};
+use sluice_protocol::stock::CountItem;
+use sluice_protocol::{ProductId, ReservationId, Status, UserId};
+
+use crate::ledger_support::ObservedLedger;
+use crate::ledger_support::commands::{put_command, reserve_command};
+use crate::ledger_support::model_comparison::{SETTINGS, START_MS};
+
+const SEAT: u64 = 1;
+
+/// The user 1 has bought one of two seats with the order 1.
+fn shop() -> ObservedLedger {
+    let mut shop = ObservedLedger::with_model(SETTINGS);
+    let put = PutProductCommand { per_user_limit: 1, ..put_command(SEAT, 2, 100) };
+    shop.expect_after(START_MS, Batch::PutProduct(vec![put]), Status::Done);
+    let line = BasketLine { confirms: true, ..reserve_command(1, SEAT, 1, 1).into() };
+    shop.expect(Batch::Basket(vec![line]), Status::Confirmed);
+    shop
+}
+
+fn transfer(id: u128, order: u128, to: u64) -> Batch {
+    let line = ReturnItem::new(ReservationId(id), ReservationId(order), None);
+    Batch::ReplaceOrder(vec![ReplaceItem::transfer(line, UserId(to))])
+}
+
+fn reserve(id: u128, user: u64) -> Batch {
+    Batch::Reserve(vec![reserve_command(id, SEAT, user, 1)])
+}
+
+#[test]
+fn a_folded_order_changes_hands_once_and_its_limit_goes_with_it() {
+    let mut shop = shop();
+    for _ in 0..2 {
+        shop.wait(SETTINGS.retention_ms);
+        shop.reload();
+        let answer = shop.send(transfer(2, 1, 2));
+        assert!(matches!(answer.status(), Some(Status::Done | Status::Already)), "{answer:?}");
+    }
+    shop.expect(transfer(3, 1, 3), Status::WrongPhase);
+    shop.expect(reserve(4, 2), Status::LimitReached);
+    shop.expect(reserve(5, 1), Status::Reserved);
+}
+
+#[test]
+fn a_transfer_pays_no_shortfall_and_marks_its_return_and_its_confirm() {
+    let mut shop = shop();
+    shop.expect(reserve(2, 2), Status::Reserved);
+    let count = CountItem::new(ReservationId(3), ProductId(SEAT), 0, 0);
+    shop.expect(Batch::SetCount(vec![count]), Status::Done);
+    shop.expect(transfer(4, 1, 3), Status::Done);
+    let events = shop.events.iter().rev().take(4).rev();
+    let events = events.map(|it| it.event().unwrap());
+    let mark = Some(ReplacementKind::Transfer);
+    let expected = [
+        (EventType::Returned, mark),
+        (EventType::Restocked, None),
+        (EventType::Reserved, None),
+        (EventType::Confirmed, mark),
+    ];
+    assert_eq!(events.map(|it| (it.kind, it.part_of())).collect::<Vec<_>>(), expected);
+}

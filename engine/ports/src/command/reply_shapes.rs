@@ -1,0 +1,51 @@
+//! The fields of the replies that several commands of the table share.
+
+use sluice_json::port::FoundGroupJson;
+use sluice_json::views::{OrderItemsJson, ReservationPageJson};
+
+use super::declaration::ReplyDelivery::JsonOrCsv;
+use super::declaration::{ReplyShape, report, view};
+
+pub(crate) const RESERVATION: ReplyShape = report(
+    &[],
+    &[
+        "sequence",
+        "deadline_ms",
+        "repeated",
+        "refusal",
+        "reason",
+        "product",
+        "user",
+        "quantity",
+        "final",
+        "note",
+        "note_base64",
+        "cause",
+        "order",
+        "item",
+        "item_count",
+        "drawn",
+        "version",
+        "returned",
+        "returnable",
+        "unverified",
+        "detail",
+    ],
+);
+pub(super) const BASKET: ReplyShape = report(
+    &["sequence", "repeated", "version"],
+    &["deadline_ms", "returned", "returnable", "detail"],
+);
+pub(super) const MOVE: ReplyShape =
+    report(&["sequence", "repeated"], &["deadline_ms", "version", "detail"]);
+pub(super) const REPLACEMENT: ReplyShape =
+    report(&["sequence", "repeated"], &["returned", "group", "detail"]);
+pub(super) const ORDER: ReplyShape = ReplyShape {
+    always: &["sequence", "user", "final", "order", "version"],
+    sometimes: &["deadline_ms", "reason", "note", "note_base64", "cause"],
+    ..view::<OrderItemsJson>()
+};
+pub(super) const LOOKUP: ReplyShape =
+    ReplyShape { delivery: JsonOrCsv, ..view::<ReservationPageJson>() };
+pub(super) const GROUP: ReplyShape =
+    ReplyShape { sometimes: &["detail"], ..view::<FoundGroupJson>() };

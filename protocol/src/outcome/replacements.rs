@@ -1,0 +1,126 @@
+//! The outcomes of the requests that give an order another owner or other items.
+
+use super::declaration::outcomes;
+use super::hold_outcome::HoldOutcome;
+use crate::report::ReportStatus as Is;
+use crate::report::{refusal, success};
+use crate::response::LedgerPosition;
+use crate::ticket::TicketFault;
+use crate::{ReservationId, ReservationState as State, Status, Status::*};
+
+outcomes! {
+    /// The outcome of a request to give a hold to another user. After a refusal, the hold is as
+    /// it was.
+    #[must_use = "only Moved means that the hold has the new owner"]
+    MoveOutcome {
+        /// The new owner holds the units until the deadline. The hold has this `version` now.
+        Moved { sequence: u64, deadline_ms: u64, version: u16, repeated: bool, at: LedgerPosition }
+            = (Reserved, _) | (Already, State::Held) => success(Is::Reserved);
+        /// The new owner has `user_units`, and would exceed the `limit` of a product or a sale.
+        LimitReached { limit: u64, user_units: u64, at: LedgerPosition } = (LimitReached, _)
+            => refusal(Is::LimitReached);
+        /// The new owner is banned.
+        Banned { until_ms: u64, reason: u32, at: LedgerPosition } = (Banned, _)
+            => refusal(Is::Banned);
+        /// The former owner has paid, so there is no hold to move. Transfer the order.
+        AlreadyConfirmed { sequence: u64, at: LedgerPosition } = (AlreadyConfirmed, _)
+            => refusal(Is::Confirmed);
+        /// The hold has ended. If it is confirmed, the order belongs to the new owner.
+        HoldEnded { outcome: HoldOutcome, sequence: u64, at: LedgerPosition }
+            = (Already, State::Confirmed | State::Cancelled | State::Expired)
+            => Is::from(outcome).succeeds_if(outcome == HoldOutcome::Confirmed).repeated(true);
+        /// The reservation had been refused, so there is nothing to move.
+        RefusedEarlier { status: Status, at: LedgerPosition } = (Already, State::Refused)
+            => refusal(Is::Refused);
+        /// The id is a tombstone: it has never reserved units, and never will.
+        Tombstone { at: LedgerPosition } = (Tombstone, _) => refusal(Is::Tombstone);
+        /// There is no such reservation, or it belongs to neither of the two users.
+        UnknownReservation { at: LedgerPosition } = (UnknownReservation, _)
+            => refusal(Is::UnknownReservation)
+                .detail("No reservation has this id, or it belongs to neither of the two users.");
+        /// The id belongs to a stock change.
+        IdConflict { at: LedgerPosition } = (IdConflict, _) => refusal(Is::IdConflict);
+    }
+
+    /// The outcome of an exchange or a transfer. After a refusal, the old order is as it was.
+    #[must_use = "only Done and Repeated mean that the new order exists"]
+    ReplaceOutcome {
+        /// The old units have come back, and the new order with this id is sold. `sequence` is that
+        /// of the first event.
+        Done { id: ReservationId, sequence: u64, returned: u64, at: LedgerPosition } = (Done, _)
+            => success(Is::Done).repeated(false);
+        /// An earlier request with this id has done both.
+        Repeated { id: ReservationId, sequence: u64, at: LedgerPosition }
+            = (Already, State::Applied | State::Confirmed) => success(Is::Done).repeated(true);
+        /// A consumer group could take the events for a refund and a further sale. Nothing was
+        /// done, and the id is still unused.
+        NotAccepted { group: Option<u32>, at: LedgerPosition } = (InUse, _)
+            => refusal(Is::NotAccepted).detail(
+                "A consumer group could refund or ship twice. When its consumers read `part_of`, \
+                run `sluice group accept-exchanges GROUP`."
+            );
+        /// The old order has only `returnable` sold units that have not come back.
+        NotSold { returnable: u64, at: LedgerPosition } = (WrongPhase, _) => refusal(Is::NotSold);
+        /// The ledger may have forgotten the old order. Nothing was done, and the id is still
+        /// unused.
+        Unverifiable { at: LedgerPosition } = (Gap, _) => refusal(Is::Unverifiable).detail(
+            "Sluice has no record of this order, so it cannot be exchanged or transferred."
+        );
+        /// There is no such order, or it belongs to another user.
+        UnknownReservation { at: LedgerPosition } = (UnknownReservation, _)
+            => refusal(Is::UnknownReservation)
+                .detail("No order has this id, or it belongs to another user.");
+        /// An old product is sealed, so an exchange must write its units off.
+        Sealed { at: LedgerPosition } = (Sealed, _) => refusal(Is::Sealed)
+            .detail("The product is sealed. Write its units off, with a new id.");
+        /// An old product is retired.
+        Retired { at: LedgerPosition } = (Retired, _) => refusal(Is::Retired);
+        /// A product does not exist.
+        UnknownProduct { at: LedgerPosition } = (UnknownProduct, _) => refusal(Is::UnknownProduct);
+        /// Too few units of a new product are free.
+        Insufficient { free: u64, held: u64, earliest_return_ms: u64, at: LedgerPosition }
+            = (Insufficient, _) => refusal(Is::Insufficient);
+        /// All units of a new product are sold, and it will never be restocked.
+        SoldOut { at: LedgerPosition } = (SoldOut, _) => refusal(Is::SoldOut);
+        /// The owner of the new order has `user_units`, and would exceed the `limit`.
+        LimitReached { limit: u64, user_units: u64, at: LedgerPosition } = (LimitReached, _)
+            => refusal(Is::LimitReached);
+        /// A new product has not opened yet.
+        NotOpen { opens_ms: u64, opens_in_ms: u64, at: LedgerPosition } = (NotOpen, _)
+            => refusal(Is::NotOpen).with_schedule(opens_ms);
+        /// A new product is retired, or it has closed and the request does not allow this.
+        Closed { closed_ms: u64, at: LedgerPosition } = (Closed, _) => refusal(Is::Closed);
+        /// The owner of the new order is banned.
+        Banned { until_ms: u64, reason: u32, at: LedgerPosition } = (Banned, _)
+            => refusal(Is::Banned);
+        /// The new order would have more units of a sale that requires tickets than come back.
+        BadTicket { fault: TicketFault, at: LedgerPosition } = (BadTicket, _)
+            => refusal(Is::BadTicket).detail(
+                "This sale requires a ticket, so an exchange cannot add to the units of its buyer."
+            );
+        /// An order system lags too much. Nothing was decided, so send the same id again later.
+        Queueing { id: ReservationId } = (Queueing, _) => refusal(Is::Queueing);
+        /// An earlier request with this id was refused. This is final, so use a new id.
+        RefusedEarlier { status: Status, at: LedgerPosition } = (Already, State::Refused)
+            => refusal(Is::of_refusal(status)).repeated(true);
+        /// The id belongs to another request.
+        IdConflict { at: LedgerPosition } = (IdConflict, _) => refusal(Is::IdConflict);
+        /// The id was cancelled or resolved before its request was executed. It can never be used.
+        Tombstone { at: LedgerPosition } = (Tombstone, _) | (Already, State::Tombstone)
+            => refusal(Is::Tombstone);
+    }
+}
+
+impl MoveOutcome {
+    /// Returns whether the new owner holds the units.
+    pub fn is_moved(&self) -> bool {
+        matches!(self, Self::Moved { .. })
+    }
+}
+
+impl ReplaceOutcome {
+    /// Returns whether the new order is sold, now or earlier.
+    pub fn is_done(&self) -> bool {
+        matches!(self, Self::Done { .. } | Self::Repeated { .. })
+    }
+}
