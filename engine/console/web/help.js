@@ -1,9 +1,9 @@
-// The changes of support: extend, cancel, return, ban and unban. Each is safe to repeat.
+// The changes that support can make to orders and bans. Each is safe to repeat.
 
 import { call } from "./api.js";
 import { ask, tell } from "./dialog.js";
 import { moment } from "./format.js";
-import { button, choice, field, h, note, select, toast } from "./view.js";
+import { button, choice, field, h, note, select, textInput, toast } from "./view.js";
 
 /**
  * @typedef {import("./customer.js").Order} Order
@@ -25,7 +25,10 @@ export function orderButtons(desk, order) {
   return [
     isHeld && helpButton(desk, "Give more time", () => extension(order)),
     isHeld && helpButton(desk, "Cancel the order", () => cancellation(order)),
+    isHeld && helpButton(desk, "Move to another customer", () => moving(desk, order)),
     canReturn && helpButton(desk, "Record a return", () => returning(desk, order)),
+    canReturn && helpButton(desk, "Exchange", () => exchange(desk, order)),
+    canReturn && helpButton(desk, "Transfer", () => transfer(desk, order)),
   ];
 }
 
@@ -82,22 +85,115 @@ function cancellation({ order }) {
   };
 }
 
-/** @param {Desk} desk @param {Order} order @returns {Help} */
-function returning({ customer, story }, { order, items }) {
+/** Asks for units of an order. @param {Order} order @param {string} label It follows the SKU. */
+function unitFields({ items }, label) {
   const open = items.filter((item) => item.returned < item.quantity);
   const inputs = open.map(({ quantity, returned }) => {
     const max = quantity - returned;
     return h("input", { type: "number", value: max, min: 0, max, required: true });
   });
+  return {
+    fields: open.map(({ product }, nth) => field(`Units of ${product} ${label}`, inputs[nth])),
+    units: () =>
+      open
+        .map(({ product }, nth) => [product, inputs[nth].valueAsNumber])
+        .filter(([, number]) => number !== 0),
+  };
+}
+
+/** Asks for the number of a new order. @param {import("./customer.js").Story} story */
+function newOrderField(story) {
+  const number = textInput({ maxlength: 128 });
+  return {
+    field: field("Number of the new order", number, "If you leave it empty, Sluice chooses one."),
+    id: () => number.value.trim() || story.return_id,
+  };
+}
+
+/** @param {Desk} desk @param {Order} order @returns {Help} */
+function moving({ customer }, { order }) {
+  const to = textInput({ required: true, maxlength: 128 });
+  return {
+    title: `Move the order ${order} to another customer?`,
+    content: field("The other customer", to, "The cart keeps its units and its time to pay."),
+    confirm: "Move the order",
+    change: () => ({ action: "move", order, customer, to: to.value.trim() }),
+    done: "The order has moved.",
+  };
+}
+
+/** @param {Desk} desk @param {Order} old @returns {Help} */
+function exchange({ customer, story }, old) {
+  const { fields, units } = unitFields(old, "that have come back");
+  const product = textInput({ required: true, placeholder: "SKU", maxlength: 128 });
+  const quantity = h("input", { type: "number", value: 1, min: 1, required: true });
   const resells = h("input", { type: "checkbox", checked: true });
-  const units = () =>
-    open
-      .map(({ product }, nth) => [product, inputs[nth].valueAsNumber])
-      .filter(([, number]) => number !== 0);
+  const isLate = h("input", { type: "checkbox" });
+  const newOrder = newOrderField(story);
+  return {
+    title: `Exchange units of the order ${old.order}?`,
+    content: [
+      fields,
+      field("The product that the customer gets", product),
+      field("Units that the customer gets", quantity),
+      choice("Sell the old units again", resells, "Switch this off if they are damaged."),
+      choice("Also if the drop has ended", isLate),
+      newOrder.field,
+      note("The customer gets a new paid order. If that is not possible, nothing changes."),
+    ],
+    confirm: "Make the exchange",
+    change: () => ({
+      action: "exchange",
+      id: newOrder.id(),
+      order: old.order,
+      customer,
+      items: units(),
+      new_items: [[product.value.trim(), quantity.valueAsNumber]],
+      writes_off: !resells.checked,
+      is_after_closing: isLate.checked,
+    }),
+    done: "The exchange is made.",
+  };
+}
+
+/** @param {Desk} desk @param {Order} old @returns {Help} */
+function transfer({ customer, story }, old) {
+  const { fields, units } = unitFields(old, "to transfer");
+  const to = textInput({ required: true, maxlength: 128 });
+  const mayBuy = h("input", { type: "checkbox" });
+  const newOrder = newOrderField(story);
+  return {
+    title: `Transfer units of the order ${old.order}?`,
+    content: [
+      fields,
+      field("The new owner", to),
+      choice("The giver may buy as many again", mayBuy),
+      newOrder.field,
+      note("The new owner gets a new paid order. Nobody else can buy the units meanwhile."),
+    ],
+    confirm: "Make the transfer",
+    change: () => ({
+      action: "transfer",
+      id: newOrder.id(),
+      order: old.order,
+      customer,
+      items: units(),
+      to: to.value.trim(),
+      keeps_limit: !mayBuy.checked,
+    }),
+    done: "The transfer is made.",
+  };
+}
+
+/** @param {Desk} desk @param {Order} old @returns {Help} */
+function returning({ customer, story }, old) {
+  const { order } = old;
+  const { fields, units } = unitFields(old, "that have come back");
+  const resells = h("input", { type: "checkbox", checked: true });
   return {
     title: `Record a return of the order ${order}?`,
     content: [
-      open.map(({ product }, nth) => field(`Units of ${product} that have come back`, inputs[nth])),
+      fields,
       choice("Sell these units again", resells, "Switch this off if they are damaged."),
       note(
         "Sluice refunds no money. It tells your order system about the return. This cannot be undone.",

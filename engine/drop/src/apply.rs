@@ -67,6 +67,7 @@ impl DropPlan {
         progress("changing the sale");
         for group in self.after.groups.iter().flatten() {
             self.put_group(client, group).await?;
+            self.put_consent(client, group).await?;
         }
         // The products that the file lacks have no pause, so the sale opens after its other terms.
         let opens_last = self.before.exists && self.opens_sooner();
@@ -151,6 +152,15 @@ impl DropPlan {
             }
             None => done(&subject, client.create_group(name, Start::Beginning, settings).await),
         }
+    }
+
+    async fn put_consent(&self, client: &Client, group: &ListedGroup) -> Result<(), DropError> {
+        let ListedGroup { name, accepts_exchanges, .. } = group;
+        if self.before.group(name).is_some_and(|it| it.accepts_exchanges) == *accepts_exchanges {
+            return Ok(());
+        }
+        let subject = format!("the group {name}");
+        done(&subject, client.accept_replacements(name, *accepts_exchanges).await)
     }
 
     async fn put_sale(&self, client: &Client) -> Result<(), DropError> {

@@ -8,6 +8,7 @@ use std::fmt::Debug;
 
 use futures_util::future::try_join_all;
 use ring::digest::{Context, SHA256};
+use sluice_client::binding::StoredBinding;
 use sluice_client::{
     Client, Error, Group, GroupSettings, LinePhase, LineSettings, LineView, NOT_SCHEDULED, Product,
     ProductId, ProductKey, ProductTerms, Sale, SaleName, SaleSettings, TierTerms,
@@ -63,6 +64,7 @@ pub(crate) struct ListedGroup {
     pub(crate) settings: GroupSettings,
     pub(crate) is_pool: bool,
     pub(crate) lag: u64,
+    pub(crate) accepts_exchanges: bool,
 }
 
 /// The fields that [`Product`] has too mean the same.
@@ -156,7 +158,9 @@ impl SaleCatalogue {
         let name = sale.name.as_str();
         let groups = match client.groups().await {
             Err(Error::Forbidden { .. }) => None,
-            groups => Some(groups?.iter().map(ListedGroup::from).collect()),
+            groups => {
+                Some(try_join_all(groups?.iter().map(|it| ListedGroup::read(client, it))).await?)
+            }
         };
         let mut catalogue = Self {
             sale,
@@ -273,6 +277,12 @@ impl From<&LineView> for ListedLine {
 }
 
 impl ListedGroup {
+    async fn read(client: &Client, group: &Group) -> Result<Self, Error> {
+        let binding = StoredBinding::read(client, group.name.as_str()).await?;
+        let accepts_exchanges = binding.is_some_and(|it| it.accepts_replacements);
+        Ok(Self { accepts_exchanges, ..group.into() })
+    }
+
     pub(crate) fn has_all_products(&self) -> bool {
         self.settings.products.iter().all(|id| id.0 == 0)
     }
@@ -288,6 +298,7 @@ impl From<&Group> for ListedGroup {
             name: group.name.to_string(),
             settings: group.settings,
             is_pool: group.is_pool,
+            accepts_exchanges: false,
             lag: group.last.saturating_sub(group.cursor).saturating_sub(group.acked_after_cursor),
         }
     }

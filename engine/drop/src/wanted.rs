@@ -57,4 +57,5 @@ pub(crate) struct WantedGroup {
     pub(crate) name: String,
     pub(crate) is_pool: bool,
     pub(crate) change: GroupSettingsChange,
+    pub(crate) accepts_exchanges: Option<bool>,
 }

@@ -4,7 +4,8 @@ use serde::Deserialize;
 use serde_json::json;
 use sluice_client::outcome::Outcome;
 use sluice_client::{
-    BanTerms, CancelOutcome, Client, Error, ExtendOutcome, ReservationKey, Return, UserKey,
+    BanTerms, CancelOutcome, Client, Error, ExtendOutcome, ReplaceOutcome, Replacement,
+    ReservationKey, Return, UserKey,
 };
 use sluice_support::REASON_SUPPORT;
 
@@ -32,6 +33,39 @@ pub(crate) enum SupportChange {
         customer: UserKey,
         items: Vec<(String, u32)>,
         writes_off: bool,
+    },
+    /// Gives the customer `new_items` for `items`.
+    Exchange {
+        #[serde(deserialize_with = "parsed")]
+        id: ReservationKey,
+        #[serde(deserialize_with = "parsed")]
+        order: ReservationKey,
+        #[serde(deserialize_with = "parsed")]
+        customer: UserKey,
+        items: Vec<(String, u32)>,
+        new_items: Vec<(String, u32)>,
+        writes_off: bool,
+        is_after_closing: bool,
+    },
+    Transfer {
+        #[serde(deserialize_with = "parsed")]
+        id: ReservationKey,
+        #[serde(deserialize_with = "parsed")]
+        order: ReservationKey,
+        #[serde(deserialize_with = "parsed")]
+        customer: UserKey,
+        items: Vec<(String, u32)>,
+        #[serde(deserialize_with = "parsed")]
+        to: UserKey,
+        keeps_limit: bool,
+    },
+    Move {
+        #[serde(deserialize_with = "parsed")]
+        order: ReservationKey,
+        #[serde(deserialize_with = "parsed")]
+        customer: UserKey,
+        #[serde(deserialize_with = "parsed")]
+        to: UserKey,
     },
     Ban {
         #[serde(deserialize_with = "parsed")]
@@ -65,6 +99,26 @@ async fn send(desk: &StaffDesk<'_>, change: &SupportChange) -> ConsoleResult<()>
                 items.iter().fold(request, |it, (product, units)| it.item(product, *units));
             ConsoleError::check(&client.return_units(&request).await?.outcome)
         }
+        SupportChange::Exchange {
+            id,
+            order,
+            customer,
+            items,
+            new_items,
+            writes_off,
+            is_after_closing,
+        } => {
+            let request = Replacement::exchange(order, new_items.iter().cloned());
+            let request = request.write_off(*writes_off).after_closing(*is_after_closing);
+            replace(client, request.with_id(id).user(customer), items).await
+        }
+        SupportChange::Transfer { id, order, customer, items, to, keeps_limit } => {
+            let request = Replacement::transfer(order, to).keep_limit(*keeps_limit);
+            replace(client, request.with_id(id).user(customer), items).await
+        }
+        SupportChange::Move { order, customer, to } => {
+            ConsoleError::check(&client.move_hold(order, customer, to).await?)
+        }
         SupportChange::Ban { customer, reason, until_ms, cancels_holds } => {
             let terms =
                 BanTerms { until_ms: *until_ms, reason: *reason, cancels_holds: *cancels_holds };
@@ -77,6 +131,25 @@ async fn send(desk: &StaffDesk<'_>, change: &SupportChange) -> ConsoleResult<()>
             ConsoleError::check(&client.remove_bans(&[user]).await.remove(0)?)
         }
     }
+}
+
+async fn replace(
+    client: &Client,
+    request: Replacement,
+    items: &[(String, u32)],
+) -> ConsoleResult<()> {
+    // Without items, the ledger would take the whole order.
+    if items.is_empty() {
+        return Err(ConsoleError::invalid("Enter at least one unit of this order."));
+    }
+    let outcome = client.replace_order(&request.items(items.iter().cloned())).await?.outcome;
+    if matches!(outcome, ReplaceOutcome::NotAccepted { .. }) {
+        return Err(ConsoleError::refused(
+            "An order system is not ready for exchanges and transfers, and could refund or ship \
+             twice. Ask your engineers to let its consumer group accept them.",
+        ));
+    }
+    ConsoleError::check(&outcome)
 }
 
 async fn extend(

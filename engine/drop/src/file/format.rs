@@ -174,6 +174,9 @@ pub(super) struct GroupTable {
     /// Buyers wait while the group lags by this many events. 0 means never.
     #[schemars(with = "Option<u64>")]
     pub(super) max_lag: FileField,
+    /// Whether its consumers understand exchanges and transfers.
+    #[schemars(with = "Option<bool>")]
+    pub(super) accepts_exchanges: FileField,
 }
 
 struct StockSchema;

@@ -162,7 +162,8 @@ impl FieldReader<'_> {
             admission_lag_max: self.count(&table.max_lag, u64::MAX)?,
             ..GroupSettingsChange::default()
         };
-        Ok(WantedGroup { name: name.get_ref().clone(), is_pool, change })
+        let accepts_exchanges = self.flag(&table.accepts_exchanges)?;
+        Ok(WantedGroup { name: name.get_ref().clone(), is_pool, change, accepts_exchanges })
     }
 }
 

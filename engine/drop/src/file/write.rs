@@ -97,6 +97,7 @@ impl FileWriter<'_> {
         self.plain("pool", group.is_pool.then_some(true));
         self.plain("max_attempts", (!group.is_pool).then_some(group.settings.attempts_max));
         self.number("max_lag", group.settings.admission_lag_max);
+        self.plain("accepts_exchanges", group.accepts_exchanges.then_some(true));
     }
 
     fn time(&mut self, key: &str, ms: u64) {

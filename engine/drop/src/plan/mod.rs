@@ -233,12 +233,15 @@ impl DropPlan {
                 Some(known) => {
                     known.settings = group.change.settings(&known.settings);
                     known.is_pool |= group.is_pool;
+                    known.accepts_exchanges =
+                        group.accepts_exchanges.unwrap_or(known.accepts_exchanges);
                 }
                 None => groups.push(ListedGroup {
                     name: group.name.clone(),
                     settings: group.change.settings(&GroupSettings::default()),
                     is_pool: group.is_pool,
                     lag: 0,
+                    accepts_exchanges: group.accepts_exchanges.unwrap_or(false),
                 }),
             }
         }

@@ -34,9 +34,13 @@ impl DropPlan {
             add(PlanSubject::Product(after.key.clone()), self.product_changes(&before, after));
         }
         for group in self.after.groups.iter().flatten() {
-            let before = self.before.group(&group.name).map(|it| it.settings);
-            let old = group_words(&before.unwrap_or_default());
-            let texts = differences(&old, group_words(&group.settings), before.is_none());
+            let before = self.before.group(&group.name);
+            let old = group_words(
+                &before.map(|it| it.settings).unwrap_or_default(),
+                before.is_some_and(|it| it.accepts_exchanges),
+            );
+            let new = group_words(&group.settings, group.accepts_exchanges);
+            let texts = differences(&old, new, before.is_none());
             add(PlanSubject::Group(group.name.clone()), texts);
         }
         all
@@ -157,13 +161,14 @@ impl DropPlan {
     }
 }
 
-fn group_words(group: &GroupSettings) -> SettingWords {
+fn group_words(group: &GroupSettings, accepts_exchanges: bool) -> SettingWords {
     let kinds = EventType::ALL.iter().filter(|kind| group.kinds & kind.bit() != 0);
     let kinds: Vec<_> = kinds.map(|kind| kind.name()).collect();
     words([
         ("events", if kinds.is_empty() { "all".to_owned() } else { kinds.join(", ") }),
         ("attempts for each event", limit(group.attempts_max.into())),
         ("lag at which buyers wait", limit(group.admission_lag_max)),
+        ("exchanges and transfers", if accepts_exchanges { "accepted" } else { "refused" }.into()),
     ])
 }
 

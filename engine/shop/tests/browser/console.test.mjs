@@ -226,6 +226,29 @@ const STEPS = {
     assert.deepEqual(hostile.match(/.=1\+1/g), ["'=1+1", "'=1+1", "'=1+1"]);
   },
 
+  async "support moves a cart, transfers an order, and exchanges it"() {
+    const fillIn = async (opener, name, fields) => {
+      await button(opener).click();
+      for (const [label, text] of Object.entries(fields)) await field(label, dialog()).fill(text);
+      await button(name, dialog()).click();
+      await dialog().waitFor({ state: "detached" });
+    };
+    const order = (id) => shop("GET", `reservations/${id}`);
+    await shop("POST", "groups/orders/accept-exchanges", {});
+    await hold("M-1", sku(3), "guest-17");
+    await search("guest-17", "guest-17");
+    await fillIn("Move to another customer", "Move the order", { "The other customer": "mia" });
+    await pay("M-1");
+    await search("mia", "mia");
+    const number = "Number of the new order";
+    await fillIn("Transfer", "Make the transfer", { "The new owner": "noor", [number]: "M-2" });
+    await search("noor", "noor");
+    const wanted = { "The product that the customer gets": sku(4), [number]: "M-3" };
+    await fillIn("Exchange", "Make the exchange", wanted);
+    const { status, user, product } = await order("M-3");
+    assert.deepEqual([status, user, product], ["confirmed", "noor", sku(4)]);
+  },
+
   async "an ended drop is copied with its products"() {
     await confirm("End", "End the drop");
     assert.equal((await hold("late", sku(99), "zoe@example.com")).status, "closed");
