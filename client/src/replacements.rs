@@ -27,7 +27,9 @@ impl Client {
     ) -> Result<MoveOutcome, Error> {
         let id = id.into();
         let to = to.into();
-        let item = [MoveHoldItem::new(id.id(), from.into().id(), to.id())];
+        // The frame has no text for this user, from which a server could find the number.
+        let from = self.stored_user(from).await?;
+        let item = [MoveHoldItem::new(id.id(), from.id(), to.id())];
         let texts = TextFields { user: user_texts(&to)?.user, ..id_texts(&id)? };
         let request = CallRequest::new(RequestItems::MoveHold(&item), texts);
         outcome_about(id.id(), self.answer_to(request).await)
@@ -54,7 +56,11 @@ impl Client {
         request: &Replacement,
     ) -> Result<Itemised<ReplaceOutcome>, Error> {
         request.check()?;
-        let mut result = self.decide_items(request, &request.lines()).await?;
+        let mut request = request.clone();
+        if let Some(user) = request.user.take() {
+            request.user = Some(self.stored_user(user).await?);
+        }
+        let mut result = self.decide_items(&request, &request.lines()).await?;
         if request.is_whole() {
             result.failed_items.iter_mut().for_each(|failed| failed.item -= 1);
         }

@@ -25,6 +25,11 @@ impl ReplacementKind {
         }
     }
 
+    /// The code that a SQL sink writes into the column `reason` of the new order.
+    pub fn reason(self) -> u32 {
+        4_000_000_003 + self as u32
+    }
+
     /// The kind to which the return with this text belongs.
     pub fn of_return_id(text: &[u8]) -> Option<Self> {
         let (word, _) = text.split_at(text.iter().position(|byte| *byte == b':')?);

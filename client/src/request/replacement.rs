@@ -23,7 +23,7 @@ pub struct Replacement {
     id: ReservationKey,
     id_origin: IdOrigin,
     order: ReservationKey,
-    user: Option<UserKey>,
+    pub(crate) user: Option<UserKey>,
     recipient: Option<UserKey>,
     items: Vec<(ProductKey, u32)>,
     new_items: Vec<(ProductKey, u32)>,

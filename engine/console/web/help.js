@@ -1,6 +1,6 @@
 // The changes that support can make to orders and bans. Each is safe to repeat.
 
-import { call } from "./api.js";
+import { call, CallError } from "./api.js";
 import { ask, tell } from "./dialog.js";
 import { moment } from "./format.js";
 import { button, choice, field, h, note, select, textInput, toast } from "./view.js";
@@ -43,7 +43,17 @@ export function banButton(desk) {
 function helpButton(desk, text, prepare) {
   return button(text, async () => {
     const { change, done, ...question } = prepare();
-    if (await ask({ ...question, act: () => call("help", change()) }).closed) toast(done);
+    const firstId = desk.story.return_id;
+    let refusals = 0;
+    const act = () =>
+      call("help", change()).catch((error) => {
+        // A refusal is the outcome of its id for ever, so a corrected request needs another one.
+        if (error instanceof CallError && ![0, 503].includes(error.status)) {
+          desk.story.return_id = `${firstId}-${++refusals}`;
+        }
+        throw error;
+      });
+    if (await ask({ ...question, act }).closed) toast(done);
     await desk.reload().catch((error) => tell("The page is not current", error));
   });
 }

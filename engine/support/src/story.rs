@@ -81,7 +81,7 @@ impl CustomerStory {
         }
         Ok(Self {
             ban,
-            orders: orders.iter().map(|items| ToldOrder::new(items, words)).collect(),
+            orders: orders.iter().map(|items| ToldOrder::new(items, &found.rows, words)).collect(),
             refusals: tell_refusals(client, user.id(), words).await?,
             gaps,
             now_ms: found.now_ms,
@@ -90,7 +90,7 @@ impl CustomerStory {
 }
 
 impl ToldOrder {
-    fn new(rows: &[&NamedReservation], words: &SupportWords<'_>) -> Self {
+    fn new(rows: &[&NamedReservation], all: &[NamedReservation], words: &SupportWords<'_>) -> Self {
         let first = rows[0];
         let items: Vec<_> = rows.iter().copied().map(ToldItem::new).collect();
         let spell = |units: fn(&ToldItem) -> u32| {
@@ -101,8 +101,19 @@ impl ToldOrder {
         if items.iter().any(|item| item.returned > 0) {
             sentences.push(format!("Returned {}.", spell(|item| item.returned)));
         }
+        if items.iter().any(|item| item.returned < item.quantity) {
+            let is_part = |row: &&NamedReservation| {
+                row.returned > 0 && row.is_drawn() && row.order_key() == first.order_key()
+            };
+            let parts = all.iter().filter(is_part).map(ToldItem::new);
+            let parts: Vec<_> =
+                parts.map(|it| format!("{} × {}", it.returned, it.product)).collect();
+            if !parts.is_empty() {
+                sentences.push(format!("Of its parts, {} came back.", listed(&parts)));
+            }
+        }
         if first.texts.order().is_some_and(|part| part.version > 1) {
-            sentences.push("The cart had other items before.".to_owned());
+            sentences.push("The cart had other items or another customer before.".to_owned());
         }
         let note = rows.iter().find_map(|row| row.texts.note());
         Self {

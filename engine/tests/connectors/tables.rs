@@ -46,7 +46,11 @@ pub(crate) fn expected_rows(events: &[Value]) -> Vec<String> {
         let order = orders.entry(id).or_insert_with(|| new_order(event));
         order["state"] = state.into();
         order["sequence"] = event["sequence"].clone();
-        order["reason"] = event["reason"].clone();
+        order["reason"] = match event["part_of"].as_str() {
+            Some("exchange") => 4_000_000_004_u64.into(),
+            Some(_) => 4_000_000_005_u64.into(),
+            None => event["reason"].clone(),
+        };
     }
     let fields = "id state reason order version item note deadline_ms traceparent";
     rows.extend(orders.values().map(|order| line("order", order, fields)));

@@ -61,10 +61,10 @@ outcomes! {
             );
         /// The old order has only `returnable` sold units that have not come back.
         NotSold { returnable: u64, at: LedgerPosition } = (WrongPhase, _) => refusal(Is::NotSold);
-        /// The ledger may have forgotten the old order. Nothing was done, and the id is still
-        /// unused.
+        /// The ledger may have forgotten the old order, or a restore has lost the new one. Nothing
+        /// was done.
         Unverifiable { at: LedgerPosition } = (Gap, _) => refusal(Is::Unverifiable).detail(
-            "Sluice has no record of this order, so it cannot be exchanged or transferred."
+            "Sluice has forgotten the old order, or a restore has lost the new one."
         );
         /// There is no such order, or it belongs to another user.
         UnknownReservation { at: LedgerPosition } = (UnknownReservation, _)

@@ -34,7 +34,7 @@ impl MysqlHandler for LoyaltyPoints {
         for (event, texts) in events {
             // A drawn item repeats the units of other items.
             let is_drawn = texts.order().is_some_and(|item| item.is_drawn);
-            if event.kind == EventType::Confirmed && !is_drawn {
+            if event.kind == EventType::Confirmed && !is_drawn && event.part_of().is_none() {
                 transaction.execute(add, (event.user.0, event.quantity, event.quantity)).await?;
             }
         }

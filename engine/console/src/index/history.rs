@@ -20,6 +20,8 @@ pub(crate) struct SalesHistory {
 pub(crate) struct ProductHistory {
     pub(crate) first_cart_ms: u64,
     pub(crate) last_cart_ms: u64,
+    /// The time that `last_cart_ms` had before. An exchange or a transfer is no cart.
+    earlier_cart_ms: u64,
     pub(crate) last_payment_ms: u64,
     /// All units that were put into carts. The change of a cart counts only its difference.
     pub(crate) carted: i64,
@@ -49,12 +51,17 @@ impl SalesHistory {
             ProductHistory { first_cart_ms: time_ms, ..ProductHistory::default() }
         });
         product.carted += carted;
-        if carted > 0 {
+        if carted > 0 && time_ms > product.last_cart_ms {
+            product.earlier_cart_ms = product.last_cart_ms;
             product.last_cart_ms = time_ms;
         }
         if sold > 0 {
             product.paid += event.quantity;
-            product.last_payment_ms = time_ms;
+            if event.part_of().is_some() && product.last_payment_ms > 0 {
+                product.last_cart_ms = product.earlier_cart_ms;
+            } else {
+                product.last_payment_ms = time_ms;
+            }
         }
         if sold != 0 {
             self.bytes -= product.bytes();

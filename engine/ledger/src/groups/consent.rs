@@ -17,7 +17,8 @@ pub(super) const CONSENT_MARK: &[u8] = b"\xffconsent";
 impl ConsumerGroups {
     /// The id of the first group that could mistake the events of an exchange or a transfer.
     pub(crate) fn first_without_consent(&self) -> Option<u32> {
-        let kinds = [EventType::Reserved, EventType::Confirmed, EventType::Returned];
+        let kinds =
+            [EventType::Returned, EventType::Restocked, EventType::Reserved, EventType::Confirmed];
         let mistakable = kinds.iter().fold(0, |bits, kind| bits | kind.bit());
         let mut readers = self.iter().filter(|it| it.settings().selected_kinds() & mistakable != 0);
         readers.find(|group| !group.accepts_replacements).map(|group| group.id())

@@ -230,7 +230,15 @@ impl Ledger {
             return Some(conflict);
         }
         // A folded order can no longer be compared, and its id can have a late tombstone.
-        if let Some(head) = own.filter(|slot| self.records.get(*slot).has_taken_units()) {
+        let sale = own.filter(|slot| self.records.get(*slot).has_taken_units());
+        // A catch-up can have had the return without the new order.
+        if sale.is_none()
+            && self.restore.has_skipped(self.records.get(returned).sequence)
+            && self.records.find_purchases(request.id()).is_empty()
+        {
+            return Some(Answer::order_folded(self.position()));
+        }
+        if let Some(head) = sale {
             let new = &request.new_units;
             let owner = request.owner(self.records.get(returned).user);
             let has_lines = new.is_empty() || self.has_lines_for(head, &new.iter().copied());

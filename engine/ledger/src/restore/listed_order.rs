@@ -120,10 +120,12 @@ impl EntryApplier<'_, &mut dyn EffectSink> {
             return Ok(if is_sold { OrderStanding::Unsold } else { OrderStanding::Known });
         }
         let is_order = record.has_taken_units() && ledger.link_of(slot).order() == order.id;
-        if !is_order || record.user != order.user.0 {
+        let head = ledger.head_of(slot);
+        // The lost cluster can have moved a hold to another user.
+        let may_have_moved = ledger.records.get(head).has_state(Held);
+        if !is_order || !(self.has_had_user(slot, order) || may_have_moved) {
             return Err(conflict);
         }
-        let head = ledger.head_of(slot);
         Ok(match (ledger.records.get(head).state(), order.state) {
             (Confirmed, Held) => OrderStanding::Known,
             (Confirmed, Confirmed) => self.standing_of_sale(head, order, lines),
@@ -134,6 +136,12 @@ impl EntryApplier<'_, &mut dyn EffectSink> {
             (_, Confirmed) => OrderStanding::Unsold,
             _ => OrderStanding::Known,
         })
+    }
+
+    /// Whether the listed user is the first or the present owner of the order in this slot.
+    fn has_had_user(&self, slot: u32, order: &ListedHead) -> bool {
+        let owners = [slot, self.ledger.head_of(slot)].map(|it| self.ledger.records.get(it).user);
+        owners.contains(&order.user.0)
     }
 
     fn standing_of_sale(
@@ -191,8 +199,10 @@ impl EntryApplier<'_, &mut dyn EffectSink> {
     ) -> Result<(bool, bool), Answer> {
         let slot = self.ledger.records.find(order.id.0).expect("the ledger has the hold");
         let head = self.ledger.head_of(slot);
-        if order.state == Confirmed && !self.has_ordered_lines(head, lines) {
-            // The buyer has changed the order before paying. Only a hold can get a next version.
+        let is_same = self.has_had_user(slot, &order) && self.has_ordered_lines(head, lines);
+        if order.state == Confirmed && !is_same {
+            // The buyer has changed or moved the order before paying. Only a hold can get a next
+            // version.
             let version = match self.ledger.records.get(head).state() {
                 Held => self.ledger.link_of(head).version().saturating_add(1),
                 _ => order.version,

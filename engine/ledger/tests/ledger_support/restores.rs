@@ -90,7 +90,7 @@ pub(crate) fn table_of<'a>(
                 rows.entry((0, id.0)).and_modify(|row| row.time_ms = deadline_ms);
                 continue;
             }
-            LedgerChange::Confirmed => ((0, id.0), Confirmed, 0),
+            LedgerChange::Confirmed | LedgerChange::ConfirmedAs(_) => ((0, id.0), Confirmed, 0),
             LedgerChange::Cancelled { reason } => ((0, id.0), Cancelled, reason),
             LedgerChange::Expired => ((0, id.0), Expired, 0),
             LedgerChange::Returned(units) => {

@@ -231,8 +231,12 @@ impl<'a> RedisSession<'a> {
             self.out.figures(&figures, form);
             return figures.len();
         }
-        self.frees_units |=
-            matches!(command, AdapterCommand::Cancel(_) | AdapterCommand::ChangeItems(_));
+        self.frees_units |= matches!(
+            command,
+            AdapterCommand::Cancel(_)
+                | AdapterCommand::ChangeItems(_)
+                | AdapterCommand::MoveHold(_)
+        );
         self.batch_entries.push((command.subject(), form));
         self.commands.push(command);
         0
@@ -298,9 +302,11 @@ impl<'a> RedisSession<'a> {
 
     /// Whether the batch has space for a command, and none on which it may depend.
     fn may_add(&self, command: &AdapterCommand) -> bool {
-        use AdapterCommand::{ChangeItems, Reserve, ReserveBasket};
+        use AdapterCommand::{ChangeItems, MoveHold, Reserve, ReserveBasket};
         use CommandSubject::{Figures, Reservation, WaitingUser, Whole};
-        if self.frees_units && matches!(command, Reserve(_) | ReserveBasket(_) | ChangeItems(_)) {
+        let takes_units =
+            matches!(command, Reserve(_) | ReserveBasket(_) | ChangeItems(_) | MoveHold(_));
+        if self.frees_units && takes_units {
             return false;
         }
         let subject = command.subject();

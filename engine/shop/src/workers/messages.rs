@@ -48,6 +48,8 @@ pub(super) async fn process(
         let cents = catalogue.cents(event.product, event.quantity);
         // The buyer gets one point for each euro.
         let (purpose, message, points) = match event.kind {
+            // No money is due for an exchange or a transfer.
+            _ if event.part_of().is_some() => continue,
             EventType::Confirmed => ("paid", PAID_MESSAGE, cents / 100),
             EventType::Expired => ("expired", EXPIRED_MESSAGE, 0),
             EventType::Returned => {

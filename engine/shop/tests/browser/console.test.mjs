@@ -227,6 +227,7 @@ const STEPS = {
   },
 
   async "support moves a cart, transfers an order, and exchanges it"() {
+    const dropPage = page.url();
     const fillIn = async (opener, name, fields) => {
       await button(opener).click();
       for (const [label, text] of Object.entries(fields)) await field(label, dialog()).fill(text);
@@ -243,10 +244,17 @@ const STEPS = {
     const number = "Number of the new order";
     await fillIn("Transfer", "Make the transfer", { "The new owner": "noor", [number]: "M-2" });
     await search("noor", "noor");
-    const wanted = { "The product that the customer gets": sku(4), [number]: "M-3" };
-    await fillIn("Exchange", "Make the exchange", wanted);
-    const { status, user, product } = await order("M-3");
-    assert.deepEqual([status, user, product], ["confirmed", "noor", sku(4)]);
+    await button("Exchange").click();
+    const wanted = field("The product that the customer gets", dialog());
+    await wanted.fill("NO-SUCH-SKU");
+    await button("Make the exchange", dialog()).click();
+    await dialog().getByText("does not exist").waitFor();
+    await wanted.fill(sku(4));
+    await button("Make the exchange", dialog()).click();
+    await sees(`Paid for 1 × ${sku(4)}`);
+    const { status, user } = await order("M-2");
+    assert.deepEqual([status, user], ["confirmed", "noor"]);
+    await page.goto(dropPage);
   },
 
   async "an ended drop is copied with its products"() {

@@ -117,7 +117,7 @@ fn a_part_of_a_bundle_comes_back_or_is_exchanged_alone(shop: &mut Shop) {
 fn each_consumer_group_must_accept_exchanges_first(shop: &mut Shop) {
     shop.set_up(&put_product("SEAT", 1));
     shop.succeeds(&buy("A-1", "ada", &[("SEAT", 1)]), "confirmed");
-    shop.operator.done(r#"PUT /v1/groups/stock {"kinds":["restocked"]}"#);
+    shop.operator.done(r#"PUT /v1/groups/stock {"kinds":["sealed"]}"#);
     shop.operator.done("PUT /v1/groups/shipping {}");
     shop.fails(&transfer("T-1", "A-1", "bob"), "not_accepted group=shipping");
     shop.operator.done("POST /v1/groups/shipping/accept-exchanges {}");

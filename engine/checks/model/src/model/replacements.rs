@@ -197,12 +197,17 @@ impl ModelApplier<'_> {
         {
             return Err(conflict);
         }
+        let is_purchase = self.state.purchases.known.iter().any(|it| it.order == id);
+        if sale.is_none() && !is_purchase && self.state.restore.skips(returned.sequence) {
+            return Err(Answer::order_folded(self.at));
+        }
         self.texts = id_text;
         Err(self.repeated_return(&item, terms, request.old.clone()))
     }
 
     fn check_consent(&self) -> Result<(), Answer> {
-        let kinds = [EventType::Reserved, EventType::Confirmed, EventType::Returned];
+        let kinds =
+            [EventType::Reserved, EventType::Confirmed, EventType::Restocked, EventType::Returned];
         for (id, group) in self.state.groups.iter() {
             let selected = group.settings.selected_kinds();
             if !group.accepts_replacements && kinds.iter().any(|kind| selected & kind.bit() != 0) {

@@ -73,10 +73,10 @@ fn imports_pools_bindings_and_definitions_follow_the_model() {
         (Kind::Group, &[Done, IdConflict, Invalid]),
         (Kind::TakeOver, &[WrongPhase]),
     ]);
-    use Status::{Already, AlreadyConfirmed, Insufficient, LimitReached, Reserved};
+    use Status::{Already, AlreadyConfirmed, Insufficient, Reserved};
     seen.require(&[
-        (Kind::MoveHold, &[Reserved, Already, AlreadyConfirmed, LimitReached]),
-        (Kind::ReplaceOrder, &[Done, Already, InUse, WrongPhase, Insufficient, LimitReached]),
+        (Kind::MoveHold, &[Reserved, Already, AlreadyConfirmed]),
+        (Kind::ReplaceOrder, &[Done, Already, InUse, WrongPhase, Insufficient]),
     ]);
     assert_eq!(definitions, (1..=15).collect());
 }

@@ -96,7 +96,8 @@ impl ListReport {
             .note_if(
                 !self.different.is_empty(),
                 "different: the ledger has sold this order, and the file has other items or a \
-                 cancellation. If units came back, send the return after `sluice resume`.",
+                 cancellation. If units came back, send the return after `sluice resume`. If \
+                 that was an exchange or a transfer, keep your order system from refunding it.",
             )
     }
 }

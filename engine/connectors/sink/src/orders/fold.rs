@@ -39,7 +39,10 @@ fn order_from_event(event: &Event) -> Option<Order> {
         user: event.user,
         quantity: event.quantity,
         state,
-        reason: (state == OrderState::Cancelled).then_some(event.detail),
+        reason: match state {
+            OrderState::Cancelled => Some(event.detail),
+            _ => event.part_of().map(|kind| kind.reason().into()),
+        },
         deadline_ms: is_reserve_event.then_some(event.detail),
         sequence: event.sequence,
         reserved_ms: is_reserve_event.then_some(event.time_ms),

@@ -65,7 +65,8 @@ pub struct Order {
     /// The latest known state.
     pub state: OrderState,
     /// The application-defined reason of a cancellation, [`sluice_client::REASON_SHORTFALL`] or
-    /// [`sluice_client::REASON_CHANGED`].
+    /// [`sluice_client::REASON_CHANGED`]. For the sale in an exchange or a transfer, it is
+    /// [`sluice_client::ReplacementKind::reason`].
     pub reason: Option<u64>,
     /// The latest known deadline of the hold, in ledger milliseconds. `None` if the group started
     /// after the hold was made or last extended.

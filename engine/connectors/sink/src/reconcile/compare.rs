@@ -5,7 +5,7 @@ use std::iter::Peekable;
 use std::vec::IntoIter;
 
 use sluice_client::statement::StatementEntry;
-use sluice_client::{ProductId, ReservationState};
+use sluice_client::{ProductId, ReplacementKind, ReservationState};
 use sluice_protocol::event::{PARTITIONS, partition_of};
 use sluice_protocol::folded::{FoldedSales, reservation_hash};
 
@@ -203,7 +203,14 @@ fn differences(entry: &StatementEntry, row: &Order) -> Vec<Difference> {
     let number_or_none =
         |number: Option<u64>| number.map_or("none".to_owned(), |number| number.to_string());
     let state = order_state(entry);
-    let reason = (state == OrderState::Cancelled).then_some(entry.detail);
+    let is_mark =
+        |code: &u64| ReplacementKind::ALL.iter().any(|it| *code == u64::from(it.reason()));
+    let reason = match state {
+        OrderState::Cancelled => Some(entry.detail),
+        // Only the event says that a sale belongs to an exchange or a transfer.
+        OrderState::Sold => row.reason.filter(is_mark),
+        _ => None,
+    };
     // The table has no deadline if the reservation was made before the sink started.
     let deadline = row.deadline_ms.filter(|_| state == OrderState::Held).map(|_| entry.detail);
     let fields = [

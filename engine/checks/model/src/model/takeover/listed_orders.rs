@@ -95,8 +95,9 @@ impl ModelApplier<'_> {
         let Some(record) = self.state.records.get(&id) else {
             return purchases.next().map_or(Ok(OrderStanding::Unknown), |_| Err(conflict));
         };
-        let is_own =
-            (record.kind, record.order(id), record.user) == (RecordKind::Reservation, id, user);
+        let is_held = self.shop().lines(id)[0].1.state == Held;
+        let is_own = (record.kind, record.order(id)) == (RecordKind::Reservation, id)
+            && (is_held || self.was_owner(order));
         if !is_own && !record.state.took_nothing() {
             return Err(conflict);
         }
@@ -110,6 +111,12 @@ impl ModelApplier<'_> {
             (_, Confirmed) => OrderStanding::Unsold,
             _ => OrderStanding::Known,
         })
+    }
+
+    fn was_owner(&self, order: &ListedOrder) -> bool {
+        let id = order.head.id.0;
+        let owners = [self.state.records[&id].user, self.shop().lines(id)[0].1.user];
+        owners.contains(&order.head.user.0)
     }
 
     fn standing_of_sale(&self, order: &ListedOrder, stored: &[StoredLine]) -> OrderStanding {
@@ -149,10 +156,12 @@ impl ModelApplier<'_> {
 
     fn end_listed_hold(&mut self, mut order: ListedOrder) -> Result<RowEffect, Answer> {
         let stored = self.shop().lines(order.head.id.0);
-        if order.head.state != Confirmed || self.has_same_items(&order, &stored) {
+        let is_same = self.was_owner(&order) && self.has_same_items(&order, &stored);
+        if order.head.state != Confirmed || is_same {
             return self.end_stored_lines(&stored, &order.items()[0], order.head.state);
         }
-        // The buyer has changed the order before paying. Only a hold can get a next version.
+        // The buyer has changed or moved the order before paying. Only a hold can get a next
+        // version.
         if stored[0].1.state == Held {
             order.head.version = stored[0].1.version() + 1;
         }
