@@ -84,6 +84,8 @@ enum LoadWorkload {
     Basket,
     /// Like hot, with a SKU, a UUID as the user, and an order number
     Texts,
+    /// Like texts, with a card and an address, in a sale that limits both
+    Keys,
     /// A sale with tickets, in which 95 % of the requests come from scripts
     Bots,
 }
@@ -125,13 +127,16 @@ impl LoadArgs {
             LoadWorkload::Zipf => WorkloadKind::Zipf,
             LoadWorkload::SoldOut => WorkloadKind::SoldOut,
             LoadWorkload::Mixed => WorkloadKind::Mixed,
-            LoadWorkload::Basket | LoadWorkload::Texts if self.client.is_some() => {
+            LoadWorkload::Basket | LoadWorkload::Texts | LoadWorkload::Keys
+                if self.client.is_some() =>
+            {
                 return Err(BenchError::Usage(
-                    "--client cannot send the workloads basket and texts",
+                    "--client cannot send the workloads basket, texts and keys",
                 ));
             }
             LoadWorkload::Basket => WorkloadKind::Basket,
             LoadWorkload::Texts => WorkloadKind::Texts,
+            LoadWorkload::Keys => WorkloadKind::Keys,
             LoadWorkload::Bots => return bots::run(&self.bots_plan()?, &self.started_server),
         };
         if self.bans.is_some() || self.rounds.is_some() {

@@ -49,6 +49,8 @@ pub enum WorkloadKind {
     Basket,
     /// Like `Hot`, with a SKU, a UUID as the user, and an order number.
     Texts,
+    /// Like `Texts`, with a card and an address, in a sale that limits both.
+    Keys,
 }
 
 /// The sequence of requests of one run.
@@ -93,7 +95,9 @@ impl Workload {
     /// The products of the run, with their stock.
     pub fn products(&self) -> impl Iterator<Item = (ProductId, u64)> {
         let (count, stock) = match self.kind {
-            WorkloadKind::Hot | WorkloadKind::Mixed | WorkloadKind::Texts => (1, PLENTY),
+            WorkloadKind::Hot | WorkloadKind::Mixed | WorkloadKind::Texts | WorkloadKind::Keys => {
+                (1, PLENTY)
+            }
             WorkloadKind::Zipf => (ZIPF_PRODUCTS, PLENTY / ZIPF_PRODUCTS),
             WorkloadKind::SoldOut => (1, FEW),
             WorkloadKind::Basket => (1 + 2 * BASKET_CHOICES, PLENTY),

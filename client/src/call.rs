@@ -71,6 +71,11 @@ impl CallRequest {
             .all(|(texts, _)| texts.without_trace().is_empty())
     }
 
+    /// Whether its first item has buyer keys, which a server of version 2 does not know.
+    pub(crate) fn has_keys(&self) -> bool {
+        TextFields::decode(&self.texts).is_some_and(|(texts, _)| !texts.keys.is_empty())
+    }
+
     /// The bytes that the call adds to a frame that has texts.
     pub(crate) fn len_with_texts(&self) -> usize {
         self.body.len() + self.texts.len().max(self.item_count() * TextFields::NONE.encoded_len())

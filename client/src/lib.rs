@@ -125,6 +125,7 @@ mod connection_loop;
 pub mod connector;
 pub mod consume;
 mod counts;
+mod customers;
 mod draw_names;
 mod error;
 mod first_release;
@@ -190,11 +191,11 @@ pub use lines::Wish;
 pub use lookup::{Lookup, ReservationPage};
 pub use outcome::{
     BanOutcome, BindTicketOutcome, CancelOutcome, ClaimOutcome, ConfirmOutcome, CountReport,
-    DeadLetterOutcome, Detailed, DrawsOutcome, ExtendOutcome, FailedItem, GroupOutcome,
-    HoldOutcome, InvalidField, Itemised, JoinLineOutcome, LeaveLineOutcome, LedgerPosition,
-    LimitsOutcome, LineOutcome, MoveOutcome, OutcomeDetails, PutProductOutcome, PutReport,
-    ReplaceOutcome, ReserveOutcome, Resolution, RetireOutcome, ReturnOutcome, SaleOutcome,
-    SaleProductOutcome, SealOutcome, StockChangeOutcome, TierOutcome,
+    DeadLetterOutcome, Detailed, DrawsOutcome, ExtendOutcome, FailedItem, ForgetOutcome,
+    GroupOutcome, HoldOutcome, InvalidField, Itemised, JoinLineOutcome, LeaveLineOutcome,
+    LedgerPosition, LimitsOutcome, LineOutcome, MoveOutcome, MovePlaceOutcome, OutcomeDetails,
+    PutProductOutcome, PutReport, ReplaceOutcome, ReserveOutcome, Resolution, RetireOutcome,
+    ReturnOutcome, SaleOutcome, SaleProductOutcome, SealOutcome, StockChangeOutcome, TierOutcome,
 };
 pub use products::Products;
 pub use read_router::ReadFrom;
@@ -206,6 +207,7 @@ pub use sluice_protocol::ban::BanTerms;
 pub use sluice_protocol::basket::{REASON_CHANGED, ReturnedUnits};
 pub use sluice_protocol::event::{Event, EventKind, EventType, EventView};
 pub use sluice_protocol::group::{GroupName, GroupSettings, GroupSettingsChange};
+pub use sluice_protocol::key_limit::{KeyLimit, Renewal};
 pub use sluice_protocol::line::order::{Bytes32, Draw};
 pub use sluice_protocol::line::{
     Beacon, BeaconSource, LineAnnouncement, LineChange, LinePhase, LineSettings, LineView, Place,
@@ -220,6 +222,7 @@ pub use sluice_protocol::sale::{
     KeyView, NOT_SCHEDULED, RateLimit, RateScope, SaleChange, SaleName, SaleSettings,
 };
 pub use sluice_protocol::stock::{CountEffect, REASON_SHORTFALL};
+pub use sluice_protocol::text::{BuyerKey, BuyerKeyError, KeyKind};
 pub use sluice_protocol::ticket::{KeySecret, Ticket, TicketClaims, TicketFault, TicketTextError};
 pub use sluice_protocol::tier::TierTerms;
 pub use sluice_protocol::{

@@ -12,6 +12,7 @@ use sluice_protocol::operation::RequestItems;
 use sluice_protocol::ticket::Ticket;
 use sluice_protocol::{ProductKey, Status, UserKey};
 
+use crate::MovePlaceOutcome;
 use crate::call::CallRequest;
 use crate::client::Client;
 use crate::error::Error;
@@ -22,6 +23,7 @@ use crate::request::user_texts;
 use crate::sales::parse_sale_name;
 use crate::ticket_issuer::new_key_secret;
 use crate::view::Line;
+use sluice_protocol::line::MovePlaceItem;
 
 /// The units that a user in a line wants: 1 to 8 items. If the line has not all of them, it
 /// promises the first ones. So put the most important item first.
@@ -196,6 +198,25 @@ impl Client {
         let item = [BindTicketItem::new(*ticket, user.id())];
         self.decide_signed(CallRequest::new(RequestItems::BindTicket(&item), user_texts(&user)?))
             .await
+    }
+
+    /// Gives a place to another user, such as a guest's place to the account, and returns the place
+    /// with which that user claims. It keeps its position, and an unused ticket moves along: claim
+    /// again to get it. All places that `from` has now become void. Repeating the call returns the
+    /// same place.
+    ///
+    /// # Errors
+    /// As [`Client::join_line`].
+    pub async fn move_place(
+        &self,
+        sale: &str,
+        place: &Place,
+        from: impl Into<UserKey>,
+        to: impl Into<UserKey>,
+    ) -> Result<MovePlaceOutcome, Error> {
+        let to = to.into();
+        let item = [MovePlaceItem::new(parse_sale_name(sale)?, *place, from.into().id(), to.id())];
+        self.decide_signed(CallRequest::new(RequestItems::MovePlace(&item), user_texts(&to)?)).await
     }
 
     /// Posts and reads the bulletins of a sale's doors. `None` if the sale does not exist.

@@ -3,7 +3,6 @@
 use std::borrow::Borrow;
 
 use sluice_protocol::ReservationKey;
-use sluice_protocol::basket::VersionItem;
 use sluice_protocol::hold::ExtendItem;
 use sluice_protocol::operation::RequestItems;
 use sluice_protocol::request::ReservationIdItem;
@@ -120,14 +119,7 @@ impl Client {
         id: impl Into<ReservationKey>,
         version: Option<u16>,
     ) -> Result<Detailed<ConfirmOutcome>, Error> {
-        let id = id.into();
-        match version.map(|version| VersionItem::new(id.id(), version)) {
-            Some(item) => self.decide_order(&id, RequestItems::ConfirmVersion(&[item])).await,
-            None => {
-                self.decide_order(&id, RequestItems::Confirm(&[ReservationIdItem::new(id.id())]))
-                    .await
-            }
-        }
+        self.confirm_with_keys(id, version, &[]).await
     }
 
     /// Like [`Client::cancel`], with its errors, for an id that can be a text.

@@ -10,10 +10,11 @@ pub use put_report::PutReport;
 pub use sluice_protocol::outcome::Outcome;
 pub use sluice_protocol::outcome::{
     BanOutcome, BindTicketOutcome, CancelOutcome, ClaimOutcome, ConfirmOutcome, CountReport,
-    DeadLetterOutcome, Detailed, DrawsOutcome, ExtendOutcome, GroupOutcome, HoldOutcome,
-    InvalidField, JoinLineOutcome, LeaveLineOutcome, LimitsOutcome, LineOutcome, MoveOutcome,
-    OutcomeDetails, PutProductOutcome, ReplaceOutcome, ReserveOutcome, Resolution, RetireOutcome,
-    ReturnOutcome, SaleOutcome, SaleProductOutcome, SealOutcome, StockChangeOutcome, TierOutcome,
+    DeadLetterOutcome, Detailed, DrawsOutcome, ExtendOutcome, ForgetOutcome, GroupOutcome,
+    HoldOutcome, InvalidField, JoinLineOutcome, LeaveLineOutcome, LimitsOutcome, LineOutcome,
+    MoveOutcome, MovePlaceOutcome, OutcomeDetails, PutProductOutcome, ReplaceOutcome,
+    ReserveOutcome, Resolution, RetireOutcome, ReturnOutcome, SaleOutcome, SaleProductOutcome,
+    SealOutcome, StockChangeOutcome, TierOutcome,
 };
 pub use sluice_protocol::response::LedgerPosition;
 

@@ -16,6 +16,7 @@ use sluice_protocol::hold::ReserveForItem;
 use sluice_protocol::limits::ATTEMPT_UNMARKED;
 use sluice_protocol::operation::{Operation, RequestItems};
 use sluice_protocol::request::{ReservationIdItem, ReserveItem};
+use sluice_protocol::text::BuyerKey;
 use sluice_protocol::text::TextFields;
 use sluice_protocol::ticket::{Ticket, TicketReserveItem};
 use sluice_protocol::{
@@ -178,6 +179,15 @@ fn invalid_text(setting: &'static str) -> impl Fn(TextError) -> Error {
         };
         Error::InvalidSetting { setting, got, allowed }
     }
+}
+
+pub(crate) fn check_keys(keys: &[BuyerKey]) -> Result<(), Error> {
+    if BuyerKey::are_of_one_order(keys) {
+        return Ok(());
+    }
+    let kinds: Vec<_> = keys.iter().map(|key| key.kind.as_str()).collect();
+    let allowed = "at most 4 keys, and one of each kind";
+    Err(Error::InvalidSetting { setting: "keys", got: kinds.join(", "), allowed })
 }
 
 pub(crate) fn product_texts(key: &ProductKey) -> Result<TextFields<'_>, Error> {

@@ -294,7 +294,8 @@ impl ClientSession {
             };
             let Some(call) = send_queues.pop_if(kind, fits) else { break };
             let QueuedCall { mut request, deadline: call_deadline, reply_sender } = call;
-            if self.limits.version < 2 && !request.remove_texts() {
+            let version = self.limits.version;
+            if (version < 3 && request.has_keys()) || (version < 2 && !request.remove_texts()) {
                 reply_sender.send(Err(CallFailure::NeedsUpgrade));
                 continue;
             }

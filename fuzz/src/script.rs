@@ -231,8 +231,8 @@ fn texts(byte: u8) -> TextFields<'static> {
         user: NAMES[user],
         id: NAMES[id],
         note: NOTES[note],
-        order: &[],
         trace: (note % 2 == 1).then_some(TRACE),
+        ..TextFields::NONE
     }
 }
 

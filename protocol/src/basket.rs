@@ -356,6 +356,7 @@ impl Answer {
     fn has_free_units_in_c(&self) -> bool {
         use Status::{BadTicket, Closed, LimitReached, NotOpen};
         matches!(self.status(), Some(BadTicket | Closed | LimitReached | NotOpen))
+            && self.key_kind().is_none()
     }
 
     /// A return has taken these units back, without those that its lines draw.

@@ -11,13 +11,14 @@ use zerocopy::{FromBytes, FromZeros, IntoBytes};
 use crate::ban::{AddBanItem, UserIdItem};
 use crate::basket::DrawsItem;
 use crate::event::Event;
+use crate::key_limit::KeyLimitItem;
 use crate::limits::{NAME_MAX, NOTE_MAX, SALE_KEYS_MAX};
 use crate::request::{ProductTerms, RequestItem};
 use crate::returns::ReturnTermsItem;
 use crate::sale::{KeyView, SaleName, SaleSettings, SaleSettingsRecord};
 use crate::tier::PutTierItem;
 use crate::wire_type::{flags_where, layouts};
-use crate::{Texts, UserId};
+use crate::{Texts, UserId, UserKey};
 
 layouts! {
     /// Asks that events have definitions from now on.
@@ -78,6 +79,7 @@ layouts! {
 
 const _: () = assert!(size_of::<ProductDefinition>() + NAME_MAX < NOTE_MAX);
 const _: () = assert!(size_of::<SaleDefinition>() < NOTE_MAX);
+const _: () = assert!(size_of::<KeyLimitItem>() < NOTE_MAX);
 
 /// One change. It concerns the product of its event, unless [`Self::borrows_product`].
 #[derive(Clone, Copy, Debug, PartialEq, Eq)]
@@ -106,6 +108,10 @@ pub enum Definition<'a> {
     OmittedBuyers,
     /// A sale that has no product.
     EmptySale(SaleDefinition),
+    KeyLimit(KeyLimitItem),
+    /// A user is forgotten. The event has this definition also before `RecordCatalogue`, and the
+    /// name is its text of a user.
+    Forgotten(UserIdItem),
 }
 
 impl<'a> Definition<'a> {
@@ -133,6 +139,8 @@ impl<'a> Definition<'a> {
             (13, []) => Some(Self::OmittedBans),
             (14, []) => Some(Self::OmittedBuyers),
             (15, _) => SaleDefinition::read_from_bytes(fields).ok().map(Self::EmptySale),
+            (16, _) => KeyLimitItem::read_from_bytes(fields).ok().map(Self::KeyLimit),
+            (17, _) => UserIdItem::read_from_bytes(fields).ok().map(Self::Forgotten),
             _ => None,
         }
     }
@@ -154,6 +162,8 @@ impl<'a> Definition<'a> {
             Self::OmittedBans => (13, &[]),
             Self::OmittedBuyers => (14, &[]),
             Self::EmptySale(sale) => (15, sale.as_bytes()),
+            Self::KeyLimit(item) => (16, item.as_bytes()),
+            Self::Forgotten(item) => (17, item.as_bytes()),
         };
         [&[kind], fields, self.name()].concat()
     }
@@ -168,7 +178,15 @@ impl<'a> Definition<'a> {
 
     /// Whether the event names a product only because each event must.
     pub fn borrows_product(&self) -> bool {
-        matches!(self, Self::Ban(..) | Self::NoBan(_) | Self::OmittedBans | Self::EmptySale(_))
+        matches!(
+            self,
+            Self::Ban(..)
+                | Self::NoBan(_)
+                | Self::OmittedBans
+                | Self::EmptySale(_)
+                | Self::KeyLimit(_)
+                | Self::Forgotten(_)
+        )
     }
 
     /// The user, if the definition is about a ban.
@@ -176,6 +194,16 @@ impl<'a> Definition<'a> {
         match self {
             Self::Ban(item, _) => Some(item.user()),
             Self::NoBan(item) => Some(item.user()),
+            _ => None,
+        }
+    }
+}
+
+impl Event {
+    /// The user whom the order system must forget, if this `TermsChanged` says so.
+    pub fn forgotten_user(&self, texts: &Texts) -> Option<UserKey> {
+        match Definition::decode(Definition::bytes_of(self, texts)?)? {
+            Definition::Forgotten(item) => Some(texts.user_key(item.user())),
             _ => None,
         }
     }

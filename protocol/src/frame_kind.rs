@@ -92,11 +92,12 @@ impl FrameType {
     /// The texts that can follow the items in this `version` of the protocol.
     #[inline]
     pub fn texts(self, version: u8) -> TextKinds {
-        match self {
+        let newest = match self {
             Self::Request(operation) if version >= 2 => operation.declaration().item_texts,
             Self::Reply(operation) if version >= 2 => operation.declaration().row_texts,
             _ => TextKinds::NONE,
-        }
+        };
+        newest.in_version(version)
     }
 
     /// The largest body in bytes, with the texts that a reply has in this `version`.

@@ -61,6 +61,7 @@ pub mod handshake;
 pub mod header;
 pub mod hold;
 pub mod ids;
+pub mod key_limit;
 pub mod limits;
 pub mod limits_request;
 pub mod line;

@@ -36,6 +36,15 @@ limits! {
     /// The longest note of a reservation, in bytes.
     pub const NOTE_MAX: usize = 256;
 
+    /// The most buyer keys of an order.
+    pub const ORDER_KEYS_MAX: usize = 4;
+
+    /// The most kinds of buyer keys that a sale limits.
+    pub const KEY_LIMITS_MAX: usize = 4;
+
+    /// The fewest bytes of the secret with which a shop hashes buyer keys.
+    pub const KEY_SECRET_MIN: usize = 16;
+
     /// The most lines in the request for a basket or a return.
     pub const BASKET_LINES_MAX: usize = 100;
 

@@ -29,14 +29,16 @@ use crate::definition::RecordCatalogueItem;
 use crate::door::{ExchangeItem, ExchangeReply};
 use crate::group::{GroupNameItem, JoinOrSeekItem, PutGroupItem};
 use crate::hold::{ExtendItem, HoldAgePutItem, ReserveForItem};
+use crate::key_limit::{KeyLimitItem, KeyLimitReply};
 use crate::limits::{
-    DEAD_LETTERS_PAGE_MAX, GROUP_MEMBERS_MAX, GROUPS_MAX, ITEMS_MAX, LINE_ITEMS_MAX,
-    PRODUCT_DRAWS_MAX, PRODUCT_TIERS_MAX, SALE_PRODUCTS_PER_FRAME_MAX, SALES_PAGE_MAX,
+    DEAD_LETTERS_PAGE_MAX, GROUP_MEMBERS_MAX, GROUPS_MAX, ITEMS_MAX, KEY_LIMITS_MAX,
+    LINE_ITEMS_MAX, PRODUCT_DRAWS_MAX, PRODUCT_TIERS_MAX, SALE_PRODUCTS_PER_FRAME_MAX,
+    SALES_PAGE_MAX,
 };
 use crate::limits_request::RaiseLimitsItem;
 use crate::line::{
-    BeaconValueItem, BindTicketItem, ClaimItem, JoinLineItem, LineReply, PutLineItem, SignedReply,
-    WishItem,
+    BeaconValueItem, BindTicketItem, ClaimItem, JoinLineItem, LineReply, MovePlaceItem,
+    PutLineItem, SignedReply, WishItem,
 };
 use crate::old_nodes::{CheckOldNodesItem, OLD_NODES_MAX, OldNodeReply};
 use crate::pool::{PendingReply, PoolAckItem, PoolChangeItem, PoolReply, SelectionItem, TakeItem};
@@ -65,7 +67,7 @@ operations! {
         [Buy], Write(AllRequests), texts REQUEST => NONE;
     /// Confirms a held reservation.
     Confirm = 0x11, since 1: [ReservationIdItem], ITEMS_MAX => Answer, Each;
-        [Buy], Write(ExistingReservations), texts TRACED_ID => NONE;
+        [Buy], Write(ExistingReservations), texts CONFIRM => NONE;
     /// Cancels a reservation. If no reservation has this id, the id becomes a tombstone.
     Cancel = 0x12, since 1: [ReservationIdItem], ITEMS_MAX => Answer, Each;
         [Buy], Write(ExistingReservations), texts TRACED_ID => NONE;
@@ -98,7 +100,7 @@ operations! {
         [Buy], Write(AllRequests), texts REQUEST => NONE;
     /// Confirms a reservation, unless a change has given it another version.
     ConfirmVersion = 0x1C, since 2: [VersionItem], ITEMS_MAX => Answer, Each;
-        [Buy], Write(ExistingReservations), texts TRACED_ID => NONE;
+        [Buy], Write(ExistingReservations), texts CONFIRM => NONE;
     /// Gives a hold to another user, with its units and its deadline.
     MoveHold = 0x1D, since 3: [MoveHoldItem], ITEMS_MAX => Answer, Each;
         [Buy], Write(AllRequests), texts TRACED_OWNER => NONE;
@@ -265,6 +267,9 @@ operations! {
         [Buy], Write(AllRequests), texts USER => NONE;
     /// Passes bulletins between the doors of a sale, and gives them their keys.
     ExchangeBulletins = 0x5B, since 3: ExchangeItem, 1 => ExchangeReply, Each; [Issue], ReadStream;
+    /// Gives a place in a line to another user, and returns the place of this user.
+    MovePlace = 0x5C, since 3: [MovePlaceItem], LINE_ITEMS_MAX => SignedReply, Each;
+        [Issue], Write(AllRequests), texts USER => NONE;
 
     /// Creates a pool: a consumer group in which each event is acknowledged alone.
     CreatePool = 0x60, since 2: PutGroupItem, 1 => Answer, Each; [Consume], Write(GroupCommands);
@@ -310,4 +315,12 @@ operations! {
     /// Says whether the consumers of a group understand exchanges and transfers.
     AcceptReplacements = 0x7A, since 3: AcceptReplacementsItem, 1 => Answer, Each;
         [Consume], Write(GroupCommands);
+    /// Sets the limit of a sale for one kind of buyer key.
+    SetKeyLimit = 0x7B, since 3: KeyLimitItem, 1 => Answer, Each; [Operate], Write(AllRequests);
+    /// Reads the limits of a sale for buyer keys.
+    ListKeyLimits = 0x7C, since 3: SaleName, 1 => KeyLimitReply, Page(KEY_LIMITS_MAX);
+        [Buy, Support], Read;
+    /// Removes the name, the notes and the keys of a user from the ledger.
+    ForgetUser = 0x7D, since 3: UserIdItem, 1 => Answer, Each;
+        [Operate], Write(ExistingReservations), texts USER => NONE;
 }

@@ -17,12 +17,15 @@
 //! - `free`: the units that the user may take. `held`: those that are held, or set aside for other
 //!   tiers. `earliest_return_ms`: when the first of these can become free, or 0 if there are none.
 //! - `until_ms`: when the ban ends, 0 for never. `reason`: the code that the shop has given it.
+//! - `key_kind`: the kind of the buyer key that has caused a refusal, or `user` for a limit that
+//!   renews.
 //! - `retry_after`: the time after which another request can succeed.
 //!
 //! Times are ledger time, in milliseconds since 1970.
 
 mod access;
 mod count_report;
+mod customers;
 mod declaration;
 mod details;
 mod hold_outcome;
@@ -36,6 +39,7 @@ pub use self::access::{
     SaleOutcome, SaleProductOutcome, TierOutcome,
 };
 pub use self::count_report::CountReport;
+pub use self::customers::{ForgetOutcome, MovePlaceOutcome};
 #[doc(hidden)]
 pub use self::declaration::{Outcome, ReceivedAnswer};
 pub use self::details::{Detailed, OutcomeDetails};

@@ -16,6 +16,7 @@ use crate::line::order::late_position;
 use crate::line::{Place, WishObstacle};
 use crate::response::LedgerPosition;
 use crate::sale::NOT_SCHEDULED;
+use crate::text::KeyKind;
 use crate::ticket::{Ticket, TicketFault};
 use crate::{ReservationId, Status};
 
@@ -283,6 +284,16 @@ report_fields! {
     free_before: u64,
     /// How many of the units that the count adds may be sold ones that are not shipped yet.
     may_be_sold: u64,
+    /// The kind of the key that has caused the refusal, or `user` for a limit that renews.
+    key_name as "key_kind": String,
+    /// The id of the secret with which the keys of the request were made.
+    secret_text as "secret_id": String,
+    /// The id of the secret with which the earlier keys were made.
+    known_secret_text as "known_secret_id": String,
+    /// The buyer keys of the reservation.
+    keys: Vec<String>,
+    /// The records, bans and dead letters from which texts were removed.
+    erased: u64,
 }
 
 /// Why one item of a basket or of a return was refused.
@@ -393,5 +404,25 @@ impl Report {
             }
             _ => self,
         }
+    }
+}
+
+impl Report {
+    /// Adds the kind of the key that has caused a refusal, if one has.
+    #[inline]
+    #[must_use]
+    pub fn key_kind(self, kind: Option<KeyKind>) -> Self {
+        match kind {
+            Some(kind) => self.key_name(kind.as_str()),
+            None => self,
+        }
+    }
+
+    pub(crate) fn secret_id(self, id: u32) -> Self {
+        self.secret_text(format!("{id:08x}"))
+    }
+
+    pub(crate) fn known_secret_id(self, id: u32) -> Self {
+        self.known_secret_text(format!("{id:08x}"))
     }
 }

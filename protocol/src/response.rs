@@ -45,6 +45,8 @@ layouts! {
             const FLAG_FAILED_LINE: u8 = 2;
             /// The answer is about a return, and the ledger has no record of its order.
             const FLAG_UNVERIFIED: u8 = 4;
+            /// A buyer key has caused the refusal, and `c` has the bytes of its kind.
+            const FLAG_BY_KEY: u8 = 8;
         },
         aux: U32,
         /// The answer is true at this log index. 0 if it says nothing about the ledger.

@@ -7,14 +7,16 @@
 //!
 //! ```text
 //! 0 3 the lengths of the product, the user and the id
-//! 3 2 the length of the note; bit 15 announces the order, and bit 14 the trace
+//! 3 2 the length of the note; bit 15 announces the order, 14 the trace, and 13 the keys
 //! 5 … the four texts
 //! … … the order: its length in one byte, an OrderLink, and the name of the order
+//! … … the keys: their number in one byte, and each BuyerKey
 //! … … the trace: the 25 bytes of a TraceParent
 //! ```
 //!
 //! A length of 0 means that there is no such text.
 
+mod buyer_key;
 mod key;
 #[doc(hidden)]
 mod list;
@@ -24,6 +26,9 @@ use std::fmt;
 
 use thiserror::Error;
 
+pub use self::buyer_key::{BuyerKey, BuyerKeyError, KeyKind};
+#[doc(hidden)]
+pub use self::buyer_key::{STORED_KEYS_MAX, keys_from_words, keys_to_text};
 pub use self::key::{ProductKey, ReservationKey, UserKey};
 #[doc(hidden)]
 pub use self::list::{TEXTS_LEN_MAX, TextFields, TextKinds, TextList};
@@ -91,6 +96,11 @@ impl Texts {
     /// The note of the reservation. Sluice does not interpret it.
     pub fn note(&self) -> Option<&[u8]> {
         Some(self.fields().note).filter(|note| !note.is_empty())
+    }
+
+    /// The buyer keys of the reservation, such as the hash of a card.
+    pub fn keys(&self) -> impl Iterator<Item = BuyerKey> {
+        self.fields().keys.iter().copied().filter(|key| key.period_start_ms().is_none())
     }
 
     /// The order of a line of a basket, or of a return. `None` for a reservation that has only ever

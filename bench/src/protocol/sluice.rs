@@ -6,6 +6,7 @@
 use std::collections::VecDeque;
 use std::net::TcpStream;
 
+use sluice_client::{BuyerKey, Client, KeyLimit, SaleChange};
 use sluice_protocol::basket::BasketItem;
 use sluice_protocol::header::{complete_frame, write_header};
 use sluice_protocol::limits::ITEMS_MAX;
@@ -27,6 +28,11 @@ use crate::workload::{self, BASKET_ITEMS, PLENTY, Workload, with_hex_digits};
 
 /// Workload `texts`: the most requests in a frame. With their texts, they nearly fill its body.
 pub(crate) const TEXT_ITEMS_MAX: u32 = 512;
+
+/// The same for the workload `keys`.
+pub(crate) const KEY_ITEMS_MAX: u32 = 320;
+
+const KEY_KINDS: [&str; 2] = ["card", "address"];
 
 /// This bit marks the tags of frames that confirm or cancel. The tag of a reserve frame is the
 /// number of its first request, which is always smaller.
@@ -109,17 +115,39 @@ impl SluiceAdapter {
     }
 
     fn has_texts(&self) -> bool {
-        self.workload.kind() == workload::WorkloadKind::Texts
+        self.workload.kind() == workload::WorkloadKind::Texts || self.has_keys()
+    }
+
+    fn has_keys(&self) -> bool {
+        self.workload.kind() == workload::WorkloadKind::Keys
+    }
+
+    async fn limit_keys(&self, client: &Client) -> Result<(), BenchError> {
+        let sku = self.workload.sku();
+        let sale = &sku.to_lowercase();
+        let mut is_done = client.put_sale(sale, SaleChange::default()).await?.is_done();
+        let product = client.product(sku.as_str()).await?.map(|it| it.id);
+        client.add_sale_products(sale, product.as_slice()).await.pop().transpose()?;
+        for key in first_keys() {
+            let limit = KeyLimit::new(key.kind, 2);
+            is_done &= client.set_key_limit(sale, limit, None).await?.is_done();
+        }
+        is_done &= client.open_sale(sale).await?.is_done();
+        is_done.then_some(()).ok_or(BenchError::CheckFailed("the sale was refused"))
     }
 
     fn put_named_product(&self, stream: &TcpStream) -> Result<(), BenchError> {
         let address = stream.peer_addr().map_err(BenchError::io("reading the server's address"))?;
         let runtime = tokio::runtime::Builder::new_current_thread().enable_all().build();
         runtime.map_err(BenchError::io("starting a runtime"))?.block_on(async {
-            let client = sluice_client::Client::connect(&format!("sluice://{address}")).await?;
+            let client = Client::connect(&format!("sluice://{address}")).await?;
             let put =
                 client.put_product(self.workload.sku(), PLENTY, self.workload.terms()).await?;
-            put.is_done().then_some(()).ok_or(BenchError::CheckFailed("the product was refused"))
+            match put.is_done() {
+                true if self.has_keys() => self.limit_keys(&client).await,
+                true => Ok(()),
+                false => Err(BenchError::CheckFailed("the product was refused")),
+            }
         })
     }
 
@@ -132,11 +160,17 @@ impl SluiceAdapter {
             let item = ReserveItem::new(planned.id, ProductId(0), planned.user, 1);
             out.extend_from_slice(item.as_bytes());
         }
+        let mut keys = if self.has_keys() { first_keys().to_vec() } else { Vec::new() };
         for number in tag..self.next {
             let user = self.workload.reservation(number).user.0;
+            for (nth, key) in (1..).zip(&mut keys) {
+                let number = workload::scatter(user ^ nth).to_le_bytes();
+                key.as_mut_bytes()[..number.len()].copy_from_slice(&number);
+            }
             let user = &with_hex_digits(*b"7c9e6679-####-40de-944b-############", user.into());
             let id = &with_hex_digits(*b"26-########", number.into());
-            TextFields { product: sku.as_bytes(), user, id, ..TextFields::NONE }.encode(out);
+            TextFields { product: sku.as_bytes(), user, id, keys: &keys, ..TextFields::NONE }
+                .encode(out);
         }
         let kind = FrameType::Request(Operation::Reserve);
         complete_frame(&mut out[start..], kind, PROTOCOL_VERSION_MAX, items as u16, 0, tag);
@@ -204,6 +238,12 @@ impl SluiceAdapter {
     }
 }
 
+/// Each request replaces their numbers, which are their first bytes.
+fn first_keys() -> [BuyerKey; 2] {
+    let key = |kind| format!("{kind}:00000001-0000000000000001").parse();
+    KEY_KINDS.map(|kind| key(kind).expect("the key is valid"))
+}
+
 impl ProtocolAdapter for SluiceAdapter {
     fn handshake(&mut self, stream: &mut TcpStream) -> Result<(), BenchError> {
         send_hello_of(
@@ -222,7 +262,8 @@ impl ProtocolAdapter for SluiceAdapter {
             return self.write_baskets(items, out);
         }
         if self.has_texts() {
-            return self.write_named_reserves(items.min(TEXT_ITEMS_MAX), out);
+            let most = if self.has_keys() { KEY_ITEMS_MAX } else { TEXT_ITEMS_MAX };
+            return self.write_named_reserves(items.min(most), out);
         }
         if self.reserved.len() >= items as usize {
             return self.write_confirms_and_cancels(items, out);

@@ -17,6 +17,8 @@ import sluice.client.SluiceException.Unavailable;
 final class InputTest {
     public static void main(String[] args) throws IOException {
         jsonIsReadWholeOrNotAtAll();
+        equal("card:157d0532-6e9a1509b02b5045", BuyerKeys.of("sixteen bytes ok", "card", "fp_ü"));
+        expect(IllegalArgumentException.class, () -> BuyerKeys.of("sixteen bytes ok", "card", null));
         var server = HttpServer.create(new InetSocketAddress("127.0.0.1", 0), 0);
         server.start();
         String url = "http://127.0.0.1:" + server.getAddress().getPort();

@@ -5,8 +5,8 @@ import type { Listing, Paging } from "./listing.js";
 import type { CallOptions, Fields, Item, Name, Route } from "./request.js";
 import * as routes from "./routes.js";
 import type {
-  Announcement, Answer, Availability, Ban, Draw, EventBatch, EventKind, Group, Line, Order, Product,
-  Rate, Reservation, ReturnTerms, Sale, TakenEvents,
+  Announcement, Answer, Availability, Ban, Draw, EventBatch, EventKind, Group, KeyLimit, Line,
+  Order, Product, Rate, Reservation, ReturnTerms, Sale, TakenEvents,
 } from "./types.js";
 
 export interface ReserveOptions extends CallOptions {
@@ -20,11 +20,15 @@ export interface ReserveOptions extends CallOptions {
   note?: string | undefined;
   /** The note in base64, instead of `note`. */
   noteBase64?: string | undefined;
+  /** Hashes of a card or an address, with one of each kind. */
+  keys?: readonly string[] | undefined;
 }
 
 export interface ConfirmOptions extends CallOptions {
   /** The version that was paid. If the order has another one, nothing is sold. Default: any. */
   version?: number | undefined;
+  /** Hashes of a card or an address, with one of each kind. */
+  keys?: readonly string[] | undefined;
 }
 
 export interface CancelOptions extends CallOptions {
@@ -43,6 +47,8 @@ export interface BasketOptions extends CallOptions {
   note?: string | undefined;
   /** The note in base64, instead of `note`. */
   noteBase64?: string | undefined;
+  /** Hashes of a card or an address, with one of each kind. */
+  keys?: readonly string[] | undefined;
   /** Whether the units are sold at once. */
   confirm?: boolean | undefined;
 }
@@ -54,6 +60,8 @@ export interface ChangeOptions extends CallOptions {
   note?: string | undefined;
   /** The note in base64, instead of `note`. */
   noteBase64?: string | undefined;
+  /** Hashes of a card or an address, with one of each kind. */
+  keys?: readonly string[] | undefined;
   /** Whether the units are sold at once. */
   confirm?: boolean | undefined;
 }
@@ -217,6 +225,17 @@ export interface PutSaleOptions extends CallOptions {
   userRate?: Rate | undefined;
   /** The limit for all users. All 0 = no limit. */
   saleRate?: Rate | undefined;
+}
+
+export interface SetKeyLimitOptions extends CallOptions {
+  /** Whether an order needs such a key before it is sold. */
+  required?: boolean | undefined;
+  /** When the limit starts afresh: each `day`, each `week`, or after a duration such as `6h`. */
+  renews?: string | undefined;
+  /** The zone in which its days begin, such as `Europe/Berlin`. */
+  timeZone?: string | undefined;
+  /** The cluster accepts only keys of the secret with this id from now on. */
+  secretId?: string | undefined;
 }
 
 export interface ListSaleProductsOptions extends CallOptions {
@@ -654,6 +673,25 @@ export abstract class Calls {
   }
 
   /**
+   * Limit the units of each card or address in a sale, or let a limit renew.
+   * @param sale The name of the sale.
+   * @param kind The kind of key, such as `card`, or `user` for a limit of each account that renews.
+   * @param limit The most units of the sale for each key. 0 removes the limit.
+   */
+  setKeyLimit(sale: string, kind: string, limit: number, options?: SetKeyLimitOptions): Promise<Answer> {
+    return this.call(routes.SET_KEY_LIMIT, { sale, kind, limit }, options);
+  }
+
+  /**
+   * Read the limits of a sale for buyer keys.
+   * @param sale The name of the sale.
+   */
+  listKeyLimits(sale: string, options?: CallOptions): Listing<KeyLimit> {
+    const paging = { type: "KeyLimit", entries: "key_limits", cursor: "" };
+    return this.list(paging, routes.LIST_KEY_LIMITS, { sale }, options);
+  }
+
+  /**
    * Open a sale now.
    * @param sale The name of the sale.
    */
@@ -747,6 +785,14 @@ export abstract class Calls {
   }
 
   /**
+   * Remove the name, the notes and the keys of a user, and tell the order systems.
+   * @param user The number of the user, or a name of up to 128 bytes.
+   */
+  forgetUser(user: Name, options?: CallOptions): Promise<Answer> {
+    return this.call(routes.FORGET_USER, { user }, options);
+  }
+
+  /**
    * Add a user to the line of a sale.
    * @param sale The name of the sale.
    * @param user The number of the user, or a name of up to 128 bytes.
@@ -772,6 +818,17 @@ export abstract class Calls {
    */
   bindTicket(ticket: string, user: Name, options?: CallOptions): Promise<Answer> {
     return this.call(routes.BIND_TICKET, { ticket, user }, options);
+  }
+
+  /**
+   * Give a place to another user, such as a guest's to the account.
+   * @param sale The name of the sale.
+   * @param user The present holder, such as the session of a guest.
+   * @param place The signed proof of a join.
+   * @param to The new holder.
+   */
+  movePlace(sale: string, user: Name, place: string, to: string, options?: CallOptions): Promise<Answer> {
+    return this.call(routes.MOVE_PLACE, { sale, user, place, to }, options);
   }
 
   /**

@@ -17,6 +17,7 @@ export type {
   EventKind,
   FailedItem,
   Group,
+  KeyLimit,
   Line,
   LineTier,
   Order,
@@ -30,3 +31,4 @@ export type {
   Status,
   TakenEvents,
 } from "./types.js";
+export { buyerKey } from "./keys.js";

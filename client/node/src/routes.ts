@@ -151,6 +151,14 @@ export const SET_SALE_LIMIT: Route = {
   operation: "setSaleLimit", method: "PUT", path: "/v1/sales/{sale}/limit", lane: "alone",
   takesId: false, query: [], waitMs: 0, isView: false,
 };
+export const SET_KEY_LIMIT: Route = {
+  operation: "setKeyLimit", method: "PUT", path: "/v1/sales/{sale}/key-limits/{kind}",
+  lane: "alone", takesId: false, query: [], waitMs: 0, isView: false,
+};
+export const LIST_KEY_LIMITS: Route = {
+  operation: "listKeyLimits", method: "GET", path: "/v1/sales/{sale}/key-limits", lane: "alone",
+  takesId: false, query: [], waitMs: 0, isView: true,
+};
 export const OPEN_SALE: Route = {
   operation: "openSale", method: "POST", path: "/v1/sales/{sale}/open", lane: "alone",
   takesId: false, query: [], waitMs: 0, isView: false,
@@ -195,6 +203,10 @@ export const REMOVE_BAN: Route = {
   operation: "removeBan", method: "DELETE", path: "/v1/bans/{user}", lane: "alone", takesId: false,
   query: [], waitMs: 0, isView: false,
 };
+export const FORGET_USER: Route = {
+  operation: "forgetUser", method: "POST", path: "/v1/users/forget", lane: "alone", takesId: false,
+  query: [], waitMs: 0, isView: false,
+};
 export const JOIN: Route = {
   operation: "joinLine", method: "POST", path: "/v1/sales/{sale}/line/join", lane: "ask",
   takesId: false, query: [], waitMs: 0, isView: false,
@@ -206,6 +218,10 @@ export const CLAIM: Route = {
 export const BIND_TICKET: Route = {
   operation: "bindTicket", method: "POST", path: "/v1/tickets/bind", lane: "ask", takesId: false,
   query: [], waitMs: 0, isView: false,
+};
+export const MOVE_PLACE: Route = {
+  operation: "movePlace", method: "POST", path: "/v1/sales/{sale}/line/move", lane: "ask",
+  takesId: false, query: [], waitMs: 0, isView: false,
 };
 export const LEAVE: Route = {
   operation: "leaveLine", method: "POST", path: "/v1/sales/{sale}/line/leave", lane: "ask",

@@ -32,6 +32,7 @@ export const SHAPES: Record<string, Record<string, string | ((text: string) => u
     opens_ms: Number, closes_ms: Number, user_rate: "Rate", sale_rate: "Rate", keys: "SaleKey",
     time_ms: Number,
   },
+  KeyLimit: {},
   Ban: {
     until_ms: Number, since_ms: Number,
   },
@@ -71,6 +72,6 @@ export const SHAPES: Record<string, Record<string, string | ((text: string) => u
     value: BigInt, min: BigInt, max: BigInt, last_sequence: BigInt, products: BigInt,
     records: BigInt, records_max: BigInt, retention_ms: Number, shortfall: BigInt,
     returnable: BigInt, returned: BigInt, failed_items: "FailedItem", free_before: BigInt,
-    may_be_sold: BigInt, product_number: BigInt, time_ms: Number,
+    may_be_sold: BigInt, erased: BigInt, product_number: BigInt, time_ms: Number,
   },
 };

@@ -5,12 +5,12 @@ export const STATUSES = [
   "reserved", "confirmed", "cancelled", "expired", "done", "insufficient", "sold_out",
   "limit_reached", "not_open", "closed", "banned", "bad_ticket", "limited", "queueing", "refused",
   "tombstone", "id_conflict", "too_long", "changed", "not_sold", "folded", "unverifiable",
-  "not_accepted", "nested", "unknown_product", "unknown_reservation", "stock_differs", "sealed",
-  "bad_moment", "retired", "in_use", "unknown_sale", "sale_in_use", "in_other_sale", "key_conflict",
-  "no_key", "has_line", "joined", "admitted", "place_passed", "bad_place", "unknown_line",
-  "wrong_phase", "unknown_group", "not_member", "parked", "unknown_dead_letter", "gap", "invalid",
-  "too_old", "maybe_forgotten", "full", "unavailable", "outcome_unknown", "unauthenticated",
-  "forbidden",
+  "not_accepted", "key_missing", "secret_changed", "nested", "unknown_product",
+  "unknown_reservation", "stock_differs", "sealed", "bad_moment", "retired", "in_use",
+  "unknown_sale", "sale_in_use", "in_other_sale", "key_conflict", "no_key", "has_line", "joined",
+  "admitted", "place_passed", "bad_place", "unknown_line", "wrong_phase", "unknown_group",
+  "not_member", "parked", "unknown_dead_letter", "gap", "invalid", "too_old", "maybe_forgotten",
+  "full", "unavailable", "outcome_unknown", "unauthenticated", "forbidden",
 ] as const;
 export type Status = (typeof STATUSES)[number];
 
@@ -56,6 +56,8 @@ export interface Order {
   readonly noteBase64?: string;
   /** Why it was cancelled: a count has found a `shortfall`, or the order has `changed`. */
   readonly cause?: string;
+  /** The buyer keys of the reservation. */
+  readonly keys?: readonly string[];
 }
 
 /** A reservation in a list. */
@@ -104,6 +106,8 @@ export interface Reservation {
   readonly returned?: bigint;
   /** True if the ledger had no record of the returned order, and so could not check its items. */
   readonly unverified?: boolean;
+  /** The buyer keys of the reservation. */
+  readonly keys?: readonly string[];
   /** When its hold has ended. 0 = not yet. */
   readonly endedMs: number;
   /** The number that the ledger has given to a product with a name. */
@@ -225,6 +229,20 @@ export interface Sale {
   readonly timeMs: number;
   /** The most units that one user may have of all its products. 0 = no limit. */
   readonly perUserLimit: number;
+}
+
+/** The limit of a sale for one kind of buyer key. */
+export interface KeyLimit {
+  /** The kind of key, or `user` for a limit of each account that renews. */
+  readonly kind: string;
+  /** The most units of the sale for each key. */
+  readonly limit: number;
+  /** Whether an order needs such a key before it is sold. */
+  readonly required: boolean;
+  /** When the limit starts afresh: each `day`, each `week`, or after a duration. */
+  readonly renews?: string;
+  /** The zone in which its days begin. */
+  readonly timeZone?: string;
 }
 
 /** A ban in force. */
@@ -428,6 +446,18 @@ export interface Event {
    * and after a transfer nothing must be shipped.
    */
   readonly partOf?: string;
+  /** The buyer keys of the reservation. */
+  readonly keys?: readonly string[];
+  /**
+   * The periods in which the reservation counts towards limits that renew. The catch-up after a
+   * restore needs them.
+   */
+  readonly periods?: string;
+  /**
+   * The name or the number of a user whom the shop has asked to forget. Erase the name, the notes
+   * and the keys in the earlier orders of this user.
+   */
+  readonly forgottenUser?: string;
   /** The failed deliveries of the event. */
   readonly attempts: number;
   /** Whether this is a dead letter that is delivered again. */
@@ -630,6 +660,16 @@ export interface Answer {
   readonly freeBefore?: bigint;
   /** How many of the units that the count adds may be sold ones that are not shipped yet. */
   readonly mayBeSold?: bigint;
+  /** The kind of the key that has caused the refusal, or `user` for a limit that renews. */
+  readonly keyKind?: string;
+  /** The id of the secret with which the keys of the request were made. */
+  readonly secretId?: string;
+  /** The id of the secret with which the earlier keys were made. */
+  readonly knownSecretId?: string;
+  /** The buyer keys of the reservation. */
+  readonly keys?: readonly string[];
+  /** The records, bans and dead letters from which texts were removed. */
+  readonly erased?: bigint;
   /** After `limit_reached`, the path that lists what the user has. */
   readonly lookup?: string;
   /** The number that the ledger has given to a product with a name. */

@@ -5,7 +5,7 @@ import { createServer } from "node:http";
 import { text } from "node:stream/consumers";
 import { after, test } from "node:test";
 import { inspect } from "node:util";
-import { Client } from "sluice-client";
+import { buyerKey, Client } from "sluice-client";
 
 const LARGEST = 2n ** 64n - 1n;
 /** @type {string[]} */
@@ -20,6 +20,11 @@ const address = `127.0.0.1:${Object(server.address()).port}`;
 const options = { token: "secret", timeoutMs: 60_000, attemptTimeoutMs: 60_000 };
 const client = new Client(`http://${address}`, options);
 after(() => client.close());
+
+test("a buyer key is the same in each language", () => {
+  assert.equal(buyerKey("sixteen bytes ok", "card", "fp_ü"), "card:157d0532-6e9a1509b02b5045");
+  assert.throws(() => buyerKey("sixteen bytes ok", "card", ""), /value/);
+});
 
 test("a value that would change its meaning is not sent", async () => {
   await assert.rejects(client.confirm("A-1", { version: NaN }), /version/);

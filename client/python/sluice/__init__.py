@@ -2,6 +2,7 @@
 
 from ._async import AsyncClient
 from ._errors import Aborted, Gap, OutcomeUnknown, Rejected, SluiceError, Unavailable
+from ._keys import buyer_key
 from ._listing import AsyncListing, Listing
 from ._plain import Client
 from ._request import Items
@@ -17,6 +18,7 @@ from ._types import (
     EventKind,
     FailedItem,
     Group,
+    KeyLimit,
     Line,
     LineTier,
     Order,
@@ -50,6 +52,7 @@ __all__ = [
     "Gap",
     "Group",
     "Items",
+    "KeyLimit",
     "Line",
     "LineTier",
     "Listing",
@@ -68,4 +71,5 @@ __all__ = [
     "TakenEvents",
     "Unavailable",
     "__version__",
+    "buyer_key",
 ]

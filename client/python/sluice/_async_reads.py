@@ -15,6 +15,7 @@ from ._types import (
     EventBatch,
     EventKind,
     Group,
+    KeyLimit,
     Line,
     Order,
     Product,
@@ -207,6 +208,23 @@ class AsyncReads(ABC):
         }
         reply = await self._read(routes.SHOW_SALE, fields, timeout, traceparent)
         return reply.record_or_none(Sale)
+
+    def list_key_limits(
+        self,
+        sale: str,
+        *,
+        timeout: float | None = None,
+        traceparent: str | None = None,
+    ) -> AsyncListing[KeyLimit]:
+        """Read the limits of a sale for buyer keys.
+
+        :param sale: The name of the sale.
+        """
+        fields: Fields = {
+            "sale": sale,
+        }
+        read = partial(self._read, routes.LIST_KEY_LIMITS, fields, timeout, traceparent)
+        return AsyncListing(KeyLimit, "key_limits", "", fields, read)
 
     def list_sale_products(
         self,

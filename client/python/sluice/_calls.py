@@ -34,6 +34,7 @@ class Calls(ABC, Generic[Result]):
         hold_ms: int | None = None,
         note: str | None = None,
         note_base64: str | None = None,
+        keys: Iterable[str] | None = None,
         timeout: float | None = None,
         traceparent: str | None = None,
     ) -> Result:
@@ -47,10 +48,11 @@ class Calls(ABC, Generic[Result]):
         :param hold_ms: How long the hold lasts. Default: the hold time of the product.
         :param note: Up to 256 bytes that each event of the reservation has.
         :param note_base64: The note in base64, instead of `note`.
+        :param keys: Hashes of a card or an address, with one of each kind.
         """
         fields: Fields = {
             "product": product, "user": user, "quantity": quantity, "id": id, "ticket": ticket,
-            "hold_ms": hold_ms, "note": note, "note_base64": note_base64,
+            "hold_ms": hold_ms, "note": note, "note_base64": note_base64, "keys": keys,
         }
         return self._call(routes.RESERVE, fields, timeout, traceparent)
 
@@ -77,6 +79,7 @@ class Calls(ABC, Generic[Result]):
         id: str,
         *,
         version: int | None = None,
+        keys: Iterable[str] | None = None,
         timeout: float | None = None,
         traceparent: str | None = None,
     ) -> Result:
@@ -85,9 +88,10 @@ class Calls(ABC, Generic[Result]):
         :param id: The id of the reservation: a UUID, or a text of up to 128 bytes.
         :param version: The version that was paid. If the order has another one, nothing is sold.
         Default: any.
+        :param keys: Hashes of a card or an address, with one of each kind.
         """
         fields: Fields = {
-            "id": id, "version": version,
+            "id": id, "version": version, "keys": keys,
         }
         return self._call(routes.CONFIRM, fields, timeout, traceparent)
 
@@ -153,6 +157,7 @@ class Calls(ABC, Generic[Result]):
         hold_ms: int | None = None,
         note: str | None = None,
         note_base64: str | None = None,
+        keys: Iterable[str] | None = None,
         confirm: bool | None = None,
         timeout: float | None = None,
         traceparent: str | None = None,
@@ -166,11 +171,12 @@ class Calls(ABC, Generic[Result]):
         :param hold_ms: How long the hold lasts. Default: the shortest hold time of the products.
         :param note: Up to 256 bytes that each event of the reservation has.
         :param note_base64: The note in base64, instead of `note`.
+        :param keys: Hashes of a card or an address, with one of each kind.
         :param confirm: Whether the units are sold at once.
         """
         fields: Fields = {
             "user": user, "items": items, "id": id, "ticket": ticket, "hold_ms": hold_ms,
-            "note": note, "note_base64": note_base64, "confirm": confirm,
+            "note": note, "note_base64": note_base64, "keys": keys, "confirm": confirm,
         }
         return self._call(routes.BASKET, fields, timeout, traceparent)
 
@@ -184,6 +190,7 @@ class Calls(ABC, Generic[Result]):
         ticket: str | None = None,
         note: str | None = None,
         note_base64: str | None = None,
+        keys: Iterable[str] | None = None,
         confirm: bool | None = None,
         timeout: float | None = None,
         traceparent: str | None = None,
@@ -198,11 +205,12 @@ class Calls(ABC, Generic[Result]):
         :param ticket: An admission ticket.
         :param note: Up to 256 bytes that each event of the reservation has.
         :param note_base64: The note in base64, instead of `note`.
+        :param keys: Hashes of a card or an address, with one of each kind.
         :param confirm: Whether the units are sold at once.
         """
         fields: Fields = {
             "id": id, "user": user, "items": items, "version": version, "ticket": ticket,
-            "note": note, "note_base64": note_base64, "confirm": confirm,
+            "note": note, "note_base64": note_base64, "keys": keys, "confirm": confirm,
         }
         return self._call(routes.CHANGE, fields, timeout, traceparent)
 
@@ -649,6 +657,37 @@ class Calls(ABC, Generic[Result]):
         }
         return self._call(routes.SET_SALE_LIMIT, fields, timeout, traceparent)
 
+    def set_key_limit(
+        self,
+        sale: str,
+        kind: str,
+        limit: int,
+        *,
+        required: bool | None = None,
+        renews: str | None = None,
+        time_zone: str | None = None,
+        secret_id: str | None = None,
+        timeout: float | None = None,
+        traceparent: str | None = None,
+    ) -> Result:
+        """Limit the units of each card or address in a sale, or let a limit renew.
+
+        :param sale: The name of the sale.
+        :param kind: The kind of key, such as `card`, or `user` for a limit of each account that
+        renews.
+        :param limit: The most units of the sale for each key. 0 removes the limit.
+        :param required: Whether an order needs such a key before it is sold.
+        :param renews: When the limit starts afresh: each `day`, each `week`, or after a duration
+        such as `6h`.
+        :param time_zone: The zone in which its days begin, such as `Europe/Berlin`.
+        :param secret_id: The cluster accepts only keys of the secret with this id from now on.
+        """
+        fields: Fields = {
+            "sale": sale, "kind": kind, "limit": limit, "required": required, "renews": renews,
+            "time_zone": time_zone, "secret_id": secret_id,
+        }
+        return self._call(routes.SET_KEY_LIMIT, fields, timeout, traceparent)
+
     def open_sale(
         self,
         sale: str,
@@ -820,6 +859,22 @@ class Calls(ABC, Generic[Result]):
         }
         return self._call(routes.REMOVE_BAN, fields, timeout, traceparent)
 
+    def forget_user(
+        self,
+        user: str | int,
+        *,
+        timeout: float | None = None,
+        traceparent: str | None = None,
+    ) -> Result:
+        """Remove the name, the notes and the keys of a user, and tell the order systems.
+
+        :param user: The number of the user, or a name of up to 128 bytes.
+        """
+        fields: Fields = {
+            "user": user,
+        }
+        return self._call(routes.FORGET_USER, fields, timeout, traceparent)
+
     def join(
         self,
         sale: str,
@@ -884,6 +939,28 @@ class Calls(ABC, Generic[Result]):
             "ticket": ticket, "user": user,
         }
         return self._call(routes.BIND_TICKET, fields, timeout, traceparent)
+
+    def move_place(
+        self,
+        sale: str,
+        user: str | int,
+        place: str,
+        to: str,
+        *,
+        timeout: float | None = None,
+        traceparent: str | None = None,
+    ) -> Result:
+        """Give a place to another user, such as a guest's to the account.
+
+        :param sale: The name of the sale.
+        :param user: The present holder, such as the session of a guest.
+        :param place: The signed proof of a join.
+        :param to: The new holder.
+        """
+        fields: Fields = {
+            "sale": sale, "user": user, "place": place, "to": to,
+        }
+        return self._call(routes.MOVE_PLACE, fields, timeout, traceparent)
 
     def leave(
         self,

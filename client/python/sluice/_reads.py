@@ -15,6 +15,7 @@ from ._types import (
     EventBatch,
     EventKind,
     Group,
+    KeyLimit,
     Line,
     Order,
     Product,
@@ -207,6 +208,23 @@ class Reads(ABC):
         }
         reply = self._read(routes.SHOW_SALE, fields, timeout, traceparent)
         return reply.record_or_none(Sale)
+
+    def list_key_limits(
+        self,
+        sale: str,
+        *,
+        timeout: float | None = None,
+        traceparent: str | None = None,
+    ) -> Listing[KeyLimit]:
+        """Read the limits of a sale for buyer keys.
+
+        :param sale: The name of the sale.
+        """
+        fields: Fields = {
+            "sale": sale,
+        }
+        read = partial(self._read, routes.LIST_KEY_LIMITS, fields, timeout, traceparent)
+        return Listing(KeyLimit, "key_limits", "", fields, read)
 
     def list_sale_products(
         self,

@@ -116,6 +116,12 @@ REMOVE_SALE = Route(
 SET_SALE_LIMIT = Route(
     "setSaleLimit", "PUT", "/v1/sales/{sale}/limit", "alone"
 )
+SET_KEY_LIMIT = Route(
+    "setKeyLimit", "PUT", "/v1/sales/{sale}/key-limits/{kind}", "alone"
+)
+LIST_KEY_LIMITS = Route(
+    "listKeyLimits", "GET", "/v1/sales/{sale}/key-limits", "alone", is_view=True
+)
 OPEN_SALE = Route(
     "openSale", "POST", "/v1/sales/{sale}/open", "alone"
 )
@@ -150,6 +156,9 @@ PUT_BAN = Route(
 REMOVE_BAN = Route(
     "removeBan", "DELETE", "/v1/bans/{user}", "alone"
 )
+FORGET_USER = Route(
+    "forgetUser", "POST", "/v1/users/forget", "alone"
+)
 JOIN = Route(
     "joinLine", "POST", "/v1/sales/{sale}/line/join", "ask"
 )
@@ -158,6 +167,9 @@ CLAIM = Route(
 )
 BIND_TICKET = Route(
     "bindTicket", "POST", "/v1/tickets/bind", "ask"
+)
+MOVE_PLACE = Route(
+    "movePlace", "POST", "/v1/sales/{sale}/line/move", "ask"
 )
 LEAVE = Route(
     "leaveLine", "POST", "/v1/sales/{sale}/line/leave", "ask"

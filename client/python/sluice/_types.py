@@ -11,12 +11,12 @@ Status = Literal[
     "reserved", "confirmed", "cancelled", "expired", "done", "insufficient", "sold_out",
     "limit_reached", "not_open", "closed", "banned", "bad_ticket", "limited", "queueing", "refused",
     "tombstone", "id_conflict", "too_long", "changed", "not_sold", "folded", "unverifiable",
-    "not_accepted", "nested", "unknown_product", "unknown_reservation", "stock_differs", "sealed",
-    "bad_moment", "retired", "in_use", "unknown_sale", "sale_in_use", "in_other_sale",
-    "key_conflict", "no_key", "has_line", "joined", "admitted", "place_passed", "bad_place",
-    "unknown_line", "wrong_phase", "unknown_group", "not_member", "parked", "unknown_dead_letter",
-    "gap", "invalid", "too_old", "maybe_forgotten", "full", "unavailable", "outcome_unknown",
-    "unauthenticated", "forbidden",
+    "not_accepted", "key_missing", "secret_changed", "nested", "unknown_product",
+    "unknown_reservation", "stock_differs", "sealed", "bad_moment", "retired", "in_use",
+    "unknown_sale", "sale_in_use", "in_other_sale", "key_conflict", "no_key", "has_line", "joined",
+    "admitted", "place_passed", "bad_place", "unknown_line", "wrong_phase", "unknown_group",
+    "not_member", "parked", "unknown_dead_letter", "gap", "invalid", "too_old", "maybe_forgotten",
+    "full", "unavailable", "outcome_unknown", "unauthenticated", "forbidden",
 ]
 # Later servers may add kinds.
 EventKind = Literal[
@@ -67,6 +67,8 @@ class Order(Record):
     """The note of the reservation in base64, if it is not UTF-8."""
     cause: str | None = None
     """Why it was cancelled: a count has found a `shortfall`, or the order has `changed`."""
+    keys: tuple[str, ...] | None = None
+    """The buyer keys of the reservation."""
 
 
 @dataclass(frozen=True, kw_only=True, repr=False)
@@ -118,6 +120,8 @@ class Reservation(Record):
     """The units that have come back."""
     unverified: bool | None = None
     """True if the ledger had no record of the returned order, and so could not check its items."""
+    keys: tuple[str, ...] | None = None
+    """The buyer keys of the reservation."""
     ended_ms: int = 0
     """When its hold has ended. 0 = not yet."""
     product_number: int | None = None
@@ -253,6 +257,22 @@ class Sale(Record):
     """The ledger time."""
     per_user_limit: int = 0
     """The most units that one user may have of all its products. 0 = no limit."""
+
+
+@dataclass(frozen=True, kw_only=True, repr=False)
+class KeyLimit(Record):
+    """The limit of a sale for one kind of buyer key."""
+
+    kind: str = ""
+    """The kind of key, or `user` for a limit of each account that renews."""
+    limit: int = 0
+    """The most units of the sale for each key."""
+    required: bool = False
+    """Whether an order needs such a key before it is sold."""
+    renews: str | None = None
+    """When the limit starts afresh: each `day`, each `week`, or after a duration."""
+    time_zone: str | None = None
+    """The zone in which its days begin."""
 
 
 @dataclass(frozen=True, kw_only=True, repr=False)
@@ -465,6 +485,14 @@ class Event(Record):
     part_of: str | None = None
     """`exchange` or `transfer`, if this return or confirm is a part of one. No money is due for it,
     and after a transfer nothing must be shipped."""
+    keys: tuple[str, ...] | None = None
+    """The buyer keys of the reservation."""
+    periods: str | None = None
+    """The periods in which the reservation counts towards limits that renew. The catch-up after a
+    restore needs them."""
+    forgotten_user: str | None = None
+    """The name or the number of a user whom the shop has asked to forget. Erase the name, the notes
+    and the keys in the earlier orders of this user."""
     attempts: int
     """The failed deliveries of the event."""
     redriven: bool
@@ -676,6 +704,16 @@ class Answer(Record):
     """The free units before the count."""
     may_be_sold: int | None = None
     """How many of the units that the count adds may be sold ones that are not shipped yet."""
+    key_kind: str | None = None
+    """The kind of the key that has caused the refusal, or `user` for a limit that renews."""
+    secret_id: str | None = None
+    """The id of the secret with which the keys of the request were made."""
+    known_secret_id: str | None = None
+    """The id of the secret with which the earlier keys were made."""
+    keys: tuple[str, ...] | None = None
+    """The buyer keys of the reservation."""
+    erased: int | None = None
+    """The records, bans and dead letters from which texts were removed."""
     lookup: str | None = None
     """After `limit_reached`, the path that lists what the user has."""
     product_number: int | None = None

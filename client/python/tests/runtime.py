@@ -40,6 +40,11 @@ class Runtime(unittest.TestCase):
     def held(self) -> int:
         return int(ask("GET", f"products/{self.product}")["held"])
 
+    def test_a_buyer_key_is_the_same_in_each_language(self) -> None:
+        key = sluice.buyer_key("sixteen bytes ok", "card", "fp_ü")
+        self.assertEqual(key, "card:157d0532-6e9a1509b02b5045")
+        self.assertRaises(ValueError, sluice.buyer_key, "sixteen bytes ok", "card", None)
+
     def test_forks_and_threads_share_no_id_and_no_connection(self) -> None:
         def buy(_: int) -> None:
             random.seed(1)

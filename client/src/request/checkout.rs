@@ -13,6 +13,7 @@ use sluice_protocol::{ProductId, ProductKey, ReservationId, ReservationKey, Text
 use super::{
     IdOrigin, IdempotentRequest, id_texts, invalid_text, milliseconds, product_texts, user_texts,
 };
+use crate::BuyerKey;
 use crate::call::CallRequest;
 use crate::error::Error;
 use crate::ids::new_reservation_id;
@@ -60,6 +61,7 @@ pub struct Basket {
     pub(crate) items: Vec<(ProductKey, u32)>,
     version: u16,
     note: Vec<u8>,
+    keys: Vec<BuyerKey>,
     ticket: Option<Ticket>,
     hold_ms: Option<u32>,
     confirms: bool,
@@ -75,6 +77,7 @@ impl Basket {
             items: Vec::new(),
             version: 1,
             note: Vec::new(),
+            keys: Vec::new(),
             ticket: None,
             hold_ms: None,
             confirms: false,
@@ -94,6 +97,12 @@ impl Basket {
     /// version than the last one that you have sent, even if that one was refused.
     pub fn version(self, version: u16) -> Self {
         Self { version, ..self }
+    }
+
+    /// Like [`NamedReserve::with_keys`](super::NamedReserve::with_keys). A change keeps the keys of
+    /// other kinds that its hold has.
+    pub fn with_keys(self, keys: impl IntoIterator<Item = BuyerKey>) -> Self {
+        Self { keys: keys.into_iter().collect(), ..self }
     }
 
     /// Like [`NamedReserve::with_note`](super::NamedReserve::with_note).
@@ -137,6 +146,7 @@ impl Basket {
     pub(crate) fn check(&self) -> Result<(), Error> {
         check_items(&self.items)?;
         id_texts(&self.id).and(user_texts(&self.user))?;
+        super::check_keys(&self.keys)?;
         if self.note.len() > NOTE_MAX {
             return Err(invalid_text("note")(TextError::NoteTooLong(self.note.len())));
         }
@@ -166,7 +176,7 @@ impl IdempotentRequest for Basket {
     fn texts(&self) -> TextFields<'_> {
         let user = bytes_of(self.user.text());
         let id = bytes_of(self.id.text());
-        TextFields { user, id, note: &self.note, ..TextFields::NONE }
+        TextFields { user, id, note: &self.note, keys: &self.keys, ..TextFields::NONE }
     }
 
     fn with_item<T>(&self, attempt: u8, visit: impl FnOnce(RequestItems<'_>) -> T) -> T {

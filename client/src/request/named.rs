@@ -8,7 +8,8 @@ use sluice_protocol::text::TextFields;
 use sluice_protocol::ticket::Ticket;
 use sluice_protocol::{ProductKey, ReservationId, ReservationKey, TextError, TraceParent, UserKey};
 
-use super::{IdOrigin, IdempotentRequest, Reserve, invalid_text};
+use super::{IdOrigin, IdempotentRequest, Reserve, check_keys, invalid_text};
+use crate::BuyerKey;
 use crate::error::Error;
 
 /// A [`Reserve`] in a shop's own words. Its product, its user and its id can be texts, and it can
@@ -21,6 +22,7 @@ pub struct NamedReserve {
     user: UserKey,
     id: Option<ReservationKey>,
     note: Vec<u8>,
+    keys: Vec<BuyerKey>,
     trace: Option<TraceParent>,
 }
 
@@ -30,13 +32,21 @@ impl NamedReserve {
         let product = product.into();
         let user = user.into();
         let reserve = Reserve::new(product.id(), user.id(), quantity);
-        Self { reserve, product, user, id: None, note: Vec::new(), trace: None }
+        Self { reserve, product, user, id: None, note: Vec::new(), keys: Vec::new(), trace: None }
     }
 
     /// Like [`Reserve::unmarked`].
     pub fn unmarked(id: ReservationKey, product: ProductKey, user: UserKey, quantity: u32) -> Self {
         let reserve = Reserve::unmarked(id.id(), product.id(), user.id(), quantity);
-        Self { reserve, product, user, id: Some(id), note: Vec::new(), trace: None }
+        Self {
+            reserve,
+            product,
+            user,
+            id: Some(id),
+            note: Vec::new(),
+            keys: Vec::new(),
+            trace: None,
+        }
     }
 
     /// Like [`Reserve::with_id`]. A text has no time, so it makes retries safe only while the
@@ -55,6 +65,12 @@ impl NamedReserve {
     /// Adds up to 256 bytes that each event of the reservation has. A repeat keeps the first note.
     pub fn with_note(self, note: impl Into<Vec<u8>>) -> Self {
         Self { note: note.into(), ..self }
+    }
+
+    /// Adds buyer keys, such as the hash of an address. Its sale can limit the units of each. A
+    /// repeat keeps the first keys.
+    pub fn with_keys(self, keys: impl IntoIterator<Item = BuyerKey>) -> Self {
+        Self { keys: keys.into_iter().collect(), ..self }
     }
 
     /// Like [`Client::traced`](crate::Client::traced), for one order in a batch of many buyers.
@@ -100,6 +116,7 @@ impl NamedReserve {
             .map(ReservationKey::checked_bytes)
             .transpose()
             .map_err(invalid_text("id"))?;
+        check_keys(&self.keys)?;
         match self.note.len() {
             ..=NOTE_MAX => Ok(()),
             len => Err(invalid_text("note")(TextError::NoteTooLong(len))),
@@ -116,7 +133,7 @@ impl NamedReserve {
         if !texts.user.is_empty() {
             reserve.user = UserKey::padded_number(texts.user)?;
         }
-        (texts.id.is_empty() && texts.note.is_empty()).then_some(reserve)
+        (texts.id.is_empty() && texts.note.is_empty() && texts.keys.is_empty()).then_some(reserve)
     }
 }
 
@@ -124,7 +141,7 @@ impl From<Reserve> for NamedReserve {
     fn from(reserve: Reserve) -> Self {
         let product = reserve.product.into();
         let user = reserve.user.into();
-        Self { reserve, product, user, id: None, note: Vec::new(), trace: None }
+        Self { reserve, product, user, id: None, note: Vec::new(), keys: Vec::new(), trace: None }
     }
 }
 
@@ -142,7 +159,8 @@ impl IdempotentRequest for NamedReserve {
         let id = self.id.as_ref().and_then(ReservationKey::text);
         let [product, user, id] =
             [self.product.text(), self.user.text(), id].map(|text| text.unwrap_or("").as_bytes());
-        TextFields { product, user, id, note: &self.note, order: &[], trace: self.trace.as_ref() }
+        let trace = self.trace.as_ref();
+        TextFields { product, user, id, note: &self.note, order: &[], keys: &self.keys, trace }
     }
 
     fn with_item<T>(&self, attempt: u8, visit: impl FnOnce(RequestItems<'_>) -> T) -> T {

@@ -275,7 +275,7 @@ mod tests {
         for len in 0..=256 {
             let (name, note) = (&name[..len / 2], &vec![0; len]);
             let texts =
-                TextFields { product: name, user: name, id: name, note, order: &[], trace: None };
+                TextFields { product: name, user: name, id: name, note, ..TextFields::NONE };
             let mut found = Vec::new();
             let read = read_detailed_statement(&encode(texts)[..], |_, texts| found.push(texts));
             assert_eq!((read.unwrap().2, found), (details(), vec![texts.into(), Texts::default()]));

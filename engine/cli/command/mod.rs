@@ -112,6 +112,10 @@ pub enum SluiceCommand {
     /// Ban users, remove bans, and list them
     #[command(subcommand)]
     Ban(admission::ban::BanSubcommand),
+    /// Hash a card or an address into a buyer key. The command needs no server
+    Key(admission::customer::BuyerKeyHashArgs),
+    /// Remove the name, the notes and the keys of a customer, and tell the order systems
+    Forget(Box<admission::customer::ForgetArgs>),
     /// Reserve units of a product for a user
     Reserve(Box<stock::reservation::ReserveArgs>),
     /// Reserve several items for a user: all of them, or none
@@ -202,6 +206,8 @@ impl SluiceCli {
             SluiceCommand::Line(command) => command.run(),
             SluiceCommand::Door(args) => args.run(),
             SluiceCommand::Ban(command) => command.run(),
+            SluiceCommand::Key(args) => args.run(),
+            SluiceCommand::Forget(args) => args.run(),
             SluiceCommand::Reserve(args) => args.run(),
             SluiceCommand::Basket(args) => args.run(),
             SluiceCommand::Change(args) => args.run(),

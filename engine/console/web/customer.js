@@ -2,9 +2,10 @@
 
 import { call } from "./api.js";
 import { moment, plural, sentence } from "./format.js";
-import { banButton, orderButtons } from "./help.js";
+import { banButton, forgetButton, orderButtons } from "./help.js";
 import { find, productAddress } from "./search.js";
 import {
+  address,
   badge,
   banner,
   buttons,
@@ -23,7 +24,7 @@ import {
  * @typedef {{product: string, quantity: number, returned: number}} Item
  * @typedef {{
  *   order: string, state: string, sentences: string[], items: Item[], note: string | null,
- *   deadline_ms: number,
+ *   keys: string[], owner: string | null, deadline_ms: number,
  * }} Order
  * @typedef {{
  *   ban: string | null, orders: Order[], refusals: {sentence: string, product: string | null}[],
@@ -40,6 +41,9 @@ const STATES = {
   cancelled: ["quiet", "Cancelled"],
   expired: ["quiet", "Not paid"],
 };
+
+/** The hash of a card or an address. Its page lists all orders that share it. */
+const BUYER_KEY = /^[a-z0-9_]{1,8}:[0-9a-f]{8}-[0-9a-f]{16}$/;
 
 const SPELLING =
   "The customer may still have tried. Copy the name from your shop, because each capital counts here.";
@@ -66,6 +70,7 @@ async function showCustomer(root, { session }, customer, marked) {
   const top = h("div", { class: "stack" });
   const past = h("div", { class: "stack" });
   const question = purchaseQuestion(customer);
+  const isKey = BUYER_KEY.test(customer);
 
   async function load() {
     /** @type {Story} */
@@ -75,12 +80,16 @@ async function showCustomer(root, { session }, customer, marked) {
     const state = story.ban !== null && badge("bad", "Banned");
     fill(
       top,
-      heading({ title: customer, back: ["Customers", "#search"], state }, banButton(desk)),
+      heading(
+        { title: customer, back: ["Customers", "#search"], state },
+        banButton(desk),
+        !isKey && forgetButton(desk),
+      ),
       story.ban && banner("bad", "Banned", h("p", {}, story.ban)),
       isUnknown && banner("warn", "Nothing is known under exactly this name", h("p", {}, SPELLING)),
     );
     const orders = story.orders.map((order) =>
-      orderItem(order, orderButtons(desk, order), order.order === marked),
+      orderItem(order, isKey ? [] : orderButtons(desk, order), order.order === marked),
     );
     fill(
       past,
@@ -107,12 +116,13 @@ async function showCustomer(root, { session }, customer, marked) {
   }
 
   const story = await load();
+  if (isKey) return fill(root, top, past);
   fill(root, top, question.element, past);
   await question.suggest(story.refusals[0]?.product ?? story.orders[0]?.items[0].product ?? "");
 }
 
 /** @param {Order} order @param {import("./view.js").Part[]} actions @param {boolean} isMarked */
-function orderItem({ order, state, sentences, items, note: text }, actions, isMarked) {
+function orderItem({ order, state, sentences, items, note: text, keys, owner }, actions, isMarked) {
   const isReturned = items.every((item) => item.returned === item.quantity);
   const title = h(
     "div",
@@ -126,6 +136,10 @@ function orderItem({ order, state, sentences, items, note: text }, actions, isMa
     h("div", { class: "line spread" }, title, buttons(actions)),
     h("p", {}, sentences.join(" ")),
     text !== null && note("The shop's note: ", name(text)),
+    owner !== null && note("Customer: ", link(address("customer", { name: owner }), owner)),
+    keys.map((key) =>
+      note(link(address("customer", { name: key }), `Orders with the same ${key.split(":")[0]}`)),
+    ),
   );
 }
 

@@ -252,6 +252,21 @@ function scheduleCard({ form, loaded, copiedStart }) {
   );
 }
 
+/**
+ * The other terms of such a limit stay as a file has set them.
+ * @param {Form} form @param {string} kind @param {string} label @param {string} hint
+ */
+function keyLimitField(form, kind, label, hint) {
+  const terms = form.key_limits?.[kind] ?? (kind === "user" ? { renews: "day" } : {});
+  const attributes = { value: terms.limit, inputmode: "numeric", placeholder: "No limit" };
+  const input = bound(["key_limits", kind, "limit"], attributes, (limit) => {
+    form.key_limits = { ...form.key_limits, [kind]: { ...terms, limit } };
+    if (limit === undefined) delete form.key_limits[kind];
+  });
+  const isUsual = terms.renews === (kind === "user" ? "day" : undefined);
+  return field(label, input, isUsual ? hint : `This limit renews each ${terms.renews}.`);
+}
+
 /** @param {Form} form @param {ProductEditor} products */
 function limitsCard(form, products) {
   const limit = bound(
@@ -277,6 +292,9 @@ function limitsCard(form, products) {
   return card(
     "For each customer",
     field("Most units", limit, "All products of the drop count together."),
+    keyLimitField(form, "user", "Most units a day", "A day begins at midnight in the drop's zone."),
+    keyLimitField(form, "card", "Most units for each card", "Your shop must send the card."),
+    keyLimitField(form, "address", "Most units for each address", "Your shop must send it."),
     field(
       "Minutes to pay",
       hold,

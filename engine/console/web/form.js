@@ -3,6 +3,7 @@
 import { call, zone } from "./api.js";
 
 /**
+ * @typedef {{limit?: string, required?: string, renews?: string}} KeyLimit
  * @typedef {{set_aside_until?: string}} Tier
  * @typedef {{
  *   stock?: string, limit?: string, hold?: string, opens?: string, closes?: string,
@@ -12,7 +13,7 @@ import { call, zone } from "./api.js";
  * @typedef {{
  *   sale: string, time_zone: string, opens?: string, closes?: string, limit?: string,
  *   user_rate?: string, needs_ticket?: string, each_product?: {hold?: string},
- *   products?: Record<string, Product>, waiting_room?: Room,
+ *   products?: Record<string, Product>, waiting_room?: Room, key_limits?: Record<string, KeyLimit>,
  * }} Form
  * @typedef {{
  *   form: Form, revision: string, unfinished: number, ordered: [string, number][],

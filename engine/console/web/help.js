@@ -39,6 +39,11 @@ export function banButton(desk) {
     : helpButton(desk, "Lift the ban", () => unban(desk));
 }
 
+/** @param {Desk} desk */
+export function forgetButton(desk) {
+  return helpButton(desk, "Forget", () => forgetting(desk));
+}
+
 /** @param {Desk} desk @param {string} text @param {() => Help} prepare */
 function helpButton(desk, text, prepare) {
   return button(text, async () => {
@@ -272,5 +277,21 @@ function unban({ customer }) {
     confirm: "Lift the ban",
     change: () => ({ action: "unban", customer }),
     done: "The ban is lifted.",
+  };
+}
+
+/** @param {Desk} desk @returns {Help} */
+function forgetting({ customer }) {
+  return {
+    title: `Forget ${customer}?`,
+    content: h(
+      "p",
+      {},
+      "Sluice erases the name, the notes, and the cards and addresses of this customer, and tells the order systems. The orders and a ban stay without the name. This cannot be undone.",
+    ),
+    confirm: "Forget the customer",
+    isDangerous: true,
+    change: () => ({ action: "forget", customer }),
+    done: "The customer is forgotten.",
   };
 }

@@ -42,6 +42,11 @@ impl FrameTexts {
         self.0.is_none()
     }
 
+    /// Whether any item has buyer keys.
+    pub fn has_keys(&self) -> bool {
+        self.0.as_ref().is_some_and(|list| list.has_keys())
+    }
+
     /// The texts of the item with this index in its frame.
     #[inline]
     pub fn get(&self, item_index: impl Into<usize>) -> TextFields<'_> {
@@ -105,6 +110,8 @@ pub enum ReplicaOperation {
     ListSaleProducts(SalePageItem),
     /// Reads the tiers of a product.
     ListTiers(ProductId),
+    /// Reads the limits of a sale for buyer keys.
+    ListKeyLimits(SaleName),
     /// Reads the products on which a product draws.
     ListDraws(ProductId),
     /// Reads the return terms of products.
@@ -157,16 +164,21 @@ impl ReplyItems {
         Self::Rows { row_len: size_of::<Row>(), bytes, texts }
     }
 
-    /// Appends the texts of the rows, if any row has one.
+    /// Appends the texts of the rows, if any row has one. Version 2 knows no buyer keys.
     #[inline]
-    pub fn encode_texts(&self, out: &mut Vec<u8>) {
-        match self {
-            Self::Rows { texts, .. } if !texts.is_empty() => texts.encode(self.len(), out),
-            Self::Delivery(_, events, texts) if !texts.is_empty() => {
-                TextFields::NONE.encode(out);
-                texts.encode(events.len(), out);
-            }
-            _ => {}
+    pub fn encode_texts(&self, version: u8, out: &mut Vec<u8>) {
+        let (texts, rows, has_header) = match self {
+            Self::Rows { texts, .. } if !texts.is_empty() => (texts, self.len(), false),
+            Self::Delivery(_, events, texts) if !texts.is_empty() => (texts, events.len(), true),
+            _ => return,
+        };
+        if has_header {
+            TextFields::NONE.encode(out);
+        }
+        if version < 3 && texts.has_keys() {
+            texts.without_keys().encode(rows, out);
+        } else {
+            texts.encode(rows, out);
         }
     }
 
@@ -296,6 +308,7 @@ impl ReplicaRequest {
             | ReplicaOperation::ListSales(_)
             | ReplicaOperation::ListSaleProducts(_)
             | ReplicaOperation::ListTiers(_)
+            | ReplicaOperation::ListKeyLimits(_)
             | ReplicaOperation::ListDraws(_)
             | ReplicaOperation::ListBans(_)
             | ReplicaOperation::CheckOldNodes

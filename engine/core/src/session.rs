@@ -343,7 +343,7 @@ impl ServerSession {
             if version == 1 {
                 replace_later_events(operation, &mut out[start..]);
             } else {
-                reply.encode_texts(out);
+                reply.encode_texts(version, out);
             }
         });
     }

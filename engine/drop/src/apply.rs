@@ -117,6 +117,7 @@ impl DropPlan {
             before.line.map(|it| it.settings) != after.line.map(|it| it.settings),
         ];
         let of_sale = of_sale.into_iter().filter(|differs| *differs).count();
+        let of_sale = of_sale + self.changed_key_limits().len();
         for it in moves.iter_mut().filter(|it| self.is_in_file(it.after)) {
             let of_parts: usize = it.after.draws.iter().filter_map(|(key, _)| own.get(key)).sum();
             let requests = of_sale + it.requests() + of_parts;
@@ -202,6 +203,10 @@ impl DropPlan {
         }
         if self.before.sale.per_user_limit != sale.per_user_limit {
             done("the limit of the sale", client.set_sale_limit(name, sale.per_user_limit).await)?;
+        }
+        for limit in self.changed_key_limits() {
+            let subject = format!("the limit for each {}", limit.kind);
+            done(&subject, client.set_key_limit(name, limit, None).await)?;
         }
         if joining.is_empty() {
             return Ok(());

@@ -10,8 +10,9 @@ use futures_util::future::try_join_all;
 use ring::digest::{Context, SHA256};
 use sluice_client::binding::StoredBinding;
 use sluice_client::{
-    Client, Error, Group, GroupSettings, LinePhase, LineSettings, LineView, NOT_SCHEDULED, Product,
-    ProductId, ProductKey, ProductTerms, Sale, SaleName, SaleSettings, TierTerms,
+    Client, Error, Group, GroupSettings, KeyLimit, LinePhase, LineSettings, LineView,
+    NOT_SCHEDULED, Product, ProductId, ProductKey, ProductTerms, Sale, SaleName, SaleSettings,
+    TierTerms,
 };
 use sluice_protocol::limits::STOCK_MAX;
 
@@ -27,6 +28,8 @@ pub struct SaleCatalogue {
     /// If the sale does not exist, it has the defaults.
     pub(crate) sale: ListedSale,
     pub(crate) exists: bool,
+    /// Sorted by kind.
+    pub(crate) key_limits: Vec<KeyLimit>,
     pub(crate) line: Option<ListedLine>,
     /// `None` if the account may not list them.
     pub(crate) groups: Option<Vec<ListedGroup>>,
@@ -131,6 +134,7 @@ impl SaleCatalogue {
         let mut add = |terms: &dyn Debug| hash.update(format!("{terms:?}").as_bytes());
         let line = self.line.map(|line| line.settings);
         add(&(self.exists, self.sale.settings, self.sale.per_user_limit, line));
+        add(&self.key_limits);
         for it in products {
             let stock = (!it.terms.unlimited).then(|| it.total());
             add(&(
@@ -162,9 +166,14 @@ impl SaleCatalogue {
                 Some(try_join_all(groups?.iter().map(|it| ListedGroup::read(client, it))).await?)
             }
         };
+        let key_limits = match client.key_limits(name).await {
+            Err(Error::NeedsUpgrade) => Vec::new(),
+            limits => limits?.unwrap_or_default(),
+        };
         let mut catalogue = Self {
             sale,
             exists,
+            key_limits,
             line: client.line(name).await?.map(|line| ListedLine::from(&line.state)),
             groups,
             other_sales: HashMap::new(),

@@ -3,7 +3,7 @@
 //!
 //! From the lowest layer to the highest:
 //!
-//! - `error`, `values`: errors, and the texts of times and durations
+//! - `error`, `values`: errors, and the texts of times and durations; `renewal`: the days of a zone
 //! - `wanted`: what a file asks for; `catalogue`: what the cluster has
 //! - `file`: reads a file into the first, and writes one from the second
 //! - `readiness`: what is missing in a catalogue
@@ -18,6 +18,7 @@ mod error;
 mod file;
 mod plan;
 mod readiness;
+mod renewal;
 mod values;
 mod wanted;
 
@@ -26,5 +27,6 @@ pub use error::DropError;
 pub use file::{ROUND_GAP_MS, drop_schema, read_drop_file, read_drop_text, write_drop_file};
 pub use plan::{DropPlan, PlanOptions, PlanRemark, PlanSubject, RemarkBlock};
 pub use readiness::{ProblemSeverity, SaleProblem, SaleReadiness};
+pub use renewal::read_renewal;
 pub use values::ShopZone;
 pub use wanted::WantedDrop;

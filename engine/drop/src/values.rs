@@ -11,7 +11,7 @@ const TIME_RULE: &str = "a time has a date and an hour, such as \"2027-01-15 20:
 
 /// A time zone by its name, such as `Europe/Berlin`. The default is UTC.
 #[derive(Clone, Debug)]
-pub struct ShopZone(TimeZone);
+pub struct ShopZone(pub(crate) TimeZone);
 
 impl Default for ShopZone {
     fn default() -> Self {

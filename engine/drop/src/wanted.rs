@@ -8,6 +8,7 @@ use sluice_client::{
 };
 
 use crate::values::ShopZone;
+use sluice_client::{KeyKind, KeyLimit};
 
 /// A file that was read.
 #[derive(Clone, Debug)]
@@ -18,6 +19,8 @@ pub struct WantedDrop {
     pub zone: ShopZone,
     pub(crate) settings: SaleChange,
     pub(crate) limit: u32,
+    /// Sorted by kind.
+    pub(crate) key_limits: Vec<KeyLimit>,
     pub(crate) line: Option<LineSettings>,
     pub(crate) products: Vec<WantedProduct>,
     pub(crate) groups: Vec<WantedGroup>,
@@ -30,6 +33,8 @@ impl WantedDrop {
     /// `default_ms`. Returns the first moment at which something happens to customers.
     pub fn prepare_rehearsal(&mut self, default_ms: u64) -> u64 {
         self.groups.clear();
+        // The simulated buyers have no cards.
+        self.key_limits.retain(|limit| limit.kind == KeyKind::USER);
         let tiers = self.products.iter().flat_map(|product| product.tiers.values());
         let early_ms = tiers.map(|tier| tier.early_ms).max().unwrap_or(0);
         let list_ms = self.line.map(|it| it.announcement.early_until_ms).filter(|ms| *ms > 0);

@@ -7,7 +7,8 @@ use sluice_client::{Event, EventType, Texts, Utc};
 use sluice_protocol::definition::Definition;
 use sluice_protocol::report::NumberOrText;
 
-use crate::views::{cause_of, note_fields};
+use crate::views::{cause_of, key_fields, note_fields};
+use sluice_protocol::text::keys_to_text;
 
 /// A committed change. A field that does not apply to its kind is omitted.
 #[derive(Clone, Debug, PartialEq, Eq, Serialize, JsonSchema)]
@@ -107,6 +108,17 @@ pub struct EventJson {
     /// it, and after a transfer nothing must be shipped.
     #[serde(skip_serializing_if = "Option::is_none")]
     pub part_of: Option<&'static str>,
+    /// The buyer keys of the reservation.
+    #[serde(skip_serializing_if = "Option::is_none")]
+    pub keys: Option<Vec<String>>,
+    /// The periods in which the reservation counts towards limits that renew. The catch-up after a
+    /// restore needs them.
+    #[serde(skip_serializing_if = "Option::is_none")]
+    pub periods: Option<String>,
+    /// The name or the number of a user whom the shop has asked to forget. Erase the name, the
+    /// notes and the keys in the earlier orders of this user.
+    #[serde(skip_serializing_if = "Option::is_none")]
+    pub forgotten_user: Option<String>,
 }
 
 impl EventJson {
@@ -121,6 +133,7 @@ impl EventJson {
         let line_id = (event.kind == EventType::Joined).then_some(event.detail);
         let order = texts.order();
         let returned = event.returned();
+        let periods = &texts.fields().keys[texts.keys().count()..];
         // Not each item of a return has a restock, so these events form no whole.
         let part = order.as_ref().filter(|_| event.kind.has_user());
         Self {
@@ -157,6 +170,9 @@ impl EventJson {
             unverified: returned.map(|units| units.is_unverified),
             definition: definition.map(|bytes| BASE64_STANDARD.encode(bytes)),
             part_of: event.part_of().map(|kind| kind.name()),
+            keys: key_fields(texts),
+            periods: (!periods.is_empty()).then(|| keys_to_text(periods)),
+            forgotten_user: event.forgotten_user(texts).map(|user| user.to_string()),
         }
     }
 }

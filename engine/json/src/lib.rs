@@ -20,6 +20,7 @@
 //! This crate is internal to Sluice. Its Rust API promises nothing, and can change in any release.
 
 pub mod event;
+pub mod key_limits;
 pub mod lookup;
 pub mod port;
 pub mod released;

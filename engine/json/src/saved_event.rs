@@ -13,7 +13,7 @@ use sluice_client::{Event, EventKind, EventType, EventView, Texts, TraceParent};
 use sluice_protocol::basket::{OrderLink, ReturnedUnits};
 use sluice_protocol::limits::NOTE_MAX;
 use sluice_protocol::replacement::ReplacementKind;
-use sluice_protocol::text::TextFields;
+use sluice_protocol::text::{BuyerKey, TextFields, keys_from_words};
 use sluice_protocol::{ProductId, ProductKey, ReservationId, ReservationKey, UserId, UserKey};
 
 /// A larger number with a decimal point may lose digits when it is written or parsed.
@@ -70,14 +70,17 @@ impl<'a> SavedEvent<'a> {
             detail: self.detail(kind)?,
         };
         let note = self.note()?;
+        let keys = self.keys(view.user)?;
         let link = self.link(order.as_ref())?;
         let trace: Option<TraceParent> = self.text("traceparent").and_then(|it| it.parse().ok());
+        let forgotten = self.name::<UserKey>("forgotten_user")?;
         let texts = TextFields {
             product: bytes(product.text()),
-            user: bytes(user.as_ref().and_then(UserKey::text)),
+            user: bytes(user.as_ref().or(forgotten.as_ref()).and_then(UserKey::text)),
             id: bytes(id.as_ref().and_then(ReservationKey::text)),
             note: &note,
             order: &link,
+            keys: &keys,
             trace: trace.as_ref(),
         };
         Ok((Event::from(view).with_kind(kind), texts.into()))
@@ -110,6 +113,18 @@ impl<'a> SavedEvent<'a> {
             EventType::Confirmed => Ok(self.part_of().map_or(0, ReplacementKind::detail)),
             _ => Ok(0),
         }
+    }
+
+    /// A stream of Redis has the list as a text.
+    fn keys(self, user: UserId) -> Result<Vec<BuyerKey>, String> {
+        let own: Vec<String> = match self.get("keys") {
+            Some(Json::String(list)) => serde_json::from_str(list),
+            list => list.cloned().map_or(Ok(Vec::new()), serde_json::from_value),
+        }
+        .map_err(|_| invalid("keys"))?;
+        let periods = self.text("periods").unwrap_or_default().split_whitespace();
+        keys_from_words(own.iter().map(String::as_str).chain(periods), user)
+            .ok_or_else(|| invalid("keys"))
     }
 
     fn note(self) -> Result<Vec<u8>, String> {

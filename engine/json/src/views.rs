@@ -312,11 +312,17 @@ pub fn reservation_report(found: &NamedReservation) -> Report {
     };
     let (note, note_base64) = note_fields(&found.texts);
     let returned = (found.returned > 0).then_some(found.returned.into());
-    let mut report =
-        Report { note, note_base64, returned, cause: cause_of(found.reason), ..report }
-            .product(NumberOrText::new(found.product.0, found.texts.product()))
-            .user(NumberOrText::new(found.user.0, found.texts.user()))
-            .quantity(found.quantity);
+    let mut report = Report {
+        note,
+        note_base64,
+        keys: key_fields(&found.texts),
+        returned,
+        cause: cause_of(found.reason),
+        ..report
+    }
+    .product(NumberOrText::new(found.product.0, found.texts.product()))
+    .user(NumberOrText::new(found.user.0, found.texts.user()))
+    .quantity(found.quantity);
     report.refusal = found.refusal.map(|status| ReportStatus::of_refusal(status).name());
     if let Some(part) = found.texts.order() {
         report = report.order(part.id.to_string()).version(part.version).drawn(part.is_drawn);
@@ -423,6 +429,12 @@ pub fn count_report(
         }
         None => report.free(product.free).shortfall(product.shortfall),
     }
+}
+
+/// The field `keys`, if there are any.
+pub fn key_fields(texts: &Texts) -> Option<Vec<String>> {
+    let keys: Vec<_> = texts.keys().map(|key| key.to_string()).collect();
+    (!keys.is_empty()).then_some(keys)
 }
 
 /// The fields `note` and `note_base64`. At most one of them has the note.

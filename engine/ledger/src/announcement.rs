@@ -9,6 +9,7 @@ use sluice_protocol::definition::{Definition, ProductDefinition, SaleDefinition}
 use sluice_protocol::text::TextFields;
 use sluice_protocol::{Answer, ReservationId, UserId};
 
+use crate::Ledger;
 use crate::effect::{EffectSink, LedgerChange};
 use crate::entry_applier::{EntryApplier, TextSource};
 use crate::product::LedgerProduct;
@@ -81,16 +82,20 @@ impl<E: EffectSink> EntryApplier<'_, E> {
         let first = self.ledger.sales.index(id).slots().next();
         if let Some(slot) = first {
             self.announce_membership(slot);
-        } else if let Some(slot) = self.newest_product() {
+        } else if let Some(slot) = self.ledger.newest_product() {
             let sale = self.ledger.sales.get(id).expect("the sale was stored").definition();
             self.announce(LedgerChange::TermsChanged, slot, &Definition::EmptySale(sale));
         }
     }
 
-    /// No event may name a retired product.
-    fn newest_product(&self) -> Option<u32> {
-        let products = &self.ledger.products;
-        (0..products.len()).rfind(|slot| !products.get(*slot).retired)
+    /// Like [`Self::announce_sale`], with a definition that names the sale.
+    pub(super) fn announce_about_sale(&mut self, id: u64, definition: &Definition<'_>) {
+        let first = self.ledger.sales.index(id).slots().next();
+        if let Some(slot) = first.or_else(|| self.ledger.newest_product())
+            && self.is_recording()
+        {
+            self.announce(LedgerChange::TermsChanged, slot, definition);
+        }
     }
 
     /// The event names the newest product.
@@ -99,7 +104,7 @@ impl<E: EffectSink> EntryApplier<'_, E> {
             return;
         }
         self.ban_events += 1;
-        let Some(slot) = self.newest_product() else {
+        let Some(slot) = self.ledger.newest_product() else {
             self.ban_events = BAN_EVENTS_PER_ENTRY_MAX;
             self.ledger.restore.catalogue.has_omitted_bans = true;
             return;
@@ -130,6 +135,13 @@ impl<E: EffectSink> EntryApplier<'_, E> {
         };
         self.defined_texts = TextFields { note: &definition.encode(), ..others }.into();
         TextSource::Definition
+    }
+}
+
+impl Ledger {
+    /// No event may name a retired product.
+    pub(super) fn newest_product(&self) -> Option<u32> {
+        (0..self.products.len()).rfind(|slot| !self.products.get(*slot).retired)
     }
 }
 

@@ -101,7 +101,7 @@ impl<E: EffectSink> EntryApplier<'_, E> {
         let mut revoked: Vec<(u64, u32, u32)> = rows
             .filter(|(_, record)| record.is_held_at(cutoff_ms))
             .filter_map(|(slot, record)| {
-                let reason = bans.revocation_reason(record.user, self.at.time_ms)?;
+                let reason = self.ledger.revocation_reason(slot)?;
                 Some((record.sequence, slot, reason))
             })
             .collect();

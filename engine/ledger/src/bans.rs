@@ -182,6 +182,17 @@ impl BanTable {
 }
 
 impl Ledger {
+    /// The reason of the ban, if one of its user or of a key has revoked the hold in this slot.
+    #[inline]
+    pub(super) fn revocation_reason(&self, slot: u32) -> Option<u32> {
+        if self.bans.rows.len() == 0 {
+            return None;
+        }
+        let keys = self.records.keys_of(slot).iter().map(|key| key.number().0);
+        let mut numbers = std::iter::once(self.records.get(slot).user).chain(keys);
+        numbers.find_map(|number| self.bans.revocation_reason(number, self.now_ms))
+    }
+
     /// The ban of a user, if it is in force.
     pub fn ban(&self, user: UserId) -> Option<BanView> {
         self.bans.in_force(user.0, self.now_ms)

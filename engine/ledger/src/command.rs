@@ -28,6 +28,7 @@ use rkyv::{Archive, Deserialize, Serialize};
 use sluice_protocol::ban::AddBanItem;
 use sluice_protocol::basket::{DrawsItem, ReturnItem};
 use sluice_protocol::binding::BindGroupItem;
+use sluice_protocol::key_limit::KeyLimitItem;
 use sluice_protocol::limits_request::RaiseLimitsItem;
 use sluice_protocol::line::JoinLineItem;
 use sluice_protocol::replacement::{AcceptReplacementsItem, MoveHoldItem, ReplaceItem};
@@ -43,8 +44,8 @@ use crate::wire_bytes::WireBytes;
 pub use access_command::{ArchivedSaleCommand, SaleCommand, TicketVerdict};
 pub use basket_line::{ArchivedBasketLine, BasketLine};
 pub use line_command::{
-    ArchivedBindCommand, ArchivedClaimCommand, ArchivedLineCommand, ArchivedWishCommand,
-    BindCommand, ClaimCommand, LineCommand, WishCommand,
+    ArchivedBindCommand, ArchivedClaimCommand, ArchivedLineCommand, ArchivedMovePlaceCommand,
+    ArchivedWishCommand, BindCommand, ClaimCommand, LineCommand, MovePlaceCommand, WishCommand,
 };
 
 pub use group_command::{
@@ -177,6 +178,12 @@ pub enum CommandBatch {
     ReplaceOrder(#[rkyv(with = Map<WireBytes<72>>)] Vec<ReplaceItem>),
     /// Say whether consumer groups understand exchanges and transfers.
     AcceptReplacements(#[rkyv(with = Map<WireBytes<40>>)] Vec<AcceptReplacementsItem>),
+    /// Set the limits of sales for buyer keys.
+    SetKeyLimit(#[rkyv(with = Map<WireBytes<248>>)] Vec<KeyLimitItem>),
+    /// Remove the texts of users. Each item is a user id.
+    ForgetUser(Vec<u64>),
+    /// Give places in lines to other users.
+    MovePlace(Vec<MovePlaceCommand>),
 }
 
 /// Refusals of unmarked requests that one process has given without the log.

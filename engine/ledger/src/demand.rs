@@ -6,6 +6,7 @@
 
 use sluice_protocol::limits::QUANTITY_MAX;
 use sluice_protocol::response::LedgerPosition;
+use sluice_protocol::text::BuyerKey;
 use sluice_protocol::{Answer, RefusedField, Status};
 
 use crate::command::TicketVerdict;
@@ -23,6 +24,8 @@ pub struct TierOffer {
     pub requires_ticket: bool,
     /// The limit of its sale for each user. 0 = none.
     pub sale_limit: u32,
+    /// The lowest limit of its sale for buyer keys or periods. 0 = none.
+    pub key_limit: u32,
 }
 
 /// The refusal of one item. Its kind tells the caller what could still change it.
@@ -215,6 +218,8 @@ pub struct BasketDemand {
     draws: Vec<DemandDraw>,
     /// Whether its products may have closed, as in an exchange after the sale.
     pub(crate) ignores_closing: bool,
+    /// The keys that the order would have.
+    pub(crate) keys: Vec<BuyerKey>,
 }
 
 impl BasketDemand {
@@ -225,6 +230,7 @@ impl BasketDemand {
         self.items.clear();
         self.lines.clear();
         self.draws.clear();
+        self.keys.clear();
         for (product, quantity, ticket) in items {
             let nth = self.position_of(product);
             if nth == self.lines.len() {
@@ -348,6 +354,11 @@ impl BasketDemand {
     #[inline]
     pub(crate) fn all_in_sale(&self, sale: u64) -> impl Iterator<Item = &ProductDemand> {
         self.products.iter().filter(move |wanted| wanted.sale == sale)
+    }
+
+    /// The records that its lines and their keys count as.
+    pub(crate) fn records(&self) -> usize {
+        self.lines.len() * (1 + self.keys.len())
     }
 
     /// The product of each line, its units, and whether it is drawn.

@@ -59,6 +59,8 @@ pub(super) struct EntryApplier<'a, E> {
     pub(super) ban_events: u32,
     /// The exchange or the transfer that the present command is.
     pub(super) replacement: Option<ReplacementKind>,
+    /// Whether a command of this entry has forgotten a user.
+    pub(super) has_forgotten_user: bool,
 }
 
 impl<'a, E: EffectSink> EntryApplier<'a, E> {
@@ -80,6 +82,7 @@ impl<'a, E: EffectSink> EntryApplier<'a, E> {
             defined_texts: Texts::default(),
             ban_events: 0,
             replacement: None,
+            has_forgotten_user: false,
         }
     }
 
@@ -180,7 +183,7 @@ impl<'a, E: EffectSink> EntryApplier<'a, E> {
             self.ledger
                 .records
                 .texts
-                .insert(slot, TextFields { product, note, order: &[], ..self.texts });
+                .insert(slot, TextFields { product, note, order: &[], keys: &[], ..self.texts });
         }
         slot
     }

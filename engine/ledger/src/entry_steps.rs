@@ -106,6 +106,12 @@ impl<'a, E: EffectSink> EntryApplier<'a, E> {
             Batch::Sales(items) => {
                 self.apply_each(items, |applier, item| applier.apply_sale_command(&item.into()))
             }
+            Batch::SetKeyLimit(items) => self.apply_each(items, |applier, item| {
+                applier.set_key_limit(&read_item(item)).unwrap_or_else(|refusal| refusal)
+            }),
+            Batch::ForgetUser(users) => {
+                self.apply_each(users, |applier, user| applier.forget_user(user.to_native()))
+            }
             Batch::PutTier(items) => {
                 self.apply_each(items, |applier, item| applier.put_tier(&read_item(item)))
             }
@@ -136,6 +142,9 @@ impl<'a, E: EffectSink> EntryApplier<'a, E> {
             Batch::LeaveLine(items) => {
                 self.apply_each(items, |applier, item| applier.leave_line(&item.into()))
             }
+            Batch::MovePlace(items) => self.apply_each(items, |applier, item| {
+                applier.move_place(&item.into()).unwrap_or_else(|refusal| refusal)
+            }),
             Batch::BindTicket(items) => {
                 self.apply_each(items, |applier, item| applier.bind_ticket(&item.into()))
             }

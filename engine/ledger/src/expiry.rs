@@ -305,6 +305,7 @@ impl<E: EffectSink> EntryApplier<'_, E> {
         let user_units = u64::from(record.quantity);
         mutant!(LimitNotReleased => let user_units = 0);
         self.release_user_units(record.user, record.product, user_units);
+        self.release_key_units(slot, record.quantity.into());
         let sequence = self.emit_about(change, slot);
         if has_stock_limit {
             self.effects.on_available_change(product_id, i64::from(record.quantity));

@@ -29,6 +29,7 @@
 //! | 3 | A reserve and a basket of one item get the same decision. |
 //! | 3 | The ticket of a line can move to another user. |
 //! | 3 | A hold can move to another user, a paid order can be replaced, and a part can come back. |
+//! | 3 | Orders have buyer keys, limits can renew, a place can move, and a user can be forgotten. |
 //!
 //! Deliberately not here: the formats of files that never leave their node.
 
@@ -136,6 +137,10 @@ impl Formats {
     /// The first format of entries and snapshots with moves of holds, exchanges, transfers, and
     /// returns of single parts.
     pub const REPLACEMENTS_FROM: u8 = 3;
+
+    /// The first format of entries and snapshots with buyer keys, limits that renew, moved places
+    /// and forgotten users.
+    pub const KEYS_FROM: u8 = 3;
 
     /// The newest formats that two builds both read.
     pub fn shared_with(self, other: Self) -> Self {

@@ -4,7 +4,7 @@
 //! 0 1 version    IMAGE_FORMAT
 //! 1 1 kind       1 header (exactly one, first), 2 products, 3 records, 4 consumer groups,
 //!                5 sales, 6 bans, 7 lines, 8 maximum ages of holds, 9 return terms,
-//!                10 names with leading zeros
+//!                10 names with leading zeros, 11 limits for keys, 12 moved places
 //! 2 1 appendix   1 if the archive is followed by an appendix and its length (4 bytes), else 0
 //! 3 1 reserved   zero
 //! 4 4 length     bytes after these twelve
@@ -12,7 +12,8 @@
 //! 12 … rkyv archive (little-endian, 32-bit offsets, unaligned)
 //! ```
 //!
-//! The order of the sections is: header, sales, lines, products, records, bans, consumer groups.
+//! The order of the sections is: header, sales, limits for keys, lines, moved places, products,
+//! records, bans, consumer groups.
 //! If a product has a maximum age of holds, its section is followed by the ages of all its rows.
 //! Their return terms and queues of purchases follow in the same way.
 //!
@@ -49,7 +50,8 @@ use crate::grace::GracePeriod;
 use crate::groups::ConsumerGroups;
 use crate::id_horizon::IdHorizon;
 use crate::image_parts::RowSection;
-use crate::lines::LineRow;
+use crate::keys::KeySection;
+use crate::lines::{LineRow, MovedPlace};
 use crate::outcome_records::ListHeads;
 use crate::padded_users::{PADDED_USERS_PER_SECTION, PaddedUsers};
 use crate::product::LedgerProduct;
@@ -89,6 +91,8 @@ pub(super) enum SectionKind {
     HoldAges = 8,
     Returns = 9,
     PaddedUsers = 10,
+    Keys = 11,
+    MovedPlaces = 12,
 }
 
 /// The whole state except rows and groups.
@@ -124,6 +128,8 @@ pub struct Image {
     bans: Vec<FrozenChunk<BanRow>>,
     ban_texts: TextTable<BANS_PER_CHUNK>,
     lines: Vec<LineRow>,
+    keys: Option<KeySection>,
+    moved_places: Vec<MovedPlace>,
     padded_users: Option<Arc<PaddedUsers>>,
 }
 
@@ -167,7 +173,9 @@ impl Image {
             &self.header_appendix,
         ))
         .chain(sale_section(format, index, &sales))
+        .chain(self.keys.map(|keys| encode_section(SectionKind::Keys, format, &keys)))
         .chain(line_sections(format, index, self.lines))
+        .chain(moved_place_section(format, index, &self.moved_places))
         .chain(padded_user_sections(format, index, self.padded_users.as_deref()))
         .chain(self.products.into_iter().flat_map(move |chunk| {
             product_sections(format, index, (chunk.first_row, chunk.rows()))
@@ -204,6 +212,8 @@ impl Ledger {
             sales: self.sales.freeze(),
             bans: self.bans.rows.freeze(),
             lines: self.lines.freeze(),
+            keys: self.key_section(),
+            moved_places: self.moved_places(),
             padded_users: self.padded_users.clone(),
         }
     }
@@ -221,7 +231,11 @@ impl Ledger {
         let restores = self.restore.to_appendix();
         std::iter::once(encode_with(SectionKind::Header, DIGEST_FORMAT, &self.header(), &restores))
             .chain(sale_section(DIGEST_FORMAT, self.index, &sales))
+            .chain(
+                self.key_section().map(|it| encode_section(SectionKind::Keys, DIGEST_FORMAT, &it)),
+            )
             .chain(line_sections(DIGEST_FORMAT, self.index, lines))
+            .chain(moved_place_section(DIGEST_FORMAT, self.index, &self.moved_places()))
             .chain(padded_user_sections(DIGEST_FORMAT, self.index, self.padded_users.as_deref()))
             .chain(products.flat_map(|chunk| product_sections(DIGEST_FORMAT, self.index, chunk)))
             .chain(table_sections(
@@ -288,6 +302,12 @@ fn line_sections(format: u8, index: u64, lines: Vec<LineRow>) -> impl Iterator<I
             &extras,
         )
     })
+}
+
+/// `None` if no place has moved.
+fn moved_place_section(format: u8, index: u64, rows: &[MovedPlace]) -> Option<Vec<u8>> {
+    let section = RowSection { index, first: 0, rows };
+    (!rows.is_empty()).then(|| encode_section(SectionKind::MovedPlaces, format, &section))
 }
 
 /// Only a ledger that is older than names has these sections.

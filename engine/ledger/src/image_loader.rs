@@ -93,6 +93,8 @@ impl Ledger {
                 }
                 SectionKind::PaddedUsers => padded.load(header.index, access_archive(archive)?)?,
                 SectionKind::Sales => ledger.load_sales(access_archive(archive)?)?,
+                SectionKind::Keys => ledger.load_key_section(access_archive(archive)?)?,
+                SectionKind::MovedPlaces => ledger.load_moved_places(access_archive(archive)?)?,
                 SectionKind::Lines => ledger.load_lines(access_archive(archive)?, appendix)?,
                 SectionKind::Bans => ledger.load_bans(access_archive(archive)?, appendix)?,
                 SectionKind::Products => {
@@ -121,6 +123,9 @@ impl Ledger {
     fn derive_and_check(&mut self, header: &ImageHeader, join: Join) -> Result<(), ImageError> {
         self.records.list_heads = header.list_heads;
         self.build_tables(join)?;
+        if !self.load_keys() {
+            return Err(Damaged("a key has more units than can be counted"));
+        }
         self.check_lists()?;
         self.check_counters()?;
         self.finish_products()?;
@@ -277,7 +282,12 @@ impl Ledger {
                 let slot = self.records.rows.len();
                 self.deadlines.add_own_hold(product, (&mut record, slot), length_ms);
             }
-            self.records.purchases += u32::from(record.is_purchase());
+            let keys = self.records.keys_of(self.records.rows.len()).len() as u32;
+            match record.is_purchase() {
+                true => self.records.purchases += 1,
+                false if keys == 0 || record.has_taken_units() => self.records.key_rows += keys,
+                false => return Err(Damaged("a record has keys, but is no order")),
+            }
             self.records.rows.push(record);
         }
         Ok(())
@@ -323,6 +333,14 @@ impl Ledger {
         }
         if record.is_purchase() {
             return record.is_valid_purchase() && record.product < self.products.len();
+        }
+        if record.is_key_total() {
+            let mut expected = OutcomeRecord::key_total(record.product, record.user);
+            expected.sequence = record.sequence.max(1);
+            expected.time_ms = record.time_ms;
+            expected.quantity = record.quantity;
+            (expected.next, expected.prev) = (record.next, record.prev);
+            return *record == expected && record.product < self.products.len();
         }
         if record.is_buyer_total() {
             let mut expected = OutcomeRecord::buyer_total(record.product, record.user);

@@ -161,7 +161,11 @@ impl LedgerImageReader {
         let index = self.header.index;
         match kind {
             SectionKind::Header => Err(Damaged("it has two headers")),
-            SectionKind::HoldAges | SectionKind::Returns | SectionKind::PaddedUsers => Ok(()),
+            SectionKind::HoldAges
+            | SectionKind::Returns
+            | SectionKind::PaddedUsers
+            | SectionKind::Keys
+            | SectionKind::MovedPlaces => Ok(()),
             SectionKind::Groups => self.skip_group(access_archive(archive)?),
             SectionKind::Sales => {
                 skip_rows::<LedgerSale>(index, &mut self.sales_len, access_archive(archive)?)

@@ -62,6 +62,8 @@ pub(super) fn open_section(section: &[u8]) -> Result<(SectionKind, &[u8], &[u8])
         8 => SectionKind::HoldAges,
         9 => SectionKind::Returns,
         10 => SectionKind::PaddedUsers,
+        11 => SectionKind::Keys,
+        12 => SectionKind::MovedPlaces,
         _ => return Err(Damaged("the kind of a section is unknown")),
     };
     if prefix[2] == 0 {

@@ -34,6 +34,8 @@
 //! - `product`: terms and counters; `product_holds`: its queues of holds; `product_table`
 //! - `purchases`: what is kept of a folded order; `product_returns`: a product's part of this
 //! - `user_units`: what counts towards the limits of a user; `quota`, `sale_sums`: its tables
+//! - `keys`: the cards and addresses of orders, and limits that renew
+//! - `forgetting`: removes the texts of a user
 //! - `imported_buyers`: units that users have bought in another system
 //! - `expiry`: deadlines; `grace`: delays them after an outage
 //! - `retention`: frees old records; `id_horizon`: recognises forgotten ids
@@ -79,6 +81,7 @@ mod expiry;
 mod extension;
 pub mod fault;
 pub mod first_release;
+mod forgetting;
 pub mod formats;
 mod grace;
 pub mod groups;
@@ -95,6 +98,7 @@ mod image_section;
 mod imported_buyers;
 pub mod join;
 pub mod key_reader;
+mod keys;
 mod lines;
 pub mod log_entry;
 mod lookup;
@@ -152,6 +156,7 @@ use extension::EarlierHoldTimes;
 use grace::GracePeriod;
 use groups::ConsumerGroups;
 use id_horizon::IdHorizon;
+use keys::KeyState;
 use lines::LineTable;
 use outcome_records::OutcomeRecords;
 use product_table::ProductTable;
@@ -203,6 +208,7 @@ pub struct Ledger {
     groups: ConsumerGroups,
     sales: SaleTable,
     bans: BanTable,
+    keys: KeyState,
     lines: LineTable,
     restore: RestoreState,
     padded_users: Option<Arc<PaddedUsers>>,
@@ -255,6 +261,7 @@ impl Ledger {
             groups: ConsumerGroups::default(),
             sales: SaleTable::default(),
             bans: BanTable::new(hash_key),
+            keys: KeyState::default(),
             lines: LineTable::default(),
             restore: RestoreState::default(),
             padded_users: None,

@@ -1,4 +1,4 @@
-//! Lists the reservations of a user or of a product, in the order of their slots.
+//! Lists the reservations of a user, a key or a product, in the order of their slots.
 //!
 //! All replicas have the same slots, so any node can continue with the cursor of another. A
 //! reservation keeps its slot, so it is listed once if it matches from the first page to the last.
@@ -54,7 +54,8 @@ impl ReservationFilter<'_> {
 impl Ledger {
     /// Builds or drops the index that makes lookups fast. A new or loaded ledger has none.
     pub fn set_lookup_index(&mut self, is_on: bool) {
-        self.records.index = is_on.then(|| LookupIndex::build(&self.records.rows));
+        let records = &mut self.records;
+        records.index = is_on.then(|| LookupIndex::build((&records.rows, &records.texts)));
     }
 
     /// The number of rows among which a lookup searches.
@@ -146,10 +147,13 @@ impl Ledger {
             let stored = self.records.texts.get(slot).user;
             stored == filter.user_text || stored.is_empty() || filter.user_text.is_empty()
         };
-        filter.user.is_none_or(|user| user == record.user)
+        let has_key = |number| {
+            self.records.key_rows > 0
+                && self.records.keys_of(slot).iter().any(|key| key.number().0 == number)
+        };
+        filter.user.is_none_or(|user| (user == record.user && is_same_text()) || has_key(user))
             && filter.product_slot.is_none_or(|product| product == record.product)
             && record.has_taken_units()
             && filter.state.is_none_or(|state| state == record.state_at(self.cutoff_ms()))
-            && is_same_text()
     }
 }

@@ -1,5 +1,5 @@
-//! Says which blocks of records may contain the reservations of a user, or those of a product in
-//! one state. A lookup reads only these blocks.
+//! Says which blocks of records may contain the records of a user or a key, or the reservations of
+//! a product in one state. A lookup reads only these blocks.
 //!
 //! Each block has a Bloom filter of four bytes for each row. New records are neighbours, so they
 //! change a filter that is in the processor cache, whereas a table of users would cost each
@@ -10,8 +10,13 @@
 
 use sluice_protocol::ReservationState;
 
-use crate::record_list::RecordRows;
+use crate::record_list::{RECORDS_PER_CHUNK, RecordRows};
 use crate::record_row::OutcomeRecord;
+use crate::text_table::TextTable;
+use sluice_protocol::text::BuyerKey;
+
+/// The records with their texts.
+type IndexedRows<'a> = (&'a RecordRows, &'a TextTable<RECORDS_PER_CHUNK>);
 
 pub(super) const BLOCK_ROWS: u32 = 1024;
 const FILTER_WORDS: usize = BLOCK_ROWS as usize / 2;
@@ -65,11 +70,21 @@ impl BlockFilter {
     }
 
     #[cold]
-    fn build(rows: &RecordRows, block: u32) -> Box<Self> {
+    fn build((rows, texts): IndexedRows<'_>, block: u32) -> Box<Self> {
         let mut filter = Box::new(Self::EMPTY);
         let slots = (block * BLOCK_ROWS..rows.len()).take(BLOCK_ROWS as usize);
-        for record in slots.map(|slot| rows.get(slot)).filter(|record| record.has_taken_units()) {
-            filter.add(record, record.state());
+        for slot in slots {
+            let record = rows.get(slot);
+            if record.has_taken_units() {
+                filter.add(record, record.state());
+                texts
+                    .get(slot)
+                    .keys
+                    .iter()
+                    .for_each(|it| filter.set(FilterProbe::user(it.number().0)));
+            } else if record.has_buyer() {
+                filter.set(FilterProbe::user(record.user));
+            }
         }
         filter
     }
@@ -82,21 +97,38 @@ pub(super) struct LookupIndex {
 }
 
 impl LookupIndex {
-    pub(super) fn build(rows: &RecordRows) -> Self {
-        let blocks = 0..rows.len().div_ceil(BLOCK_ROWS);
+    pub(super) fn build(rows: IndexedRows<'_>) -> Self {
+        let blocks = 0..rows.0.len().div_ceil(BLOCK_ROWS);
         Self { blocks: blocks.map(|block| BlockFilter::build(rows, block)).collect() }
     }
 
     /// Records that the reservation in this slot has just got this state.
     #[inline]
-    pub(super) fn add(&mut self, rows: &RecordRows, slot: u32, state: ReservationState) {
+    pub(super) fn add(&mut self, rows: IndexedRows<'_>, slot: u32, state: ReservationState) {
         match self.blocks.get_mut((slot / BLOCK_ROWS) as usize) {
             Some(filter) if filter.changes < CHANGES_MAX => {
                 filter.changes += 1;
-                filter.add(rows.get(slot), state);
+                filter.add(rows.0.get(slot), state);
             }
             _ => self.rebuild(rows, slot / BLOCK_ROWS),
         }
+    }
+
+    /// Records the user of a new refusal, return or purchase.
+    pub(super) fn add_buyer(&mut self, rows: IndexedRows<'_>, slot: u32) {
+        match self.blocks.get_mut((slot / BLOCK_ROWS) as usize) {
+            Some(filter) if filter.changes < CHANGES_MAX => {
+                filter.changes += 1;
+                filter.set(FilterProbe::user(rows.0.get(slot).user));
+            }
+            _ => self.rebuild(rows, slot / BLOCK_ROWS),
+        }
+    }
+
+    /// Records the keys of a reservation that was added.
+    pub(super) fn add_keys(&mut self, slot: u32, keys: &[BuyerKey]) {
+        let filter = &mut self.blocks[(slot / BLOCK_ROWS) as usize];
+        keys.iter().for_each(|key| filter.set(FilterProbe::user(key.number().0)));
     }
 
     /// Records that the hold in this slot is about to end.
@@ -106,7 +138,7 @@ impl LookupIndex {
     }
 
     #[cold]
-    fn rebuild(&mut self, rows: &RecordRows, block: u32) {
+    fn rebuild(&mut self, rows: IndexedRows<'_>, block: u32) {
         let len = self.blocks.len().max(block as usize + 1);
         self.blocks.resize_with(len, || Box::new(BlockFilter::EMPTY));
         self.blocks[block as usize] = BlockFilter::build(rows, block);

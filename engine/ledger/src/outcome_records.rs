@@ -17,6 +17,7 @@ use std::hash::BuildHasher;
 
 use rkyv::{Archive, Deserialize, Serialize};
 use sluice_protocol::ReservationState;
+use sluice_protocol::text::{BuyerKey, TextFields};
 
 use crate::bulk_load::insert_by_region;
 use crate::chunked_table::{ChunkedTable, NO_ROW};
@@ -94,6 +95,8 @@ pub(super) struct OutcomeRecords {
     tombstones: u32,
     /// Number of lines in purchase records. It is not part of an image either.
     pub(super) purchases: u32,
+    /// Number of keys in the texts of reservations. Each may need a row when it is folded.
+    pub(super) key_rows: u32,
 }
 
 impl OutcomeRecords {
@@ -107,6 +110,7 @@ impl OutcomeRecords {
             hashes: HashMemo::new(hash_key),
             tombstones: 0,
             purchases: 0,
+            key_rows: 0,
         }
     }
 
@@ -116,9 +120,37 @@ impl OutcomeRecords {
     }
 
     /// Number of records that count towards `records_max`: all except evictable refusals and
-    /// purchases, which give way to others.
+    /// purchases, which give way to others. The keys of reservations count too.
     pub(super) fn len(&self) -> u32 {
-        self.rows.len() - self.list_heads.free_len - self.list_heads.refused.len - self.purchases
+        let used = self.rows.len() - self.list_heads.free_len;
+        used - self.list_heads.refused.len - self.purchases + self.key_rows
+    }
+
+    /// The keys of a reservation, or of the first line of a purchase.
+    #[inline]
+    pub(super) fn keys_of(&self, slot: u32) -> &[BuyerKey] {
+        if self.texts.is_unused() { &[] } else { self.texts.get(slot).keys }
+    }
+
+    /// Replaces the texts of a record.
+    #[inline]
+    pub(super) fn set_texts(&mut self, slot: u32, texts: TextFields<'_>) {
+        self.remove_texts(slot);
+        self.texts.insert(slot, texts);
+        if !texts.keys.is_empty() {
+            self.key_rows += texts.keys.len() as u32;
+            if let Some(index) = &mut self.index {
+                index.add_keys(slot, texts.keys);
+            }
+        }
+    }
+
+    #[inline]
+    fn remove_texts(&mut self, slot: u32) {
+        if self.key_rows > 0 && !self.get(slot).is_purchase() {
+            self.key_rows -= self.keys_of(slot).len() as u32;
+        }
+        self.texts.remove(slot);
     }
 
     pub(super) fn free_bytes(&self) -> u64 {
@@ -219,8 +251,12 @@ impl OutcomeRecords {
         if record.is_indexed() {
             self.add_to_index(record.id, slot);
         }
-        if let (Some(index), true) = (&mut self.index, record.has_state(ReservationState::Held)) {
-            index.add(&self.rows, slot, ReservationState::Held);
+        match &mut self.index {
+            Some(index) if record.has_state(ReservationState::Held) => {
+                index.add((&self.rows, &self.texts), slot, ReservationState::Held);
+            }
+            Some(index) if record.has_buyer() => index.add_buyer((&self.rows, &self.texts), slot),
+            _ => {}
         }
         slot
     }
@@ -243,7 +279,7 @@ impl OutcomeRecords {
             if was_held {
                 index.end_hold(slot);
             }
-            index.add(&self.rows, slot, state);
+            index.add((&self.rows, &self.texts), slot, state);
         }
     }
 
@@ -345,8 +381,8 @@ impl OutcomeRecords {
             let removed = self.ids.remove(self.hash(record.id), |entry| entry.slot == slot);
             assert!(removed.is_some(), "a record is missing in the id table");
         }
+        self.remove_texts(slot);
         *self.rows.get_mut(slot) = OutcomeRecord::free_row(self.list_heads.free);
-        self.texts.remove(slot);
         self.list_heads.free = slot;
         self.list_heads.free_len += 1;
         record

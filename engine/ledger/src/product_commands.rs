@@ -309,6 +309,7 @@ impl<E: EffectSink> EntryApplier<'_, E> {
         let buyer_totals = take(&mut product.buyer_totals);
         records.list_heads.retired_totals.append(&mut records.rows, buyer_totals);
         let sale = product.sale;
+        self.ledger.unlist_key_totals(slot);
         self.ledger.assign_sale(slot, sale);
         self.ledger.replace_draws(slot, Vec::new());
         self.announce(LedgerChange::Retired, slot, &Definition::Retire)

@@ -1,7 +1,7 @@
 //! Purchase records: what the ledger keeps of a folded order, so that it can check a return.
 //!
 //! A purchase record has one row for each line of its order, with the user, the product, and the
-//! units that were sold and have come back. Of the texts it keeps only the name of the user. It is
+//! units that were sold and have come back. Of the texts it keeps the user and the keys. It is
 //! no outcome, so the id of its order counts as forgotten. The rows share their table with the
 //! outcomes, so the memory of a forgotten purchase can serve the next reservation.
 //!
@@ -20,7 +20,7 @@ use sluice_protocol::definition::Definition;
 use sluice_protocol::limits::RETURN_PERIOD_MS_MAX;
 use sluice_protocol::returns::ReturnTermsItem;
 use sluice_protocol::text::TextFields;
-use sluice_protocol::{Answer, ProductId, RefusedField, Status};
+use sluice_protocol::{Answer, ProductId, RefusedField, Status, Texts};
 
 use super::Ledger;
 use crate::chunked_table::NO_ROW;
@@ -50,7 +50,7 @@ pub(super) struct PurchaseIndex {
 /// A line of a purchase record, while its reservation is being folded.
 pub(super) struct NewPurchase {
     row: OutcomeRecord,
-    user_name: Vec<u8>,
+    texts: Texts,
     queue: u32,
 }
 
@@ -108,9 +108,14 @@ impl<E: EffectSink> EntryApplier<'_, E> {
             is_in_total: ledger.products.get(sale.product).keeps_buyers(),
             version: link.version().try_into().unwrap_or(0),
         };
-        let user_name = if line.is_first { ledger.records.texts.get(slot).user } else { &[] };
+        let TextFields { user, keys, .. } =
+            if line.is_first { ledger.records.texts.get(slot) } else { TextFields::NONE };
         let row = sale.to_purchase(link.order().0, line);
-        Some(NewPurchase { row, user_name: user_name.to_vec(), queue })
+        Some(NewPurchase {
+            row,
+            texts: TextFields { user, keys, ..TextFields::NONE }.into(),
+            queue,
+        })
     }
 }
 
@@ -134,9 +139,9 @@ impl Ledger {
     }
 
     /// Stores a line whose reservation has just been folded.
-    pub(super) fn keep_purchase(&mut self, NewPurchase { row, user_name, queue }: NewPurchase) {
+    pub(super) fn keep_purchase(&mut self, NewPurchase { row, texts, queue }: NewPurchase) {
         let slot = self.records.insert(row);
-        self.records.texts.insert(slot, TextFields { user: &user_name, ..TextFields::NONE });
+        self.records.texts.insert(slot, texts.fields());
         self.records.purchases += 1;
         self.append_to_queue(queue, slot);
         let sums = self.products.rows.get_mut(row.product).returns_mut();

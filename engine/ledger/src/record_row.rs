@@ -15,6 +15,9 @@ const IS_LINE: u8 = 1 << 7;
 const IS_ANCHOR: u8 = 1 << 6;
 const USE_MASK: u8 = IS_ANCHOR - 1;
 
+/// The bit in the id of a buyer total that counts the units of a key.
+const OF_KEY: u128 = 1 << 127;
+
 /// The bit in the detail of a return whose request has named no lines.
 const IS_WHOLE_RETURN: u32 = 4;
 
@@ -103,7 +106,7 @@ pub(super) struct OutcomeRecord {
     /// tombstones and free rows.
     pub(super) product: u32,
     /// For a buyer total, those of its units that no unverified return may take: they have come
-    /// back already, or have a purchase record.
+    /// back already, or have a purchase record. For a key total, the end of its period in seconds.
     pub(super) quantity: u32,
     /// An anchor is in no list, and stores the slot of its head here.
     pub(super) next: u32,
@@ -324,6 +327,23 @@ impl OutcomeRecord {
     #[inline]
     pub(super) fn is_buyer_total(&self) -> bool {
         self.kind == IdUse::BuyerTotal as u8
+    }
+
+    /// The total of a key, without units.
+    pub(super) fn key_total(product: u32, key: u64) -> Self {
+        let total = Self::buyer_total(product, key);
+        Self { id: total.id | OF_KEY, ..total }
+    }
+
+    pub(super) fn is_key_total(&self) -> bool {
+        self.is_buyer_total() && self.id & OF_KEY != 0
+    }
+
+    /// Whether the field `user` is a user, whose texts the row can have.
+    #[inline]
+    pub(super) fn has_buyer(&self) -> bool {
+        let kind = self.kind & USE_MASK;
+        [IdUse::Reserve, IdUse::Return, IdUse::Purchase].iter().any(|it| *it as u8 == kind)
     }
 
     /// Whether this is the outcome of an id.

@@ -53,7 +53,7 @@ impl<E: EffectSink> EntryApplier<'_, E> {
         let Some(product_slot) = self.ledger.products.find(product) else {
             return self.refuse(&payload, Answer::status_only(self.at, Status::UnknownProduct));
         };
-        if self.ledger.products.get(product_slot).is_compound() {
+        if self.ledger.products.get(product_slot).is_compound() || !self.texts.keys.is_empty() {
             return self.reserve_compound(*command);
         }
         if let Err(refusal) = self.admit_reserve(command, product_slot) {
@@ -83,6 +83,12 @@ impl<E: EffectSink> EntryApplier<'_, E> {
         if is_stock_change(&record) {
             return Answer::status_only(self.at, Status::IdConflict);
         }
+        if (self.ledger.uses_keys() || !self.texts.keys.is_empty())
+            && self.can_be_sold(slot)
+            && let Err(refusal) = self.settle_keys(slot)
+        {
+            return refusal;
+        }
         match record.state() {
             ReservationState::Held if record.is_line() => self.confirm_held_order(slot),
             ReservationState::Held => self.confirm_hold(slot, &record),
@@ -91,6 +97,19 @@ impl<E: EffectSink> EntryApplier<'_, E> {
             }
             ReservationState::Expired => Answer::expired(self.at, record.sequence),
             _ => self.ledger.outcome_answer(&record),
+        }
+    }
+
+    /// Whether the reservation with this head is held, or has expired and may be paid late.
+    fn can_be_sold(&self, head: u32) -> bool {
+        let record = self.ledger.records.get(head);
+        match record.state() {
+            ReservationState::Held => true,
+            ReservationState::Expired => {
+                !self.ledger.forbids_late_confirm(record)
+                    && self.ledger.revocation_reason(head).is_none()
+            }
+            _ => false,
         }
     }
 
@@ -224,10 +243,11 @@ impl<E: EffectSink> EntryApplier<'_, E> {
     /// Confirms an expired hold (expired → confirmed), if the units are still available for this
     /// user, and no ban revokes the user's holds. Otherwise the hold can no longer be confirmed.
     fn confirm_expired(&mut self, slot: u32, record: &OutcomeRecord) -> Answer {
-        if self.revocation_reason(record).is_some() {
+        if self.ledger.revocation_reason(slot).is_some() {
             return self.end_late_confirms(slot);
         }
-        if record.is_line() || self.ledger.products.get(record.product).is_compound() {
+        let has_keys = !self.ledger.records.keys_of(slot).is_empty();
+        if record.is_line() || has_keys || self.ledger.products.get(record.product).is_compound() {
             return self.confirm_expired_order(slot);
         }
         if let Err(reason) = self.admit_expired_hold(record) {
@@ -268,6 +288,7 @@ impl<E: EffectSink> EntryApplier<'_, E> {
         if !product.is_unlimited() {
             self.effects.on_available_change(ProductId(product.id), -i64::from(record.quantity));
         }
+        self.add_key_units(slot, record.quantity.into());
         self.ledger.records.remove_ended(slot);
         self.record_confirmation(slot, record)
     }
@@ -337,16 +358,10 @@ impl<E: EffectSink> EntryApplier<'_, E> {
         }
         if !record.is_held_at(self.ledger.cutoff_ms()) {
             self.expire_hold(slot);
-        } else if let Some(reason) = self.revocation_reason(&record) {
+        } else if let Some(reason) = self.ledger.revocation_reason(slot) {
             self.cancel_hold(slot, reason);
         }
         Some((slot, *self.ledger.records.get(slot)))
-    }
-
-    /// The reason of the ban, if one has revoked this hold.
-    #[inline]
-    fn revocation_reason(&self, hold: &OutcomeRecord) -> Option<u32> {
-        self.ledger.bans.revocation_reason(hold.user, self.at.time_ms)
     }
 }
 

@@ -35,6 +35,7 @@ impl Ledger {
         let lists = &self.records.list_heads;
         lists.retired_totals.len > 0
             || self.has_due_purchases()
+            || self.first_ended_total().is_some()
             || (self.bans.sweep.is_running() && !self.is_paused())
             || self.is_first_due(lists.ended, u64::MAX)
             || self.is_first_due(lists.refused, u64::MAX)
@@ -70,6 +71,7 @@ impl<E: EffectSink> EntryApplier<'_, E> {
             let total = self.ledger.records.pop(|lists| &mut lists.retired_totals);
             self.release_user_units(total.user, total.product, total.user_units());
         }
+        self.forget_ended_periods();
         self.ledger.forget_old_purchases();
     }
 
@@ -136,8 +138,10 @@ impl<E: EffectSink> EntryApplier<'_, E> {
             self.report_forgotten(&record);
             let is_sale = record.has_state(ReservationState::Confirmed);
             let purchase = if is_sale { self.purchase_of(remaining.head) } else { None };
+            let keys = self.ledger.records.keys_of(remaining.head).to_vec();
             self.ledger.records.pop(&list);
             on_forgotten(self, &record);
+            self.keep_key_units(&keys, record.product, record.sold_units().into());
             if let Some(purchase) = purchase {
                 self.ledger.keep_purchase(purchase);
             }

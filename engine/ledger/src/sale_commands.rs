@@ -69,6 +69,7 @@ impl<E: EffectSink> EntryApplier<'_, E> {
             settings: settings.into(),
             keys: vec![],
             line_key: None,
+            key_limits: Vec::new(),
         })
     }
 
@@ -161,7 +162,8 @@ impl<E: EffectSink> EntryApplier<'_, E> {
         if self.ledger.sales.products(id).len() == SALE_PRODUCTS_MAX {
             return self.too_many_answer(RefusedField::SaleProducts, SALE_PRODUCTS_MAX);
         }
-        if let Some(answer) = self.check_buyers_known(slot, self.ledger.sale_limit(id)) {
+        let limit = self.ledger.sales.get(id).map_or(0, |sale| sale.lasting_limit());
+        if let Some(answer) = self.check_buyers_known(slot, limit) {
             return answer;
         }
         self.ledger.sales.products_mut(id).insert(product, slot);

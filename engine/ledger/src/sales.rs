@@ -9,8 +9,10 @@
 use std::collections::{BTreeMap, BTreeSet};
 use std::sync::Arc;
 
+use rkyv::with::Skip;
 use rkyv::{Archive, Deserialize, Serialize};
 use sluice_protocol::RefusedField;
+use sluice_protocol::key_limit::KeyLimit;
 use sluice_protocol::limits::{RATE_PERIOD_MS_MAX, SALE_KEYS_MAX, SALE_USER_LIMIT_MAX, SALES_MAX};
 use sluice_protocol::line::LINE_KEY_ID;
 use sluice_protocol::sale::{
@@ -63,6 +65,9 @@ pub struct LedgerSale {
     pub(super) keys: Vec<SaleKey>,
     /// Present if the sale has a line.
     pub(super) line_key: Option<LineKey>,
+    /// Sorted by kind. An image has them in another section.
+    #[rkyv(with = Skip)]
+    pub(super) key_limits: Vec<KeyLimit>,
 }
 
 impl LedgerSale {
@@ -83,6 +88,30 @@ impl LedgerSale {
     pub fn per_user_limit(&self) -> u32 {
         let bytes = &self.settings.as_bytes()[LIMIT_BYTES];
         u32::from_le_bytes([bytes[0], bytes[1], bytes[2], 0])
+    }
+
+    /// Its limits for buyer keys, and the one for users that renews.
+    #[inline]
+    pub fn key_limits(&self) -> &[KeyLimit] {
+        &self.key_limits
+    }
+
+    /// The lowest of these limits. 0 = none.
+    pub fn lowest_key_limit(&self) -> u32 {
+        self.key_limits.iter().map(KeyLimit::units).min().unwrap_or(0)
+    }
+
+    /// A limit that counts all earlier orders. 0 = none.
+    pub(super) fn lasting_limit(&self) -> u32 {
+        let lasting = self.key_limits.iter().filter(|limit| !limit.renews());
+        lasting.map(KeyLimit::units).fold(self.per_user_limit(), u32::max)
+    }
+
+    /// Replaces the limit of the same kind. One of 0 units only removes it.
+    pub(super) fn put_key_limit(&mut self, limit: KeyLimit) {
+        self.key_limits.retain(|other| other.kind != limit.kind);
+        self.key_limits.extend((limit.units() > 0).then_some(limit));
+        self.key_limits.sort_by(|it, other| it.kind.as_str().cmp(other.kind.as_str()));
     }
 
     pub(super) fn set_per_user_limit(&mut self, limit: u32) {
@@ -180,6 +209,8 @@ pub(super) struct SaleTable {
     ids: BTreeMap<SaleName, u64>,
     /// The opening and closing times, each with the id of its sale.
     windows: BTreeSet<(u64, u64)>,
+    /// The limits for keys of all sales.
+    key_limits: usize,
     /// The last id that was assigned.
     pub(super) last_id: u64,
     /// The sales that must be published again. It is not part of an image.
@@ -189,6 +220,11 @@ pub(super) struct SaleTable {
 impl SaleTable {
     pub(super) fn len(&self) -> usize {
         self.entries.len()
+    }
+
+    #[inline]
+    pub(super) fn has_key_limits(&self) -> bool {
+        self.key_limits > 0
     }
 
     /// The sale with this id. `None` for [`NO_SALE`].
@@ -205,6 +241,7 @@ impl SaleTable {
     pub(super) fn put(&mut self, sale: LedgerSale) {
         let old = self.take(sale.id);
         let (products, index) = old.map(|it| (it.products, it.index)).unwrap_or_default();
+        self.key_limits += sale.key_limits.len();
         self.windows.extend(sale.windows());
         self.ids.insert(sale.name, sale.id);
         self.changed.insert(sale.name);
@@ -218,6 +255,7 @@ impl SaleTable {
 
     fn take(&mut self, id: u64) -> Option<SaleEntry> {
         let entry = self.entries.remove(&id)?;
+        self.key_limits -= entry.sale.key_limits.len();
         self.ids.remove(&entry.sale.name);
         self.changed.insert(entry.sale.name);
         for window in entry.sale.windows() {

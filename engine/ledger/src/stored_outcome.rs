@@ -41,8 +41,7 @@ impl Ledger {
     pub(super) fn is_ending(&self, slot: u32) -> bool {
         let record = self.records.get(slot);
         record.has_state(ReservationState::Held)
-            && (!record.is_held_at(self.cutoff_ms())
-                || self.bans.revocation_reason(record.user, self.now_ms).is_some())
+            && (!record.is_held_at(self.cutoff_ms()) || self.revocation_reason(slot).is_some())
     }
 
     /// The answer to a request whose id has the record in this slot: its outcome, or `IdConflict`.
@@ -72,7 +71,8 @@ impl Ledger {
                 || (texts.product == stored.product && !texts.product.is_empty());
             is_same_product
                 && first == IdPayload { product: first.product, ..*payload }
-                && (texts.id, texts.user) == (stored.id, stored.user)
+                && texts.id == stored.id
+                && is_same_name(stored.user, texts.user)
         };
         if outcome_applies {
             self.outcome_answer(record)
@@ -132,4 +132,10 @@ impl Ledger {
             quantity: record.quantity,
         }
     }
+}
+
+/// Whether a request for the same number can mean the user of a record. A forgotten user has no
+/// name.
+pub(super) fn is_same_name(stored: &[u8], given: &[u8]) -> bool {
+    stored == given || stored.is_empty()
 }

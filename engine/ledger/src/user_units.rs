@@ -24,6 +24,11 @@ impl Ledger {
         self.sales.get(sale).map_or(0, |sale| sale.per_user_limit())
     }
 
+    /// Whether the ledger needs the units of each user and each key in a sale.
+    fn has_sums(&self, sale: u64) -> bool {
+        self.sale_limit(sale) != 0 || !self.key_limits(sale).is_empty()
+    }
+
     /// Puts a product into a sale, or applies a new limit, new draws, new tiers or its retirement.
     pub(super) fn assign_sale(&mut self, slot: u32, sale: u64) {
         let product = self.products.get(slot);
@@ -46,7 +51,7 @@ impl Ledger {
 
     /// Updates the products of a sale that draw on a product which has joined or left it.
     fn reassign_drawing(&mut self, sale: u64, source: u32) {
-        if self.sale_limit(sale) == 0 {
+        if !self.has_sums(sale) {
             return;
         }
         for slot in self.sales.index(sale).drawing_on(source).collect::<Vec<_>>() {
@@ -57,7 +62,7 @@ impl Ledger {
     /// `is_unsummed` says that no sum has units of the product, so that none must move.
     fn assign_product(&mut self, slot: u32, sale: u64, is_unsummed: bool) {
         let product = self.products.get(slot);
-        let is_limited = self.sale_limit(sale) != 0;
+        let is_limited = self.has_sums(sale);
         let mut sources = product.draws().iter();
         let draws_in_sale = sources.any(|(source, _)| self.products.get(*source).sale == sale);
         self.sales.index_product(product, slot, sale);

@@ -103,6 +103,8 @@ impl From<&ReserveOutcome> for OutcomeClaim {
             ReserveOutcome::Limited { .. } => Self::refused(Status::Limited),
             ReserveOutcome::Tombstone { .. } => Self::Tombstoned,
             ReserveOutcome::Queueing { .. }
+            | ReserveOutcome::KeyMissing { .. }
+            | ReserveOutcome::SecretChanged { .. }
             | ReserveOutcome::Confirmed { .. }
             | ReserveOutcome::Changed { .. }
             | ReserveOutcome::AlreadyConfirmed { .. }
@@ -132,6 +134,10 @@ pub(super) fn from_confirm(outcome: &ConfirmOutcome) -> (OutcomeClaim, LedgerPos
         }
         ConfirmOutcome::IdConflict { .. }
         | ConfirmOutcome::Changed { .. }
+        | ConfirmOutcome::LimitReached { .. }
+        | ConfirmOutcome::Banned { .. }
+        | ConfirmOutcome::KeyMissing { .. }
+        | ConfirmOutcome::SecretChanged { .. }
         | ConfirmOutcome::Invalid(_) => unexpected(),
         _ => unexpected(),
     }

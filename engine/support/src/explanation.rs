@@ -190,6 +190,12 @@ impl JudgedPurchase<'_> {
         let Self { user, reply, quantity, .. } = self;
         let limit = reply.verdict.limit();
         let owned = reply.verdict.user_units();
+        if reply.verdict.key_kind().is_some() {
+            let sale = reply.sale;
+            return format!(
+                "{user} has {owned} of {limit} allowed in the sale {sale} until its limit renews."
+            );
+        }
         let scope = match reply.limiting_sale.is_valid() {
             true => format!("in the sale {}", reply.limiting_sale),
             false => format!("of {}", part.key()),

@@ -32,6 +32,10 @@ struct ToldOrder {
     sentences: Vec<String>,
     items: Vec<ToldItem>,
     note: Option<String>,
+    /// Its hashed cards and addresses. Each has a story of its own.
+    keys: Vec<String>,
+    /// The customer, if this is the story of a key.
+    owner: Option<String>,
     deadline_ms: u64,
 }
 
@@ -81,7 +85,7 @@ impl CustomerStory {
         }
         Ok(Self {
             ban,
-            orders: orders.iter().map(|items| ToldOrder::new(items, &found.rows, words)).collect(),
+            orders: orders.iter().map(|it| ToldOrder::new(it, &found.rows, &user, words)).collect(),
             refusals: tell_refusals(client, user.id(), words).await?,
             gaps,
             now_ms: found.now_ms,
@@ -90,7 +94,12 @@ impl CustomerStory {
 }
 
 impl ToldOrder {
-    fn new(rows: &[&NamedReservation], all: &[NamedReservation], words: &SupportWords<'_>) -> Self {
+    fn new(
+        rows: &[&NamedReservation],
+        all: &[NamedReservation],
+        asked: &UserKey,
+        words: &SupportWords<'_>,
+    ) -> Self {
         let first = rows[0];
         let items: Vec<_> = rows.iter().copied().map(ToldItem::new).collect();
         let spell = |units: fn(&ToldItem) -> u32| {
@@ -122,6 +131,8 @@ impl ToldOrder {
             sentences,
             items,
             note: note.map(|note| String::from_utf8_lossy(note).into_owned()),
+            keys: first.texts.keys().map(|key| key.to_string()).collect(),
+            owner: (first.user != asked.id()).then(|| first.texts.user_key(first.user).to_string()),
             deadline_ms: first.deadline_ms,
         }
     }

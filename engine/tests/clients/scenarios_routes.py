@@ -58,7 +58,9 @@ async def use_orders(shop: Client, name: str) -> None:
     await shop.basket("reserved", user=user, items=items, id=name)
     await shop.change("reserved", id=name, user=user, items=items, version=2)
     await shop.move_hold("reserved", id=holds[2], user=user, to=f"{name}-account")
-    await shop.confirm("confirmed", id=name)
+    card = "card:0000000a-000000000000000b"
+    await shop.confirm("confirmed", id=name, keys=[card])
+    assert (await shop.show_reservation("confirmed", id=name, ok=True))["keys"] == [card]
     await shop.return_units("done", order=name)
     # Other scenarios have groups that would refuse a new exchange.
     for call, fields in [("exchange", {"new_items": items}), ("transfer", {"to": user})]:
@@ -71,6 +73,7 @@ async def use_orders(shop: Client, name: str) -> None:
     explained = await shop.explain_purchase(user=user, **product)
     assert (explained["can_buy"], explained["answer"]) == (False, "banned")
     await shop.remove_ban("done", user=user)
+    assert numbers(await shop.forget_user("done", user=user), "erased") > [0]
 
 
 async def use_sales(shop: Client, name: str) -> None:
@@ -79,6 +82,10 @@ async def use_sales(shop: Client, name: str) -> None:
     later = int(time.time() + 3600) * 1000
     await shop.put_sale("done", opens_ms=later, user_rate=rate, **sale)
     await shop.set_sale_limit("done", per_user_limit=3, **sale)
+    daily = {"renews": "day", "time_zone": "Europe/Berlin"}
+    await shop.set_key_limit("done", kind="card", limit=2, **daily, **sale)
+    [limit] = await entries(shop, "list_key_limits", **sale)
+    assert (limit["kind"], limit["renews"], int(limit["limit"])) == ("card", "day", 2)
     await shop.add_sale_key("done", key=1, secret="0123456789abcdef" * 4, **sale)
     products = [name, f"{name}/old", f"{name}/shoe"]
     for product in products:
@@ -99,6 +106,7 @@ async def use_sales(shop: Client, name: str) -> None:
     await shop.claim("queueing", user="ada", place=place, **sale)
     await shop.bind_ticket("bad_ticket", ticket=ticket, user="ada")
     await shop.leave("done", user="ada", place=place, **sale)
+    await shop.move_place("joined", user="ada", place=place, to="bob", **sale)
     await shop.remove_line("done", **sale)
     await shop.open_sale("done", **sale)
     await shop.close_sale("done", **sale)

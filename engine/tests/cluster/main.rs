@@ -17,6 +17,7 @@ mod checkers;
 mod checkout_audit;
 mod client_access;
 mod consumers;
+mod customers;
 mod display_reads;
 mod documented_setup;
 mod front_nodes;

@@ -17,6 +17,7 @@ use crate::run;
 with_each_store! {
     a_count_covers_the_sales_of_a_sink_that_stopped_after_the_backup,
     baskets_returns_counts_and_products_from_after_the_backup_come_back two_of_mariadb,
+    the_limit_of_a_card_and_a_forgotten_customer_come_back,
 }
 
 with_each_store! {
@@ -165,6 +166,32 @@ fn baskets_returns_counts_and_products_from_after_the_backup_come_back(store: &O
     drill.ok("product restock PHONE 5; resume --accept-risk --accept-catalogue");
     assert_eq!(products.map(|product| drill.units(product)), before);
     assert_eq!(drill.ok("confirm B-1; confirm A-1 --order-version 2")["repeated"], true);
+    drill.start_sink();
+    drill.assert_equal();
+}
+
+fn the_limit_of_a_card_and_a_forgotten_customer_come_back(store: &OrderStore) {
+    const CARD: &str = "--key card:0000000a-000000000000000b";
+    let mut drill = DisasterDrill::start(store, 9);
+    drill.ok("sale put drop; sale product add drop PHONE; sale open drop");
+    drill.ok("reserve PHONE --user eve --id E-1 --note secret; confirm E-1");
+    drill.back_up();
+    drill.ok("sale key-limit drop card 2; reserve PHONE --user ada --id A-1 --quantity 2");
+    drill.ok(&format!("confirm A-1 {CARD}; forget eve"));
+    drill.assert_equal();
+    let named =
+        "SELECT count(*) FROM sluice_orders WHERE user_text = 'eve' OR note_bytes = 'secret'";
+    assert_eq!(drill.store.sum(named), 0);
+    drill.destroy_and_restore();
+
+    assert_eq!(drill.ok("show E-1")["user"], "eve");
+    drill.catch_up();
+    drill.ok("resume --accept-risk");
+    let shown = drill.ok("show E-1").to_string();
+    assert!(!shown.contains("eve\"") && !shown.contains("secret"), "{shown}");
+    let line = format!("reserve PHONE --user bob {CARD} --json --server {}", drill.node.url);
+    let (exit, text) = run_sluice_text(&line.split(' ').collect::<Vec<_>>());
+    assert!(exit == 1 && text.contains(r#""key_kind":"card""#), "{text}");
     drill.start_sink();
     drill.assert_equal();
 }

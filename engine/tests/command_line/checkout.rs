@@ -15,9 +15,17 @@ fn each_command_of_the_guide_about_exchanges_has_the_outcome_in_its_comment() {
     follow(include_str!("../../../docs/guides/exchanges.md"));
 }
 
+#[test]
+fn each_command_of_the_guide_about_keys_has_the_outcome_in_its_comment() {
+    follow(include_str!("../../../docs/guides/buyer-keys.md"));
+}
+
 fn follow(guide: &str) {
     let (shop, mut checked) = (TestShop::start(), 0);
+    let sets_variable = |line: &&str| line.starts_with("export ");
+    let variables: String = guide.lines().filter(sets_variable).flat_map(|it| [it, "\n"]).collect();
     for line in guide.lines().filter(|line| line.starts_with("sluice ")) {
+        let line = &format!("{variables}{line}");
         let Some((command, comment)) = line.split_once(" # ") else {
             shop.run(line);
             continue;

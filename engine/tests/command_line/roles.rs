@@ -78,10 +78,13 @@ const EXAMPLES: &str = "
     ban show 66
     ban list
     ban remove 66
+    forget 66
     limits
     product put 2 --stock 9
     sale put drop --opens +2d
     sale limit drop 4
+    sale key-limit drop card 2
+    sale key-limits drop
     sale product add drop 2
     sale product list drop
     sale key add drop 1 --key-file drop.key
@@ -97,6 +100,7 @@ const EXAMPLES: &str = "
     line claim drop --user 3 --place $place --wait 2m
     line bind --ticket $ticket --user 4
     line leave drop --user 3 --place $place
+    line move drop --user 3 --place $place --to-user 5
     line export drop --file line.txt
     ? line verify drop --user 3
     sale close drop

@@ -6,8 +6,8 @@ use std::sync::LazyLock;
 
 use serde_json::{Value, json};
 use sluice_client::{
-    Basket, CancelOutcome, Client, ExtendOutcome, GroupSettings, ProductTerms, ReplaceOutcome,
-    Replacement, ReserveOutcome, Return, Start, TraceParent,
+    Basket, BuyerKey, CancelOutcome, Client, ExtendOutcome, GroupSettings, ProductTerms,
+    ReplaceOutcome, Replacement, ReserveOutcome, Return, Start, TraceParent,
 };
 use sluice_launcher::cluster::{ClusterLaunch, LocalCluster};
 use sluice_testkit::{TIMEOUT, http_request, memory_dir};
@@ -192,7 +192,10 @@ async fn visit(client: &Client, number: u64) {
         }
         _ => {}
     }
-    assert!(client.confirm_order(order).await.unwrap().is_confirmed());
+    // The first key comes after a sink has created its table.
+    let card = BuyerKey::new(b"the secret of the shop", "card", user).unwrap();
+    let keys = Vec::from_iter((number > HABITS && habit % 2 == 0).then_some(card));
+    assert!(client.confirm_with_keys(order, None, &keys).await.unwrap().is_confirmed());
     if habit >= 6 {
         let parcel = Return::new(order).with_id(format!("RMA-{number}").as_str()).item(sku(0), 1);
         let outcome = client.return_units(&parcel.user(user).write_off(habit == 7)).await.unwrap();

@@ -115,6 +115,8 @@ pub fn calls_in(items: RequestItems<'_>, texts: &TextList) -> Option<Vec<FrameCa
         R::RemoveBan(items) => {
             each(items, texts, |item| Call::Access(AccessOperation::RemoveBan(item)))
         }
+        R::SetKeyLimit(item) => one(Call::Access(AccessOperation::KeyLimit(*item))),
+        R::ForgetUser(item) => one(Call::Access(AccessOperation::Forget(*item))),
         R::ListSales(item) => one(Call::AccessQuery(AccessQuery::Sales(*item))),
         R::ListSaleProducts(item) => one(Call::AccessQuery(AccessQuery::SaleProducts(*item))),
         R::ListTiers(item) => one(Call::AccessQuery(AccessQuery::Tiers(*item))),
@@ -128,6 +130,7 @@ pub fn calls_in(items: RequestItems<'_>, texts: &TextList) -> Option<Vec<FrameCa
         R::ClaimItems(items) => each(items, texts, |item| Call::Line(LineRequest::Wish(item))),
         R::LeaveLine(items) => each(items, texts, |item| Call::Line(LineRequest::Leave(item))),
         R::BindTicket(items) => each(items, texts, |item| Call::Line(LineRequest::Bind(item))),
+        R::MovePlace(items) => each(items, texts, |item| Call::Line(LineRequest::Move(item))),
         R::QueryLine(name) => one(Call::Line(LineRequest::Query(*name))),
 
         R::CreatePool(item) => {
@@ -148,6 +151,7 @@ pub fn calls_in(items: RequestItems<'_>, texts: &TextList) -> Option<Vec<FrameCa
         R::QueryRestore(_)
         | R::CheckOldNodes(_)
         | R::QueryReturnTerms(_)
+        | R::ListKeyLimits(_)
         | R::SignTicket(_)
         | R::ExchangeBulletins(_)
         | R::QueryPurchase(_)
@@ -178,6 +182,7 @@ pub fn replies_in(
         Operation::JoinLine
         | Operation::ClaimTicket
         | Operation::ClaimItems
+        | Operation::MovePlace
         | Operation::BindTicket => each_row(rows, RecordedReply::Signed),
         Operation::ListReservations => vec![RecordedReply::Reservations(parse_rows(rows))],
         Operation::ListProducts | Operation::ListSaleProducts | Operation::ListDraws => {

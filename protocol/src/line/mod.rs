@@ -24,8 +24,8 @@ mod wish;
 
 pub use estimate::WaitEstimate;
 pub use place::{
-    BindTicketItem, ClaimItem, JoinLineItem, Place, PlaceClaims, PlaceTextError, SignedReply,
-    WaitStage,
+    BindTicketItem, ClaimItem, JoinLineItem, MovePlaceItem, Place, PlaceClaims, PlaceTextError,
+    SignedReply, WaitStage,
 };
 pub use settings::{
     Beacon, BeaconSource, BeaconValueItem, LineAnnouncement, LineChange, LineSettings,

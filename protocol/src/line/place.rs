@@ -42,7 +42,7 @@ pub struct PlaceClaims {
     pub sale: SaleName,
     /// The id of the line. If an operator removes a line and creates another, the id differs.
     pub line_id: u64,
-    /// The user.
+    /// The user who has joined. If the place has moved, [`Place::holder`] is another one.
     pub user: UserId,
     /// The tier of the user. 0 = none.
     pub tier: u8,
@@ -73,7 +73,11 @@ layouts! {
         tier: u8,
         /// 0 or 1.
         is_late: u8,
-        reserved: [u8; 13] as WireForm::Reserved,
+        /// 0 or 1.
+        has_moved: u8,
+        reserved: [u8; 4] as WireForm::Reserved,
+        /// The user to whom the place has moved, or 0. Its position stays that of `user`.
+        receiver: U64,
         sale: SaleName,
         /// It is greater for a newer line of the sale.
         line_id: U64,
@@ -90,11 +94,13 @@ layouts! {
 impl Place {
     /// Signs a place with the key of its line.
     pub fn sign(claims: &PlaceClaims, key: &TicketKey) -> Self {
-        let mut place = Self {
+        let place = Self {
             version: VERSION,
             tier: claims.tier,
             is_late: claims.is_late.into(),
-            reserved: [0; 13],
+            has_moved: 0,
+            reserved: [0; 4],
+            receiver: U64::ZERO,
             sale: claims.sale,
             line_id: U64::new(claims.line_id),
             user: U64::new(claims.user.0),
@@ -102,8 +108,26 @@ impl Place {
             joined_ms: U64::new(claims.joined_ms),
             signature: [0; 32],
         };
-        place.signature = key.signature_of(&place.as_bytes()[..SIGNED_LEN]);
-        place
+        place.signed_with(key)
+    }
+
+    /// This place with the signature of a key.
+    #[doc(hidden)]
+    #[must_use]
+    pub fn signed_with(self, key: &TicketKey) -> Self {
+        Self { signature: key.signature_of(&self.as_bytes()[..SIGNED_LEN]), ..self }
+    }
+
+    /// This place for another user. It has no signature yet.
+    #[doc(hidden)]
+    #[must_use]
+    pub fn moved_to(self, user: UserId) -> Self {
+        Self { has_moved: 1, receiver: user.0.into(), signature: [0; 32], ..self }
+    }
+
+    /// The user who can present the place: the one who has joined, unless it has moved.
+    pub fn holder(&self) -> UserId {
+        UserId(if self.has_moved == 0 { self.user.get() } else { self.receiver.get() })
     }
 
     /// What the place says. Only a server can check the signature.
@@ -121,7 +145,9 @@ impl Place {
 
     /// Whether the bytes have the layout of a place.
     pub fn is_well_formed(&self) -> bool {
-        (self.version, self.reserved) == (VERSION, [0; 13]) && self.is_late <= 1
+        (self.version, self.reserved) == (VERSION, [0; 4])
+            && self.is_late <= 1
+            && (self.has_moved == 1 || (self.has_moved, self.receiver.get()) == (0, 0))
     }
 
     /// Whether this key has signed the place. The comparison takes a constant time.
@@ -210,11 +236,28 @@ impl BindTicketItem {
 }
 
 layouts! {
-    /// The reply to one join, claim, BindTicket or SignTicket.
+    /// Gives a place in a line to another user.
+    pub struct MovePlaceItem: Debug, RequestItem {
+        /// The user who gets the place.
+        user: U64 => UserId,
+        /// The place and its present holder. The quantity is ignored.
+        pub claim: ClaimItem,
+    }
+}
+
+impl MovePlaceItem {
+    /// Creates the item.
+    pub fn new(name: SaleName, place: Place, from: UserId, to: UserId) -> Self {
+        Self { user: U64::new(to.0), claim: ClaimItem::new(name, from, 1, place) }
+    }
+}
+
+layouts! {
+    /// The reply to one join, claim, MovePlace, BindTicket or SignTicket.
     pub struct SignedReply: Debug {
         /// The answer.
         pub answer: Answer,
-        /// The place after a join, or else the ticket. Zero unless the answer is `Done`.
+        /// The place after a join or a move, or else the ticket. Zero unless the answer is `Done`.
         signed: [u8; TICKET_LEN] as WireForm::Secret,
     }
 }

@@ -18,6 +18,7 @@ use crate::line::{LinePhase, Place, SignedReply, WaitStage, WishObstacle};
 use crate::report::Report;
 use crate::response::LedgerPosition;
 use crate::sale::RateScope;
+use crate::text::KeyKind;
 use crate::ticket::{Ticket, TicketFault};
 use crate::{Answer, ReservationId, ReservationState, Status};
 
@@ -109,6 +110,10 @@ sources! { received, answer;
     records_max: u64 = answer.numbers()[1];
     retention_ms: u64 = answer.numbers()[2];
     products: u64 = answer.numbers()[0];
+    key_kind: Option<KeyKind> = answer.key_kind();
+    secret_id: u32 = answer.numbers()[0].try_into().ok()?;
+    known_secret_id: u32 = answer.numbers()[1].try_into().ok()?;
+    erased: u64 = answer.numbers()[1];
     phase: LinePhase = answer.line_phase()?;
     place: Place = received.signed?.place();
     ticket: Ticket = received.signed?.ticket();

@@ -4,6 +4,7 @@
 use super::{Outcome, ReceivedAnswer};
 use crate::Answer;
 use crate::report::Report;
+use crate::text::KeyKind;
 
 const UNVERIFIED: &str = "The return is unverified: Sluice has no record of this order. Check in your \
     own orders that these units were sold, and had not come back before.";
@@ -21,6 +22,8 @@ pub struct OutcomeDetails {
     /// For a refusal that a draw of the ordered product has caused, its position in the list of
     /// draws, from 1.
     pub refusing_draw: Option<usize>,
+    /// For a refusal that a buyer key or a limit that renews has caused, the kind of this key.
+    pub key_kind: Option<KeyKind>,
 }
 
 impl OutcomeDetails {
@@ -33,6 +36,7 @@ impl OutcomeDetails {
             still_sold_units,
             is_unverified: answer.is_unverified(),
             refusing_draw: answer.refusing_draw(),
+            key_kind: answer.key_kind(),
         }
     }
 
@@ -46,6 +50,7 @@ impl OutcomeDetails {
     #[doc(hidden)]
     pub fn add_to(&self, mut report: Report) -> Report {
         report.refusing_draw = self.refusing_draw;
+        report = report.key_kind(self.key_kind);
         if self.returned_units > 0 {
             let detail = match self.still_sold_units {
                 0 => "The order was sold, but all its units have been returned since.",

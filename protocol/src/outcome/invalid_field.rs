@@ -1,8 +1,9 @@
 //! The answer to a request with an invalid value.
 
+use crate::key_limit::PERIOD_MS_MIN;
 use crate::limits::{
-    BASKET_LINES_MAX, BASKET_VERSION_MAX, HOLD_MS_MAX, SALE_USER_LIMIT_MAX, TIME_UNIT_HINT,
-    is_time_ms,
+    BASKET_LINES_MAX, BASKET_VERSION_MAX, HOLD_MS_MAX, KEY_LIMITS_MAX, SALE_USER_LIMIT_MAX,
+    TIME_UNIT_HINT, is_time_ms,
 };
 use crate::report::{Report, ReportStatus, refusal};
 use crate::response::LedgerPosition;
@@ -53,6 +54,12 @@ impl InvalidField {
             RefusedField::Member if high == 0 => {
                 "The group is a pool, which has workers and no members. Use another name."
                     .to_owned()
+            }
+            RefusedField::RatePeriodMs if self.is_renewal() => "A limit renews at most once a \
+                second. One for `user` must renew, because the sale has its own limit for each user."
+                .to_owned(),
+            RefusedField::Limit if high == KEY_LIMITS_MAX as u64 => {
+                format!("An order has at most {high} kinds of keys, and a sale limits at most {high}.")
             }
             RefusedField::BanUntilMs => "The end of the ban has passed.".to_owned(),
             RefusedField::RateBurst if self.value > high && high > 0 => {
@@ -107,6 +114,10 @@ impl InvalidField {
         self.field == RefusedField::HoldMs && self.low > u32::MAX.into()
     }
 
+    fn is_renewal(&self) -> bool {
+        self.field == RefusedField::RatePeriodMs && self.low == u64::from(PERIOD_MS_MIN)
+    }
+
     /// The report, with the name that the field has in requests.
     #[doc(hidden)]
     pub fn report(&self) -> Report {
@@ -115,7 +126,9 @@ impl InvalidField {
             RefusedField::LineRate => "rate_per_minute",
             RefusedField::LineTiers => "tier",
             _ if self.is_deadline() => "deadline_ms",
-            // The protocol has no names for these three.
+            _ if self.is_renewal() => "renews",
+            // The protocol has no names for these four.
+            RefusedField::Limit if high == KEY_LIMITS_MAX as u64 => "kind",
             RefusedField::Limit if high == BASKET_LINES_MAX as u64 => "items",
             RefusedField::Limit if high == u64::from(BASKET_VERSION_MAX) => "version",
             RefusedField::Limit if high == u64::from(SALE_USER_LIMIT_MAX) => "per_user_limit",

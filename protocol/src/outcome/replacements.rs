@@ -5,6 +5,7 @@ use super::hold_outcome::HoldOutcome;
 use crate::report::ReportStatus as Is;
 use crate::report::{refusal, success};
 use crate::response::LedgerPosition;
+use crate::text::KeyKind;
 use crate::ticket::TicketFault;
 use crate::{ReservationId, ReservationState as State, Status, Status::*};
 
@@ -17,11 +18,11 @@ outcomes! {
         Moved { sequence: u64, deadline_ms: u64, version: u16, repeated: bool, at: LedgerPosition }
             = (Reserved, _) | (Already, State::Held) => success(Is::Reserved);
         /// The new owner has `user_units`, and would exceed the `limit` of a product or a sale.
-        LimitReached { limit: u64, user_units: u64, at: LedgerPosition } = (LimitReached, _)
-            => refusal(Is::LimitReached);
+        LimitReached { limit: u64, user_units: u64, key_kind: Option<KeyKind>, at: LedgerPosition }
+            = (LimitReached, _) => refusal(Is::LimitReached);
         /// The new owner is banned.
-        Banned { until_ms: u64, reason: u32, at: LedgerPosition } = (Banned, _)
-            => refusal(Is::Banned);
+        Banned { until_ms: u64, reason: u32, key_kind: Option<KeyKind>, at: LedgerPosition }
+            = (Banned, _) => refusal(Is::Banned);
         /// The former owner has paid, so there is no hold to move. Transfer the order.
         AlreadyConfirmed { sequence: u64, at: LedgerPosition } = (AlreadyConfirmed, _)
             => refusal(Is::Confirmed);
@@ -83,16 +84,16 @@ outcomes! {
         /// All units of a new product are sold, and it will never be restocked.
         SoldOut { at: LedgerPosition } = (SoldOut, _) => refusal(Is::SoldOut);
         /// The owner of the new order has `user_units`, and would exceed the `limit`.
-        LimitReached { limit: u64, user_units: u64, at: LedgerPosition } = (LimitReached, _)
-            => refusal(Is::LimitReached);
+        LimitReached { limit: u64, user_units: u64, key_kind: Option<KeyKind>, at: LedgerPosition }
+            = (LimitReached, _) => refusal(Is::LimitReached);
         /// A new product has not opened yet.
         NotOpen { opens_ms: u64, opens_in_ms: u64, at: LedgerPosition } = (NotOpen, _)
             => refusal(Is::NotOpen).with_schedule(opens_ms);
         /// A new product is retired, or it has closed and the request does not allow this.
         Closed { closed_ms: u64, at: LedgerPosition } = (Closed, _) => refusal(Is::Closed);
         /// The owner of the new order is banned.
-        Banned { until_ms: u64, reason: u32, at: LedgerPosition } = (Banned, _)
-            => refusal(Is::Banned);
+        Banned { until_ms: u64, reason: u32, key_kind: Option<KeyKind>, at: LedgerPosition }
+            = (Banned, _) => refusal(Is::Banned);
         /// The new order would have more units of a sale that requires tickets than come back.
         BadTicket { fault: TicketFault, at: LedgerPosition } = (BadTicket, _)
             => refusal(Is::BadTicket).detail(

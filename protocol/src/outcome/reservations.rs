@@ -8,8 +8,13 @@ use crate::report::ReportStatus as Is;
 use crate::report::{refusal, success};
 use crate::response::LedgerPosition;
 use crate::sale::RateScope;
+use crate::text::KeyKind;
 use crate::ticket::TicketFault;
 use crate::{ReservationId, ReservationState as State, Status, Status::*};
+
+const SECRET_ADVICE: &str = "The keys were made with another secret than the earlier ones, so \
+    limits and bans would miss them. Correct the secret. If it has changed on purpose, pass its id \
+    to `sluice sale key-limit --secret-id`.";
 
 outcomes! {
     /// The outcome of a request to reserve units.
@@ -86,6 +91,13 @@ outcomes! {
         /// scripts would then fill its queues, and your application could not reject them.
         Limited { id: ReservationId, scope: RateScope, retry_after: Duration } = (Limited, _)
             => refusal(Is::Limited);
+        /// The sale requires a buyer key of this kind before the units are sold. Nothing was done.
+        KeyMissing { key_kind: Option<KeyKind>, at: LedgerPosition } = (WrongPhase, _)
+            => refusal(Is::KeyMissing);
+        /// The keys were made with another secret than the earlier ones, so limits and bans would
+        /// miss them. Nothing was done.
+        SecretChanged { secret_id: u32, known_secret_id: u32, at: LedgerPosition } = (InUse, _)
+            => refusal(Is::SecretChanged).detail(SECRET_ADVICE);
     }
 
     /// The outcome of a request to move the deadline of a hold.
@@ -144,6 +156,20 @@ outcomes! {
         /// The id belongs to a stock change.
         IdConflict { at: LedgerPosition } = (IdConflict, _) | (Already, State::Applied)
             => refusal(Is::IdConflict);
+        /// A key of the confirm has `user_units`, and would exceed the `limit`. This is final for
+        /// these keys. The hold is as it was, so the buyer can try another card.
+        LimitReached { limit: u64, user_units: u64, key_kind: Option<KeyKind>, at: LedgerPosition }
+            = (LimitReached, _) => refusal(Is::LimitReached);
+        /// A key of the confirm is banned. This is final for these keys. The hold is as it was.
+        Banned { until_ms: u64, reason: u32, key_kind: Option<KeyKind>, at: LedgerPosition }
+            = (Banned, _) => refusal(Is::Banned);
+        /// The sale requires a buyer key of this kind before the units are sold. Nothing was done.
+        KeyMissing { key_kind: Option<KeyKind>, at: LedgerPosition } = (WrongPhase, _)
+            => refusal(Is::KeyMissing);
+        /// The keys were made with another secret than the earlier ones, so limits and bans would
+        /// miss them. Nothing was done.
+        SecretChanged { secret_id: u32, known_secret_id: u32, at: LedgerPosition } = (InUse, _)
+            => refusal(Is::SecretChanged).detail(SECRET_ADVICE);
     }
 
     /// The outcome of a cancel request.
@@ -229,6 +255,8 @@ impl ReserveOutcome {
             | Self::IdConflict { at }
             | Self::Banned { at, .. }
             | Self::BadTicket { at, .. }
+            | Self::KeyMissing { at, .. }
+            | Self::SecretChanged { at, .. }
             | Self::Tombstone { at } => *at,
             Self::Queueing { .. } | Self::Limited { .. } => LedgerPosition::default(),
             Self::Invalid(invalid) => invalid.at,

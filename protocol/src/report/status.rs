@@ -95,6 +95,10 @@ statuses! {
     Unverifiable: Decided,
     /// A consumer group has not accepted exchanges and transfers. Nothing was done.
     NotAccepted: Decided,
+    /// The sale requires a key of the kind `key_kind`. Nothing was done.
+    KeyMissing: Decided,
+    /// A key was made with another secret than the earlier ones. Nothing was done.
+    SecretChanged: Decided,
     /// A product cannot both draw and be drawn on, and cannot draw on one product twice.
     Nested: Decided,
     /// The product does not exist.

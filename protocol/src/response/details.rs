@@ -7,8 +7,11 @@
 use zerocopy::little_endian::U64;
 
 use super::{
-    Answer, FLAG_FAILED_LINE, FLAG_FINAL_EXPIRY, FLAG_UNVERIFIED, ReservationState, Status,
+    Answer, FLAG_BY_KEY, FLAG_FAILED_LINE, FLAG_FINAL_EXPIRY, FLAG_UNVERIFIED, ReservationState,
+    Status,
 };
+
+use crate::text::KeyKind;
 
 /// The bits of the number `c` in the answer to a put.
 const PRODUCT_EXISTED: u64 = 1;
@@ -115,6 +118,20 @@ impl Answer {
         use Status::{Insufficient, LimitReached, SoldOut};
         let has_draw = matches!(self.status(), Some(Insufficient | LimitReached | SoldOut));
         (has_draw && self.aux() != 0).then(|| self.aux() as usize)
+    }
+
+    /// Adds to a refusal that a key of this kind has caused it.
+    #[must_use]
+    pub fn with_key(mut self, kind: KeyKind) -> Self {
+        self.flags[0] |= FLAG_BY_KEY;
+        self.c = U64::new(kind.to_bits());
+        self
+    }
+
+    /// The kind of the key that has caused this refusal, if one has.
+    #[inline]
+    pub fn key_kind(&self) -> Option<KeyKind> {
+        (self.flags[0] & FLAG_BY_KEY != 0).then(|| KeyKind::from_bits(self.c.get()))
     }
 
     /// Adds the status of the refusal to the answer beside a refused id.

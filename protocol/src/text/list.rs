@@ -5,6 +5,7 @@ use std::fmt;
 use zerocopy::{FromBytes, IntoBytes};
 
 use super::key::{plain_number, plain_uuid};
+use super::{BuyerKey, STORED_KEYS_MAX};
 use super::{TraceParent, as_name, check_name};
 use crate::DecodeError;
 use crate::basket::OrderLink;
@@ -20,10 +21,15 @@ const ORDER_MAX: usize = size_of::<OrderLink>() + NAME_MAX;
 const HAS_TRACE: u16 = 1 << 14;
 const TRACE_LEN: usize = size_of::<TraceParent>();
 
-/// The most bytes of one entry.
-pub const TEXTS_LEN_MAX: usize = LENGTHS_LEN + 3 * NAME_MAX + NOTE_MAX + 1 + ORDER_MAX + TRACE_LEN;
+/// The bit that announces the keys.
+const HAS_KEYS: u16 = 1 << 13;
+const KEYS_LEN_MAX: usize = 1 + STORED_KEYS_MAX * size_of::<BuyerKey>();
 
-/// A set of the five texts and the trace.
+/// The most bytes of one entry.
+pub const TEXTS_LEN_MAX: usize =
+    LENGTHS_LEN + 3 * NAME_MAX + NOTE_MAX + 1 + ORDER_MAX + KEYS_LEN_MAX + TRACE_LEN;
+
+/// A set of the five texts, the trace and the keys.
 #[derive(Clone, Copy, Debug, PartialEq, Eq)]
 pub struct TextKinds(u8);
 
@@ -33,16 +39,23 @@ impl TextKinds {
     pub const USER: Self = Self(2);
     pub const ID: Self = Self(4);
     pub const NOTE: Self = Self(8);
-    pub const REQUEST: Self = Self(15 | Self::TRACE);
+    pub const REQUEST: Self = Self(15 | Self::TRACE | Self::KEYS);
+    pub const CONFIRM: Self = Self(4 | Self::TRACE | Self::KEYS);
     pub const RETURN: Self = Self(23 | Self::TRACE);
     pub const TRACED_USER: Self = Self(2 | Self::TRACE);
     pub const TRACED_ID: Self = Self(4 | Self::TRACE);
     pub const TRACED_OWNER: Self = Self(6 | Self::TRACE);
     /// What the ledger stores with a reservation.
-    pub const STORED: Self = Self(31);
+    pub const STORED: Self = Self(31 | Self::KEYS);
     /// What an event can have.
-    pub const ALL: Self = Self(31 | Self::TRACE);
+    pub const ALL: Self = Self(31 | Self::TRACE | Self::KEYS);
     const TRACE: u8 = 32;
+    const KEYS: u8 = 64;
+
+    /// This set in a version of the protocol that has texts.
+    pub fn in_version(self, version: u8) -> Self {
+        if version >= 3 { self } else { Self(self.0 & !Self::KEYS) }
+    }
 
     /// Whether a request with these texts takes the trace of its caller. A nak does not: it returns
     /// that of its event.
@@ -57,7 +70,8 @@ impl TextKinds {
 
     /// The names of the texts in this set.
     pub fn names(self) -> impl Iterator<Item = &'static str> {
-        let names = ["product", "user", "id", "note", "order", "trace"].into_iter().zip(0..);
+        let names =
+            ["product", "user", "id", "note", "order", "trace", "keys"].into_iter().zip(0..);
         names.filter(move |(_, bit)| self.0 >> bit & 1 == 1).map(|(name, _)| name)
     }
 }
@@ -72,18 +86,21 @@ pub struct TextFields<'a> {
     pub note: &'a [u8],
     /// An [`OrderLink`], and then the name of its order.
     pub order: &'a [u8],
+    /// The order's own keys are first. The ledger adds those of periods.
+    pub keys: &'a [BuyerKey],
     /// It passes from a request to its events. No record stores it, and no repeat compares it.
     pub trace: Option<&'a TraceParent>,
 }
 
 impl<'a> TextFields<'a> {
     pub const NONE: Self =
-        Self { product: &[], user: &[], id: &[], note: &[], order: &[], trace: None };
+        Self { product: &[], user: &[], id: &[], note: &[], order: &[], keys: &[], trace: None };
 
     #[inline]
     pub fn is_empty(&self) -> bool {
         self.product.len() | self.user.len() | self.id.len() | self.note.len() | self.order.len()
             == 0
+            && self.keys.is_empty()
             && self.trace.is_none()
     }
 
@@ -94,17 +111,32 @@ impl<'a> TextFields<'a> {
     }
 
     #[inline]
+    #[must_use]
+    pub fn without_keys(self) -> Self {
+        Self { keys: &[], ..self }
+    }
+
+    /// What remains when the user is forgotten.
+    #[must_use]
+    pub fn without_person(self) -> Self {
+        Self { user: &[], note: &[], keys: &[], ..self }
+    }
+
+    #[inline]
     pub fn encoded_len(&self) -> usize {
         let names_len = self.product.len() + self.user.len() + self.id.len();
         let order_len = self.order.len() + usize::from(!self.order.is_empty());
-        LENGTHS_LEN + names_len + self.note.len() + order_len + self.trace.map_or(0, |_| TRACE_LEN)
+        let keys_len = size_of_val(self.keys) + usize::from(!self.keys.is_empty());
+        let trace_len = self.trace.map_or(0, |_| TRACE_LEN);
+        LENGTHS_LEN + names_len + self.note.len() + order_len + keys_len + trace_len
     }
 
     #[inline]
     pub fn encode(&self, out: &mut Vec<u8>) {
         let has_order = if self.order.is_empty() { 0 } else { HAS_ORDER };
         let has_trace = self.trace.map_or(0, |_| HAS_TRACE);
-        let [low, high] = (self.note.len() as u16 | has_order | has_trace).to_le_bytes();
+        let has_keys = if self.keys.is_empty() { 0 } else { HAS_KEYS };
+        let [low, high] = (self.note.len() as u16 | has_order | has_keys | has_trace).to_le_bytes();
         let [product, user, id] = [self.product, self.user, self.id].map(|text| text.len() as u8);
         out.extend_from_slice(&[product, user, id, low, high]);
         for text in [self.product, self.user, self.id, self.note] {
@@ -115,6 +147,10 @@ impl<'a> TextFields<'a> {
         if has_order != 0 {
             out.push(self.order.len() as u8);
             out.extend_from_slice(self.order);
+        }
+        if has_keys != 0 {
+            out.push(self.keys.len() as u8);
+            out.extend_from_slice(self.keys.as_bytes());
         }
         if let Some(trace) = self.trace {
             out.extend_from_slice(trace.as_bytes());
@@ -127,7 +163,7 @@ impl<'a> TextFields<'a> {
     pub fn decode(bytes: &'a [u8]) -> Option<(Self, &'a [u8])> {
         let (&[product, user, id, low, high], rest) = bytes.split_first_chunk()?;
         let last_length = u16::from_le_bytes([low, high]);
-        let note = usize::from(last_length & !(HAS_ORDER | HAS_TRACE));
+        let note = usize::from(last_length & !(HAS_ORDER | HAS_KEYS | HAS_TRACE));
         if usize::from(product.max(user).max(id)) > NAME_MAX || note > NOTE_MAX {
             return None;
         }
@@ -135,13 +171,20 @@ impl<'a> TextFields<'a> {
         let (user, rest) = rest.split_at_checked(user.into())?;
         let (id, rest) = rest.split_at_checked(id.into())?;
         let (note, mut rest) = rest.split_at_checked(note)?;
-        let mut fields = Self { product, user, id, note, order: &[], trace: None };
+        let mut fields = Self { product, user, id, note, order: &[], keys: &[], trace: None };
         if last_length & HAS_ORDER != 0 {
             let len = usize::from(*rest.split_off_first()?);
             if !(size_of::<OrderLink>()..=ORDER_MAX).contains(&len) {
                 return None;
             }
             fields.order = rest.split_off(..len)?;
+        }
+        if last_length & HAS_KEYS != 0 {
+            let count = usize::from(*rest.split_off_first()?);
+            if !(1..=STORED_KEYS_MAX).contains(&count) {
+                return None;
+            }
+            (fields.keys, rest) = <[BuyerKey]>::ref_from_prefix_with_elems(rest, count).ok()?;
         }
         if last_length & HAS_TRACE != 0 {
             fields.trace = Some(TraceParent::ref_from_bytes(rest.split_off(..TRACE_LEN)?).ok()?);
@@ -162,7 +205,14 @@ impl<'a> TextFields<'a> {
             .fold(u8::from(self.trace.is_some()), |bits, text| {
                 bits << 1 | u8::from(!text.is_empty())
             });
-        present & !allowed.0 == 0
+        present & !allowed.0 == 0 && (self.keys.is_empty() || self.has_valid_keys(allowed))
+    }
+
+    /// Only a request that repeats what the ledger has stored can have the keys of periods.
+    fn has_valid_keys(&self, allowed: TextKinds) -> bool {
+        allowed.0 & TextKinds::KEYS != 0
+            && self.keys.iter().all(|key| !key.kind.as_str().is_empty())
+            && (allowed.contains(TextKinds::STORED) || BuyerKey::are_of_one_order(self.keys))
     }
 
     /// Recognises most valid texts in one pass over their `entry`: ASCII that is no number or UUID.
@@ -203,6 +253,9 @@ impl fmt::Debug for TextFields<'_> {
         }
         if let Some((link, name)) = self.link() {
             out.field("order", &(link, String::from_utf8_lossy(name)));
+        }
+        if !self.keys.is_empty() {
+            out.field("keys", &self.keys);
         }
         if let Some(trace) = self.trace {
             out.field("trace", trace);
@@ -271,6 +324,17 @@ impl TextList {
     #[inline]
     pub fn is_empty(&self) -> bool {
         self.starts.is_empty()
+    }
+
+    /// Whether any item has buyer keys.
+    pub fn has_keys(&self) -> bool {
+        (0..self.starts.len()).any(|index| !self.get(index).keys.is_empty())
+    }
+
+    /// The list for a reader that knows no buyer keys.
+    #[must_use]
+    pub fn without_keys(&self) -> Self {
+        (0..self.starts.len()).map(|index| self.get(index).without_keys()).collect()
     }
 
     /// The size of the entries in bytes, up to the last that has a text.

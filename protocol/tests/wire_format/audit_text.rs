@@ -44,6 +44,7 @@ fn a_request_shows_each_byte_except_those_of_keys_and_signatures() {
                 128..size_of::<ClaimItem>()
             }
             Operation::BindTicket => 88..120,
+            Operation::MovePlace => 136..168,
             _ => 0..0,
         };
         // The reserved bytes of tickets, places and events are not checked, and not shown.
@@ -51,6 +52,7 @@ fn a_request_shows_each_byte_except_those_of_keys_and_signatures() {
             Operation::ReserveWithTicket => 42..44,
             Operation::ReserveFor | Operation::ReserveBasketWithTicket => 50..52,
             Operation::ClaimTicket | Operation::ClaimItems | Operation::LeaveLine => 51..64,
+            Operation::MovePlace => 59..72,
             Operation::BindTicket => 10..12,
             Operation::Nak => 123..124,
             _ => 0..0,

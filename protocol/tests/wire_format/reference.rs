@@ -250,6 +250,8 @@ fn outcomes() -> String {
         outcome_row::<outcome::ClaimOutcome>,
         outcome_row::<outcome::BindTicketOutcome>,
         outcome_row::<outcome::LeaveLineOutcome>,
+        outcome_row::<outcome::MovePlaceOutcome>,
+        outcome_row::<outcome::ForgetOutcome>,
     ];
     let mut fields = FieldsByStatus::new();
     let rows = rows.map(|row| row(&mut fields));

@@ -102,6 +102,29 @@ fn moves_and_replacements_have_their_bytes() {
 }
 
 #[test]
+fn a_buyer_key_and_its_limit_have_their_bytes() {
+    use sluice_protocol::key_limit::{KeyLimit, KeyLimitItem, Renewal};
+    use sluice_protocol::text::BuyerKey;
+    let key = BuyerKey::new(b"sixteen bytes ok", "card", "fp_ü").unwrap();
+    assert_eq!(key.to_string(), "card:157d0532-6e9a1509b02b5045");
+    let key: BuyerKey = "card:00000002-0000000000000001".parse().unwrap();
+    assert_eq!(key.as_bytes()[8..], *b"\x01\0\0\0\0\0\0\0\x02\0\0\0card\0\0\0\0");
+
+    let renewal = Renewal::new("Z", std::time::Duration::from_millis(0x1000), [5]).unwrap();
+    let limit = KeyLimit::new(key.kind, 3).required(true).renewing(renewal);
+    let item = KeyLimitItem::new(SaleName::new("s").unwrap(), limit, 6);
+    let mut bytes = [0; 248];
+    for (at, byte) in [(0, b's'), (40, 3), (44, 1), (49, 0x10), (52, b'Z'), (84, 5), (244, 6)] {
+        bytes[at] = byte;
+    }
+    bytes[32..36].copy_from_slice(b"card");
+    let request = RequestItems::SetKeyLimit(&item);
+    assert_eq!((request.operation() as u8, request.bytes()), (0x7B, &bytes[..]));
+    let others = [Operation::MovePlace, Operation::ListKeyLimits, Operation::ForgetUser];
+    assert_eq!(others.map(|it| it as u8), [0x5C, 0x7C, 0x7D]);
+}
+
+#[test]
 fn an_exchange_of_bulletins_has_its_bytes() {
     let item = ExchangeItem::new(SaleName::new("s").unwrap(), 3, 4, &[[9; 40]]);
     let request = RequestItems::ExchangeBulletins(&item);

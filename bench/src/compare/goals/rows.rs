@@ -4,9 +4,9 @@ use clap::ValueEnum;
 use serde::Serialize;
 
 use super::trial::{Contender, Trial};
-use crate::protocol::sluice::TEXT_ITEMS_MAX;
+use crate::protocol::sluice::{KEY_ITEMS_MAX, TEXT_ITEMS_MAX};
 use crate::server::redis::RedisDurability::{Always, Memory};
-use crate::workload::WorkloadKind::{Basket, Hot, SoldOut, Texts};
+use crate::workload::WorkloadKind::{Basket, Hot, Keys, SoldOut, Texts};
 
 /// The connections of a front node. With fewer, its batches are smaller than in a large sale. With
 /// many more, the usual limit of 1,024 open files is too low.
@@ -36,6 +36,8 @@ pub(super) enum RowName {
     Basket,
     /// Texts ÷ numbers, native
     Texts,
+    /// Texts with two limited buyer keys ÷ texts, native
+    Keys,
     /// CPU of three nodes ÷ that of the baseline, or else of one node
     ThreeNodes,
     /// Leader's CPU for a refusal, through a front node ÷ direct
@@ -98,6 +100,9 @@ impl RowName {
             Self::Batch => (Rate, Some(25.0), best_batch(Hot, 1024)),
             Self::Basket => (Rate, Some(10.0), best_batch(Basket, 341)),
             Self::Texts => (Rate, None, [Texts, Hot].map(|it| peak(Native, it, TEXT_ITEMS_MAX))),
+            Self::Keys => {
+                (Rate, Some(0.7), [Keys, Texts].map(|it| peak(Native, it, KEY_ITEMS_MAX)))
+            }
             Self::ThreeNodes if has_baseline => (Cpu, Some(0.55), cluster(Contender::Baseline)),
             Self::ThreeNodes => (Cpu, None, cluster(Native)),
             Self::FrontRefusal => (Cpu, Some(0.05), front(SoldOut)),

@@ -6,11 +6,13 @@ use sluice_protocol::ban::UserIdItem;
 use sluice_protocol::basket::{BasketItem, ReturnItem, TicketBasketItem, VersionItem};
 use sluice_protocol::door::ExchangeItem;
 use sluice_protocol::hold::{ExtendItem, ReserveForItem};
-use sluice_protocol::line::{BindTicketItem, SignedReply};
+use sluice_protocol::key_limit::{KeyLimit, KeyLimitItem};
+use sluice_protocol::line::{BindTicketItem, MovePlaceItem, SignedReply};
 use sluice_protocol::replacement::{MoveHoldItem, ReplaceItem};
 use sluice_protocol::request::{ProductIdItem, ReservationIdItem, ReserveItem};
 use sluice_protocol::staff::PurchaseItem;
 use sluice_protocol::stock::ListReservationsItem;
+use sluice_protocol::text::{BuyerKey, TextFields};
 use sluice_protocol::ticket::{SignTicketItem, TicketClaims, TicketReserveItem};
 use sluice_protocol::{ProductId, ReservationState, Status};
 
@@ -50,6 +52,21 @@ pub(super) fn change_hands(shop: &mut SweepShop) -> SweepResult {
     shop.node.call(R::Confirm(&[ReservationIdItem::new(order.id())]), FrameTexts::default());
     let line = ReturnItem::new(shop.new_id(), order.id(), Some(account));
     shop.time_done(R::ReplaceOrder(&[ReplaceItem::transfer(line, friend)])).map(drop)
+}
+
+pub(super) fn pay_and_be_forgotten(shop: &mut SweepShop) -> SweepResult {
+    let order = shop.new_order(HOT);
+    let card = BuyerKey::new(&[1; 16], "card", &order.user().to_string());
+    let keys = [card.expect("the key is valid")];
+    let limit = |units| KeyLimitItem::new(drop_sale(), KeyLimit::new(keys[0].kind, units), 0);
+    shop.time_done(R::SetKeyLimit(&limit(DROP_LIMIT)))?;
+    shop.time_done(R::ListKeyLimits(&drop_sale()))?;
+    shop.send(R::Reserve(&[order]), Status::Reserved)?;
+    let id = [ReservationIdItem::new(order.id())];
+    let confirm = (R::Confirm(&id), TextFields { keys: &keys, ..TextFields::NONE });
+    shop.time_with_texts("with a key", confirm, Status::Confirmed)?;
+    shop.time_done(R::ForgetUser(&UserIdItem::new(order.user())))?;
+    shop.time_done(R::SetKeyLimit(&limit(0))).map(drop)
 }
 
 pub(super) fn give_up(shop: &mut SweepShop) -> SweepResult {
@@ -126,6 +143,8 @@ pub(super) fn wait_in_line(shop: &mut SweepShop) -> SweepResult {
     shop.time_done(R::ExchangeBulletins(&ExchangeItem::new(line_sale(), 0, 0, &[[0; 40]])))?;
     shop.time("late", R::Confirm(&[ReservationIdItem::new(order.id())]), Status::Confirmed)?;
     shop.time_done(R::LeaveLine(&[claim_item(second)]))?;
+    let account = shop.new_user();
+    shop.time_done(R::MovePlace(&[MovePlaceItem::new(line_sale(), second, second_user, account)]))?;
 
     let again = shop.join_line(order.user())?;
     shop.wait_for_call(&again)?;

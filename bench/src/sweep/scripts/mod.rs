@@ -15,6 +15,7 @@ use super::shop::{SweepResult, SweepShop};
 pub(super) const SCRIPTS: &[fn(&mut SweepShop) -> SweepResult] = &[
     checkout::buy_and_return,
     checkout::change_hands,
+    checkout::pay_and_be_forgotten,
     checkout::give_up,
     checkout::change_basket,
     checkout::use_tickets,

@@ -4,6 +4,7 @@
 
 use sluice_ledger::command::SaleCommand;
 use sluice_protocol::ban::{AddBanItem, ListBansItem, UserIdItem};
+use sluice_protocol::key_limit::KeyLimitItem;
 use sluice_protocol::request::ProductIdItem;
 use sluice_protocol::sale::SalePageItem;
 use sluice_protocol::tier::PutTierItem;
@@ -22,6 +23,10 @@ pub enum AccessOperation {
     AddBan(AddBanItem),
     /// Remove the ban of a user.
     RemoveBan(UserIdItem),
+    /// Set the limit of a sale for one kind of key.
+    KeyLimit(KeyLimitItem),
+    /// Remove the texts of a user.
+    Forget(UserIdItem),
 }
 
 /// A read of the rules on who may buy.
@@ -55,6 +60,8 @@ impl AccessOperation {
             Self::PutTier(item) => (8, item.as_bytes()),
             Self::AddBan(item) => (9, item.as_bytes()),
             Self::RemoveBan(item) => (10, item.as_bytes()),
+            Self::KeyLimit(item) => (12, item.as_bytes()),
+            Self::Forget(item) => (13, item.as_bytes()),
         };
         LogCommand::new(CommandKind::Access, hash_of(tag_and_bytes).into(), [])
     }

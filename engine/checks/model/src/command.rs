@@ -179,9 +179,9 @@ pub(crate) fn commands_in(entry: &ArchivedEntryPayload) -> Vec<(ModelCommand, Te
 }
 
 fn decode_batch(batch: &ArchivedCommandBatch, texts: BatchTexts<'_>) -> Vec<(ModelCommand, Texts)> {
-    use AccessOperation::{AddBan, PutTier, RemoveBan, Sale};
+    use AccessOperation::{AddBan, Forget, KeyLimit, PutTier, RemoveBan, Sale};
     use ArchivedCommandBatch as Batch;
-    use LoggedLineCommand::{Bind, Change, Claim, Join, Leave, Wish};
+    use LoggedLineCommand::{Bind, Change, Claim, Join, Leave, Move, Wish};
     use ModelCommand as Command;
     let without_texts = |command| (command, Texts::default());
     match batch {
@@ -236,6 +236,11 @@ fn decode_batch(batch: &ArchivedCommandBatch, texts: BatchTexts<'_>) -> Vec<(Mod
         Batch::RemoveBan(all) => {
             texts.each(all, |id| Command::Access(RemoveBan(UserIdItem::new(UserId(id.into())))))
         }
+        Batch::SetKeyLimit(all) => texts.each(all, |it| Command::Access(KeyLimit(transmute!(*it)))),
+        Batch::ForgetUser(all) => {
+            texts.each(all, |id| Command::Access(Forget(UserIdItem::new(UserId(id.into())))))
+        }
+        Batch::MovePlace(all) => texts.each(all, |it| Command::Line(Move(it.into()))),
         Batch::Lines(all) => texts.each(all, |it| Command::Line(Change(it.into()))),
         Batch::JoinLine(all) => texts.each(all, |it| Command::Line(Join(transmute!(*it)))),
         Batch::Claim(all) => texts.each(all, |it| Command::Line(Claim(it.into()))),

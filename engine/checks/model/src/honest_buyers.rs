@@ -130,8 +130,12 @@ impl LineBuyers {
             });
             // `line_tickets` checks that the new owner has it.
             let is_bound = entry.line_commands.iter().any(|(command, answer)| {
-                matches!(command, LoggedLineCommand::Bind(it) if it.owner == ticket.user)
-                    && answer.status() == Some(Status::Done)
+                let giver = match command {
+                    LoggedLineCommand::Bind(it) => Some(it.owner),
+                    LoggedLineCommand::Move(it) => Some(it.claim.user),
+                    _ => None,
+                };
+                giver == Some(ticket.user) && answer.status() == Some(Status::Done)
             });
             let is_kept = change
                 .promise(ticket.user)

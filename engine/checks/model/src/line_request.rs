@@ -4,8 +4,12 @@
 
 use std::hash::Hash;
 
-use sluice_ledger::command::{BindCommand, ClaimCommand, LineCommand, WishCommand};
-use sluice_protocol::line::{BindTicketItem, ClaimItem, JoinLineItem, WantedUnits, WishItem};
+use sluice_ledger::command::{
+    BindCommand, ClaimCommand, LineCommand, MovePlaceCommand, WishCommand,
+};
+use sluice_protocol::line::{
+    BindTicketItem, ClaimItem, JoinLineItem, MovePlaceItem, WantedUnits, WishItem,
+};
 use sluice_protocol::sale::SaleName;
 use zerocopy::IntoBytes;
 
@@ -26,6 +30,8 @@ pub enum LineRequest {
     Leave(ClaimItem),
     /// A user takes a ticket over.
     Bind(BindTicketItem),
+    /// A user gives a place to another.
+    Move(MovePlaceItem),
     /// A client reads the public state of a line.
     Query(SaleName),
 }
@@ -45,6 +51,8 @@ pub enum LoggedLineCommand {
     Leave(ClaimCommand),
     /// A user takes a ticket over. A net thread has replaced the ticket with its owner.
     Bind(BindCommand),
+    /// A user gives a place to another.
+    Move(MovePlaceCommand),
 }
 
 impl LineRequest {
@@ -54,6 +62,7 @@ impl LineRequest {
             Self::Claim(claim) | Self::Wish(WishItem { claim, .. }) | Self::Leave(claim) => {
                 Some(claim)
             }
+            Self::Move(item) => Some(item.claim),
             Self::Change(_) | Self::Join(_) | Self::Bind(_) | Self::Query(_) => None,
         }
     }
@@ -74,6 +83,12 @@ impl LineRequest {
                 let giver = if is_bound { item.user() } else { ticket.user };
                 Some(hashed_command((7, ticket.sale.as_bytes(), giver.0, item.user().0)))
             }
+            Self::Move(item) => Some(hashed_command((
+                8,
+                item.claim.name.as_bytes(),
+                item.claim.user().0,
+                item.user().0,
+            ))),
             Self::Query(_) => None,
         }
     }
@@ -93,6 +108,9 @@ impl LoggedLineCommand {
             }
             Self::Leave(claim) => hashed_command((6, claim.name.as_bytes(), claim.user)),
             Self::Bind(it) => hashed_command((7, it.name.as_bytes(), it.owner, it.user)),
+            Self::Move(MovePlaceCommand { claim, place }) => {
+                hashed_command((8, claim.name.as_bytes(), claim.user, place.holder().0))
+            }
         }
     }
 }

@@ -6,6 +6,7 @@
 use std::hash::{DefaultHasher, Hash, Hasher};
 
 use sluice_protocol::text::TextFields;
+use zerocopy::IntoBytes;
 
 /// The kind of a command in the log.
 #[derive(Clone, Copy, Debug, PartialEq, Eq, PartialOrd, Ord, Hash)]
@@ -113,7 +114,13 @@ impl LogCommand {
     /// because the server has chosen it.
     pub fn with_texts(mut self, texts: TextFields<'_>) -> Self {
         if !texts.without_trace().is_empty() {
-            self.texts = Some(hash_of([texts.product, texts.user, texts.id, texts.note]));
+            self.texts = Some(hash_of([
+                texts.product,
+                texts.user,
+                texts.id,
+                texts.note,
+                texts.keys.as_bytes(),
+            ]));
         }
         if self.kind == CommandKind::Reserve && !texts.product.is_empty() {
             self.payload[0] = 0;

@@ -69,6 +69,8 @@ impl RecordedRequest {
             Self::Access(AccessOperation::PutTier(item)) => encode(R::PutTier(&[item])),
             Self::Access(AccessOperation::AddBan(item)) => encode(R::AddBan(&[item])),
             Self::Access(AccessOperation::RemoveBan(item)) => encode(R::RemoveBan(&[item])),
+            Self::Access(AccessOperation::KeyLimit(item)) => encode(R::SetKeyLimit(&item)),
+            Self::Access(AccessOperation::Forget(item)) => encode(R::ForgetUser(&item)),
             Self::AccessQuery(query) => match query {
                 AccessQuery::Sales(item) => encode(R::ListSales(&item)),
                 AccessQuery::SaleProducts(item) => encode(R::ListSaleProducts(&item)),
@@ -87,6 +89,7 @@ impl RecordedRequest {
                 LineRequest::Wish(item) => encode(R::ClaimItems(&[item])),
                 LineRequest::Leave(item) => encode(R::LeaveLine(&[item])),
                 LineRequest::Bind(item) => encode(R::BindTicket(&[item])),
+                LineRequest::Move(item) => encode(R::MovePlace(&[item])),
                 LineRequest::Query(name) => encode(R::QueryLine(&name)),
             },
         }

@@ -80,14 +80,7 @@ pub fn named_block(sequences: Range<u64>) -> EventBlock {
         let [product, user, id] = [&product, &user, &id].map(String::as_bytes);
         texts.set(
             nth,
-            TextFields {
-                product,
-                user,
-                id,
-                note: &vec![0; note_len as usize],
-                order: &[],
-                trace: None,
-            },
+            TextFields { product, user, id, note: &vec![0; note_len as usize], ..TextFields::NONE },
         );
     }
     EventBlock::with_texts(events(sequences), texts)

@@ -1,6 +1,8 @@
-//! The commands that decide who may buy, and when: `sluice sale`, `line` and `ban`.
+//! The commands that decide who may buy, and when: `sluice sale`, `line`, `ban`, `key` and
+//! `forget`.
 
 pub(super) mod ban;
+pub(super) mod customer;
 pub(super) mod line;
 pub(super) mod sale;
 

@@ -8,6 +8,7 @@
 //! - `trace`: the `traceparent` of a buyer
 
 pub(super) mod arguments;
+pub(crate) mod buyer_keys;
 pub(super) mod file;
 pub(super) mod question;
 pub(super) mod signals;

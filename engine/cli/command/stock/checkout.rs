@@ -12,6 +12,7 @@ use crate::command::input::arguments::{
     parse_note, parse_product_key, parse_quantity, parse_reservation_key, parse_ticket,
     parse_user_key, parse_version,
 };
+use crate::command::input::buyer_keys::BuyerKeyArgs;
 use crate::command::input::time::parse_duration;
 use crate::command::input::trace::TraceArgs;
 use crate::command::output::{CommandError, CommandOutput, Exit, product_json, stored_user_json};
@@ -29,6 +30,8 @@ struct BasketContentArgs {
     /// Add this text of up to 256 bytes to each event of the order
     #[arg(long, value_name = "TEXT", value_parser = parse_note)]
     note: Option<String>,
+    #[command(flatten)]
+    buyer: BuyerKeyArgs,
     /// Ticket of the user, for the items in its sale
     #[arg(long, value_name = "TICKET", value_parser = parse_ticket)]
     ticket: Option<Ticket>,
@@ -54,6 +57,7 @@ impl BasketContentArgs {
             .items(self.items.iter().cloned())
             .version(version)
             .hold_for(hold)
+            .with_keys(self.buyer.keys.clone())
             .with_note(self.note.clone().unwrap_or_default())
             .confirm_at_once(self.confirm);
         let basket = id.into_iter().fold(basket, Basket::with_id);

@@ -20,6 +20,7 @@ use crate::command::input::arguments::{
     parse_note, parse_product_key, parse_quantity, parse_reason, parse_reservation_key,
     parse_ticket, parse_user_key, parse_version,
 };
+use crate::command::input::buyer_keys::BuyerKeyArgs;
 use crate::command::input::time::{TimeArg, now_ms, parse_duration, parse_time};
 use crate::command::input::trace::TraceArgs;
 use crate::command::output::{
@@ -50,6 +51,8 @@ pub struct ReserveArgs {
     /// Add this text of up to 256 bytes to each event of the reservation
     #[arg(long, value_name = "TEXT", value_parser = parse_note)]
     note: Option<String>,
+    #[command(flatten)]
+    buyer: BuyerKeyArgs,
     /// Ticket of the user, as `sluice sale ticket` or your gateway issued it
     #[arg(long, value_name = "TICKET", value_parser = parse_ticket)]
     ticket: Option<Ticket>,
@@ -66,6 +69,7 @@ impl ReserveArgs {
     pub(crate) fn run(&self) -> Exit {
         let mut order = NamedReserve::new(&self.product, &self.user, self.quantity)
             .hold_for(self.hold)
+            .with_keys(self.buyer.keys.clone())
             .with_note(self.note.clone().unwrap_or_default());
         // An id from `--id` may have been sent before. So the client crate treats a request with a
         // given id as a possible retry.
@@ -164,6 +168,8 @@ pub struct ConfirmArgs {
     #[arg(long = "order-version", value_name = "N", value_parser = parse_version::<1>)]
     version: Option<u16>,
     #[command(flatten)]
+    buyer: BuyerKeyArgs,
+    #[command(flatten)]
     trace: TraceArgs,
     #[command(flatten)]
     reservation: ReservationArgs,
@@ -174,7 +180,7 @@ impl ConfirmArgs {
         let ReservationArgs { id, remote } = &self.reservation;
         decide(remote, id, "confirm", async |client, id| {
             let client = &self.trace.apply(client);
-            let outcome = client.confirm_with_details(id, self.version).await?;
+            let outcome = client.confirm_with_keys(id, self.version, &self.buyer.keys).await?;
             Ok(with_cause(client, id.id(), outcome.report()).await)
         })
     }

@@ -171,6 +171,8 @@ fn event_text(event: &Event, texts: &Texts) -> String {
         details.extend(units.keeps_limit.then(|| "keeps the limit".to_owned()));
     }
     details.extend(event.part_of().map(|kind| format!("part of the {}", kind.name())));
+    details.extend(texts.keys().map(|key| key.to_string()));
+    details.extend(event.forgotten_user(texts).map(|user| format!("forget {}", printable(user))));
     if !details.is_empty() {
         text += &format!("\n    {}", details.join("  "));
     }

@@ -24,12 +24,14 @@ use tokio_postgres::error::SqlState;
 use tokio_postgres::types::Type;
 use tokio_postgres::{Client, IsolationLevel, Row, RowStream, Transaction};
 
+use crate::orders::customers::has_key_column;
 use crate::orders::texts::{TEXT_COLUMNS, has_text_columns, stores_unicode, texts_from_row};
 use crate::orders::{COLUMNS, Order, order_from_row, returns};
 use crate::postgres_error::error_text;
 use crate::schema::{SchemaError, TableName};
 use crate::tables::SinkTables;
 use crate::values::{UnexpectedValue, Uuid, sequence_from_bigint};
+use sluice_sink::orders::customers::{KEY_COLUMN, with_stored_keys};
 
 /// Why the sink's tables cannot be read.
 #[derive(Debug, Error)]
@@ -203,7 +205,8 @@ pub(crate) async fn select_orders(
     has_texts: bool,
     clauses: &str,
 ) -> Result<OrderStream, DatabaseReadError> {
-    let texts = if has_texts { format!(", {TEXT_COLUMNS}") } else { String::new() };
+    let keys = if has_key_column(transaction, orders).await? { KEY_COLUMN } else { "NULL::text" };
+    let texts = if has_texts { format!(", {keys}, {TEXT_COLUMNS}") } else { String::new() };
     let rows =
         query(transaction, &format!("SELECT {COLUMNS}{texts} FROM {orders} {clauses}")).await?;
     Ok(OrderStream { rows: Box::pin(rows), table: orders.clone(), has_texts })
@@ -271,12 +274,14 @@ impl OrderStream {
     pub async fn next_with_texts(&mut self) -> Option<Result<(Order, Texts), DatabaseReadError>> {
         let row = self.rows.next().await?;
         Some(row.map_err(Into::into).and_then(|row| {
-            let texts = if self.has_texts {
-                texts_from_row(&row, row.len() - TEXT_COLUMNS.split(',').count())?
-            } else {
-                Texts::default()
-            };
-            Ok((self.read(Ok(row))?, texts))
+            if !self.has_texts {
+                return Ok((self.read(Ok(row))?, Texts::default()));
+            }
+            let first = row.len() - TEXT_COLUMNS.split(',').count();
+            let texts = texts_from_row(&row, first)?;
+            let keys: Option<String> = row.try_get(first - 1)?;
+            let order = self.read(Ok(row))?;
+            Ok((order, with_stored_keys(texts, order.user, keys.as_deref())))
         }))
     }
 

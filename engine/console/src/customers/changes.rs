@@ -74,10 +74,23 @@ pub(crate) enum SupportChange {
         until_ms: u64,
         cancels_holds: bool,
     },
+    Forget {
+        customer: ForgottenCustomer,
+    },
     Unban {
         #[serde(deserialize_with = "parsed")]
         customer: UserKey,
     },
+}
+
+#[derive(Deserialize)]
+pub(crate) struct ForgottenCustomer(#[serde(deserialize_with = "parsed")] UserKey);
+
+/// The audit log must not keep the name.
+impl std::fmt::Debug for ForgottenCustomer {
+    fn fmt(&self, f: &mut std::fmt::Formatter<'_>) -> std::fmt::Result {
+        self.0.id().fmt(f)
+    }
 }
 
 pub(crate) async fn make(desk: &StaffDesk<'_>, change: SupportChange) -> ConsoleResult {
@@ -125,6 +138,9 @@ async fn send(desk: &StaffDesk<'_>, change: &SupportChange) -> ConsoleResult<()>
             ConsoleError::check(
                 &client.add_named_bans(&[(customer.clone(), terms)]).await.remove(0)?,
             )
+        }
+        SupportChange::Forget { customer } => {
+            ConsoleError::check(&client.forget_user(&customer.0).await?)
         }
         SupportChange::Unban { customer } => {
             let user = client.stored_user(customer).await?.id();

@@ -98,6 +98,12 @@ impl IndexWriter {
         match event.kind {
             EventType::Reserved => self.add_reservation(event.id, event.user, texts),
             EventType::Joined => self.add_customer(event.user, texts.user),
+            // Only the event that forgets a customer has both this kind and a user.
+            EventType::TermsChanged if !texts.user.is_empty() => {
+                self.shelve();
+                let name = String::from_utf8_lossy(texts.user);
+                self.shelves[NameKind::Customer as usize].remove(&name);
+            }
             EventType::TermsChanged => self.add_product(event.product, texts.product),
             _ => {}
         }

@@ -97,6 +97,22 @@ impl NameShelf {
         self.segments.push(Arc::new(segment));
     }
 
+    pub(super) fn remove(&mut self, name: &str) {
+        let mut folded = String::new();
+        fold_into(name, &mut folded);
+        let removed = (folded.as_bytes(), if folded == name { &[] } else { name.as_bytes() });
+        for segment in &mut self.segments {
+            let similar =
+                (segment.first_from(removed.0)..segment.len()).map(|nth| segment.get(nth));
+            if similar.take_while(|entry| entry.0 == removed.0).any(|entry| entry == removed) {
+                let mut kept = NameSegment::with_room_for(&[segment]);
+                let entries = (0..segment.len()).map(|nth| segment.get(nth));
+                entries.filter(|entry| *entry != removed).for_each(|entry| kept.push(entry));
+                *segment = Arc::new(kept);
+            }
+        }
+    }
+
     pub(super) fn forget_oldest(&mut self) {
         self.segments.remove(0);
         self.has_forgotten = true;

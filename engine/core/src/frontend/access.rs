@@ -9,6 +9,7 @@
 
 use sluice_protocol::response::LedgerPosition;
 use sluice_protocol::sale::RateScope;
+use sluice_protocol::text::BuyerKey;
 use sluice_protocol::ticket::{Ticket, TicketFault};
 use sluice_protocol::{Answer, ReservationId};
 
@@ -81,6 +82,7 @@ pub(super) struct AccessCheck<'a> {
     /// The sale of the product.
     pub(super) sale: Option<&'a PublishedSale>,
     pub(super) ticket: Option<&'a Ticket>,
+    pub(super) buyer_keys: &'a [BuyerKey],
     /// The applied position that was loaded before all other state.
     pub(super) applied: LedgerPosition,
     /// The position at which the state of the product and of its sale is valid.
@@ -127,10 +129,14 @@ impl AccessCheck<'_> {
         Ok(credentials)
     }
 
-    /// The answer `Banned`, if the user certainly has a ban.
+    /// The answer `Banned`, if the user or a key certainly has a ban.
     #[inline]
     pub(super) fn ban(&self, attempt: &ReserveAttempt) -> Option<Answer> {
-        self.published.bans.refusal(attempt.command.user.into(), self.applied, self.clock_ms)
+        let ban_of = |user| self.published.bans.refusal(user, self.applied, self.clock_ms);
+        if let Some(banned) = ban_of(attempt.command.user.into()) {
+            return Some(banned);
+        }
+        self.buyer_keys.iter().find_map(|key| Some(ban_of(key.number())?.with_key(key.kind)))
     }
 
     /// Takes a token of the user for a request that may need no ticket.

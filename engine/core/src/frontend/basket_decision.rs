@@ -272,7 +272,7 @@ impl BasketDecision<'_> {
             if is_like_reserve {
                 skip_limits_if_short(&mut offer, demand.products[nth].units());
             }
-            if offer.sale_limit != 0 {
+            if offer.sale_limit != 0 || offer.key_limit != 0 {
                 demand.products[nth].sale_growth = demand.counted_in(sale);
             }
             demand.products[nth].ticket_units =
@@ -290,7 +290,8 @@ impl BasketDecision<'_> {
         };
         let known = self.scratch.demand.products.iter().filter(|wanted| wanted.offer.is_some());
         let mut limited = known.filter(reaches_limits);
-        limited.any(|wanted| may_have_units(self.context.keys, wanted, self.whole.command.user))
+        let DecisionContext { keys, buyer_keys, .. } = self.context;
+        limited.any(|wanted| may_have_units(keys, wanted, self.whole.command.user, buyer_keys))
             || self.context.may_be_repeated(self.whole)
     }
 

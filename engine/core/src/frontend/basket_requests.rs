@@ -5,6 +5,7 @@ use sluice_protocol::Answer;
 use sluice_protocol::basket::{BasketItem, split_run};
 use sluice_protocol::request::ReserveItem;
 use sluice_protocol::response::LedgerPosition;
+use sluice_protocol::text::BuyerKey;
 use sluice_protocol::ticket::Ticket;
 
 use super::access::ReserveAttempt;
@@ -99,7 +100,9 @@ impl Frontend {
                 self.pending_frames[frame].set_product(nth, item.reserve.product);
             }
         }
-        match self.decide_basket((attempt, basket), ticket.as_deref(), applied, is_confirmed, now) {
+        let texts = self.pending_frames[frame].texts.clone();
+        let credentials = (ticket.as_deref(), texts.get(*item_index).keys);
+        match self.decide_basket((attempt, basket), credentials, applied, is_confirmed, now) {
             ReserveDecision::Defer => return false,
             ReserveDecision::Refuse(whole) => {
                 self.counts.refused += basket.items.len() as u64;
@@ -118,14 +121,14 @@ impl Frontend {
     pub(super) fn decide_as_basket(
         &mut self,
         attempt: &mut ReserveAttempt,
-        ticket: Option<&Ticket>,
+        credentials: (Option<&Ticket>, &[BuyerKey]),
         applied: LedgerPosition,
         is_confirmed: bool,
         now: Moment,
     ) -> ReserveDecision {
         let mut basket = BasketAttempt { items: vec![attempt.command.into()], sales: Vec::new() };
         let decision =
-            self.decide_basket((attempt, &mut basket), ticket, applied, is_confirmed, now);
+            self.decide_basket((attempt, &mut basket), credentials, applied, is_confirmed, now);
         if let Some((_, checked)) = basket.sales.first() {
             *attempt = *checked;
         }
@@ -136,7 +139,7 @@ impl Frontend {
     fn decide_basket(
         &mut self,
         (whole, basket): (&ReserveAttempt, &mut BasketAttempt),
-        ticket: Option<&Ticket>,
+        (ticket, buyer_keys): (Option<&Ticket>, &[BuyerKey]),
         applied: LedgerPosition,
         is_confirmed: bool,
         now: Moment,
@@ -144,6 +147,7 @@ impl Frontend {
         let context = DecisionContext {
             published: &self.published,
             keys: self.keys.as_ref().expect("requests are decided while the gate is open"),
+            buyer_keys,
             stripe: usize::from(self.thread),
             applied,
             is_confirmed,

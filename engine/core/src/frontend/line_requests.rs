@@ -11,10 +11,10 @@ use std::sync::Arc;
 
 use sluice_protocol::door::{ExchangeItem, ExchangeReply};
 use sluice_protocol::limits::RATE_PERIOD_MS_MAX;
-use sluice_protocol::line::order::places_between;
+use sluice_protocol::line::order::{late_position, places_between};
 use sluice_protocol::line::{
-    BindTicketItem, ClaimItem, JoinLineItem, LineSettings, Place, PlaceClaims, SignedReply,
-    WaitStage, WishItem, WishObstacle,
+    BindTicketItem, ClaimItem, JoinLineItem, LineSettings, MovePlaceItem, Place, PlaceClaims,
+    SignedReply, WaitStage, WishItem, WishObstacle,
 };
 use sluice_protocol::operation::Operation;
 use sluice_protocol::sale::{RateLimit, RateScope, SaleName};
@@ -25,7 +25,9 @@ use super::pending_frames::NewFrame;
 use super::{FrameReply, Frontend, ReplyTarget};
 use crate::fault::mutant;
 use crate::gate::{PublishedLine, UserBucket};
-use crate::ledger::command::{BindCommand, ClaimCommand, CommandBatch, WishCommand};
+use crate::ledger::command::{
+    BindCommand, ClaimCommand, CommandBatch, MovePlaceCommand, WishCommand,
+};
 use crate::ledger::settings::{blocked_poll_ms, line_poll_ms};
 use crate::published::PublishedState;
 use crate::request::{ReplicaOperation, ReplicaRequest, ReplyItems};
@@ -79,6 +81,24 @@ impl Frontend {
     pub(super) fn submit_binds(&mut self, frame: NewFrame, items: &[BindTicketItem], now: Moment) {
         let decisions = items.iter().map(|item| self.check_bind(item, now));
         self.send_line_commands(frame, decisions.collect(), CommandBatch::BindTicket);
+    }
+
+    pub(super) fn submit_place_moves(
+        &mut self,
+        frame: NewFrame,
+        items: &[MovePlaceItem],
+        now: Moment,
+    ) {
+        // An early place has no position before the draw, and all places of a giver end together.
+        let position = |_: &PublishedLine, claims: &PlaceClaims| {
+            Ok(if claims.is_late { late_position(claims.number) } else { 0 })
+        };
+        let decide = |item: &MovePlaceItem| {
+            let claim = self.check_claim(&item.claim, now, position)?;
+            Ok(MovePlaceCommand { claim, place: item.claim.place.moved_to(item.user()) })
+        };
+        let decisions = items.iter().map(decide).collect();
+        self.send_line_commands(frame, decisions, CommandBatch::MovePlace);
     }
 
     /// This needs no ReadIndex, because no final answer depends on a bulletin.
@@ -137,6 +157,11 @@ impl Frontend {
             let reply = match batch {
                 _ if answer.status() != Some(Status::Done) => Some((*answer).into()),
                 CommandBatch::JoinLine(items) => sign_place(&self.published, &items[at], answer),
+                CommandBatch::MovePlace(items) => {
+                    let MovePlaceCommand { claim, place } = items[at];
+                    let line = find_line(&self.published, claim.name, claim.line_id);
+                    line.map(|line| SignedReply::with_place(*answer, place.signed_with(line.key())))
+                }
                 _ => sign_ticket(&self.published, batch, at, answer),
             };
             // If an operator has just removed the line, the outcome stays unknown.
@@ -195,7 +220,7 @@ impl Frontend {
         } else {
             ClaimCommand::OTHER_LINE
         };
-        let user = claims.user.0;
+        let user = item.place.holder().0;
         self.take_claim_token(line, UserId(user), now)?;
         Ok(ClaimCommand { line_id: line.view.id, user, position, tier: claims.tier, ..unchecked })
     }
@@ -274,7 +299,7 @@ impl Frontend {
             TicketFault::Malformed
         } else if claims.sale != item.name {
             TicketFault::WrongSale
-        } else if !self.published.is_same_user(item.user(), claims.user) {
+        } else if !self.published.is_same_user(item.user(), item.place.holder()) {
             TicketFault::WrongUser
         } else if claims.line_id > line.view.id {
             // Another leader may have replaced the line. Only the log may say that it has not.
@@ -322,8 +347,8 @@ impl Frontend {
 
 /// Whether a success of this write comes with a place or a ticket.
 pub(super) fn has_signed_replies(operation: Operation) -> bool {
-    use Operation::{BindTicket, ClaimItems, ClaimTicket, JoinLine};
-    matches!(operation, JoinLine | ClaimTicket | ClaimItems | BindTicket)
+    use Operation::{BindTicket, ClaimItems, ClaimTicket, JoinLine, MovePlace};
+    matches!(operation, JoinLine | ClaimTicket | ClaimItems | BindTicket | MovePlace)
 }
 
 fn take_token(bucket: Option<UserBucket<'_>>) -> Result<(), Answer> {

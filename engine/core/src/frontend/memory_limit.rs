@@ -21,6 +21,7 @@ impl Frontend {
             | ReserveBasket(_)
             | ReserveBasketWithTicket(_)
             | MoveHold(_)
+            | MovePlace(_)
             | ImportBuyers(_)
             | JoinLine(_)
             | ClaimTicket(_)
@@ -77,6 +78,8 @@ impl Frontend {
             | BindGroup(_)
             | RecordCatalogue(_)
             | BindTicket(_)
+            | SetKeyLimit(_)
+            | ForgetUser(_)
             | AcceptReplacements(_) => false,
             // These write nothing to the log.
             Ping(()) | ExchangeBulletins(_) | QueryPurchase(_) | ListRefusals(_) | LockSale(_) => {
@@ -84,7 +87,8 @@ impl Frontend {
             }
             QueryReservation(_) | ListReservations(_) | QueryProduct(_) | ListProducts(_)
             | ListDraws(_) | QueryReturnTerms(_) | SignTicket(_) | ListSales(_)
-            | ListSaleProducts(_) | ListTiers(_) | ListBans(_) | QueryLine(_) => false,
+            | ListSaleProducts(_) | ListTiers(_) | ListKeyLimits(_) | ListBans(_)
+            | QueryLine(_) => false,
             Fetch(_) | QueryStream(_) | QueryQueuePosition(_) => false,
             ListGroups(_) | ListMembers(_) | QueryBinding(_) | ListDeadLetters(_)
             | TakeEvents(_) | ChangePool(_) | ListPending(_) | QueryPool(_) | QueryRestore(_)

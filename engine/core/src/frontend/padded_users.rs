@@ -115,6 +115,8 @@ mod tests {
             (Operation::AddBan, 0),
             (Operation::JoinLine, 32),
             (Operation::BindTicket, 0),
+            (Operation::MovePlace, 0),
+            (Operation::ForgetUser, 0),
         ];
         assert_eq!(found.collect::<Vec<_>>(), expected);
     }

@@ -4,6 +4,7 @@
 //! each user in it has no units. If the user may have some, the replica checks the limits.
 
 use sluice_protocol::response::LedgerPosition;
+use sluice_protocol::text::BuyerKey;
 use sluice_protocol::ticket::TicketFault;
 use sluice_protocol::{Answer, ProductId};
 
@@ -55,6 +56,11 @@ impl AdmissionView for PublishedView {
     fn sale_units(&self, _: &ProductDemand) -> u64 {
         0
     }
+
+    #[inline]
+    fn key_refusal(&self, _: &ProductDemand) -> Option<Answer> {
+        None
+    }
 }
 
 /// What a product offers to the users of one tier at this ledger time.
@@ -72,11 +78,13 @@ pub(super) fn published_offer(
         is_retired: false,
         requires_ticket: false,
         sale_limit: 0,
+        key_limit: 0,
     };
     if let Some(rules) = rules {
         offer.state = offer.state.for_tier(&rules.tiers, tier, time_ms);
         offer.requires_ticket = rules.sale.as_ref().is_some_and(|it| it.settings.requires_ticket);
         offer.sale_limit = rules.sale_limit;
+        offer.key_limit = rules.key_limit;
     }
     offer
 }
@@ -89,13 +97,32 @@ pub(super) fn skip_limits_if_short(offer: &mut TierOffer, units: u64) {
     if !offer.state.has_free(units) {
         offer.state.per_user_limit = 0;
         offer.sale_limit = 0;
+        offer.key_limit = 0;
     }
 }
 
-/// Whether the user may have units that count towards a limit of this known product.
+/// Whether the user or a key may have units that count towards a limit of this known product.
 #[inline(always)]
-pub(super) fn may_have_units(keys: &KeyReader, part: &ProductDemand, user: u64) -> bool {
+pub(super) fn may_have_units(
+    tables: &KeyReader,
+    part: &ProductDemand,
+    user: u64,
+    keys: &[BuyerKey],
+) -> bool {
     let offer = part.known_offer();
-    (offer.state.per_user_limit != 0 && keys.may_contain_buyer(part.known_slot(), user))
-        || (offer.sale_limit != 0 && keys.may_contain_sale_buyer(part.sale, user))
+    (offer.state.per_user_limit != 0 && tables.may_contain_buyer(part.known_slot(), user))
+        || (offer.sale_limit != 0 && tables.may_contain_sale_buyer(part.sale, user))
+        || (offer.key_limit != 0 && may_reach_key_limit(tables, part, user, keys))
+}
+
+/// Whoever has units in a period also has units in the sale.
+fn may_reach_key_limit(
+    tables: &KeyReader,
+    part: &ProductDemand,
+    user: u64,
+    keys: &[BuyerKey],
+) -> bool {
+    let mut numbers = keys.iter().map(|key| key.number().0).chain([user]);
+    part.sale_growth > part.known_offer().key_limit.into()
+        || numbers.any(|number| tables.may_contain_sale_buyer(part.sale, number))
 }

@@ -20,6 +20,7 @@ use std::sync::Arc;
 
 use sluice_protocol::request::ReserveItem;
 use sluice_protocol::response::LedgerPosition;
+use sluice_protocol::text::BuyerKey;
 use sluice_protocol::ticket::Ticket;
 use sluice_protocol::{Answer, Status, limits};
 
@@ -64,6 +65,8 @@ pub(super) enum ReserveDecision {
 pub(super) struct DecisionContext<'a> {
     pub(super) published: &'a PublishedState,
     pub(super) keys: &'a KeyReader,
+    /// The buyer keys of the present request.
+    pub(super) buyer_keys: &'a [BuyerKey],
     /// The stripe of the gate's tokens that belongs to this thread.
     pub(super) stripe: usize,
     /// The applied position. The caller must have loaded it before the decision.
@@ -199,6 +202,7 @@ impl DecisionContext<'_> {
             published: self.published,
             sale: rules.and_then(|rules| rules.sale.as_deref()),
             ticket,
+            buyer_keys: self.buyer_keys,
             applied: self.applied,
             at,
             clock_ms: self.clock_ms().max(at.time_ms),
@@ -217,7 +221,7 @@ impl DecisionContext<'_> {
     ) -> ReserveDecision {
         // The answer has the units of the user, which only the ledger knows.
         if matches!(refusal, ItemRefusal::Limit(_))
-            && may_have_units(self.keys, item, attempt.command.user)
+            && may_have_units(self.keys, item, attempt.command.user, self.buyer_keys)
         {
             return ReserveDecision::CheckLedger;
         }
@@ -237,7 +241,8 @@ impl DecisionContext<'_> {
         if attempt.has_sale_token {
             return false;
         }
-        may_have_units(self.keys, item, attempt.command.user) || self.may_be_repeated(attempt)
+        may_have_units(self.keys, item, attempt.command.user, self.buyer_keys)
+            || self.may_be_repeated(attempt)
     }
 
     /// Takes the gate's tokens for a request that has passed all checks.

@@ -7,6 +7,7 @@ use sluice_protocol::hold::ReserveForItem;
 use sluice_protocol::limits::ATTEMPT_UNMARKED;
 use sluice_protocol::request::ReserveItem;
 use sluice_protocol::response::LedgerPosition;
+use sluice_protocol::text::{BuyerKey, TextFields};
 use sluice_protocol::ticket::{Ticket, TicketReserveItem};
 use sluice_protocol::{Answer, ProductId, ProductKey};
 
@@ -153,11 +154,12 @@ impl Frontend {
         now: Moment,
     ) -> bool {
         let DeferredRequest { frame, item_index, attempt, ticket, .. } = deferred;
+        let texts = self.pending_frames[*frame as usize].texts.clone();
+        let TextFields { product: name, keys, .. } = texts.get(*item_index);
         if attempt.has_name {
-            let texts = &self.pending_frames[*frame as usize].texts;
-            attempt.command.product = self.number_of(texts.get(*item_index).product);
+            attempt.command.product = self.number_of(name);
         }
-        let decision = self.decide(attempt, ticket.as_deref(), applied, is_confirmed, now);
+        let decision = self.decide(attempt, (ticket.as_deref(), keys), applied, is_confirmed, now);
         if matches!(decision, ReserveDecision::Defer) {
             return false;
         }
@@ -198,7 +200,7 @@ impl Frontend {
         for (item_index, item) in items.iter().enumerate() {
             let item_index = item_index as u16;
             let (reserve, ticket) = item.parts();
-            let name = texts.get(item_index).product;
+            let TextFields { product: name, keys, .. } = texts.get(item_index);
             let mut attempt = reserve_decision::to_attempt(reserve, name, ticket, &self.published);
             attempt.command.hold_ms = item.own_hold_ms();
             if attempt.has_name {
@@ -208,7 +210,7 @@ impl Frontend {
                 attempt.command.product = last_name.1;
                 frame.set_product(item_index, last_name.1);
             }
-            let decision = self.decide(&mut attempt, ticket, applied, is_confirmed, now);
+            let decision = self.decide(&mut attempt, (ticket, keys), applied, is_confirmed, now);
             if let Some(later) = items.get(usize::from(item_index) + PREFETCH_DISTANCE) {
                 self.prefetch_for(later.parts().0, decision);
             }
@@ -279,7 +281,7 @@ impl Frontend {
     fn decide(
         &mut self,
         attempt: &mut ReserveAttempt,
-        ticket: Option<&Ticket>,
+        (ticket, buyer_keys): (Option<&Ticket>, &[BuyerKey]),
         applied: LedgerPosition,
         is_confirmed: bool,
         now: Moment,
@@ -299,6 +301,7 @@ impl Frontend {
         let context = DecisionContext {
             published: &self.published,
             keys: self.keys.as_ref().expect("requests are decided while the gate is open"),
+            buyer_keys,
             stripe,
             applied,
             is_confirmed,
@@ -306,7 +309,8 @@ impl Frontend {
         };
         let mut decision = context.decide(product_gate, &mut self.last_rules, attempt, ticket);
         if let ReserveDecision::AsBasket = decision {
-            decision = self.decide_as_basket(attempt, ticket, applied, is_confirmed, now);
+            decision =
+                self.decide_as_basket(attempt, (ticket, buyer_keys), applied, is_confirmed, now);
         }
         decision
     }

@@ -24,6 +24,8 @@ pub(crate) struct ProductRules {
     pub(crate) draws: Box<[(ProductId, u32)]>,
     /// The limit of its sale for each user. 0 = none.
     pub(crate) sale_limit: u32,
+    /// The lowest limit of its sale for buyer keys or periods. 0 = none.
+    pub(crate) key_limit: u32,
 }
 
 impl ProductRules {

@@ -3,8 +3,10 @@
 use sluice_protocol::ban::{BanReply, ListBansItem};
 use sluice_protocol::consumer_response::{DeadLetterReply, GroupReply, MemberReply};
 use sluice_protocol::group::GroupName;
+use sluice_protocol::key_limit::KeyLimitReply;
 use sluice_protocol::line::LineReply;
 use sluice_protocol::response::{ProductReply, ProductView, RefusedField};
+use sluice_protocol::sale::SaleName;
 use sluice_protocol::sale::{SalePageItem, SaleReply};
 use sluice_protocol::staff::PurchaseReply;
 use sluice_protocol::text::TextFields;
@@ -61,6 +63,7 @@ pub(super) fn answer_query(ledger: &Ledger, request: &mut ReplicaRequest) {
             }
         }
         ReplicaOperation::ListTiers(product) => tiers(ledger, *product),
+        ReplicaOperation::ListKeyLimits(name) => key_limits(ledger, *name),
         ReplicaOperation::ListDraws(product) => draws(ledger, *product),
         ReplicaOperation::ReadReturnTerms(ids) => {
             ReplyItems::Answers(ids.iter().map(|id| ledger.return_terms(*id)).collect())
@@ -147,6 +150,14 @@ fn tiers(ledger: &Ledger, product: ProductId) -> ReplyItems {
     ReplyItems::from_rows(
         views.map(|view| TierReply::new(Answer::done(at, 0), Some((product, *view)))),
     )
+}
+
+fn key_limits(ledger: &Ledger, name: SaleName) -> ReplyItems {
+    let Some(limits) = ledger.key_limits_of(name) else {
+        return not_found(ledger, Status::UnknownSale);
+    };
+    let answer = Answer::done(ledger.position(), 0);
+    ReplyItems::from_rows(limits.iter().map(|limit| KeyLimitReply { answer, limit: *limit }))
 }
 
 fn bans(ledger: &Ledger, item: &ListBansItem) -> ReplyItems {

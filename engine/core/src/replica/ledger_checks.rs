@@ -82,7 +82,8 @@ impl LedgerCheck<'_> {
         if let Some(answer) = of_item(&request.fallback_answers, item_index) {
             return Some(answer);
         }
-        if let Some(refusal) = self.ledger.refusal_of_reserve(command, self.clock_ms, demand)
+        if let Some(refusal) =
+            self.ledger.refusal_of_reserve(command, texts.keys, self.clock_ms, demand)
             && let Some(answer) = self.remember(request, item_index, refusal)
         {
             return Some(answer);
@@ -115,7 +116,8 @@ impl LedgerCheck<'_> {
         {
             return Err(Answer::busy(BUSY_RETRY_MS));
         }
-        if let Some(refusal) = self.ledger.refusal_of_basket(items, self.clock_ms, demand)
+        if let Some(refusal) =
+            self.ledger.refusal_of_basket(items, texts[0].keys, self.clock_ms, demand)
             && let Some(answer) = self.remember(request, start, refusal)
         {
             return match answer.status() {

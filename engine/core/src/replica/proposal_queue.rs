@@ -152,6 +152,7 @@ impl ProposalQueue {
         let is_newer = |request: &ReplicaRequest| {
             command_batch(request).format_min() > format
                 || (!request.texts.is_empty() && Formats::TEXTS_FROM > format)
+                || (Formats::KEYS_FROM > format && request.texts.has_keys())
         };
         if !self.requests.iter().any(|request| is_newer(request)) {
             return VecDeque::new();

@@ -259,6 +259,7 @@ impl Publisher {
             cell.publish_with_rules(ProductRules {
                 state: published_state,
                 sale_limit: sale.as_ref().map_or(0, |sale| sale.source.per_user_limit()),
+                key_limit: sale.as_ref().map_or(0, |sale| sale.source.lowest_key_limit()),
                 draws,
                 sale,
                 tiers: tiers.clone(),

@@ -33,6 +33,11 @@ pub(super) struct DropTable {
     /// The most units of one customer, over all products.
     #[schemars(with = "Option<u32>")]
     pub(super) limit: FileField,
+    /// Limits for each card, address or other key, by kind. The kind "user" is a limit for each
+    /// customer that renews.
+    #[serde(default)]
+    #[schemars(with = "BTreeMap<String, KeyLimitTable>")]
+    pub(super) key_limits: FileMap<KeyLimitTable>,
     /// Whether a buyer needs a ticket. With a waiting room, a buyer always does.
     #[schemars(with = "Option<bool>")]
     pub(super) needs_ticket: FileField,
@@ -177,6 +182,23 @@ pub(super) struct GroupTable {
     /// Whether its consumers understand exchanges and transfers.
     #[schemars(with = "Option<bool>")]
     pub(super) accepts_exchanges: FileField,
+}
+
+#[derive(Deserialize, JsonSchema)]
+#[serde(deny_unknown_fields)]
+pub(super) struct KeyLimitTable {
+    /// The most units for each key, over all products.
+    #[schemars(with = "u32")]
+    pub(super) limit: FileValue,
+    /// Whether an order needs such a key before it is sold.
+    #[schemars(with = "Option<bool>")]
+    pub(super) required: FileField,
+    /// When the limit starts afresh: "day", "week", or after a duration such as "6h".
+    #[schemars(with = "Option<String>")]
+    pub(super) renews: FileField,
+    /// The zone in which its days begin, if it is not that of the file.
+    #[schemars(with = "Option<String>")]
+    pub(super) time_zone: FileField,
 }
 
 struct StockSchema;

@@ -17,8 +17,11 @@ use toml::Spanned;
 use super::fields::FieldReader;
 use super::format::{DropTable, GroupTable, RoomTable};
 use crate::error::DropError;
+use crate::renewal::read_renewal;
 use crate::values::nearest;
 use crate::wanted::{WantedDrop, WantedGroup};
+use sluice_client::{KeyKind, KeyLimit};
+use sluice_protocol::limits::KEY_LIMITS_MAX;
 
 /// A chosen round of a beacon is at least this many milliseconds after the end of the early list.
 /// In this time the line publishes its root, and observers save it.
@@ -60,6 +63,7 @@ fn read_drop(text: &str, folder: Option<&Path>) -> Result<WantedDrop, DropError>
         sale,
         settings: reader.settings(&file)?,
         limit: reader.count(&file.limit, SALE_USER_LIMIT_MAX)?.unwrap_or(0),
+        key_limits: reader.key_limits(&file)?,
         line: file.waiting_room.as_ref().map(|room| reader.line(room)).transpose()?,
         products,
         groups: groups.collect::<Result<_, _>>()?,
@@ -78,6 +82,37 @@ fn read_text(path: &Path) -> Result<String, String> {
 }
 
 impl FieldReader<'_> {
+    fn key_limits(&self, file: &DropTable) -> Result<Vec<KeyLimit>, DropError> {
+        let mut limits = Vec::new();
+        for (name, table) in &file.key_limits {
+            let kind: KeyKind =
+                name.get_ref().parse().map_err(|error| self.error(name, format!("{error}")))?;
+            let units = self.count(&Some(table.limit.clone()), SALE_USER_LIMIT_MAX)?.unwrap_or(0);
+            let is_required = self.flag(&table.required)?.unwrap_or(false);
+            let zone = self.field(&table.time_zone, str::parse)?.or(self.zone.clone());
+            let mut limit = KeyLimit::new(kind, units).required(is_required);
+            match self.field(&table.renews, |text| read_renewal(text, zone.as_ref()))? {
+                Some(renewal) => limit = limit.renewing(renewal),
+                None if kind == KeyKind::USER => {
+                    let advice =
+                        "this limit needs `renews`. For a lasting one, use `limit` of the sale";
+                    return Err(self.error(name, advice));
+                }
+                None => {}
+            }
+            if units == 0 {
+                return Err(self.error(&table.limit, "a limit is at least 1. For none, omit it"));
+            }
+            if limits.len() == KEY_LIMITS_MAX {
+                return Err(
+                    self.error(name, format!("a sale has at most {KEY_LIMITS_MAX} such limits"))
+                );
+            }
+            limits.push(limit);
+        }
+        Ok(limits)
+    }
+
     fn settings(&self, file: &DropTable) -> Result<SaleChange, DropError> {
         let opens_ms = self.time(&file.opens, NOT_SCHEDULED)?;
         let closes_ms = self.time(&file.closes, 0)?;

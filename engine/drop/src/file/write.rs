@@ -7,6 +7,7 @@ use toml::Value;
 use crate::catalogue::{ListedGroup, ListedProduct, SaleCatalogue};
 use crate::error::DropError;
 use crate::values::{ShopZone, format_span};
+use sluice_json::key_limits::KeyLimitJson;
 
 /// The text of a file that changes nothing when it is applied.
 ///
@@ -27,6 +28,7 @@ pub fn write_drop_file(catalogue: &SaleCatalogue, zone: &ShopZone) -> Result<Str
     file.plain("needs_ticket", needs_ticket.then_some(true));
     file.rate("user_rate", sale.settings.user_rate);
     file.rate("sale_rate", sale.settings.sale_rate);
+    catalogue.key_limits.iter().for_each(|limit| file.key_limit(&limit.into()));
     if let Some(line) = &catalogue.line {
         file.room(&line.settings);
     }
@@ -62,6 +64,14 @@ impl FileWriter<'_> {
             self.text("beacon_round", Some(&beacon.round.to_string()));
             self.time("beacon_time", beacon.time_ms);
         }
+    }
+
+    fn key_limit(&mut self, limit: &KeyLimitJson) {
+        self.text += &format!("\n[key_limits.{}]\n", limit.kind);
+        self.number("limit", limit.limit.into());
+        self.plain("required", limit.required.then_some(true));
+        self.text("renews", limit.renews.as_deref());
+        self.text("time_zone", limit.time_zone.as_deref().filter(|it| *it != self.zone.name()));
     }
 
     fn product(&mut self, product: &ListedProduct) {

@@ -19,6 +19,8 @@ use crate::error::DropError;
 use crate::readiness::SaleReadiness;
 use crate::values::ShopZone;
 use crate::wanted::{WantedDrop, WantedProduct};
+use sluice_client::KeyLimit;
+use sluice_json::key_limits::KeyLimitJson;
 
 const NOT_IN_FILE: &str = "is not in the file, and stays. --prune removes it";
 
@@ -109,6 +111,14 @@ pub struct DropPlan {
 }
 
 impl DropPlan {
+    /// The limits for keys that must be set: first those that are removed, with 0 units.
+    pub(crate) fn changed_key_limits(&self) -> Vec<KeyLimit> {
+        let (before, after) = (&self.before.key_limits, &self.after.key_limits);
+        let removed = before.iter().filter(|old| after.iter().all(|new| new.kind != old.kind));
+        let removed = removed.map(|old| KeyLimit::new(old.kind, 0));
+        removed.chain(after.iter().copied().filter(|new| !before.contains(new))).collect()
+    }
+
     /// Reads the cluster, and makes the plan.
     ///
     /// # Errors
@@ -220,6 +230,12 @@ impl DropPlan {
             (None, Some(_)) => self.note(PlanSubject::WaitingRoom, NOT_IN_FILE),
             (None, None) => {}
         }
+        // The instants of a renewal depend on the day on which the file is read.
+        let kept_or = |limit: &KeyLimit| {
+            let mut stored = self.before.key_limits.iter();
+            *stored.find(|it| KeyLimitJson::from(*it) == limit.into()).unwrap_or(limit)
+        };
+        self.after.key_limits = wanted.key_limits.iter().map(kept_or).collect();
         let sale = &mut self.after.sale;
         sale.per_user_limit = wanted.limit;
         sale.settings = wanted.settings.settings(&sale.settings);

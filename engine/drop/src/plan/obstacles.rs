@@ -132,7 +132,7 @@ impl DropPlan {
                 "would have more than {PRODUCT_TIERS_MAX} tiers, with its old ones"
             ));
         }
-        check_buyers(after)?;
+        check_buyers(after, self.after.key_limits.iter().any(|limit| !limit.renews()))?;
         check_stock(before, after, now_ms)?;
         self.check_draws(before, after, bundle)
     }
@@ -188,7 +188,7 @@ fn check_unnamed(
     if let Some(bundle) = bundle.filter(|_| before.sale != after.sale) {
         return Err(format!("is a part of {bundle}. Keep it in the file, or remove both"));
     }
-    check_buyers(after)
+    check_buyers(after, false)
 }
 
 fn has_long_burst(rate: RateLimit) -> bool {
@@ -196,10 +196,11 @@ fn has_long_burst(rate: RateLimit) -> bool {
     burst * period_ms > requests * u64::from(RATE_PERIOD_MS_MAX)
 }
 
-fn check_buyers(product: &ListedProduct) -> Foreseen {
+fn check_buyers(product: &ListedProduct, has_key_limit: bool) -> Foreseen {
     let of_tiers = product.tiers.values().map(|tier| tier.per_user_limit);
     let mut limits = of_tiers.chain([product.terms.per_user_limit, product.sale_limit]);
-    if product.has_forgotten_buyers && !product.retired && limits.any(|limit| limit > 0) {
+    let is_limited = has_key_limit || limits.any(|limit| limit > 0);
+    if product.has_forgotten_buyers && !product.retired && is_limited {
         return Err("was sold without a limit, and its buyers are forgotten. So it cannot come \
             under a limit"
             .to_owned());

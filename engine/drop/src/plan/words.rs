@@ -7,6 +7,9 @@ use super::{DropPlan, PlanRemark, PlanSubject};
 use crate::catalogue::{ListedProduct, ListedSale};
 use crate::values::format_span;
 
+use sluice_client::{KeyKind, KeyLimit};
+use sluice_json::key_limits::KeyLimitJson;
+
 /// Each setting with its name and its value.
 type SettingWords = Vec<(String, String)>;
 
@@ -17,7 +20,9 @@ impl DropPlan {
             all.extend(texts.into_iter().map(|text| PlanRemark { subject: subject.clone(), text }));
         };
         let [before, after] = [&self.before, &self.after].map(|it| self.sale_words(&it.sale));
-        add(PlanSubject::Sale, differences(&before, after, !self.before.exists));
+        let mut texts = differences(&before, after, !self.before.exists);
+        texts.extend(self.changed_key_limits().iter().map(|limit| self.key_limit_change(limit)));
+        add(PlanSubject::Sale, texts);
         match (self.before.line, self.after.line) {
             (None, None) => {}
             (Some(_), None) => {
@@ -106,6 +111,14 @@ impl DropPlan {
         ])
     }
 
+    fn key_limit_change(&self, new: &KeyLimit) -> String {
+        let holder = if new.kind == KeyKind::USER { "customer" } else { new.kind.as_str() };
+        let renewing = if new.kind == KeyKind::USER { "renewing " } else { "" };
+        let old = self.before.key_limits.iter().find(|old| old.kind == new.kind);
+        let old = old.map(|old| format!("{} → ", key_limit_words(old))).unwrap_or_default();
+        format!("{renewing}limit for each {holder}: {old}{}", key_limit_words(new))
+    }
+
     fn line_words(&self, line: &LineSettings) -> SettingWords {
         let beacon = line.announcement.beacon.map(|it| {
             format!("{}, round {} at {}", it.source, it.round, self.time(it.time_ms, ""))
@@ -159,6 +172,13 @@ impl DropPlan {
             _ => self.zone.format(ms),
         }
     }
+}
+
+fn key_limit_words(stored: &KeyLimit) -> String {
+    let KeyLimitJson { limit: units, required, renews, time_zone, .. } = stored.into();
+    let renews = renews.map(|period| format!(" each {period}")).unwrap_or_default();
+    let zone = time_zone.map(|zone| format!(" in {zone}")).unwrap_or_default();
+    format!("{}{renews}{zone}{}", limit(units.into()), if required { ", required" } else { "" })
 }
 
 fn group_words(group: &GroupSettings, accepts_exchanges: bool) -> SettingWords {

@@ -4,6 +4,7 @@
 use std::collections::BTreeSet;
 
 use sluice_protocol::Answer;
+use sluice_protocol::text::BuyerKey;
 
 use super::ledger_view::LedgerView;
 use super::rule::{NO_DRAWS, check_basket, check_units};
@@ -29,6 +30,12 @@ pub(crate) struct OldLine {
     pub(crate) frees_units: bool,
     /// Whether they count towards the limits of the request's user now, and will not afterwards.
     pub(crate) frees_limits: bool,
+    /// The record that has the keys of its order.
+    pub(crate) keys_slot: u32,
+    /// Whether the units count for these keys now, and will not afterwards.
+    pub(crate) frees_keys: bool,
+    /// Whether the new lines get these keys.
+    pub(crate) passes_keys: bool,
 }
 
 /// The ordered units in a sale that a ticket must cover.
@@ -45,6 +52,11 @@ impl Ledger {
             return Vec::new();
         }
         let slot = self.records.find(first.reserve.id).expect("a change has found its hold");
+        self.held_lines(self.head_of(slot), first.reserve.user)
+    }
+
+    /// The lines of a hold that a request of this user replaces.
+    pub(crate) fn held_lines(&self, head: u32, user: u64) -> Vec<OldLine> {
         let old_line = |slot| {
             let line = self.records.get(slot);
             OldLine {
@@ -55,10 +67,13 @@ impl Ledger {
                 is_drawn: self.link_of(slot).is_drawn(),
                 tier: line.tier(),
                 frees_units: true,
-                frees_limits: line.user == first.reserve.user,
+                frees_limits: line.user == user,
+                keys_slot: head,
+                frees_keys: true,
+                passes_keys: true,
             }
         };
-        self.lines_of(self.head_of(slot)).into_iter().map(old_line).collect()
+        self.lines_of(head).into_iter().map(old_line).collect()
     }
 
     /// Sets the slot and the sale of each product, and may add those on which it draws.
@@ -81,7 +96,7 @@ impl Ledger {
     /// `demand`. The error is the answer if it fails as a whole.
     pub(super) fn assess_basket(
         &self,
-        items: &[BasketLine],
+        (items, keys): (&[BasketLine], &[BuyerKey]),
         old: &[OldLine],
         format: u8,
         demand: &mut BasketDemand,
@@ -93,7 +108,14 @@ impl Ledger {
         if let Some(invalid) = demand.invalid_answer(self.position()) {
             return Err(invalid);
         }
-        let ban = self.ban_answer(user);
+        let mut key_refusals = Vec::new();
+        if !keys.is_empty() || self.uses_keys() {
+            let passed = old.first().filter(|line| line.passes_keys);
+            let earlier = passed.map_or(&[][..], |line| self.records.keys_of(line.keys_slot));
+            self.collect_keys(demand, user, keys, earlier)?;
+            key_refusals = self.key_refusals(demand, user, old);
+        }
+        let ban = self.ban_answer(user).or_else(|| self.key_ban(&demand.keys));
         // In format 2, a ban precedes `UnknownProduct`.
         if format < Formats::ONE_ADMISSION_FROM
             && let Some(banned) = ban
@@ -115,17 +137,25 @@ impl Ledger {
                 _ => ticket_sales.push(sale),
             }
         }
-        check_basket(&LedgerView { ledger: self, user, ban, ticket_sales: &ticket_sales }, demand)
+        let (ticket_sales, key_refusals) = (&ticket_sales[..], &key_refusals[..]);
+        check_basket(&LedgerView { ledger: self, user, ban, ticket_sales, key_refusals }, demand)
     }
 
     /// Decides whether an expired order can have its units again. Each of its lines is an item,
     /// also a drawn one. The refusals are in `demand`.
-    pub(super) fn assess_expired_order(&self, lines: &[OutcomeRecord], demand: &mut BasketDemand) {
+    pub(super) fn assess_expired_order(
+        &self,
+        head: u32,
+        lines: &[OutcomeRecord],
+        demand: &mut BasketDemand,
+    ) {
         demand.begin(lines.iter().map(|line| {
             (self.products.get(line.product).id, line.quantity, TicketVerdict::Valid(line.tier()))
         }));
         self.find_products(demand, false);
-        let view = LedgerView::of_late_confirm(self, lines[0].user);
+        demand.keys.extend(self.records.keys_of(head));
+        let key_refusals = &self.key_refusals(demand, lines[0].user, &[]);
+        let view = LedgerView { key_refusals, ..LedgerView::of_late_confirm(self, lines[0].user) };
         for nth in 0..demand.products.len() {
             demand.products[nth].tier = demand.products[nth].ticket.tier();
             self.add_offer(demand, nth, &[]);
@@ -139,7 +169,8 @@ impl Ledger {
         let slot = demand.products[nth].known_slot();
         let mut offer = self.offer_of(self.products.get(slot), demand.products[nth].tier);
         if offer.sale_limit != 0 {
-            let growth = self.sale_growth(demand, demand.products[nth].sale, old);
+            let sale = demand.products[nth].sale;
+            let growth = self.sale_growth(demand, sale, old, |line| line.frees_limits);
             mutant!(BasketSlipsLimit => let growth = demand.products[nth].units());
             demand.products[nth].sale_growth = growth;
         }
@@ -154,14 +185,21 @@ impl Ledger {
         wanted.offer = Some(offer);
     }
 
-    /// The further units that would count towards the limit of a sale.
-    fn sale_growth(&self, demand: &BasketDemand, sale: u64, old: &[OldLine]) -> u64 {
+    /// The further units that would count towards a limit of a sale. `leaves` says which old lines
+    /// no longer count.
+    pub(crate) fn sale_growth(
+        &self,
+        demand: &BasketDemand,
+        sale: u64,
+        old: &[OldLine],
+        leaves: impl Fn(&OldLine) -> bool,
+    ) -> u64 {
         // The demand of a late confirm has no draws, so the products must say what counts.
         let counts = |slot| !self.products.get(slot).counts_by_draws;
         let counted = demand.all_in_sale(sale).filter(|wanted| counts(wanted.known_slot()));
         let units: u64 = counted.map(ProductDemand::units).sum();
         let is_released =
-            |line: &OldLine| line.sale == sale && line.frees_limits && counts(line.product);
+            |line: &OldLine| line.sale == sale && leaves(line) && counts(line.product);
         units.saturating_sub(units_where(old, is_released))
     }
 

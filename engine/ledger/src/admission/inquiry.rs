@@ -38,7 +38,9 @@ impl Ledger {
         }
         let mut demand = BasketDemand::default();
         let lines = [command.into()];
-        if let Err(whole) = self.assess_basket(&lines, &[], Formats::LATEST_RULES, &mut demand) {
+        if let Err(whole) =
+            self.assess_basket((&lines, &[]), &[], Formats::LATEST_RULES, &mut demand)
+        {
             return Some(reply(whole, product));
         }
 

@@ -19,12 +19,14 @@ pub(super) struct LedgerView<'a> {
     pub(super) ban: Option<Answer>,
     /// The sales in which the request uses a ticket, and so must respect the promises of a line.
     pub(super) ticket_sales: &'a [u64],
+    /// The sales in which a key of the request is at its limit. They are looked up once too.
+    pub(super) key_refusals: &'a [(u64, Answer)],
 }
 
 impl<'a> LedgerView<'a> {
     /// The view for [`check_units`], which asks about no ban and no line.
     pub(super) fn of_late_confirm(ledger: &'a Ledger, user: u64) -> Self {
-        Self { ledger, user, ban: None, ticket_sales: &[] }
+        Self { ledger, user, ban: None, ticket_sales: &[], key_refusals: &[] }
     }
 }
 
@@ -69,6 +71,11 @@ impl AdmissionView for LedgerView<'_> {
     fn sale_units(&self, part: &ProductDemand) -> u64 {
         self.ledger.sale_units(part.sale, self.user)
     }
+
+    #[inline]
+    fn key_refusal(&self, part: &ProductDemand) -> Option<Answer> {
+        self.key_refusals.iter().find(|(sale, _)| *sale == part.sale).map(|(_, answer)| *answer)
+    }
 }
 
 /// Whether a check of a reserve protects the units that a line has promised.
@@ -112,7 +119,8 @@ impl Ledger {
             Promises::Checked => &own_sale,
             Promises::Skipped => &[],
         };
-        let view = LedgerView { ledger: self, user, ban: self.ban_answer(user), ticket_sales };
+        let ban = self.ban_answer(user);
+        let view = LedgerView { ledger: self, user, ban, ticket_sales, key_refusals: &[] };
         check_item(&view, &item, NO_DRAWS)
     }
 
@@ -126,11 +134,13 @@ impl Ledger {
     #[inline(always)]
     pub(super) fn offer_of(&self, product: &LedgerProduct, tier: u8) -> TierOffer {
         let sale = self.sale_settings(product);
+        let limits = if product.is_sale_limited { self.sales.get(product.sale) } else { None };
         TierOffer {
             state: product.state(self.grace, sale).for_tier(&product.tiers, tier, self.now_ms),
             is_retired: product.retired,
             requires_ticket: sale.is_some_and(|sale| sale.requires_ticket),
-            sale_limit: if product.is_sale_limited { self.sale_limit(product.sale) } else { 0 },
+            sale_limit: limits.map_or(0, |sale| sale.per_user_limit()),
+            key_limit: limits.map_or(0, |sale| sale.lowest_key_limit()),
         }
     }
 

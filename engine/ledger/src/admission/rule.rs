@@ -28,7 +28,7 @@ pub trait AdmissionView {
     /// the request would move ledger time forward.
     fn clock_ms(&self) -> u64;
 
-    /// The answer `Banned`, if the user has a ban.
+    /// The answer `Banned`, if the user or a key has a ban.
     fn ban(&self) -> Option<Answer>;
 
     /// Why the line of the item's sale has no ticket of the user for its `ticket_units`.
@@ -42,6 +42,9 @@ pub trait AdmissionView {
 
     /// The units of the user that count towards the limit of this product's sale.
     fn sale_units(&self, part: &ProductDemand) -> u64;
+
+    /// The answer if a key of the request would have too many units of this product's sale.
+    fn key_refusal(&self, part: &ProductDemand) -> Option<Answer>;
 }
 
 /// Decides one ordered product. `draws` are the products on which it draws.
@@ -148,13 +151,13 @@ fn check_limits(view: &impl AdmissionView, part: &ProductDemand) -> Result<(), A
     let growth = part.user_growth();
     check_limit(at, offer.state.per_user_limit, growth, || view.product_units(part))?;
     check_limit(at, offer.sale_limit, part.sale_growth, || view.sale_units(part))?;
-    Ok(())
+    view.key_refusal(part).map_or(Ok(()), Err)
 }
 
 /// A limit of 0 is none. A user who is above a lowered limit may keep the units, so only `growth`
 /// is checked.
 #[inline(always)]
-fn check_limit(
+pub(crate) fn check_limit(
     at: LedgerPosition,
     limit: u32,
     growth: u64,

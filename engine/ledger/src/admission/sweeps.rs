@@ -6,6 +6,7 @@
 //! too many are due for one entry, the answer is `Busy`.
 
 use sluice_protocol::Answer;
+use sluice_protocol::text::BuyerKey;
 
 use super::basket::OldLine;
 use super::ledger_view::Promises;
@@ -47,12 +48,12 @@ impl<E: EffectSink> EntryApplier<'_, E> {
     #[inline]
     pub(crate) fn admit_basket(
         &mut self,
-        items: &[BasketLine],
+        request: (&[BasketLine], &[BuyerKey]),
         old: &[OldLine],
         demand: &mut BasketDemand,
     ) -> Result<(), Answer> {
         loop {
-            self.ledger.assess_basket(items, old, self.format, demand)?;
+            self.ledger.assess_basket(request, old, self.format, demand)?;
             if !self.sweep_for(demand)? {
                 return Ok(());
             }
@@ -62,11 +63,12 @@ impl<E: EffectSink> EntryApplier<'_, E> {
     /// Decides the late confirm of an order. The refusals are in `demand`. The error is `Busy`.
     pub(crate) fn admit_expired_order(
         &mut self,
+        head: u32,
         lines: &[OutcomeRecord],
         demand: &mut BasketDemand,
     ) -> Result<(), Answer> {
         loop {
-            self.ledger.assess_expired_order(lines, demand);
+            self.ledger.assess_expired_order(head, lines, demand);
             if !self.sweep_for(demand)? {
                 return Ok(());
             }

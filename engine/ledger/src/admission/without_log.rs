@@ -3,6 +3,7 @@
 //! A log entry would first move ledger time to the ledger clock, and expire due holds. A refusal is
 //! *certain* if neither can change it. The log decides all other requests.
 
+use sluice_protocol::text::BuyerKey;
 use sluice_protocol::ticket::TicketFault;
 use sluice_protocol::{Answer, Status};
 
@@ -18,6 +19,7 @@ impl Ledger {
     pub fn refusal_of_reserve(
         &self,
         command: &ReserveCommand,
+        keys: &[BuyerKey],
         clock_ms: u64,
         demand: &mut BasketDemand,
     ) -> Option<Answer> {
@@ -25,8 +27,8 @@ impl Ledger {
             return Some(Answer::status_only(self.position(), Status::UnknownProduct));
         };
         let product = self.products.get(slot);
-        if product.is_compound() {
-            return self.refusal_of_basket(&[(*command).into()], clock_ms, demand);
+        if product.is_compound() || !keys.is_empty() {
+            return self.refusal_of_basket(&[(*command).into()], keys, clock_ms, demand);
         }
         let refusal = self.check_reserve(command, slot, Promises::Checked).err()?;
         if refusal.depends_on_holds() && !self.state_of(product).has_no_due_holds(self.now_ms) {
@@ -40,13 +42,20 @@ impl Ledger {
     pub fn refusal_of_basket(
         &self,
         items: &[BasketLine],
+        keys: &[BuyerKey],
         clock_ms: u64,
         demand: &mut BasketDemand,
     ) -> Option<Answer> {
         let outlasts_clock = |answer| self.outlasts_clock(answer, items[0].reserve.user, clock_ms);
         let old = self.old_lines(&items[0]);
-        if let Err(whole) = self.assess_basket(items, &old, Formats::LATEST_RULES, demand) {
+        let result = self.assess_basket((items, keys), &old, Formats::LATEST_RULES, demand);
+        // The log answers this first, and does not store the answer.
+        self.check_secret(keys).ok()?;
+        if let Err(whole) = result {
             return outlasts_clock(whole).then_some(whole);
+        }
+        if !demand.keys.is_empty() && self.renews_until(demand, clock_ms) {
+            return None;
         }
         if demand.refusals().any(ItemRefusal::depends_on_holds) && self.has_due_holds() {
             return None;
@@ -60,6 +69,9 @@ impl Ledger {
     /// Whether a refusal that is true at ledger time is still true at the ledger clock.
     fn outlasts_clock(&self, refusal: Answer, user: u64, clock_ms: u64) -> bool {
         match refusal.status() {
+            Some(Status::Banned) if refusal.key_kind().is_some() => {
+                !(1..=clock_ms).contains(&refusal.banned_until_ms())
+            }
             Some(Status::Banned) => self.bans.in_force(user, clock_ms).is_some(),
             Some(Status::NotOpen) => clock_ms < refusal.opens_ms(),
             // The ticket may have expired only by the ledger clock, and not yet by ledger time.

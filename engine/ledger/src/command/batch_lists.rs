@@ -4,6 +4,7 @@ use rkyv::Archived;
 use sluice_protocol::ban::AddBanItem;
 use sluice_protocol::basket::{DrawsItem, ReturnItem};
 use sluice_protocol::binding::BindGroupItem;
+use sluice_protocol::key_limit::KeyLimitItem;
 use sluice_protocol::line::JoinLineItem;
 use sluice_protocol::replacement::{AcceptReplacementsItem, MoveHoldItem, ReplaceItem};
 use sluice_protocol::restore::{ResumeItem, TakeOverItem};
@@ -14,7 +15,7 @@ use sluice_protocol::tier::PutTierItem;
 use super::{
     ArchivedBasketLine, ArchivedBindCommand, ArchivedCancelCommand, ArchivedClaimCommand,
     ArchivedCommandBatch, ArchivedConsumerGroupCommand, ArchivedHandedRefusals,
-    ArchivedLineCommand, ArchivedPoolAckCommand, ArchivedPutGroupCommand,
+    ArchivedLineCommand, ArchivedMovePlaceCommand, ArchivedPoolAckCommand, ArchivedPutGroupCommand,
     ArchivedPutProductCommand, ArchivedRaiseLimitsCommand, ArchivedReserveCommand,
     ArchivedSaleCommand, ArchivedStockChangeCommand, ArchivedWishCommand, CommandBatch,
     PutProductCommand, ReserveCommand,
@@ -95,6 +96,9 @@ command_lists! {
     MoveHold: MoveHoldItem,
     ReplaceOrder: ReplaceItem,
     AcceptReplacements: AcceptReplacementsItem,
+    SetKeyLimit: KeyLimitItem,
+    ForgetUser: u64,
+    MovePlace: ArchivedMovePlaceCommand,
     ReuseName: Archived<(PutProductCommand, u32)>,
 }
 

@@ -68,6 +68,7 @@ impl CommandBatch {
             Self::MoveHold(_) | Self::ReplaceOrder(_) | Self::AcceptReplacements(_) => {
                 Formats::REPLACEMENTS_FROM
             }
+            Self::SetKeyLimit(_) | Self::ForgetUser(_) | Self::MovePlace(_) => Formats::KEYS_FROM,
             Self::RecordCatalogue(_) => Formats::DEFINITIONS_FROM,
         }
     }

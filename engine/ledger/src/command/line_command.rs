@@ -1,7 +1,7 @@
 //! The commands that change lines.
 
 use rkyv::{Archive, Deserialize, Serialize, rancor};
-use sluice_protocol::line::{BeaconValueItem, PutLineItem, WantedUnits};
+use sluice_protocol::line::{BeaconValueItem, Place, PutLineItem, WantedUnits};
 use sluice_protocol::sale::SaleName;
 
 use crate::wire_bytes::WireBytes;
@@ -100,6 +100,22 @@ pub struct BindCommand {
 
 impl From<&ArchivedBindCommand> for BindCommand {
     fn from(command: &ArchivedBindCommand) -> Self {
+        rkyv::deserialize::<_, rancor::Failure>(command).expect("any bytes are a valid command")
+    }
+}
+
+/// Moves a place that a net thread has verified.
+#[derive(Archive, Serialize, Deserialize, Clone, Copy, Debug, PartialEq, Eq)]
+pub struct MovePlaceCommand {
+    /// The place as its giver presents it.
+    pub claim: ClaimCommand,
+    /// The place of the receiver, without its signature.
+    #[rkyv(with = WireBytes<112>)]
+    pub place: Place,
+}
+
+impl From<&ArchivedMovePlaceCommand> for MovePlaceCommand {
+    fn from(command: &ArchivedMovePlaceCommand) -> Self {
         rkyv::deserialize::<_, rancor::Failure>(command).expect("any bytes are a valid command")
     }
 }

@@ -11,8 +11,9 @@
 use std::collections::{BTreeMap, BTreeSet};
 use std::sync::Arc;
 
-use sluice_protocol::Texts;
+use super::ConsumerGroups;
 use sluice_protocol::event::EventRecord;
+use sluice_protocol::{Texts, UserId};
 
 use super::DEAD_LETTERS_MAX;
 
@@ -44,6 +45,30 @@ pub(super) struct DeadLetterQueue {
     removed: BTreeSet<u64>,
     /// The last redrive number that was used.
     last_redrive: u64,
+}
+
+impl ConsumerGroups {
+    /// Removes the texts of a user from all dead letters. Returns how many had any.
+    pub(crate) fn erase_dead_letters(&mut self, user: UserId) -> u64 {
+        let mut found = Vec::new();
+        for group in self.iter() {
+            for (sequence, letter) in &group.dead_letters.dead_letters {
+                let event = letter.event.event();
+                let texts = letter.texts.fields();
+                if event.is_some_and(|it| it.kind.has_user() && it.user == user)
+                    && texts != texts.without_person()
+                {
+                    found.push((group.id(), *sequence, Texts::from(texts.without_person())));
+                }
+            }
+        }
+        let erased = found.len() as u64;
+        for (group, sequence, texts) in found {
+            let queue = Arc::make_mut(&mut self.get_mut(group).dead_letters);
+            queue.dead_letters.get_mut(&sequence).expect("it was found").texts = texts.into();
+        }
+        erased
+    }
 }
 
 impl DeadLetterQueue {

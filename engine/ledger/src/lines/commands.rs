@@ -321,10 +321,14 @@ impl<E: EffectSink> EntryApplier<'_, E> {
     /// Returns the id of the sale, if the user may claim with this place.
     fn find_line_of_claim(&self, claim: &ClaimCommand) -> Result<u64, Answer> {
         let (sale, key) = self.find_line_for(claim.name, claim.user)?;
-        self.check_line_id(claim, key.line_id).map(|()| sale)
+        self.check_line_id(claim, key.line_id)?;
+        if self.ledger.lines.lines[&sale].is_void(claim) {
+            return Err(Answer::bad_ticket(self.at, TicketFault::WrongUser));
+        }
+        Ok(sale)
     }
 
-    fn check_line_id(&self, claim: &ClaimCommand, line_id: u64) -> Result<(), Answer> {
+    pub(super) fn check_line_id(&self, claim: &ClaimCommand, line_id: u64) -> Result<(), Answer> {
         // The net thread has not checked the place against this line, because the line is new.
         if claim.line_id != line_id {
             return Err(Answer::busy(SWEEP_RETRY_MS));
@@ -336,7 +340,11 @@ impl<E: EffectSink> EntryApplier<'_, E> {
     }
 
     /// Returns the id of a sale and the key of its line, if this user may wait in it.
-    fn find_line_for(&self, name: SaleName, user: u64) -> Result<(u64, LineKey), Answer> {
+    pub(super) fn find_line_for(
+        &self,
+        name: SaleName,
+        user: u64,
+    ) -> Result<(u64, LineKey), Answer> {
         let sale = self.ledger.sales.by_name(name);
         let Some((sale, key)) = sale.and_then(|sale| Some((sale, sale.line_key?))) else {
             return Err(Answer::status_only(self.at, Status::UnknownLine));

@@ -6,6 +6,9 @@
 //!
 //! Deliberately not here: how a line advances (`waves`).
 
+use std::collections::BTreeMap;
+
+use super::moved_places::MovedPlace;
 use rkyv::with::Skip;
 use rkyv::{Archive, Deserialize, Serialize};
 use sluice_protocol::RefusedField;
@@ -148,6 +151,8 @@ pub(super) struct LedgerLine {
     pub(super) admissions: LineAdmissions,
     pub(super) wishes: LineWishes,
     pub(super) survey: Option<SaleSurvey>,
+    /// By giver.
+    pub(super) moved: BTreeMap<u64, MovedPlace>,
 }
 
 impl LedgerLine {
@@ -181,6 +186,7 @@ impl LedgerLine {
             admissions: LineAdmissions::default(),
             wishes: LineWishes::default(),
             survey: None,
+            moved: BTreeMap::new(),
         }
     }
 

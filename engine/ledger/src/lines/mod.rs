@@ -23,6 +23,7 @@ mod commands;
 mod early_list;
 mod late_confirm;
 mod line;
+mod moved_places;
 mod supply;
 mod waves;
 mod wish_rules;
@@ -43,6 +44,7 @@ use crate::image_parts::{ArchivedRowSection, ImageError, check_section_position}
 pub(super) use commands::SupplyMemo;
 use line::LedgerLine;
 pub(super) use line::LineRow;
+pub(super) use moved_places::MovedPlace;
 
 /// The shortest time between two regular steps of the lines, in milliseconds. An idle leader
 /// writes an entry only once a second, so steps can be that far apart.

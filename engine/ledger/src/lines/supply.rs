@@ -190,6 +190,23 @@ impl Ledger {
         self.most_units(self.unclosed_products(sale, settings), settings, claim)
     }
 
+    /// Like [`Self::units_for_user`], for a tier that the last step may not have seen. In a large
+    /// sale, it checks only the limit of the sale.
+    pub(super) fn check_limits_of_newcomer(
+        &self,
+        line: &LedgerLine,
+        claim: &ClaimCommand,
+    ) -> Result<(), (u32, u64)> {
+        let sale = line.state.sale;
+        if self.is_at_limit(sale, claim.user) {
+            return Err((self.sale_limit(sale), self.sale_units(sale, claim.user)));
+        }
+        if line.survey().is_none() {
+            self.units_for_user(line, claim)?;
+        }
+        Ok(())
+    }
+
     /// The earliest time at which a sale with these settings opens for any tier.
     pub(super) fn start_ms(&self, sale: u64, settings: SaleSettings) -> u64 {
         if settings.opens_ms == NOT_SCHEDULED || self.has_sale_closed(settings) {

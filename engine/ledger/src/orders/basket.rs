@@ -73,7 +73,8 @@ impl<'a, E: EffectSink> EntryApplier<'a, E> {
         items.len() as u32
     }
 
-    /// A reserve with an unused id, whose product draws on others or is in a sale with a limit.
+    /// A reserve with an unused id, that has keys, or whose product draws on others or is in a sale
+    /// with a limit.
     #[inline(never)]
     pub(crate) fn reserve_compound(&mut self, command: ReserveCommand) -> Answer {
         let mut demand = take(&mut self.demand);
@@ -181,7 +182,9 @@ impl<'a, E: EffectSink> EntryApplier<'a, E> {
     ) -> Result<(u32, Answer), BasketFailure> {
         let first = &items[0];
         let old = self.ledger.old_lines(first);
-        if let Err(answer) = self.admit_basket(items, &old, demand) {
+        let keys = texts_of(texts, 0).keys;
+        self.ledger.check_secret(keys)?;
+        if let Err(answer) = self.admit_basket((items, keys), &old, demand) {
             return Err(BasketFailure::Whole(self.refuse_item(items, texts, 0, answer)));
         }
         if let Some((nth, answer)) = demand.first_failure() {
@@ -233,6 +236,9 @@ impl<'a, E: EffectSink> EntryApplier<'a, E> {
         for wanted in demand.products.iter().filter(|wanted| wanted.growth() > 0) {
             self.ledger.check_lag(wanted.product)?;
         }
+        if first.confirms && self.ledger.sales.has_key_limits() {
+            self.ledger.check_required_keys(demand)?;
+        }
         let terms = match old.first() {
             None => self.new_hold_terms(first, demand).map_err(BasketFailure::HoldTime)?,
             Some(head) => self.changed_hold_terms(head.slot, demand)?,
@@ -245,14 +251,14 @@ impl<'a, E: EffectSink> EntryApplier<'a, E> {
             return Err(answer.into());
         }
         // Only the units of an unlimited product can exceed what a quota counts.
-        let growing = demand.products.iter().filter(|wanted| wanted.user_growth() > 0);
+        let has_keys = !demand.keys.is_empty();
+        let growing = demand.products.iter().filter(|wanted| wanted.user_growth() > 0 || has_keys);
         for wanted in growing.filter(|wanted| wanted.known_offer().state.unlimited) {
-            if !self.ledger.quotas.can_add(first.reserve.user, wanted.known_slot(), wanted.units())
-            {
+            if !self.ledger.can_count(first.reserve.user, demand, wanted) {
                 return Err(self.full_answer().into());
             }
         }
-        if !self.has_capacity_for(demand.lines().len()) {
+        if !self.has_capacity_for(demand.records()) {
             return Err(self.full_answer().into());
         }
         Ok(terms)

@@ -72,7 +72,7 @@ impl<E: EffectSink> EntryApplier<'_, E> {
     pub(crate) fn confirm_expired_order(&mut self, head: u32) -> Answer {
         let (slots, lines): (Vec<_>, Vec<_>) = self.ledger.line_records(head).into_iter().unzip();
         let mut demand = take(&mut self.demand);
-        let result = self.check_expired_order(&lines, &mut demand);
+        let result = self.check_expired_order(head, &lines, &mut demand);
         self.demand = demand;
         if let Err(reason) = result {
             return self.fail_late_confirm(head, reason);
@@ -89,18 +89,19 @@ impl<E: EffectSink> EntryApplier<'_, E> {
     /// The error is the reason for which the lines cannot have their units again.
     fn check_expired_order(
         &mut self,
+        head: u32,
         lines: &[OutcomeRecord],
         demand: &mut BasketDemand,
     ) -> Result<(), Answer> {
         if lines.iter().any(|line| !self.ledger.products.get(line.product).can_resell(line)) {
             return Err(Answer::status_only(self.at, Status::Retired));
         }
-        self.admit_expired_order(lines, demand)?;
+        self.admit_expired_order(head, lines, demand)?;
         if let Some((_, refusal)) = demand.first_failure() {
             return Err(refusal);
         }
         for wanted in &demand.products {
-            if !self.ledger.quotas.can_add(lines[0].user, wanted.known_slot(), wanted.units()) {
+            if !self.ledger.can_count(lines[0].user, demand, wanted) {
                 return Err(self.full_answer());
             }
         }

@@ -28,6 +28,7 @@ use sluice_protocol::text::TextFields;
 
 use super::Ledger;
 use crate::chunked_table::NO_ROW;
+use crate::demand::{BasketDemand, ProductDemand};
 use crate::record_row::{IdUse, OutcomeRecord};
 
 /// The texts of an item. The list is empty if no item has any.
@@ -37,6 +38,12 @@ fn texts_of<'a>(texts: &[TextFields<'a>], item: usize) -> TextFields<'a> {
 }
 
 impl Ledger {
+    /// Whether the quotas of a user and of the keys of a demand can count one of its products.
+    fn can_count(&self, user: u64, demand: &BasketDemand, wanted: &ProductDemand) -> bool {
+        self.quotas.can_add(user, wanted.known_slot(), wanted.units())
+            && self.can_add_key_units(&demand.keys, wanted.known_slot(), wanted.units())
+    }
+
     /// The link of a record. One without a link is the only line of its order.
     pub(crate) fn link_of(&self, slot: u32) -> OrderLink {
         match self.records.texts.get(slot).link() {

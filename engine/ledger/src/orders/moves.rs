@@ -64,7 +64,7 @@ impl<E: EffectSink> EntryApplier<'_, E> {
     ) -> Result<Answer, Answer> {
         let first = &items[0];
         let old = self.ledger.old_lines(first);
-        self.admit_basket(items, &old, demand)?;
+        self.admit_basket((items, &[]), &old, demand)?;
         if let Some((_, refusal)) = demand.first_failure() {
             return Err(refusal);
         }

@@ -82,8 +82,10 @@ impl<E: EffectSink> EntryApplier<'_, E> {
             }
             let slot = self.ledger.records.insert(record);
             let name = if id == order { texts.id } else { &[] };
-            let stored = TextFields { product: &[], id: name, order: &link, ..texts };
-            self.ledger.records.texts.insert(slot, stored);
+            let stored =
+                TextFields { product: &[], id: name, order: &link, keys: &demand.keys, ..texts };
+            self.store_texts(slot, stored);
+            self.add_key_units(slot, quantity.into());
             self.schedule_hold(product_slot, slot, terms.length_ms, is_queued);
             self.emit_about(LedgerChange::Reserved { deadline_ms }, slot);
             self.effects.on_known_id(id, true);

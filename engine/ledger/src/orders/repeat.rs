@@ -7,7 +7,7 @@ use super::texts_of;
 use crate::Ledger;
 use crate::command::BasketLine;
 use crate::record_row::IdUse;
-use crate::stored_outcome::IdLookup;
+use crate::stored_outcome::{IdLookup, is_same_name};
 
 impl Ledger {
     /// Looks up a basket whose fields are valid. A change of a hold that may be tried is `Unused`.
@@ -100,7 +100,7 @@ impl Ledger {
         }
         let is_of_user = |slot| {
             self.records.get(slot).user == first.reserve.user
-                && self.records.texts.get(slot).user == texts.user
+                && is_same_name(self.records.texts.get(slot).user, texts.user)
         };
         // After a move, the first owner can only learn that the hold has changed.
         let head = self.head_of(slot);

@@ -97,7 +97,7 @@ impl<'a, E: EffectSink> EntryApplier<'a, E> {
         let old = self.ledger.returned_lines(&request, &plan);
         let mut demand = BasketDemand::default();
         demand.ignores_closing = request.first.is_after_closing();
-        if let Err(answer) = self.admit_basket(&basket, &old, &mut demand) {
+        if let Err(answer) = self.admit_basket((&basket, &[]), &old, &mut demand) {
             return Err(self.refuse_replacement(&request, answer));
         }
         if let Some((_, refusal)) = demand.first_failure() {
@@ -113,8 +113,8 @@ impl<'a, E: EffectSink> EntryApplier<'a, E> {
         }
         let terms = self.check_new_lines(&basket, &[], &demand).map_err(BasketFailure::answer)?;
         self.check_line_ids(request.return_id.id().0, 1, plan.lines().len())?;
-        let totals = if request.first.line.keeps_limit() { plan.lines().len() } else { 0 };
-        if !self.has_capacity_for(plan.lines().len() + totals + demand.lines().len()) {
+        if !self.has_capacity_for(plan.records(request.first.line.keeps_limit()) + demand.records())
+        {
             return Err(self.full_answer());
         }
         let units = plan.demand.products.iter().map(|product| product.ordered).sum();
@@ -270,6 +270,9 @@ impl Ledger {
                 tier: if keeps_owner && !record.is_purchase() { record.tier() } else { 0 },
                 frees_units: !item.writes_off(),
                 frees_limits: keeps_owner && is_counted && !item.keeps_limit(),
+                keys_slot: plan.order.first_slot(),
+                frees_keys: is_counted && !item.keeps_limit(),
+                passes_keys: request.first.kind() == ReplacementKind::Exchange,
             }
         };
         plan.lines().map(old_line).collect()

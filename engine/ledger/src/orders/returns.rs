@@ -9,7 +9,7 @@
 use sluice_protocol::basket::{OrderLink, ReturnItem, ReturnedUnits, line_id, split_run};
 use sluice_protocol::limits::QUANTITY_MAX;
 use sluice_protocol::replacement::ReplacementKind;
-use sluice_protocol::text::TextFields;
+use sluice_protocol::text::{BuyerKey, TextFields};
 use sluice_protocol::{Answer, RefusedField, ReservationState, Status, UserId};
 
 use super::sold_order::{Evidence, NamedUnits, ReturnPlan, SoldLine};
@@ -92,7 +92,7 @@ impl<'a, E: EffectSink> EntryApplier<'a, E> {
         if let Some(answer) = self.check_new_record(id) {
             return Err(answer);
         }
-        if !self.has_capacity_for(demand.lines().len() * (1 + usize::from(first.keeps_limit()))) {
+        if !self.has_capacity_for(plan.records(first.keeps_limit())) {
             return Err(self.full_answer());
         }
         let units = demand.products.iter().map(|product| product.ordered).sum();
@@ -188,7 +188,7 @@ impl<'a, E: EffectSink> EntryApplier<'a, E> {
             let id = line_id(item.id(), 1, line);
             let product_slot = wanted.known_slot();
             let sold = order.line(product_slot, is_drawn);
-            self.unsell(item, user, product_slot, quantity, sold);
+            self.unsell(item, (user, names.keys), product_slot, quantity, sold);
             let mut units = ReturnedUnits::new(item, sold.map_or(0, |line| line.number));
             units.is_unverified = sold.is_none();
             let kind = IdUse::Return;
@@ -202,7 +202,7 @@ impl<'a, E: EffectSink> EntryApplier<'a, E> {
             OrderLink::new(item.order(), order.version, line, lines, is_drawn)
                 .write(names.id, &mut link);
             let name = if line == 1 { name } else { &[] };
-            records.texts.insert(slot, TextFields { id: name, order: &link, ..names });
+            records.texts.insert(slot, TextFields { id: name, order: &link, keys: &[], ..names });
             let product = self.ledger.products.get_mut(product_slot);
             product.stock_changes.push(&mut records.rows, slot);
             units.part_of = self.replacement;
@@ -230,11 +230,11 @@ impl<'a, E: EffectSink> EntryApplier<'a, E> {
         }
     }
 
-    /// Takes units out of the sold ones of their product, their line and their user.
+    /// Takes units out of the sold ones of their product, their line, their user and their keys.
     fn unsell(
         &mut self,
         item: &ReturnItem,
-        user: u64,
+        (user, keys): (u64, &[BuyerKey]),
         product: u32,
         units: u32,
         line: Option<SoldLine>,
@@ -263,6 +263,15 @@ impl<'a, E: EffectSink> EntryApplier<'a, E> {
         };
         self.ledger.change_buyer_total(product, user, added, kept, self.format);
         self.release_user_units(user, product, (counted - kept).into());
+        match (is_folded, item.keeps_limit()) {
+            (false, true) => self.keep_key_units(keys, product, units.into()),
+            (false, false) => {
+                keys.iter()
+                    .for_each(|it| self.release_user_units(it.number().0, product, units.into()));
+            }
+            (true, true) => {}
+            (true, false) => self.release_from_key_totals(keys, product, counted.into()),
+        }
     }
 }
 

@@ -44,7 +44,7 @@ pub(super) struct SoldLine {
 pub(super) struct SoldOrder {
     pub(super) evidence: Evidence,
     pub(super) user: u64,
-    /// The names of the user and of the order.
+    /// The names of the user and of the order, and its keys.
     pub(super) names: Texts,
     /// 0 if it is folded.
     pub(super) version: u16,
@@ -54,6 +54,11 @@ pub(super) struct SoldOrder {
 impl SoldOrder {
     pub(super) fn line(&self, product: u32, is_drawn: bool) -> Option<SoldLine> {
         self.lines.iter().copied().find(|it| (it.product, it.is_drawn) == (product, is_drawn))
+    }
+
+    /// The record that has its keys. A forgotten order has none.
+    pub(super) fn first_slot(&self) -> u32 {
+        self.lines[0].slot
     }
 
     /// Whether the order has a product only because a bundle has drawn it.
@@ -81,6 +86,12 @@ impl ReturnPlan {
         self.failures.iter().find_map(|failure| *failure)
     }
 
+    /// The most records that the return needs: its lines, and the totals of the user and the keys.
+    pub(super) fn records(&self, keeps_limit: bool) -> usize {
+        let totals = if keeps_limit { 1 + self.order.names.fields().keys.len() } else { 0 };
+        self.lines().len() * (1 + totals)
+    }
+
     /// The product of each line of the return, its units, and whether they were drawn.
     pub(super) fn lines(&self) -> impl ExactSizeIterator<Item = (&ProductDemand, u32, bool)> {
         let lines = self.demand.lines();
@@ -88,8 +99,8 @@ impl ReturnPlan {
     }
 }
 
-fn names(user: &[u8], id: &[u8]) -> Texts {
-    Texts::from(TextFields { user, id, ..TextFields::NONE })
+fn names(TextFields { user, keys, .. }: TextFields<'_>, id: &[u8]) -> Texts {
+    Texts::from(TextFields { user, id, keys, ..TextFields::NONE })
 }
 
 impl Ledger {
@@ -108,7 +119,11 @@ impl Ledger {
             self.records.find(id).filter(|it| !self.records.get(*it).state().took_nothing());
         let purchases = self.records.find_purchases(id);
         if record.is_none() && purchases.is_empty() {
-            return Vec::from_iter(self.forgotten_order(item, names(texts.user, name), format));
+            return Vec::from_iter(self.forgotten_order(
+                item,
+                names(texts.without_keys(), name),
+                format,
+            ));
         }
         let reserved = record.and_then(|slot| self.reserved_order(slot, name));
         let purchased = purchases.into_iter().map(|first| self.purchased_order(first, name));
@@ -140,7 +155,7 @@ impl Ledger {
             evidence: if is_paid { Evidence::Reservations } else { Evidence::Unpaid },
             // A move has given the head another user.
             user: self.records.get(head).user,
-            names: names(self.records.texts.get(head).user, stored.id),
+            names: names(self.records.texts.get(head), stored.id),
             version: self.link_of(head).version(),
             lines: self.lines_of(head).into_iter().map(line).collect(),
         })
@@ -156,7 +171,7 @@ impl Ledger {
         SoldOrder {
             evidence: Evidence::PurchaseRecord,
             user: self.records.get(first).user,
-            names: names(self.records.texts.get(first).user, name),
+            names: names(self.records.texts.get(first), name),
             version: 0,
             lines: self.purchase_lines(first).into_iter().map(line).collect(),
         }

@@ -38,6 +38,11 @@ fn subject(definition: &Definition<'_>, product: u64) -> Option<(u16, u64)> {
         Definition::Sale(_) | Definition::NoSale => Some((4, product)),
         Definition::Ban(..) | Definition::NoBan(_) => Some((5, definition.banned_user()?.0)),
         Definition::EmptySale(sale) => Some((6, crc32fast::hash(sale.name.as_bytes()).into())),
+        Definition::KeyLimit(item) => {
+            let sale = u64::from(crc32fast::hash(item.name.as_bytes()));
+            Some((7, sale << 32 | u64::from(crc32fast::hash(item.limit.kind.as_bytes()))))
+        }
+        Definition::Forgotten(item) => Some((8, item.user().0)),
         Definition::Tier(item) => Some((256 + u16::from(item.tier), product)),
         Definition::Restock
         | Definition::WriteOff
@@ -134,6 +139,11 @@ impl EntryApplier<'_, &mut dyn EffectSink> {
                 has_event(answer).map(|_| answer.has_changed())
             }
             Definition::NoBan(ban) => Ok(self.remove_ban(ban.user()).has_changed()),
+            Definition::KeyLimit(item) => Ok(self.set_key_limit(item)?.has_changed()),
+            Definition::Forgotten(item) => {
+                let slots = self.ledger.records_of(item.user().0);
+                Ok(self.erase_user(item.user().0, &slots) > 0)
+            }
             Definition::Restock => self.repeat_stock_change(item, IdUse::Restock),
             Definition::WriteOff => self.repeat_stock_change(item, IdUse::WriteOff),
             Definition::Seal => has_event(self.seal(product.0)),
@@ -288,6 +298,7 @@ impl EntryApplier<'_, &mut dyn EffectSink> {
                 settings: definition.settings().into(),
                 keys: Vec::new(),
                 line_key: None,
+                key_limits: Vec::new(),
             },
         };
         sale.set_settings(definition.settings(), definition.keeps_opening());

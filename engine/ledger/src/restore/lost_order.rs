@@ -75,6 +75,13 @@ impl EntryApplier<'_, &mut dyn EffectSink> {
             let lines = known.iter().map(|slot| self.ledger.records.get(*slot));
             self.check_units(first, lines.map(|it| (it.product, it.quantity)).collect())?;
         }
+        // A card can have come with the confirm.
+        if state == Confirmed && !self.texts.keys.is_empty() {
+            if !self.has_capacity_for(known.len() * self.texts.keys.len()) {
+                return Err(self.full_answer());
+            }
+            known.iter().for_each(|slot| self.replace_keys(*slot, self.texts.keys));
+        }
         self.go_back_to(first.sequence(), first.time_ms());
         self.end_lines(known, state, first.detail());
         Ok(())
@@ -89,7 +96,7 @@ impl EntryApplier<'_, &mut dyn EffectSink> {
     ) -> Result<(bool, bool), Answer> {
         let units = new.iter().map(|it| Ok((self.find_product(it.product().0)?, it.quantity())));
         self.check_units(first, units.collect::<Result<_, Answer>>()?)?;
-        if !self.has_capacity_for(new.len()) {
+        if !self.has_capacity_for(new.len() * (1 + self.texts.keys.len())) {
             return Err(self.full_answer());
         }
         new.iter().try_for_each(|item| self.free_id(id_of(item)))?;
@@ -173,6 +180,7 @@ impl EntryApplier<'_, &mut dyn EffectSink> {
             if same.iter().any(|line| !(1..=QUANTITY_MAX).contains(&line.1))
                 || product.stock() + units.saturating_sub(product.free()) > STOCK_MAX
                 || !self.ledger.quotas.can_add(first.user().0, slot, units)
+                || !self.ledger.can_add_key_units(self.texts.keys, slot, units)
             {
                 let high = QUANTITY_MAX.into();
                 return Err(Answer::invalid(self.at, RefusedField::Quantity, units, 1, high));
@@ -240,7 +248,8 @@ impl EntryApplier<'_, &mut dyn EffectSink> {
         let slot = self.ledger.records.insert(record);
         let name = if id == item.id().0 { self.texts.id } else { &[] };
         let texts = TextFields { product: &[], id: name, order: &link, ..self.texts };
-        self.ledger.records.texts.insert(slot, texts);
+        self.store_texts(slot, texts);
+        self.add_key_units(slot, quantity.into());
         self.schedule_hold(product_slot, slot, length_ms, false);
         self.effects.on_known_id(id.into(), true);
         slot

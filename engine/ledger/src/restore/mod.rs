@@ -150,6 +150,7 @@ impl<E: EffectSink> EntryApplier<'_, E> {
             Batch::Return(items) => items.len(),
             Batch::MoveHold(items) => items.len(),
             Batch::ReplaceOrder(items) => items.len(),
+            Batch::ForgetUser(users) => users.len(),
             Batch::Seal(products) | Batch::Retire(products) => products.len(),
             Batch::PutProduct(_)
             | Batch::PutProductWithHoldAge(_)
@@ -170,6 +171,8 @@ impl<E: EffectSink> EntryApplier<'_, E> {
             | Batch::Wish(_)
             | Batch::LeaveLine(_)
             | Batch::BindTicket(_)
+            | Batch::MovePlace(_)
+            | Batch::SetKeyLimit(_)
             | Batch::ConsumerGroups(_)
             | Batch::BindGroup(_)
             | Batch::AcceptReplacements(_)

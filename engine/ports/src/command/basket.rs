@@ -16,6 +16,7 @@ use sluice_protocol::request::ReserveItem;
 use sluice_protocol::text::TextFields;
 
 use super::checkout::{ItemInput, ItemsValue};
+use super::customers::KeysValue;
 use super::reply::{AdapterResult, BatchReply, HeldBasket};
 use super::reserve::{BuyOptions, HoldValue, two_notes};
 use super::values::{
@@ -41,6 +42,7 @@ pub struct BasketInput<Version, Hold> {
     hold_ms: Hold,
     note: Option<NoteValue>,
     note_base64: Option<NoteBase64Value>,
+    keys: Option<KeysValue>,
     /// Whether the units are sold at once.
     confirm: Option<FlagValue>,
     #[schemars(skip)]
@@ -81,6 +83,7 @@ impl NewBasketInput {
             hold_ms: options.hold_ms,
             note: options.note,
             note_base64: None,
+            keys: options.keys,
             confirm,
             traceparent: options.trace.unwrap_or(TraceValue(None)),
         })
@@ -106,6 +109,7 @@ impl NewBasketInput {
             user: bytes_of(self.user.0.text()),
             id: bytes_of(self.id.0.text()),
             note,
+            keys: KeysValue::of(self.keys.as_ref()),
             trace: self.traceparent.0.as_ref(),
             ..TextFields::NONE
         };
@@ -177,6 +181,7 @@ impl<Version, Hold> BasketInput<Version, Hold> {
             .version(version)
             .items(self.items.0.iter().map(ItemInput::to_pair))
             .with_note(note)
+            .with_keys(KeysValue::of(self.keys.as_ref()).to_vec())
             .hold_for(hold_ms.map(|ms| Duration::from_millis(ms.into())))
             .confirm_at_once(self.confirms());
         if let Some(ticket) = self.ticket.get() {

@@ -16,6 +16,7 @@ use sluice_protocol::text::TextFields;
 use sluice_protocol::{Answer, ReservationId, Status};
 
 use super::basket::NewBasketInput;
+use super::customers::KeysValue;
 use super::reply::{AdapterReply, AdapterResult, BatchReply};
 use super::reservations::{CancelInput, ConfirmInput};
 use super::reserve::ReserveInput;
@@ -88,7 +89,8 @@ impl DirectCommand<'_> {
             Self::Reserve(ReserveInput::TwoNotes(_)) => {}
             Self::Basket(it) => it.visit_items(visit),
             Self::Confirm(it) => visit_texts(&it.id, it.product.as_ref(), |texts| {
-                let texts = TextFields { trace: it.traceparent.0.as_ref(), ..texts };
+                let keys = KeysValue::of(it.keys.as_ref());
+                let texts = TextFields { keys, trace: it.traceparent.0.as_ref(), ..texts };
                 let id = it.id.0.id();
                 match it.version.get().map(|version| VersionItem::new(id, version)) {
                     Some(item) => visit(RequestItems::ConfirmVersion(&[item]), texts),

@@ -119,7 +119,7 @@ impl ClaimInput {
     /// The wait by the cached state. `None` if the place is of another user or of another line.
     fn estimate(&self, line: &Line) -> Option<WaitEstimate> {
         let place = self.place.get();
-        let owner = place.claims().user;
+        let owner = place.holder();
         let padded = self.user.0.text().and_then(|text| UserKey::padded_number(text.as_bytes()));
         if owner != self.user.0.id() && Some(owner) != padded {
             return None;
@@ -168,6 +168,25 @@ pub struct BindTicketInput {
     pub(super) ticket: Box<TicketValue>,
     /// The number of the user, or a name of up to 128 bytes.
     pub user: UserValue,
+}
+
+/// A place, and its new holder.
+#[derive(Clone, Debug, PartialEq, Eq, Deserialize, JsonSchema)]
+pub struct MovePlaceInput {
+    sale: SaleValue,
+    /// The present holder, such as the session of a guest.
+    user: UserValue,
+    /// The signed proof of a join.
+    place: Box<PlaceValue>,
+    /// The new holder.
+    to: UserValue,
+}
+
+impl MovePlaceInput {
+    pub(super) async fn send(&self, client: &Client) -> AdapterResult {
+        let Self { sale, user, place, to } = self;
+        Ok(client.move_place(sale.as_str(), &place.0, &user.0, &to.0).await?.report().into())
+    }
 }
 
 /// A user who gives a ticket back.

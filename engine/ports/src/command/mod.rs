@@ -7,8 +7,8 @@
 //! - `direct`: the commands that a net thread submits itself; `forwarded`: all other batches
 //! - `execute`: checks the permission, makes the call, and writes the audit log
 //! - `table`: all commands; `declaration`: its columns; `reply_shapes`: the fields of its replies
-//! - `reserve`, `basket`, `reservations`, `checkout`, `replacements`, `lookups`, `products`,
-//!   `sales`, `lines`, `groups`, `pools`: the inputs, and the longer calls
+//! - `reserve`, `basket`, `reservations`, `checkout`, `replacements`, `customers`, `lookups`,
+//!   `products`, `sales`, `lines`, `groups`, `pools`: the inputs, and the longer calls
 //! - `available`, `explanation`: the same for reads for display, and for support
 //! - `group_reader`: reads the events of a member; `receipt`: what the member acknowledges
 //! - `values`: the types of the fields in inputs; `rules`: the forms that they accept
@@ -20,6 +20,7 @@ mod arguments;
 mod available;
 mod basket;
 mod checkout;
+mod customers;
 mod declaration;
 mod direct;
 mod execute;

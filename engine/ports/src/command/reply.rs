@@ -5,6 +5,7 @@ use std::fmt::Display;
 use serde::Serialize;
 use sluice_client::passed_on::ReserveResult;
 use sluice_client::{Error, HoldOutcome, ReserveOutcome, Utc, last_server_time_ms};
+use sluice_json::key_limits::KeyLimitListJson;
 use sluice_json::port::{
     AvailableJson, BanPageJson, BatchJson, FoundGroupJson, IssuedTicketJson, ProductNumberJson,
     ProductPageJson, SaleListJson, TakenEventsJson,
@@ -87,6 +88,7 @@ pub(super) enum ReplyView {
     Bans(BanPageJson),
     Sale(SaleJson),
     Sales(SaleListJson),
+    KeyLimits(KeyLimitListJson),
     Ticket(IssuedTicketJson),
     Line(Box<LineJson>),
     Group(FoundGroupJson),

@@ -29,6 +29,7 @@ pub(crate) const RESERVATION: ReplyShape = report(
         "returned",
         "returnable",
         "unverified",
+        "keys",
         "detail",
     ],
 );
@@ -42,10 +43,12 @@ pub(super) const REPLACEMENT: ReplyShape =
     report(&["sequence", "repeated"], &["returned", "group", "detail"]);
 pub(super) const ORDER: ReplyShape = ReplyShape {
     always: &["sequence", "user", "final", "order", "version"],
-    sometimes: &["deadline_ms", "reason", "note", "note_base64", "cause"],
+    sometimes: &["deadline_ms", "reason", "note", "note_base64", "cause", "keys"],
     ..view::<OrderItemsJson>()
 };
 pub(super) const LOOKUP: ReplyShape =
     ReplyShape { delivery: JsonOrCsv, ..view::<ReservationPageJson>() };
 pub(super) const GROUP: ReplyShape =
     ReplyShape { sometimes: &["detail"], ..view::<FoundGroupJson>() };
+pub(super) const PLACE: ReplyShape =
+    report(&["place", "late", "line_id", "tier", "joined_ms"], &["position"]);

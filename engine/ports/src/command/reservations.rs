@@ -10,6 +10,7 @@ use sluice_json::views::{reservation_report, with_cause, with_finality};
 use sluice_protocol::outcome::Outcome;
 use sluice_protocol::report::ReportStatus;
 
+use super::customers::KeysValue;
 use super::reply::{AdapterReply, AdapterResult, ReplyView};
 use super::values::{
     AnyCount, IdValue, InputValue, Or, ProductValue, TimeValue, TraceValue, VersionValue,
@@ -33,6 +34,7 @@ pub struct ConfirmInput {
     pub(super) product: Option<ProductValue>,
     /// The version that was paid. If the order has another one, nothing is sold. Default: any.
     pub(super) version: Option<VersionValue<1>>,
+    pub(super) keys: Option<KeysValue>,
     #[schemars(skip)]
     pub(super) traceparent: TraceValue,
 }
@@ -65,7 +67,8 @@ pub struct CancelInput {
 
 pub(super) async fn confirm(client: &Client, input: &ConfirmInput) -> AdapterResult {
     let id = checked_id(client, &input.id, input.product.as_ref()).await?;
-    let report = client.confirm_with_details(id, input.version.get()).await?.report();
+    let keys = KeysValue::of(input.keys.as_ref());
+    let report = client.confirm_with_keys(id, input.version.get(), keys).await?.report();
     Ok(with_cause(client, id.id(), report).await.into())
 }
 

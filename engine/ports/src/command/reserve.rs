@@ -17,6 +17,7 @@ use sluice_protocol::limits::HOLD_AGE_MS_MAX;
 use sluice_protocol::outcome::Outcome;
 use sluice_protocol::report::{Report, ReportStatus, refusal};
 
+use super::customers::KeysValue;
 use super::reply::{AdapterReply, AdapterResult};
 use super::values::{
     IdValue, InputValue, MillisValue, NoteBase64Value, NoteValue, ProductValue, QuantityValue,
@@ -50,6 +51,7 @@ struct ReserveFields {
     hold_ms: Option<HoldValue>,
     note: Option<NoteValue>,
     note_base64: Option<NoteBase64Value>,
+    keys: Option<KeysValue>,
     #[schemars(skip)]
     traceparent: TraceValue,
 }
@@ -131,6 +133,7 @@ impl ReserveFields {
             hold_ms: options.hold_ms,
             note: options.note,
             note_base64: None,
+            keys: options.keys,
             traceparent: options.trace.unwrap_or(TraceValue(None)),
         })
     }
@@ -142,6 +145,7 @@ pub(super) struct BuyOptions {
     pub(super) ticket: Option<TicketValue>,
     pub(super) hold_ms: Option<HoldValue>,
     pub(super) note: Option<NoteValue>,
+    pub(super) keys: Option<KeysValue>,
     pub(super) trace: Option<TraceValue>,
 }
 
@@ -155,6 +159,8 @@ impl BuyOptions {
             self.hold_ms = Some(HoldValue::from_word(word)?);
         } else if is(b"NOTE") && self.note.is_none() {
             self.note = Some(NoteValue::from_word(word)?);
+        } else if is(b"KEY") {
+            self.keys.get_or_insert_default().push(word).ok()?;
         } else if is(b"TRACEPARENT") && self.trace.is_none() {
             self.trace = Some(TraceValue(TraceParent::from_header(word)));
         } else {
@@ -178,7 +184,8 @@ impl From<ReserveFields> for ReserveInput {
         let hold = fields.hold_ms.get().map(|ms| Duration::from_millis(ms.into()));
         let trace = fields.traceparent.0;
         let has_name = id.text().is_some() || product.text().is_some() || user.text().is_some();
-        if !has_name && note.is_empty() && trace.is_none() {
+        let keys = fields.keys.unwrap_or_default().0;
+        if !has_name && note.is_empty() && keys.is_empty() && trace.is_none() {
             let request = Reserve::unmarked(id.id(), product.id(), user.id(), quantity);
             return Self::Plain(match fields.ticket.get() {
                 Some(ticket) => request.hold_for(hold).with_ticket(ticket),
@@ -188,6 +195,7 @@ impl From<ReserveFields> for ReserveInput {
         let order = NamedReserve::unmarked(id, product, user, quantity)
             .hold_for(hold)
             .with_note(note)
+            .with_keys(keys)
             .traced(trace);
         Self::Named(Box::new(match fields.ticket.get() {
             Some(ticket) => order.with_ticket(ticket),

@@ -17,6 +17,7 @@ use super::arguments::{Argument, ArgumentError};
 use super::available::AvailableInput;
 use super::basket::{BasketInput, NewBasketInput};
 use super::checkout::*;
+use super::customers::*;
 use super::declaration::CommandBasis::{self, IssuesTicket, Sends};
 use super::declaration::CommandSubject::{self, Figures, Reservation, WaitingUser};
 use super::declaration::ReplyDelivery::{Cacheable, Streamed};
@@ -38,6 +39,7 @@ use super::values::{
     IdValue, InputValue, ProductValue, SaleValue, SecretValue, StockValue, UserValue, VersionValue,
 };
 use crate::context::AdapterContext;
+use sluice_json::key_limits::KeyLimitListJson;
 
 /// The columns of a row that do not depend on a request.
 pub(crate) struct CommandDeclaration {
@@ -74,7 +76,7 @@ commands! { |context, client, it|
     Reserve(ReserveInput): Sends(Op::Reserve);
         http "POST /v1/reservations" => RESERVATION;
         redis "RESERVE product id user quantity [TICKET ticket] [HOLD_MS hold_ms] [NOTE note] \
-            [TRACEPARENT traceparent]";
+            [KEY keys]... [TRACEPARENT traceparent]";
         subject Reservation(it.id());
         direct DirectCommand::Reserve(it);
         call reserve(client, it).await?;
@@ -90,7 +92,7 @@ commands! { |context, client, it|
     /// Sell the units of a reservation
     Confirm(ConfirmInput): Sends(Op::Confirm);
         http "POST /v1/reservations/{id}/confirm" => RESERVATION;
-        redis "CONFIRM product id [VERSION version] [TRACEPARENT traceparent]";
+        redis "CONFIRM product id [VERSION version] [KEY keys]... [TRACEPARENT traceparent]";
         subject Reservation(it.id.0.id());
         trace it.traceparent;
         direct DirectCommand::Confirm(it);
@@ -122,7 +124,7 @@ commands! { |context, client, it|
     ReserveBasket(Box<NewBasketInput>): Sends(Op::ReserveBasket);
         http "POST /v1/baskets" => BASKET;
         redis "ORDER id RESERVE user [ITEM items: product quantity]... [TICKET ticket] \
-            [HOLD_MS hold_ms] [NOTE note] [CONFIRM confirm] [TRACEPARENT traceparent]";
+            [HOLD_MS hold_ms] [NOTE note] [KEY keys]... [CONFIRM confirm] [TRACEPARENT traceparent]";
         subject Reservation(it.id.0.id());
         trace it.traceparent;
         direct DirectCommand::Basket(it);
@@ -131,7 +133,7 @@ commands! { |context, client, it|
     ChangeItems(Box<BasketInput<VersionValue<2>, ()>>): Sends(Op::ReserveBasket);
         http "PUT /v1/reservations/{id}/items" => BASKET;
         redis "ORDER id CHANGE user version [ITEM items: product quantity]... [TICKET ticket] \
-            [NOTE note] [CONFIRM confirm] [TRACEPARENT traceparent]";
+            [NOTE note] [KEY keys]... [CONFIRM confirm] [TRACEPARENT traceparent]";
         subject Reservation(it.id.0.id());
         trace it.traceparent;
         call it.change(client).await?;
@@ -303,6 +305,17 @@ commands! { |context, client, it|
         http "PUT /v1/sales/{sale}/limit" => CHANGED;
         redis "SALE sale LIMIT per_user_limit";
         call client.set_sale_limit(it.sale.as_str(), it.per_user_limit.get()).await?.report();
+    /// Limit the units of each card or address in a sale, or let a limit renew
+    SetKeyLimit(Box<KeyLimitInput>): Sends(Op::SetKeyLimit);
+        http "PUT /v1/sales/{sale}/key-limits/{kind}" => CHANGED;
+        redis "SALE sale KEYLIMIT kind limit [REQUIRED required] [RENEWS renews] \
+            [TIME_ZONE time_zone] [SECRET_ID secret_id]";
+        call it.send(client).await?;
+    /// Read the limits of a sale for buyer keys
+    ListKeyLimits(SaleInput): Sends(Op::ListKeyLimits);
+        http "GET /v1/sales/{sale}/key-limits" => view::<KeyLimitListJson>();
+        redis "SALE sale KEYLIMITS";
+        call list_key_limits(client, &it.sale).await?;
     /// Remove a sale with its keys
     RemoveSale(SaleInput): Sends(Op::RemoveSale);
         http "DELETE /v1/sales/{sale}" => CHANGED;
@@ -353,6 +366,11 @@ commands! { |context, client, it|
         http "PUT /v1/bans/{user}" => CHANGED;
         call client.add_named_bans(&[(it.user.0.clone(), it.to_terms())])
             .await.remove(0)?.report();
+    /// Remove the name, the notes and the keys of a user, and tell the order systems
+    ForgetUser(ForgetInput): Sends(Op::ForgetUser);
+        http "POST /v1/users/forget" => report(&["sequence", "erased"], &["group_id"]);
+        redis "FORGET user";
+        call client.forget_user(&it.user.0).await?.report();
     /// Remove the ban of a user
     RemoveBan(UserInput): Sends(Op::RemoveBan);
         http "DELETE /v1/bans/{user}" => CHANGED;
@@ -361,8 +379,7 @@ commands! { |context, client, it|
 
     /// Add a user to the line of a sale
     JoinLine(JoinLineInput): Sends(Op::JoinLine);
-        http "POST /v1/sales/{sale}/line/join"
-            => report(&["place", "late", "line_id", "tier", "joined_ms"], &["position"]);
+        http "POST /v1/sales/{sale}/line/join" => PLACE;
         redis "JOIN sale user [TIER tier] [TRACEPARENT traceparent]";
         subject WaitingUser(it.user.0.id());
         trace it.traceparent;
@@ -382,6 +399,11 @@ commands! { |context, client, it|
         http "POST /v1/tickets/bind" => report(&["ticket", "units", "latest_ms"], &[]);
         redis "BIND ticket user";
         call client.bind_ticket(&it.ticket.0, &it.user.0).await?.report();
+    /// Give a place to another user, such as a guest's to the account
+    MovePlace(MovePlaceInput): Sends(Op::MovePlace);
+        http "POST /v1/sales/{sale}/line/move" => PLACE;
+        redis "MOVEPLACE sale user place to";
+        call it.send(client).await?;
     /// Give back the unused ticket of a place, or withdraw its claim
     LeaveLine(LeaveLineInput): Sends(Op::LeaveLine);
         http "POST /v1/sales/{sale}/line/leave" => CHANGED;

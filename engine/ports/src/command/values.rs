@@ -13,6 +13,7 @@ use sluice_client::{
     ReservationState, SaleName, Ticket, TraceParent, UserKey,
 };
 use sluice_protocol::limits::{BASKET_VERSION_MAX, NOTE_MAX, QUANTITY_MAX, RETURN_PERIOD_MS_MAX};
+use sluice_protocol::text::KeyKind;
 
 use super::arguments::Argument;
 use super::receipt::DeliveryReceipt;
@@ -28,8 +29,10 @@ const NOTE_PATTERN: &str = "([A-Za-z0-9+/]{4}){0,85}([A-Za-z0-9+/][AQgw]==)?|\
 /// 112 bytes in base64url. The last character has four bits that are 0.
 const TICKET_PATTERN: &str = "[A-Za-z0-9_-]{149}[AQgw]";
 
-/// Like a ticket. The bytes start with the version 0x81, any tier, 0 or 1, and 13 zeros.
-const PLACE_PATTERN: &str = "g[Q-Za-f][AEIMQUYcgkosw048][AB]A{17}[A-P][A-Za-z0-9_-]{127}[AQgw]";
+/// Like a ticket. The bytes start with the version 0x81, any tier, 0 or 1, and 13 zeros. A place
+/// that has moved has 1, four zeros and any eight bytes in the place of the zeros.
+const PLACE_PATTERN: &str = "g[Q-Za-f][AEIMQUYcgkosw048][AB]\
+    (A{17}[A-P]|AQA{4}[A-D][A-Za-z0-9_-]{11})[A-Za-z0-9_-]{127}[AQgw]";
 
 /// A checked field of an input.
 pub(crate) trait InputValue: Copy {
@@ -104,6 +107,10 @@ owned_values! {
     IdValue(ReservationKey) = NameRule;
     /// The name of the worker, such as that of its host.
     WorkerValue(String) = worker_name();
+    /// When the limit starts afresh: each `day`, each `week`, or after a duration such as `6h`.
+    RenewsValue(String) = text("[a-z0-9 ]{1,32}", "day, week, or a duration");
+    /// The zone in which its days begin, such as `Europe/Berlin`.
+    ZoneValue(String) = text("[A-Za-z0-9_/+-]{1,32}", "the name of a time zone");
     /// Up to 256 bytes that each event of the reservation has.
     NoteValue(Vec<u8>) = NoteRule;
     /// The note in base64, instead of `note`.
@@ -147,6 +154,10 @@ values! {
     StateValue(ReservationState) = STATE_RULE;
     /// The format of the response. Default: `json`.
     IsCsvValue(bool) = ChoiceRule(&[("json", false), ("csv", true)]);
+    /// The kind of key, such as `card`, or `user` for a limit of each account that renews.
+    KindValue(KeyKind) = text("[a-z0-9_]{1,8}", "1 to 8 small letters, digits or '_'");
+    /// The cluster accepts only keys of the secret with this id from now on.
+    SecretIdValue(u32) = secret_id();
     /// An admission ticket.
     TicketValue(Ticket) = text(TICKET_PATTERN, "150 characters of base64url, without padding");
     /// The signed proof of a join.
@@ -265,6 +276,11 @@ fn worker_name() -> TextRule<String> {
     };
     let expected = "1 to 128 characters: letters, digits, '-', '_', ':' and '.'";
     TextRule { pattern: "[A-Za-z0-9_.:-]{1,128}", expected, parse }
+}
+
+fn secret_id() -> TextRule<u32> {
+    let parse = |text: &str| u32::from_str_radix(text, 16).ok().filter(|_| text.len() == 8);
+    TextRule { pattern: "[0-9a-f]{8}", expected: "8 hexadecimal digits", parse }
 }
 
 fn base64_note() -> TextRule<Vec<u8>> {

@@ -35,7 +35,7 @@ pub(super) const CALL_FIELD: &str = "call";
 
 /// What buyers and consumers cause. A long poll would delay the other calls, and pages of lists
 /// would make a response huge. A proxy can still keep the routes of operators from a shop.
-const BATCHED_COMMANDS: [&str; 21] = [
+const BATCHED_COMMANDS: [&str; 22] = [
     "Reserve",
     "Confirm",
     "ReserveBasket",
@@ -53,6 +53,7 @@ const BATCHED_COMMANDS: [&str; 21] = [
     "JoinLine",
     "ClaimTicket",
     "BindTicket",
+    "MovePlace",
     "LeaveLine",
     "Ack",
     "Nak",
@@ -60,7 +61,7 @@ const BATCHED_COMMANDS: [&str; 21] = [
 ];
 
 /// The routes of these commands, each with the names of its fields.
-static BATCHED_ROUTES: LazyLock<[(&HttpRoute, Vec<&str>); 21]> = LazyLock::new(|| {
+static BATCHED_ROUTES: LazyLock<[(&HttpRoute, Vec<&str>); 22]> = LazyLock::new(|| {
     BATCHED_COMMANDS.map(|name| {
         let route = ROUTES.iter().find(|route| route.command.name == name);
         let route = route.expect("the table has the command");

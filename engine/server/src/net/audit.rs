@@ -37,6 +37,8 @@ impl ChangeAudit {
         let (items, listed): (&dyn std::fmt::Debug, _) = match items {
             RequestItems::TakeOver(rows) => (&rows.len(), 0),
             RequestItems::ImportBuyers(rows) => (&rows.len(), 0),
+            // The name must not stay in this log.
+            RequestItems::ForgetUser(_) => (&items, 0),
             _ => (&items, items.len()),
         };
         let texts: Vec<_> = (0..listed).map(|nth| texts.get(nth)).collect();

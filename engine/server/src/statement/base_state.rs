@@ -77,7 +77,8 @@ fn read_rows<E: From<ImageError>>(
         let mut result = Ok(());
         reader.read_section(section.as_ref(), |row, texts| {
             if result.is_ok() {
-                result = handle_row(row, texts);
+                // Released readers of statements know no keys.
+                result = handle_row(row, texts.without_keys());
             }
         })?;
         result?;

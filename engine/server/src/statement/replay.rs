@@ -62,7 +62,7 @@ impl DetailsReplay {
 
     pub(super) fn apply(&mut self, event: &Event, texts: TextFields<'_>) {
         // The base state has no traces, and a statement must not depend on its age.
-        let texts = texts.without_trace();
+        let texts = texts.without_trace().without_keys();
         let Event { id, product, sequence, quantity, .. } = *event;
         self.add_name(product, texts.product);
         if let Some((taken_ms, shortfall)) = event.moment_and_shortfall() {

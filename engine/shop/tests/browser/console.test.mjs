@@ -257,6 +257,20 @@ const STEPS = {
     await page.goto(dropPage);
   },
 
+  async "support sees who shares a card, and forgets a customer"() {
+    const keys = ["card:0000000a-000000000000000b"];
+    for (const [id, user] of Object.entries({ "K-1": "kim", "K-2": "kim-again" })) {
+      await shop("POST", "reservations", { product: sku(5), user, quantity: 1, keys }, id);
+    }
+    await search("kim", "kim");
+    await link("Orders with the same card").click();
+    await link("kim-again").click();
+    await confirm("Forget", "Forget the customer");
+    const { user, keys: left } = await shop("GET", "reservations/K-2");
+    assert.match(user, /^\d+$/);
+    assert.equal(left, undefined);
+  },
+
   async "an ended drop is copied with its products"() {
     await confirm("End", "End the drop");
     assert.equal((await hold("late", sku(99), "zoe@example.com")).status, "closed");

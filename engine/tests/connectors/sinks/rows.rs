@@ -14,7 +14,8 @@ const TABLES: [[&str; 4]; 4] = [
     [
         "sluice_orders",
         "product, user_id, quantity, state, reason, product_text, user_text, reservation_text, \
-         basket_text, basket_version, basket_item, basket_item_count, basket_drawn, traceparent",
+         basket_text, basket_version, basket_item, basket_item_count, basket_drawn, traceparent, \
+         buyer_keys",
         "reservation basket_uuid note_bytes",
         "deadline reserved_at updated_at",
     ],
@@ -48,6 +49,8 @@ pub(super) fn all_rows_are_those_of_postgres(it: &mut MysqlFixture) {
             assert!(client.reserve_basket(&basket).await.unwrap().is_reserved());
         }
         assert!(client.reserve(7, u64::MAX, 1).await.unwrap().is_reserved());
+        // Its orders have notes, keys and returns.
+        let _ = client.forget_user("Ann@example.com").await.unwrap();
         assert!(client.set_count(Count::new(7, 3).with_id("c-1")).await.unwrap().is_done());
         let (consumer, target) = (client.consume("postgres"), postgres.url().parse().unwrap());
         let sink = PostgresSink::new(consumer, target, OrdersTable::default());
@@ -78,6 +81,13 @@ pub(super) fn all_rows_are_those_of_postgres(it: &mut MysqlFixture) {
             assert!(!found.is_empty(), "{table}");
             assert_eq!(found, expected.replace("|t|", "|1|").replace("|f|", "|0|"), "{table}");
         }
+    }
+    let count = |table, user| {
+        it.db.sql(&format!("SELECT count(*) FROM sluice_{table} WHERE user_text = '{user}'"))
+    };
+    for table in ["orders", "returns"] {
+        assert_eq!(count(table, "Ann@example.com"), "0");
+        assert_ne!(count(table, "ann@example.com"), "0");
     }
     for name in names.map(|name| name.replace('\'', "''")) {
         let select = format!("SELECT count(*) FROM sluice_orders WHERE user_text = '{name}'");

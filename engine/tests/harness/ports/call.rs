@@ -22,11 +22,14 @@ pub enum Verb {
     Claim,
     Leave,
     Bind,
+    MovePlace,
     ShowLine,
     PutLine,
     PutBeaconValue,
     RemoveLine,
     SetSaleLimit,
+    SetKeyLimit,
+    Forget,
     PutProduct,
     ChangeTerms,
     ReuseName,
@@ -156,6 +159,11 @@ pub fn bind(ticket: &str, user: &str) -> Call {
     Call::new(Verb::Bind).with("ticket", ticket).with("user", user)
 }
 
+pub fn move_place(sale: &str, user: &str, place: &str, to: &str) -> Call {
+    let call = Call::new(Verb::MovePlace).with("sale", sale).with("user", user);
+    call.with("place", place).with("to", to)
+}
+
 pub fn show_line(sale: &str) -> Call {
     Call::new(Verb::ShowLine).with("sale", sale)
 }
@@ -174,6 +182,14 @@ pub fn remove_line(sale: &str) -> Call {
 
 pub fn set_sale_limit(sale: &str, per_user_limit: u32) -> Call {
     Call::new(Verb::SetSaleLimit).with("sale", sale).with("per_user_limit", per_user_limit)
+}
+
+pub fn set_key_limit(sale: &str, kind: &str, limit: u32) -> Call {
+    Call::new(Verb::SetKeyLimit).with("sale", sale).with("kind", kind).with("limit", limit)
+}
+
+pub fn forget(user: &str) -> Call {
+    Call::new(Verb::Forget).with("user", user)
 }
 
 pub fn put_product(product: &str, stock: u64) -> Call {

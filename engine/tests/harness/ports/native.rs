@@ -5,9 +5,9 @@ use std::time::Duration;
 
 use serde_json::Value;
 use sluice_client::{
-    Basket, Beacon, BeaconSource, ClaimOutcome, Client, Count, Error, LineAnnouncement, LineChange,
-    NamedReserve, Place, ProductKey, ProductPut, Replacement, ReservationKey, Return, StockChange,
-    TermsChange, Wish,
+    Basket, Beacon, BeaconSource, BuyerKey, ClaimOutcome, Client, Count, Error, KeyLimit,
+    LineAnnouncement, LineChange, NamedReserve, Place, ProductKey, ProductPut, Replacement,
+    ReservationKey, Return, StockChange, TermsChange, Wish,
 };
 use sluice_json::port::{ProductNumberJson, to_value};
 use sluice_json::views::{
@@ -62,7 +62,8 @@ async fn execute(client: &Client, call: &Call) -> Result<Reply, Error> {
         Verb::Reserve => reserve(client, call).await?,
         Verb::Basket | Verb::Change => reserve_basket(client, call).await?,
         Verb::Confirm => {
-            let outcome = client.confirm_with_details(id(), call.number("version")).await?;
+            let outcome =
+                client.confirm_with_keys(id(), call.number("version"), &call.keys()).await?;
             with_cause(client, id().id(), outcome.report()).await
         }
         Verb::Cancel => {
@@ -84,6 +85,15 @@ async fn execute(client: &Client, call: &Call) -> Result<Reply, Error> {
         Verb::Bind => {
             client.bind_ticket(&call.text("ticket").parse().unwrap(), user()).await?.report()
         }
+        Verb::MovePlace => {
+            client.move_place(sale(), &call.place(), user(), call.text("to")).await?.report()
+        }
+        Verb::SetKeyLimit => {
+            let secret = call.fields.get("secret_id").map(|_| call.text("secret_id"));
+            let secret_id = secret.map(|digits| u32::from_str_radix(digits, 16).unwrap());
+            client.set_key_limit(sale(), call.to_key_limit(), secret_id).await?.report()
+        }
+        Verb::Forget => client.forget_user(user()).await?.report(),
         Verb::PutLine => client.put_line(sale(), call.to_line_change()).await?.report(),
         Verb::PutBeaconValue => {
             client.put_beacon_value(sale(), call.text("value").parse().unwrap()).await?.report()
@@ -134,7 +144,7 @@ async fn reserve(client: &Client, call: &Call) -> Result<Report, Error> {
         true => NamedReserve::unmarked(id.into(), product.into(), user.into(), quantity),
         false => NamedReserve::new(product, user, quantity).with_id(id),
     };
-    order = order.hold_for(call.duration("hold_ms")).with_note(call.note());
+    order = order.hold_for(call.duration("hold_ms")).with_note(call.note()).with_keys(call.keys());
     if call.fields.contains_key("ticket") {
         order = order.with_ticket(call.text("ticket").parse().unwrap());
     }
@@ -151,6 +161,7 @@ async fn reserve_basket(client: &Client, call: &Call) -> Result<Report, Error> {
         .version(version)
         .items(call.items("items"))
         .with_note(call.note())
+        .with_keys(call.keys())
         .hold_for(call.duration("hold_ms"))
         .confirm_at_once(confirms);
     if call.fields.contains_key("ticket") {
@@ -264,6 +275,20 @@ impl Call {
             (item["product"].as_str().unwrap().into(), item["quantity"].as_u64().unwrap() as u32)
         };
         items.map(pair).collect()
+    }
+
+    fn keys(&self) -> Vec<BuyerKey> {
+        let keys = self.fields.get("keys").into_iter().flat_map(|list| list.as_array().unwrap());
+        keys.map(|key| key.as_str().unwrap().parse().unwrap()).collect()
+    }
+
+    fn to_key_limit(&self) -> KeyLimit {
+        let limit = KeyLimit::new(self.text("kind").parse().unwrap(), self.needed("limit"))
+            .required(self.flag("required") == Some(true));
+        match self.fields.contains_key("renews") {
+            true => limit.renewing(sluice_drop::read_renewal(self.text("renews"), None).unwrap()),
+            false => limit,
+        }
     }
 
     fn to_return(&self) -> Return {

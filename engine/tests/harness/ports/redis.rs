@@ -96,6 +96,9 @@ fn syntax(verb: Verb) -> &'static str {
         Verb::Claim => "CLAIM sale user place",
         Verb::Leave => "LEAVE sale user place",
         Verb::Bind => "BIND ticket user",
+        Verb::MovePlace => "MOVEPLACE sale user place to",
+        Verb::SetKeyLimit => "SALE sale KEYLIMIT kind limit",
+        Verb::Forget => "FORGET user",
         Verb::ShowLine => "LINE sale SHOW",
         Verb::PutLine => "LINE sale PUT",
         Verb::PutBeaconValue => "LINE sale BEACONVALUE value",
@@ -120,7 +123,11 @@ fn syntax(verb: Verb) -> &'static str {
 /// An option is its keyword and its values. A list repeats the keyword `ITEM`.
 fn push_option(name: &str, value: &Value, words: &mut Vec<String>) {
     if let Value::Array(items) = value {
-        let keyword = if name == "new_items" { "for" } else { "item" };
+        let keyword = match name {
+            "new_items" => "for",
+            "keys" => "key",
+            _ => "item",
+        };
         return items.iter().for_each(|item| push_option(keyword, item, words));
     }
     words.push(if name == "announcement" { "ANNOUNCE".into() } else { name.to_uppercase() });

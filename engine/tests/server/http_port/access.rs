@@ -46,13 +46,13 @@ fn roles_of(operation: &str) -> &'static [&'static str] {
         }
         "listUserReservations" | "listProductReservations" => &["buy"],
         "reserveBasket" | "changeItems" | "showOrder" | "listDraws" | "showAvailable" => &["buy"],
-        "showReturnTerms" | "explainPurchase" | "moveHold" => &["buy"],
+        "showReturnTerms" | "explainPurchase" | "moveHold" | "listKeyLimits" => &["buy"],
         "showGroup" => &["consume", "observe", "buy"],
         "join" | "leave" | "poll" | "streamEvents" | "ack" | "nak" => &["consume"],
         "createPool" | "takeEvents" | "ackEvents" | "acceptExchanges" => &["consume"],
         // To read a line, a consumer needs all groups.
         "showLine" | "claimTicket" | "bindTicket" | "leaveLine" => &["buy"],
-        "issueTicket" | "joinLine" => &["issue"],
+        "issueTicket" | "joinLine" | "movePlace" => &["issue"],
         _ => &[],
     }
 }
@@ -67,7 +67,7 @@ fn each_route_needs_a_token_and_its_role() {
         "receipt": "0".repeat(72), "sequence": "1", "value": "b".repeat(64),
         "units": 1, "deadline_ms": "4000000000000", "place": format!("gQ{}", "A".repeat(148)),
         "items": [{ "product": "1", "quantity": 1 }], "version": 2, "order": "1",
-        "new_items": [{ "product": "1", "quantity": 1 }], "to": "2",
+        "new_items": [{ "product": "1", "quantity": 1 }], "to": "2", "limit": 1,
         "per_user_limit": 1, "sequences": ["1"], "ticket": format!("AQ{}", "A".repeat(148)),
     });
     let openapi = http.send_unchecked("GET /openapi.json").json;

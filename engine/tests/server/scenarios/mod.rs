@@ -5,6 +5,7 @@
 //! - `baskets`: baskets, changes and draws; `returns`: sold units that come back
 //! - `admission`: windows, limits, tickets and bans; `lines`: the waiting room
 //! - `names`: texts, and the names of retired products; `counts`: a warehouse counts
+//! - `replacements`: another owner or other items; `customers`: buyer keys, and forgetting
 //! - `shop`: the server and the port of a scenario
 //!
 //! Deliberately not here: what belongs to the syntax of one port.
@@ -41,6 +42,7 @@ macro_rules! on_each_port {
 mod admission;
 mod baskets;
 mod counts;
+mod customers;
 mod holds;
 mod lines;
 pub mod names;

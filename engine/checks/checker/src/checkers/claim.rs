@@ -46,6 +46,8 @@ impl Claim {
         let claim = Self::new(answer.as_of(), answer.state());
         let is_return = matches!(call.request, RecordedRequest::Return(..));
         let claim = match answer.status()? {
+            // A missing key is no outcome.
+            Status::WrongPhase if answer.key_kind().is_some() => return None,
             // The refusal of a change is not the outcome of its order.
             _ if call.request.is_change() && claim.state == ReservationState::Refused => {
                 return None;
@@ -133,6 +135,7 @@ impl Claim {
                 | Status::IdConflict
                 | Status::TooOld
                 | Status::Gap
+                | Status::InUse
                 | Status::WrongPhase
         ) || status == Status::NotOpen && has_single_use_ticket;
         let is_stored = can_store_refusal && !is_never_stored && source == AnswerSource::Log;

@@ -55,7 +55,9 @@ struct LineUser {
     has_applied: bool,
     /// Whether the user has named products. The line can then pass the place, and keep the wish.
     has_wished: bool,
-    /// The tickets of other users that were bound to this one.
+    /// Whether a place of the user has moved, and is void now.
+    has_given_place: bool,
+    /// The tickets and places of other users that have moved to this one.
     received: usize,
     reservations: usize,
     /// The former certain tickets, each with the last index after which it was certain.
@@ -135,6 +137,7 @@ impl LineTickets {
                 }
                 Ok(())
             }
+            Some(Status::BadTicket) if state.has_given_place => Ok(()),
             _ if self.certain.contains_key(&user) => {
                 Err(format!("{claim:?} got {answer:?}, but the user has a ticket"))
             }
@@ -219,6 +222,19 @@ impl LineTickets {
             }
             _ => Ok(()),
         }
+    }
+
+    /// The answer does not say what has moved with the place, so no ticket becomes certain.
+    pub(super) fn hand_over(&mut self, giver: u64, receiver: u64, index: u64) {
+        self.end_ticket(giver, index);
+        let giver = self.users.entry(giver).or_default();
+        giver.has_given_place = true;
+        let LineUser { has_applied, has_wished, .. } = *giver;
+        let receiver = self.users.entry(receiver).or_default();
+        receiver.has_applied |= has_applied;
+        receiver.has_wished |= has_wished;
+        receiver.received += 1;
+        self.is_wave_disturbed = true;
     }
 
     pub(super) fn give_back(&mut self, user: u64, index: u64) {

@@ -37,6 +37,8 @@ pub(super) struct LineChecker {
     presented: BTreeMap<(u64, u64), Vec<PlaceClaims>>,
     /// The number of join requests of each user.
     joins: BTreeMap<u64, u64>,
+    /// The users who have asked to move a place.
+    givers: BTreeSet<u64>,
     lines: BTreeMap<u64, (LineOrder, LineTickets)>,
 }
 
@@ -45,12 +47,15 @@ impl LineChecker {
         if let RecordedRequest::Line(LineRequest::Join(item)) = request {
             *self.joins.entry(item.user().0).or_default() += 1;
         }
+        if let RecordedRequest::Line(LineRequest::Move(item)) = request {
+            self.givers.insert(item.claim.user().0);
+        }
         if let RecordedRequest::Line(request) = request
             && let Some(item) = &request.claim()
             && self.is_genuine(item)
         {
             let place = item.place.claims();
-            let places = self.presented.entry((place.line_id, place.user.0)).or_default();
+            let places = self.presented.entry((place.line_id, item.user().0)).or_default();
             if !places.contains(&place) {
                 places.push(place);
             }
@@ -77,7 +82,16 @@ impl LineChecker {
             {
                 self.joins[&item.user().0] > LATE_JOINS_BURST
             }
+            (RecordedRequest::Line(LineRequest::Move(item)), RecordedReply::Signed(signed))
+                if status == Some(Status::Done) =>
+            {
+                let place = signed.place();
+                self.genuine.insert(place.as_bytes().to_vec());
+                self.is_genuine(&item.claim)
+                    && (place.claims(), place.holder()) == (item.claim.place.claims(), item.user())
+            }
             (RecordedRequest::Line(line), _) if let Some(item) = &line.claim() => match status {
+                Some(Status::BadTicket) if self.may_be_void(line, &answer) => true,
                 Some(Status::Done) => self.is_genuine(item),
                 // The server refuses a genuine place only if an operator has replaced its line.
                 Some(Status::BadTicket) if self.is_genuine(item) => {
@@ -170,6 +184,9 @@ impl LineChecker {
                     Some(LoggedLineCommand::Bind(bind)) if bind.line_id == after.id => {
                         tickets.check_bind(bind, answer, &line)?;
                     }
+                    Some(LoggedLineCommand::Move(it)) if has_joined(answer, after.id) => {
+                        tickets.hand_over(it.claim.user, it.place.holder().0, index);
+                    }
                     _ => {}
                 },
                 // In the first entry of a line, a reservation can come before the line.
@@ -187,9 +204,16 @@ impl LineChecker {
         order.check_view(before, after, timeline)
     }
 
+    /// Whether a refusal can be due to a place that was given away. The model checks the log's.
+    fn may_be_void(&self, request: &LineRequest, answer: &Answer) -> bool {
+        let receiver = if let LineRequest::Move(item) = request { Some(item.user()) } else { None };
+        let mut users = request.claim().map(|item| item.user()).into_iter().chain(receiver);
+        answer.ticket_fault() == Some(TicketFault::WrongUser)
+            && users.any(|user| self.givers.contains(&user.0))
+    }
+
     fn is_genuine(&self, item: &ClaimItem) -> bool {
-        let place = item.place.claims();
-        (place.sale, place.user) == (item.name, item.user())
+        (item.place.claims().sale, item.place.holder()) == (item.name, item.user())
             && self.genuine.contains(item.place.as_bytes())
     }
 }

@@ -6,8 +6,10 @@ use std::collections::{BTreeMap, BTreeSet};
 
 use sluice_ledger::command::{ReserveCommand, TicketVerdict};
 use sluice_protocol::ban::{BanTerms, BanView};
+use sluice_protocol::key_limit::KeyLimit;
 use sluice_protocol::response::{LedgerPosition, ProductView};
 use sluice_protocol::sale::{KeyView, NOT_SCHEDULED, SaleName, SaleSettings, SaleView};
+use sluice_protocol::text::BuyerKey;
 use sluice_protocol::ticket::TicketFault;
 use sluice_protocol::tier::TierView;
 use sluice_protocol::{Answer, Status, UserId};
@@ -33,9 +35,16 @@ pub struct ModelSale {
     pub products: BTreeSet<u64>,
     /// The most units that one user may have of all of them. 0 = no limit.
     pub per_user_limit: u32,
+    /// Its limits for keys and periods, sorted by kind.
+    pub key_limits: Vec<KeyLimit>,
 }
 
 impl ModelSale {
+    /// Whether any limit covers all its products.
+    pub(super) fn has_limit(&self) -> bool {
+        self.per_user_limit != 0 || !self.key_limits.is_empty()
+    }
+
     /// Its keys, as a read shows them.
     pub(super) fn key_views(&self) -> impl Iterator<Item = KeyView> {
         self.keys.iter().map(|(id, secret)| KeyView { id: *id, fingerprint: fingerprint(secret) })
@@ -84,6 +93,21 @@ impl ModelAccess {
     /// The limit of the product's sale for each user. 0 = none.
     pub(super) fn sale_limit(&self, product: u64) -> u32 {
         self.sale_of(product).map_or(0, |sale| sale.per_user_limit)
+    }
+
+    pub(super) fn shares_limit(&self, product: u64) -> bool {
+        self.sale_of(product).is_some_and(ModelSale::has_limit)
+    }
+
+    /// The first ban of a user or of these keys that is in force, and cancels holds.
+    pub(super) fn revoking_ban(
+        &self,
+        user: u64,
+        keys: &[BuyerKey],
+        time_ms: u64,
+    ) -> Option<BanTerms> {
+        let numbers = [user].into_iter().chain(keys.iter().map(|key| key.number().0));
+        numbers.filter_map(|number| self.ban(number, time_ms)).find(|terms| terms.cancels_holds)
     }
 
     /// The refusal if an item has a bad ticket, or lacks one that its sale requires.

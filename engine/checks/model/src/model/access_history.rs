@@ -147,6 +147,7 @@ impl Timeline {
         compare_lists(index, ledger.sales_from(all), access.sales_from(all))?;
         for (name, sale) in &access.sales {
             self.check_equal(&ledger.limit_of_sale(*name), &sale.per_user_limit)?;
+            self.check_equal(&ledger.key_limits_of(*name), &Some(&sale.key_limits[..]))?;
             let actual = ledger.sale_products_from(*name, ProductId(0)).into_iter().flatten();
             compare_lists(
                 index,

@@ -286,9 +286,9 @@ impl Timeline {
         record: &ModelRecord,
         at: LedgerPosition,
     ) -> Result<(), String> {
-        let ban = self.access(at.index).ban(record.user, at.time_ms);
-        let is_revoked =
-            record.state == ReservationState::Held && ban.is_some_and(|ban| ban.cancels_holds);
+        let keys = self.state().texts(record.texts).keys;
+        let ban = self.access(at.index).revoking_ban(record.user, keys, at.time_ms);
+        let is_revoked = record.state == ReservationState::Held && ban.is_some();
         if is_revoked || record.is_due(self.cutoff_ms(at.index)) {
             return Err(format!("a request was answered without ending the hold {record:?}"));
         }

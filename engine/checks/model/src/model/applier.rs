@@ -63,6 +63,8 @@ pub struct ModelApplier<'a> {
     pub(super) state: &'a mut ModelState,
     /// The exchange or the transfer that is being executed.
     pub(super) replacement: Option<ReplacementKind>,
+    /// Whether a command of this entry has forgotten a user.
+    pub(super) has_forgotten_user: bool,
     pub(super) changed: &'a mut EntryChanges,
     /// The log position of all answers.
     pub(super) at: LedgerPosition,
@@ -104,6 +106,7 @@ impl<'a> ModelApplier<'a> {
             texts: Texts::default(),
             trace: None,
             replacement: None,
+            has_forgotten_user: false,
             ban_events: 0,
         }
     }
@@ -222,8 +225,11 @@ impl<'a> ModelApplier<'a> {
     /// Stores the record of a new id, with the texts of the present command.
     pub(super) fn store_record(&mut self, id: u128, mut record: ModelRecord) {
         let texts = self.texts.fields();
-        let note = if record.state == ReservationState::Held { texts.note } else { &[] };
-        record.texts = self.state.text_store.add(TextFields { note, ..texts }.into());
+        let is_hold = record.state == ReservationState::Held;
+        let texts = if is_hold { texts } else { TextFields { note: &[], keys: &[], ..texts } };
+        let keys = texts.keys.to_vec();
+        record.texts = self.state.text_store.add(texts.into());
+        self.take_key_units(&keys, record.product, record.quantity.into());
         self.changed.ids.insert(id);
         match record.state {
             ReservationState::Held => self.add_hold(id, &record),

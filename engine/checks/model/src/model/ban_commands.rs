@@ -13,6 +13,7 @@ use sluice_protocol::{Answer, RefusedField, ReservationState};
 
 use super::access::ModelBan;
 use super::applier::ModelApplier;
+use super::record::ModelRecord;
 
 impl ModelApplier<'_> {
     /// Bans a user, or replaces the terms of the ban. `Err` contains a refusal.
@@ -80,14 +81,15 @@ impl ModelApplier<'_> {
         let record = self.state.records[&id];
         if record.state == ReservationState::Held
             && !record.is_due(self.state.cutoff_ms)
-            && let Some(ban) = self.revoking_ban(record.user)
+            && let Some(ban) = self.revoking_ban(&record)
         {
             self.end_hold(id, ReservationState::Cancelled, ban.reason);
         }
     }
 
-    /// The ban of a user, if it is in force and cancels holds.
-    pub(super) fn revoking_ban(&self, user: u64) -> Option<BanTerms> {
-        self.state.access.ban(user, self.at.time_ms).filter(|terms| terms.cancels_holds)
+    /// The ban of the user or of a key, if it is in force and cancels holds.
+    pub(super) fn revoking_ban(&self, hold: &ModelRecord) -> Option<BanTerms> {
+        let keys = self.state.texts(hold.texts).keys;
+        self.state.access.revoking_ban(hold.user, keys, self.at.time_ms)
     }
 }

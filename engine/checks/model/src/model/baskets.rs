@@ -131,7 +131,8 @@ impl ModelApplier<'_> {
 
     /// Plans the lines, and stores the refusal if there is one.
     fn decide(&mut self, items: &[BasketLine], texts: &[Texts]) -> Result<OrderPlan, Answer> {
-        let plan = OrderPlan::of_basket(self.shop(), items, self.format);
+        self.check_secret(texts[0].fields().keys)?;
+        let plan = OrderPlan::of_basket(self.shop(), items, texts[0].fields().keys, self.format);
         let plan = plan.inspect_err(|refusal| self.store_failure(items, texts, 0, *refusal))?;
         let meets_promise = |it: &Self| it.format >= 3 && plan.meets_promise(it.shop(), items);
         let reasons = self.sweep_for(|it| plan.reasons(it.shop(), items), meets_promise)?;
@@ -142,6 +143,7 @@ impl ModelApplier<'_> {
                 CheckoutCase::SaleLimitReached,
                 of_sale == Some(reason.with_refusing_draw(0)),
             );
+            self.note(CheckoutCase::KeyLimitReached, reason.key_kind().is_some());
             self.note(CheckoutCase::LaterItemFailed, nth > 0);
             self.note(CheckoutCase::ChangeRefused, items[0].version > 1);
         }
@@ -191,6 +193,9 @@ impl ModelApplier<'_> {
         if plan.lines.iter().any(|line| must_wait(line.product)) {
             return Err(Answer::queueing());
         }
+        if items[0].confirms {
+            self.check_required_keys(plan)?;
+        }
         let mut record = self.new_record(RecordKind::Reservation, 0, reserve.user, 0);
         let products = items.iter().map(|item| &self.state.products[&item.reserve.product]);
         record.is_final = products.clone().any(|product| !product.late_confirms);
@@ -217,7 +222,7 @@ impl ModelApplier<'_> {
         }
         self.check_line_ids(reserve.id, version, plan.lines.len())?;
         let refusal = self.check_can_record(reserve.id, version > 1 || is_single_use(items));
-        refusal.or(self.check_space(plan.lines.len())).map_or(Ok(record), Err)
+        refusal.or(self.check_space(plan.records())).map_or(Ok(record), Err)
     }
 
     /// Cancels the old lines of an order, and reserves those of a plan of which none fails.
@@ -254,7 +259,8 @@ impl ModelApplier<'_> {
             let link = (version > 1 || lines > 1).then_some(link);
             let fifth = link.map(|link| link.text(texts.id)).unwrap_or_default();
             let id_text = if id == order { texts.id } else { &[] };
-            self.texts = TextFields { id: id_text, order: &fifth, ..texts }.into();
+            self.texts =
+                TextFields { id: id_text, order: &fifth, keys: &plan.keys, ..texts }.into();
             let (product, quantity, tier) = (planned.product, planned.units as u32, planned.tier);
             self.start_hold(id, ModelRecord { product, quantity, tier, link, ..shared });
             let is_ordered = items.iter().any(|item| item.reserve.product == product);

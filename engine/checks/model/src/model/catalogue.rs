@@ -115,7 +115,7 @@ impl ModelApplier<'_> {
     }
 
     /// No event may name a retired product.
-    fn newest_product(&self) -> Option<u64> {
+    pub(super) fn newest_product(&self) -> Option<u64> {
         let products = self.state.products.iter().filter(|(_, product)| !product.retired);
         products.max_by_key(|(_, product)| product.creation_order).map(|(id, _)| *id)
     }

@@ -67,4 +67,18 @@ cases! {
     Exchanged,
     /// Sold units have got another owner.
     Transferred,
+    /// A basket was refused because of a key, or of a limit that renews.
+    KeyLimitReached,
+    /// A confirm has given keys to its order.
+    KeysWithConfirm,
+    /// A confirm was refused because of its keys.
+    CardRefused,
+    /// An order has lacked a required key.
+    KeyMissing,
+    /// A key was made with another secret.
+    SecretChanged,
+    /// Units have left their line, and still count for its keys.
+    KeyUnitsKept,
+    /// Texts of a user were removed.
+    UserForgotten,
 }

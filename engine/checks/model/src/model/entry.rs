@@ -8,7 +8,9 @@ use sluice_protocol::{Answer, RefusedField, Texts};
 
 use super::applier::{CommandAnswer, EntryChanges, ModelApplier};
 use super::state::ModelState;
-use crate::access_operation::AccessOperation::{AddBan, PutTier, RemoveBan, Sale};
+use crate::access_operation::AccessOperation::{
+    AddBan, Forget, KeyLimit, PutTier, RemoveBan, Sale,
+};
 use crate::checkout_request::ItemRun;
 use crate::command::{ModelCommand, commands_in};
 
@@ -84,6 +86,8 @@ impl ModelApplier<'_> {
             Command::Access(PutTier(item)) => self.put_tier(item),
             Command::Access(AddBan(item)) => self.add_ban(item.user().0, item.terms()),
             Command::Access(RemoveBan(item)) => Ok(self.remove_ban(item.user().0)),
+            Command::Access(KeyLimit(item)) => self.set_key_limit(item),
+            Command::Access(Forget(item)) => self.forget_user(*item),
             Command::Line(command) => Ok(self.apply_line_command(command)),
             Command::Group(operation) => self.apply_group_operation(operation),
             Command::AckEvents(ack) => self.ack_events(ack),

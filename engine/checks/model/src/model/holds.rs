@@ -103,6 +103,7 @@ impl ModelApplier<'_> {
             self.product_mut(product).sold += units;
         } else {
             self.return_units(product, user, units);
+            self.return_key_units(&self.keys_of(&record), product, units);
             self.return_set_aside(product, record.tier, record.set_aside_units);
             record.retention_position = self.state.add_to_retention_order(ended_ms, id);
         }
@@ -116,6 +117,7 @@ impl ModelApplier<'_> {
         self.take_set_aside(product, tier, units);
         let sequence = self.record_event(EventKind::Confirmed, product, (id, user), (units, 0));
         self.take_units(product, user, units);
+        self.take_key_units(&self.keys_of(&self.state.records[&id]), product, units);
         self.product_mut(product).sold += units;
         let ended_ms = self.at.time_ms;
         let record = self.keep_record(id);

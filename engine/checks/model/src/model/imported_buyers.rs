@@ -26,7 +26,7 @@ impl ModelApplier<'_> {
         if units == 0 {
             return Ok(self.finish_import(id, started_ms));
         }
-        let total = self.totals_of(id).find(|total| total.user == user);
+        let total = self.totals_of(id).find(|total| total.is_of_user(id, user));
         if total.is_none() {
             self.check_space(1).map_or(Ok(()), Err)?;
         }

@@ -101,7 +101,9 @@ pub(super) struct ModelLine {
     pub(super) named: BTreeMap<u64, UnitsByProduct>,
     pub(super) wishes: Vec<ModelWish>,
     /// The users who keep their places, and want no units.
-    kept: Vec<ModelWish>,
+    pub(super) kept: Vec<ModelWish>,
+    /// For each user who has given a place away, the receiver and the end of the line at that time.
+    pub(super) moved: BTreeMap<u64, (u64, u64)>,
     /// The stock at the last step.
     pub(super) last_stock: LineStock,
     pub(super) wave: ModelWave,
@@ -151,6 +153,7 @@ impl ModelLine {
             named: BTreeMap::new(),
             wishes: Vec::new(),
             kept: Vec::new(),
+            moved: BTreeMap::new(),
             last_stock: LineStock::default(),
             wave: ModelWave::default(),
             stepped_ms: now_ms,

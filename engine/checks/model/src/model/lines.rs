@@ -61,6 +61,7 @@ impl ModelApplier<'_> {
             LoggedLineCommand::Wish(wish) => self.wish(*wish),
             LoggedLineCommand::Leave(claim) => self.leave_line(claim),
             LoggedLineCommand::Bind(command) => self.bind_ticket(command),
+            LoggedLineCommand::Move(command) => self.move_place(command),
         };
         self.changed.line_commands.push((*command, answer));
         answer
@@ -205,7 +206,7 @@ impl ModelApplier<'_> {
     fn claim(&mut self, claim: &ClaimCommand) -> Result<Answer, Answer> {
         let ClaimCommand { name, user, tier, position, quantity, .. } = *claim;
         let (sale, line) = self.line_for_user(name, user)?;
-        self.check_place_of(line, claim)?;
+        self.check_own_place(line, claim)?;
         self.check_range(RefusedField::Quantity, quantity.into(), 1..=QUANTITY_MAX.into())?;
         if may_apply(line, claim) {
             let (units, now_ms) = (self.units_of_claim(sale, line, claim)?, self.at.time_ms);
@@ -233,7 +234,7 @@ impl ModelApplier<'_> {
     }
 
     /// The units that a plain claim asks for. In a large sale, the best products decide first.
-    fn units_of_claim(
+    pub(super) fn units_of_claim(
         &self,
         sale: &ModelSale,
         line: &ModelLine,
@@ -253,7 +254,7 @@ impl ModelApplier<'_> {
     fn wish(&mut self, mut command: WishCommand) -> Result<Answer, Answer> {
         let WishCommand { claim, wanted } = command;
         let (sale, line) = self.line_for_user(claim.name, claim.user)?;
-        self.check_place_of(line, &claim)?;
+        self.check_own_place(line, &claim)?;
         let quantities: Vec<u64> = wanted.items().map(|(_, units)| units.into()).collect();
         let sum: u64 = quantities.iter().sum();
         for units in quantities.into_iter().chain([sum]) {
@@ -338,7 +339,17 @@ impl ModelApplier<'_> {
         Ok(Answer::admitted(self.at, line_id, ticket.tier, ticket.units as u32, latest_ms))
     }
 
-    fn check_place_of(&self, line: &ModelLine, claim: &ClaimCommand) -> Result<(), Answer> {
+    fn check_own_place(&self, line: &ModelLine, claim: &ClaimCommand) -> Result<(), Answer> {
+        self.check_place_of(line, claim)?;
+        let is_void = line.receiver_of(claim.user, claim.position).is_some();
+        if is_void { Err(Answer::bad_ticket(self.at, TicketFault::WrongUser)) } else { Ok(()) }
+    }
+
+    pub(super) fn check_place_of(
+        &self,
+        line: &ModelLine,
+        claim: &ClaimCommand,
+    ) -> Result<(), Answer> {
         match claim.position {
             _ if claim.line_id != line.public.id => Err(Answer::busy(SWEEP_RETRY_MS)),
             ClaimCommand::OTHER_LINE => Err(Answer::bad_ticket(self.at, TicketFault::UnknownKey)),
@@ -380,7 +391,11 @@ impl ModelApplier<'_> {
     }
 
     /// A sale and its line, or the refusal if this user may not wait in it.
-    fn line_for_user(&self, name: SaleName, user: u64) -> Result<(&ModelSale, &ModelLine), Answer> {
+    pub(super) fn line_for_user(
+        &self,
+        name: SaleName,
+        user: u64,
+    ) -> Result<(&ModelSale, &ModelLine), Answer> {
         let (line, sale) = (self.existing_line(name)?, &self.state.access.sales[&name]);
         if let Some(ban) = self.state.access.ban(user, self.at.time_ms) {
             return Err(Answer::banned(self.at, &ban));
@@ -399,7 +414,7 @@ impl ModelApplier<'_> {
         self.line_stock(&self.state.lines[&name], &self.state.access.sales[&name])
     }
 
-    fn line_mut(&mut self, name: SaleName) -> &mut ModelLine {
+    pub(super) fn line_mut(&mut self, name: SaleName) -> &mut ModelLine {
         self.state.lines.get_mut(&name).expect("the sale has a line")
     }
 
@@ -423,6 +438,6 @@ fn may_begin_wave(line: &ModelLine) -> bool {
 }
 
 /// Whether the last step has listed the best products for each tier.
-fn has_shortlists(line: &ModelLine) -> bool {
+pub(super) fn has_shortlists(line: &ModelLine) -> bool {
     line.last_stock.shortlists.len() == line.public.tiers.len()
 }

@@ -11,6 +11,7 @@ use std::ops::Range;
 use sluice_protocol::limits::RESERVATIONS_PAGE_MAX;
 use sluice_protocol::response::{LedgerPosition, ReservationReply, ReservationView};
 use sluice_protocol::stock::ListReservationsItem;
+use sluice_protocol::text::TextFields;
 use sluice_protocol::{Answer, RefusedField, ReservationState, Status};
 
 use super::record::{ModelRecord, RecordKind};
@@ -160,13 +161,16 @@ impl Timeline {
     ) -> impl Iterator<Item = (u128, &'a ModelRecord)> {
         self.records_at(index).filter(move |(id, record)| {
             let (state, _) = record.view(*id, self.cutoff_ms(index));
-            let text = self.state().texts(record.texts).user;
+            let TextFields { user: text, keys, .. } = self.state().texts(record.texts);
+            let is_same_text = text == user_text || text.is_empty() || user_text.is_empty();
             record.kind == RecordKind::Reservation
                 && state != ReservationState::Refused
                 && [0, state as u8].contains(&item.state())
                 && [0, record.product].contains(&item.product().0)
-                && item.user().is_none_or(|user| user.0 == record.user)
-                && (text == user_text || text.is_empty() || user_text.is_empty())
+                && item.user().is_none_or(|user| {
+                    (user.0 == record.user && is_same_text)
+                        || keys.iter().any(|key| key.number() == user)
+                })
         })
     }
 }

@@ -107,6 +107,7 @@ impl ModelState {
         let has_same_name = !texts.product.is_empty() && texts.product == first.product;
         (has_same_name || (product != 0 && product == record.product))
             && (kind, user, quantity) == (record.kind, record.user, record.quantity)
-            && (texts.id, texts.user) == (first.id, first.user)
+            && texts.id == first.id
+            && [texts.user, &[]].contains(&first.user)
     }
 }

@@ -8,7 +8,10 @@ use sluice_protocol::ticket::TicketFault;
 use sluice_protocol::{Answer, RefusedField, Status};
 
 use super::access::{ModelSale, ProductOffer, tier_of};
+use super::keys::{counted_number, key_ban, order_keys};
 use super::shop_state::{ShopState, StoredLine};
+use sluice_protocol::ReservationState;
+use sluice_protocol::text::BuyerKey;
 
 /// One line, without an id and a state.
 #[derive(Clone, Copy, Debug)]
@@ -25,6 +28,7 @@ pub(super) struct PlannedLine {
 pub(super) struct OrderPlan {
     user: u64,
     pub(super) lines: Vec<PlannedLine>,
+    pub(super) keys: Vec<BuyerKey>,
     old: OldUnits,
 }
 
@@ -37,7 +41,28 @@ pub(super) struct OldUnits {
     pub(super) freed: Vec<PlannedLine>,
     /// Those of them that leave the limits of the user.
     pub(super) released: Vec<PlannedLine>,
+    /// The keys of their order, and those of them that leave the limits of these keys.
+    pub(super) keys: Vec<BuyerKey>,
+    pub(super) released_from_keys: Vec<PlannedLine>,
+    pub(super) is_transfer: bool,
     pub(super) is_after_closing: bool,
+}
+
+impl OldUnits {
+    /// The lines of a hold, for a request of this user.
+    fn of_hold(shop: &dyn ShopState, stored: &[StoredLine], user: u64) -> Self {
+        let lines = as_planned(shop, stored);
+        let is_own = stored.iter().all(|(_, line)| line.user == user);
+        let keys = stored.first().map(|(_, line)| shop.names().texts(line.texts).keys.to_vec());
+        Self {
+            freed: lines.clone(),
+            released: if is_own { lines.clone() } else { Vec::new() },
+            released_from_keys: lines.clone(),
+            keys: keys.unwrap_or_default(),
+            lines,
+            ..Self::default()
+        }
+    }
 }
 
 /// Makes one line of all items of a product, and then the drawn lines. The error is the answer if
@@ -91,41 +116,36 @@ impl OrderPlan {
     pub(super) fn of_basket(
         shop: &dyn ShopState,
         items: &[BasketLine],
+        keys: &[BuyerKey],
         format: u8,
     ) -> Result<Self, Answer> {
-        Self::without_ban(shop, items, format)?.unless_banned(shop, format)
+        Self::without_ban(shop, items, keys, format)?.unless_banned(shop, format)
     }
 
     /// The error is the answer if the user is banned.
     pub(super) fn unless_banned(self, shop: &dyn ShopState, format: u8) -> Result<Self, Answer> {
         let knows_a_product = self.lines.iter().any(|line| shop.product(line.product).is_some());
-        if let Some(ban) = shop.access().ban(self.user, shop.at().time_ms)
-            && (knows_a_product || format < 3)
-        {
-            return Err(Answer::banned(shop.at(), &ban));
-        }
-        Ok(self)
+        let of_user = shop.access().ban(self.user, shop.at().time_ms);
+        let banned =
+            of_user.map(|ban| Answer::banned(shop.at(), &ban)).or(key_ban(shop, &self.keys));
+        banned.filter(|_| knows_a_product || format < 3).map_or(Ok(self), Err)
     }
 
     /// Like [`Self::of_basket`], as if the user had no ban.
     pub(super) fn without_ban(
         shop: &dyn ShopState,
         items: &[BasketLine],
+        keys: &[BuyerKey],
         format: u8,
     ) -> Result<Self, Answer> {
         let ReserveCommand { id, user, .. } = items[0].reserve;
-        let stored = shop.lines(id);
-        let lines = as_planned(shop, &stored);
-        let is_own = stored.iter().all(|(_, line)| line.user == user);
-        let released = if is_own { lines.clone() } else { Vec::new() };
-        let old = OldUnits { freed: lines.clone(), lines, released, is_after_closing: false };
-        Self::replacing(shop, items, old, format)
+        Self::replacing(shop, (items, keys), OldUnits::of_hold(shop, &shop.lines(id), user), format)
     }
 
     /// The plan of items that take the place of these units. It ignores bans.
     pub(super) fn replacing(
         shop: &dyn ShopState,
-        items: &[BasketLine],
+        (items, given): (&[BasketLine], &[BuyerKey]),
         old: OldUnits,
         format: u8,
     ) -> Result<Self, Answer> {
@@ -142,12 +162,40 @@ impl OrderPlan {
             let ticket = item.map_or(TicketVerdict::Absent, |item| item.reserve.ticket);
             line.tier = kept.map_or(tier_of(ticket), |old| old.tier);
         }
-        Ok(Self { user: items[0].reserve.user, lines, old })
+        let user = items[0].reserve.user;
+        let earlier = if old.is_transfer { &[] } else { &old.keys[..] };
+        let keys = order_keys(shop, (user, &lines), given, earlier)?;
+        Ok(Self { user, lines, keys, old })
     }
 
     /// The plan of a late confirm.
     pub(super) fn of_expired(shop: &dyn ShopState, lines: &[StoredLine]) -> Self {
-        Self { user: lines[0].1.user, lines: as_planned(shop, lines), old: OldUnits::default() }
+        let keys = shop.names().texts(lines[0].1.texts).keys.to_vec();
+        Self {
+            user: lines[0].1.user,
+            lines: as_planned(shop, lines),
+            keys,
+            old: OldUnits::default(),
+        }
+    }
+
+    /// The plan of a held or expired order that gets keys. The error is the answer to too many.
+    pub(super) fn of_confirm(
+        shop: &dyn ShopState,
+        lines: &[StoredLine],
+        given: &[BuyerKey],
+    ) -> Result<Self, Answer> {
+        let mut plan = Self::of_expired(shop, lines);
+        plan.keys = order_keys(shop, (plan.user, &plan.lines), given, &plan.keys)?;
+        if lines[0].1.state == ReservationState::Held {
+            plan.old = OldUnits::of_hold(shop, lines, plan.user);
+        }
+        Ok(plan)
+    }
+
+    /// The records that its lines and their keys count as.
+    pub(super) fn records(&self) -> usize {
+        self.lines.len() * (1 + self.keys.len())
     }
 
     /// By how many units some of the lines grow together.
@@ -203,7 +251,9 @@ impl OrderPlan {
 
     /// The refusal of a line because of the limits or the free units.
     pub(super) fn stock_reason(&self, shop: &dyn ShopState, product: u64) -> Option<Answer> {
-        let limit = |(id, _)| self.product_limit(shop, id).or(self.sale_limit(shop, id));
+        let limit = |(id, _)| {
+            self.product_limit(shop, id).or(self.sale_limit(shop, id)).or(self.key_limit(shop, id))
+        };
         let shortage = |(id, _)| {
             let (offer, units) = (self.offer(shop, id)?, self.growth(|line| line.product == id));
             let free = self.most_units(shop, product).filter(|_| !offer.has_free(units))?;
@@ -221,6 +271,19 @@ impl OrderPlan {
         let sale = shop.access().sale_of(product)?;
         let more = self.beyond(&self.old.released, |line| shop.is_counted(sale, line.product));
         exceeded(shop, sale.per_user_limit, shop.sale_units(sale, self.user), more)
+    }
+
+    /// The refusal if a key would exceed a limit of the sale of this product.
+    pub(super) fn key_limit(&self, shop: &dyn ShopState, product: u64) -> Option<Answer> {
+        let sale = shop.access().sale_of(product)?;
+        sale.key_limits.iter().find_map(|limit| {
+            let number = counted_number(limit, self.user, &self.keys)?;
+            let had_key = self.old.keys.iter().any(|key| key.number() == number);
+            let released = if had_key { &self.old.released_from_keys[..] } else { &[] };
+            let more = self.beyond(released, |line| shop.is_counted(sale, line.product));
+            let refusal = exceeded(shop, limit.units(), shop.sale_units(sale, number.0), more)?;
+            Some(refusal.with_key(limit.kind))
+        })
     }
 
     fn product_limit(&self, shop: &dyn ShopState, product: u64) -> Option<Answer> {

@@ -39,11 +39,13 @@ pub(super) struct BuyerTotal {
     pub(super) imported: u64,
     /// The start of the last import that has set them, or 0.
     pub(super) import_ms: u64,
+    /// If `user` is the number of a key, when the total ends.
+    pub(super) key_ends_ms: Option<u64>,
 }
 
 impl BuyerTotal {
     pub(super) fn empty(product: u64, user: u64) -> Self {
-        Self { product, user, sold: 0, kept: 0, imported: 0, import_ms: 0 }
+        Self { product, user, sold: 0, kept: 0, imported: 0, import_ms: 0, key_ends_ms: None }
     }
 
     pub(super) fn units(&self) -> u64 {

@@ -9,6 +9,7 @@ use sluice_protocol::{Answer, ClusterId, ReservationState, Status};
 use super::applier::{EntryChanges, ModelApplier};
 use super::product::ModelProduct;
 use super::state::ModelState;
+use crate::access_operation::AccessOperation;
 use crate::command::ModelCommand;
 
 /// Reads show the pause as a grace period that is renewed after this many milliseconds.
@@ -79,8 +80,8 @@ impl ModelApplier<'_> {
     /// retirement.
     pub(super) fn must_await_resume(&self, command: &ModelCommand) -> bool {
         use ModelCommand::{
-            Basket, Cancel, Confirm, ConfirmVersion, Extend, MoveHold, ReplaceOrder, Reserve,
-            Resolve, Retire, Return, Seal,
+            Access, Basket, Cancel, Confirm, ConfirmVersion, Extend, MoveHold, ReplaceOrder,
+            Reserve, Resolve, Retire, Return, Seal,
         };
         self.state.restore.is_paused
             && matches!(
@@ -95,6 +96,7 @@ impl ModelApplier<'_> {
                     | Return(_)
                     | MoveHold(_)
                     | ReplaceOrder(_)
+                    | Access(AccessOperation::Forget(_))
                     | Seal(_)
                     | Retire(_)
             )

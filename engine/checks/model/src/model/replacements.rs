@@ -87,7 +87,7 @@ impl ModelApplier<'_> {
                 ..basket_item(order, to, it.product, it.quantity)
             })
             .collect();
-        let plan = OrderPlan::of_basket(self.shop(), &items, self.format)?;
+        let plan = OrderPlan::of_basket(self.shop(), &items, &[], self.format)?;
         let reasons = self.sweep_for(|it| plan.reasons(it.shop(), &items), |_| false)?;
         reasons.into_iter().flatten().next().map_or(Ok(()), Err)?;
         let id_text = self.state.texts(self.state.records[&order].texts).id;
@@ -121,7 +121,7 @@ impl ModelApplier<'_> {
             new => new.iter().map(|it| basket_item(id, owner, it.0, it.2)).collect(),
         };
         let old = old_units(&request.first, &tried, owner);
-        let plan = OrderPlan::replacing(self.shop(), &basket, old, self.format)?;
+        let plan = OrderPlan::replacing(self.shop(), (&basket, &[]), old, self.format)?;
         let plan = plan.unless_banned(self.shop(), self.format);
         let plan = plan.map_err(|banned| self.refuse_return(id, banned))?;
         let meets_promise = |it: &Self| plan.meets_promise(it.shop(), &basket);
@@ -245,7 +245,7 @@ impl ModelApplier<'_> {
         let (item, id_text, terms) = request.as_return();
         let shared = self.shared_record(plan, basket)?;
         self.check_line_ids(item.id().0, 1, lines.len())?;
-        let records = lines.len() * (1 + usize::from(item.keeps_limit())) + plan.lines.len();
+        let records = order.records(lines.len(), item.keeps_limit()) + plan.records();
         self.check_space(records).map_or(Ok(()), Err)?;
         let kind = request.first.kind();
         let old_note = match &order.lines {
@@ -277,6 +277,8 @@ fn old_units(first: &ReplaceItem, tried: &TriedReturn, owner: u64) -> OldUnits {
     let TriedReturn { order, lines, .. } = tried;
     let is_same_owner = owner == order.user;
     let mut old = OldUnits { is_after_closing: first.is_after_closing(), ..OldUnits::default() };
+    old.keys = order.texts.fields().keys.to_vec();
+    old.is_transfer = first.recipient().is_some();
     for line in lines {
         let nth = order.position(line.product, line.is_drawn).expect("the order has the line");
         let (tier, is_counted) = match &order.lines {
@@ -289,6 +291,9 @@ fn old_units(first: &ReplaceItem, tried: &TriedReturn, owner: u64) -> OldUnits {
         old.lines.push(line);
         if !first.line.writes_off() {
             old.freed.push(line);
+        }
+        if is_counted && !first.line.keeps_limit() {
+            old.released_from_keys.push(line);
         }
         if is_same_owner && is_counted && !first.line.keeps_limit() {
             old.released.push(line);

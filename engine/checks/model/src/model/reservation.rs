@@ -45,7 +45,10 @@ impl ModelApplier<'_> {
         if self.is_outdated(item.product, self.texts.fields().product) {
             return Answer::busy(1);
         }
-        if self.depends_on_others(item.product) {
+        let has_keys = !self.texts.fields().keys.is_empty();
+        if self.depends_on_others(item.product)
+            || (has_keys && self.state.products.contains_key(&item.product))
+        {
             return self.reserve_as_basket(item).unwrap_or_else(|answer| answer);
         }
         let refusal = match self.refusal(item) {
@@ -83,7 +86,7 @@ impl ModelApplier<'_> {
     /// Whether a product draws on others, or shares the limit of its sale with them.
     fn depends_on_others(&self, id: u64) -> bool {
         let product = self.state.products.get(&id).filter(|product| !product.retired);
-        product.is_some_and(|it| it.draws().count() > 0 || self.state.access.sale_limit(id) != 0)
+        product.is_some_and(|it| it.draws().count() > 0 || self.state.access.shares_limit(id))
     }
 
     /// Decides whether a reservation is refused. Returns the refusal, or `None` if the units can be
@@ -282,6 +285,14 @@ impl ModelApplier<'_> {
             Ok(lines) => lines,
             Err(answer) => return answer,
         };
+        // The new order of an exchange or a transfer needs no key.
+        if self.can_be_sold(&lines[0].1)
+            && self.replacement.is_none()
+            && let Err(refusal) = self.take_keys_of_confirm(&lines)
+        {
+            return refusal;
+        }
+        let lines = self.shop().lines(id);
         match lines[0].1.state {
             ReservationState::Held if !self.units_exist(&lines) => {
                 self.note(CheckoutCase::LinesBeyondCount, lines.len() > 1);
@@ -294,6 +305,16 @@ impl ModelApplier<'_> {
             ReservationState::Expired => self.confirm_late(&lines).unwrap_or_else(|busy| busy),
             _ => self.existing_outcome(id),
         }
+    }
+
+    fn can_be_sold(&self, first: &ModelRecord) -> bool {
+        let may_be_late = || {
+            !first.is_final
+                && !self.shop().is_discontinued(first)
+                && self.revoking_ban(first).is_none()
+        };
+        first.state == ReservationState::Held
+            || (first.state == ReservationState::Expired && may_be_late())
     }
 
     /// Whether the warehouse has the units of a hold. It may lack them after a count.
@@ -319,10 +340,11 @@ impl ModelApplier<'_> {
     /// The error is `Busy`.
     fn allows_late_confirm(&mut self, lines: &[StoredLine]) -> Result<bool, Answer> {
         let first @ ModelRecord { product, user, tier, quantity, .. } = lines[0].1;
-        if first.is_final || self.revoking_ban(user).is_some() {
+        if first.is_final || self.revoking_ban(&first).is_some() {
             return Ok(false);
         }
-        let has_units = match first.link.is_some() || self.depends_on_others(product) {
+        let has_keys = !self.keys_of(&first).is_empty();
+        let has_units = match first.link.is_some() || has_keys || self.depends_on_others(product) {
             true => self.can_take_again(lines)?,
             false => self.find_shortage(product, user, tier, quantity.into())?.is_none(),
         };

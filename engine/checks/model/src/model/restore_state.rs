@@ -15,6 +15,8 @@ pub(super) enum CataloguePart {
     SaleOf(u64),
     EmptySale(SaleName),
     BanOf(u64),
+    KeyLimit(SaleName, u64),
+    Forgotten(u64),
 }
 
 /// [`RestoreStatus`] explains most fields. The default is a ledger that was never restored.

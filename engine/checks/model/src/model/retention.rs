@@ -20,7 +20,7 @@ impl ModelApplier<'_> {
             return Ok(Answer::done(self.at, 0));
         }
         let has_open_limit = self.state.access.sale_of(id).is_some_and(|sale| {
-            sale.per_user_limit != 0 && !(1..=self.at.time_ms).contains(&sale.settings.closes_ms)
+            sale.has_limit() && !(1..=self.at.time_ms).contains(&sale.settings.closes_ms)
         });
         let partition = partition_of(id.into()) as usize;
         let lagging = self.state.groups.values().find(|group| {
@@ -88,7 +88,7 @@ impl ModelApplier<'_> {
     /// The number of records that count towards the limit.
     pub(super) fn counted_records(&self) -> usize {
         let totals = self.state.buyer_totals.len() + self.state.released_totals.len();
-        self.state.records.len() - self.state.refusals.len() + totals
+        self.state.records.len() - self.state.refusals.len() + totals + self.stored_keys()
     }
 
     /// The time in an id. In an entry of format 1, every time counts.
@@ -155,7 +155,7 @@ impl ModelApplier<'_> {
         let import_ms = if self.format >= 3 { self.newest_import_ms(product) } else { 0 };
         let totals = &mut self.state.buyer_totals;
         totals.push(BuyerTotal { import_ms, ..BuyerTotal::empty(product, user) });
-        let oldest = totals.iter_mut().find(|it| (it.product, it.user) == (product, user));
+        let oldest = totals.iter_mut().find(|it| it.is_of_user(product, user));
         change(oldest.expect("one was added"));
         totals.retain(|total| total.units() > 0);
     }
@@ -211,6 +211,7 @@ impl ModelApplier<'_> {
             }
             let record = self.forget(id);
             self.fold(&record);
+            self.keep_key_units(&self.keys_of(&record), record.product, record.sold().into());
         }
         for _ in 0..FORGOTTEN_PER_ENTRY_MAX {
             let Some(total) = self.state.released_totals.pop_front() else {
@@ -218,6 +219,7 @@ impl ModelApplier<'_> {
             };
             self.return_units(total.product, total.user, total.units());
         }
+        self.forget_ended_periods();
         self.forget_old_purchases();
     }
 
@@ -235,7 +237,7 @@ impl ModelApplier<'_> {
     /// Whether folded units of this product stay in buyer totals.
     pub(super) fn keeps_buyers(&self, id: u64) -> bool {
         let product = &self.state.products[&id];
-        let has_other_limit = self.state.access.sale_limit(id) != 0
+        let has_other_limit = self.state.access.shares_limit(id)
             || self.state.tiers(id).iter().any(|tier| tier.terms.per_user_limit != 0);
         !product.retired && (product.terms.per_user_limit != 0 || has_other_limit)
     }

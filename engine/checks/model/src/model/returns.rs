@@ -65,6 +65,11 @@ impl PastOrder {
         sum_units(lines, |_| true) < before
     }
 
+    /// The most records that a return of this many lines needs.
+    pub(super) fn records(&self, lines: usize, keeps_limit: bool) -> usize {
+        if keeps_limit { lines * (2 + self.texts.fields().keys.len()) } else { lines }
+    }
+
     pub(super) fn is_forgotten(&self) -> bool {
         matches!(self.lines, PastLines::Forgotten)
     }
@@ -113,7 +118,7 @@ impl ModelApplier<'_> {
             return refusal_answers(&reasons).filter(|_| !named.is_empty()).ok_or(*reason);
         }
         self.check_line_ids(id, 1, lines.len())?;
-        let records = if first.keeps_limit() { 2 * lines.len() } else { lines.len() };
+        let records = order.records(lines.len(), first.keeps_limit());
         self.check_can_record(id, false).or(self.check_space(records)).map_or(Ok(()), Err)?;
         let done = self.return_lines(first, &order, &lines, terms);
         Ok(vec![done; items.len()])
@@ -233,7 +238,8 @@ impl ModelApplier<'_> {
         if record.is_none() && folded.is_empty() {
             let horizon_ms = self.state.horizon.unknown_answer(self.at, id).remembers_from_ms();
             let is_possible = self.format < 3 || !purchases.with_forgotten_orders.is_empty();
-            let (user, texts) = (user.unwrap_or(0), TextFields { id: name, ..sent }.into());
+            let (user, texts) =
+                (user.unwrap_or(0), TextFields { id: name, keys: &[], ..sent }.into());
             let order = PastOrder { user, texts, lines: PastLines::Forgotten };
             return Vec::from_iter((horizon_ms > 0 && is_possible).then_some(order));
         }
@@ -243,8 +249,8 @@ impl ModelApplier<'_> {
         });
         let stored = stored.map(|record| {
             let lines = self.shop().lines(id);
-            let owner = self.state.texts(lines[0].1.texts).user;
-            let texts = TextFields { user: owner, ..self.state.texts(record.texts) }.into();
+            let TextFields { user: owner, keys, .. } = self.state.texts(lines[0].1.texts);
+            let texts = TextFields { user: owner, keys, ..self.state.texts(record.texts) }.into();
             PastOrder { user: lines[0].1.user, texts, lines: PastLines::Stored(lines) }
         });
         folded.sort_by_key(|(_, purchase)| std::cmp::Reverse(purchase.confirmed_ms));
@@ -375,7 +381,8 @@ impl ModelApplier<'_> {
         let (product, units, names) = (line.product, line.units, order.texts.fields());
         let order_line = self.unsell(line, order, keeps_limit);
         let (id_text, fifth) = (std::mem::take(&mut self.texts), link.text(names.id));
-        self.texts = TextFields { user: names.user, order: &fifth, ..id_text.fields() }.into();
+        self.texts =
+            TextFields { user: names.user, order: &fifth, keys: &[], ..id_text.fields() }.into();
         let is_purchase = matches!(order.lines, PastLines::Purchased(..));
         let bits = u64::from(writes_off) + 2 * u64::from(keeps_limit) + 8 * u64::from(is_purchase);
         let detail = bits + (order_line << 16);
@@ -433,6 +440,13 @@ impl ModelApplier<'_> {
             total.kept += if keeps_limit { user_units } else { 0 };
         });
         self.return_units(product, user, if keeps_limit { 0 } else { user_units });
+        let keys = order.texts.fields().keys;
+        match (is_folded, keeps_limit) {
+            (false, false) => self.return_key_units(keys, product, units),
+            (false, true) => self.keep_key_units(keys, product, units),
+            (true, false) => self.lower_key_totals(keys, product, user_units),
+            (true, true) => {}
+        }
         self.note(CheckoutCase::DrawnUnitsReturned, is_drawn);
         self.note(CheckoutCase::LimitKept, keeps_limit);
         order_line
@@ -441,7 +455,7 @@ impl ModelApplier<'_> {
     /// The sold units in a buyer total whose orders are forgotten.
     fn folded_units(&self, product: u64, user: u64) -> u64 {
         let mut totals = self.state.buyer_totals.iter();
-        let total = totals.find(|it| (it.product, it.user) == (product, user));
+        let total = totals.find(|it| it.is_of_user(product, user));
         let is_known = |buyer, line: &PurchasedLine| {
             (buyer, line.product, line.is_in_total) == (user, product, true)
         };

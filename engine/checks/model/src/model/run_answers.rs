@@ -4,6 +4,7 @@
 use sluice_ledger::command::{BasketLine, FORMAT, ReserveCommand, TicketVerdict};
 use sluice_protocol::basket::BasketItem;
 use sluice_protocol::response::LedgerPosition;
+use sluice_protocol::text::BuyerKey;
 use sluice_protocol::ticket::TicketFault;
 use sluice_protocol::{Answer, Status, Texts};
 
@@ -89,7 +90,8 @@ impl Timeline {
                     Some(fault) => TicketVerdict::Invalid(fault as u8),
                 };
             }
-            self.check_refusal(shop, &items, answers, call.request.reserve_item().is_some())
+            let is_plain = call.request.reserve_item().is_some();
+            self.check_refusal(shop, (&items, texts[0].fields().keys), answers, is_plain)
         };
         if call.request.ticket().is_none() {
             return check(0);
@@ -101,7 +103,7 @@ impl Timeline {
     fn check_refusal(
         &self,
         shop: &dyn ShopState,
-        items: &[BasketLine],
+        (items, keys): (&[BasketLine], &[BuyerKey]),
         answers: &[Answer],
         is_plain: bool,
     ) -> Result<(), String> {
@@ -114,8 +116,8 @@ impl Timeline {
         // A net thread leaves a ban to the log if it may have ended. It can still give the other
         // refusals that apply.
         let plan = match answers[0].status() {
-            Some(Status::Banned) => OrderPlan::of_basket(shop, items, FORMAT),
-            _ => OrderPlan::without_ban(shop, items, FORMAT),
+            Some(Status::Banned) => OrderPlan::of_basket(shop, items, keys, FORMAT),
+            _ => OrderPlan::without_ban(shop, items, keys, FORMAT),
         };
         let plan = match plan {
             Ok(plan) => plan,

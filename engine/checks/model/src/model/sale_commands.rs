@@ -133,14 +133,14 @@ impl ModelApplier<'_> {
     pub(super) fn set_limit(&self, sale: &mut ModelSale, limit: u32) -> Result<(), Answer> {
         self.check_range(RefusedField::Limit, limit.into(), 0..=SALE_USER_LIMIT_MAX.into())?;
         sale.per_user_limit = limit;
-        self.check_buyers_known(sale)
+        self.check_buyers_known(sale, limit)
     }
 
     /// A limit cannot cover a product whose buyers are forgotten.
-    fn check_buyers_known(&self, sale: &ModelSale) -> Result<(), Answer> {
+    pub(super) fn check_buyers_known(&self, sale: &ModelSale, limit: u32) -> Result<(), Answer> {
         let mut products = sale.products.iter().map(|id| &self.state.products[id]);
         if products.any(|product| product.has_forgotten_buyers && !product.retired) {
-            self.check_range(RefusedField::PerUserLimit, sale.per_user_limit.into(), 0..=0)?;
+            self.check_range(RefusedField::PerUserLimit, limit.into(), 0..=0)?;
         }
         Ok(())
     }
@@ -176,7 +176,8 @@ impl ModelApplier<'_> {
             return Ok(Answer::done(self.at, 0));
         }
         self.check_count(RefusedField::SaleProducts, sale.products.len(), SALE_PRODUCTS_MAX)?;
-        self.check_buyers_known(&sale)?;
+        let lasting = sale.key_limits.iter().filter(|it| !it.renews()).map(|it| it.units());
+        self.check_buyers_known(&sale, lasting.fold(sale.per_user_limit, u32::max))?;
         self.store_sale(&sale);
         Ok(self.record_membership(product))
     }
@@ -214,6 +215,7 @@ pub(super) fn new_sale(name: SaleName) -> ModelSale {
         line_secret: None,
         products: BTreeSet::new(),
         per_user_limit: 0,
+        key_limits: Vec::new(),
     }
 }
 

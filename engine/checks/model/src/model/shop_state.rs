@@ -130,7 +130,7 @@ impl dyn ShopState + '_ {
             RecordKind::Tombstone => !self.names().is_other_text(&record, sent.id),
             RecordKind::Reservation => {
                 let is_users = |it: &ModelRecord| {
-                    (it.user, self.names().texts(it.texts).user) == (user, sent.user)
+                    it.user == user && [sent.user, &[]].contains(&self.names().texts(it.texts).user)
                 };
                 let was_users = is_users(&record) && version < lines[0].1.version();
                 (record.order(id), stored.id) == (id, sent.id)

@@ -82,6 +82,8 @@ pub struct ModelState {
     pub(super) movements: Vec<StockMovement>,
     /// Whether the log has had an entry of a format with counts.
     pub(super) allows_counts: bool,
+    /// The id of the shop's secret for keys. 0 = none yet.
+    pub(super) secret_id: u32,
     /// Whether events have definitions.
     pub(super) records_catalogue: bool,
     /// Whether a ban has changed while there was no product that its event could name.
@@ -148,6 +150,7 @@ impl ModelState {
             text_store: TextStore::default(),
             movements: Vec::new(),
             allows_counts: false,
+            secret_id: 0,
             records_catalogue: false,
             owes_ban_event: false,
             restore: ModelRestore::default(),

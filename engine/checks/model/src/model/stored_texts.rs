@@ -11,12 +11,15 @@ pub struct StoredTexts(Option<usize>);
 
 /// All texts that the model has ever stored. They never change, so earlier states share them.
 #[derive(Clone, Debug, Default, PartialEq, Eq)]
-pub(super) struct TextStore(Vec<Texts>);
+pub(super) struct TextStore {
+    all: Vec<Texts>,
+    pub(super) has_keys: bool,
+}
 
 /// Only the search for an order of the calls hashes states, and its states contain no texts.
 impl Hash for TextStore {
     fn hash<H: Hasher>(&self, hasher: &mut H) {
-        self.0.len().hash(hasher);
+        self.all.len().hash(hasher);
     }
 }
 
@@ -26,11 +29,12 @@ impl TextStore {
         if texts.is_empty() {
             return StoredTexts(None);
         }
-        self.0.push(texts);
-        StoredTexts(Some(self.0.len() - 1))
+        self.has_keys |= !texts.fields().keys.is_empty();
+        self.all.push(texts);
+        StoredTexts(Some(self.all.len() - 1))
     }
 
     pub(super) fn get(&self, stored: StoredTexts) -> TextFields<'_> {
-        stored.0.map_or(TextFields::NONE, |position| self.0[position].fields())
+        stored.0.map_or(TextFields::NONE, |position| self.all[position].fields())
     }
 }

@@ -2,6 +2,7 @@
 //! logs have what the programs around a shop send: imports, pools, bindings, definitions and
 //! restores.
 //!
+//! - `customers`: chooses buyer keys, and the users who are forgotten
 //! - `found_bugs`: the differences that were errors of the ledger
 //! - `pair`: the ledger and the model
 //! - `shop`: chooses the commands of buyers and operators
@@ -9,6 +10,7 @@
 
 #![allow(clippy::unwrap_used, reason = "test helpers may panic, like the tests themselves")]
 
+mod customers;
 mod found_bugs;
 mod pair;
 mod record;
@@ -78,7 +80,12 @@ fn imports_pools_bindings_and_definitions_follow_the_model() {
         (Kind::MoveHold, &[Reserved, Already, AlreadyConfirmed]),
         (Kind::ReplaceOrder, &[Done, Already, InUse, WrongPhase, Insufficient]),
     ]);
-    assert_eq!(definitions, (1..=15).collect());
+    use Status::{Banned, LimitReached};
+    seen.require(&[
+        (Kind::Confirm, &[LimitReached, WrongPhase]),
+        (Kind::Basket, &[LimitReached, Banned, InUse]),
+    ]);
+    assert_eq!(definitions, (1..=17).collect());
 }
 
 #[test]

@@ -21,7 +21,7 @@ use sluice_protocol::restore::listed::ListedHead;
 use sluice_protocol::returns::ReturnTermsItem;
 use sluice_protocol::sale::{PutSaleItem, SaleChange, SaleKeyItem, SaleName, SaleProductItem};
 use sluice_protocol::stock::{BuyerItem, CountItem};
-use sluice_protocol::text::TextFields;
+use sluice_protocol::text::{BuyerKey, TextFields};
 use sluice_protocol::ticket::KeySecret;
 use sluice_protocol::tier::{PutTierItem, TierTerms};
 use sluice_protocol::{ProductId, ReservationId, ReservationState};
@@ -37,11 +37,14 @@ pub(crate) struct SentOrder {
     pub(crate) user: u64,
     version: u16,
     pub(crate) items: Vec<(u64, u32)>,
+    keys: Vec<BuyerKey>,
 }
 
 pub(crate) struct RandomShop {
     pub(crate) random: Rng,
     pub(crate) pair: LedgerAndModel,
+    /// Whether its orders have buyer keys.
+    pub(crate) has_keys: bool,
     orders: Vec<SentOrder>,
     /// All commands so far, each with its texts.
     sent: Vec<Vec<Batch>>,
@@ -60,7 +63,9 @@ impl RandomShop {
         let retention_ms = if seed.is_multiple_of(3) { 60_000 } else { 700 };
         let pair = LedgerAndModel::new(LedgerSettings { records_max, retention_ms }, format);
         let (orders, sent) = (Vec::new(), Vec::new());
-        let mut shop = Self { random: Rng::with_seed(seed), pair, orders, sent, last_id: 0 };
+        let has_keys = format >= 3 && !seed.is_multiple_of(2);
+        let mut shop =
+            Self { random: Rng::with_seed(seed), pair, has_keys, orders, sent, last_id: 0 };
         if seed.is_multiple_of(4) {
             shop.pair.apply(0, vec![Batch::RecordCatalogue(vec![0])]);
             let ban = shop.change_ban();
@@ -71,6 +76,9 @@ impl RandomShop {
             shop.pair.apply(0, vec![Batch::PutProduct(vec![put])]);
         }
         shop.pair.apply(0, vec![draws(4, &[(1, 1), (2, 2)])]);
+        if has_keys && seed % 8 != 1 {
+            shop.limit_cards();
+        }
         shop
     }
 
@@ -102,7 +110,13 @@ impl RandomShop {
 
     pub(crate) fn new_order(&mut self) -> SentOrder {
         let items = (0..self.random.u32(1..=3)).map(|_| self.item()).collect();
-        let order = SentOrder { id: self.new_id(), user: self.user(), version: 1, items };
+        let order = SentOrder {
+            id: self.new_id(),
+            user: self.user(),
+            version: 1,
+            items,
+            keys: self.keys(),
+        };
         self.orders.push(order.clone());
         order
     }
@@ -119,7 +133,7 @@ impl RandomShop {
     }
 
     fn command(&mut self) -> Vec<Batch> {
-        let batches = match self.random.u32(..100) {
+        let batches = match self.random.u32(..106) {
             0..18 => basket(&self.new_order(), self.one_in(4)),
             18..24 => self.change_order(),
             24..36 => self.follow_up(),
@@ -134,6 +148,7 @@ impl RandomShop {
             79..90 => vec![self.change_group()],
             90..92 => vec![Batch::RecordCatalogue(vec![0])],
             92 => self.try_restore_commands(),
+            93..99 => self.change_customer(),
             _ if self.sent.is_empty() => Vec::new(),
             _ => self.sent[self.random.usize(..self.sent.len())].clone(),
         };
@@ -147,7 +162,7 @@ impl RandomShop {
         self.pick(&[self.last_id, ReservationId::with_time(self.pair.now_ms(), self.last_id).0])
     }
 
-    fn user(&mut self) -> u64 {
+    pub(crate) fn user(&mut self) -> u64 {
         self.random.u64(..USERS)
     }
 
@@ -160,6 +175,9 @@ impl RandomShop {
     fn change_order(&mut self) -> Vec<Batch> {
         let mut order = self.known_order();
         order.version += self.pick(&[0, 1, 1, 2]);
+        if self.one_in(3) {
+            order.keys = self.keys();
+        }
         match self.random.u32(..3) {
             0 => order.items.push(self.item()),
             1 => order.items[0] = self.item(),
@@ -172,8 +190,8 @@ impl RandomShop {
     fn follow_up(&mut self) -> Vec<Batch> {
         let SentOrder { id, version, .. } = self.known_order();
         vec![match self.random.u32(..10) {
-            0..4 => Batch::Confirm(vec![id]),
-            4..6 => Batch::ConfirmVersion(vec![(id, version)]),
+            0..4 => return self.with_keys(Batch::Confirm(vec![id])),
+            4..6 => return self.with_keys(Batch::ConfirmVersion(vec![(id, version)])),
             6 => Batch::Cancel(vec![CancelCommand { id, reason: 1 }]),
             7 => Batch::Resolve(vec![self.pick(&[id, self.last_id + 1])]),
             _ => Batch::Extend(vec![(id, self.pair.now_ms() + self.pick(&[200, 300]))]),
@@ -406,18 +424,18 @@ pub(crate) fn texts_batch<'a>(texts: impl IntoIterator<Item = TextFields<'a>>) -
 }
 
 /// The texts of the first item of an order.
-pub(crate) fn order_texts(order: &SentOrder) -> TextFields<'static> {
+pub(crate) fn order_texts(order: &SentOrder) -> TextFields<'_> {
     let is_named = order.id.is_multiple_of(3);
     let (id, note): (&[u8], &[u8]) = if is_named { (b"order", b"note") } else { (b"", b"") };
-    TextFields { id, note, user: user_name(order.user), ..TextFields::NONE }
+    TextFields { id, note, user: user_name(order.user), keys: &order.keys, ..TextFields::NONE }
 }
 
-fn user_name(user: u64) -> &'static [u8] {
+pub(crate) fn user_name(user: u64) -> &'static [u8] {
     if user == 1 { b"ada" } else { b"" }
 }
 
 fn basket(order: &SentOrder, confirms: bool) -> Vec<Batch> {
-    let SentOrder { id, user, version, ref items } = *order;
+    let SentOrder { id, user, version, ref items, .. } = *order;
     let line = |&(product, quantity): &(u64, u32)| {
         let ticket = if user == 2 { TicketVerdict::Valid(1) } else { TicketVerdict::Absent };
         let reserve = ReserveCommand { id, product, user, quantity, ticket, hold_ms: None };

@@ -30,7 +30,7 @@ impl Default for Coverage {
             paths: vec![0; PATHS.len()],
             statuses: BTreeMap::new(),
             requests: BTreeMap::new(),
-            checkout_cases: Default::default(),
+            checkout_cases: [0; CheckoutCase::ALL.len()],
         }
     }
 }

@@ -254,6 +254,8 @@ paths! {
     LineLeft = "line: left", true;
     /// A ticket was bound to a user.
     TicketBound = "line: ticket bound", true;
+    /// A place has moved to another user.
+    PlaceMoved = "line: place moved", true;
     /// A user sent a ticket that the line no longer had.
     TicketNotAdmitted = "line: ticket used or withdrawn", true;
     /// A user requested more units than the line had promised.

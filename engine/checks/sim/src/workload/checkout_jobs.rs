@@ -3,15 +3,20 @@
 //!
 //! Some baskets also have products of the other jobs, with their sales, tickets, tiers and names.
 
+use std::time::Duration;
+
 use sluice_core::ledger::command::SaleCommand;
+use sluice_model::access_operation::AccessOperation::{self, AddBan, Forget};
 use sluice_model::access_operation::AccessQuery;
 use sluice_model::checkout_request::{BasketRequest, ReplaceRequest, RunItem, RunItems};
 use sluice_model::group_operation::GroupOperation;
 use sluice_model::history::RecordedRequest as Request;
 use sluice_model::model::Timeline;
+use sluice_protocol::ban::{AddBanItem, BanTerms, UserIdItem};
 use sluice_protocol::basket::{BasketItem, DrawsItem, ReturnItem, SaleLimitItem, VersionItem};
 use sluice_protocol::group::GroupName;
 use sluice_protocol::hold::ExtendItem;
+use sluice_protocol::key_limit::{KeyLimit, KeyLimitItem, Renewal};
 use sluice_protocol::limits::ATTEMPT_UNMARKED;
 use sluice_protocol::replacement::{AcceptReplacementsItem, MoveHoldItem, ReplaceItem};
 use sluice_protocol::request::{
@@ -25,8 +30,8 @@ use sluice_protocol::{Answer, ProductId, ReservationId, Status, UserId};
 use super::choices::{SECOND_US, draw_start, follow_up_requests};
 use super::client_job::{ClientJob, JobSteps};
 use super::gateway::{draw_fault, issue, ledger_ms, spoil};
-use super::sale_jobs::{put_sale, sale_request};
-use super::vocabulary::{BESTSELLER, BESTSELLER_NAME};
+use super::sale_jobs::{BAN_REASON_FIRST, put_sale, sale_request};
+use super::vocabulary::{BESTSELLER, BESTSELLER_NAME, buyer_key};
 use crate::coverage::Path;
 use crate::plan::RunPlan;
 use crate::random::SimRng;
@@ -55,11 +60,12 @@ pub(super) fn add_jobs(
         let at_us =
             if number == 0 { SECOND_US } else { draw_start(&mut random, plan, fault_times_us) };
         let mut user = CheckoutUser { plan, random, at_us, jobs };
-        match if number == 0 { 0 } else { user.random.weighted(&[2, 60, 6, 4, 18]) } {
+        match if number == 0 { 0 } else { user.random.weighted(&[2, 60, 6, 4, 12, 18]) } {
             0 => user.prepare_shop(),
             1 => user.buy(),
             2 => user.cross_baskets(),
             3 => user.lose_units(),
+            4 => user.manage_customers(),
             _ => user.operate(),
         }
     }
@@ -148,6 +154,34 @@ impl CheckoutUser<'_> {
             _ => vec![(0, self.restock(product, units))],
         };
         self.add_job(0, steps);
+    }
+
+    /// Changes a limit for keys, bans a key, or forgets a user.
+    fn manage_customers(&mut self) {
+        let kind = *self.random.pick(&["card", "card", "address", "user"]);
+        let now_ms = ledger_ms(self.at_us);
+        let operation = match self.random.below(6) {
+            0..2 => Forget(UserIdItem::new(UserId(self.random.log_uniform(1, 20)))),
+            2 if kind != "user" => {
+                let key = buyer_key(kind, self.random.below(3).into());
+                let cancels_holds = self.random.chance(1, 2);
+                let until_ms = now_ms + self.random.between(500, 5000);
+                let terms = BanTerms { until_ms, reason: BAN_REASON_FIRST, cancels_holds };
+                AddBan(AddBanItem::new(key.number(), terms))
+            }
+            _ => {
+                let units = *self.random.pick(&[0, 2, 4, 9]);
+                let mut limit = KeyLimit::new(kind.parse().expect("the kind is valid"), units)
+                    .required(kind == "card" && self.random.chance(1, 3));
+                if kind == "user" || self.random.chance(1, 3) {
+                    let renewal = Renewal::new("", Duration::from_secs(4), [now_ms]);
+                    limit = limit.renewing(renewal.expect("the period is valid"));
+                }
+                let item = KeyLimitItem::new(sale(), limit, buyer_key("card", 0).secret_id());
+                AccessOperation::KeyLimit(item)
+            }
+        };
+        self.add_job(0, vec![(0, Request::Access(operation))]);
     }
 
     /// Fills a basket, changes it, pays, and sends units back.

@@ -1,5 +1,5 @@
 //! What the users of a line do after each reply: they present their places, wait, buy, or leave.
-//! Some use a ticket twice, bind it to accounts, or present a place again.
+//! Some use a ticket twice, bind it to accounts, move their place, or present it again.
 //! Bots copy and forge places.
 //!
 //! Deliberately not here: the operator and the first joins (`line_jobs`).
@@ -8,8 +8,8 @@ use sluice_model::history::{RecordedReply, RecordedRequest};
 use sluice_model::line_request::LineRequest;
 use sluice_model::model::Timeline;
 use sluice_protocol::line::{
-    BindTicketItem, ClaimItem, JoinLineItem, LinePhase, Place, SignedReply, WaitStage, WantedUnits,
-    WishItem, WishObstacle,
+    BindTicketItem, ClaimItem, JoinLineItem, LinePhase, MovePlaceItem, Place, SignedReply,
+    WaitStage, WantedUnits, WishItem, WishObstacle,
 };
 use sluice_protocol::request::ReserveItem;
 use sluice_protocol::ticket::{KeySecret, TicketKey, TicketReserveItem};
@@ -75,7 +75,21 @@ impl LineUsers {
         let (answer, random) = (reply.answer, &mut self.random);
         let poll_us = random.log_uniform(SECOND_US / 5, 3 * SECOND_US);
         let until_start_us = line_start_us(&self.plan).saturating_sub(now_us);
+        if let Some(item) = request.claim()
+            && item.user() != BOT
+            && matches!(answer.status(), Some(Status::Queueing | Status::Done))
+            && random.chance(1, 24)
+        {
+            // The giver tries its copy of the place too.
+            let account = *random.pick(&[ACCOUNTS[0], UserId(item.user().0 + 5000)]);
+            let moved = MovePlaceItem::new(item.name, item.place, item.user(), account);
+            return vec![(1000, line_request(LineRequest::Move(moved))), (poll_us, claim(item))];
+        }
         match (*request, answer.status()) {
+            (LineRequest::Move(item), Some(Status::Done)) => {
+                let item = ClaimItem::new(item.claim.name, item.user(), 1, reply.place());
+                vec![(poll_us / 4, self.choose(item))]
+            }
             (LineRequest::Join(item), Some(Status::Done)) if !random.chance(1, 8) => {
                 let quantity = if random.chance(3, 4) { 1 } else { random.between(2, 4) as u32 };
                 let item = ClaimItem::new(item.name, item.user(), quantity, reply.place());
@@ -219,6 +233,7 @@ pub(super) fn count_paths(
             Path::WishWaited
         }
         (LineRequest::Bind(_), Some(Status::Done), _) => Path::TicketBound,
+        (LineRequest::Move(_), Some(Status::Done), _) => Path::PlaceMoved,
         (LineRequest::Leave(_), Some(Status::Done), _) if answer.has_changed() => Path::LineLeft,
         (_, Some(Status::Queueing), Some(line)) if line.phase == LinePhase::Paused => {
             Path::LinePaused

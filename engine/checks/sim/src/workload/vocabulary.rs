@@ -8,7 +8,7 @@ use sluice_model::history::RecordedRequest as Request;
 use sluice_model::line_request::LineRequest;
 use sluice_protocol::basket::OrderLink;
 use sluice_protocol::limits::NOTE_MAX;
-use sluice_protocol::text::TextFields;
+use sluice_protocol::text::{BuyerKey, TextFields};
 use sluice_protocol::{ProductId, Texts, TraceParent};
 
 /// In the request of a job, these numbers stand for the names of products.
@@ -30,6 +30,7 @@ pub(super) fn texts_of(request: &Request, is_twin: bool, frame: u64) -> Texts {
     };
     let user = match request {
         Request::Access(AccessOperation::AddBan(item)) => Some(item.user()),
+        Request::Access(AccessOperation::Forget(item)) => Some(item.user()),
         Request::Line(LineRequest::Join(item)) => Some(item.user()),
         Request::Return(item, _) => item.user(),
         Request::MoveHold(item) => Some(item.user()),
@@ -74,7 +75,24 @@ pub(super) fn texts_of(request: &Request, is_twin: bool, frame: u64) -> Texts {
         id,
         note: &note.unwrap_or_default(),
         order: &order,
+        keys: &keys_of(request),
         trace: trace.as_ref(),
     }
     .into()
+}
+
+/// One of three keys of a kind. A few have the wrong secret.
+pub(super) fn buyer_key(kind: &str, number: u128) -> BuyerKey {
+    let secret = [u8::from(number % 31 == 30); 16];
+    BuyerKey::new(&secret, kind, &(number % 3).to_string()).expect("the key is valid")
+}
+
+/// Half of the baskets have an address, and most confirms of a version have a card.
+fn keys_of(request: &Request) -> Vec<BuyerKey> {
+    let id = request.id().unwrap_or(0) >> 3;
+    match request {
+        Request::Basket(_) if id % 2 == 1 => vec![buyer_key("address", id / 2)],
+        Request::ConfirmVersion(_) if !id.is_multiple_of(5) => vec![buyer_key("card", id)],
+        _ => Vec::new(),
+    }
 }

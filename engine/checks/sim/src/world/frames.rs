@@ -46,6 +46,7 @@ pub(super) fn split_reply(operation: Operation, reply: &ReplyItems) -> Vec<Recor
         Operation::JoinLine
         | Operation::ClaimTicket
         | Operation::ClaimItems
+        | Operation::MovePlace
         | Operation::BindTicket => each(reply.to_rows(), RecordedReply::Signed),
         Operation::ListProducts | Operation::ListSaleProducts | Operation::ListDraws => {
             vec![RecordedReply::Products(reply.to_rows())]

@@ -227,6 +227,38 @@ impl LineBindArgs {
     }
 }
 
+/// Arguments of `sluice line move`.
+#[derive(Debug, Args)]
+pub struct LineMoveArgs {
+    #[command(flatten)]
+    sale: SaleNameArgs,
+    /// The place, as `sluice line join` has printed it
+    #[arg(long, value_name = "PLACE")]
+    place: Place,
+    /// The present holder, such as the session of a guest
+    #[arg(long, value_name = "USER", value_parser = parse_user_key)]
+    user: UserKey,
+    /// The new holder
+    #[arg(long, value_name = "USER", value_parser = parse_user_key)]
+    to_user: UserKey,
+}
+
+impl LineMoveArgs {
+    pub(super) fn run(&self) -> Exit {
+        let SaleNameArgs { name, remote } = &self.sale;
+        remote.run_lines(async |client| {
+            let outcome = client.move_place(name, &self.place, &self.user, &self.to_user).await?;
+            if let Some(place) = outcome.place().filter(|_| !remote.is_json()) {
+                return Ok(printer::print(&format!("{place}\n"), Exit::Done));
+            }
+            let fields =
+                json!({ "sale": name, "user": stored_user_json(&client, &self.to_user).await });
+            let output = CommandOutput::of("line move", fields, &outcome.report());
+            Ok(printer::print_result(output, remote.is_json()))
+        })
+    }
+}
+
 /// Arguments of `sluice line leave`.
 #[derive(Debug, Args)]
 pub struct LineLeaveArgs {

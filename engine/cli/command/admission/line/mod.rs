@@ -1,7 +1,7 @@
 //! `sluice line …`: manages the waiting room of a sale, waits in it, and checks its order.
 //!
 //! - `put`: creates a line, or changes its settings
-//! - `buyer`: joins a line, claims a ticket, binds it, and gives it back
+//! - `buyer`: joins a line, claims a ticket, binds it, and gives it back; moves a place
 //! - `early_list`: reads the early list from the events, and exports it to a file
 //! - `verify`: checks the order, and computes one place
 //! - `state`: the public state as text and as JSON
@@ -22,7 +22,7 @@ use sluice_protocol::report::ReportStatus;
 
 use super::SaleNameArgs;
 use crate::command::output::{CommandError, CommandOutput, Exit};
-use buyer::{LineBindArgs, LineClaimArgs, LineJoinArgs, LineLeaveArgs};
+use buyer::{LineBindArgs, LineClaimArgs, LineJoinArgs, LineLeaveArgs, LineMoveArgs};
 use early_list::LineExportArgs;
 use put::LinePutArgs;
 use verify::LineVerifyArgs;
@@ -44,6 +44,8 @@ pub enum LineSubcommand {
     Claim(Box<LineClaimArgs>),
     /// Move an unused ticket to a user, and print the ticket of this user
     Bind(Box<LineBindArgs>),
+    /// Give a place to another user, and print the place of that user
+    Move(Box<LineMoveArgs>),
     /// Give back the unused ticket of a place, or withdraw its claim
     Leave(Box<LineLeaveArgs>),
     /// Write the public state and the early list to a file, so that others can check the order
@@ -72,6 +74,7 @@ impl LineSubcommand {
             Self::Join(args) => args.run(),
             Self::Claim(args) => args.run(),
             Self::Bind(args) => args.run(),
+            Self::Move(args) => args.run(),
             Self::Leave(args) => args.run(),
             Self::Export(args) => args.run(),
             Self::Verify(args) => args.run(),

@@ -12,6 +12,7 @@
 pub(crate) mod apply;
 mod export;
 mod key_file;
+mod key_limits;
 mod keys;
 mod plan_text;
 mod products;
@@ -50,6 +51,10 @@ pub enum SaleSubcommand {
     Put(SalePutArgs),
     /// Limit the units of each user over all products of a sale
     Limit(SaleLimitArgs),
+    /// Limit the units of each card or address, or let a limit renew each day
+    KeyLimit(Box<key_limits::KeyLimitArgs>),
+    /// List the limits of a sale for cards and addresses, and those that renew
+    KeyLimits(SaleNameArgs),
     /// Show the settings and the keys of a sale, and what is missing
     Show(SaleNameArgs),
     /// List the sales, ordered by name
@@ -89,6 +94,10 @@ impl SaleSubcommand {
                 let fields = json!({ "sale": sale.name, "per_user_limit": limit });
                 CommandOutput::of("sale limit", fields, &report)
             }),
+            Self::KeyLimit(args) => args.run(),
+            Self::KeyLimits(args) => {
+                args.remote.run(async |client| key_limits::list(&client, &args.name).await)
+            }
             Self::Show(args) => args.remote.run(async |client| show(&client, &args.name).await),
             Self::List(args) => args.remote.run(async |client| {
                 let output =

@@ -8,6 +8,7 @@ use sluice_client::statement::StatementReturn;
 use sluice_client::{Event, Texts};
 use sluice_sink::Order;
 use sluice_sink::orders::changes::{CHANGE_COLUMNS, ChangeSpan, change_rows};
+use sluice_sink::orders::customers::{KEY_COLUMN, forgotten_users, have_keys, key_text};
 use sluice_sink::orders::{COLUMNS, RowMerge, TEXT_COLUMNS, fold};
 
 use self::upsert::{overwrite, upsert};
@@ -17,6 +18,7 @@ use crate::handler::{MysqlHandler, MysqlTransaction};
 use crate::schema::create_if_missing;
 use crate::values::{Nullable, TimeMs};
 
+mod customers;
 mod rows;
 mod tables;
 mod upsert;
@@ -39,6 +41,9 @@ pub struct MysqlOrders {
     pub(crate) changes: String,
     /// Whether `prepare` has found the table of changes.
     has_changes: bool,
+    pub(crate) has_key_column: bool,
+    /// Whether an event with keys waits for their column.
+    needs_key_column: bool,
     /// The first event that the sink has got since `prepare`.
     first_sequence: Option<u64>,
 }
@@ -72,6 +77,8 @@ impl MysqlOrders {
             items: companion("items"),
             changes: companion("changes"),
             has_changes: false,
+            has_key_column: false,
+            needs_key_column: false,
             first_sequence: None,
         })
     }
@@ -134,10 +141,17 @@ impl MysqlOrders {
         let events: Vec<_> = named.iter().map(|(event, _)| *event).collect();
         let texts = fold::fold_texts(named);
         let traces = fold::fold_traces(named);
+        let has_keys = have_keys(named);
+        if has_keys && !self.has_key_column {
+            self.needs_key_column = true;
+            let reason = "the first buyer keys have arrived, so the sink adds their column";
+            return Err(MysqlError::Unavailable(reason.to_owned()));
+        }
         // The server takes time for each value, so columns that are null in all rows are omitted.
         let mut columns = vec![COLUMNS];
         columns.extend((!texts.is_empty()).then_some(TEXT_COLUMNS));
         columns.extend((!traces.is_empty()).then_some("traceparent"));
+        columns.extend(has_keys.then_some(KEY_COLUMN));
         let row = |order: &Order| {
             let mut row = rows::order(order);
             if !texts.is_empty() {
@@ -147,10 +161,17 @@ impl MysqlOrders {
                 let trace = traces.get(&order.reservation).map(|trace| format!("'{trace}'"));
                 row += &format!(",{}", Nullable(trace));
             }
+            if has_keys {
+                let keys = key_text(texts[&order.reservation]).map(|keys| format!("'{keys}'"));
+                row += &format!(",{}", Nullable(keys));
+            }
             row
         };
         for (mut orders, merge) in [
-            (fold::fold_events(&events), RowMerge::state(true, true)),
+            (
+                fold::fold_events(&events),
+                RowMerge::state(true, true).with_keys(self.has_key_column),
+            ),
             (fold::fold_extensions(&events), RowMerge::extension()),
         ] {
             // InnoDB is faster in the order of the key. Two uses of one id keep their order.
@@ -161,6 +182,9 @@ impl MysqlOrders {
         let columns = tables::COUNTS.column_names();
         upsert(db, &self.counts, &columns, (&counts, &String::clone), overwrite(&columns)).await?;
         self.write_returns(db, &fold::returned_items(named)).await?;
+        for (user, event) in forgotten_users(named) {
+            self.forget(db, &user, &event).await?;
+        }
         self.write_changes(db, named).await
     }
 }
@@ -180,7 +204,8 @@ impl MysqlHandler for MysqlOrders {
         tables::ORDERS.create_or_check(db, orders).await?;
         tables::COUNTS.create_or_check(db, counts).await?;
         tables::RETURNS.create_or_check(db, returns).await?;
-        create_if_missing(db, items, &tables::items_sql(items, orders, returns)).await.map(drop)
+        create_if_missing(db, items, &tables::items_sql(items, orders, returns)).await?;
+        self.prepare_key_column(db).await
     }
 
     async fn apply(

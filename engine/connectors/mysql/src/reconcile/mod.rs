@@ -47,10 +47,15 @@ impl MysqlOrders {
     /// These tables for a reconciliation. It fails with a [`MysqlError`].
     #[doc(hidden)]
     pub async fn saved_in(
-        self,
+        mut self,
         mut db: MysqlConnection,
     ) -> Result<Box<dyn SavedOrders>, MysqlError> {
         db.execute(LIFT_LIMITS).await?;
+        // The comparison reports a table that is missing or forbidden.
+        self.has_key_column = match self.find_key_column(&mut db).await {
+            Err(error) if error.code().is_some_and(|code| NOT_READABLE.contains(&code)) => false,
+            found => found?,
+        };
         Ok(Box::new(MysqlTables { db, names: self }))
     }
 }
@@ -161,7 +166,8 @@ impl OrderTransaction for &mut MysqlTables {
     }
 
     fn orders<'a>(&'a mut self, clauses: &'a str) -> SqlRows<'a, (Order, Texts)> {
-        self.stream(rows::select_orders(&self.names.orders, clauses), rows::order)
+        let select = rows::select_orders(&self.names.orders, self.names.has_key_column, clauses);
+        self.stream(select, rows::order)
     }
 
     fn returns<'a>(&'a mut self, clauses: &'a str) -> SqlRows<'a, StatementReturn> {

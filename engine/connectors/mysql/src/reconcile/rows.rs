@@ -8,6 +8,7 @@ use sluice_client::{ProductId, ProductKey, ReservationId, ReservationKey, Texts,
 use sluice_protocol::basket::OrderLink;
 use sluice_protocol::restore::rows::SavedChange;
 use sluice_sink::orders::TEXT_COLUMNS;
+use sluice_sink::orders::customers::{KEY_COLUMN, with_stored_keys};
 use sluice_sink::reconcile::database::{RecordedCount, stored_texts};
 use sluice_sink::{Order, OrderState};
 
@@ -63,11 +64,12 @@ impl RowReader {
     }
 }
 
-pub(super) fn select_orders(table: &str, clauses: &str) -> String {
+pub(super) fn select_orders(table: &str, has_keys: bool, clauses: &str) -> String {
+    let keys = if has_keys { KEY_COLUMN } else { "NULL" };
     let times = in_ms(["deadline", "reserved_at", "updated_at"]);
     format!(
         "SELECT reservation, product, user_id, quantity, state, reason, sequence, {times}, \
-         {TEXT_COLUMNS} FROM {table} {clauses}"
+         {TEXT_COLUMNS}, {keys} FROM {table} {clauses}"
     )
 }
 
@@ -86,7 +88,8 @@ pub(super) fn order(mut row: RowReader) -> Result<(Order, Texts), MysqlError> {
         reserved_ms: row.take()?,
         updated_ms: row.take()?,
     };
-    Ok((order, row.texts()?))
+    let texts = row.texts()?;
+    Ok((order, with_stored_keys(texts, order.user, row.text()?.as_deref())))
 }
 
 pub(super) fn select_returns(table: &str, clauses: &str) -> String {

@@ -21,9 +21,11 @@ use tokio_postgres::{Client, Transaction};
 use crate::handler::{EventHandler, EventHandlerError};
 use crate::schema::TableName;
 use crate::values::{Numeric, TimeMs, Uuid, bigint};
+use sluice_sink::orders::customers::{KEY_COLUMN, forgotten_users, have_keys, key_text};
 
 pub(crate) mod changes;
 pub(crate) mod counts;
+pub(crate) mod customers;
 mod items;
 pub(crate) mod returns;
 mod row;
@@ -55,6 +57,7 @@ pub struct OrdersTable {
     /// Whether `prepare` has found the columns for texts.
     has_text_columns: bool,
     has_traceparent: bool,
+    has_key_column: bool,
     /// Whether `prepare` has found a table of changes that the sink can write.
     has_changes: bool,
     /// The first event that the sink has got since `prepare`.
@@ -74,6 +77,7 @@ impl OrdersTable {
             table,
             has_text_columns: false,
             has_traceparent: false,
+            has_key_column: false,
             has_changes: false,
             first_sequence: None,
         }
@@ -97,6 +101,7 @@ impl OrdersTable {
         let parts = [
             texts::add_columns_sql,
             texts::add_traceparent_sql,
+            customers::add_key_column_sql,
             texts::indexes_sql,
             counts::create_sql,
             returns::create_sql,
@@ -131,7 +136,7 @@ impl OrdersTable {
         transaction: &Transaction<'_>,
         orders: &[Order],
         texts: Option<TextArrays<'_>>,
-        traces: Option<Vec<Option<String>>>,
+        further: &[(&str, Vec<Option<String>>)],
         merge: RowMerge,
     ) -> Result<(), EventHandlerError> {
         if orders.is_empty() {
@@ -141,9 +146,9 @@ impl OrdersTable {
             Some(_) => (format!(", {TEXT_COLUMNS}"), format!(", {TEXT_PARAMETERS}")),
             None => Default::default(),
         };
-        if traces.is_some() {
-            text_columns += ", traceparent";
-            text_arrays += if texts.is_some() { ", $21" } else { ", $11" };
+        for ((column, _), number) in further.iter().zip(if texts.is_some() { 21.. } else { 11.. }) {
+            text_columns += &format!(", {column}");
+            text_arrays += &format!(", ${number}");
         }
         let upsert = format!(
             "INSERT INTO {} AS o ({COLUMNS}{text_columns}) \
@@ -175,8 +180,8 @@ impl OrdersTable {
             (&updated, Type::TIMESTAMPTZ_ARRAY),
         ];
         parameters.extend(texts.iter().flat_map(TextArrays::parameters));
-        if let Some(traces) = &traces {
-            parameters.push((traces, Type::TEXT_ARRAY));
+        for (_, values) in further {
+            parameters.push((values, Type::TEXT_ARRAY));
         }
         if transaction.execute_typed(&upsert, &parameters).await? < orders.len() as u64 {
             return Err(EventHandlerError::Refused {
@@ -197,6 +202,7 @@ impl EventHandler for OrdersTable {
         let indexes = texts::indexes_sql(&self.table);
         ORDERS_SCHEMA.create_with_or_check(client, &self.table, &indexes).await?;
         self.has_traceparent = texts::has_traceparent(client, &self.table).await?;
+        self.has_key_column = customers::has_key_column(client, &self.table).await?;
         self.has_text_columns = texts::has_text_columns(client, &self.table).await?;
         self.has_changes = changes::prepare(client, &self.table).await?;
         self.first_sequence = None;
@@ -237,6 +243,10 @@ impl EventHandler for OrdersTable {
         if !texts.is_empty() && !self.has_text_columns {
             upgrade::ensure_text_columns(transaction, &self.table).await?;
         }
+        let has_keys = have_keys(named);
+        if has_keys && !self.has_key_column {
+            upgrade::ensure_key_column(transaction, &self.table).await?;
+        }
         if named
             .iter()
             .any(|(event, texts)| event.kind.has_user() && texts::link_of(texts).is_some())
@@ -250,21 +260,31 @@ impl EventHandler for OrdersTable {
             (!texts.is_empty()).then(|| TextArrays::new(rows, is_unicode))
         };
         let merge_state =
-            RowMerge::state(self.has_text_columns || !texts.is_empty(), self.has_traceparent);
+            RowMerge::state(self.has_text_columns || !texts.is_empty(), self.has_traceparent)
+                .with_keys(has_keys || self.has_key_column);
         let states = fold::fold_events(&events);
         let extensions = fold::fold_extensions(&events);
         let traces = fold::fold_traces(named);
         let trace = |order: &Order| traces.get(&order.reservation).map(ToString::to_string);
-        let traces = (self.has_traceparent && !traces.is_empty())
-            .then(|| states.iter().map(trace).collect());
-        self.write(transaction, &states, arrays(&states), traces, merge_state).await?;
-        self.write(transaction, &extensions, arrays(&extensions), None, RowMerge::extension())
+        let mut further = Vec::new();
+        if self.has_traceparent && !traces.is_empty() {
+            further.push(("traceparent", states.iter().map(trace).collect()));
+        }
+        if has_keys {
+            let keys = states.iter().map(|order| key_text(texts[&order.reservation]));
+            further.push((KEY_COLUMN, keys.collect()));
+        }
+        self.write(transaction, &states, arrays(&states), &further, merge_state).await?;
+        self.write(transaction, &extensions, arrays(&extensions), &[], RowMerge::extension())
             .await?;
         if has_counts {
             counts::write(transaction, &self.table, named, is_unicode).await?;
         }
         let returns = fold::returned_items(named);
         returns::write(transaction, &self.table, &returns, is_unicode).await?;
+        for (user, event) in forgotten_users(named) {
+            customers::forget(transaction, &self.table, &user, &event).await?;
+        }
         self.write_changes(transaction, named).await
     }
 }

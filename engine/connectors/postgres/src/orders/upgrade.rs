@@ -7,7 +7,7 @@
 use tokio_postgres::Transaction;
 use tokio_postgres::types::Type;
 
-use super::{counts, items, returns, texts};
+use super::{counts, customers, items, returns, texts};
 use crate::postgres_error::{PostgresErrorClass, classify};
 use crate::schema::{SchemaError, TableName, has_columns};
 
@@ -37,6 +37,18 @@ pub(crate) async fn ensure_text_columns(
         sql += &format!(" {}", texts::indexes_sql(orders));
     }
     extend(transaction, orders, sql).await
+}
+
+/// Adds the column for buyer keys, unless the table has it.
+pub(super) async fn ensure_key_column(
+    transaction: &Transaction<'_>,
+    orders: &TableName,
+) -> Result<(), SchemaError> {
+    if customers::has_key_column(transaction, orders).await? {
+        Ok(())
+    } else {
+        extend(transaction, orders, customers::add_key_column_sql(orders)).await
+    }
 }
 
 /// Creates the table of counts, unless it exists.

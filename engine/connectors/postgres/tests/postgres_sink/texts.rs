@@ -52,15 +52,8 @@ pub(crate) fn event(sequence: u64, kind: EventType, id: u128, user: u64) -> Even
 }
 
 fn texts(user: &str, note: &str) -> Texts {
-    TextFields {
-        product: b"SKU",
-        user: user.as_bytes(),
-        id: b"",
-        note: note.as_bytes(),
-        order: &[],
-        trace: None,
-    }
-    .into()
+    TextFields { product: b"SKU", user: user.as_bytes(), note: note.as_bytes(), ..TextFields::NONE }
+        .into()
 }
 
 pub(crate) async fn apply(

@@ -3,6 +3,7 @@
 //! `o` is the stored row, and `excluded` is the new one. In MySQL, an assignment sees the results
 //! of those before it. So each column is assigned after all others that read it.
 
+use super::customers::KEY_COLUMN;
 use super::row::TEXT_COLUMNS;
 
 /// The cause of a dead letter whose event would overwrite a sold order, or extend an ended one.
@@ -59,6 +60,18 @@ impl RowMerge {
         Self { assignments: parts.join(", "), condition }
     }
 
+    /// Adds the column `buyer_keys` to [`Self::state`]. Like the note, it belongs to one use of an
+    /// id.
+    #[must_use]
+    pub fn with_keys(self, has_keys: bool) -> Self {
+        if !has_keys {
+            return self;
+        }
+        // MySQL assigns in this order, so it must precede the sequence.
+        let assignments = format!("{}, {}", of_one_use(KEY_COLUMN), self.assignments);
+        Self { assignments, ..self }
+    }
+
     /// Merges an extension: only the deadline changes, and it never goes back.
     ///
     /// Ledger time shows if the two belong to different uses of one id. An extension from before
@@ -88,11 +101,16 @@ fn text_assignments() -> Vec<String> {
             "product_text" => beside("product"),
             "user_text" => beside("user_id"),
             "reservation_text" => format!("{name} = {filled}"),
-            _ => format!(
-                "{name} = CASE WHEN excluded.sequence <= o.sequence THEN o.{name} \
-                 WHEN excluded.reserved_at IS NOT NULL THEN excluded.{name} ELSE {filled} END"
-            ),
+            _ => of_one_use(name),
         }
     };
     TEXT_COLUMNS.split(", ").map(assign).collect()
+}
+
+fn of_one_use(name: &str) -> String {
+    format!(
+        "{name} = CASE WHEN excluded.sequence <= o.sequence THEN o.{name} \
+         WHEN excluded.reserved_at IS NOT NULL THEN excluded.{name} \
+         ELSE coalesce(excluded.{name}, o.{name}) END"
+    )
 }

@@ -7,6 +7,7 @@
 
 #[doc(hidden)]
 pub mod changes;
+pub mod customers;
 pub mod fold;
 mod merge;
 mod row;

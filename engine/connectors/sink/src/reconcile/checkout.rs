@@ -170,6 +170,10 @@ impl CheckoutComparison {
         let pairs = columns(&item, is_unicode).into_iter().zip(columns(&row, true));
         let differences: Vec<_> = pairs
             .filter(|(server, table)| server != table)
+            // One side may have forgotten the user already.
+            .filter(|((field, server), (_, table))| {
+                *field != "user_text" || (server.is_some() && table.is_some())
+            })
             .map(|((field, server), (_, table))| {
                 let [server, table] = [server, table].map(|it| it.unwrap_or_else(|| "none".into()));
                 Difference { field, server, table }

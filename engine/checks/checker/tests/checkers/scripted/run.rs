@@ -311,6 +311,8 @@ pub(crate) fn command_batch(request: &RecordedRequest) -> CommandBatch {
             AccessOperation::PutTier(item) => CommandBatch::PutTier(vec![item]),
             AccessOperation::AddBan(item) => CommandBatch::AddBan(vec![item]),
             AccessOperation::RemoveBan(item) => CommandBatch::RemoveBan(vec![item.user().0]),
+            AccessOperation::KeyLimit(item) => CommandBatch::SetKeyLimit(vec![item]),
+            AccessOperation::Forget(item) => CommandBatch::ForgetUser(vec![item.user().0]),
         },
         RecordedRequest::Confirm(item) => CommandBatch::Confirm(vec![item.id().0]),
         RecordedRequest::Cancel(item) => {

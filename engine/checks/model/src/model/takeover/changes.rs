@@ -56,6 +56,8 @@ impl ModelApplier<'_> {
                 self.existing_product(id)?;
                 has_event(self.put_number(&put_of(id, terms), Some(terms.hold_age_ms())))
             }
+            Definition::KeyLimit(item) => Ok(self.set_key_limit(item)?.has_changed()),
+            Definition::Forgotten(item) => Ok(self.erase(item.user().0) > 0),
             Definition::Draws(item) => {
                 let draws = DrawsItem::new(product, &item.draws().collect::<Vec<_>>());
                 has_event(self.set_draws(&draws.expect("they fit into an item"))?)
@@ -193,6 +195,10 @@ fn changed_part(definition: &Definition<'_>, product: u64) -> Option<CataloguePa
         Definition::EmptySale(sale) => Some(CataloguePart::EmptySale(sale.name)),
         Definition::Ban(item, _) => Some(CataloguePart::BanOf(item.user().0)),
         Definition::NoBan(item) => Some(CataloguePart::BanOf(item.user().0)),
+        Definition::KeyLimit(item) => {
+            Some(CataloguePart::KeyLimit(item.name, item.limit.kind.to_bits()))
+        }
+        Definition::Forgotten(item) => Some(CataloguePart::Forgotten(item.user().0)),
         Definition::Restock
         | Definition::WriteOff
         | Definition::Seal

@@ -58,6 +58,11 @@ impl ModelApplier<'_> {
         if lines[0].1.state == Expired {
             self.check_can_take(lines.iter().map(|(_, line)| (line.product, line.quantity)))?;
         }
+        let keys = self.texts.fields().keys.to_vec();
+        if state == Confirmed && !keys.is_empty() {
+            self.check_space(lines.len() * keys.len()).map_or(Ok(()), Err)?;
+            lines.iter().for_each(|(id, _)| self.replace_keys(*id, &keys));
+        }
         self.rewind(first.sequence(), first.time_ms());
         self.end_lines(lines, state, first.detail());
         Ok(RowEffect::whole(true))
@@ -74,7 +79,7 @@ impl ModelApplier<'_> {
             self.existing_product(item.product().0)?;
         }
         self.check_can_take(items.iter().map(|item| (item.product().0, item.quantity())))?;
-        self.check_space(items.len()).map_or(Ok(()), Err)?;
+        self.check_space(items.len() * (1 + self.texts.fields().keys.len())).map_or(Ok(()), Err)?;
         for item in items {
             self.release_id(id_of(item))?;
         }

@@ -258,6 +258,21 @@ public final class Answer extends View {
     /** How many of the units that the count adds may be sold ones that are not shipped yet. */
     public Long mayBeSold() { return number("may_be_sold"); }
 
+    /** The kind of the key that has caused the refusal, or {@code user} for a limit that renews. */
+    public String keyKind() { return text("key_kind"); }
+
+    /** The id of the secret with which the keys of the request were made. */
+    public String secretId() { return text("secret_id"); }
+
+    /** The id of the secret with which the earlier keys were made. */
+    public String knownSecretId() { return text("known_secret_id"); }
+
+    /** The buyer keys of the reservation. */
+    public List<String> keys() { return texts("keys"); }
+
+    /** The records, bans and dead letters from which texts were removed. */
+    public Long erased() { return number("erased"); }
+
     /** After {@code limit_reached}, the path that lists what the user has. */
     public String lookup() { return text("lookup"); }
 
@@ -416,6 +431,11 @@ public final class Answer extends View {
         public Builder mayBeSold(long value) {
             return set("may_be_sold", Long.toUnsignedString(value));
         }
+        public Builder keyKind(String value) { return set("key_kind", value); }
+        public Builder secretId(String value) { return set("secret_id", value); }
+        public Builder knownSecretId(String value) { return set("known_secret_id", value); }
+        public Builder keys(List<String> value) { return set("keys", value); }
+        public Builder erased(long value) { return set("erased", Long.toUnsignedString(value)); }
         public Builder lookup(String value) { return set("lookup", value); }
         public Builder productNumber(long value) {
             return set("product_number", Long.toUnsignedString(value));

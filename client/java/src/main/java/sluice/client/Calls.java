@@ -91,6 +91,12 @@ public abstract class Calls {
             return this;
         }
 
+        /** Hashes of a card or an address, with one of each kind. */
+        public ReserveOptions keys(List<String> keys) {
+            fields.putAll("keys", keys);
+            return this;
+        }
+
         /** How long this call is retried. Default: the timeout of the client. */
         public ReserveOptions timeout(Duration time) {
             fields.timeoutMs = ClientOptions.toMs("timeout", time);
@@ -187,6 +193,12 @@ public abstract class Calls {
          */
         public ConfirmOptions version(long version) {
             fields.put("version", version);
+            return this;
+        }
+
+        /** Hashes of a card or an address, with one of each kind. */
+        public ConfirmOptions keys(List<String> keys) {
+            fields.putAll("keys", keys);
             return this;
         }
 
@@ -406,6 +418,12 @@ public abstract class Calls {
             return this;
         }
 
+        /** Hashes of a card or an address, with one of each kind. */
+        public BasketOptions keys(List<String> keys) {
+            fields.putAll("keys", keys);
+            return this;
+        }
+
         /** Whether the units are sold at once. */
         public BasketOptions confirm(boolean confirm) {
             fields.put("confirm", confirm);
@@ -494,6 +512,12 @@ public abstract class Calls {
         /** The note in base64, instead of {@code note}. */
         public ChangeOptions noteBase64(String noteBase64) {
             fields.put("note_base64", noteBase64);
+            return this;
+        }
+
+        /** Hashes of a card or an address, with one of each kind. */
+        public ChangeOptions keys(List<String> keys) {
+            fields.putAll("keys", keys);
             return this;
         }
 
@@ -2149,6 +2173,113 @@ public abstract class Calls {
     }
 
     /**
+     * Limit the units of each card or address in a sale, or let a limit renew.
+     * @param sale The name of the sale.
+     * @param kind The kind of key, such as {@code card}, or {@code user} for a limit of each
+     * account that renews.
+     * @param limit The most units of the sale for each key. 0 removes the limit.
+     */
+    public Answer setKeyLimit(String sale, String kind, long limit) {
+        return setKeyLimit(sale, kind, limit, options -> {});
+    }
+
+    /** Limit the units of each card or address in a sale, or let a limit renew. */
+    public Answer setKeyLimit(String sale, String kind, long limit,
+            Consumer<SetKeyLimitOptions> options) {
+        var fields = SetKeyLimitOptions.of(options)
+            .put("sale", sale).put("kind", kind).put("limit", limit);
+        return call(Routes.SET_KEY_LIMIT, fields).answer();
+    }
+
+    /**
+     * Limit the units of each card or address in a sale, or let a limit renew.
+     * @param sale The name of the sale.
+     * @param kind The kind of key, such as {@code card}, or {@code user} for a limit of each
+     * account that renews.
+     * @param limit The most units of the sale for each key. 0 removes the limit.
+     */
+    public CompletableFuture<Answer> setKeyLimitAsync(String sale, String kind, long limit) {
+        return setKeyLimitAsync(sale, kind, limit, options -> {});
+    }
+
+    /** Limit the units of each card or address in a sale, or let a limit renew. */
+    public CompletableFuture<Answer> setKeyLimitAsync(String sale, String kind, long limit,
+            Consumer<SetKeyLimitOptions> options) {
+        var fields = SetKeyLimitOptions.of(options)
+            .put("sale", sale).put("kind", kind).put("limit", limit);
+        return callAsync(Routes.SET_KEY_LIMIT, fields, reply -> reply.answer());
+    }
+
+    /** The options of {@link Calls#setKeyLimit}. */
+    public static final class SetKeyLimitOptions {
+        private final Fields fields = new Fields();
+
+        SetKeyLimitOptions() {}
+
+        /** Whether an order needs such a key before it is sold. */
+        public SetKeyLimitOptions required(boolean required) {
+            fields.put("required", required);
+            return this;
+        }
+
+        /**
+         * When the limit starts afresh: each {@code day}, each {@code week}, or after a duration
+         * such as {@code 6h}.
+         */
+        public SetKeyLimitOptions renews(String renews) {
+            fields.put("renews", renews);
+            return this;
+        }
+
+        /** The zone in which its days begin, such as {@code Europe/Berlin}. */
+        public SetKeyLimitOptions timeZone(String timeZone) {
+            fields.put("time_zone", timeZone);
+            return this;
+        }
+
+        /** The cluster accepts only keys of the secret with this id from now on. */
+        public SetKeyLimitOptions secretId(String secretId) {
+            fields.put("secret_id", secretId);
+            return this;
+        }
+
+        /** How long this call is retried. Default: the timeout of the client. */
+        public SetKeyLimitOptions timeout(Duration time) {
+            fields.timeoutMs = ClientOptions.toMs("timeout", time);
+            return this;
+        }
+
+        /** The W3C trace context of this call. Default: that of the current span. */
+        public SetKeyLimitOptions traceparent(String traceparent) {
+            fields.traceparent = traceparent;
+            return this;
+        }
+
+        private static Fields of(Consumer<SetKeyLimitOptions> options) {
+            var chosen = new SetKeyLimitOptions();
+            options.accept(chosen);
+            return chosen.fields;
+        }
+    }
+
+    /**
+     * Read the limits of a sale for buyer keys.
+     * @param sale The name of the sale.
+     */
+    public Listing<KeyLimit> listKeyLimits(String sale) {
+        return listKeyLimits(sale, options -> {});
+    }
+
+    /** Read the limits of a sale for buyer keys. */
+    public Listing<KeyLimit> listKeyLimits(String sale,
+            Consumer<CallOptions> options) {
+        var fields = CallOptions.of(options)
+            .put("sale", sale);
+        return new Listing<>(this, Routes.LIST_KEY_LIMITS, fields,
+            "key_limits", "", KeyLimit::new);
+    }
+
+    /**
      * Open a sale now.
      * @param sale The name of the sale.
      */
@@ -2639,6 +2770,38 @@ public abstract class Calls {
     }
 
     /**
+     * Remove the name, the notes and the keys of a user, and tell the order systems.
+     * @param user The number of the user, or a name of up to 128 bytes.
+     */
+    public Answer forgetUser(String user) {
+        return forgetUser(user, options -> {});
+    }
+
+    /** Remove the name, the notes and the keys of a user, and tell the order systems. */
+    public Answer forgetUser(String user,
+            Consumer<CallOptions> options) {
+        var fields = CallOptions.of(options)
+            .put("user", user);
+        return call(Routes.FORGET_USER, fields).answer();
+    }
+
+    /**
+     * Remove the name, the notes and the keys of a user, and tell the order systems.
+     * @param user The number of the user, or a name of up to 128 bytes.
+     */
+    public CompletableFuture<Answer> forgetUserAsync(String user) {
+        return forgetUserAsync(user, options -> {});
+    }
+
+    /** Remove the name, the notes and the keys of a user, and tell the order systems. */
+    public CompletableFuture<Answer> forgetUserAsync(String user,
+            Consumer<CallOptions> options) {
+        var fields = CallOptions.of(options)
+            .put("user", user);
+        return callAsync(Routes.FORGET_USER, fields, reply -> reply.answer());
+    }
+
+    /**
      * Add a user to the line of a sale.
      * @param sale The name of the sale.
      * @param user The number of the user, or a name of up to 128 bytes.
@@ -2814,6 +2977,46 @@ public abstract class Calls {
         var fields = CallOptions.of(options)
             .put("ticket", ticket).put("user", user);
         return callAsync(Routes.BIND_TICKET, fields, reply -> reply.answer());
+    }
+
+    /**
+     * Give a place to another user, such as a guest's to the account.
+     * @param sale The name of the sale.
+     * @param user The present holder, such as the session of a guest.
+     * @param place The signed proof of a join.
+     * @param to The new holder.
+     */
+    public Answer movePlace(String sale, String user, String place, String to) {
+        return movePlace(sale, user, place, to, options -> {});
+    }
+
+    /** Give a place to another user, such as a guest's to the account. */
+    public Answer movePlace(String sale, String user, String place, String to,
+            Consumer<CallOptions> options) {
+        var fields = CallOptions.of(options)
+            .put("sale", sale).put("user", user).put("place", place).put("to", to);
+        return call(Routes.MOVE_PLACE, fields).answer();
+    }
+
+    /**
+     * Give a place to another user, such as a guest's to the account.
+     * @param sale The name of the sale.
+     * @param user The present holder, such as the session of a guest.
+     * @param place The signed proof of a join.
+     * @param to The new holder.
+     */
+    public CompletableFuture<Answer> movePlaceAsync(
+            String sale, String user, String place, String to) {
+        return movePlaceAsync(sale, user, place, to, options -> {});
+    }
+
+    /** Give a place to another user, such as a guest's to the account. */
+    public CompletableFuture<Answer> movePlaceAsync(
+            String sale, String user, String place, String to,
+            Consumer<CallOptions> options) {
+        var fields = CallOptions.of(options)
+            .put("sale", sale).put("user", user).put("place", place).put("to", to);
+        return callAsync(Routes.MOVE_PLACE, fields, reply -> reply.answer());
     }
 
     /**

@@ -2,6 +2,7 @@
 package sluice.client;
 
 import java.util.LinkedHashMap;
+import java.util.List;
 import java.util.Map;
 
 /** A committed change. An absent field is null, or an empty list. */
@@ -108,6 +109,21 @@ public final class Event extends View {
      */
     public String partOf() { return text("part_of"); }
 
+    /** The buyer keys of the reservation. */
+    public List<String> keys() { return texts("keys"); }
+
+    /**
+     * The periods in which the reservation counts towards limits that renew. The catch-up after a
+     * restore needs them.
+     */
+    public String periods() { return text("periods"); }
+
+    /**
+     * The name or the number of a user whom the shop has asked to forget. Erase the name, the notes
+     * and the keys in the earlier orders of this user.
+     */
+    public String forgottenUser() { return text("forgotten_user"); }
+
     /** The failed deliveries of the event. */
     public long attempts() { return numberOrZero("attempts"); }
 
@@ -171,6 +187,9 @@ public final class Event extends View {
         public Builder unverified(boolean value) { return set("unverified", value); }
         public Builder definition(String value) { return set("definition", value); }
         public Builder partOf(String value) { return set("part_of", value); }
+        public Builder keys(List<String> value) { return set("keys", value); }
+        public Builder periods(String value) { return set("periods", value); }
+        public Builder forgottenUser(String value) { return set("forgotten_user", value); }
         public Builder attempts(long value) { return set("attempts", value); }
         public Builder redriven(boolean value) { return set("redriven", value); }
     }

@@ -51,6 +51,9 @@ public final class Order extends View {
      */
     public String cause() { return text("cause"); }
 
+    /** The buyer keys of the reservation. */
+    public List<String> keys() { return texts("keys"); }
+
     /** Starts a value of this class, for an option or for a test. */
     public static Builder builder() {
         return new Builder();
@@ -84,5 +87,6 @@ public final class Order extends View {
         public Builder note(String value) { return set("note", value); }
         public Builder noteBase64(String value) { return set("note_base64", value); }
         public Builder cause(String value) { return set("cause", value); }
+        public Builder keys(List<String> value) { return set("keys", value); }
     }
 }

@@ -2,6 +2,7 @@
 package sluice.client;
 
 import java.util.LinkedHashMap;
+import java.util.List;
 import java.util.Map;
 
 /** A reservation in a list. An absent field is null, or an empty list. */
@@ -81,6 +82,9 @@ public final class Reservation extends View {
     /** True if the ledger had no record of the returned order, and so could not check its items. */
     public Boolean unverified() { return flag("unverified"); }
 
+    /** The buyer keys of the reservation. */
+    public List<String> keys() { return texts("keys"); }
+
     /** When its hold has ended. 0 = not yet. */
     public long endedMs() { return numberOrZero("ended_ms"); }
 
@@ -134,6 +138,7 @@ public final class Reservation extends View {
         }
         public Builder returned(long value) { return set("returned", Long.toUnsignedString(value)); }
         public Builder unverified(boolean value) { return set("unverified", value); }
+        public Builder keys(List<String> value) { return set("keys", value); }
         public Builder endedMs(long value) { return set("ended_ms", Long.toUnsignedString(value)); }
         public Builder productNumber(long value) {
             return set("product_number", Long.toUnsignedString(value));

@@ -116,6 +116,12 @@ final class Routes {
     static final Route SET_SALE_LIMIT = new Route(
         "setSaleLimit", "PUT", "/v1/sales/{sale}/limit", Route.Kind.ALONE,
         false, List.of(), 0, false);
+    static final Route SET_KEY_LIMIT = new Route(
+        "setKeyLimit", "PUT", "/v1/sales/{sale}/key-limits/{kind}", Route.Kind.ALONE,
+        false, List.of(), 0, false);
+    static final Route LIST_KEY_LIMITS = new Route(
+        "listKeyLimits", "GET", "/v1/sales/{sale}/key-limits", Route.Kind.ALONE,
+        false, List.of(), 0, true);
     static final Route OPEN_SALE = new Route(
         "openSale", "POST", "/v1/sales/{sale}/open", Route.Kind.ALONE,
         false, List.of(), 0, false);
@@ -149,6 +155,9 @@ final class Routes {
     static final Route REMOVE_BAN = new Route(
         "removeBan", "DELETE", "/v1/bans/{user}", Route.Kind.ALONE,
         false, List.of(), 0, false);
+    static final Route FORGET_USER = new Route(
+        "forgetUser", "POST", "/v1/users/forget", Route.Kind.ALONE,
+        false, List.of(), 0, false);
     static final Route JOIN = new Route(
         "joinLine", "POST", "/v1/sales/{sale}/line/join", Route.Kind.ASK,
         false, List.of(), 0, false);
@@ -157,6 +166,9 @@ final class Routes {
         false, List.of(), 0, false);
     static final Route BIND_TICKET = new Route(
         "bindTicket", "POST", "/v1/tickets/bind", Route.Kind.ASK,
+        false, List.of(), 0, false);
+    static final Route MOVE_PLACE = new Route(
+        "movePlace", "POST", "/v1/sales/{sale}/line/move", Route.Kind.ASK,
         false, List.of(), 0, false);
     static final Route LEAVE = new Route(
         "leaveLine", "POST", "/v1/sales/{sale}/line/leave", Route.Kind.ASK,

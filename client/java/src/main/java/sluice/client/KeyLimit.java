@@ -1,0 +1,53 @@
+// Do not edit: engine/client-generator/main.py writes this file from /openapi.json.
+package sluice.client;
+
+import java.util.LinkedHashMap;
+import java.util.Map;
+
+/** The limit of a sale for one kind of buyer key. An absent field is null, or an empty list. */
+public final class KeyLimit extends View {
+    KeyLimit(Map<?, ?> fields) {
+        super(fields);
+    }
+
+    /** The kind of key, or {@code user} for a limit of each account that renews. */
+    public String kind() { return text("kind"); }
+
+    /** The most units of the sale for each key. */
+    public long limit() { return numberOrZero("limit"); }
+
+    /** Whether an order needs such a key before it is sold. */
+    public boolean required() { return isSet("required"); }
+
+    /** When the limit starts afresh: each {@code day}, each {@code week}, or after a duration. */
+    public String renews() { return text("renews"); }
+
+    /** The zone in which its days begin. */
+    public String timeZone() { return text("time_zone"); }
+
+    /** Starts a value of this class, for an option or for a test. */
+    public static Builder builder() {
+        return new Builder();
+    }
+
+    /** Each method sets the field of the same name. */
+    public static final class Builder {
+        private final Map<String, Object> fields = new LinkedHashMap<>();
+
+        private Builder() {}
+
+        /** Returns the value. */
+        public KeyLimit build() { return new KeyLimit(new LinkedHashMap<>(fields)); }
+
+        private Builder set(String name, Object value) {
+            fields.put(name, toJson(value));
+            return this;
+        }
+
+        public Builder kind(String value) { return set("kind", value); }
+        public Builder limit(long value) { return set("limit", value); }
+        public Builder required(boolean value) { return set("required", value); }
+        public Builder renews(String value) { return set("renews", value); }
+        public Builder timeZone(String value) { return set("time_zone", value); }
+    }
+}

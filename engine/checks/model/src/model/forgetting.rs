@@ -1,0 +1,127 @@
+//! Forgets a user: no name, note or key remains, and the order systems are told.
+
+use std::collections::BTreeSet;
+use std::sync::Arc;
+
+use sluice_protocol::ban::UserIdItem;
+use sluice_protocol::basket::{REASON_CHANGED, line_id};
+use sluice_protocol::definition::Definition;
+use sluice_protocol::event::{EventKind, EventType, partition_of};
+use sluice_protocol::text::TextFields;
+use sluice_protocol::{Answer, Status, Texts};
+
+use super::applier::ModelApplier;
+use super::checkout_case::CheckoutCase;
+use super::record::RecordKind;
+use super::stored_texts::StoredTexts;
+use sluice_ledger::settings::SWEEP_RETRY_MS;
+
+impl ModelApplier<'_> {
+    /// `Err` contains a refusal.
+    pub(super) fn forget_user(&mut self, item: UserIdItem) -> Result<Answer, Answer> {
+        if std::mem::replace(&mut self.has_forgotten_user, true) {
+            return Err(Answer::busy(SWEEP_RETRY_MS));
+        }
+        let products = self.products_of_notice(item.user().0);
+        if products.is_empty() {
+            return Err(Answer::status_only(self.at, Status::UnknownProduct));
+        }
+        let name = Texts::from(TextFields { user: self.texts.fields().user, ..TextFields::NONE });
+        let erased = self.erase(item.user().0);
+        let sequence = self.state.sequence + 1;
+        let note = Definition::Forgotten(item).encode();
+        for product in products {
+            self.record_event(EventKind::TermsChanged, product, (0, 0), (0, 0));
+            if let Some((_, texts)) = self.changed.events.last_mut() {
+                let product = self.state.product_name(product);
+                *texts = TextFields { product, note: &note, ..name.fields() }.into();
+            }
+        }
+        let is_untold = |kinds: u32| {
+            let has_users = |kind: &EventType| kind.has_user() && kinds & kind.bit() != 0;
+            kinds & EventType::TermsChanged.bit() == 0 && EventType::ALL.iter().any(has_users)
+        };
+        let untold = self.state.groups.values().find(|it| is_untold(it.settings.selected_kinds()));
+        let answer = Answer::forgotten(self.at, sequence, erased, untold.map_or(0, |it| it.id));
+        self.note(CheckoutCase::UserForgotten, erased > 0);
+        Ok(answer)
+    }
+
+    /// Returns the number of things that had texts of the user.
+    pub(super) fn erase(&mut self, user: u64) -> u64 {
+        let is_personal = |texts: TextFields<'_>| texts != texts.without_person();
+        let mut erased = 0;
+        for id in self.ids_of(user) {
+            if is_personal(self.state.texts(self.state.records[&id].texts)) {
+                self.replace_keys(id, &[]);
+                let texts = self.state.texts(self.state.records[&id].texts).without_person().into();
+                self.record_mut(id).texts = self.state.text_store.add(texts);
+                erased += 1;
+            }
+        }
+        for nth in 0..self.state.purchases.known.len() {
+            let purchase = self.state.purchases.known[nth].clone();
+            let texts = self.state.texts(purchase.texts);
+            if purchase.user == user && is_personal(TextFields { note: &[], ..texts }) {
+                let keys = texts.keys.to_vec();
+                for line in purchase.lines.iter().filter(|line| line.is_in_total) {
+                    self.lower_key_totals(&keys, line.product, line.sold.into());
+                }
+                self.state.purchases.known[nth].texts = StoredTexts::default();
+                erased += 1;
+            }
+        }
+        if let Some(ban) = Arc::make_mut(&mut self.state.access).bans.get_mut(&user) {
+            erased += u64::from(std::mem::take(&mut ban.name) != StoredTexts::default());
+        }
+        for id in Vec::from_iter(self.state.groups.keys().copied()) {
+            for letter in self.group(id).dead_letters.values_mut() {
+                let is_own = letter.event.kind.has_user() && letter.event.user.0 == user;
+                if is_own && is_personal(letter.texts.fields()) {
+                    letter.texts = letter.texts.fields().without_person().into();
+                    erased += 1;
+                }
+            }
+        }
+        erased
+    }
+
+    /// The reservations and returns of a user, and the earlier versions of the user's orders.
+    fn ids_of(&self, user: u64) -> BTreeSet<u128> {
+        let mut ids = BTreeSet::new();
+        for (id, record) in self.state.records.iter().filter(|(_, record)| record.user == user) {
+            if record.kind == RecordKind::Return {
+                ids.insert(*id);
+            } else if record.kind == RecordKind::Reservation {
+                ids.insert(*id);
+                for version in (1..record.version()).filter(|_| record.reason != REASON_CHANGED) {
+                    let lines =
+                        (1..).map(|line| line_id(record.order(*id).into(), version, line).0);
+                    ids.extend(lines.take_while(|id| self.state.records.contains_key(id)));
+                }
+            }
+        }
+        ids
+    }
+
+    /// One of the user's products in each partition, and all that a group names. The oldest is
+    /// first.
+    fn products_of_notice(&self, user: u64) -> Vec<u64> {
+        let records = self.ids_of(user).into_iter().map(|id| self.state.records[&id]);
+        let mut own: BTreeSet<u64> =
+            records.filter(|it| !it.state.took_nothing()).map(|it| it.product).collect();
+        let purchases = self.state.purchases.known.iter().filter(|it| it.user == user);
+        own.extend(purchases.flat_map(|it| &it.lines).map(|line| line.product));
+        let mut all: Vec<_> = self.state.products.iter().filter(|(_, it)| !it.retired).collect();
+        all.sort_by_key(|(_, product)| product.creation_order);
+        let mut partitions = BTreeSet::new();
+        let mut is_needed = |id: &u64| {
+            let is_first = own.contains(id) && partitions.insert(partition_of((*id).into()));
+            let mut groups = self.state.groups.values();
+            is_first || groups.any(|group| group.settings.products.contains(&(*id).into()))
+        };
+        let needed: Vec<u64> =
+            all.into_iter().map(|(id, _)| *id).filter(|id| is_needed(id)).collect();
+        if needed.is_empty() { Vec::from_iter(self.newest_product()) } else { needed }
+    }
+}

@@ -1,0 +1,294 @@
+//! Buyer keys, and limits that renew. A key has units like a user, under its own number.
+
+use std::sync::Arc;
+
+use sluice_protocol::ban::BanTerms;
+use sluice_protocol::definition::Definition;
+use sluice_protocol::event::EventKind;
+use sluice_protocol::folded::hash_words;
+use sluice_protocol::key_limit::{KeyLimit, KeyLimitItem};
+use sluice_protocol::limits::{KEY_LIMITS_MAX, ORDER_KEYS_MAX};
+use sluice_protocol::text::{BuyerKey, KeyKind, TextFields};
+use sluice_protocol::{Answer, RefusedField, ReservationState, Status, Texts, UserId};
+
+use super::applier::ModelApplier;
+use super::checkout_case::CheckoutCase;
+use super::order_plan::{OrderPlan, PlannedLine};
+use super::order_record::BuyerTotal;
+use super::record::{ModelRecord, RecordKind};
+use super::shop_state::{ShopState, StoredLine};
+
+/// The limits that cover a product.
+pub(super) fn limits_of(shop: &dyn ShopState, product: u64) -> &[KeyLimit] {
+    shop.access().sale_of(product).map_or(&[], |sale| &sale.key_limits)
+}
+
+/// The user, or the order's own key of this kind.
+fn holder(kind: KeyKind, user: u64, keys: &[BuyerKey]) -> Option<UserId> {
+    let mut own = keys.iter().filter(|key| key.period_start_ms().is_none());
+    match kind {
+        KeyKind::USER => Some(user.into()),
+        _ => own.find(|key| key.kind == kind).map(BuyerKey::number),
+    }
+}
+
+fn latest_start_ms(keys: &[BuyerKey]) -> Option<u64> {
+    keys.iter().filter_map(BuyerKey::period_start_ms).max()
+}
+
+fn period_key(limit: &KeyLimit, user: u64, keys: &[BuyerKey], time_ms: u64) -> Option<BuyerKey> {
+    let (start_ms, _) = limit.renewal.period_at(time_ms)?;
+    Some(BuyerKey::of_period(limit.kind, holder(limit.kind, user, keys)?, start_ms))
+}
+
+/// The number whose units a limit counts for an order with these keys.
+pub(super) fn counted_number(limit: &KeyLimit, user: u64, keys: &[BuyerKey]) -> Option<UserId> {
+    match limit.renews() {
+        true => Some(period_key(limit, user, keys, latest_start_ms(keys)?)?.number()),
+        false => holder(limit.kind, user, keys),
+    }
+}
+
+/// The keys of an order with these lines. The error is the answer if they are too many.
+pub(super) fn order_keys(
+    shop: &dyn ShopState,
+    (user, lines): (u64, &[PlannedLine]),
+    given: &[BuyerKey],
+    earlier: &[BuyerKey],
+) -> Result<Vec<BuyerKey>, Answer> {
+    let mut keys = given.to_vec();
+    for key in earlier.iter().filter(|key| key.period_start_ms().is_none()) {
+        if holder(key.kind, user, given).is_none() {
+            keys.push(*key);
+        }
+    }
+    let too_many = |count: usize, max: usize| {
+        Answer::invalid(shop.at(), RefusedField::Limit, count as u64, 0, max as u64)
+    };
+    if keys.len() > ORDER_KEYS_MAX {
+        return Err(too_many(keys.len(), ORDER_KEYS_MAX));
+    }
+    let began_ms = latest_start_ms(earlier).unwrap_or(shop.at().time_ms);
+    for limit in lines.iter().flat_map(|line| limits_of(shop, line.product)) {
+        let new = period_key(limit, user, &keys, began_ms).filter(|key| !keys.contains(key));
+        keys.extend(new);
+    }
+    if keys.len() > 2 * ORDER_KEYS_MAX {
+        return Err(too_many(keys.len(), 2 * ORDER_KEYS_MAX));
+    }
+    Ok(keys)
+}
+
+/// The answer for the first of these keys that is banned.
+pub(super) fn key_ban(shop: &dyn ShopState, keys: &[BuyerKey]) -> Option<Answer> {
+    let at = shop.at();
+    keys.iter().find_map(|key| {
+        let terms = shop.access().ban(key.number().0, at.time_ms)?;
+        Some(Answer::banned(at, &terms).with_key(key.kind))
+    })
+}
+
+impl ModelApplier<'_> {
+    /// `Err` contains a refusal.
+    pub(super) fn set_key_limit(&mut self, item: &KeyLimitItem) -> Result<Answer, Answer> {
+        let unknown = Answer::status_only(self.at, Status::UnknownSale);
+        let before = self.state.access.sales.get(&item.name).ok_or(unknown)?.clone();
+        item.limit.invalid_answer(self.at).map_or(Ok(()), Err)?;
+        let mut sale = before.clone();
+        sale.key_limits.retain(|other| other.kind != item.limit.kind);
+        sale.key_limits.extend(Some(item.limit).filter(|limit| limit.units() != 0));
+        sale.key_limits.sort_by_key(|limit| limit.kind.to_string());
+        let count = sale.key_limits.len() as u64;
+        self.check_range(RefusedField::Limit, count, 0..=KEY_LIMITS_MAX as u64)?;
+        self.check_buyers_known(&sale, if item.limit.renews() { 0 } else { item.limit.units() })?;
+        let secret_id =
+            Some(item.secret_id()).filter(|id| *id != 0).unwrap_or(self.state.secret_id);
+        if sale == before && secret_id == self.state.secret_id {
+            return Ok(Answer::done_without_event(self.at, false));
+        }
+        self.state.secret_id = secret_id;
+        let first = sale.products.iter().copied().find(|id| !self.state.products[id].retired);
+        Arc::make_mut(&mut self.state.access).sales.insert(item.name, sale);
+        if let Some(product) = first.or(self.newest_product())
+            && self.state.records_catalogue
+        {
+            self.record_change(EventKind::TermsChanged, product, &Definition::KeyLimit(*item));
+        }
+        Ok(Answer::done_without_event(self.at, true))
+    }
+
+    /// All keys of a cluster have the secret of the first one.
+    pub(super) fn check_secret(&mut self, given: &[BuyerKey]) -> Result<(), Answer> {
+        let mut ids =
+            [self.state.secret_id].into_iter().chain(given.iter().map(BuyerKey::secret_id));
+        let known = ids.find(|id| *id != 0).unwrap_or(0);
+        let Some(key) = given.iter().find(|key| key.secret_id() != known) else { return Ok(()) };
+        self.note(CheckoutCase::SecretChanged, true);
+        Err(Answer::secret_differs(self.at, key.kind, key.secret_id(), known))
+    }
+
+    pub(super) fn check_required_keys(&mut self, plan: &OrderPlan) -> Result<(), Answer> {
+        let limits = plan.lines.iter().flat_map(|line| limits_of(self.shop(), line.product));
+        let mut required = limits.filter(|limit| limit.is_required()).map(|limit| limit.kind);
+        let missing = required.find(|kind| holder(*kind, 0, &plan.keys).is_none());
+        drop(required);
+        self.note(CheckoutCase::KeyMissing, missing.is_some());
+        missing.map_or(Ok(()), |kind| Err(Answer::key_missing(self.at, kind)))
+    }
+
+    /// Gives the keys of a confirm to lines that can be sold. `Err` contains a refusal.
+    pub(super) fn take_keys_of_confirm(&mut self, lines: &[StoredLine]) -> Result<(), Answer> {
+        let given = self.texts.fields().keys.to_vec();
+        self.check_secret(&given)?;
+        let plan = OrderPlan::of_confirm(self.shop(), lines, &given)?;
+        self.check_required_keys(&plan)?;
+        if given.is_empty() {
+            return Ok(());
+        }
+        let refusal = match key_ban(self.shop(), &given) {
+            Some(banned) => Some(banned),
+            None => {
+                let reasons = |it: &Self| {
+                    plan.lines.iter().map(|line| plan.key_limit(it.shop(), line.product)).collect()
+                };
+                self.sweep_for(reasons, |_| false)?.into_iter().flatten().next()
+            }
+        };
+        self.keep_refusal_final(lines[0], &given, refusal)?;
+        let further = plan.keys.len().saturating_sub(self.keys_of(&lines[0].1).len());
+        self.check_space(lines.len() * further).map_or(Ok(()), Err)?;
+        lines.iter().for_each(|(id, _)| self.replace_keys(*id, &plan.keys));
+        self.note(CheckoutCase::KeysWithConfirm, true);
+        Ok(())
+    }
+
+    /// Stores a refusal under an id of the order and the keys, or else returns the stored one.
+    fn keep_refusal_final(
+        &mut self,
+        (head, first): StoredLine,
+        given: &[BuyerKey],
+        refusal: Option<Answer>,
+    ) -> Result<(), Answer> {
+        let keys = given.iter().map(|key| key.number().0).fold(0, |sum, number| sum ^ number);
+        let id = hash_words(&[head as u64, (head >> 64) as u64, keys, 0]) & !(0xF << 76) | 8 << 76;
+        match (refusal, self.state.records.get(&id).copied()) {
+            (None, None) => Ok(()),
+            (Some(refusal), Some(_)) => Err(refusal),
+            (Some(refusal), None) => {
+                let kind = refusal.key_kind().expect("a key has caused it").to_bits();
+                let is_limit = refusal.status() == Some(Status::LimitReached);
+                let limit = if is_limit { refusal.limit() as u32 } else { 1 };
+                self.texts = Texts::default();
+                self.note(CheckoutCase::CardRefused, true);
+                let record = self.new_record(RecordKind::Reservation, first.product, kind, limit);
+                Err(self.record_refusal(id, record, refusal))
+            }
+            (None, Some(stored)) => {
+                let answer = match stored.refused_with {
+                    Some(Status::Banned) => Answer::banned(self.at, &BanTerms::default()),
+                    _ => Answer::limit_reached(self.at, stored.quantity, stored.quantity.into()),
+                };
+                Err(answer.with_key(KeyKind::from_bits(stored.user)))
+            }
+        }
+    }
+
+    pub(super) fn keys_of(&self, record: &ModelRecord) -> Vec<BuyerKey> {
+        self.state.texts(record.texts).keys.to_vec()
+    }
+
+    /// Gives a line other keys.
+    pub(super) fn replace_keys(&mut self, id: u128, keys: &[BuyerKey]) {
+        let record = self.state.records[&id];
+        let texts = Texts::from(TextFields { keys, ..self.state.texts(record.texts) });
+        self.return_key_units(&self.keys_of(&record), record.product, record.counted_units());
+        self.take_key_units(keys, record.product, record.counted_units());
+        self.record_mut(id).texts = self.state.text_store.add(texts);
+    }
+
+    pub(super) fn take_key_units(&mut self, keys: &[BuyerKey], product: u64, units: u64) {
+        if self.state.secret_id == 0 {
+            self.state.secret_id = keys.first().map_or(0, BuyerKey::secret_id);
+        }
+        for key in keys.iter().filter(|_| units > 0) {
+            self.take_units(product, key.number().0, units);
+        }
+    }
+
+    pub(super) fn return_key_units(&mut self, keys: &[BuyerKey], product: u64, units: u64) {
+        keys.iter().for_each(|key| self.return_units(product, key.number().0, units));
+    }
+
+    /// Units leave their line, but still count for its keys as long as a limit needs them.
+    pub(super) fn keep_key_units(&mut self, keys: &[BuyerKey], product: u64, units: u64) {
+        for key in keys.iter().filter(|_| units > 0) {
+            let end_ms = key.period_start_ms().map(|start_ms| {
+                let limit = limits_of(self.shop(), product).iter().find(|it| it.kind == key.kind);
+                limit.and_then(|it| it.renewal.period_at(start_ms)).map_or(0, |(_, end_ms)| end_ms)
+            });
+            if !self.keeps_buyers(product) || end_ms.is_some_and(|it| it <= self.at.time_ms) {
+                self.return_key_units(&[*key], product, units);
+                continue;
+            }
+            let new = BuyerTotal {
+                import_ms: self.newest_import_ms(product),
+                key_ends_ms: Some(end_ms.map_or(u64::MAX, |it| it.next_multiple_of(1000))),
+                ..BuyerTotal::empty(product, key.number().0)
+            };
+            let totals = &mut self.state.buyer_totals;
+            let nth =
+                totals.iter().position(|it| it.is_of_key(product, key)).unwrap_or_else(|| {
+                    totals.push(new);
+                    totals.len() - 1
+                });
+            totals[nth].sold += units;
+            self.note(CheckoutCase::KeyUnitsKept, true);
+        }
+    }
+
+    /// Units of a folded order no longer count for its keys.
+    pub(super) fn lower_key_totals(&mut self, keys: &[BuyerKey], product: u64, units: u64) {
+        for key in keys {
+            let mut totals = self.state.buyer_totals.iter_mut();
+            let Some(total) = totals.find(|it| it.is_of_key(product, key)) else { continue };
+            let units = units.min(total.sold);
+            total.sold -= units;
+            self.state.buyer_totals.retain(|total| total.units() > 0);
+            self.return_key_units(&[*key], product, units);
+        }
+    }
+
+    /// Deliberately not here: more totals than one entry frees.
+    pub(super) fn forget_ended_periods(&mut self) {
+        let cutoff_ms = self.state.cutoff_ms;
+        let has_ended = |it: &mut BuyerTotal| it.key_ends_ms.is_some_and(|ms| ms <= cutoff_ms);
+        for total in self.state.buyer_totals.extract_if(.., has_ended).collect::<Vec<_>>() {
+            self.return_units(total.product, total.user, total.sold);
+        }
+    }
+
+    /// The keys of all reservations. Each counts as a record.
+    pub(super) fn stored_keys(&self) -> usize {
+        if !self.state.text_store.has_keys {
+            return 0;
+        }
+        self.state.records.values().map(|record| self.state.texts(record.texts).keys.len()).sum()
+    }
+}
+
+impl ModelRecord {
+    /// The units that count towards limits.
+    pub(super) fn counted_units(&self) -> u64 {
+        if self.state == ReservationState::Held { self.quantity } else { self.sold() }.into()
+    }
+}
+
+impl BuyerTotal {
+    pub(super) fn is_of_user(&self, product: u64, user: u64) -> bool {
+        self.key_ends_ms.is_none() && (self.product, self.user) == (product, user)
+    }
+
+    fn is_of_key(&self, product: u64, key: &BuyerKey) -> bool {
+        self.key_ends_ms.is_some() && (self.product, self.user) == (product, key.number().0)
+    }
+}

@@ -1,0 +1,64 @@
+//! A place in a line moves to another user, and the places of its giver become void.
+
+use sluice_ledger::command::{ClaimCommand, MovePlaceCommand};
+use sluice_protocol::Answer;
+use sluice_protocol::line::order::EARLY_END;
+use sluice_protocol::ticket::TicketFault;
+
+use super::applier::ModelApplier;
+use super::line_state::ModelLine;
+use super::lines::has_shortlists;
+
+impl ModelApplier<'_> {
+    /// `Err` contains a refusal.
+    pub(super) fn move_place(&mut self, command: &MovePlaceCommand) -> Result<Answer, Answer> {
+        let claim @ ClaimCommand { name, user: giver, position, .. } = command.claim;
+        let receiver = command.place.holder().0;
+        let (sale, line) = self.line_for_user(name, receiver)?;
+        self.check_place_of(line, &claim)?;
+        let done = Answer::joined_line(self.at, line.public.id, 0, false);
+        match (line.receiver_of(giver, position), line.receiver_of(receiver, position)) {
+            (None, None) if giver != receiver => {}
+            (earlier, None) if earlier.unwrap_or(giver) == receiver => return Ok(done),
+            _ => return Err(Answer::bad_ticket(self.at, TicketFault::WrongUser)),
+        }
+        self.line_for_user(name, giver)?;
+        let units = self.shop().sale_units(sale, receiver);
+        if (1..=units).contains(&sale.per_user_limit.into()) {
+            return Err(Answer::limit_reached(self.at, sale.per_user_limit, units));
+        }
+        if !has_shortlists(line) {
+            self.units_of_claim(sale, line, &ClaimCommand { user: receiver, ..claim })?;
+        }
+        self.line_mut(name).hand_over(giver, receiver);
+        Ok(done)
+    }
+}
+
+impl ModelLine {
+    /// The user to whom a place has moved.
+    pub(super) fn receiver_of(&self, giver: u64, position: u64) -> Option<u64> {
+        let (receiver, void_below) = self.moved.get(&giver)?;
+        (position < *void_below).then_some(*receiver)
+    }
+
+    fn hand_over(&mut self, giver: u64, receiver: u64) {
+        if self.promise(receiver).is_none() && self.promise(giver).is_some() {
+            self.withdraw(receiver);
+            self.promises
+                .iter_mut()
+                .filter(|it| it.user == giver)
+                .for_each(|it| it.user = receiver);
+            let named = self.named.remove(&giver);
+            self.named.extend(named.map(|units| (receiver, units)));
+        } else if self.promise(receiver).is_none() && self.wish(receiver).is_none() {
+            for wishes in [&mut self.wishes, &mut self.kept] {
+                let own = wishes.iter_mut().filter(|wish| wish.user() == giver);
+                own.for_each(|wish| wish.command.claim.user = receiver);
+                wishes.sort_by_key(|wish| wish.rank());
+            }
+        }
+        self.withdraw(giver);
+        self.moved.insert(giver, (receiver, EARLY_END + self.public.late_joins));
+    }
+}

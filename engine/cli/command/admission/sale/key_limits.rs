@@ -1,0 +1,70 @@
+//! `sluice sale key-limit` and `key-limits`.
+
+use clap::Args;
+use serde_json::json;
+use sluice_client::outcome::Outcome;
+use sluice_client::{Client, KeyKind, KeyLimit};
+use sluice_drop::{ShopZone, read_renewal};
+use sluice_json::key_limits::KeyLimitJson;
+use sluice_protocol::report::{ReportStatus, refusal};
+
+use super::SaleNameArgs;
+use crate::command::input::arguments::parse_user_limit;
+use crate::command::output::{CommandError, CommandOutput, Exit, merged, printer};
+
+/// Arguments of `sluice sale key-limit`.
+#[derive(Debug, Args)]
+pub struct KeyLimitArgs {
+    #[command(flatten)]
+    sale: SaleNameArgs,
+    /// Kind of key, such as card or address. `user` is each account, and needs --renews
+    kind: KeyKind,
+    /// The most units of the sale for each key. 0 removes the limit
+    #[arg(value_name = "UNITS", value_parser = parse_user_limit)]
+    limit: u32,
+    /// Sell no order that lacks such a key
+    #[arg(long)]
+    required: bool,
+    /// Start afresh each `day`, each `week`, or after a duration such as 6h
+    #[arg(long, value_name = "PERIOD")]
+    renews: Option<String>,
+    /// The zone in which days begin, such as Europe/Berlin
+    #[arg(long, value_name = "ZONE", requires = "renews")]
+    time_zone: Option<ShopZone>,
+    /// Accept only keys of the secret with this id from now on, in all sales. Limits and bans no
+    /// longer find the keys of the old secret
+    #[arg(long, value_name = "ID", value_parser = parse_secret_id)]
+    secret_id: Option<u32>,
+}
+
+impl KeyLimitArgs {
+    pub(super) fn run(&self) -> Exit {
+        let mut limit = KeyLimit::new(self.kind, self.limit).required(self.required);
+        match self.renews.as_ref().map(|text| read_renewal(text, self.time_zone.as_ref())) {
+            Some(Ok(renewal)) => limit = limit.renewing(renewal),
+            Some(Err(why)) => {
+                return printer::print_error(&format!("--renews: {why}"), Exit::Usage);
+            }
+            None => {}
+        }
+        self.sale.remote.run_repeatable(async |client| {
+            let outcome = client.set_key_limit(&self.sale.name, limit, self.secret_id).await?;
+            let fields =
+                merged([json!({ "sale": self.sale.name }), json!(KeyLimitJson::from(&limit))]);
+            CommandOutput::of("sale key-limit", fields, &outcome.report())
+        })
+    }
+}
+
+pub(super) async fn list(client: &Client, sale: &str) -> Result<CommandOutput, CommandError> {
+    let Some(limits) = client.key_limits(sale).await? else {
+        let unknown = refusal(ReportStatus::UnknownSale);
+        return CommandOutput::of("sale key-limits", json!({ "sale": sale }), &unknown);
+    };
+    Ok(CommandOutput::list("key_limits", limits.iter().map(|it| json!(KeyLimitJson::from(it)))))
+}
+
+fn parse_secret_id(text: &str) -> Result<u32, &'static str> {
+    let id = u32::from_str_radix(text, 16).ok().filter(|id| text.len() == 8 && *id != 0);
+    id.ok_or("expected the 8 hexadecimal digits between the colon and the hyphen of a key")
+}

@@ -1,0 +1,144 @@
+//! Which keys an order gets, and whether they allow its units. Nothing here changes the ledger.
+
+use sluice_protocol::key_limit::KeyLimit;
+use sluice_protocol::limits::ORDER_KEYS_MAX;
+use sluice_protocol::text::{BuyerKey, KeyKind, STORED_KEYS_MAX};
+use sluice_protocol::{Answer, RefusedField, UserId};
+
+use crate::Ledger;
+use crate::admission::{OldLine, check_limit};
+use crate::demand::BasketDemand;
+
+impl Ledger {
+    /// Whether an order without keys in its request can have any, or lack a required one.
+    #[inline]
+    pub(crate) fn uses_keys(&self) -> bool {
+        self.keys.secret_id != 0 || self.records.key_rows > 0 || self.sales.has_key_limits()
+    }
+
+    /// Returns the answer if a key was made with another secret than the earlier ones. All limits
+    /// and bans would miss it.
+    #[inline]
+    pub(crate) fn check_secret(&self, given: &[BuyerKey]) -> Result<(), Answer> {
+        for key in given {
+            let known = match self.keys.secret_id {
+                0 => given[0].secret_id(),
+                known => known,
+            };
+            if key.secret_id() != known {
+                let at = self.position();
+                return Err(Answer::secret_differs(at, key.kind, key.secret_id(), known));
+            }
+        }
+        Ok(())
+    }
+
+    /// Sets the keys of a demand whose products are found: those of the request, those of other
+    /// kinds that the order had `earlier`, and those of periods.
+    pub(crate) fn collect_keys(
+        &self,
+        demand: &mut BasketDemand,
+        user: u64,
+        given: &[BuyerKey],
+        earlier: &[BuyerKey],
+    ) -> Result<(), Answer> {
+        let BasketDemand { keys, products, .. } = demand;
+        let is_kept = |key: &&BuyerKey| {
+            key.period_start_ms().is_none() && given.iter().all(|new| new.kind != key.kind)
+        };
+        keys.extend(given.iter().chain(earlier.iter().filter(is_kept)));
+        let own = keys.len();
+        // This time lies in each period in which the first hold of the order began.
+        let began_ms = earlier.iter().filter_map(BuyerKey::period_start_ms).max();
+        let began_ms = began_ms.unwrap_or(self.now_ms);
+        for limit in products.iter().flat_map(|wanted| self.key_limits(wanted.sale)) {
+            if let Some((start_ms, _)) = limit.renewal.period_at(began_ms)
+                && let Some(holder) = holder(limit, user, keys)
+            {
+                let key = BuyerKey::of_period(limit.kind, holder, start_ms);
+                if !keys.contains(&key) {
+                    keys.push(key);
+                }
+            }
+        }
+        for (count, max) in [(own, ORDER_KEYS_MAX), (keys.len(), STORED_KEYS_MAX)] {
+            if count > max {
+                let at = self.position();
+                return Err(Answer::invalid(at, RefusedField::Limit, count as u64, 0, max as u64));
+            }
+        }
+        Ok(())
+    }
+
+    /// The answer `Banned`, if one of these keys has a ban.
+    #[inline]
+    pub(crate) fn key_ban(&self, keys: &[BuyerKey]) -> Option<Answer> {
+        keys.iter().find_map(|key| Some(self.ban_answer(key.number().0)?.with_key(key.kind)))
+    }
+
+    /// The refusal for each sale of a demand in which its keys would have too many units.
+    pub(crate) fn key_refusals(
+        &self,
+        demand: &BasketDemand,
+        user: u64,
+        old: &[OldLine],
+    ) -> Vec<(u64, Answer)> {
+        let mut refusals = Vec::new();
+        for (nth, wanted) in demand.products.iter().enumerate() {
+            let is_first = demand.products[..nth].iter().all(|it| it.sale != wanted.sale);
+            if is_first && let Err(answer) = self.check_keys(demand, wanted.sale, user, old) {
+                refusals.push((wanted.sale, answer));
+            }
+        }
+        refusals
+    }
+
+    fn check_keys(
+        &self,
+        demand: &BasketDemand,
+        sale: u64,
+        user: u64,
+        old: &[OldLine],
+    ) -> Result<(), Answer> {
+        let began_ms = demand.keys.iter().filter_map(BuyerKey::period_start_ms).max();
+        let old_keys = old.first().map_or(&[][..], |line| self.records.keys_of(line.keys_slot));
+        for limit in self.key_limits(sale) {
+            let Some(mut number) = holder(limit, user, &demand.keys) else { continue };
+            if let Some((start_ms, _)) = began_ms.and_then(|it| limit.renewal.period_at(it)) {
+                number = BuyerKey::of_period(limit.kind, number, start_ms).number();
+            } else if limit.renews() {
+                continue;
+            }
+            let had_key = old_keys.iter().any(|key| key.number() == number);
+            let growth = self.sale_growth(demand, sale, old, |line| had_key && line.frees_keys);
+            check_limit(self.position(), limit.units(), growth, || self.sale_units(sale, number.0))
+                .map_err(|answer| answer.with_key(limit.kind))?;
+        }
+        Ok(())
+    }
+
+    /// Returns the answer if a sale of the demand requires a kind of key that it lacks.
+    pub(crate) fn check_required_keys(&self, demand: &BasketDemand) -> Result<(), Answer> {
+        let mut limits = demand.products.iter().flat_map(|wanted| self.key_limits(wanted.sale));
+        match limits.find(|limit| limit.is_required() && holder(limit, 0, &demand.keys).is_none()) {
+            Some(limit) => Err(Answer::key_missing(self.position(), limit.kind)),
+            None => Ok(()),
+        }
+    }
+
+    /// Whether a limit of a sale of this demand renews between ledger time and the ledger clock.
+    pub(crate) fn renews_until(&self, demand: &BasketDemand, clock_ms: u64) -> bool {
+        let limits = demand.products.iter().flat_map(|wanted| self.key_limits(wanted.sale));
+        let mut periods = limits.filter_map(|limit| limit.renewal.period_at(self.now_ms));
+        periods.any(|(_, end_ms)| end_ms <= clock_ms)
+    }
+}
+
+/// Whose units a limit counts. `None` if the order has no such key.
+fn holder(limit: &KeyLimit, user: u64, keys: &[BuyerKey]) -> Option<UserId> {
+    if limit.kind == KeyKind::USER {
+        return Some(UserId(user));
+    }
+    let own = keys.iter().find(|key| key.kind == limit.kind && key.period_start_ms().is_none());
+    own.map(BuyerKey::number)
+}

@@ -1,0 +1,126 @@
+//! Keys that come with a confirm. A card is known only at the payment, so the confirm first checks
+//! its keys like a change that keeps all lines. A refusal leaves the hold as it was.
+//!
+//! The shop voids the authorisation of a refused card. So the ledger remembers the refusal of these
+//! keys for this order, and a late copy of the confirm cannot sell it.
+
+use std::mem::take;
+
+use sluice_protocol::ban::BanTerms;
+use sluice_protocol::folded::hash_words;
+use sluice_protocol::text::{BuyerKey, KeyKind, TextFields};
+use sluice_protocol::{Answer, ReservationState, Status, Texts};
+
+use crate::command::TicketVerdict;
+use crate::demand::{BasketDemand, ProductDemand};
+use crate::effect::EffectSink;
+use crate::entry_applier::EntryApplier;
+use crate::record_row::{IdPayload, IdUse, OutcomeRecord};
+use crate::settings::SWEEP_RETRY_MS;
+
+impl<E: EffectSink> EntryApplier<'_, E> {
+    /// Gives the keys of the present confirm to the order with this head, which is held or expired.
+    /// The error is the answer if the order must not be sold with the keys that it would have.
+    #[inline(never)]
+    pub(crate) fn settle_keys(&mut self, head: u32) -> Result<(), Answer> {
+        let mut demand = take(&mut self.demand);
+        let result = self.check_and_store_keys(head, &mut demand);
+        self.demand = demand;
+        result
+    }
+
+    fn check_and_store_keys(&mut self, head: u32, demand: &mut BasketDemand) -> Result<(), Answer> {
+        let given = self.texts.keys;
+        let ledger = &*self.ledger;
+        let user = ledger.records.get(head).user;
+        let lines = ledger.lines_of(head);
+        ledger.check_secret(given)?;
+        demand.begin(lines.iter().map(|slot| {
+            let line = ledger.records.get(*slot);
+            (ledger.products.get(line.product).id, line.quantity, TicketVerdict::Absent)
+        }));
+        ledger.find_products(demand, false);
+        ledger.collect_keys(demand, user, given, ledger.records.keys_of(head))?;
+        ledger.check_required_keys(demand)?;
+        if given.is_empty() {
+            return Ok(());
+        }
+
+        let refusal_id = refusal_id(ledger.records.get(head).id, given);
+        let earlier = ledger.records.find(refusal_id).map(|slot| *ledger.records.get(slot));
+        if let Some(refusal) = self.refusal_of_keys(head, demand)? {
+            if earlier.is_none() {
+                self.remember_refusal(refusal_id, demand.products[0].product, refusal);
+            }
+            return Err(refusal);
+        }
+        if let Some(earlier) = earlier.filter(|it| it.has_state(ReservationState::Refused)) {
+            return Err(self.earlier_refusal(&earlier));
+        }
+        let further = demand.keys.len().saturating_sub(self.ledger.records.keys_of(head).len());
+        let can_count = |wanted: &ProductDemand| {
+            self.ledger.can_add_key_units(&demand.keys, wanted.known_slot(), wanted.units())
+        };
+        if !self.has_capacity_for(lines.len() * further) || !demand.products.iter().all(can_count) {
+            return Err(self.full_answer());
+        }
+        lines.into_iter().for_each(|slot| self.replace_keys(slot, &demand.keys));
+        Ok(())
+    }
+
+    /// Due holds count towards a limit, so they expire first. The error is `Busy`.
+    fn refusal_of_keys(
+        &mut self,
+        head: u32,
+        demand: &BasketDemand,
+    ) -> Result<Option<Answer>, Answer> {
+        if let Some(banned) = self.ledger.key_ban(self.texts.keys) {
+            return Ok(Some(banned));
+        }
+        let order = *self.ledger.records.get(head);
+        let is_held = order.has_state(ReservationState::Held);
+        let old = if is_held { self.ledger.held_lines(head, order.user) } else { Vec::new() };
+        loop {
+            let refusal = self.ledger.key_refusals(demand, order.user, &old).first().copied();
+            if refusal.is_none() || !self.ledger.has_due_holds() {
+                return Ok(refusal.map(|(_, answer)| answer));
+            }
+            if self.sweeps_left == 0 {
+                return Err(Answer::busy(SWEEP_RETRY_MS));
+            }
+            self.sweeps_left = self.expire_due(self.sweeps_left);
+        }
+    }
+
+    /// The record has the kind of the key in the place of a user, and the limit as its quantity.
+    fn remember_refusal(&mut self, id: u128, product: u64, refusal: Answer) {
+        let user = refusal.key_kind().map_or(0, KeyKind::to_bits);
+        let is_limit = refusal.status() == Some(Status::LimitReached);
+        let quantity = if is_limit { refusal.limit() as u32 } else { 1 };
+        self.texts = TextFields::NONE;
+        self.refuse(&IdPayload { kind: IdUse::Reserve, id, product, user, quantity }, refusal);
+    }
+
+    fn earlier_refusal(&self, record: &OutcomeRecord) -> Answer {
+        let answer = match record.refusal_status() {
+            Status::Banned => Answer::banned(self.at, &BanTerms::default()),
+            _ => Answer::limit_reached(self.at, record.quantity, record.quantity.into()),
+        };
+        answer.with_key(KeyKind::from_bits(record.user))
+    }
+
+    /// Gives one line other keys, and moves its units to them.
+    pub(crate) fn replace_keys(&mut self, slot: u32, keys: &[BuyerKey]) {
+        let stored = Texts::from(self.ledger.records.texts.get(slot));
+        let units = self.ledger.records.get(slot).user_units();
+        self.release_key_units(slot, units);
+        self.store_texts(slot, TextFields { keys, ..stored.fields() });
+        self.add_key_units(slot, units);
+    }
+}
+
+fn refusal_id(head: u128, keys: &[BuyerKey]) -> u128 {
+    let keys = keys.iter().fold(0, |sum, key| sum ^ key.number().0);
+    // A UUID of version 8 has no time.
+    hash_words(&[head as u64, (head >> 64) as u64, keys, 0]) & !(0xF << 76) | 8 << 76
+}

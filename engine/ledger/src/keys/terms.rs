@@ -1,0 +1,105 @@
+//! The limits of sales for keys, and the section of an image that has them.
+
+use rkyv::with::Map;
+use rkyv::{Archive, Serialize};
+use sluice_protocol::definition::Definition;
+use sluice_protocol::key_limit::{KeyLimit, KeyLimitItem};
+use sluice_protocol::limits::KEY_LIMITS_MAX;
+use sluice_protocol::sale::SaleName;
+use sluice_protocol::{Answer, RefusedField, Status};
+
+use crate::effect::EffectSink;
+use crate::entry_applier::EntryApplier;
+use crate::image_parts::{ImageError, check_section_position};
+use crate::wire_bytes::{WireBytes, read_item};
+use crate::{Ledger, LedgerSale};
+
+/// The id of the secret, and the limits of all sales.
+#[derive(Archive, Serialize)]
+pub(crate) struct KeySection {
+    index: u64,
+    secret_id: u32,
+    #[rkyv(with = Map<WireBytes<248>>)]
+    limits: Vec<KeyLimitItem>,
+}
+
+impl<E: EffectSink> EntryApplier<'_, E> {
+    pub(crate) fn set_key_limit(&mut self, item: &KeyLimitItem) -> Result<Answer, Answer> {
+        let Some(stored) = self.ledger.sales.by_name(item.name) else {
+            return Err(Answer::status_only(self.at, Status::UnknownSale));
+        };
+        let limit = item.limit;
+        if let Some(invalid) = limit.invalid_answer(self.at) {
+            return Err(invalid);
+        }
+        let mut sale = LedgerSale::clone(stored);
+        sale.put_key_limit(limit);
+        if sale.key_limits().len() > KEY_LIMITS_MAX {
+            return Err(self.too_many_answer(RefusedField::Limit, KEY_LIMITS_MAX));
+        }
+        let id = sale.id;
+        let slots: Vec<u32> = self.ledger.sales.products(id).values().copied().collect();
+        // A limit that renews counts only the orders that follow it.
+        let needed = if limit.renews() { 0 } else { limit.units() };
+        if let Some(answer) = slots.iter().find_map(|slot| self.check_buyers_known(*slot, needed)) {
+            return Err(answer);
+        }
+        let is_new_secret = ![0, self.ledger.keys.secret_id].contains(&item.secret_id());
+        if **stored == sale && !is_new_secret {
+            return Ok(Answer::done_without_event(self.at, false));
+        }
+
+        if is_new_secret {
+            self.ledger.keys.secret_id = item.secret_id();
+        }
+        self.ledger.sales.put(sale);
+        slots.into_iter().for_each(|slot| self.ledger.assign_sale(slot, id));
+        self.announce_about_sale(id, &Definition::KeyLimit(*item));
+        Ok(Answer::done_without_event(self.at, true))
+    }
+}
+
+impl Ledger {
+    /// The limits for keys of the sale with this name. `None` if there is no such sale.
+    pub fn key_limits_of(&self, name: SaleName) -> Option<&[KeyLimit]> {
+        self.sales.by_name(name).map(|sale| sale.key_limits())
+    }
+
+    #[inline]
+    pub(crate) fn key_limits(&self, sale: u64) -> &[KeyLimit] {
+        self.sales.get(sale).map_or(&[], |sale| sale.key_limits())
+    }
+
+    /// `None` if the shop uses no keys.
+    pub(crate) fn key_section(&self) -> Option<KeySection> {
+        let secret_id = self.keys.secret_id;
+        let mut limits = Vec::new();
+        for sale in self.sales.freeze() {
+            limits.extend(sale.key_limits().iter().map(|it| KeyLimitItem::new(sale.name, *it, 0)));
+        }
+        let is_used = secret_id != 0 || !limits.is_empty();
+        is_used.then_some(KeySection { index: self.index, secret_id, limits })
+    }
+
+    /// Call it after the sales are loaded.
+    pub(crate) fn load_key_section(
+        &mut self,
+        section: &ArchivedKeySection,
+    ) -> Result<(), ImageError> {
+        const INVALID: ImageError = ImageError::Damaged("a limit for keys is invalid");
+        check_section_position(self.index, 0, section.index.to_native(), 0)?;
+        self.keys.secret_id = section.secret_id.to_native();
+        for stored in section.limits.iter() {
+            let KeyLimitItem { name, limit, .. } = read_item(stored);
+            let mut sale = LedgerSale::clone(self.sales.by_name(name).ok_or(INVALID)?);
+            let before = sale.key_limits().len();
+            sale.put_key_limit(limit);
+            let is_added = sale.key_limits().len() == before + 1 && before < KEY_LIMITS_MAX;
+            if !is_added || limit.invalid_answer(self.position()).is_some() {
+                return Err(INVALID);
+            }
+            self.sales.put(sale);
+        }
+        Ok(())
+    }
+}

@@ -1,0 +1,110 @@
+//! Places that have moved to another user, such as from a guest to the account.
+//!
+//! A place is a signed text that the line does not store, so its giver keeps a copy. The line
+//! therefore remembers the giver, and refuses all places that this user had at the move.
+
+use rkyv::{Archive, Deserialize, Serialize, rancor};
+use sluice_protocol::Answer;
+use sluice_protocol::limits::LINE_TICKETS_MAX;
+use sluice_protocol::ticket::TicketFault;
+
+use super::line::LedgerLine;
+use super::wishes::LineWish;
+use crate::Ledger;
+use crate::command::{ClaimCommand, MovePlaceCommand};
+use crate::effect::EffectSink;
+use crate::entry_applier::EntryApplier;
+use crate::image_parts::{ArchivedRowSection, ImageError, check_section_position};
+
+/// The last move of a user's place.
+#[derive(Archive, Serialize, Deserialize, Clone, Copy, Debug)]
+pub(crate) struct MovedPlace {
+    sale: u64,
+    giver: u64,
+    receiver: u64,
+    /// The end of the line at the move. The places of the giver before it are void.
+    void_below: u64,
+}
+
+impl<E: EffectSink> EntryApplier<'_, E> {
+    /// The command has the position of a late place, and 0 for an early one.
+    pub(crate) fn move_place(&mut self, command: &MovePlaceCommand) -> Result<Answer, Answer> {
+        let claim = command.claim;
+        let (giver, receiver) = (claim.user, command.place.holder().0);
+        let (sale, key) = self.find_line_for(claim.name, receiver)?;
+        self.check_line_id(&claim, key.line_id)?;
+        let done = Answer::joined_line(self.at, key.line_id, 0, false);
+        let wrong_user = Answer::bad_ticket(self.at, TicketFault::WrongUser);
+        let line = &self.ledger.lines.lines[&sale];
+        if line.is_void(&ClaimCommand { user: receiver, ..claim }) {
+            return Err(wrong_user);
+        }
+        if line.is_void(&claim) {
+            let is_repeat = line.moved[&giver].receiver == receiver;
+            return if is_repeat { Ok(done) } else { Err(wrong_user) };
+        }
+        if giver == receiver {
+            return Ok(done);
+        }
+        if let Some(banned) = self.ledger.ban_answer(giver) {
+            return Err(banned);
+        }
+        let wanted = ClaimCommand { user: receiver, ..claim };
+        if let Err((limit, units)) = self.ledger.check_limits_of_newcomer(line, &wanted) {
+            return Err(Answer::limit_reached(self.at, limit, units));
+        }
+        if line.moved.len() >= LINE_TICKETS_MAX {
+            return Err(self.full_answer());
+        }
+        self.ledger.change_line(sale, |line, _| line.hand_over(giver, receiver));
+        Ok(done)
+    }
+}
+
+impl LedgerLine {
+    /// Whether the user of a claim has given its place away.
+    pub(super) fn is_void(&self, claim: &ClaimCommand) -> bool {
+        self.moved.get(&claim.user).is_some_and(|moved| claim.position < moved.void_below)
+    }
+
+    /// A receiver whom the line has admitted already keeps that admission.
+    fn hand_over(&mut self, giver: u64, receiver: u64) {
+        let is_admitted = self.admissions.get(receiver).is_some();
+        if !is_admitted && self.admissions.get(giver).is_some() {
+            self.wishes.remove(receiver);
+            self.admissions.hand_over(giver, receiver);
+        } else if let Some(wish) = self.wishes.get(giver).copied()
+            && !is_admitted
+            && self.wishes.get(receiver).is_none()
+        {
+            self.wishes.put(LineWish { user: receiver, ..wish });
+        }
+        self.withdraw(giver);
+        let moved = MovedPlace { sale: self.state.sale, giver, receiver, void_below: self.end() };
+        self.moved.insert(giver, moved);
+    }
+}
+
+impl Ledger {
+    /// The moves of all lines, for an image.
+    pub(crate) fn moved_places(&self) -> Vec<MovedPlace> {
+        self.lines.lines.values().flat_map(|line| line.moved.values().copied()).collect()
+    }
+
+    /// Call it after the lines are loaded.
+    pub(crate) fn load_moved_places(
+        &mut self,
+        section: &ArchivedRowSection<'_, MovedPlace>,
+    ) -> Result<(), ImageError> {
+        const INVALID: ImageError = ImageError::Damaged("a moved place is invalid");
+        check_section_position(self.index, 0, section.index.into(), section.first.into())?;
+        for row in section.rows.iter() {
+            let moved: MovedPlace = rkyv::deserialize(row).map_err(|_: rancor::Failure| INVALID)?;
+            let line = self.lines.lines.get_mut(&moved.sale).ok_or(INVALID)?;
+            if line.moved.insert(moved.giver, moved).is_some() {
+                return Err(INVALID);
+            }
+        }
+        Ok(())
+    }
+}
