@@ -69,8 +69,8 @@ impl Client {
     }
 
     /// Removes the name, the notes and the keys of a user from the ledger, and tells the order
-    /// systems. The units, the limits of the account and a ban stay, under the user's number.
-    /// Repeating the call only tells the order systems again.
+    /// systems. The units, a ban and the limits of the account that do not renew stay, under the
+    /// user's number. Repeating the call only tells the order systems again.
     ///
     /// # Errors
     /// After [`Error::Unanswered`] the reply was lost: repeat the call.

@@ -1,7 +1,5 @@
 //! The limits of a sale for buyer keys.
 
-use std::time::Duration;
-
 use schemars::JsonSchema;
 use serde::Serialize;
 use sluice_client::{KeyLimit, Renewal};
@@ -49,7 +47,10 @@ fn period_text(renewal: &Renewal) -> String {
         (zone, DAY_MS) if !zone.is_empty() => "day".to_owned(),
         (zone, period_ms) if !zone.is_empty() && period_ms == 7 * DAY_MS => "week".to_owned(),
         (_, period_ms) => {
-            humantime::format_duration(Duration::from_millis(period_ms.into())).to_string()
+            let units = [(DAY_MS, "d"), (3_600_000, "h"), (60_000, "m"), (1000, "s")];
+            let whole = units.into_iter().find(|(ms, _)| period_ms.is_multiple_of(*ms));
+            let (ms, unit) = whole.unwrap_or((1, "ms"));
+            format!("{}{unit}", period_ms / ms)
         }
     }
 }

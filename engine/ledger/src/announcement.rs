@@ -5,7 +5,10 @@
 //!
 //! Deliberately not here: how a change is repeated (`restore`).
 
+use std::sync::Arc;
+
 use sluice_protocol::definition::{Definition, ProductDefinition, SaleDefinition};
+use sluice_protocol::key_limit::KeyLimitItem;
 use sluice_protocol::text::TextFields;
 use sluice_protocol::{Answer, ReservationId, UserId};
 
@@ -88,13 +91,26 @@ impl<E: EffectSink> EntryApplier<'_, E> {
         }
     }
 
-    /// Like [`Self::announce_sale`], with a definition that names the sale.
-    pub(super) fn announce_about_sale(&mut self, id: u64, definition: &Definition<'_>) {
+    /// Like [`Self::announce_sale`]. No event may have named a sale without products yet.
+    pub(super) fn announce_key_limit(&mut self, id: u64, item: KeyLimitItem) {
         let first = self.ledger.sales.index(id).slots().next();
+        if first.is_none() {
+            self.announce_sale(id);
+        }
         if let Some(slot) = first.or_else(|| self.ledger.newest_product())
             && self.is_recording()
         {
-            self.announce(LedgerChange::TermsChanged, slot, definition);
+            self.announce(LedgerChange::TermsChanged, slot, &Definition::KeyLimit(item));
+        }
+    }
+
+    /// Call it when a product has joined a sale. Without any product, its limits had no events.
+    pub(super) fn announce_earlier_key_limits(&mut self, id: u64) {
+        let sale = Arc::clone(self.ledger.sales.get(id).expect("the sale has a product"));
+        if self.ledger.sales.index(id).slots().nth(1).is_none() {
+            for limit in sale.key_limits() {
+                self.announce_key_limit(id, KeyLimitItem::new(sale.name, *limit, 0));
+            }
         }
     }
 

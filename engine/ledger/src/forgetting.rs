@@ -9,7 +9,7 @@ use std::collections::BTreeSet;
 use sluice_protocol::ban::UserIdItem;
 use sluice_protocol::basket::{REASON_CHANGED, line_id};
 use sluice_protocol::definition::Definition;
-use sluice_protocol::event::{EventType, partition_of};
+use sluice_protocol::event::{Event, EventType, partition_of};
 use sluice_protocol::text::TextFields;
 use sluice_protocol::{Answer, ReservationId, Status, Texts, UserId};
 
@@ -95,6 +95,16 @@ impl Ledger {
             }
         }
         slots.into_iter().collect()
+    }
+
+    /// Whether the record of an event has no name, note or key. If the event has any, its user was
+    /// forgotten since.
+    pub(crate) fn has_no_person(&self, event: &Event) -> bool {
+        let Some(slot) = self.records.find(event.id.0) else { return false };
+        let texts = self.records.texts.get(slot);
+        event.kind.has_user()
+            && self.records.get(slot).user == event.user.0
+            && texts == texts.without_person()
     }
 
     fn earlier_versions(&self, head: u32) -> Vec<u32> {

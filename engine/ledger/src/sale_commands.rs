@@ -168,7 +168,9 @@ impl<E: EffectSink> EntryApplier<'_, E> {
         }
         self.ledger.sales.products_mut(id).insert(product, slot);
         self.ledger.assign_sale(slot, id);
-        Answer::done(self.at, self.announce_membership(slot))
+        let sequence = self.announce_membership(slot);
+        self.announce_earlier_key_limits(id);
+        Answer::done(self.at, sequence)
     }
 
     pub(super) fn remove_product(&mut self, id: u64, product: u64) -> Answer {

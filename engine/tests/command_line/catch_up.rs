@@ -177,11 +177,13 @@ fn the_limit_of_a_card_and_a_forgotten_customer_come_back(store: &OrderStore) {
     drill.ok("reserve PHONE --user eve --id E-1 --note secret; confirm E-1");
     drill.back_up();
     drill.ok("sale key-limit drop card 2; reserve PHONE --user ada --id A-1 --quantity 2");
-    drill.ok(&format!("confirm A-1 {CARD}; forget eve"));
+    drill.ok(&format!("confirm A-1 {CARD}; ban add eve; forget eve"));
     drill.assert_equal();
     let named =
         "SELECT count(*) FROM sluice_orders WHERE user_text = 'eve' OR note_bytes = 'secret'";
     assert_eq!(drill.store.sum(named), 0);
+    let bans = "SELECT count(*) FROM sluice_changes WHERE position('eve' IN definition) > 0";
+    assert_eq!(drill.store.sum(bans), 0);
     drill.destroy_and_restore();
 
     assert_eq!(drill.ok("show E-1")["user"], "eve");

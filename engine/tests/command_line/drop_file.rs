@@ -20,7 +20,7 @@ hold = "10m"
 tiers.1 = { early = "1h", set_aside = 2, set_aside_until = "2097-01-15 20:30" }
 
 [key_limits]
-card = { limit = 2, required = true }
+card = { limit = 2, required = true, renews = "31d" }
 user = { limit = 1, renews = "day" }
 
 [stock_file]

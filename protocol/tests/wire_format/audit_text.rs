@@ -51,8 +51,8 @@ fn a_request_shows_each_byte_except_those_of_keys_and_signatures() {
         let unchecked = match operation {
             Operation::ReserveWithTicket => 42..44,
             Operation::ReserveFor | Operation::ReserveBasketWithTicket => 50..52,
-            Operation::ClaimTicket | Operation::ClaimItems | Operation::LeaveLine => 51..64,
-            Operation::MovePlace => 59..72,
+            Operation::ClaimTicket | Operation::ClaimItems | Operation::LeaveLine => 52..56,
+            Operation::MovePlace => 60..64,
             Operation::BindTicket => 10..12,
             Operation::Nak => 123..124,
             _ => 0..0,

@@ -4,8 +4,8 @@ use serde::Deserialize;
 use serde_json::json;
 use sluice_client::outcome::Outcome;
 use sluice_client::{
-    BanTerms, CancelOutcome, Client, Error, ExtendOutcome, ReplaceOutcome, Replacement,
-    ReservationKey, Return, UserKey,
+    BanTerms, CancelOutcome, Client, Error, ExtendOutcome, ForgetOutcome, ReplaceOutcome,
+    Replacement, ReservationKey, Return, UserKey,
 };
 use sluice_support::REASON_SUPPORT;
 
@@ -139,9 +139,13 @@ async fn send(desk: &StaffDesk<'_>, change: &SupportChange) -> ConsoleResult<()>
                 &client.add_named_bans(&[(customer.clone(), terms)]).await.remove(0)?,
             )
         }
-        SupportChange::Forget { customer } => {
-            ConsoleError::check(&client.forget_user(&customer.0).await?)
-        }
+        SupportChange::Forget { customer } => match client.forget_user(&customer.0).await? {
+            ForgetOutcome::Done { group: Some(_), .. } => Err(ConsoleError::refused(
+                "Sluice has forgotten the customer, but one order system does not read this \
+                     news. Ask your engineers to erase the customer there.",
+            )),
+            outcome => ConsoleError::check(&outcome),
+        },
         SupportChange::Unban { customer } => {
             let user = client.stored_user(customer).await?.id();
             ConsoleError::check(&client.remove_bans(&[user]).await.remove(0)?)

@@ -350,7 +350,10 @@ impl<E: EffectSink> EntryApplier<'_, E> {
             product: self.ledger.product_name(event.product()),
             ..event.event().map_or(TextFields::NONE, |it| self.ledger.reservation_texts(it.id))
         };
-        Arc::new(if self.texts.is_empty() { remembered() } else { self.texts }.into())
+        let texts = if self.texts.is_empty() { remembered() } else { self.texts };
+        let is_forgotten = self.format >= Formats::KEYS_FROM
+            && event.event().is_some_and(|event| self.ledger.has_no_person(&event));
+        Arc::new(if is_forgotten { texts.without_person() } else { texts }.into())
     }
 
     /// Cancels the reservation of an event, as a client would, if it is still held.

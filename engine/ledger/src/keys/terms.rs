@@ -2,7 +2,6 @@
 
 use rkyv::with::Map;
 use rkyv::{Archive, Serialize};
-use sluice_protocol::definition::Definition;
 use sluice_protocol::key_limit::{KeyLimit, KeyLimitItem};
 use sluice_protocol::limits::KEY_LIMITS_MAX;
 use sluice_protocol::sale::SaleName;
@@ -54,7 +53,7 @@ impl<E: EffectSink> EntryApplier<'_, E> {
         }
         self.ledger.sales.put(sale);
         slots.into_iter().for_each(|slot| self.ledger.assign_sale(slot, id));
-        self.announce_about_sale(id, &Definition::KeyLimit(*item));
+        self.announce_key_limit(id, *item);
         Ok(Answer::done_without_event(self.at, true))
     }
 }

@@ -22,6 +22,8 @@ pub(crate) struct MovedPlace {
     sale: u64,
     giver: u64,
     receiver: u64,
+    /// As in the command.
+    position: u64,
     /// The end of the line at the move. The places of the giver before it are void.
     void_below: u64,
 }
@@ -40,7 +42,8 @@ impl<E: EffectSink> EntryApplier<'_, E> {
             return Err(wrong_user);
         }
         if line.is_void(&claim) {
-            let is_repeat = line.moved[&giver].receiver == receiver;
+            let last = line.moved[&giver];
+            let is_repeat = (last.receiver, last.position) == (receiver, claim.position);
             return if is_repeat { Ok(done) } else { Err(wrong_user) };
         }
         if giver == receiver {
@@ -56,7 +59,7 @@ impl<E: EffectSink> EntryApplier<'_, E> {
         if line.moved.len() >= LINE_TICKETS_MAX {
             return Err(self.full_answer());
         }
-        self.ledger.change_line(sale, |line, _| line.hand_over(giver, receiver));
+        self.ledger.change_line(sale, |line, _| line.hand_over(&claim, receiver));
         Ok(done)
     }
 }
@@ -68,7 +71,8 @@ impl LedgerLine {
     }
 
     /// A receiver whom the line has admitted already keeps that admission.
-    fn hand_over(&mut self, giver: u64, receiver: u64) {
+    fn hand_over(&mut self, claim: &ClaimCommand, receiver: u64) {
+        let ClaimCommand { user: giver, position, .. } = *claim;
         let is_admitted = self.admissions.get(receiver).is_some();
         if !is_admitted && self.admissions.get(giver).is_some() {
             self.wishes.remove(receiver);
@@ -80,7 +84,8 @@ impl LedgerLine {
             self.wishes.put(LineWish { user: receiver, ..wish });
         }
         self.withdraw(giver);
-        let moved = MovedPlace { sale: self.state.sale, giver, receiver, void_below: self.end() };
+        let void_below = self.end();
+        let moved = MovedPlace { sale: self.state.sale, giver, receiver, position, void_below };
         self.moved.insert(giver, moved);
     }
 }

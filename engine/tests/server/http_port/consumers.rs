@@ -229,6 +229,27 @@ fn polls_streams_and_dead_letters_have_the_texts() {
 }
 
 #[test]
+fn an_event_that_is_parked_after_its_user_was_forgotten_has_no_name() {
+    let (server, http) = start_with_events(0);
+    http.done(r#"PUT /v1/groups/held {"kinds":["reserved"]}"#);
+    with_native_client(&server, async |client| {
+        assert!(client.put_product("CAP", 1, ProductTerms::default()).await.unwrap().is_done());
+        let order = NamedReserve::new("CAP", "ada", 1).with_id("A-1").with_note("3rd floor");
+        assert!(client.reserve_order(&order).await.unwrap().is_reserved());
+    });
+    let batch = http.done("POST /v1/groups/held/members/1/poll?wait_ms=0");
+    let forgotten = http.done(r#"POST /v1/users/forget {"user":"ada"}"#);
+    assert!(forgotten.get("group_id").is_some(), "the group is not told: {forgotten}");
+    let sequence = &batch["events"][0]["sequence"];
+    let body = json!({ "receipt": batch["receipt"], "sequence": sequence, "permanent": true });
+    http.expect(&format!("POST /v1/groups/held/nak {body}"), 200, "parked");
+    with_native_client(&server, async |client| {
+        let texts = client.named_dead_letters("held", 0).await.unwrap().unwrap().remove(0).texts;
+        assert_eq!((texts.id(), texts.user(), texts.note()), (Some("A-1"), None, None));
+    });
+}
+
+#[test]
 fn a_group_selects_returns_and_a_dead_letter_keeps_its_order() {
     let (server, http) = start_with_events(0);
     http.done(r#"PUT /v1/groups/back {"kinds":["returned"]}"#);

@@ -135,6 +135,9 @@ fn a_place_moves_to_one_account(shop: &mut Shop) {
     let moved = shop.succeeds(&to("ada"), "joined");
     assert_eq!(shop.succeeds(&to("ada"), "joined")["place"], moved["place"]);
     shop.fails(&to("bob"), "bad_place");
+    let later = shop.succeeds(&join(SALE, "guest"), "joined");
+    shop.succeeds(&move_place(SALE, "guest", &later["place"], "cy"), "joined");
+    shop.fails(&to("cy"), "bad_place");
     shop.fails(&wish("guest", &guest["place"]), "bad_place");
     shop.fails(&wish("guest", &moved["place"]), "bad_place");
     let late = reserve("G-1", "7", "guest", 1).with("ticket", &of_guest["ticket"]);

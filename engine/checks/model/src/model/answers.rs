@@ -71,6 +71,7 @@ impl Timeline {
         if let RecordedRequest::Line(line) = request
             && line.claim().is_some()
             && answer.status() == Some(Status::BadTicket)
+            && !self.is_logged(call, &answer)
         {
             return Ok(AnswerSource::NoSource);
         }

@@ -255,11 +255,14 @@ impl ModelApplier<'_> {
 
     /// The texts in a nak. If it has none, those that the ledger still knows for its event.
     fn reported_texts(&self, event: &Event) -> Texts {
-        if !self.texts.is_empty() {
-            return self.texts.clone();
-        }
         let record = self.state.records.get(&event.id.0);
         let texts = record.map_or(TextFields::NONE, |record| self.state.texts(record.texts));
+        if !self.texts.is_empty() {
+            let is_own = event.kind.has_user() && record.is_some_and(|it| it.user == event.user.0);
+            let is_forgotten = self.format >= 3 && is_own && texts == texts.without_person();
+            let sent = self.texts.fields();
+            return if is_forgotten { sent.without_person() } else { sent }.into();
+        }
         TextFields { product: self.state.product_name(event.product.0), ..texts }.into()
     }
 

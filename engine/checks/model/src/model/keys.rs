@@ -11,6 +11,7 @@ use sluice_protocol::limits::{KEY_LIMITS_MAX, ORDER_KEYS_MAX};
 use sluice_protocol::text::{BuyerKey, KeyKind, TextFields};
 use sluice_protocol::{Answer, RefusedField, ReservationState, Status, Texts, UserId};
 
+use super::access::ModelSale;
 use super::applier::ModelApplier;
 use super::checkout_case::CheckoutCase;
 use super::order_plan::{OrderPlan, PlannedLine};
@@ -109,12 +110,26 @@ impl ModelApplier<'_> {
         self.state.secret_id = secret_id;
         let first = sale.products.iter().copied().find(|id| !self.state.products[id].retired);
         Arc::make_mut(&mut self.state.access).sales.insert(item.name, sale);
+        if first.is_none() {
+            self.record_sale_change(item.name);
+        }
         if let Some(product) = first.or(self.newest_product())
             && self.state.records_catalogue
         {
             self.record_change(EventKind::TermsChanged, product, &Definition::KeyLimit(*item));
         }
         Ok(Answer::done_without_event(self.at, true))
+    }
+
+    /// The limits of a sale get events again when its first product has joined.
+    pub(super) fn repeat_key_limits(&mut self, sale: &ModelSale, product: u64) {
+        let live = sale.products.iter().filter(|id| !self.state.products[*id].retired).count();
+        if live == 1 && self.state.records_catalogue {
+            for limit in &sale.key_limits {
+                let definition = Definition::KeyLimit(KeyLimitItem::new(sale.name, *limit, 0));
+                self.record_change(EventKind::TermsChanged, product, &definition);
+            }
+        }
     }
 
     /// All keys of a cluster have the secret of the first one.

@@ -102,8 +102,9 @@ pub(super) struct ModelLine {
     pub(super) wishes: Vec<ModelWish>,
     /// The users who keep their places, and want no units.
     pub(super) kept: Vec<ModelWish>,
-    /// For each user who has given a place away, the receiver and the end of the line at that time.
-    pub(super) moved: BTreeMap<u64, (u64, u64)>,
+    /// For each giver of a place: the receiver and the position of the last move, and the position
+    /// below which the places of the giver are void.
+    pub(super) moved: BTreeMap<u64, ((u64, u64), u64)>,
     /// The stock at the last step.
     pub(super) last_stock: LineStock,
     pub(super) wave: ModelWave,

@@ -341,7 +341,7 @@ impl ModelApplier<'_> {
 
     fn check_own_place(&self, line: &ModelLine, claim: &ClaimCommand) -> Result<(), Answer> {
         self.check_place_of(line, claim)?;
-        let is_void = line.receiver_of(claim.user, claim.position).is_some();
+        let is_void = line.is_void(claim.user, claim.position);
         if is_void { Err(Answer::bad_ticket(self.at, TicketFault::WrongUser)) } else { Ok(()) }
     }
 

@@ -17,10 +17,14 @@ impl ModelApplier<'_> {
         let (sale, line) = self.line_for_user(name, receiver)?;
         self.check_place_of(line, &claim)?;
         let done = Answer::joined_line(self.at, line.public.id, 0, false);
-        match (line.receiver_of(giver, position), line.receiver_of(receiver, position)) {
-            (None, None) if giver != receiver => {}
-            (earlier, None) if earlier.unwrap_or(giver) == receiver => return Ok(done),
-            _ => return Err(Answer::bad_ticket(self.at, TicketFault::WrongUser)),
+        let is_repeat = match line.is_void(giver, position) {
+            true => line.moved[&giver].0 == (receiver, position),
+            false => giver == receiver,
+        };
+        if line.is_void(receiver, position) || line.is_void(giver, position) && !is_repeat {
+            return Err(Answer::bad_ticket(self.at, TicketFault::WrongUser));
+        } else if is_repeat {
+            return Ok(done);
         }
         self.line_for_user(name, giver)?;
         let units = self.shop().sale_units(sale, receiver);
@@ -30,19 +34,17 @@ impl ModelApplier<'_> {
         if !has_shortlists(line) {
             self.units_of_claim(sale, line, &ClaimCommand { user: receiver, ..claim })?;
         }
-        self.line_mut(name).hand_over(giver, receiver);
+        self.line_mut(name).hand_over(giver, receiver, position);
         Ok(done)
     }
 }
 
 impl ModelLine {
-    /// The user to whom a place has moved.
-    pub(super) fn receiver_of(&self, giver: u64, position: u64) -> Option<u64> {
-        let (receiver, void_below) = self.moved.get(&giver)?;
-        (position < *void_below).then_some(*receiver)
+    pub(super) fn is_void(&self, user: u64, position: u64) -> bool {
+        self.moved.get(&user).is_some_and(|(_, void_below)| position < *void_below)
     }
 
-    fn hand_over(&mut self, giver: u64, receiver: u64) {
+    fn hand_over(&mut self, giver: u64, receiver: u64, position: u64) {
         if self.promise(receiver).is_none() && self.promise(giver).is_some() {
             self.withdraw(receiver);
             self.promises
@@ -59,6 +61,6 @@ impl ModelLine {
             }
         }
         self.withdraw(giver);
-        self.moved.insert(giver, (receiver, EARLY_END + self.public.late_joins));
+        self.moved.insert(giver, ((receiver, position), EARLY_END + self.public.late_joins));
     }
 }

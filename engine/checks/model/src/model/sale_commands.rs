@@ -179,7 +179,9 @@ impl ModelApplier<'_> {
         let lasting = sale.key_limits.iter().filter(|it| !it.renews()).map(|it| it.units());
         self.check_buyers_known(&sale, lasting.fold(sale.per_user_limit, u32::max))?;
         self.store_sale(&sale);
-        Ok(self.record_membership(product))
+        let done = self.record_membership(product);
+        self.repeat_key_limits(&sale, product);
+        Ok(done)
     }
 
     pub(super) fn leave_sale(

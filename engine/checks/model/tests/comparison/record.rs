@@ -93,7 +93,7 @@ pub(crate) fn order_table(events: &[&(Event, Texts)]) -> Vec<SavedRow> {
         };
         let row = match event.kind {
             EventType::Reserved => {
-                SavedRow { time_ms: detail, detail: (detail - time_ms) as u32, ..row }
+                SavedRow { time_ms: detail, detail: detail.saturating_sub(time_ms) as u32, ..row }
             }
             EventType::Confirmed => SavedRow { state: Confirmed, ..row },
             EventType::Cancelled => SavedRow { state: Cancelled, detail: detail as u32, ..row },

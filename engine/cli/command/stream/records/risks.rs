@@ -53,8 +53,13 @@ impl ResumeRisks {
         while let Some(product) = products.next().await? {
             risks.add_product(product, &status);
         }
-        let sales = client.sales().await?.into_iter().filter(|sale| sale.per_user_limit > 0);
-        risks.limited_sales = sales.map(|sale| sale.name.as_str().to_owned()).collect();
+        for sale in client.sales().await? {
+            let name = sale.name.as_str();
+            let limits_keys = client.key_limits(name).await?.is_some_and(|it| !it.is_empty());
+            if sale.per_user_limit > 0 || limits_keys {
+                risks.limited_sales.push(name.to_owned());
+            }
+        }
         Ok(risks)
     }
 

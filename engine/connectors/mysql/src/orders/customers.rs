@@ -1,7 +1,7 @@
 //! The column for buyer keys, and the statements that forget a user.
 
 use sluice_client::{Event, REASON_CHANGED, UserKey};
-use sluice_sink::orders::customers::{KEY_COLUMN, erasing_assignments};
+use sluice_sink::orders::customers::{KEY_COLUMN, ban_definition, erasing_assignments};
 
 use super::MysqlOrders;
 use crate::values::{Id, Text, TimeMs};
@@ -39,6 +39,30 @@ impl MysqlOrders {
             ))),
             _ => Ok(()),
         }
+    }
+
+    /// Removes the name from the bans that precede the event.
+    pub(super) async fn forget_in_changes(
+        &self,
+        db: &mut MysqlConnection,
+        user: &UserKey,
+        event: &Event,
+    ) -> Result<(), MysqlError> {
+        let (start, len) = ban_definition(user.id());
+        let select = format!(
+            "SELECT sequence FROM {} WHERE left(definition, {}) = x'{start}' AND sequence < {}",
+            self.changes,
+            start.len() / 2,
+            event.sequence
+        );
+        for sequence in db.rows::<u64>(&select).await? {
+            let update = format!(
+                "UPDATE {} SET definition = left(definition, {len}) WHERE sequence = {sequence}",
+                self.changes
+            );
+            db.execute(&update).await?;
+        }
+        Ok(())
     }
 
     /// Removes the name, the notes and the keys from the orders and returns that precede the event.

@@ -129,6 +129,9 @@ impl MysqlOrders {
         upsert(db, table, CHANGE_COLUMNS, (&rows, &rows::change), overwrite(CHANGE_COLUMNS))
             .await?;
         let first = *self.first_sequence.get_or_insert(span.first);
+        for (user, event) in forgotten_users(events) {
+            self.forget_in_changes(db, &user, &event).await?;
+        }
         let rows = [ChangeSpan { first, ..span }.to_row()];
         upsert(db, table, CHANGE_COLUMNS, (&rows, &rows::change), ChangeSpan::merge()).await
     }

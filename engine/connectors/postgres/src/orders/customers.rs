@@ -1,10 +1,11 @@
 //! The column for buyer keys, and the statements that forget a user.
 
 use sluice_client::{Event, REASON_CHANGED, UserKey};
-use sluice_sink::orders::customers::{KEY_COLUMN, erasing_assignments};
+use sluice_sink::orders::customers::{KEY_COLUMN, ban_definition, erasing_assignments};
 use tokio_postgres::types::{ToSql, Type};
 use tokio_postgres::{GenericClient, Transaction};
 
+use super::changes::changes_table;
 use super::returns;
 use super::texts::{has_text_columns, storable, stores_unicode};
 use crate::handler::EventHandlerError;
@@ -65,4 +66,21 @@ pub(super) async fn forget(
             .await?;
     }
     Ok(())
+}
+
+/// Removes the name from the bans that precede the event.
+pub(super) async fn forget_in_changes(
+    transaction: &Transaction<'_>,
+    orders: &TableName,
+    user: &UserKey,
+    event: &Event,
+) -> Result<(), tokio_postgres::Error> {
+    let (start, len) = ban_definition(user.id());
+    let update = format!(
+        "UPDATE {} SET definition = substr(definition, 1, {len}) \
+         WHERE position(decode('{start}', 'hex') IN definition) = 1 AND sequence < {}",
+        changes_table(orders),
+        event.sequence
+    );
+    transaction.batch_execute(&update).await
 }

@@ -125,6 +125,9 @@ impl OrdersTable {
             changes::delete_foreign_rows(transaction, &self.table, span).await?;
         }
         changes::write(transaction, &self.table, &change_rows(events)).await?;
+        for (user, event) in forgotten_users(events) {
+            customers::forget_in_changes(transaction, &self.table, &user, &event).await?;
+        }
         let first = *self.first_sequence.get_or_insert(span.first);
         Ok(changes::write_span(transaction, &self.table, ChangeSpan { first, ..span }).await?)
     }

@@ -65,6 +65,7 @@ impl<'a, 'b> RowRepair<'a, 'b> {
                 found
             }
         };
+        let texts = without_forgotten_person(self.client, entry, texts).await?;
         let order = Order {
             reservation: entry.id,
             product: entry.product,
@@ -213,6 +214,20 @@ impl<'a, 'b> RowRepair<'a, 'b> {
         within(self.tables.timeout, self.tables.sql.write_order(order, texts)).await?;
         Ok(true)
     }
+}
+
+/// Events and statements keep the texts of a user who was forgotten since.
+async fn without_forgotten_person(
+    client: &Client,
+    entry: &StatementEntry,
+    texts: Texts,
+) -> Result<Texts, Error> {
+    let has_person = |texts: &Texts| texts.fields() != texts.fields().without_person();
+    if has_person(&texts) && look_up(client, entry).await?.is_some_and(|it| !has_person(&it.texts))
+    {
+        return Ok(texts.fields().without_person().into());
+    }
+    Ok(texts)
 }
 
 /// `None` if the account may not read orders, or the id finds an item of a later version.
