@@ -189,6 +189,18 @@ impl KeyLimitItem {
 }
 
 impl Answer {
+    /// Adds to a refusal that a key of this kind has caused it.
+    #[must_use]
+    pub fn with_key(self, kind: KeyKind) -> Self {
+        self.with_key_bits(kind.to_bits())
+    }
+
+    /// The kind of the key that has caused this refusal, if one has.
+    #[inline]
+    pub fn key_kind(&self) -> Option<KeyKind> {
+        self.key_bits().map(KeyKind::from_bits)
+    }
+
     /// The order needs a key of this kind before it is sold.
     pub fn key_missing(at: LedgerPosition, kind: KeyKind) -> Self {
         Self::new(Status::WrongPhase, at).with_key(kind)

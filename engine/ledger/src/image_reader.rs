@@ -203,27 +203,33 @@ impl LedgerImageReader {
                 }
                 Ok(())
             }
-            SectionKind::Records => {
-                let content = access_archive::<ArchivedRowSection<'_, OutcomeRecord>>(archive)?;
-                check_section_position(
-                    index,
-                    self.records_len,
-                    content.index.to_native(),
-                    content.first.to_native(),
-                )?;
-                let texts = TextList::decode(appendix, content.rows.len())
-                    .map_err(|_| Damaged("the texts of records are invalid"))?;
-                for (nth, row) in content.rows.iter().enumerate() {
-                    let record = OutcomeRecord::from_archived(row)
-                        .ok_or(Damaged("a record has an unknown state"))?;
-                    self.records_len += 1;
-                    if let Some(row) = self.record_row(&record)? {
-                        visit(row, texts.get(nth));
-                    }
-                }
-                Ok(())
+            SectionKind::Records => self.read_records(access_archive(archive)?, appendix, visit),
+        }
+    }
+
+    fn read_records(
+        &mut self,
+        content: &ArchivedRowSection<'_, OutcomeRecord>,
+        appendix: &[u8],
+        mut visit: impl FnMut(ImageRow, TextFields<'_>),
+    ) -> Result<(), ImageError> {
+        check_section_position(
+            self.header.index,
+            self.records_len,
+            content.index.to_native(),
+            content.first.to_native(),
+        )?;
+        let texts = TextList::decode(appendix, content.rows.len())
+            .map_err(|_| Damaged("the texts of records are invalid"))?;
+        for (nth, row) in content.rows.iter().enumerate() {
+            let record = OutcomeRecord::from_archived(row)
+                .ok_or(Damaged("a record has an unknown state"))?;
+            self.records_len += 1;
+            if let Some(row) = self.record_row(&record)? {
+                visit(row, texts.get(nth));
             }
         }
+        Ok(())
     }
 
     /// Checks that the image is complete.

@@ -25,7 +25,7 @@ const MAY_USE: &[(&str, &[&str])] = &[
     ("sluice-relay", &["sluice-protocol", "sluice-client", "sluice-json", "sluice-connector-base"]),
     ("sluice-access", &["sluice-protocol"]),
     ("sluice-door", &["sluice-protocol", "sluice-client", "sluice-access"]),
-    ("sluice-drop", &["sluice-protocol", "sluice-client", "sluice-stock-file"]),
+    ("sluice-drop", &["sluice-protocol", "sluice-client", "sluice-json", "sluice-stock-file"]),
     ("sluice-rehearsal", &["sluice-protocol", "sluice-core", "sluice-client", "sluice-drop"]),
     ("sluice-support", &["sluice-protocol", "sluice-client"]),
     (
@@ -41,7 +41,14 @@ const MAY_USE: &[(&str, &[&str])] = &[
     ),
     (
         "sluice-adapter",
-        &["sluice-protocol", "sluice-client", "sluice-json", "sluice-access", "sluice-support"],
+        &[
+            "sluice-protocol",
+            "sluice-client",
+            "sluice-json",
+            "sluice-access",
+            "sluice-drop",
+            "sluice-support",
+        ],
     ),
     (
         "sluice-server",

@@ -11,8 +11,6 @@ use super::{
     Status,
 };
 
-use crate::text::KeyKind;
-
 /// The bits of the number `c` in the answer to a put.
 const PRODUCT_EXISTED: u64 = 1;
 const PRODUCT_UNLIMITED: u64 = 2;
@@ -120,18 +118,15 @@ impl Answer {
         (has_draw && self.aux() != 0).then(|| self.aux() as usize)
     }
 
-    /// Adds to a refusal that a key of this kind has caused it.
-    #[must_use]
-    pub fn with_key(mut self, kind: KeyKind) -> Self {
+    pub(crate) fn with_key_bits(mut self, kind: u64) -> Self {
         self.flags[0] |= FLAG_BY_KEY;
-        self.c = U64::new(kind.to_bits());
+        self.c = U64::new(kind);
         self
     }
 
-    /// The kind of the key that has caused this refusal, if one has.
     #[inline]
-    pub fn key_kind(&self) -> Option<KeyKind> {
-        (self.flags[0] & FLAG_BY_KEY != 0).then(|| KeyKind::from_bits(self.c.get()))
+    pub(crate) fn key_bits(&self) -> Option<u64> {
+        (self.flags[0] & FLAG_BY_KEY != 0).then(|| self.c.get())
     }
 
     /// Adds the status of the refusal to the answer beside a refused id.

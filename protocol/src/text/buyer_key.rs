@@ -111,7 +111,8 @@ impl fmt::Display for KeyKind {
 
 impl fmt::Debug for KeyKind {
     fn fmt(&self, f: &mut fmt::Formatter<'_>) -> fmt::Result {
-        fmt::Debug::fmt(self.as_str(), f)
+        let len = self.name.iter().rposition(|byte| *byte != 0).map_or(0, |last| last + 1);
+        write!(f, "\"{}\"", self.name[..len].escape_ascii())
     }
 }
 

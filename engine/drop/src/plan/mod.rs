@@ -113,7 +113,8 @@ pub struct DropPlan {
 impl DropPlan {
     /// The limits for keys that must be set: first those that are removed, with 0 units.
     pub(crate) fn changed_key_limits(&self) -> Vec<KeyLimit> {
-        let (before, after) = (&self.before.key_limits, &self.after.key_limits);
+        let before = &self.before.key_limits;
+        let after = &self.after.key_limits;
         let removed = before.iter().filter(|old| after.iter().all(|new| new.kind != old.kind));
         let removed = removed.map(|old| KeyLimit::new(old.kind, 0));
         removed.chain(after.iter().copied().filter(|new| !before.contains(new))).collect()

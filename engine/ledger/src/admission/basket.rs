@@ -137,7 +137,8 @@ impl Ledger {
                 _ => ticket_sales.push(sale),
             }
         }
-        let (ticket_sales, key_refusals) = (&ticket_sales[..], &key_refusals[..]);
+        let ticket_sales = &ticket_sales[..];
+        let key_refusals = &key_refusals[..];
         check_basket(&LedgerView { ledger: self, user, ban, ticket_sales, key_refusals }, demand)
     }
 

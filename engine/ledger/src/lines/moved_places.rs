@@ -32,7 +32,8 @@ impl<E: EffectSink> EntryApplier<'_, E> {
     /// The command has the position of a late place, and 0 for an early one.
     pub(crate) fn move_place(&mut self, command: &MovePlaceCommand) -> Result<Answer, Answer> {
         let claim = command.claim;
-        let (giver, receiver) = (claim.user, command.place.holder().0);
+        let giver = claim.user;
+        let receiver = command.place.holder().0;
         let (sale, key) = self.find_line_for(claim.name, receiver)?;
         self.check_line_id(&claim, key.line_id)?;
         let done = Answer::joined_line(self.at, key.line_id, 0, false);

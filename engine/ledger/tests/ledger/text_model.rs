@@ -107,15 +107,8 @@ impl TextCommand {
         let (user, now_ms) = (id as u64 % USERS, state.now_ms());
         let [user_text, id_text, note] = self.texts.map(str::as_bytes);
         let trace = TRACES.get(amount as usize % 3);
-        let all = TextFields {
-            product: name,
-            user: user_text,
-            id: id_text,
-            note,
-            trace,
-            ..TextFields::NONE
-        };
         let (none, by_id) = (TextFields::NONE, TextFields { id: id_text, ..TextFields::NONE });
+        let all = TextFields { product: name, user: user_text, note, trace, ..by_id };
         let traced = TextFields { trace, ..by_id };
         let by_name = TextFields { product: name, ..none };
         let change = vec![StockChangeCommand { id, product, quantity: amount }];

@@ -188,6 +188,8 @@ impl ShopGateway {
             | ReserveOutcome::Banned { .. }
             | ReserveOutcome::BadTicket { .. }
             | ReserveOutcome::RefusedEarlier { .. }
+            | ReserveOutcome::KeyMissing { .. }
+            | ReserveOutcome::SecretChanged { .. }
             | ReserveOutcome::Invalid(_) => self.state_of(buyer).await,
             other => Err(ApiError::unexpected(&other)),
         }
@@ -225,6 +227,8 @@ impl ShopGateway {
                 | ReserveOutcome::BadTicket { .. }
                 | ReserveOutcome::LimitReached { .. }
                 | ReserveOutcome::NotOpen { .. }
+                | ReserveOutcome::KeyMissing { .. }
+                | ReserveOutcome::SecretChanged { .. }
                 | ReserveOutcome::Invalid(_) => {
                     Ok(result.failed_items.iter().map(|item| item.product.to_string()).collect())
                 }

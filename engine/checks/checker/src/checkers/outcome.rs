@@ -31,7 +31,7 @@ pub struct OutcomeChecker {
     claims: BTreeMap<u128, BTreeMap<u64, Vec<Claim>>>,
     /// The ids for which a client has sent a change or a move. Each version is held by another
     /// event.
-    pub(super) changed_ids: BTreeSet<u128>,
+    changed_ids: BTreeSet<u128>,
 }
 
 impl OutcomeChecker {
@@ -75,6 +75,13 @@ impl OutcomeChecker {
         claim.state == ReservationState::Refused
             && !is_pinned
             && self.first_sent_ms.len() > self.refusals_max
+    }
+
+    /// Records that a client sends a change or a move of a hold.
+    pub(super) fn on_change(&mut self, id: u128) {
+        self.changed_ids.insert(id);
+        let earlier = self.claims.get_mut(&id).into_iter().flat_map(|it| it.values_mut().flatten());
+        earlier.filter(|it| it.state == ReservationState::Held).for_each(|it| it.sequence = 0);
     }
 
     /// Checks a claim that a client has received.

@@ -71,7 +71,7 @@ impl RunCheckers {
         if let Some(id) = call.request.id() {
             self.outcome.on_request(id);
             if call.request.is_change() || matches!(call.request, RecordedRequest::MoveHold(_)) {
-                self.outcome.changed_ids.insert(id);
+                self.outcome.on_change(id);
                 self.time.on_change(id);
             }
         }
