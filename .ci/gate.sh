@@ -13,10 +13,10 @@ is_thorough='test(/(^|::)thorough::/)'
 # nodes would start elections.
 gate() {
     in_order compilers format nightly_parts
-    side_by_side build "tools scripts install_clients spring_starter dependencies"
+    side_by_side build "tools scripts install_clients install_platforms spring_starter dependencies"
     side_by_side tests "after_tests_have_begun lint"
     side_by_side tests_with_tools instructions
-    side_by_side short_kafka "client_scenarios spring browser demo"
+    side_by_side "short_kafka platforms" "client_scenarios spring browser demo"
 }
 
 format() { cargo fmt --all --check; }
@@ -90,6 +90,11 @@ install_clients() {
 }
 
 client_scenarios() { engine/tests/clients/check run "$clients_folder" "$built"; }
+
+# Installs django-oscar and Vendure with their plug-ins, outside the checkout.
+install_platforms() { engine/tests/platforms/check install "$clients_folder"; }
+
+platforms() { engine/tests/platforms/check run "$clients_folder" "$built"/sluice; }
 
 spring() { with_spring_boot 4.2.0; }
 

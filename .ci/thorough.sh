@@ -1,6 +1,6 @@
 # shellcheck shell=bash
 # The slow checks, which run each night and before a release. `.ci/run` reads this file.
-: "${target:?}" "${libraries:?}" "${built:?}" "${is_thorough:?}" "${postgres_folder:?}"
+: "${target:?}" "${libraries:?}" "${built:?}" "${is_thorough:?}" "${clients_folder:?}" "${postgres_folder:?}"
 
 # The checks of each part. A part builds what it needs. Split one that takes more than 45 minutes
 # from a clean clone. Each test in a module `thorough` belongs to one of them.
@@ -10,6 +10,7 @@ declare -A parts=(
     [commands]="build other_slow_tests shop_in_browser benchmarks packed_client"
     [connectors]="build connector_tests newer_nats newest_postgres"
     [java]="build go_redis rocketmq_proxy seckill_example java_tests with_spring_boot_3 kafka"
+    [platforms]="build install_platforms platform_crowds"
     [simulations]="build simulations new_simulations"
     [simulated-bugs]="build simulated_bugs"
     [fail-points]="fail_points"
@@ -76,6 +77,8 @@ kafka() { with_kafka test --test connectors -- --include-ignored --test-threads 
 java_tests() { ignored_tests "$of_java"; }
 
 with_spring_boot_3() { with_spring_boot 3.5.16; }
+
+platform_crowds() { engine/tests/platforms/check crowd "$clients_folder" "$built"/sluice; }
 
 # Runs the demo on a cluster in the image, and checks the Debian package.
 packages() {

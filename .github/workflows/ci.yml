@@ -38,6 +38,7 @@ jobs:
           - commands
           - connectors
           - java
+          - platforms
           - simulations
           - simulated-bugs
           - fail-points

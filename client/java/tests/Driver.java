@@ -37,8 +37,9 @@ final class Driver extends View {
     private static final Map<String, String> SNAKE_NAMES = new ConcurrentHashMap<>();
     private static final Executor THREADS = Executors.newCachedThreadPool();
     /** The overloads that take options. */
-    private static final Map<String, Method> CALLS = Stream.of(Calls.class.getMethods())
-        .filter(method -> List.of(method.getParameterTypes()).contains(Consumer.class))
+    private static final Map<String, Method> CALLS = Stream.of(Client.class.getMethods())
+        .filter(it -> List.of(it.getParameterTypes()).contains(Consumer.class)
+            || it.getName().equals("setStock"))
         .collect(Collectors.toMap(method -> snake(method.getName()), method -> method));
     private static final PrintStream OUT = new PrintStream(System.out, true, StandardCharsets.UTF_8);
 
@@ -177,7 +178,11 @@ final class Driver extends View {
             return new Item(fields.get("product").toString(), new Driver(fields).number("quantity"));
         }
         String text = json.toString();
-        return name.equals("kinds") ? EventKind.valueOf(text.toUpperCase(Locale.ROOT)) : Long.valueOf(text);
+        return switch (name) {
+            case "kinds" -> EventKind.valueOf(text.toUpperCase(Locale.ROOT));
+            case "keys" -> text;
+            default -> Long.valueOf(text);
+        };
     }
 
     /** Calls each public getter. */

@@ -2,10 +2,11 @@ import { Calls } from "./calls.js";
 import { type ClientOptions, Cluster } from "./cluster.js";
 import { type ConsumeOptions, Consumer } from "./consumer.js";
 import { RejectedError, UnavailableError } from "./errors.js";
+import { Cart, type HoldCartOptions, returnOnce, type ReturnOnceOptions, setStock } from "./goals.js";
 import { type Listing, Pages, type Paging } from "./listing.js";
 import { call } from "./outcome.js";
 import { convert, type Reply } from "./reply.js";
-import type { Fields, Route } from "./request.js";
+import type { CallOptions, Fields, Item, Name, Route } from "./request.js";
 import type { Answer, Event } from "./types.js";
 
 /**
@@ -40,6 +41,33 @@ export class Client extends Calls {
   ): Promise<void> {
     if (typeof handler !== "function") throw new TypeError("the handler must be a function");
     await new Consumer(this.#cluster, group, handler, options).run();
+  }
+
+  /**
+   * Makes the hold of a cart equal to these items, and gives it to this user.
+   *
+   * Repeat it as often as you like: the hold may be new, changed, expired or from another tab.
+   * Confirm the `id` and the `version` of the answer. A refusal leaves an earlier hold as it was.
+   * `confirmed` means that the cart is sold, and is `ok` if it had these items.
+   * @param cart Names the cart in all its requests, and no other cart ever.
+   * @param items Without any, the hold is cancelled.
+   */
+  async holdCart(cart: string, user: Name, items: readonly Item[], options?: HoldCartOptions): Promise<Answer> {
+    if (!cart || user === undefined || user === null) throw new TypeError("name the cart and the user");
+    return new Cart(this, String(user), items, options ?? {}).hold(cart);
+  }
+
+  /** Like `returnUnits`, but once for each `key` of an order. Repeat it after any error. */
+  returnOnce(order: string, key: string, options?: ReturnOnceOptions): Promise<Answer> {
+    return returnOnce(this, order, key, options);
+  }
+
+  /**
+   * Makes the free, held and sold units of a product add up to `stock`, or creates it. It never
+   * touches a hold or a sale. If these need more, the answer is `insufficient`.
+   */
+  setStock(product: Name, stock: number, options?: CallOptions): Promise<Answer> {
+    return setStock(this, product, stock, options);
   }
 
   /** Refuses new calls, and stops the consumers. Calls that have begun still get their outcome. */

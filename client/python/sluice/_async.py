@@ -13,10 +13,11 @@ from ._calls import Calls
 from ._cluster import LANE_NAMES, Cluster
 from ._consumer import Consumer, Stop
 from ._errors import SluiceError
+from ._goals import Cart, reach_async, return_once, set_stock
 from ._loop_lane import ConnectionPool, LoopLane
 from ._outcome import Call
 from ._reply import Reply
-from ._request import Fields, LaneName, Route
+from ._request import Fields, Items, LaneName, Route
 from ._settings import Settings
 from ._steps import Attempt, Invoke, Sleep, Step, Steps, T, Turn
 from ._types import Answer, Event
@@ -109,6 +110,22 @@ class AsyncClient(Settings[Connections], Calls[Coroutine[Any, Any, Answer]], Asy
         """Like `Client.consume`. Both functions may be async."""
         connections = self._connections()
         await connections.run(Consumer(connections, group, handler, stop, on_gap).run(member))
+
+    async def hold_cart(
+        self, cart: str, user: str | int, items: Items, *, ticket: str | None = None
+    ) -> Answer:
+        """Like `Client.hold_cart`."""
+        return await reach_async(Cart(self, user, items, ticket).hold(cart))
+
+    async def return_once(
+        self, order: str, key: str, *, items: Items | None = None, write_off: bool = False
+    ) -> Answer:
+        """Like `Client.return_once`."""
+        return await reach_async(return_once(self, order, key, items, write_off))
+
+    async def set_stock(self, product: str | int, stock: int) -> Answer:
+        """Like `Client.set_stock`."""
+        return await reach_async(set_stock(self, product, stock))
 
     async def close(self) -> None:
         """Like `Client.close`, for the running event loop."""

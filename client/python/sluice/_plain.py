@@ -11,10 +11,11 @@ from ._calls import Calls
 from ._cluster import LANE_NAMES, Cluster
 from ._consumer import Consumer, Stop
 from ._errors import SluiceError
+from ._goals import Cart, reach, return_once, set_stock
 from ._outcome import Call
 from ._reads import Reads
 from ._reply import Reply
-from ._request import Fields, LaneName, Route
+from ._request import Fields, Items, LaneName, Route
 from ._settings import Settings
 from ._sockets import SocketPool
 from ._steps import Attempt, Invoke, Sleep, Step, Steps, T, Turn
@@ -99,6 +100,34 @@ class Client(Settings[Sockets], Calls[Answer], Reads):
         """
         sockets = self._sockets()
         sockets.run(Consumer(sockets, group, handler, stop, on_gap).run(member))
+
+    def hold_cart(
+        self, cart: str, user: str | int, items: Items, *, ticket: str | None = None
+    ) -> Answer:
+        """Makes the hold of a cart equal to these items, and gives it to this user.
+
+        Repeat it as often as you like: the hold may be new, changed, expired or from another tab.
+        Confirm the `id` and the `version` of the answer. A refusal leaves an earlier hold as it
+        was. `confirmed` means that the cart is sold, and is `ok` if it had these items.
+
+        :param cart: Names the cart in all its requests, and no other cart ever.
+        :param items: Without any, the hold is cancelled.
+        :param ticket: The ticket from a door. It moves to the user if units are needed.
+        """
+        return reach(Cart(self, user, items, ticket).hold(cart))
+
+    def return_once(
+        self, order: str, key: str, *, items: Items | None = None, write_off: bool = False
+    ) -> Answer:
+        """Like `return_units`, but once for each `key` of an order. Repeat it after any error."""
+        return reach(return_once(self, order, key, items, write_off))
+
+    def set_stock(self, product: str | int, stock: int) -> Answer:
+        """Makes the free, held and sold units of a product add up to `stock`, or creates it.
+
+        It never touches a hold or a sale. If these need more, the answer is `insufficient`.
+        """
+        return reach(set_stock(self, product, stock))
 
     def close(self) -> None:
         """Closes the connections, and ends the consumer loops. A later call connects again."""

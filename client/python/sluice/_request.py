@@ -123,7 +123,7 @@ def _json(name: str, value: Any) -> str:
             for product, quantity in pairs
         ]
         return f"[{','.join(items)}]"
-    if name in ("kinds", "sequences"):
+    if name in ("kinds", "sequences", "keys"):
         return f"[{','.join(_json('', element) for element in value)}]"
     if isinstance(value, Record) and dataclasses.is_dataclass(value):
         members = (f'"{field}":{_json(field, it)}' for field, it in vars(value).items())

@@ -103,9 +103,20 @@ fn an_order_that_the_backup_has_folded_or_forgotten_never_counts_twice() {
 }
 
 #[test]
+fn a_hold_that_has_moved_after_the_backup_is_sold_to_its_new_owner() {
+    let mut shop = LostShop::start();
+    shop.ok("product put PHONE --stock 9; reserve PHONE --user guest --id A-1; backup backup");
+    shop.lose_and_restore("backup");
+    shop.write("orders.csv", format!("{HEADER},state\nA-1,ann,PHONE,1,paid\n"));
+    assert_eq!(shop.ok("reconcile --catch-up --orders orders.csv")["taken_over"], 1);
+    assert_eq!(shop.units("PHONE"), json!([8, 0, 1]));
+    assert_eq!(shop.ok("show A-1")["user"], "ann");
+}
+
+#[test]
 fn a_file_with_one_unclear_row_names_it_and_changes_nothing() {
     let mut shop = LostShop::start();
-    shop.ok("product put PHONE --stock 9; reserve PHONE --user ann --id A-1");
+    shop.ok("product put PHONE --stock 9; reserve PHONE --user ann --id A-1; confirm A-1");
     shop.ok("reserve PHONE --user cy --id C-1; cancel C-1; backup backup");
     shop.lose_and_restore("backup");
 

@@ -229,6 +229,9 @@ impl LineBindArgs {
 
 /// Arguments of `sluice line move`.
 #[derive(Debug, Args)]
+#[command(
+    override_usage = "sluice line move <SALE> --place <PLACE> --user <USER> --to-user <USER>"
+)]
 pub struct LineMoveArgs {
     #[command(flatten)]
     sale: SaleNameArgs,

@@ -1,5 +1,6 @@
 package sluice.client;
 
+import java.util.List;
 import java.util.Objects;
 import java.util.concurrent.CompletableFuture;
 import java.util.concurrent.atomic.AtomicInteger;
@@ -40,6 +41,66 @@ public final class Client extends Calls implements AutoCloseable {
         options.accept(chosen);
         cluster = new Cluster(Objects.requireNonNull(nodes, "name the URL of a node"), chosen);
         outcomes = new Outcomes(cluster);
+    }
+
+    /** Like {@link #holdCart(String, String, List, Consumer)}, without a ticket. */
+    public Answer holdCart(String cart, String user, List<Item> items) {
+        return holdCart(cart, user, items, options -> {});
+    }
+
+    /**
+     * Makes the hold of a cart equal to these items, and gives it to this user.
+     *
+     * <p>Repeat it as often as you like: the hold may be new, changed, expired or from another tab. Confirm
+     * the id and the version of the answer. A refusal leaves an earlier hold as it was. {@code CONFIRMED}
+     * means that the cart is sold, and is {@code ok} if it had these items.
+     *
+     * @param cart names the cart in all its requests, and no other cart ever
+     * @param items without any, the hold is cancelled
+     */
+    public Answer holdCart(String cart, String user, List<Item> items, Consumer<CartOptions> options) {
+        var chosen = new CartOptions();
+        options.accept(chosen);
+        return new Cart(this, Objects.requireNonNull(user, "user"), items, chosen.ticket)
+            .hold(Objects.requireNonNull(cart, "cart"));
+    }
+
+    /** Like {@code returnUnits}, but once for each key of an order. Repeat it after any error. */
+    public Answer returnOnce(String order, String key, Consumer<ReturnUnitsOptions> options) {
+        // An attempt that the client has given up leaves its id unusable.
+        for (int attempt = 1; ; attempt++) {
+            String id = order + "/" + key + "/" + attempt;
+            var answer = returnUnits(order, options.andThen(it -> it.id(id)));
+            if (answer.status() != Status.TOMBSTONE) {
+                return answer;
+            }
+        }
+    }
+
+    /**
+     * Makes the free, held and sold units of a product add up to {@code stock}, or creates it. It never
+     * touches a hold or a sale. If these need more, the answer is {@code INSUFFICIENT}.
+     */
+    public Answer setStock(String product, long stock) {
+        if (showProduct(product).isEmpty()) {
+            putProduct(product, stock);
+        }
+        // Each change has the next free id. So of two callers who read the same stock, one changes it.
+        for (int number = 1; ; number++) {
+            var found = showProduct(product).orElseThrow();
+            long more = Math.max(stock - found.stock(), -found.free());
+            if (more == 0) {
+                boolean ok = found.stock() == stock;
+                var status = ok ? Status.DONE : Status.INSUFFICIENT;
+                return Answer.builder().status(status).ok(ok).id("").stock(found.stock()).build();
+            }
+            String id = "stock/" + Objects.toString(found.productNumber(), found.product()) + "/" + number;
+            var answer = more > 0 ? restock(product, more, it -> it.id(id))
+                : writeOff(product, -more, it -> it.id(id));
+            if (Cart.isDecision(answer) && !answer.ok() && answer.status() != Status.INSUFFICIENT) {
+                return answer;
+            }
+        }
     }
 
     /** Returns an id that you can store before the call that uses it. */

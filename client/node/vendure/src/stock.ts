@@ -1,0 +1,111 @@
+// Vendure keeps counting the units of a drop. This service lets Sluice's stock follow that count.
+
+import { Injectable } from "@nestjs/common";
+import { type ID, OrderLine, ProductVariant, type RequestContext, StockLevel, TransactionalConnection } from "@vendure/core";
+import { Client, RejectedError } from "sluice-client";
+import { In, IsNull, Not } from "typeorm";
+import { SluiceSale } from "./entities.js";
+
+const PAGE_CACHE_MS = 1000;
+const PAGE_TIMEOUT_MS = 500;
+
+/** A sale, with the units that its order still has. */
+export type KeptSale = SluiceSale & { kept: number };
+
+@Injectable()
+export class SluiceStock {
+  private page = { untilMs: 0, free: Promise.resolve(new Map<string, { sku: string; free: number }>()) };
+
+  constructor(
+    private readonly connection: TransactionalConnection,
+    private readonly client: Client,
+  ) {}
+
+  /** The variants that are drops, or were. */
+  variants(ctx: RequestContext): Promise<ProductVariant[]> {
+    const where = [{ customFields: { sluiceDrop: true } }, { customFields: { sluiceSku: Not(IsNull()) } }];
+    return this.connection.getRepository(ctx, ProductVariant).find({ where, loadEagerRelations: false });
+  }
+
+  /**
+   * Locks the stock levels of variants until the transaction ends. Vendure reads and then writes them,
+   * so it would lose an allocation if two orders came at once.
+   */
+  async lock(ctx: RequestContext, variants: ID[]): Promise<void> {
+    await this.connection.getRepository(ctx, StockLevel).find({
+      where: { productVariantId: In(variants) },
+      order: { id: "ASC" },
+      lock: { mode: "pessimistic_write" },
+    });
+  }
+
+  /** The units that Sluice may still sell, and the sales. No order is being placed meanwhile. */
+  count(outer: RequestContext, variant: ProductVariant): Promise<{ unsold: number; sales: KeptSale[] }> {
+    return this.connection.withTransaction(outer, async (ctx) => {
+      await this.lock(ctx, [variant.id]);
+      const levels = await this.connection.getRepository(ctx, StockLevel).findBy({ productVariantId: variant.id });
+      const rows = await this.connection
+        .getRepository(ctx, SluiceSale)
+        .findBy({ variantId: variant.id, orderId: Not(IsNull()) });
+      const lines = await this.connection
+        .getRepository(ctx, OrderLine)
+        .createQueryBuilder("line")
+        .innerJoin(SluiceSale, "sale", "sale.orderId = line.orderId AND sale.variantId = line.productVariantId")
+        .select("sale.hold", "hold")
+        .addSelect("SUM(line.quantity)", "units")
+        .where("sale.variantId = :id", { id: variant.id })
+        .groupBy("sale.hold")
+        .getRawMany<{ hold: string; units: string }>();
+      const ordered = new Map(lines.map((it) => [it.hold, Number(it.units)]));
+      const keptOf = (row: SluiceSale) => Math.min(row.quantity - row.returned, ordered.get(row.hold) ?? 0);
+      const unsold = sum(levels.map((level) => level.stockOnHand - level.stockAllocated));
+      const sales = rows.map((row) => Object.assign(row, { kept: keptOf(row) }));
+      return { unsold: variant.customFields.sluiceDrop ? unsold : 0, sales };
+    });
+  }
+
+  /** Passes restocks and losses on. Returns how many held or sold units Vendure lacks. */
+  async follow(ctx: RequestContext, variant: ProductVariant): Promise<number> {
+    const sku = skuOf(variant);
+    const { unsold, sales } = await this.count(ctx, variant);
+    // After a restore, Sluice can lack sales. It must not sell their units again.
+    const sold = Number((await this.client.showProduct(sku))?.sold ?? 0);
+    const stock = unsold + Math.min(keptUnits(sales), sold);
+    const answer = await this.client.setStock(sku, Math.max(stock, 0));
+    if (answer.stock === undefined) throw new RejectedError(answer);
+    const now = await this.client.showProduct(sku);
+    const sluiceStock = `${now?.free} free, ${now?.held} in checkouts, ${now?.sold} sold`;
+    if (sluiceStock !== variant.customFields.sluiceStock) {
+      const variants = this.connection.getRepository(ctx, ProductVariant);
+      await variants.update(variant.id, { customFields: { sluiceSku: sku, sluiceStock } });
+    }
+    return Number(answer.stock) - stock;
+  }
+
+  /** The free units of a drop, unless Sluice is away. A process asks once a second, for all drops. */
+  async free(ctx: RequestContext, variant: ID): Promise<{ sku: string; free: number } | undefined> {
+    if (Date.now() >= this.page.untilMs) {
+      this.page = { untilMs: Date.now() + PAGE_CACHE_MS, free: this.readFree(ctx).catch(() => new Map()) };
+    }
+    return (await this.page.free).get(String(variant));
+  }
+
+  private async readFree(ctx: RequestContext): Promise<Map<string, { sku: string; free: number }>> {
+    const drops = (await this.variants(ctx)).filter((variant) => variant.customFields.sluiceDrop);
+    const products = drops.length ? await this.client.listProducts({ timeoutMs: PAGE_TIMEOUT_MS }).toArray() : [];
+    const free = new Map(products.filter((it) => !it.retired).map((it) => [it.product, Number(it.free)]));
+    return new Map(drops.map((it) => [String(it.id), { sku: skuOf(it), free: free.get(skuOf(it)) ?? 0 }]));
+  }
+}
+
+export function skuOf(variant: ProductVariant): string {
+  return variant.customFields.sluiceSku ?? variant.sku;
+}
+
+export function keptUnits(sales: KeptSale[]): number {
+  return sum(sales.map((sale) => sale.kept));
+}
+
+function sum(numbers: number[]): number {
+  return numbers.reduce((total, number) => total + number, 0);
+}

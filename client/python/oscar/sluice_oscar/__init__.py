@@ -1,0 +1,1 @@
+"""Lets Sluice decide who gets the scarce products of a django-oscar shop."""

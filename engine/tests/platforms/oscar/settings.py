@@ -1,0 +1,69 @@
+"""The shop of Oscar's "Building your own shop", with PostgreSQL. The guide adds the plug-in."""
+
+import os
+from pathlib import Path
+
+import oscar
+from oscar.defaults import *
+
+SECRET_KEY = "only for tests"
+ALLOWED_HOSTS = ["*"]
+SITE_ID = 1
+LANGUAGE_CODE = "en-gb"
+ROOT_URLCONF = "urls"
+STATIC_URL = "/static/"
+MEDIA_ROOT = Path(__file__).parent / "media"
+DEFAULT_AUTO_FIELD = "django.db.models.BigAutoField"
+INSTALLED_APPS = [*oscar.INSTALLED_APPS, "sorl.thumbnail"]
+MIDDLEWARE = [
+    "django.contrib.sessions.middleware.SessionMiddleware",
+    "django.middleware.csrf.CsrfViewMiddleware",
+    "django.contrib.auth.middleware.AuthenticationMiddleware",
+    "django.contrib.messages.middleware.MessageMiddleware",
+    "oscar.apps.basket.middleware.BasketMiddleware",
+]
+PROCESSORS = [
+    "django.template.context_processors.request",
+    "django.contrib.auth.context_processors.auth",
+    "django.contrib.messages.context_processors.messages",
+    "oscar.apps.search.context_processors.search_form",
+    "oscar.apps.checkout.context_processors.checkout",
+    "oscar.apps.communication.notifications.context_processors.notifications",
+    "oscar.core.context_processors.metadata",
+]
+TEMPLATES = [
+    {
+        "BACKEND": "django.template.backends.django.DjangoTemplates",
+        "APP_DIRS": True,
+        "OPTIONS": {"context_processors": PROCESSORS},
+    }
+]
+DATABASES = {
+    "default": {
+        "ENGINE": "django.db.backends.postgresql",
+        "HOST": "127.0.0.1",
+        "PORT": os.environ["SHOP_DATABASE_PORT"],
+        "NAME": os.environ["SHOP_DATABASE"],
+        "USER": "postgres",
+        "ATOMIC_REQUESTS": True,
+        "CONN_MAX_AGE": None,
+    }
+}
+AUTHENTICATION_BACKENDS = ["oscar.apps.customer.auth_backends.EmailBackend"]
+PASSWORD_HASHERS = ["django.contrib.auth.hashers.MD5PasswordHasher"]
+HAYSTACK_CONNECTIONS = {"default": {"ENGINE": "haystack.backends.simple_backend.SimpleEngine"}}
+EMAIL_BACKEND = "django.core.mail.backends.dummy.EmailBackend"
+LOGGING = {
+    "version": 1,
+    "handlers": {"errors": {"class": "logging.StreamHandler", "level": "ERROR"}},
+    "root": {"handlers": ["errors"]},
+    "loggers": {"oscar.checkout": {"level": "CRITICAL"}},
+}
+OSCAR_ALLOW_ANON_CHECKOUT = True
+OSCAR_INITIAL_ORDER_STATUS = OSCAR_INITIAL_LINE_STATUS = "Pending"
+OSCAR_ORDER_STATUS_PIPELINE = {"Pending": ("Cancelled",), "Cancelled": ()}
+
+# The first block of the guide is for this file, and the second for the URLs.
+GUIDE = (Path(__file__).parent / "guide.md").read_text().split("```python\n")[1:]
+GUIDE = [block.split("```")[0] for block in GUIDE] if "SLUICE_NODES" in os.environ else ["", ""]
+exec(GUIDE[0])  # noqa: S102

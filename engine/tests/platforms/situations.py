@@ -1,0 +1,191 @@
+"""One buyer at a time meets each situation of the guide, on each platform."""
+
+import asyncio
+import json
+import signal
+import sys
+from contextlib import suppress
+from pathlib import Path
+
+import aiohttp
+import world
+from oscar_shop import OscarShop
+from shops import Refused
+from vendure_shop import VendureShop
+from world import DROP, ORDINARY, servers, until
+
+# Each begins where the one before has ended.
+SITUATIONS = []
+situation = SITUATIONS.append
+
+
+async def refusal(step):
+    try:
+        await step
+    except Refused as refused:
+        return str(refused)
+    raise AssertionError("the shop has not refused")
+
+
+class Situations:
+    def __init__(self, shop, node):
+        self.shop, self.node = shop, node
+
+    async def has(self, free, held, sold):
+        """Waits until Sluice has these units."""
+
+        async def is_equal():
+            listed = (await self.node.ask("GET", "products"))["products"]
+            found = [[int(it[name]) for name in ("free", "held", "sold")] for it in listed]
+            return found == [[free, held, sold]]
+
+        await until(f"Sluice has {free} free, {held} held and {sold} sold", is_equal)
+
+    async def buyer_with(self, quantity):
+        """Each worker knows the free units as of up to a second ago."""
+        buyers = []
+
+        async def has_added():
+            buyers.append(self.shop.buyer())
+            with suppress(Refused):
+                await buyers[-1].add(DROP, quantity)
+                return True
+
+        await until("the shop offers the units", has_added)
+        return buyers[-1]
+
+    @situation
+    async def a_product_is_handed_over_without_its_earlier_sales(self):
+        await self.shop.set_on_hand(4)
+        await (await self.buyer_with(1)).pay()
+        await self.shop.hand_over()
+        await self.has(3, 0, 0)
+
+    @situation
+    async def a_mixed_cart_blocks_others_but_not_itself(self):
+        first, second = await self.buyer_with(2), await self.buyer_with(2)
+        await first.add(ORDINARY)
+        await self.node.ask("PATCH", f"products/{DROP}", hold_ms=400_000)
+        await first.begin()
+        await self.has(1, 2, 0)
+        assert await self.shop.shown_to_staff() == (1, 2, 0)
+        await asyncio.sleep(1)
+        assert [await it.available(DROP) for it in (first, second)] == [3, 1]
+        assert self.shop.SHORTAGE in await refusal(second.pay())
+        await first.add(DROP)
+        await first.pay()
+        await self.has(0, 0, 3)
+        assert await self.shop.units(DROP) == (0, 4)
+        assert await self.shop.units(ORDINARY) == (999, 1)
+        tail = ["tail", "--from=beginning", "--no-follow", "--json", f"--server={self.node.native}"]
+        events = await servers.output([self.node.sluice, *tail])
+        assert "extended" in [json.loads(line)["kind"] for line in events.splitlines()]
+
+    @situation
+    async def a_restock_and_a_cancelled_order_reach_sluice(self):
+        await self.shop.set_on_hand(5)
+        await self.has(1, 0, 3)
+        await self.shop.cancel_first_order()
+        await self.has(4, 0, 0)
+        await self.shop.set_on_hand(2)
+        await self.has(1, 0, 0)
+
+    @situation
+    async def a_guest_who_logs_in_keeps_the_last_unit(self):
+        earlier = self.shop.buyer()
+        await earlier.log_in()
+        await earlier.add(ORDINARY)
+        guest = await self.buyer_with(1)
+        await guest.begin()
+        await self.has(0, 1, 0)
+        await asyncio.sleep(1)
+        await guest.log_in()
+        await guest.pay()
+        await self.has(0, 0, 1)
+        sold = await self.node.ask("GET", f"products/{DROP}/reservations?state=confirmed")
+        assert [it["user"][:9] for it in sold["reservations"] if it["quantity"] == 1] == ["customer-"]
+
+    async def crash_after_the_sale(self):
+        buyer = await self.buyer_with(1)
+        buyer.headers["Crash"] = "1"
+        try:
+            await buyer.pay()
+        except aiohttp.ClientError:
+            del buyer.headers["Crash"]
+            return buyer
+        raise AssertionError("the worker has not crashed")
+
+    @situation
+    async def a_sale_without_an_order_comes_back_or_gets_its_order(self):
+        await self.shop.set_on_hand(4)
+        await self.has(2, 0, 1)
+        await self.crash_after_the_sale()
+        await self.has(1, 0, 2)
+        assert "sold without an order" in await self.shop.repair()
+        await self.has(2, 0, 1)
+        buyer = await self.crash_after_the_sale()
+        await until("a worker has started", buyer.is_served)
+        await buyer.pay()
+        assert await self.shop.repair() == ""
+        await self.has(1, 0, 2)
+        assert await self.shop.units(DROP) == (1, 3)
+
+    @situation
+    async def only_drops_wait_while_sluice_is_away(self):
+        wanting, other = await self.buyer_with(1), self.shop.buyer()
+        self.node.process.send_signal(signal.SIGSTOP)
+        await other.add(ORDINARY)
+        await other.pay()
+        assert "try again" in await refusal(wanting.pay())
+        self.node.process.send_signal(signal.SIGCONT)
+        assert await self.shop.units(DROP) == (1, 3)
+
+    @situation
+    async def an_order_without_a_sale_is_reported_and_not_sold_again(self):
+        listed = await self.node.ask("GET", f"products/{DROP}/reservations?state=confirmed")
+        [*_, lost] = (it for it in listed["reservations"] if not int(it.get("returned", 0)))
+        await self.node.command("return", lost.get("order", lost["id"]))
+        assert "no sale for 1 ordered units" in await self.shop.repair()
+        await self.has(1, 0, 1)
+
+    @situation
+    async def the_ticket_of_a_door_is_passed_on(self):
+        url, door = await world.start_door([self.node], self.shop)
+        assert await refusal((await self.buyer_with(1)).pay())
+        visitor = self.shop.buyer(url)
+        assert await world.wait_at_door(visitor.http, url)
+        await asyncio.sleep(1)
+        await visitor.add(DROP)
+        await visitor.pay()
+        await self.has(0, 0, 2)
+        await servers.kill(door)
+
+    @situation
+    async def after_the_hand_back_the_platform_sells_alone(self):
+        await self.shop.set_on_hand(6)
+        await self.has(2, 0, 2)
+        await self.shop.hand_back()
+        await self.has(0, 0, 2)
+        await servers.kill(self.node.process)
+        await asyncio.sleep(1)
+        await (await self.buyer_with(2)).pay()
+        assert await self.shop.units(DROP) == (0, 6)
+
+
+async def play(shop, sluice):
+    await shop.populate()
+    async with world.cluster(sluice, 1) as nodes, shop.running(nodes):
+        situations = Situations(shop, nodes[0])
+        for step in SITUATIONS:
+            await step(situations)
+            print(f"{shop.NAME}: {step.__name__.replace('_', ' ')}", flush=True)
+
+
+async def main(folder, sluice, *names):
+    async with world.postgres() as postgres, asyncio.TaskGroup() as tasks:
+        for kind in (OscarShop, VendureShop):
+            if kind.NAME in names or not names:
+                tasks.create_task(play(kind(Path(folder), postgres), sluice))
+
+
+asyncio.run(main(*sys.argv[1:]))

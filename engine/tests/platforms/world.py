@@ -1,0 +1,153 @@
+"""What a shop runs on: PostgreSQL, Sluice and perhaps a door. All are real processes on loopback."""
+
+import asyncio
+import hashlib
+import itertools
+import os
+import shutil
+import socket
+import sys
+import tempfile
+import time
+from contextlib import asynccontextmanager, suppress
+from pathlib import Path
+
+import aiohttp
+import psycopg
+
+sys.path.append(str(Path(__file__).parents[1] / "clients"))
+import servers
+
+DROP, ORDINARY = "SNK-42", "SOCKS"
+
+
+def free_port():
+    with socket.create_server(("127.0.0.1", 0)) as free:
+        return free.getsockname()[1]
+
+
+def children_of(pid):
+    lists = Path(f"/proc/{pid}/task").glob("*/children")
+    return [int(child) for file in lists for child in file.read_text().split()]
+
+
+async def stop(process):
+    """Also kills the children of a process that this program has started."""
+    if process.returncode is None:
+        os.kill(process.pid, 19)
+        for child in children_of(process.pid):
+            with suppress(ProcessLookupError):
+                os.kill(child, 9)
+    await servers.kill(process)
+
+
+async def until(what, condition):
+    deadline = time.monotonic() + 120
+    while time.monotonic() < deadline:
+        with suppress(OSError, aiohttp.ClientError, psycopg.OperationalError):
+            if await condition():
+                return
+        await asyncio.sleep(0.05)
+    raise AssertionError(f"waited in vain until {what}")
+
+
+class Postgres:
+    async def start(self, folder):
+        programs = max(Path("/usr/lib/postgresql").glob("*/bin"))
+        self.port, data, owner = free_port(), folder / "postgres", []
+        data.mkdir()
+        if os.geteuid() == 0:
+            folder.chmod(0o755)
+            shutil.chown(data, "postgres")
+            owner = ["setpriv", "--reuid=postgres", "--regid=postgres", "--clear-groups"]
+        in_data = ["env", f"--chdir={data}", *owner]
+        await servers.output([*in_data, programs / "initdb", "-Upostgres", "-Atrust", "-N", "."])
+        settings = ["max_connections=300", "unix_socket_directories=", "log_min_messages=panic"]
+        flags = [f"--{it}" for it in [f"port={self.port}", *settings]]
+        self.process = await servers.start([*in_data, programs / "postgres", "-D.", *flags])
+        await until("PostgreSQL answers", lambda: self.rows("postgres", "SELECT 1"))
+        return self
+
+    async def rows(self, database, sql):
+        address = f"host=127.0.0.1 port={self.port} user=postgres dbname={database}"
+        async with await psycopg.AsyncConnection.connect(address, autocommit=True) as db:
+            cursor = await db.execute(sql)
+            return await cursor.fetchall() if cursor.description else []
+
+    def cpu_seconds(self):
+        """Of the server, with the processes that it has and has had."""
+        ticks = 0
+        for pid in [self.process.pid, *children_of(self.process.pid)]:
+            with suppress(OSError):
+                ticks += sum(map(int, Path(f"/proc/{pid}/stat").read_text().split()[13:17]))
+        return ticks / os.sysconf("SC_CLK_TCK")
+
+
+@asynccontextmanager
+async def postgres():
+    """At its end, it also stops all other processes of this program."""
+    with tempfile.TemporaryDirectory() as folder:
+        try:
+            yield await Postgres().start(Path(folder))
+        finally:
+            for process in reversed(servers.started):
+                await stop(process)
+
+
+@asynccontextmanager
+async def cluster(sluice, size):
+    with tempfile.TemporaryDirectory() as folder:
+        if size == 1:
+            nodes = [await servers.Node().start(sluice, Path(folder))]
+        else:
+            nodes = list(await servers.start_cluster(sluice, Path(folder)))
+        try:
+            yield nodes
+        finally:
+            for node in nodes:
+                await servers.kill(node.process)
+
+
+async def start_door(nodes, shop):
+    """Puts the drop into a sale with a line. Returns the URL of a door in front of the shop."""
+    await nodes[0].ask("PUT", "sales/drop", opens_ms=0)
+    await nodes[0].ask("PUT", f"sales/drop/products/{DROP}")
+    await nodes[0].ask("PUT", "sales/drop/line", rate_per_minute=6000, wave_ms=500)
+    address = f"127.0.0.1:{free_port()}"
+    # All buyers of a test have one address.
+    limits = ["--work=1", "--join-rate=10000/s", "--address-rate=100000/s"]
+    door = [nodes[0].sluice, "door", "--sale=drop", f"--listen={address}", f"--upstream={shop.url}"]
+    server = ["--server=" + ",".join(node.native for node in nodes)]
+    process = await servers.start([*door, *server, *limits, *(f"--protect={it}" for it in shop.PATHS)])
+
+    async def is_ready():
+        async with aiohttp.request("GET", f"http://{address}/_sluice/health") as response:
+            return response.ok
+
+    await until("the door is ready", is_ready)
+    return f"http://{address}", process
+
+
+async def wait_at_door(http, url):
+    """Makes the requests of the waiting page. Returns whether the visitor is admitted."""
+    path, body = "me", {}
+    while True:
+        async with http.post(f"{url}/_sluice/{path}", json=body) as response:
+            me = await response.json()
+        path, body = "me", {}
+        if me.get("state") == "admitted":
+            return True
+        if "puzzle" in me:
+            path, body = "join", {"puzzle": me["puzzle"], "answer": solve(me["seed"], me["work"])}
+            continue
+        async with http.get(f"{url}/_sluice/state") as response:
+            if (await response.json())["phase"] == "sold_out":
+                return False
+        await asyncio.sleep(min(me.get("retry_after_ms", 1000), 1000) / 1000)
+
+
+def solve(seed, work):
+    def is_right(answer):
+        return int.from_bytes(hashlib.sha256(f"{seed}{answer}".encode()).digest()[:4]) < 2**32 / work
+
+    return next(filter(is_right, itertools.count()))
