@@ -9,6 +9,8 @@ import type { Answer, Order } from "./types.js";
 export interface HoldCartOptions extends CallOptions {
   /** The ticket from a door. It moves to the user if units are needed. */
   ticket?: string | undefined;
+  /** The id of the cart's last hold. Pass it if a cart can live longer than a day. */
+  last?: string | undefined;
 }
 
 /** The options of `returnOnce`. */
@@ -26,23 +28,26 @@ const ROUNDS_MAX = 100;
 export class Cart {
   readonly #wanted = new Map<string, number>();
   readonly #ticket: string | undefined;
+  readonly #last: string;
   readonly #options: CallOptions;
 
   constructor(
     readonly client: Calls,
     readonly user: string,
     items: readonly Item[],
-    { ticket, ...options }: HoldCartOptions,
+    { ticket, last, ...options }: HoldCartOptions,
   ) {
     for (const { product, quantity } of items.filter((item) => item.quantity !== 0)) {
       this.#wanted.set(String(product), (this.#wanted.get(String(product)) ?? 0) + quantity);
     }
     this.#ticket = ticket;
+    this.#last = last ?? "";
     this.#options = options;
   }
 
   async hold(cart: string): Promise<Answer> {
-    for (let number = 1; ; number++) {
+    const [, name, digits] = /^(.*)#(\d+)$/s.exec(this.#last) ?? [];
+    for (let number = name === cart ? Number(digits) : 1; ; number++) {
       const answer = await this.#use(`${cart}#${number}`);
       if (answer) return answer;
     }

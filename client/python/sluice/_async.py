@@ -112,10 +112,16 @@ class AsyncClient(Settings[Connections], Calls[Coroutine[Any, Any, Answer]], Asy
         await connections.run(Consumer(connections, group, handler, stop, on_gap).run(member))
 
     async def hold_cart(
-        self, cart: str, user: str | int, items: Items, *, ticket: str | None = None
+        self,
+        cart: str,
+        user: str | int,
+        items: Items,
+        *,
+        ticket: str | None = None,
+        last: str | None = None,
     ) -> Answer:
         """Like `Client.hold_cart`."""
-        return await reach_async(Cart(self, user, items, ticket).hold(cart))
+        return await reach_async(Cart(self, user, items, ticket).hold(cart, last))
 
     async def return_once(
         self, order: str, key: str, *, items: Items | None = None, write_off: bool = False

@@ -61,10 +61,11 @@ class Cart:
             if quantity:
                 self._wanted[str(product)] += quantity
 
-    def hold(self, cart: str) -> Goal[Answer]:
+    def hold(self, cart: str, last: str | None) -> Goal[Answer]:
         if not cart:
             raise ValueError("name the cart")
-        number = 1
+        name, _, digits = (last or "").rpartition("#")
+        number = int(digits) if name == cart and digits.isdecimal() else 1
         while (answer := (yield from self._use(f"{cart}#{number}"))) is None:
             number += 1
         return answer
@@ -168,7 +169,9 @@ def set_stock(client: Any, product: str | int, stock: int) -> Goal[Answer]:
     if (yield client.show_product(product)) is None:
         yield client.put_product(product, stock)
     for number in count(1):
-        found: Product = yield client.show_product(product)
+        found: Product | None = yield client.show_product(product)
+        if found is None:
+            return Answer(status="unknown_product", ok=False, id="")
         more = max(stock - found.stock, -found.free)
         if more == 0:
             ok = found.stock == stock

@@ -102,7 +102,13 @@ class Client(Settings[Sockets], Calls[Answer], Reads):
         sockets.run(Consumer(sockets, group, handler, stop, on_gap).run(member))
 
     def hold_cart(
-        self, cart: str, user: str | int, items: Items, *, ticket: str | None = None
+        self,
+        cart: str,
+        user: str | int,
+        items: Items,
+        *,
+        ticket: str | None = None,
+        last: str | None = None,
     ) -> Answer:
         """Makes the hold of a cart equal to these items, and gives it to this user.
 
@@ -113,8 +119,9 @@ class Client(Settings[Sockets], Calls[Answer], Reads):
         :param cart: Names the cart in all its requests, and no other cart ever.
         :param items: Without any, the hold is cancelled.
         :param ticket: The ticket from a door. It moves to the user if units are needed.
+        :param last: The id of the cart's last hold. Pass it if a cart can live longer than a day.
         """
-        return reach(Cart(self, user, items, ticket).hold(cart))
+        return reach(Cart(self, user, items, ticket).hold(cart, last))
 
     def return_once(
         self, order: str, key: str, *, items: Items | None = None, write_off: bool = False

@@ -55,6 +55,15 @@ async def tabs_share_one_hold_also_after_it_has_expired(stage: Stage) -> None:
 
 
 @scenario(http_only=True)
+async def a_cart_finds_its_hold_after_the_earlier_ones_are_forgotten(stage: Stage) -> None:
+    shop, last = await stage.client(), f"{stage.name}#3"
+    await shop.basket("reserved", id=last, user="ada", items=stage.items(10))
+    hold = partial(shop.hold_cart, user="ada", items=stage.items(10), last=last)
+    assert (await hold("reserved", cart=stage.name))["id"] == last
+    assert (await hold("sold_out", cart=f"{stage.name}-other"))["id"] == f"{stage.name}-other#1"
+
+
+@scenario(http_only=True)
 async def a_stock_and_a_return_are_safe_to_repeat(stage: Stage) -> None:
     shops, product = [await stage.client() for _ in range(3)], {"product": stage.name}
     await shops[0].basket("confirmed", id=stage.name, user="ada", items=stage.items(4), confirm=True)

@@ -5,19 +5,21 @@ import asyncio
 import os
 import random
 import time
+from collections import Counter
 from contextlib import suppress
 from pathlib import Path
 
 import aiohttp
 import world
 from oscar_shop import OscarShop
-from shops import Refused
+from shops import Failed, Refused
 from vendure_shop import VendureShop
 from world import DROP, servers, until
 
 UNITS = 20
 WAYS = {
     "alone": "the platform without the plug-in",
+    "isolated": "the same, with PostgreSQL's isolation level `repeatable read`",
     "plug-in": "with the plug-in",
     "door": "with the plug-in, behind the door",
     "kills": "with the plug-in, while workers and Sluice's leader are killed",
@@ -27,7 +29,7 @@ WAYS = {
 class Crowd:
     def __init__(self, shop, way, door):
         self.shop, self.way, self.door = shop, way, door
-        self.began, self.orders, self.failures = time.monotonic(), [], 0
+        self.began, self.orders, self.failures = time.monotonic(), [], Counter()
 
     async def visit(self, buyer):
         """A buyer repeats a step that has failed, and leaves when the shop says that none is left."""
@@ -39,15 +41,22 @@ class Crowd:
                 if not has_cart:
                     if await buyer.available(DROP) == 0:
                         return
+                    # After a broken connection, the unit may be in the cart.
                     has_cart = True
-                    await buyer.add(DROP)
+                    try:
+                        await buyer.add(DROP)
+                    except Failed:
+                        has_cart = False
+                        raise
                 await buyer.pay()
                 return self.orders.append(time.monotonic() - self.began)
             except Refused as refused:
                 if "try again" not in str(refused):
                     return
+            except Failed:
+                self.failures["error of the shop"] += 1
             except aiohttp.ClientError:
-                self.failures += 1
+                self.failures["broken connection"] += 1
             await asyncio.sleep(1)
 
     async def kill(self, nodes):
@@ -78,9 +87,9 @@ async def measure(shop, way, nodes, buyers):
         await until("Sluice has the product", is_handed_over)
     # Each worker serves its first requests, and reads the drop.
     await asyncio.sleep(1)
-    await asyncio.gather(*(shop.buyer().is_served() for _ in range(20)))
+    await asyncio.gather(*(shop.buyer().is_served() for _ in range(20)), return_exceptions=True)
     if way == "door":
-        door, _ = await world.start_door(nodes, shop)
+        door, process = await world.start_door(nodes, shop)
     visitors = [shop.buyer(door) for _ in range(buyers)]
     cpu, crowd = shop.postgres.cpu_seconds(), Crowd(shop, way, door)
     visits = asyncio.gather(*map(crowd.visit, visitors))
@@ -90,9 +99,11 @@ async def measure(shop, way, nodes, buyers):
             await crowd.kill(nodes)
     await visits
     seconds, cpu = time.monotonic() - crowd.began, shop.postgres.cpu_seconds() - cpu
+    if door:
+        await servers.kill(process)
     if repairs:
         repairs.cancel()
-        assert crowd.failures > 0, "no kill has hit a request"
+        assert crowd.failures["broken connection"] > 0, "no kill has hit a request"
 
     left, ordered = await shop.units(DROP)
     waits = sorted(wait for visitor in visitors for wait in visitor.waits)
@@ -100,7 +111,7 @@ async def measure(shop, way, nodes, buyers):
     print(
         f"{shop.NAME:8} {way:8} sold {ordered:3}, the table has {left:4} left; sold out after "
         f"{sold_out}, all told after {seconds:.1f} s; {len(waits)} requests to the shop, p99 "
-        f"{waits[len(waits) * 99 // 100]:.2f} s; database CPU {cpu:.1f} s; {crowd.failures} failed",
+        f"{waits[len(waits) * 99 // 100]:.2f} s; database CPU {cpu:.1f} s; failed: {dict(crowd.failures)}",
         flush=True,
     )
     if nodes:
@@ -123,8 +134,8 @@ async def main():
             shop = {"oscar": OscarShop, "vendure": VendureShop}[name](options.folder, postgres)
             await shop.populate()
             for way in options.ways:
-                if way == "alone":
-                    async with shop.running([]):
+                if way in ("alone", "isolated"):
+                    async with shop.running([], is_isolated=way == "isolated"):
                         await measure(shop, way, [], options.buyers)
                     continue
                 async with world.cluster(options.sluice, 3) as nodes, shop.running(nodes):

@@ -5,7 +5,7 @@ import html
 import re
 from typing import ClassVar
 
-from shops import Buyer, Refused, Shop
+from shops import Buyer, Failed, Refused, Shop
 from world import DROP, ORDINARY, servers
 
 PRODUCTS = {DROP: "sneaker_1", ORDINARY: "socks_2"}
@@ -51,6 +51,8 @@ class OscarBuyer(Buyer):
 
 def expect(path, answer):
     response, page = answer
+    if "A problem occurred" in alerts(page):
+        raise Failed(alerts(page))
     if not response.url.path.startswith(path):
         raise Refused(alerts(page))
     return response.url.path
@@ -68,7 +70,7 @@ class OscarShop(Shop):
     UNITS = """
         SELECT num_in_stock - coalesce(num_allocated, 0), (
           SELECT coalesce(sum(quantity), 0) FROM order_line JOIN order_order AS it ON it.id = order_id
-          WHERE order_line.partner_sku = '{sku}' AND it.status <> 'Cancelled')
+          WHERE order_line.partner_sku = '{sku}' AND it.status = 'Pending')
         FROM partner_stockrecord WHERE partner_sku = '{sku}'"""
 
     def command(self, name):
@@ -102,10 +104,29 @@ class OscarShop(Shop):
         await self.buyer().send("GET", f"/restock?sku={DROP}&units={units}")
 
     async def cancel_first_order(self):
-        sql = "SELECT min(number) FROM order_order JOIN sluice_oscar_sale ON order_id = id"
+        await self.set_status("min", "Cancelled")
+
+    async def set_status(self, which, status):
+        sql = f"SELECT {which}(number) FROM order_order JOIN sluice_oscar_sale ON order_id = id"
         [(number,)] = await self.postgres.rows(self.database, sql)
-        change = {"order_action": "change_order_status", "new_status": "Cancelled"}
+        change = {"order_action": "change_order_status", "new_status": status}
         await (await self.staff()).post(f"/dashboard/orders/{number}/", **change)
+
+    async def make_mistakes(self, has):
+        """Staff save a form with an old number, and take back a unit that is not on the shelf yet."""
+        await self.buyer().send("GET", f"/restock?sku={DROP}&units=4&allocated=0")
+        await has(1, 0, 1)
+        await asyncio.sleep(1)
+        buyer = self.buyer()
+        await buyer.add(DROP)
+        await buyer.pay()
+        await self.set_status("max", "Returned")
+        await has(0, 0, 1)
+        await self.set_on_hand(4)
+
+    async def hand_over_successor(self, units):
+        await self.buyer().send("GET", f"/recreate?sku={DROP}&units={units}")
+        await self.hand_over()
 
     async def repair(self):
         process = await servers.start(self.command("sluice_repair"), self.environment)

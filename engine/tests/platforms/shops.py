@@ -14,6 +14,10 @@ class Refused(Exception):
     """The shop has said no, in these words."""
 
 
+class Failed(Exception):
+    """The shop has rolled a request back."""
+
+
 class Buyer:
     def __init__(self, url):
         self.url, self.headers, self.waits = url, {}, []
@@ -31,7 +35,7 @@ class Buyer:
             text = await it.text()
         self.waits.append(time.monotonic() - began)
         if it.status >= 500:
-            it.raise_for_status()
+            raise Failed(path)
         assert it.status == 200, (path, it.status, text[:2000])
         return it, text
 
@@ -48,10 +52,13 @@ class Shop:
         await servers.output(self.command("populate"), self.environment)
 
     @asynccontextmanager
-    async def running(self, nodes):
+    async def running(self, nodes, is_isolated=False):
         """Starts the shop with a new copy of its database. Without nodes, it has no plug-in."""
         copy = f"{self.NAME}_{next(DATABASES)}"
         await self.postgres.rows("postgres", f"CREATE DATABASE {copy} TEMPLATE {self.NAME}")
+        if is_isolated:
+            level = "default_transaction_isolation = 'repeatable read'"
+            await self.postgres.rows("postgres", f"ALTER DATABASE {copy} SET {level}")
         self._use(copy, ",".join(node.http for node in nodes))
         self.port = free_port()
         self.url = f"http://127.0.0.1:{self.port}"

@@ -149,6 +149,11 @@ class Situations:
         await self.has(1, 0, 1)
 
     @situation
+    async def staff_cannot_make_sluice_sell_a_unit_twice(self):
+        await self.shop.make_mistakes(self.has)
+        await self.has(1, 0, 1)
+
+    @situation
     async def the_ticket_of_a_door_is_passed_on(self):
         url, door = await world.start_door([self.node], self.shop)
         assert await refusal((await self.buyer_with(1)).pay())
@@ -166,10 +171,20 @@ class Situations:
         await self.has(2, 0, 2)
         await self.shop.hand_back()
         await self.has(0, 0, 2)
-        await servers.kill(self.node.process)
-        await asyncio.sleep(1)
+        self.node.process.send_signal(signal.SIGSTOP)
         await (await self.buyer_with(2)).pay()
+        self.node.process.send_signal(signal.SIGCONT)
         assert await self.shop.units(DROP) == (0, 6)
+
+    @situation
+    async def another_product_with_the_same_sku_has_its_own_units(self):
+        await self.shop.hand_over_successor(units=7)
+
+        async def is_listed():
+            listed = (await self.node.ask("GET", "products"))["products"]
+            return {it["product"]: int(it["free"]) for it in listed} == {DROP: 0, f"{DROP}-3": 7}
+
+        await until("Sluice has both products", is_listed)
 
 
 async def play(shop, sluice):

@@ -5,7 +5,7 @@ import json
 import re
 from typing import ClassVar
 
-from shops import Buyer, Refused, Shop
+from shops import Buyer, Failed, Refused, Shop
 from world import DROP, ORDINARY, servers
 
 VARIANTS = {DROP: 1, ORDINARY: 2}
@@ -20,7 +20,8 @@ class VendureBuyer(Buyer):
         if token := response.headers.get("vendure-auth-token"):
             self.headers["Authorization"] = f"Bearer {token}"
         answer = json.loads(text)
-        assert "errors" not in answer, answer
+        if "errors" in answer:
+            raise Failed(answer)
         [result] = answer["data"].values()
         return result
 
@@ -108,6 +109,24 @@ class VendureShop(Shop):
         sql = 'SELECT min("orderId") FROM sluice_sale'
         [(order,)] = await self.postgres.rows(self.database, sql)
         await (await self.staff()).change(f"cancelOrder(input: {{orderId: {order}}})")
+
+    async def make_mistakes(self, has):
+        """Vendure would take orders for these units without allocating them."""
+        await self.update("trackInventory: FALSE")
+        assert "tracks its inventory" in await self.repair()
+        await has(0, 0, 1)
+        await self.update("trackInventory: TRUE")
+        await has(1, 0, 1)
+        await self.update("useGlobalOutOfStockThreshold: false, outOfStockThreshold: 1")
+        await has(0, 0, 1)
+        await self.update("outOfStockThreshold: 0")
+
+    async def hand_over_successor(self, units):
+        staff = await self.staff()
+        await staff.ask("mutation { deleteProductVariant(id: 1) { result } }")
+        name = 'translations: [{languageCode: en, name: "Sneaker"}]'
+        fields = f'sku: "{DROP}", stockOnHand: {units}, customFields: {{sluiceDrop: true}}, {name}'
+        await staff.ask(f"mutation {{ createProductVariants(input: [{{productId: 1, {fields}}}]) {{ id }} }}")
 
     async def repair(self):
         if len(self.processes) == 1:

@@ -8,7 +8,6 @@ import {
   OrderLine,
   ProductVariant,
   type RequestContext,
-  StockLevel,
   TransactionalConnection,
 } from "@vendure/core";
 import { type Answer, Client, SluiceError } from "sluice-client";
@@ -46,6 +45,8 @@ export class SluiceCheckout {
       const answer = await this.holdItems(ctx, order, items);
       if (answer?.ok === false) return messageOf(ctx, answer, items);
       if (answer && untilMs && items.length > 0) {
+        const shortage = await this.shortage(ctx, items);
+        if (shortage) return shortage;
         const { status, latestMs } = await this.client.extend(answer.id, untilMs);
         if (status === "too_long" && latestMs) await this.client.extend(answer.id, latestMs);
       }
@@ -59,13 +60,11 @@ export class SluiceCheckout {
     await this.stock.lock(ctx, order.lines.map((line) => line.productVariantId));
     const items = await this.itemsOf(ctx, order);
     if (items.length === 0) return undefined;
-    for (const item of items) {
-      const levels = await this.connection.getRepository(ctx, StockLevel).findBy({ productVariantId: item.variant.id });
-      const left = levels.reduce((units, level) => units + level.stockOnHand - level.stockAllocated, 0);
-      // Another channel has taken units that were held.
-      if (left < item.quantity) return shortageMessage(ctx, [nameOf(ctx, item, `${Math.max(left, 0)} available`)]);
-    }
     const sales = this.connection.getRepository(ctx, SluiceSale);
+    // Another request has placed this order meanwhile.
+    if (await sales.existsBy({ orderId: order.id })) return undefined;
+    const shortage = await this.shortage(ctx, items);
+    if (shortage) return shortage;
     const refusal = await orUnavailable(async () => {
       const held = await this.holdItems(ctx, order, items);
       if (!held?.ok) return held ? messageOf(ctx, held, items) : UNAVAILABLE;
@@ -107,6 +106,15 @@ export class SluiceCheckout {
     return items && Object.hasOwn(items, sku) ? Number(items[sku]) : 0;
   }
 
+  /** Staff or another channel can take units from Vendure's table while they are held. */
+  private async shortage(ctx: RequestContext, items: DropItem[]): Promise<string | undefined> {
+    for (const item of items) {
+      const left = await this.stock.allocatable(ctx, item.variant);
+      if (left < item.quantity) return shortageMessage(ctx, [nameOf(ctx, item, `${Math.max(left, 0)} available`)]);
+    }
+    return undefined;
+  }
+
   private async itemsOf(ctx: RequestContext, order: Order): Promise<DropItem[]> {
     const lines = await this.connection
       .getRepository(ctx, OrderLine)
@@ -128,12 +136,12 @@ export class SluiceCheckout {
     if (!cart && items.length === 0) return undefined;
     const key = cart?.key ?? CART_PREFIX + order.code;
     const user = order.customerId ? `customer-${order.customerId}` : `guest-${order.code}`;
-    const answer = await this.client.holdCart(key, user, items, { ticket: ctx.req?.get("Sluice-Ticket") });
+    const answer = await this.client.holdCart(key, user, items, { ticket: ctx.req?.get("Sluice-Ticket"), last: cart?.hold });
     if (answer.ok) {
       const held = Object.fromEntries(items.map((item) => [item.product, item.quantity]));
       this.heldByRequest.set(ctx.req ?? ctx, held);
-      if (JSON.stringify(cart?.items) !== JSON.stringify(held)) {
-        await carts.upsert({ orderId: order.id, key, items: held }, ["orderId"]);
+      if (cart?.hold !== answer.id || JSON.stringify(cart.items) !== JSON.stringify(held)) {
+        await carts.upsert({ orderId: order.id, key, hold: answer.id, items: held }, ["orderId"]);
       }
     }
     return answer;

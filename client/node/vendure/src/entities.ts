@@ -28,6 +28,9 @@ export class SluiceCart extends VendureEntity {
   @Column()
   key!: string;
 
+  @Column()
+  hold!: string;
+
   /** The held units by name. */
   @Column("simple-json")
   items!: Record<string, number>;
@@ -51,6 +54,7 @@ export class SluiceSale extends VendureEntity {
   @EntityId()
   variantId!: ID;
 
+  @Index()
   @EntityId({ nullable: true })
   orderId!: ID | null;
 

@@ -22,9 +22,9 @@ export class SluiceRepair {
     const findings: string[] = [];
     for (const variant of all.filter((it) => only?.variants.map(String).includes(String(it.id)) ?? true)) {
       const report = (finding: string) => findings.push(`${skuOf(variant)}: ${finding}`);
-      if (all.some((other) => other.id < variant.id && skuOf(other) === skuOf(variant))) {
-        report("not checked: another variant has this SKU");
-        continue;
+      await this.stock.name(ctx, variant, all);
+      if (variant.customFields.sluiceDrop && !(await this.stock.isTracked(ctx, variant))) {
+        report("nobody can buy it until Vendure tracks its inventory");
       }
       try {
         await this.giveBack(ctx, variant, report);

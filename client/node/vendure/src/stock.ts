@@ -1,7 +1,16 @@
 // Vendure keeps counting the units of a drop. This service lets Sluice's stock follow that count.
 
 import { Injectable } from "@nestjs/common";
-import { type ID, OrderLine, ProductVariant, type RequestContext, StockLevel, TransactionalConnection } from "@vendure/core";
+import {
+  GlobalSettingsService,
+  type ID,
+  OrderLine,
+  ProductVariant,
+  ProductVariantService,
+  type RequestContext,
+  StockLevel,
+  TransactionalConnection,
+} from "@vendure/core";
 import { Client, RejectedError } from "sluice-client";
 import { In, IsNull, Not } from "typeorm";
 import { SluiceSale } from "./entities.js";
@@ -16,15 +25,31 @@ export type KeptSale = SluiceSale & { kept: number };
 export class SluiceStock {
   private page = { untilMs: 0, free: Promise.resolve(new Map<string, { sku: string; free: number }>()) };
 
+  /** These requests want Vendure's own number, in which held units are available. */
+  private readonly ignoringHolds = new WeakSet<RequestContext>();
+
   constructor(
     private readonly connection: TransactionalConnection,
     private readonly client: Client,
+    private readonly settings: GlobalSettingsService,
+    private readonly productVariants: ProductVariantService,
   ) {}
 
-  /** The variants that are drops, or were. */
+  /** The variants that are drops, or were, the oldest first. */
   variants(ctx: RequestContext): Promise<ProductVariant[]> {
     const where = [{ customFields: { sluiceDrop: true } }, { customFields: { sluiceSku: Not(IsNull()) } }];
-    return this.connection.getRepository(ctx, ProductVariant).find({ where, loadEagerRelations: false });
+    return this.connection
+      .getRepository(ctx, ProductVariant)
+      .find({ where, order: { createdAt: "ASC", id: "ASC" }, loadEagerRelations: false });
+  }
+
+  /** Gives a variant its name in Sluice. A copy, or one with a known SKU, gets its id in the name. */
+  async name(ctx: RequestContext, variant: ProductVariant, all: ProductVariant[]): Promise<void> {
+    const owner = all.find((it) => it.customFields.sluiceSku === skuOf(variant));
+    if (owner === variant) return;
+    const sluiceSku = owner ? `${variant.sku}-${variant.id}` : variant.sku;
+    variant.customFields.sluiceSku = sluiceSku;
+    await this.connection.getRepository(ctx, ProductVariant).update(variant.id, { customFields: { sluiceSku } });
   }
 
   /**
@@ -32,18 +57,39 @@ export class SluiceStock {
    * so it would lose an allocation if two orders came at once.
    */
   async lock(ctx: RequestContext, variants: ID[]): Promise<void> {
-    await this.connection.getRepository(ctx, StockLevel).find({
+    const levels = this.connection.getRepository(ctx, StockLevel);
+    if (!levels.manager.queryRunner?.isTransactionActive) return;
+    await levels.find({
       where: { productVariantId: In(variants) },
       order: { id: "ASC" },
       lock: { mode: "pessimistic_write" },
     });
   }
 
+  /** The units that Vendure could allocate to an order in this channel. */
+  async allocatable(ctx: RequestContext, variant: ProductVariant): Promise<number> {
+    const own = ctx.copy();
+    this.ignoringHolds.add(own);
+    return Math.min(await this.productVariants.getSaleableStockLevel(own, variant), await this.unsold(ctx, variant));
+  }
+
+  /** Vendure does not count the orders of other variants, so Sluice would sell their units again and again. */
+  async isTracked(ctx: RequestContext, { trackInventory }: ProductVariant): Promise<boolean> {
+    const flag: string = trackInventory;
+    return flag === "INHERIT" ? (await this.settings.getSettings(ctx)).trackInventory : flag === "TRUE";
+  }
+
+  private async unsold(ctx: RequestContext, variant: ProductVariant): Promise<number> {
+    if (!variant.customFields.sluiceDrop || !(await this.isTracked(ctx, variant))) return 0;
+    const { outOfStockThreshold } = variant.useGlobalOutOfStockThreshold ? await this.settings.getSettings(ctx) : variant;
+    const levels = await this.connection.getRepository(ctx, StockLevel).findBy({ productVariantId: variant.id });
+    return sum(levels.map((level) => level.stockOnHand - level.stockAllocated)) - Math.max(outOfStockThreshold, 0);
+  }
+
   /** The units that Sluice may still sell, and the sales. No order is being placed meanwhile. */
   count(outer: RequestContext, variant: ProductVariant): Promise<{ unsold: number; sales: KeptSale[] }> {
     return this.connection.withTransaction(outer, async (ctx) => {
       await this.lock(ctx, [variant.id]);
-      const levels = await this.connection.getRepository(ctx, StockLevel).findBy({ productVariantId: variant.id });
       const rows = await this.connection
         .getRepository(ctx, SluiceSale)
         .findBy({ variantId: variant.id, orderId: Not(IsNull()) });
@@ -58,9 +104,8 @@ export class SluiceStock {
         .getRawMany<{ hold: string; units: string }>();
       const ordered = new Map(lines.map((it) => [it.hold, Number(it.units)]));
       const keptOf = (row: SluiceSale) => Math.min(row.quantity - row.returned, ordered.get(row.hold) ?? 0);
-      const unsold = sum(levels.map((level) => level.stockOnHand - level.stockAllocated));
       const sales = rows.map((row) => Object.assign(row, { kept: keptOf(row) }));
-      return { unsold: variant.customFields.sluiceDrop ? unsold : 0, sales };
+      return { unsold: await this.unsold(ctx, variant), sales };
     });
   }
 
@@ -77,13 +122,14 @@ export class SluiceStock {
     const sluiceStock = `${now?.free} free, ${now?.held} in checkouts, ${now?.sold} sold`;
     if (sluiceStock !== variant.customFields.sluiceStock) {
       const variants = this.connection.getRepository(ctx, ProductVariant);
-      await variants.update(variant.id, { customFields: { sluiceSku: sku, sluiceStock } });
+      await variants.update(variant.id, { customFields: { sluiceStock } });
     }
     return Number(answer.stock) - stock;
   }
 
-  /** The free units of a drop, unless Sluice is away. A process asks once a second, for all drops. */
+  /** For buyers: the free units of a drop, unless Sluice is away. A process asks once a second, for all drops. */
   async free(ctx: RequestContext, variant: ID): Promise<{ sku: string; free: number } | undefined> {
+    if (ctx.apiType !== "shop" || this.ignoringHolds.has(ctx)) return undefined;
     if (Date.now() >= this.page.untilMs) {
       this.page = { untilMs: Date.now() + PAGE_CACHE_MS, free: this.readFree(ctx).catch(() => new Map()) };
     }

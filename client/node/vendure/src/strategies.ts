@@ -1,11 +1,13 @@
 // Adds Sluice to the strategies and processes that the shop has configured.
 
 import {
+  DefaultStockAllocationStrategy,
   type InjectableStrategy,
   type Injector,
   type OrderProcess,
   type OrderState,
   type RuntimeVendureConfig,
+  type StockLocationStrategy,
 } from "@vendure/core";
 import { SluiceCheckout } from "./checkout.js";
 import { SluiceStock } from "./stock.js";
@@ -36,6 +38,9 @@ const selling: OrderProcess<OrderState> = {
 };
 
 export function addStrategies({ orderOptions, catalogOptions }: RuntimeVendureConfig): void {
+  if (orderOptions.stockAllocationStrategy.constructor !== DefaultStockAllocationStrategy) {
+    throw new Error("SluicePlugin needs DefaultStockAllocationStrategy: it sells units when their order is paid");
+  }
   orderOptions.process = [holding, ...orderOptions.process, selling];
 
   const merging = orderOptions.mergeStrategy;
@@ -50,18 +55,28 @@ export function addStrategies({ orderOptions, catalogOptions }: RuntimeVendureCo
   const locations = catalogOptions.stockLocationStrategy;
   catalogOptions.stockLocationStrategy = {
     ...lifeCycleOf(locations),
-    forAllocation: locations.forAllocation.bind(locations),
-    forRelease: locations.forRelease.bind(locations),
-    forSale: locations.forSale.bind(locations),
-    forCancellation: locations.forCancellation.bind(locations),
+    forAllocation: locking(locations.forAllocation.bind(locations)),
+    forRelease: locking(locations.forRelease.bind(locations)),
+    forSale: locking(locations.forSale.bind(locations)),
+    forCancellation: locking(locations.forCancellation.bind(locations)),
     /** For a buyer, the units in the holds of others count as allocated. */
     async getAvailableStock(ctx, variant, levels) {
       const { stockOnHand, stockAllocated } = await locations.getAvailableStock(ctx, variant, levels);
-      const drop = ctx.apiType === "shop" ? await stock.free(ctx, variant) : undefined;
+      const drop = await stock.free(ctx, variant);
       if (!drop || drop.free >= stockOnHand - stockAllocated) return { stockOnHand, stockAllocated };
       const available = drop.free + (await checkout.ownUnits(ctx, drop.sku));
       return { stockOnHand, stockAllocated: Math.max(stockAllocated, stockOnHand - available) };
     },
+  };
+}
+
+type Choice = StockLocationStrategy["forAllocation"];
+
+/** Vendure calls these methods before it changes a stock level. */
+function locking(choose: Choice): Choice {
+  return async (ctx, places, line, quantity) => {
+    await stock.lock(ctx, [line.productVariantId]);
+    return choose(ctx, places, line, quantity);
   };
 }
 

@@ -97,8 +97,9 @@ def _hold(basket: Any, drops: dict[int, Drop], request: Any) -> sluice.Answer:
     if request:
         _keep_hold_of_guest(basket, user, request)
     ticket = request.headers.get("Sluice-Ticket") if request else None
+    last = request.session.get(SESSION_KEY, {}).get("id") if request else None
     items = _items(basket, drops)
-    answer = client().hold_cart(_key_of(basket), user, items, ticket=ticket)
+    answer = client().hold_cart(_key_of(basket), user, items, ticket=ticket, last=last)
     if answer.ok or not items:
         return answer
     failed = {item.product: item for item in answer.failed_items or ()}

@@ -6,7 +6,10 @@ from django.db import models
 class Drop(models.Model):
     """A stock record whose units Sluice owns while it `is_active`."""
 
-    stockrecord = models.OneToOneField("partner.StockRecord", models.CASCADE, related_name="+")
+    # A drop outlives its record, because Sluice keeps its sales.
+    stockrecord = models.OneToOneField(
+        "partner.StockRecord", models.SET_NULL, null=True, related_name="+"
+    )
     # The name of the product in Sluice. It stays if the partner's SKU changes.
     sku = models.CharField(max_length=128, unique=True)
     is_active = models.BooleanField(default=True)

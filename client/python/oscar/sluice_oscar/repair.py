@@ -13,12 +13,13 @@ State = SoldLine.State
 Findings = Iterator[tuple[str, bool]]
 
 
-def end_line(sold: SoldLine) -> None:
+def end_line(sold: SoldLine, is_return: bool) -> None:
     """Call it in the transaction that cancels or returns the line."""
     line: Any = sold.line
-    is_unshipped = line.allocation_cancelled or line.num_allocated == line.quantity
+    is_unshipped = line.allocation_cancelled or (line.num_allocated == line.quantity and not is_return)
     if line.num_allocated:
-        line.cancel_allocation(line.num_allocated)
+        # Oscar leaves it to the shop to consume an allocation when it ships.
+        (line.consume_allocation if is_return else line.cancel_allocation)(line.num_allocated)
     sold.state = State.CANCELLED if is_unshipped else State.RETURNED
     sold.save()
 

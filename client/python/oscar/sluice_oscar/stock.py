@@ -19,11 +19,12 @@ PAGE_TIMEOUT_SECONDS = 0.5
 def hand_over(stockrecord: Any) -> None:
     """The lock waits for the orders that have not seen the drop, so `follow` counts them."""
     with transaction.atomic():
-        _lock(stockrecord.pk)
+        lock(stockrecord.pk)
+        sku = stockrecord.partner_sku
+        if Drop.objects.filter(sku=sku).exists():
+            sku = f"{sku}-{stockrecord.pk}"
         drop, _ = Drop.objects.update_or_create(
-            stockrecord=stockrecord,
-            defaults={"is_active": True},
-            create_defaults={"sku": stockrecord.partner_sku},
+            stockrecord=stockrecord, defaults={"is_active": True}, create_defaults={"sku": sku}
         )
         transaction.on_commit(lambda: follow(drop), robust=True)
 
@@ -31,13 +32,14 @@ def hand_over(stockrecord: Any) -> None:
 def hand_back(drop: Drop) -> None:
     """Oscar has counted each order, so it needs nothing from Sluice."""
     with transaction.atomic():
-        _lock(drop.stockrecord_id)
+        lock(drop.stockrecord_id)
         Drop.objects.filter(pk=drop.pk).update(is_active=False)
         transaction.on_commit(lambda: follow(drop), robust=True)
 
 
-def _lock(stockrecord: int) -> None:
-    get_model("partner", "StockRecord").objects.select_for_update().get(pk=stockrecord)
+def lock(stockrecord: int) -> Any:
+    """Returns the record as it is now. No order changes it until the transaction ends."""
+    return get_model("partner", "StockRecord").objects.select_for_update().get(pk=stockrecord)
 
 
 def count(drop: Drop) -> tuple[int, int]:

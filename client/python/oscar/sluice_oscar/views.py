@@ -25,8 +25,6 @@ class HandOverForm(forms.Form):
             raise forms.ValidationError(_("Exactly one stock record must have this SKU."))
         if not records[0].can_track_allocations:
             raise forms.ValidationError(_("The class of this product does not track stock."))
-        if Drop.objects.filter(sku=sku).exclude(stockrecord=records[0]).exists():
-            raise forms.ValidationError(_("Sluice knows another product under this SKU."))
         return records[0]
 
 
@@ -47,7 +45,7 @@ class DropsView(FormView):
     def post(self, request: Any, *arguments: Any, **options: Any) -> Any:
         if "hand_back" not in request.POST:
             return super().post(request, *arguments, **options)
-        stock.hand_back(get_object_or_404(Drop, sku=request.POST["hand_back"]))
+        stock.hand_back(get_object_or_404(Drop, is_active=True, sku=request.POST["hand_back"]))
         return redirect(request.path)
 
     def form_valid(self, form: HandOverForm) -> Any:

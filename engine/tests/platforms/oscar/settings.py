@@ -61,7 +61,7 @@ LOGGING = {
 }
 OSCAR_ALLOW_ANON_CHECKOUT = True
 OSCAR_INITIAL_ORDER_STATUS = OSCAR_INITIAL_LINE_STATUS = "Pending"
-OSCAR_ORDER_STATUS_PIPELINE = {"Pending": ("Cancelled",), "Cancelled": ()}
+OSCAR_ORDER_STATUS_PIPELINE = {"Pending": ("Cancelled", "Returned"), "Cancelled": (), "Returned": ()}
 
 # The first block of the guide is for this file, and the second for the URLs.
 GUIDE = (Path(__file__).parent / "guide.md").read_text().split("```python\n")[1:]

@@ -37,6 +37,12 @@ const config = {
   ],
 };
 
+// Alone, Vendure sells the least too much if it allocates before the payment.
+if (!SLUICE_NODES) {
+  const shouldAllocateStock = (_ctx, _from, to) => to === "ArrangingPayment";
+  config.orderOptions = { stockAllocationStrategy: { shouldAllocateStock } };
+}
+
 async function populate() {
   const app = await vendure.bootstrap(config);
   const settles = [{ name: "automaticSettle", value: "true" }];

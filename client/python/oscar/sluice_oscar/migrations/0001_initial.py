@@ -8,8 +8,8 @@ def _id() -> tuple[str, Any]:
     return "id", models.BigAutoField(**options)
 
 
-def _one(model: str) -> Any:
-    return models.OneToOneField(model, models.CASCADE, related_name="+")
+def _one(model: str, on_delete: Any = models.CASCADE, null: bool = False) -> Any:
+    return models.OneToOneField(model, on_delete, null=null, related_name="+")
 
 
 STATES = [(name, name.title()) for name in ("sold", "cancelled", "returned", "settled")]
@@ -24,7 +24,7 @@ class Migration(migrations.Migration):
             "Drop",
             [
                 _id(),
-                ("stockrecord", _one("partner.StockRecord")),
+                ("stockrecord", _one("partner.StockRecord", models.SET_NULL, null=True)),
                 ("sku", models.CharField(max_length=128, unique=True)),
                 ("is_active", models.BooleanField(default=True)),
             ],

@@ -6,6 +6,7 @@ import java.util.Map;
 import java.util.Optional;
 import java.util.Set;
 import java.util.function.Supplier;
+import java.util.regex.Pattern;
 import java.util.stream.Collectors;
 import sluice.client.SluiceException.Rejected;
 import sluice.client.SluiceException.Unavailable;
@@ -34,9 +35,14 @@ final class Cart {
             .forEach(item -> wanted.merge(item.product(), item.quantity(), Long::sum));
     }
 
-    Answer hold(String cart) {
+    Answer hold(String cart, String last) {
+        if (cart.isEmpty()) {
+            throw new IllegalArgumentException("name the cart");
+        }
+        boolean isOwn = last != null && last.matches(Pattern.quote(cart) + "#\\d{1,9}");
+        int first = isOwn ? Integer.parseInt(last.substring(cart.length() + 1)) : 1;
         Optional<Answer> answer = Optional.empty();
-        for (int number = 1; answer.isEmpty(); number++) {
+        for (int number = first; answer.isEmpty(); number++) {
             answer = use(cart + "#" + number);
         }
         return answer.get();

@@ -62,7 +62,7 @@ public final class Client extends Calls implements AutoCloseable {
         var chosen = new CartOptions();
         options.accept(chosen);
         return new Cart(this, Objects.requireNonNull(user, "user"), items, chosen.ticket)
-            .hold(Objects.requireNonNull(cart, "cart"));
+            .hold(Objects.requireNonNull(cart, "cart"), chosen.last);
     }
 
     /** Like {@code returnUnits}, but once for each key of an order. Repeat it after any error. */
@@ -87,7 +87,10 @@ public final class Client extends Calls implements AutoCloseable {
         }
         // Each change has the next free id. So of two callers who read the same stock, one changes it.
         for (int number = 1; ; number++) {
-            var found = showProduct(product).orElseThrow();
+            var found = showProduct(product).orElse(null);
+            if (found == null) {
+                return Answer.builder().status(Status.UNKNOWN_PRODUCT).ok(false).id("").build();
+            }
             long more = Math.max(stock - found.stock(), -found.free());
             if (more == 0) {
                 boolean ok = found.stock() == stock;
