@@ -92,21 +92,21 @@ class Cart:
                 yield self._client.cancel(id)
             else:
                 if order.user != self._user and not has_moved:
-                    answer = yield self._client.move_hold(id, order.user, self._user)
-                    has_moved = answer.ok
-                    if answer.ok or not _is_decision(answer):
+                    moved: Answer = yield self._client.move_hold(id, order.user, self._user)
+                    has_moved = moved.ok
+                    if moved.ok or not _is_decision(moved):
                         continue
                     # With fewer items, the account may be allowed to have the hold.
                     if self._is_met_by(order):
-                        return replace(answer, id=id)
+                        return replace(moved, id=id)
                 elif self._is_met_by(order):
                     return _answer(id, order, True)
                 version = max(version, order.version) + 1
                 ticket = yield from self._bound_ticket()
                 change = self._client.change(id, order.user, self._wanted, version, ticket=ticket)
-                answer = yield change
-                if _is_decision(answer) and not answer.ok:
-                    return replace(answer, id=id)
+                changed: Answer = yield change
+                if _is_decision(changed) and not changed.ok:
+                    return replace(changed, id=id)
         raise Unavailable("other requests keep changing this cart", id)
 
     def _begin(self, id: str) -> Goal[Answer | None]:
