@@ -1,0 +1,156 @@
+"""Runs the examples of the manual, and compares what they print with what the pages show.
+
+Each page gets one shell, an empty folder, a network of its own and a node with the default ports.
+Python, Node and Java find Sluice's packages.
+
+    ```console                 A line with `$ ` is a command, and the next lines are its output.
+    <!-- file: NAME -->        Before a block: writes it into this file.
+    <!-- run: COMMAND -->      Runs a command that readers need not see: see functions.sh.
+    <!-- no node -->           The page starts its servers itself.
+
+A command without output on the page must succeed. In an output, `…` stands for any text in a line,
+or alone for any lines. Times and random ids may differ, and so may the spaces between words.
+"""
+
+import argparse
+import os
+import re
+import shlex
+import subprocess
+import sys
+import tempfile
+import textwrap
+from concurrent.futures import ThreadPoolExecutor
+from dataclasses import dataclass
+from pathlib import Path
+
+HERE = Path(__file__).resolve().parent
+ROOT = HERE.parents[2]
+PARTS = re.compile(
+    r"^ *<!-- run: (?P<hidden>(?s:.*?)) -->$"
+    r"|^(?: *<!-- file: (?P<file>\S+) -->\n(?: *<!-- from .* -->\n)?)?"
+    r" *```(?P<language>\w*)\n(?P<text>(?s:.*?))^ *```$",
+    re.MULTILINE,
+)
+COMMAND = re.compile(r"^\$ ((?:.*\\\n)*.*)\n((?:(?!\$ ).*\n)*)", re.MULTILINE)
+VARYING = re.compile(
+    r"\d{4}-\d\d-\d\d[T ]\d\d:\d\d(?::\d\d(?:\.\d+)?)?"  # a time
+    r"|\b1\d{12}\b"  # a time in milliseconds
+    r"|\b[0-9a-f]{32}\b"  # a random id
+)
+PAGE_SECONDS = 240
+
+
+@dataclass
+class Step:
+    line: int
+    command: str
+    shown: str = ""
+
+
+def steps_of(page):
+    for part in PARTS.finditer(page):
+        line, text = page.count("\n", 0, part.start()) + 1, textwrap.dedent(part["text"] or "")
+        if part["hidden"]:
+            yield Step(line, part["hidden"])
+        elif part["file"]:
+            yield Step(line, f"write {part['file']} {shlex.quote(text)}")
+        elif part["language"] == "console":
+            assert text.startswith("$ "), f"the block in line {line} does not begin with a command"
+            for found in COMMAND.finditer(text):
+                yield Step(line + 1 + text.count("\n", 0, found.start()), *found.groups())
+
+
+def lines_of(text):
+    return [" ".join(line.split()) for line in VARYING.sub("#", text).splitlines() if line.strip()]
+
+
+def matches(shown, printed):
+    def pattern(line):
+        return r"(?:.*\n)*?" if line == "…" else ".*".join(map(re.escape, line.split("…"))) + "\n"
+
+    return re.fullmatch("".join(map(pattern, lines_of(shown))), "\n".join([*lines_of(printed), ""]))
+
+
+def run(steps, has_node, options, folder):
+    """Leaves the output and the exit code of each step in the folder."""
+    script = [f"source {shlex.quote(str(HERE / 'functions.sh'))}", "start_node" * has_node]
+    for nth, step in enumerate(steps):
+        script.append(f"{{ {step.command}\n}} >$results/{nth} 2>&1; echo $? >$results/{nth}.code")
+    (folder / "script").write_text("\n".join(script))
+    (folder / "work").mkdir()
+    packages = options.packages.resolve()
+    (folder / "node_modules").symlink_to(packages / "node/node_modules")
+    # The user postgres must reach its data.
+    folder.chmod(0o755)
+    user = ["--map-current-user", "--keep-caps"] if os.geteuid() else []
+    # All processes of the page end with its shell.
+    alone = ["unshare", *user, "--net", "--pid", "--mount-proc", "--kill-child"]
+    inherited = {name: it for name, it in os.environ.items() if not name.startswith("SLUICE_")}
+    own = {
+        "PATH": f"{options.programs.resolve()}:{packages}/python/venv/bin:{os.environ['PATH']}:/usr/sbin",
+        "CLASSPATH": f"{packages}/java/*",
+        "PYTHONDONTWRITEBYTECODE": "1",
+        "TZ": "UTC",
+        "RUST_BACKTRACE": "0",
+        "results": str(folder),
+        "repository": str(ROOT),
+        "libraries": str(options.libraries.resolve()),
+    }
+    subprocess.run(
+        ["timeout", "--signal=KILL", str(PAGE_SECONDS), *alone, "bash", folder / "script"],
+        cwd=folder / "work",
+        env=inherited | own,
+        stdin=subprocess.DEVNULL,
+        check=False,
+    )
+
+
+def check(page, options):
+    """Returns the number of commands, and what is wrong."""
+    steps, complaints = list(steps_of(page)), []
+    with tempfile.TemporaryDirectory(ignore_cleanup_errors=True) as name:
+        folder = Path(name)
+        run(steps, "<!-- no node -->" not in page, options, folder)
+        for nth, step in enumerate(steps):
+            output, code = folder / str(nth), folder / f"{nth}.code"
+            printed = output.read_text(errors="replace") if output.exists() else ""
+            if not code.exists():
+                complaints.append(f"{step.line}: `{step.command}` has not ended\n{printed}")
+                break
+            exit_code = int(code.read_text())
+            if options.show:
+                print(f"$ {step.command}\n{printed}")
+            if step.shown.strip() and not matches(step.shown, printed):
+                complaints.append(f"{step.line}: `{step.command}` has printed\n{printed}")
+            elif exit_code and not step.shown.strip(" …\n"):
+                complaints.append(f"{step.line}: `{step.command}` has failed\n{printed}")
+    return len(steps), complaints
+
+
+def main():
+    parser = argparse.ArgumentParser(description=__doc__, formatter_class=argparse.RawTextHelpFormatter)
+    parser.add_argument("programs", type=Path, help="the folder with the program sluice")
+    parser.add_argument("packages", type=Path, help="the folder of `clients/check install`")
+    parser.add_argument("pages", type=Path, nargs="*", help="default: all")
+    parser.add_argument("--libraries", type=Path, default=ROOT / "target/libraries")
+    parser.add_argument("--show", action="store_true", help="print each command with its output")
+    options = parser.parse_args()
+    for wrong in ("$ echo 1\n2", "$ echo 1; echo 2\n1", "$ false", "$ false\n…", "$ exit"):
+        _, complaints = check(f"<!-- no node -->\n```console\n{wrong}\n```", options)
+        assert complaints, f"this example should have failed: {wrong}"
+
+    paths = options.pages or [ROOT / "README.md", *sorted((ROOT / "docs").rglob("*.md"))]
+    paths = [path for path in paths if any(steps_of(path.read_text()))]
+    assert paths, "no page has an example"
+    failed = False
+    with ThreadPoolExecutor(2) as threads:
+        results = threads.map(lambda path: check(path.read_text(), options), paths)
+        for path, (commands, complaints) in zip(paths, results, strict=True):
+            name = os.path.relpath(path, ROOT)
+            print(f"{name}: {commands} steps", *(f"{name}:{it}" for it in complaints), sep="\n", flush=True)
+            failed |= bool(complaints)
+    sys.exit(failed)
+
+
+main()
