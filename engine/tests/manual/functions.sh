@@ -46,3 +46,20 @@ start_redis() {
     redis-server --save "" --dir "$results" >"$results"/redis.log &
     await_port 6379
 }
+
+# MariaDB on 127.0.0.1:3306. The user `shop` has no password, and all rights on the database `shop`.
+start_mariadb() {
+    local folder=$results/mariadb
+    local flags=(--no-defaults "--datadir=$folder/data" --skip-name-resolve
+        --innodb-log-file-size=16M --innodb-use-native-aio=0)
+    local as_root=(mariadb --no-defaults "--socket=$folder/socket" --user=root --execute)
+    mkdir "$folder"
+    # With --user, this script would change the owner of installed files.
+    TMPDIR=$folder mariadb-install-db "${flags[@]}" --auth-root-authentication-method=normal \
+        --skip-test-db || return
+    # A server that starts deletes the temporary tables of all others in the same TMPDIR.
+    TMPDIR=$folder mariadbd "${flags[@]}" "--user=$(id -un)" "--socket=$folder/socket" \
+        --bind-address=127.0.0.1 >"$folder"/log 2>&1 &
+    await "${as_root[@]}" "SELECT 1" &&
+        "${as_root[@]}" "CREATE DATABASE shop; CREATE USER shop; GRANT ALL ON shop.* TO shop"
+}
