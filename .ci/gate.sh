@@ -13,10 +13,10 @@ is_thorough='test(/(^|::)thorough::/)'
 # nodes would start elections.
 gate() {
     in_order compilers format nightly_parts
-    side_by_side build "tools scripts install_clients install_platforms spring_starter dependencies"
+    side_by_side build "tools scripts install_clients install_platforms spring_starter site_tools site dependencies"
     side_by_side tests "after_tests_have_begun lint"
     side_by_side tests_with_tools instructions
-    side_by_side "short_kafka platforms" "client_scenarios spring browser demo"
+    side_by_side "short_kafka platforms manual" "client_scenarios spring browser demo"
 }
 
 format() { cargo fmt --all --check; }
@@ -102,6 +102,17 @@ spring() { with_spring_boot 4.2.0; }
 with_spring_boot() {
     SLUICE_BINARY=$built/sluice maven --file "$libraries"/spring/spring/tests/pom.xml "-Dboot=$1" test
 }
+
+# Builds the site of the manual, checks its links, and reads it in a browser.
+site() {
+    docs/site/build.py
+    "$libraries"/site/programs/bin/lychee --offline --include-fragments --no-progress --root-dir "$target"/site \
+        --exclude-path "$target"/site/api "$target/site/**/*.html"
+    SLUICE_SITE=$target/site in_browser engine/tests/manual/site.test.mjs
+}
+
+# Runs the examples of the manual.
+manual() { python3 -B engine/tests/manual/examples.py "$built" "$clients_folder" --libraries "$libraries"; }
 
 # Uses the console and the dashboard, buys in the reference shop, and waits at a door.
 browser() {

@@ -49,6 +49,18 @@ browser_library() {
         --no-package-lock --ignore-scripts --no-audit --no-fund --save-exact playwright-core@1.64.1
 }
 
+# Installs what builds the site of the manual, and checks its links.
+site_tools() {
+    local folder=$libraries/site
+    [ -x "$folder"/programs/bin/lychee ] || micromamba create --quiet --yes --prefix "$folder"/programs \
+        --channel conda-forge mdbook=0.5.2 lychee=0.23.0
+    [ -x "$folder"/python/bin/pip ] || python3 -m venv "$folder"/python
+    "$folder"/python/bin/python -m pip install --quiet --disable-pip-version-check pdoc==16.0.0
+    # TypeDoc does not support TypeScript 7.
+    npm install --prefix "$folder" --prefer-offline --no-package-lock --ignore-scripts --no-audit --no-fund \
+        --save-exact --loglevel=error mermaid@13.0.0 typedoc@0.28.20 typescript@6.0.3 @types/node@20.9.5
+}
+
 # cargo_tool NAME VERSION: installs it from conda-forge, or else builds it, which takes minutes.
 cargo_tool() {
     if [ -x "$libraries/$1/bin/$1" ]; then
@@ -145,6 +157,8 @@ tools() {
     need groff groff-base
     need curl curl
     need jq jq
+    need openssl openssl
+    need sqlite3 sqlite3
     need javac default-jdk-headless
     need mvn maven
     redis_libraries

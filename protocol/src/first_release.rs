@@ -2,8 +2,8 @@
 //!
 //! Each module `in_…` contains the old names of one public module, which re-exports them.
 //! Deliberately not here: renamed fields, variants with data, and functions whose parameters have
-//! changed. Rust has no aliases for them, so `docs/operate/upgrade.md` lists them. The old method
-//! `ListItem::from` would hide `From::from`, so it has no alias either.
+//! changed. Rust has no aliases for them, so `docs/reference/compatibility.md` lists them. The old
+//! method `ListItem::from` would hide `From::from`, so it has no alias either.
 
 #![allow(non_upper_case_globals, reason = "a constant stands for a variant")]
 

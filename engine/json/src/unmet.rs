@@ -23,6 +23,11 @@ pub fn explanation(report: &Report) -> &str {
              had then."
         }
         Is::Cancelled => "Nothing was done, because the reservation was cancelled before.",
+        Is::LimitReached => match report.key_name.as_deref() {
+            Some("user") => "The user would have more units than the limit for this period allows.",
+            Some(_) => "The orders with this key would have more units than its limit allows.",
+            None => report.explanation(),
+        },
         _ => report.explanation(),
     }
 }

@@ -64,7 +64,7 @@ impl Formats {
     pub const RANDOM_IDS_FROM: u8 = 2;
 
     /// The first format of entries with the rules that protect waiting users and tiers: see
-    /// "Honest buyers" in `docs/guides/waiting-room.md`.
+    /// "Honest buyers" in `docs/reference/line.md`.
     pub const BUYER_PROTECTION_FROM: u8 = 2;
 
     /// The first format of entries in which a leader can hand its refusals over.

@@ -1,4 +1,4 @@
-//! What one simulated customer does. `docs/guides/drop.md` lists these habits for users.
+//! What one simulated customer does. `docs/reference/drop-file.md` lists these habits for users.
 
 use std::ops::Range;
 

@@ -1,50 +1,6 @@
-//! Runs the guide about a checkout, and tests what its commands print.
+//! Tests what the commands of a checkout print.
 
 use crate::shop::TestShop;
-
-const GUIDE: &str = include_str!("../../../docs/guides/checkout.md");
-
-/// A comment such as `# refused: changed, version 2` has the outcome and fields of its command.
-#[test]
-fn each_command_of_the_guide_has_the_outcome_in_its_comment() {
-    follow(GUIDE);
-}
-
-#[test]
-fn each_command_of_the_guide_about_exchanges_has_the_outcome_in_its_comment() {
-    follow(include_str!("../../../docs/guides/exchanges.md"));
-}
-
-#[test]
-fn each_command_of_the_guide_about_keys_has_the_outcome_in_its_comment() {
-    follow(include_str!("../../../docs/guides/buyer-keys.md"));
-}
-
-fn follow(guide: &str) {
-    let (shop, mut checked) = (TestShop::start(), 0);
-    let sets_variable = |line: &&str| line.starts_with("export ");
-    let variables: String = guide.lines().filter(sets_variable).flat_map(|it| [it, "\n"]).collect();
-    for line in guide.lines().filter(|line| line.starts_with("sluice ")) {
-        let line = &format!("{variables}{line}");
-        let Some((command, comment)) = line.split_once(" # ") else {
-            shop.run(line);
-            continue;
-        };
-        let mut parts = comment.trim_start_matches("refused: ").split(", ");
-        let json =
-            shop.expect(command, comment.starts_with("refused").into(), parts.next().unwrap());
-        for (name, value) in parts.map(|part| part.split_once(' ').unwrap()) {
-            assert_eq!(json[name].to_string(), value, "{line}: {json}");
-        }
-        if json["failed_items"].as_array().is_some_and(|items| items.len() > 1) {
-            let text = shop.shell(&command.replace("--id ", "--id again-")).stdout;
-            let text = String::from_utf8(text).unwrap();
-            assert!(guide.contains(text.split("\n\n").nth(1).unwrap()), "{text}");
-        }
-        checked += 1;
-    }
-    assert!(checked >= 10, "{checked}");
-}
 
 #[test]
 fn an_order_shows_its_items_and_what_has_come_back() {
@@ -127,6 +83,13 @@ fn a_refused_id_shows_its_cause() {
         let text = shop.run(&format!("sluice show {id}"));
         assert!(text.contains(cause) && !text.contains("reason"), "{text}");
     }
+}
+
+#[test]
+fn a_return_period_is_printed_as_a_duration() {
+    let script = "sluice product put TEE --stock 9; sluice product returns TEE --period 120d";
+    let text = TestShop::start().run(script);
+    assert!(text.contains("120d") && !text.contains("1970"), "{text}");
 }
 
 #[test]

@@ -5,8 +5,6 @@ use serde_json::{Value, json};
 use crate::saved_forms::saved_forms;
 use crate::shop::TestShop;
 
-const GUIDE: &str = include_str!("../../../docs/guides/drop.md");
-
 const WHOLE: &str = r#"
 sale = "drop"
 time_zone = "Asia/Shanghai"
@@ -53,21 +51,9 @@ fn units(shop: &TestShop, product: &str) -> [u64; 3] {
 }
 
 #[test]
-fn the_guide_works_and_shows_the_real_plan() {
-    let blocks = |language: &str| -> Vec<&str> {
-        let blocks = GUIDE.split(&format!("```{language}\n")).skip(1).collect::<Vec<_>>();
-        blocks.into_iter().map(|rest| rest.split_once("```").unwrap().0).collect()
-    };
-    let shop = TestShop::start();
-    shop.write("drop.toml", blocks("toml")[0]);
-    let output = shop.run(&blocks("sh").concat());
-    assert!(blocks("text")[0].lines().all(|line| output.contains(line)), "{output}");
-    shop.write("stock.csv", "sku,stock\nSNK-AIR-44,5\nSOCKS,90\n");
-    apply(&shop, &blocks("toml").concat(), "", 0, "applied");
-    assert_eq!(
-        shop.read("drop.schema.json").parse::<Value>().unwrap()["required"],
-        json!(["sale"])
-    );
+fn the_schema_needs_only_the_name_of_the_sale() {
+    let schema: Value = TestShop::start().run("sluice sale schema").parse().unwrap();
+    assert_eq!(schema["required"], json!(["sale"]));
 }
 
 #[test]

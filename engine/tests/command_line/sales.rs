@@ -12,36 +12,6 @@ use sluice_testkit::TIMEOUT;
 
 use crate::shop::{OPEN_SALE, TestShop};
 
-/// Runs all commands of a guide, checks that their output fits the terminal, and returns it.
-fn run_guide(guide: &str) -> String {
-    let blocks = guide.split("```sh\n").skip(1).map(|rest| rest.split_once("```").unwrap().0);
-    let shop = TestShop::start();
-    shop.write("drop.toml", guide.split("```").find_map(|it| it.strip_prefix("toml")).unwrap());
-    let output = shop.run(&blocks.collect::<String>());
-    // A line break would make a URL unusable.
-    let mut lines = output.lines().filter(|line| !line.trim_start().starts_with("https://"));
-    assert_eq!(lines.find(|line| line.chars().count() > 80), None);
-    output
-}
-
-#[test]
-fn all_commands_of_the_guide_succeed() {
-    let output = run_guide(include_str!("../../../docs/guides/sales.md"));
-    assert!(output.contains("Nothing is missing.") && output.contains("closed"), "{output}");
-}
-
-#[test]
-fn all_commands_of_the_guide_to_the_waiting_room_succeed() {
-    let output = run_guide(include_str!("../../../docs/guides/waiting-room.md"));
-    assert!(output.contains("reserved") && output.contains("exported"), "{output}");
-}
-
-#[test]
-fn all_commands_of_the_guide_to_the_door_succeed() {
-    let output = run_guide(include_str!("../../../docs/guides/door.md"));
-    assert!(output.contains("countdown") && output.contains("off"), "{output}");
-}
-
 #[test]
 fn a_prepared_sale_serves_members_first_and_then_all_users() {
     let shop = TestShop::start();

@@ -1,5 +1,5 @@
-//! Holds each build to the two promises of docs/operate/upgrade.md: programs written against
-//! a release keep working, and the data that a release stored opens whole.
+//! Holds each build to the two promises of docs/reference/compatibility.md: programs written
+//! against a release keep working, and the data that a release stored opens whole.
 //!
 //! The recorded data and lists of a release never change. If a test here fails, change the code.
 

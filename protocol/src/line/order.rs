@@ -1,4 +1,4 @@
-//! The hashes that fix the order of a line. `docs/guides/waiting-room.md` specifies them for other
+//! The hashes that fix the order of a line. `docs/reference/line.md` specifies them for other
 //! languages.
 //!
 //! 1. When the line is created, it publishes the [`commitment`] to its ordering key.

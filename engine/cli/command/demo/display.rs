@@ -1,5 +1,5 @@
-//! The progress display of the demo: two bars on a terminal, a line every two seconds elsewhere,
-//! nothing with `--json`.
+//! The progress display of the demo: two bars on a terminal, nothing with `--json`. Elsewhere, it
+//! prints a line every two seconds if the counts have changed.
 //!
 //! Deliberately not here: the final report.
 
@@ -28,9 +28,32 @@ pub(super) enum DemoDisplay {
     /// Shows nothing (`--json`).
     Silent,
     /// Prints lines, because standard error is not a terminal.
-    Lines { last_printed: Instant, phase: String },
+    Lines(ProgressLines),
     /// Draws bars on a terminal.
     Bars { bars: MultiProgress, phase: ProgressBar, attempts: ProgressBar, units: ProgressBar },
+}
+
+/// What was printed last.
+#[derive(Debug)]
+pub(super) struct ProgressLines {
+    at: Instant,
+    phase: String,
+    counts: String,
+}
+
+impl ProgressLines {
+    fn new(at: Instant) -> Self {
+        Self { at, phase: String::new(), counts: String::new() }
+    }
+
+    /// Returns the line to print, if one is due and has news.
+    fn next(&mut self, now: Instant, counts: String) -> Option<String> {
+        if now < self.at + LINE_EVERY || counts == self.counts {
+            return None;
+        }
+        (self.at, self.counts) = (now, counts);
+        Some(format!("{}: {}", self.phase, self.counts))
+    }
 }
 
 impl DemoDisplay {
@@ -39,7 +62,7 @@ impl DemoDisplay {
             return Self::Silent;
         }
         if !io::stderr().is_terminal() {
-            return Self::Lines { last_printed: Instant::now(), phase: String::new() };
+            return Self::Lines(ProgressLines::new(Instant::now()));
         }
         let bars = MultiProgress::new();
         let style =
@@ -59,8 +82,8 @@ impl DemoDisplay {
     pub(super) fn phase(&mut self, name: &str) {
         match self {
             Self::Silent => {}
-            Self::Lines { phase, .. } => {
-                name.clone_into(phase);
+            Self::Lines(lines) => {
+                name.clone_into(&mut lines.phase);
                 print_line(name);
             }
             Self::Bars { phase, .. } => phase.set_message(name.to_owned()),
@@ -72,14 +95,11 @@ impl DemoDisplay {
         let answers = format!("yes {}  no {}", grouped(counts.granted), grouped(counts.refused));
         match self {
             Self::Silent => {}
-            Self::Lines { last_printed, phase } => {
-                if last_printed.elapsed() >= LINE_EVERY {
-                    *last_printed = Instant::now();
-                    let units = product.map(units_text).unwrap_or_default();
-                    print_line(&format!(
-                        "{phase}: {} attempts, {answers}{units}",
-                        grouped(counts.attempts)
-                    ));
+            Self::Lines(lines) => {
+                let units = product.map(units_text).unwrap_or_default();
+                let counts = format!("{} attempts, {answers}{units}", grouped(counts.attempts));
+                if let Some(line) = lines.next(Instant::now(), counts) {
+                    print_line(&line);
                 }
             }
             Self::Bars { attempts, units, .. } => {
@@ -121,4 +141,21 @@ fn units_bar(product: &Product) -> String {
     let held = columns(product.sold + product.held) - sold;
     let free = UNITS_BAR_WIDTH as usize - sold - held;
     format!("{}{}{}", "█".repeat(sold), "▒".repeat(held), "·".repeat(free))
+}
+
+#[cfg(test)]
+mod tests {
+    use super::*;
+
+    #[test]
+    fn a_line_is_printed_only_when_it_is_due_and_has_news() {
+        let start = Instant::now();
+        let mut lines = ProgressLines::new(start);
+        lines.phase = "selling".to_owned();
+        let shown = [(1, "5"), (2, "7"), (3, "9"), (4, "9"), (6, "9"), (8, "9"), (9, "10")];
+        let printed = shown.into_iter().filter_map(|(seconds, counts)| {
+            lines.next(start + Duration::from_secs(seconds), counts.to_owned())
+        });
+        assert_eq!(printed.collect::<Vec<_>>(), ["selling: 7", "selling: 9", "selling: 10"]);
+    }
 }

@@ -112,8 +112,13 @@ impl SwitchOffArgs {
 
 pub(super) fn switch_on(SaleNameArgs { name, remote }: &SaleNameArgs) -> Exit {
     remote.run(async |client| {
+        let had_line = staff::would_remove_line(&client, name).await?;
         staff::switch_on(&client, name).await?;
-        Ok(CommandOutput::success("done", json!({ "sale": name, "room": "on" })))
+        let is_new = !had_line && staff::would_remove_line(&client, name).await?;
+        let note = "The waiting room is new, and has the default settings. It may admit more \
+            visitors than your shop can take. Apply the file of your drop again.";
+        let fields = json!({ "sale": name, "room": "on" });
+        Ok(CommandOutput::success("done", fields).note_if(is_new, note))
     })
 }
 

@@ -37,9 +37,9 @@ fn unit_of(name: &str) -> FieldUnit {
         | "returnable" | "returned" | "set_aside" | "shortfall" | "sold" | "spare_units"
         | "stock" | "stock_at_creation" | "taken" | "units" | "user_units" => FieldUnit::Units,
         "per_user_limit" | "sale_limit" => FieldUnit::Limit,
-        "early_ms" | "eta_ms" | "hold_age_ms_max" | "hold_ms" | "retention_ms"
-        | "retry_delay_max_ms" | "retry_delay_ms" | "session_timeout_ms" | "ticket_ms"
-        | "wave_ms" => FieldUnit::Span,
+        "early_ms" | "eta_ms" | "hold_age_ms_max" | "hold_ms" | "idle_ms" | "period_ms"
+        | "retention_ms" | "retry_delay_max_ms" | "retry_delay_ms" | "session_timeout_ms"
+        | "ticket_ms" | "wave_ms" => FieldUnit::Span,
         "oldest_unacknowledged_ms" => FieldUnit::Age,
         "crowd" => FieldUnit::Estimate,
         _ if name.ends_with("_took_ms") => FieldUnit::Span,

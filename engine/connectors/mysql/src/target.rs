@@ -16,7 +16,7 @@ const PORT_DEFAULT: u16 = 3306;
 /// A database to connect to. Parse it from a URL such as
 /// `mysql://shop@db1,db2:3307/shop?ssl-ca=ca.pem&password-file=secret`.
 ///
-/// `docs/guides/mysql.md` lists the parameters. `Debug` does not show the password.
+/// `docs/reference/databases.md` lists the parameters. `Debug` does not show the password.
 #[derive(Clone)]
 pub struct MysqlTarget {
     pub(crate) hosts: Vec<(String, u16)>,

@@ -24,8 +24,8 @@ use crate::tls::{PostgresTls, PostgresTlsError};
 /// assert!(url.parse::<PostgresTarget>().is_ok() && pairs.parse::<PostgresTarget>().is_ok());
 /// ```
 ///
-/// `docs/guides/postgres.md` lists the parameters and the differences from libpq. `Debug` does not
-/// show the password.
+/// `docs/reference/databases.md` lists the parameters and the differences from libpq. `Debug` does
+/// not show the password.
 #[derive(Clone, Debug)]
 pub struct PostgresTarget {
     pub(crate) hosts: Vec<PostgresHost>,

@@ -3,7 +3,6 @@
 //! - `examples`: runs the programs in `client/examples/`, and takes replies away from them
 //! - `features`: logins, pipelines, errors and TLS with each library
 //! - `handshakes`: replays the first commands of the libraries that `.ci/run` does not install
-//! - `guide`: checks `docs/start/from-redis.md`
 //! - `audit_log`: what the process logs about a command
 //! - `library`, `server`, `proxy` and `resp`: their helpers
 //!
@@ -12,7 +11,6 @@
 
 mod audit_log;
 mod examples;
-mod guide;
 mod handshakes;
 mod library;
 mod proxy;

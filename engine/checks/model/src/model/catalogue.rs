@@ -1,7 +1,7 @@
 //! The events about changes of the catalogue, and their definitions.
 //!
 //! After the first `RecordCatalogue`, each such event has a definition as its note, and sales and
-//! bans cause events too (`docs/concepts/events.md`).
+//! bans cause events too (`docs/reference/events.md`).
 
 use sluice_protocol::Answer;
 use sluice_protocol::definition::{Definition, ProductDefinition, SaleDefinition};

@@ -1,5 +1,5 @@
 //! Publishes events to an exchange of RabbitMQ with AMQP 0-9-1: persistent, mandatory and with
-//! publisher confirms. `docs/guides/rabbitmq.md` describes the messages.
+//! publisher confirms. `docs/reference/brokers.md` describes the messages.
 //!
 //! The frames come from `amq-protocol`, the codec of `lapin`. `lapin` itself gives a returned
 //! message to whichever confirm completes next, but the relay must know which event no queue took.

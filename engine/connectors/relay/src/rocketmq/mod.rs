@@ -1,4 +1,4 @@
-//! Publishes events to a topic of RocketMQ 5. `docs/guides/rocketmq.md` describes the messages.
+//! Publishes events to a topic of RocketMQ 5. `docs/reference/brokers.md` describes the messages.
 //!
 //! The relay speaks the *remoting* protocol of RocketMQ's classic Java client, of which it needs
 //! four requests. The crate `rocketmq` needs `protoc` for its build and a proxy for its messages,
