@@ -66,7 +66,7 @@ def build_book(stage: Path, tools: Path, site: Path) -> None:
 
 def build_api_pages(stage: Path, tools: Path, api: Path) -> None:
     pdoc = ["sluice", "sluice.testing", "--no-show-source", f"--output-directory={api / 'python'}"]
-    run(tools / "python/bin/python", "-B", "-m", "pdoc", *pdoc, PYTHONPATH=str(PYTHON.parent))
+    run(tools / "python/bin/python", "-B", HERE / "python_api.py", *pdoc, PYTHONPATH=str(PYTHON.parent))
 
     # The copy finds the types of Node among the tools.
     node = shutil.copytree(NODE, stage / "node/src").parent

@@ -174,6 +174,7 @@ fn the_limit_of_a_card_and_a_forgotten_customer_come_back(store: &OrderStore) {
     const CARD: &str = "--key card:0000000a-000000000000000b";
     let mut drill = DisasterDrill::start(store, 9);
     drill.ok("sale put drop; sale product add drop PHONE; sale open drop");
+    drill.ok("product put PHONE --keep-stock --per-user-limit 2");
     drill.ok("reserve PHONE --user eve --id E-1 --note secret; confirm E-1");
     drill.back_up();
     drill.ok("sale key-limit drop card 2; reserve PHONE --user ada --id A-1 --quantity 2");

@@ -53,7 +53,9 @@ it("leads to the API of each package", async () => {
     assert.match(page.url(), /\/api\/(python|node|java)\//);
   }
   for (const file of ["python/sluice.html", "node/classes/index.Client.html", "java/sluice.client/sluice/client/Client.html"]) {
-    assert.match(readFileSync(join(site, "api", file), "utf8"), /Makes the hold of a cart equal/, file);
+    const text = readFileSync(join(site, "api", file), "utf8");
+    assert.match(text, /Makes the hold of a cart equal/, file);
+    assert.match(text, /Give a hold to another user/, `${file} has the inherited calls`);
   }
 });
 

@@ -173,7 +173,7 @@ pub fn reserve_requests_by_id(calls: &[RecordedCall]) -> BTreeMap<u128, ReserveI
             }
             RecordedRequest::MoveHold(item) => drop(requests.remove(&item.id().0)),
             RecordedRequest::Replace(request) => {
-                _ = requests.remove(&request.shared.line.order().0)
+                _ = requests.remove(&request.shared.line.order().0);
             }
             _ => {}
         }

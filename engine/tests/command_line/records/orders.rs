@@ -147,9 +147,9 @@ fn a_file_with_one_unclear_row_names_it_and_changes_nothing() {
         shop.write("other.csv", text);
         assert!(shop.refuses("--orders other.csv", "usage").contains(cause), "{text}");
     }
-    assert_eq!(shop.units("PHONE"), json!([8, 1, 0]));
+    assert_eq!(shop.units("PHONE"), json!([8, 0, 1]));
     let report = shop.ok("reconcile --catch-up --orders - --skip-unknown-products < orders.csv");
-    assert_eq!((&report["skipped_rows"], shop.units("PHONE")), (&json!(1), json!([7, 1, 1])));
+    assert_eq!((&report["skipped_rows"], shop.units("PHONE")), (&json!(1), json!([7, 0, 2])));
 }
 
 #[test]

@@ -20,6 +20,7 @@ use std::collections::BTreeSet;
 
 use sluice_ledger::command::{CommandBatch as Batch, ConsumerGroupCommand};
 use sluice_model::log_command::CommandKind as Kind;
+use sluice_model::model::CheckoutCase;
 use sluice_protocol::Status;
 use sluice_protocol::ban::{AddBanItem, BanTerms};
 use sluice_protocol::binding::{BindGroupItem, DestinationRecord};
@@ -36,7 +37,7 @@ fn seeds() -> std::ops::Range<u64> {
         return seed..seed + 1;
     }
     let cases = std::env::var("PROPTEST_CASES").map_or(256, |text| text.parse().unwrap());
-    0..u64::max(cases / 8, 32)
+    0..u64::max(cases / 2, 128)
 }
 
 /// Collects the statuses of all runs, so that a test can show what its commands have reached.
@@ -61,10 +62,15 @@ impl SeenAnswers {
 fn imports_pools_bindings_and_definitions_follow_the_model() {
     use Status::{Done, IdConflict, InUse, Invalid, NotMember, UnknownGroup, WrongPhase};
     let (mut seen, mut definitions) = (SeenAnswers::default(), BTreeSet::new());
+    let later_cases = CheckoutCase::ALL.iter().copied().filter(|it| *it >= CheckoutCase::Moved);
+    let mut unreached: BTreeSet<_> = later_cases.collect();
     for seed in seeds() {
         let mut shop = RandomShop::new(seed);
         shop.live(150);
         seen.add(&shop.pair);
+        for case in shop.pair.model.checkout_cases() {
+            unreached.remove(&case);
+        }
         let events = shop.pair.model.events_after(0).iter();
         let notes = events.filter_map(|(event, texts)| Definition::bytes_of(event, texts));
         definitions.extend(notes.map(|definition| definition[0]));
@@ -86,6 +92,7 @@ fn imports_pools_bindings_and_definitions_follow_the_model() {
         (Kind::Basket, &[LimitReached, Banned, InUse]),
     ]);
     assert_eq!(definitions, (1..=17).collect());
+    assert_eq!(unreached, BTreeSet::new());
 }
 
 #[test]

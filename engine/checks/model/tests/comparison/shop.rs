@@ -133,7 +133,7 @@ impl RandomShop {
     }
 
     fn command(&mut self) -> Vec<Batch> {
-        let batches = match self.random.u32(..106) {
+        let batches = match self.random.u32(..110) {
             0..18 => basket(&self.new_order(), self.one_in(4)),
             18..24 => self.change_order(),
             24..36 => self.follow_up(),
@@ -149,6 +149,7 @@ impl RandomShop {
             90..92 => vec![Batch::RecordCatalogue(vec![0])],
             92 => self.try_restore_commands(),
             93..99 => self.change_customer(),
+            99..103 => self.pay_with_card(),
             _ if self.sent.is_empty() => Vec::new(),
             _ => self.sent[self.random.usize(..self.sent.len())].clone(),
         };
@@ -196,6 +197,12 @@ impl RandomShop {
             7 => Batch::Resolve(vec![self.pick(&[id, self.last_id + 1])]),
             _ => Batch::Extend(vec![(id, self.pair.now_ms() + self.pick(&[200, 300]))]),
         }]
+    }
+
+    /// A shop usually knows the keys of an order only at its payment.
+    fn pay_with_card(&mut self) -> Vec<Batch> {
+        let order = SentOrder { keys: Vec::new(), ..self.new_order() };
+        [basket(&order, false), self.with_keys(Batch::Confirm(vec![order.id]))].concat()
     }
 
     fn take_back(&mut self) -> Vec<Batch> {
