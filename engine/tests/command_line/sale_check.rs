@@ -50,6 +50,16 @@ const MISTAKES: &[(&str, &str, &str)] = &[
         "shorter_window[42] no_user_limit[42]",
     ),
     (
+        "product put 42 --keep-stock --per-user-limit 0; sale key-limit drop card 1",
+        "sale key-limit drop card 1 --required",
+        "no_user_limit[42]",
+    ),
+    (
+        "sale key-limit drop card 0",
+        "product put 42 --keep-stock --per-user-limit 10",
+        "no_user_limit[42]",
+    ),
+    (
         "product tier set 42 1 --set-aside 5 --set-aside-until +47h",
         "product tier set 42 1 --set-aside 5 --set-aside-until +47h --early 2h",
         "!set_aside_ends_early[42]",

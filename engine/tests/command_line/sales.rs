@@ -53,6 +53,15 @@ fn a_prepared_sale_serves_members_first_and_then_all_users() {
 }
 
 #[test]
+fn closing_a_sale_names_its_planned_end() {
+    let script = "sluice sale put drop --closes 2097-01-15T22:00Z; sluice sale open drop
+        sluice sale close drop";
+    let text = TestShop::start().run(script);
+    let (_, advice) = text.split_once("To continue").expect(&text);
+    assert!(advice.contains("2097-01-15T22:00:00"), "{text}");
+}
+
+#[test]
 fn units_of_an_unused_tier_stay_for_the_public_opening() {
     let shop = TestShop::start();
     shop.run(&format!(

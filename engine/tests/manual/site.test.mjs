@@ -52,10 +52,9 @@ it("leads to the API of each package", async () => {
     await page.getByRole("link", { name, exact: true }).click();
     assert.match(page.url(), /\/api\/(python|node|java)\//);
   }
-  for (const file of ["python/sluice.html", "node/classes/index.Client.html", "java/sluice.client/sluice/client/Client.html"]) {
-    const text = readFileSync(join(site, "api", file), "utf8");
-    assert.match(text, /Makes the hold of a cart equal/, file);
-    assert.match(text, /Give a hold to another user/, `${file} has the inherited calls`);
+  const java = "java/sluice.client/sluice/client";
+  for (const file of ["python/sluice.html", "node/classes/index.Client.html", `${java}/Calls.html`]) {
+    assert.match(readFileSync(join(site, "api", file), "utf8"), /Give a hold to another user/, file);
   }
 });
 

@@ -2,7 +2,7 @@
 
 use std::collections::HashSet;
 
-use sluice_client::{NOT_SCHEDULED, SaleName, SaleSettings, TierTerms};
+use sluice_client::{KeyKind, NOT_SCHEDULED, SaleName, SaleSettings, TierTerms};
 
 use crate::catalogue::{ListedGroup, ListedProduct, SaleCatalogue};
 
@@ -18,6 +18,7 @@ pub(super) struct ProductFacts {
     pub(super) settings: SaleSettings,
     pub(super) now_ms: u64,
     pub(super) sale_has_signer: bool,
+    pub(super) sale_has_key_limit: bool,
     pub(super) has_group: bool,
     /// Whether a consumer group lags so much that its reserves must wait.
     pub(super) must_queue: bool,
@@ -146,11 +147,17 @@ pub(super) fn of_members(catalogue: &SaleCatalogue, sale_has_signer: bool) -> Ve
             settings: sale.settings,
             now_ms: sale.now_ms,
             sale_has_signer,
+            sale_has_key_limit: has_key_limit(catalogue),
             has_group: groups.is_none() || receivers.clone().next().is_some(),
             must_queue: receivers.any(stops_reserves),
         }
     };
     catalogue.members().map(facts).collect()
+}
+
+/// Whether the sale has a limit by key that no buyer can avoid.
+fn has_key_limit(catalogue: &SaleCatalogue) -> bool {
+    catalogue.key_limits.iter().any(|limit| limit.kind == KeyKind::USER || limit.is_required())
 }
 
 /// When a sale opens, but not before now.

@@ -132,6 +132,7 @@ pub(super) const PRODUCT_RULES: &[ReadinessRule<ProductFacts>] = &[
             let sources = facts.sources.iter().map(|source| &source.product);
             let mut parts = sources.chain([&facts.product]);
             (facts.is_offered() || !facts.is_source)
+                && !facts.sale_has_key_limit
                 && parts.clone().any(|part| !part.terms.unlimited)
                 && parts.all(|part| part.terms.per_user_limit == 0 && part.sale_limit == 0)
         },

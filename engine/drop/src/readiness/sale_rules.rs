@@ -28,7 +28,7 @@ impl SaleFacts {
             now_ms: sale.now_ms,
             has_signer,
             has_products: !products.is_empty(),
-            has_limit: sale.per_user_limit > 0,
+            has_limit: sale.per_user_limit > 0 || products.iter().any(|it| it.sale_has_key_limit),
             limited_products: limited.count(),
             has_offer: in_use.clone().any(ProductFacts::can_be_bought),
         }

@@ -106,6 +106,7 @@ impl MysqlHandler for Mistake<'_> {
 
 fn assert_exact_points(it: &MysqlFixture) {
     let sales = it.shop.events().into_iter().filter(|event| event["kind"] == "confirmed");
+    let sales = sales.filter(|event| event["part_of"].is_null());
     let units: u64 = sales.map(|event| event["quantity"].as_u64().unwrap()).sum();
     assert_eq!(it.db.sql("SELECT sum(points) FROM loyalty"), units.to_string());
 }

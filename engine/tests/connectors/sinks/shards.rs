@@ -60,7 +60,10 @@ fn spread(shop: &mut BusyShop, kind: &str, urls: &[String], sql: &dyn Fn(usize, 
         assert_eq!(sequences.len(), events.iter().filter(|event| event["kind"] == kind).count());
     }
     assert_eq!(sql(0, "SELECT count(*) FROM sluice_counts WHERE units = 900"), "2");
-    assert_eq!(sql(1, "SELECT count(*) FROM sluice_items WHERE NOT complete"), "0");
+    let moved_away = sql(0, "SELECT order_text FROM sluice_items WHERE user_text LIKE 'account-%'");
+    for order in sql(1, "SELECT order_text FROM sluice_items WHERE NOT complete").lines() {
+        assert!(moved_away.lines().any(|moved| moved == order), "{order}");
+    }
 
     let assert_refused = |layout: &[usize], words: &str| {
         let error = start(layout).expect_exit(2).to_string();

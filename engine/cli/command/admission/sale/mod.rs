@@ -23,7 +23,7 @@ pub(crate) mod rehearse;
 use clap::{Args, Subcommand};
 use serde_json::{Value as Json, json};
 use sluice_client::outcome::Outcome;
-use sluice_client::{Client, LinePhase, NOT_SCHEDULED, Sale, SaleSettings};
+use sluice_client::{Client, LinePhase, NOT_SCHEDULED, Sale, SaleSettings, Utc};
 use sluice_drop::{SaleCatalogue, SaleReadiness};
 use sluice_json::views::{RateJson, SaleJson};
 use sluice_protocol::report::{Report, ReportStatus};
@@ -112,10 +112,7 @@ impl SaleSubcommand {
                 let outcome = client.open_sale(&args.name).await?;
                 schedule_output(&client, "sale open", &args.name, &outcome.report()).await
             }),
-            Self::Close(args) => args.remote.run(async |client| {
-                let outcome = client.close_sale(&args.name).await?;
-                schedule_output(&client, "sale close", &args.name, &outcome.report()).await
-            }),
+            Self::Close(args) => args.remote.run(async |client| close(&client, &args.name).await),
             Self::Remove(args) => args.sale.remote.run(async |client| args.remove(&client).await),
             Self::Product(command) => command.run(),
             Self::Key(command) => command.run(),
@@ -198,6 +195,21 @@ async fn check(client: &Client, name: &str) -> Result<CommandOutput, CommandErro
         CommandOutput::refusal("not_ready", state_fields(&sale))
     };
     Ok(with_readiness(output, &readiness).at(sale.at))
+}
+
+/// Closing replaces the planned end, so the output says how to get it back.
+async fn close(client: &Client, name: &str) -> Result<CommandOutput, CommandError> {
+    let before = client.sale(name).await.ok().flatten();
+    let planned = before.filter(|sale| sale.settings.closes_ms > sale.now_ms);
+    let outcome = client.close_sale(name).await?;
+    let output = schedule_output(client, "sale close", name, &outcome.report()).await?;
+    Ok(match planned.map(|sale| Utc(sale.settings.closes_ms)) {
+        Some(end) if outcome.is_done() => output.note(format!(
+            "To continue until the planned end, use `sluice sale put` with --closes {end}. After \
+            `sluice sale open`, the sale has no end."
+        )),
+        _ => output,
+    })
 }
 
 /// The output of `open` or `close`, with the new schedule. The change is certain even if the
