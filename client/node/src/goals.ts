@@ -2,6 +2,7 @@
 
 import type { Calls, ReturnUnitsOptions } from "./calls.js";
 import { RejectedError, UnavailableError } from "./errors.js";
+import { withToJson } from "./reply.js";
 import type { CallOptions, Item, Name } from "./request.js";
 import type { Answer, Order } from "./types.js";
 
@@ -49,7 +50,7 @@ export class Cart {
     const [, name, digits] = /^(.*)#(\d+)$/s.exec(this.#last) ?? [];
     for (let number = name === cart ? Number(digits) : 1; ; number++) {
       const answer = await this.#use(`${cart}#${number}`);
-      if (answer) return answer;
+      if (answer) return withToJson({ ...answer });
     }
   }
 
@@ -159,7 +160,7 @@ export async function setStock(client: Calls, product: Name, stock: number, opti
     const more = Math.max(stock - Number(found.stock), -Number(found.free));
     if (more === 0) {
       const ok = Number(found.stock) === stock;
-      return { status: ok ? "done" : "insufficient", ok, id: "", stock: found.stock };
+      return withToJson({ status: ok ? "done" : "insufficient", ok, id: "", stock: found.stock });
     }
     const withId = { ...options, id: `stock/${found.productNumber ?? found.product}/${number}` };
     const answer = await (more > 0 ? client.restock(product, more, withId) : client.writeOff(product, -more, withId));

@@ -50,6 +50,11 @@ export function convert(type: string, document: Fields): Fields {
     const { property, change } = known.get(name) ?? learn(type, name, known);
     if (property) record[property] = change ? change(document[name]) : document[name];
   }
+  return withToJson(record);
+}
+
+/** `JSON.stringify` would throw for a `bigint`. A copy of a result loses this method. */
+export function withToJson<T extends object>(record: T): T {
   return Object.defineProperty(record, "toJSON", TO_JSON);
 }
 

@@ -60,7 +60,7 @@ async def a_cart_finds_its_hold_after_the_earlier_ones_are_forgotten(stage: Stag
     await shop.basket("reserved", id=last, user="ada", items=stage.items(10))
     hold = partial(shop.hold_cart, user="ada", items=stage.items(10), last=last)
     assert (await hold("reserved", cart=stage.name))["id"] == last
-    assert (await hold("sold_out", cart=f"{stage.name}-other"))["id"] == f"{stage.name}-other#1"
+    assert (await hold("insufficient", cart=f"{stage.name}-other"))["id"] == f"{stage.name}-other#1"
 
 
 @scenario(http_only=True)
