@@ -5,7 +5,7 @@ import html
 import re
 from typing import ClassVar
 
-from shops import Buyer, Failed, Refused, Shop
+from shops import Buyer, Failed, Refused, Shop, pages_are_current
 from world import DROP, ORDINARY, servers
 
 PRODUCTS = {DROP: "sneaker_1", ORDINARY: "socks_2"}
@@ -116,7 +116,7 @@ class OscarShop(Shop):
         """Staff save a form with an old number, and take back a unit that is not on the shelf yet."""
         await self.buyer().send("GET", f"/restock?sku={DROP}&units=4&allocated=0")
         await has(1, 0, 1)
-        await asyncio.sleep(1)
+        await pages_are_current()
         buyer = self.buyer()
         await buyer.add(DROP)
         await buyer.pay()

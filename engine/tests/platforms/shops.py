@@ -1,5 +1,6 @@
 """What the platforms have in common: a database, workers, and buyers with cookies."""
 
+import asyncio
 import itertools
 import time
 from contextlib import asynccontextmanager
@@ -8,6 +9,11 @@ import aiohttp
 from world import free_port, servers, stop, until
 
 DATABASES = itertools.count()
+
+
+async def pages_are_current():
+    """Each worker keeps the free units for a second."""
+    await asyncio.sleep(1.1)
 
 
 class Refused(Exception):

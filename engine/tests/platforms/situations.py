@@ -10,7 +10,7 @@ from pathlib import Path
 import aiohttp
 import world
 from oscar_shop import OscarShop
-from shops import Refused
+from shops import Refused, pages_are_current
 from vendure_shop import VendureShop
 from world import DROP, ORDINARY, servers, until
 
@@ -69,7 +69,7 @@ class Situations:
         await first.begin()
         await self.has(1, 2, 0)
         assert await self.shop.shown_to_staff() == (1, 2, 0)
-        await asyncio.sleep(1)
+        await pages_are_current()
         assert [await it.available(DROP) for it in (first, second)] == [3, 1]
         assert self.shop.SHORTAGE in await refusal(second.pay())
         await first.add(DROP)
@@ -98,7 +98,7 @@ class Situations:
         guest = await self.buyer_with(1)
         await guest.begin()
         await self.has(0, 1, 0)
-        await asyncio.sleep(1)
+        await pages_are_current()
         await guest.log_in()
         await guest.pay()
         await self.has(0, 0, 1)
@@ -159,7 +159,7 @@ class Situations:
         assert await refusal((await self.buyer_with(1)).pay())
         visitor = self.shop.buyer(url)
         assert await world.wait_at_door(visitor.http, url)
-        await asyncio.sleep(1)
+        await pages_are_current()
         await visitor.add(DROP)
         await visitor.pay()
         await self.has(0, 0, 2)
@@ -172,6 +172,7 @@ class Situations:
         await self.shop.hand_back()
         await self.has(0, 0, 2)
         self.node.process.send_signal(signal.SIGSTOP)
+        await pages_are_current()
         await (await self.buyer_with(2)).pay()
         self.node.process.send_signal(signal.SIGCONT)
         assert await self.shop.units(DROP) == (0, 6)

@@ -112,19 +112,28 @@ export class SluiceStock {
   /** Passes restocks and losses on. Returns how many held or sold units Vendure lacks. */
   async follow(ctx: RequestContext, variant: ProductVariant): Promise<number> {
     const sku = skuOf(variant);
-    const { unsold, sales } = await this.count(ctx, variant);
-    // After a restore, Sluice can lack sales. It must not sell their units again.
-    const sold = Number((await this.client.showProduct(sku))?.sold ?? 0);
-    const stock = unsold + Math.min(keptUnits(sales), sold);
-    const answer = await this.client.setStock(sku, Math.max(stock, 0));
-    if (answer.stock === undefined) throw new RejectedError(answer);
+    let stock = await this.dueStock(ctx, variant.id);
+    // Another process may have passed a newer number on, which this one has overwritten.
+    for (let passed; passed !== stock; stock = await this.dueStock(ctx, variant.id)) {
+      const answer = await this.client.setStock(sku, Math.max(stock, 0));
+      if (answer.stock === undefined) throw new RejectedError(answer);
+      passed = stock;
+    }
     const now = await this.client.showProduct(sku);
     const sluiceStock = `${now?.free} free, ${now?.held} in checkouts, ${now?.sold} sold`;
     if (sluiceStock !== variant.customFields.sluiceStock) {
       const variants = this.connection.getRepository(ctx, ProductVariant);
       await variants.update(variant.id, { customFields: { sluiceStock } });
     }
-    return Number(answer.stock) - stock;
+    return Number(now?.stock) - stock;
+  }
+
+  private async dueStock(ctx: RequestContext, id: ID): Promise<number> {
+    const variant = await this.connection.getRepository(ctx, ProductVariant).findOneByOrFail({ id });
+    const { unsold, sales } = await this.count(ctx, variant);
+    // After a restore, Sluice can lack sales. It must not sell their units again.
+    const sold = Number((await this.client.showProduct(skuOf(variant)))?.sold ?? 0);
+    return unsold + Math.min(keptUnits(sales), sold);
   }
 
   /** For buyers: the free units of a drop, unless Sluice is away. A process asks once a second, for all drops. */

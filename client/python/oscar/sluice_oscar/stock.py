@@ -52,14 +52,22 @@ def count(drop: Drop) -> tuple[int, int]:
 
 def follow(drop: Drop) -> int:
     """Passes restocks and losses on. Returns how many held or sold units Oscar lacks."""
+    stock = _due_stock(drop)
+    while True:
+        answer = client().set_stock(drop.sku, max(stock, 0))
+        if answer.stock is None:
+            raise sluice.Rejected(answer)
+        # Another process may have passed a newer number on, which this one has overwritten.
+        passed, stock = stock, _due_stock(drop)
+        if stock == passed:
+            return answer.stock - stock
+
+
+def _due_stock(drop: Drop) -> int:
     unsold, ordered = count(drop)
     product = client().show_product(drop.sku)
     # After a restore, Sluice can lack sales. It must not sell their units again.
-    stock = unsold + min(ordered, product.sold if product else 0)
-    answer = client().set_stock(drop.sku, max(stock, 0))
-    if answer.stock is None:
-        raise sluice.Rejected(answer)
-    return answer.stock - stock
+    return unsold + min(ordered, product.sold if product else 0)
 
 
 def free_units() -> dict[int, tuple[str, int | None]]:

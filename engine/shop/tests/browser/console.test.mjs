@@ -258,6 +258,7 @@ const STEPS = {
   },
 
   async "support sees who shares a card, and forgets a customer"() {
+    const dropPage = page.url();
     const keys = ["card:0000000a-000000000000000b"];
     for (const [id, user] of Object.entries({ "K-1": "kim", "K-2": "kim-again" })) {
       await shop("POST", "reservations", { product: sku(5), user, quantity: 1, keys }, id);
@@ -269,6 +270,7 @@ const STEPS = {
     const { user, keys: left } = await shop("GET", "reservations/K-2");
     assert.match(user, /^\d+$/);
     assert.equal(left, undefined);
+    await page.goto(dropPage);
   },
 
   async "an ended drop is copied with its products"() {

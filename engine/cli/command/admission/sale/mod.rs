@@ -200,7 +200,7 @@ async fn check(client: &Client, name: &str) -> Result<CommandOutput, CommandErro
 /// Closing replaces the planned end, so the output says how to get it back.
 async fn close(client: &Client, name: &str) -> Result<CommandOutput, CommandError> {
     let before = client.sale(name).await.ok().flatten();
-    let planned = before.filter(|sale| sale.settings.closes_ms > sale.now_ms);
+    let planned = before.filter(|sale| sale.settings.closes_ms > sale.at.time_ms);
     let outcome = client.close_sale(name).await?;
     let output = schedule_output(client, "sale close", name, &outcome.report()).await?;
     Ok(match planned.map(|sale| Utc(sale.settings.closes_ms)) {
