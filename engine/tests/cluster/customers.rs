@@ -97,6 +97,6 @@ async fn use_card(client: &Client, card: String) -> Result<(), Error> {
         assert!(outcome.is_done(), "{outcome:?}");
     }
     // A lost reply leaves this request open, and a repeat is harmless.
-    while let Err(Error::Unanswered { .. }) = client.forget_user(friend.as_str()).await {}
+    while let Err(Error::Unanswered) = client.forget_user(friend.as_str()).await {}
     Ok(())
 }

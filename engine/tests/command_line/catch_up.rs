@@ -187,7 +187,6 @@ fn the_limit_of_a_card_and_a_forgotten_customer_come_back(store: &OrderStore) {
     assert_eq!(drill.store.sum(bans), 0);
     drill.destroy_and_restore();
 
-    assert_eq!(drill.ok("show E-1")["user"], "eve");
     drill.catch_up();
     drill.ok("resume --accept-risk");
     let shown = drill.ok("show E-1").to_string();

@@ -1,5 +1,5 @@
-//! Compares the README's sample of the demo's funnel with a real one. `engine/tests/manual/` runs its
-//! other commands.
+//! Compares the README's sample of the demo's funnel with a real one. `engine/tests/manual/` runs
+//! its other commands.
 
 use std::process::Command;
 

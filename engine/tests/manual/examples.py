@@ -38,6 +38,9 @@ VARYING = re.compile(
     r"|\b1\d{12}\b"  # a time in milliseconds
     r"|\b[0-9a-f]{32}\b"  # a random id
 )
+FOR_A_TERMINAL = re.compile(r"sluice (sale|line|door|ban|reserve|product tier) (?!.*--(json|csv))")
+# A URL must not be broken, and an error is one line.
+TOO_WIDE = re.compile(r"^(?! *https://|sluice: ).{81}", re.MULTILINE)
 PAGE_SECONDS = 240
 
 
@@ -125,6 +128,8 @@ def check(page, options):
                 complaints.append(f"{step.line}: `{step.command}` has printed\n{printed}")
             elif exit_code and not step.shown.strip(" …\n"):
                 complaints.append(f"{step.line}: `{step.command}` has failed\n{printed}")
+            elif FOR_A_TERMINAL.match(step.command) and TOO_WIDE.search(printed):
+                complaints.append(f"{step.line}: `{step.command}` needs over 80 columns\n{printed}")
     return len(steps), complaints
 
 

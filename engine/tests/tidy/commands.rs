@@ -20,6 +20,7 @@ const CARGO_FLAGS: &[&str] = &[
     "--lib",
     "--locked",
     "--no-run",
+    "--open",
     "--release",
     "--tests",
     "--timings",

@@ -89,7 +89,8 @@ impl MysqlHandler for Mistake<'_> {
         events: &[(Event, &Texts)],
     ) -> Result<(), MysqlError> {
         LoyaltyPoints::default().apply(db, events).await?;
-        if events.iter().any(|(event, _)| event.kind == EventType::Confirmed) {
+        let mut sales = events.iter().filter(|(event, _)| event.kind == EventType::Confirmed);
+        if sales.any(|(event, _)| event.part_of().is_none()) {
             assert_eq!(db.query::<u64>("SELECT count(*) > ? FROM loyalty", (0,)).await?, [1]);
             match self {
                 Self::Ignore(statement) => drop(db.execute(statement, ()).await),

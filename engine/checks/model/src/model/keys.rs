@@ -241,7 +241,7 @@ impl ModelApplier<'_> {
                 let limit = limits_of(self.shop(), product).iter().find(|it| it.kind == key.kind);
                 limit.and_then(|it| it.renewal.period_at(start_ms)).map_or(0, |(_, end_ms)| end_ms)
             });
-            if !self.keeps_buyers(product) || end_ms.is_some_and(|it| it <= self.at.time_ms) {
+            if !self.keeps_buyers(product) || end_ms.is_some_and(|it| it <= self.state.now_ms) {
                 self.return_key_units(&[*key], product, units);
                 continue;
             }

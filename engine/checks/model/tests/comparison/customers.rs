@@ -19,7 +19,7 @@ impl RandomShop {
         let open = SaleChange { opens_ms: Some(0), closes_ms: Some(0), ..SaleChange::default() };
         let member = |id: u64| SaleCommand::AddProduct(SaleProductItem::new(name, id.into()));
         let put = SaleCommand::Put(PutSaleItem::new(name, open));
-        let limit = KeyLimit::new("card".parse().unwrap(), self.pick(&[2, 4, 8]));
+        let limit = KeyLimit::new("card".parse().unwrap(), self.pick(&[1, 2, 4, 8]));
         let limit = KeyLimitItem::new(name, limit.required(self.one_in(3)), 0);
         let sale = Batch::Sales(vec![put, member(1), member(3), member(4)]);
         self.pair.apply(0, vec![sale, Batch::SetKeyLimit(vec![limit])]);

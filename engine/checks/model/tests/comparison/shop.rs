@@ -201,7 +201,8 @@ impl RandomShop {
 
     /// A shop usually knows the keys of an order only at its payment.
     fn pay_with_card(&mut self) -> Vec<Batch> {
-        let order = SentOrder { keys: Vec::new(), ..self.new_order() };
+        let items = vec![self.item()];
+        let order = SentOrder { keys: Vec::new(), items, ..self.new_order() };
         [basket(&order, false), self.with_keys(Batch::Confirm(vec![order.id]))].concat()
     }
 
