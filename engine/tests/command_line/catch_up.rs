@@ -185,6 +185,7 @@ fn the_limit_of_a_card_and_a_forgotten_customer_come_back(store: &OrderStore) {
     assert_eq!(drill.store.sum(named), 0);
     let bans = "SELECT count(*) FROM sluice_changes WHERE position('eve' IN definition) > 0";
     assert_eq!(drill.store.sum(bans), 0);
+    drill.drain_and_stop_sink();
     drill.destroy_and_restore();
 
     drill.catch_up();

@@ -59,7 +59,8 @@ pub(super) fn all_rows_are_those_of_postgres(it: &mut MysqlFixture) {
     // Small batches merge rows in SQL, and a large one exceeds `max_allowed_packet`.
     for batch in [2, 4_096] {
         it.reset();
-        assert_eq!(it.drain(it.sink_at(&it.db.url()).batch_max(batch)).connection_losses, 0);
+        // The sink connects again only to add the column for keys.
+        assert_eq!(it.drain(it.sink_at(&it.db.url()).batch_max(batch)).connection_losses, 1);
         for [table, plain, binary, times] in TABLES {
             let select = |hex: &str, ms: &str| {
                 let hex = binary.split(' ').map(|name| hex.replace('?', name));

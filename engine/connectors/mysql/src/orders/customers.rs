@@ -25,7 +25,8 @@ impl MysqlOrders {
         db: &mut MysqlConnection,
     ) -> Result<(), MysqlError> {
         self.has_key_column = self.find_key_column(db).await?;
-        if self.has_key_column || !self.needs_key_column {
+        let is_needed = *self.needs_key_column.get_or_insert(false);
+        if self.has_key_column || !is_needed {
             return Ok(());
         }
         let alter = format!("ALTER TABLE {} ADD {KEY_COLUMN} {KEY_COLUMN_TYPE}", self.orders);

@@ -42,8 +42,9 @@ pub struct MysqlOrders {
     /// Whether `prepare` has found the table of changes.
     has_changes: bool,
     pub(crate) has_key_column: bool,
-    /// Whether an event with keys waits for their column.
-    needs_key_column: bool,
+    /// Whether an event with keys waits for their column. `None` before `prepare`: a handler that
+    /// makes a new value for each call could never get the column, so it stores no keys.
+    needs_key_column: Option<bool>,
     /// The first event that the sink has got since `prepare`.
     first_sequence: Option<u64>,
 }
@@ -78,7 +79,7 @@ impl MysqlOrders {
             changes: companion("changes"),
             has_changes: false,
             has_key_column: false,
-            needs_key_column: false,
+            needs_key_column: None,
             first_sequence: None,
         })
     }
@@ -144,9 +145,9 @@ impl MysqlOrders {
         let events: Vec<_> = named.iter().map(|(event, _)| *event).collect();
         let texts = fold::fold_texts(named);
         let traces = fold::fold_traces(named);
-        let has_keys = have_keys(named);
+        let has_keys = self.needs_key_column.is_some() && have_keys(named);
         if has_keys && !self.has_key_column {
-            self.needs_key_column = true;
+            self.needs_key_column = Some(true);
             let reason = "the first buyer keys have arrived, so the sink adds their column";
             return Err(MysqlError::Unavailable(reason.to_owned()));
         }
