@@ -166,7 +166,7 @@ fn a_lookup_lists_each_reservation_of_several_pages_once() {
     assert_eq!((held.len(), users.len()), (1100, 1100));
     let table = list("--product SNK");
     assert_eq!(table.lines().count(), 1 + 1101 + 2);
-    assert!(table.ends_with("1101 reservations. None is missing because of its age.\n"));
+    assert!(table.ends_with("1101 reservations. Sluice still remembers the oldest ones.\n"));
     for (flags, listed, is_complete) in [
         ("--user u7", 2, true),
         ("--user u7 --product SNK --state confirmed", 1, true),

@@ -160,7 +160,7 @@ impl ReservationsArgs {
         }
         let more = if last.next.is_some() { ", and there may be more than --limit" } else { "" };
         let memory = match last.remembers_from_ms {
-            0 => "None is missing because of its age.".to_owned(),
+            0 => "Sluice still remembers the oldest ones.".to_owned(),
             ms => format!("Ended ones that began before {} may be missing.", Utc(ms)),
         };
         let summary = format!("{}{more}. {memory}", count_of(listed, "reservation"));
