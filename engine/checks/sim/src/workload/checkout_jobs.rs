@@ -147,9 +147,9 @@ impl CheckoutUser<'_> {
             ],
             4 => vec![(0, Request::QueryProduct(ProductIdItem::new(product)))],
             5 => {
-                let (period_ms, allows) = (u64::from(units % 4) * 4000, units % 3 > 0);
-                let terms = ReturnTermsItem::new(product, Some(period_ms), Some(allows));
-                vec![(0, Request::SetReturnTerms(terms))]
+                let (period_ms, allows) = (u64::from(units % 3) * 2000, units % 2 > 0);
+                let terms = |it| ReturnTermsItem::new(it, Some(period_ms), Some(allows));
+                [SMALL, LARGE, SOCKS].map(|it| (0, Request::SetReturnTerms(terms(it)))).to_vec()
             }
             _ => vec![(0, self.restock(product, units))],
         };
