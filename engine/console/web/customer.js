@@ -117,8 +117,9 @@ async function showCustomer(root, { session }, customer, marked) {
 
   const story = await load();
   if (isKey) return fill(root, top, past);
-  fill(root, top, question.element, past);
+  // An answer that came later would push the buttons of the orders away from under the pointer.
   await question.suggest(story.refusals[0]?.product ?? story.orders[0]?.items[0].product ?? "");
+  fill(root, top, question.element, past);
 }
 
 /** @param {Order} order @param {import("./view.js").Part[]} actions @param {boolean} isMarked */

@@ -50,16 +50,20 @@ function helpButton(desk, text, prepare) {
     const { change, done, ...question } = prepare();
     const firstId = desk.story.return_id;
     let refusals = 0;
-    const act = () =>
-      call("help", change()).catch((error) => {
+    const reload = () => desk.reload().catch((error) => tell("The page is not current", error));
+    const act = async () => {
+      await call("help", change()).catch((error) => {
         // A refusal is the outcome of its id for ever, so a corrected request needs another one.
         if (error instanceof CallError && ![0, 503].includes(error.status)) {
           desk.story.return_id = `${firstId}-${++refusals}`;
         }
         throw error;
       });
+      // The dialog stays until the buttons behind it are the new ones.
+      await reload();
+    };
     if (await ask({ ...question, act }).closed) toast(done);
-    await desk.reload().catch((error) => tell("The page is not current", error));
+    else await reload();
   });
 }
 

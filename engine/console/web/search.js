@@ -40,16 +40,28 @@ export function searchPage(root, { query, left }) {
   const results = h("div", { class: "stack", "aria-live": "polite" });
   /** @type {ReturnType<typeof setTimeout> | undefined} */
   let timer;
+  let ownAddress = location.hash;
+  let drawn = "";
+
+  /** A link that is drawn again loses the focus, and a click that has begun. */
+  function draw(/** @type {Found | null} */ found, /** @type {string} */ text) {
+    const next = JSON.stringify([found, text]);
+    if (next !== drawn) fill(results, found ? resultsOf(found, text) : welcome());
+    drawn = next;
+    results.ariaBusy = "false";
+  }
 
   /** Returns the addresses of all results, unless the text has changed meanwhile. */
   async function search() {
     const text = input.value.trim();
-    if (left.aborted) return [];
+    // A click on a link changes the address before the page is told that it is left.
+    if (left.aborted || location.hash !== ownAddress) return [];
     history.replaceState(null, "", address("search", { text }));
+    ownAddress = location.hash;
     try {
       const found = text === "" ? null : await find(text);
       if (text !== input.value.trim()) return [];
-      fill(results, found ? resultsOf(found, text) : welcome());
+      draw(found, text);
       return found
         ? [
             ...found.customers.names.map(customerAddress),
@@ -59,11 +71,14 @@ export function searchPage(root, { query, left }) {
         : [];
     } catch (error) {
       fill(results, banner("bad", "The search has failed", h("p", {}, sentence(error))));
+      drawn = "";
+      results.ariaBusy = "false";
       return [];
     }
   }
 
   input.addEventListener("input", () => {
+    results.ariaBusy = "true";
     clearTimeout(timer);
     timer = setTimeout(search, TYPING_MS);
   });

@@ -76,14 +76,23 @@ async function save(where = page, name = "Save the drop") {
   await sees("The drop is saved.", where);
 }
 
-async function search(text, result) {
+async function type(text) {
+  await field("Customer, order number or SKU").fill(text);
+  await page.locator("[aria-busy=false]").waitFor();
+}
+
+async function find(text, result) {
   await link("Customers").click();
   // The index follows the ledger, so a name can take a moment to appear.
   await waitUntil(`the search lists ${result}`, async () => {
-    await page.getByRole("searchbox").fill(text);
+    await type(text);
     return (await link(result).count()) > 0;
   });
   await screenshot("search");
+}
+
+async function search(text, result) {
+  await find(text, result);
   await link(result).click();
 }
 
@@ -190,6 +199,29 @@ const STEPS = {
     assert.equal((await hold("A-3", sku(6), "ann@example.com")).status, "reserved");
   },
 
+  async "a search that is still under way swallows no click"() {
+    await find("ann", "ann@example.com");
+    await link("ann@example.com").evaluate((found) => {
+      found.click();
+      found.ownerDocument.querySelector("[role=search]").requestSubmit();
+    });
+    await button("Forget").waitFor();
+
+    await find("ann", "ann@example.com");
+    await waitUntil("the index is current", async () => {
+      await type("ann");
+      return (await page.getByText("The newest orders are not").count()) === 0;
+    });
+    await link("ann@example.com").hover();
+    const searched = page.waitForResponse(/search$/);
+    await field("Customer, order number or SKU").dispatchEvent("input");
+    await page.mouse.down();
+    await searched;
+    await page.locator("[aria-busy=false]").waitFor();
+    await page.mouse.up();
+    await button("Forget").waitFor();
+  },
+
   async "support extends, cancels, bans and unbans"() {
     const order = () => shop("GET", "reservations/A-3");
     const deadline = Number((await order()).deadline_ms);
@@ -236,7 +268,7 @@ const STEPS = {
     };
     const order = (id) => shop("GET", `reservations/${id}`);
     await shop("POST", "groups/orders/accept-exchanges", {});
-    await hold("M-1", sku(3), "guest-17");
+    assert.equal((await hold("M-1", sku(3), "guest-17")).status, "reserved");
     await search("guest-17", "guest-17");
     await fillIn("Move to another customer", "Move the order", { "The other customer": "mia" });
     await pay("M-1");
