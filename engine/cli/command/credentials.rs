@@ -34,10 +34,17 @@ impl CredentialArgs {
         let Some(path) = &self.token_file else {
             return Ok(read_secret(&std::env::var(TOKEN_VARIABLE).unwrap_or_default()).to_owned());
         };
-        File::open(path).and_then(read_secret_text).map_err(|error| {
+        let token = File::open(path).and_then(read_secret_text).map_err(|error| {
             let why = format!("cannot read the token from {}: {error}", path.display());
             CommandError::new(Exit::Usage, "token_file", why)
-        })
+        })?;
+        match token.lines().count() {
+            0 | 1 => Ok(token),
+            lines => Err(token_refused(format_args!(
+                "{} has {lines} lines, but must contain only the token",
+                path.display()
+            ))),
+        }
     }
 
     /// Returns the flags for a suggested command that needs the same credentials.

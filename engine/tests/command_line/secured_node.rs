@@ -69,6 +69,14 @@ impl SecurityFiles {
 }
 
 #[test]
+fn a_token_file_with_other_lines_is_named_as_the_cause() {
+    let saved_output = "added\n  name   shop\n  token  secret";
+    let refused = SecurityFiles::create().run_as(saved_output, &["product", "list"]);
+    assert_eq!((refused.code, &refused.json["error"]), (2, &"token_refused".into()));
+    assert!(refused.json["message"].as_str().unwrap().contains("has 3 lines"), "{refused:?}");
+}
+
+#[test]
 fn tokens_rotate_without_a_restart() {
     let files = SecurityFiles::create();
     let server = files.serve();
