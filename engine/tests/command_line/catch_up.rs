@@ -17,7 +17,7 @@ use crate::run;
 with_each_store! {
     a_count_covers_the_sales_of_a_sink_that_stopped_after_the_backup,
     baskets_returns_counts_and_products_from_after_the_backup_come_back two_of_mariadb,
-    the_limit_of_a_card_and_a_forgotten_customer_come_back,
+    the_limit_of_a_card_and_a_forgotten_customer_come_back two_of_mariadb,
 }
 
 with_each_store! {

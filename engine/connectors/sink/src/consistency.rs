@@ -25,6 +25,7 @@ use std::time::Duration;
 use sluice_client::view::DeadLetter;
 use sluice_client::{
     Client as Sluice, ClusterId, ConsumeError, ConsumerBuilder, Event, Group, GroupSettings, Start,
+    Texts,
 };
 
 use crate::cursors::{Cursors, PartitionProgress, greatest, partition_index};
@@ -314,11 +315,10 @@ impl ConsistencyCheck<'_> {
             {
                 result.gaps.push((from, to.min(unchecked.last())));
             }
-            for event in read
-                .events
-                .iter()
-                .filter(|event| unchecked.contains(event) && receives(&group.settings, event))
-                .filter(|event| self.shard.has_event(event))
+            for (event, _) in read
+                .with_texts()
+                .filter(|(event, _)| unchecked.contains(event) && receives(&group.settings, event))
+                .filter(|(event, texts)| self.shard.takes(event, texts))
             {
                 if let Some(dead_letter) = dead_letters.get(&event.sequence) {
                     result.dead_letters.push(*dead_letter);
@@ -404,7 +404,7 @@ impl PartitionRanges {
     pub async fn find(
         &self,
         sluice: &Sluice,
-        counts: impl Fn(&Event) -> bool,
+        counts: impl Fn(&Event, &Texts) -> bool,
     ) -> Result<Option<u64>, sluice_client::Error> {
         if self.is_empty() {
             return Ok(None);
@@ -415,8 +415,9 @@ impl PartitionRanges {
             if let Some((from, _)) = read.gap {
                 return Ok(Some(from));
             }
-            if let Some(event) =
-                read.events.iter().find(|event| self.contains(event) && counts(event))
+            if let Some((event, _)) = read
+                .with_texts()
+                .find(|(event, texts)| self.contains(event) && counts(event, texts))
             {
                 return Ok(Some(event.sequence));
             }

@@ -5,14 +5,15 @@
 
 use std::fmt;
 
-use sluice_client::{ClusterId, Event, UserId};
+use sluice_client::{ClusterId, Event, Texts, UserId};
 
 /// The row of the table of groups that says which shard these tables hold. No group has a space in
 /// its name. Tables with all orders have no such row, as in the earlier releases.
 pub const SHARD_ROW: &str = "this shard";
 
 /// One of several databases. It gets the events whose user id, divided by [`Self::count`], leaves
-/// the remainder [`Self::index`]. Shard 0 also gets the events without a user.
+/// the remainder [`Self::index`]. Shard 0 also gets the events without a user, and each
+/// shard gets those that forget one.
 #[derive(Clone, Copy, Debug, PartialEq, Eq)]
 pub struct Shard {
     index: u32,
@@ -43,7 +44,12 @@ impl Shard {
         user.0 % u64::from(self.count) == u64::from(self.index)
     }
 
-    /// Whether this event takes effect here.
+    /// Whether this event takes effect here. A moved cart can have left a name in any shard.
+    pub fn takes(self, event: &Event, texts: &Texts) -> bool {
+        self.has_event(event) || event.forgotten_user(texts).is_some()
+    }
+
+    /// Whether this is the one shard to which the event belongs.
     pub fn has_event(self, event: &Event) -> bool {
         if event.kind.has_user() { self.has_user(event.user) } else { self.index == 0 }
     }

@@ -174,7 +174,7 @@ impl SinkTransaction<'_> {
     async fn apply(&mut self, events: &[(Event, &Texts)]) -> Result<AppliedCounts, SinkFailure> {
         let locked = self.lock_partitions_of(events).await?;
         let mut own = events.to_vec();
-        own.retain(|(event, _)| self.context.shard.has_event(event));
+        own.retain(|(event, texts)| self.context.shard.takes(event, texts));
         let delivered = own.len();
         own.retain(|(event, _)| !locked.is_applied(event));
         if !own.is_empty() {

@@ -34,8 +34,9 @@ impl OrderDatabase<'_> {
             return Ok(());
         }
         let lacking = PartitionRanges { after: stored.done_through, through: acknowledged };
-        let is_for_tables =
-            |event: &_| receives(&group.settings, event) && self.shard.has_event(event);
+        let is_for_tables = |event: &_, texts: &_| {
+            receives(&group.settings, event) && self.shard.takes(event, texts)
+        };
         if lacking.find(client, is_for_tables).await?.is_none() {
             return Ok(());
         }

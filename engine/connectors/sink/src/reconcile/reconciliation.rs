@@ -250,8 +250,9 @@ async fn replica_lag(
     // A cursor may be lower where its partition has no events.
     let settings = sink_group(client, group).await?.settings;
     let lag = PartitionRanges { after: progress.cursors.done_through, through: *table_cursors };
-    let missing =
-        lag.find(client, |event| receives(&settings, event) && shard.has_event(event)).await?;
+    let missing = lag
+        .find(client, |event, texts| receives(&settings, event) && shard.takes(event, texts))
+        .await?;
     if missing.is_some() || progress.skipped.is_empty() {
         return Ok(missing);
     }

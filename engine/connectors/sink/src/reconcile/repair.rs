@@ -135,7 +135,7 @@ impl RepairPlan {
             since_comparison.through[partition] = now[partition];
             ids.insert(entry.id);
         }
-        match since_comparison.find(client, |event| ids.contains(&event.id)).await? {
+        match since_comparison.find(client, |event, _| ids.contains(&event.id)).await? {
             Some(_) => Err(ComparisonError::TableChanged),
             None => Ok(()),
         }
