@@ -20,6 +20,7 @@ const UNSAFE_FILES: &[(&str, &str)] = &[
         "between fork and exec, a child requests a signal for the death of its parent",
     ),
     ("engine/ledger/src/table_memory.rs", "mapped pages as the atomic words of a table"),
+    ("engine/server/src/node/memory.rs", "the function of glibc that releases freed memory"),
     ("fuzz/src/allocations.rs", "an allocator that counts allocations, only for the fuzz targets"),
 ];
 

@@ -250,3 +250,16 @@ fn warn_before_loading(config: &Config, limit: u64) {
         );
     }
 }
+
+/// Gives freed memory back to the kernel. The allocator of glibc keeps it for the thread that had
+/// it, so each snapshot from a peer would leave the process larger than the last.
+#[allow(unsafe_code, reason = "the standard library cannot trim the heap")]
+pub(super) fn release_freed_memory() {
+    // SAFETY: This is the signature in malloc.h. The function touches only free memory.
+    #[cfg(target_env = "gnu")]
+    unsafe extern "C" {
+        safe fn malloc_trim(pad: usize) -> std::ffi::c_int;
+    }
+    #[cfg(target_env = "gnu")]
+    malloc_trim(0);
+}

@@ -20,6 +20,7 @@ use sluice_storage::failpoint::{self, Point};
 use sluice_storage::recovery::{self, StorageError};
 use sluice_storage::snapshot::{ReceiveProgress, SnapshotError, SnapshotStore};
 
+use super::memory::release_freed_memory;
 use crate::shared::{NodeShared, SnapshotChunkResult, StorageReport, abort_untrusted};
 
 /// The maximum number of unfinished `ReadChunk` and `WriteChunk` jobs together. At this limit, new
@@ -142,10 +143,13 @@ impl SnapshotFiles {
             Ok(ReceiveProgress::Partial(stored_bytes)) => {
                 return SnapshotChunkResult::Stored(chunk.file, stored_bytes);
             }
-            Ok(ReceiveProgress::Complete(_, snapshot)) => (
-                recovery::load_ledger(&snapshot, self.records_expected, self.hash_key),
-                snapshot.meta,
-            ),
+            Ok(ReceiveProgress::Complete(_, snapshot)) => {
+                release_freed_memory();
+                (
+                    recovery::load_ledger(&snapshot, self.records_expected, self.hash_key),
+                    snapshot.meta,
+                )
+            }
             Err(error @ SnapshotError::NewerFormat { .. }) => {
                 return self.reject_newer(chunk.file, error.to_string());
             }
