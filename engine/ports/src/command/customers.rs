@@ -56,11 +56,16 @@ impl JsonSchema for KeysValue {
     }
 
     fn json_schema(_: &mut SchemaGenerator) -> Schema {
+        // The id of a secret is never 0.
+        let after_zeros = |zeros| format!("0{{{zeros}}}[1-9a-f][0-9a-f]{{{}}}", 7 - zeros);
+        let secret_id = (0..8).map(after_zeros).collect::<Vec<_>>().join("|");
+        let pattern = format!("^[a-z0-9_]{{1,8}}:({secret_id})-[0-9a-f]{{16}}$");
         json_schema!({
             "description": "Hashes of a card or an address, with one of each kind.",
             "type": "array",
             "maxItems": ORDER_KEYS_MAX,
-            "items": { "type": "string", "pattern": "^[a-z0-9_]{1,8}:[0-9a-f]{8}-[0-9a-f]{16}$" },
+            "uniqueItems": true,
+            "items": { "type": "string", "pattern": pattern },
         })
     }
 }
