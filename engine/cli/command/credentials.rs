@@ -31,20 +31,25 @@ pub(super) struct CredentialArgs {
 impl CredentialArgs {
     /// Returns the token. It is empty if there is none.
     pub(super) fn token(&self) -> Result<String, CommandError> {
-        let Some(path) = &self.token_file else {
-            return Ok(read_secret(&std::env::var(TOKEN_VARIABLE).unwrap_or_default()).to_owned());
-        };
-        let token = File::open(path).and_then(read_secret_text).map_err(|error| {
-            let why = format!("cannot read the token from {}: {error}", path.display());
-            CommandError::new(Exit::Usage, "token_file", why)
-        })?;
-        match token.lines().count() {
-            0 | 1 => Ok(token),
-            lines => Err(token_refused(format_args!(
+        let token = self.unchecked_token()?;
+        match (&self.token_file, token.lines().count()) {
+            (Some(path), lines @ 2..) => Err(token_refused(format_args!(
                 "{} has {lines} lines, but must contain only the token",
                 path.display()
             ))),
+            _ => Ok(token),
         }
+    }
+
+    /// The token for the ops port, whose client checks the text itself and has its own error code.
+    pub(super) fn unchecked_token(&self) -> Result<String, CommandError> {
+        let Some(path) = &self.token_file else {
+            return Ok(read_secret(&std::env::var(TOKEN_VARIABLE).unwrap_or_default()).to_owned());
+        };
+        File::open(path).and_then(read_secret_text).map_err(|error| {
+            let why = format!("cannot read the token from {}: {error}", path.display());
+            CommandError::new(Exit::Usage, "token_file", why)
+        })
     }
 
     /// Returns the flags for a suggested command that needs the same credentials.

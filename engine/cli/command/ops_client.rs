@@ -47,7 +47,7 @@ impl<'a> OpsClient<'a> {
             })?),
             tls => tls,
         };
-        let credentials = OpsCredentials { token: credentials.token()?, tls };
+        let credentials = OpsCredentials { token: credentials.unchecked_token()?, tls };
         // The operating system rejects a socket timeout of 0.
         let timeout = timeout.max(Duration::from_millis(1));
         Ok(Self { address: &ops.address, credentials, timeout })
