@@ -5,11 +5,15 @@
 //! Like a port, such a name belongs to the network namespace, and the kernel frees it when the
 //! process ends.
 
-use std::net::{Ipv4Addr, SocketAddr, TcpListener};
+use std::io;
+use std::net::{Ipv4Addr, SocketAddr};
 use std::ops::Range;
+use std::os::fd::OwnedFd;
 use std::os::linux::net::SocketAddrExt;
 use std::os::unix::net::{self, UnixDatagram};
 use std::sync::{Mutex, PoisonError};
+
+use rustix::net::{AddressFamily, SocketFlags, SocketType, bind, socket_with, sockopt};
 
 use crate::LaunchError;
 
@@ -41,11 +45,20 @@ pub fn free_address() -> Result<SocketAddr, LaunchError> {
     for _ in 0..PORTS_TRIED_MAX {
         let port = claimed.take_port().ok_or(LaunchError::NoPort)?;
         let address = SocketAddr::from((Ipv4Addr::LOCALHOST, port));
-        if TcpListener::bind(address).is_ok() {
+        if probe(address).is_ok() {
             return Ok(address);
         }
     }
     Err(LaunchError::NoPort)
+}
+
+/// Binds a port as a server does, but does not listen. A child that another thread starts has a
+/// copy of each socket for a moment, and the copy of a listener would keep the server out.
+fn probe(address: SocketAddr) -> io::Result<OwnedFd> {
+    let socket = socket_with(AddressFamily::INET, SocketType::STREAM, SocketFlags::CLOEXEC, None)?;
+    sockopt::set_socket_reuseaddr(&socket, true)?;
+    bind(&socket, &address)?;
+    Ok(socket)
 }
 
 /// The blocks of one process.
@@ -84,8 +97,17 @@ impl ClaimedPorts {
 #[cfg(test)]
 mod tests {
     use std::collections::BTreeSet;
+    use std::net::TcpListener;
 
-    use super::{BLOCK_LEN, ClaimedPorts};
+    use super::{BLOCK_LEN, ClaimedPorts, free_address, probe};
+
+    #[test]
+    fn a_probe_finds_a_server_and_does_not_keep_one_out() {
+        let address = free_address().unwrap();
+        let _copy_in_a_child = probe(address).unwrap();
+        let _server = TcpListener::bind(address).unwrap();
+        assert!(probe(address).is_err());
+    }
 
     /// The two share nothing but the kernel, like two processes.
     #[test]
