@@ -7,7 +7,7 @@ use serde::Serialize;
 use sluice_client::Client;
 
 use super::destination::{DestinationKind, DestinationServer, MeasuredConnector};
-use super::events::make_events;
+use super::events::{make_events, patient_client};
 use crate::args::ServerBenchArgs;
 use crate::error::BenchError;
 use crate::machine::Machine;
@@ -58,7 +58,7 @@ impl BacklogArgs {
         let sluice = SluiceServer::start(&bench.folder, settings)?;
         make_events(&sluice, self.events)?;
         runtime()?.block_on(async {
-            let (client, mut connectors) = (Client::connect(&sluice.url()).await?, Vec::new());
+            let (client, mut connectors) = (patient_client(&sluice.url()).await?, Vec::new());
             let events = client.stream_bounds().await?.last;
             for kind in &self.to {
                 connectors.push(self.measure(&client, &sluice.url(), *kind, events).await?);

@@ -14,6 +14,12 @@ use crate::workload::{Workload, WorkloadKind};
 
 const RESERVATIONS_AT_ONCE: usize = 4_096;
 
+/// Connects with a long deadline. The destination shares the node's cores and disk, and can stall
+/// it for seconds. This must lower a figure, and not end the measurement.
+pub(super) async fn patient_client(url: &str) -> Result<Client, BenchError> {
+    Ok(Client::builder().deadline(Duration::from_secs(60)).connect(url).await?)
+}
+
 /// Creates a thousand products, and makes `count` reservations.
 pub(super) fn make_events(server: &SluiceServer, count: u64) -> Result<(), BenchError> {
     let (workload, bar) = (Workload::new(WorkloadKind::Zipf), progress_bar(count, "reserving"));
@@ -21,8 +27,7 @@ pub(super) fn make_events(server: &SluiceServer, count: u64) -> Result<(), Bench
     let planned = (0..count).map(|nth| workload.reservation(nth));
     let mut orders = planned.map(|it| Reserve::new(it.product, it.user, 1).with_new_id(it.id));
     runtime()?.block_on(async {
-        let builder = Client::builder().deadline(Duration::from_secs(60));
-        let client = builder.connect(&server.url()).await?;
+        let client = patient_client(&server.url()).await?;
         while bar.position() < count {
             let batch: Vec<_> = orders.by_ref().take(RESERVATIONS_AT_ONCE).collect();
             for outcome in client.reserve_many(&batch).await {

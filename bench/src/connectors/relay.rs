@@ -8,10 +8,9 @@ use std::time::Instant;
 
 use clap::Args;
 use serde::Serialize;
-use sluice_client::Client;
 
 use super::destination::{DestinationKind, DestinationServer, MeasuredConnector, failed};
-use super::events::make_events;
+use super::events::{make_events, patient_client};
 use super::producers::{produce, read_messages};
 use crate::args::ServerBenchArgs;
 use crate::error::BenchError;
@@ -65,7 +64,7 @@ impl RelayBenchArgs {
         let sluice = SluiceServer::start(&bench.folder, settings)?;
         make_events(&sluice, self.events)?;
         runtime()?.block_on(async {
-            let client = Client::connect(&sluice.url()).await?;
+            let client = patient_client(&sluice.url()).await?;
             let messages = read_messages(&client).await?;
             let (events, mut relayed, mut published) = (messages.len() as u64, vec![], vec![]);
             let mut broker = self.to.start();
@@ -99,7 +98,7 @@ impl RelayBenchArgs {
 
 /// Returns the events a second.
 async fn relay(broker: &DestinationServer, url: &str, events: u64) -> Result<f64, BenchError> {
-    let client = Client::connect(url).await?;
+    let client = patient_client(url).await?;
     let mut relay = MeasuredConnector::start(&client, url, broker).await?;
     let began = Instant::now();
     while relay.poll(&client).await? < events {}

@@ -9,13 +9,14 @@ use std::process::Command;
 
 use clap::Args;
 use serde::{Deserialize, Serialize};
-use sluice_client::{Client, ProductTerms};
+use sluice_client::ProductTerms;
 use sluice_testkit::resp_client::RespClient;
 use sluice_testkit::{
     ForeignProcess, JavaUse, MysqlFlavour, PASSWORD, RocketmqCluster, fixed_address, http_request,
 };
 
 use super::destination::{DestinationServer, MeasuredConnector, failed, start_mysql};
+use super::events::patient_client;
 use crate::args::ServerBenchArgs;
 use crate::error::BenchError;
 use crate::machine::Machine;
@@ -78,7 +79,7 @@ impl SeckillArgs {
             broker.address(),
         );
         let runtime = runtime()?;
-        let client = runtime.block_on(Client::connect(&sluice.url()))?;
+        let client = runtime.block_on(patient_client(&sluice.url()))?;
         let broker = DestinationServer::Rocketmq(broker);
         let _relay = runtime.block_on(MeasuredConnector::start(&client, &sluice.url(), &broker))?;
 

@@ -17,7 +17,7 @@ use sluice_testkit::{MysqlFlavour, PostgresServer};
 use tokio::sync::Notify;
 
 use super::destination::{DestinationServer, failed, start_mysql};
-use super::events::make_events;
+use super::events::{make_events, patient_client};
 use super::row_inserts::measure_row_inserts;
 use crate::args::ServerBenchArgs;
 use crate::error::BenchError;
@@ -88,7 +88,7 @@ impl SinkBenchArgs {
         };
         let (mut sink, mut rows_in_batches, mut rows_alone) = (Vec::new(), Vec::new(), Vec::new());
         let events = runtime()?.block_on(async {
-            let client = Client::connect(&server.url()).await?;
+            let client = patient_client(&server.url()).await?;
             let (events, batch) = (client.stream_bounds().await?.last, self.batch as usize);
             for round in 0..self.rounds {
                 let [own, batches, alone] =

@@ -1,9 +1,15 @@
 //! Measures each connector with a few events.
 
 mod thorough {
+    use std::fs::{read_dir, read_to_string};
+    use std::process::Command;
+    use std::thread::sleep;
+    use std::time::Duration;
+
+    use rustix::process::{Pid, Signal, kill_process};
     use serde_json::Value;
 
-    use crate::report::report;
+    use crate::report::{report, share_machine};
 
     fn measure(line: &str) -> Value {
         let report = report(&line.split(' ').chain(["--events", "3000"]).collect::<Vec<_>>());
@@ -31,6 +37,37 @@ mod thorough {
                 measure(&format!("relay --rounds 1 --to {broker}"))["ratio"].as_f64() > Some(0.0)
             );
         }
+    }
+
+    /// The child of `parent` that runs this command of `sluice`.
+    fn child_of(parent: u32, command: &str) -> Option<Pid> {
+        read_dir("/proc").unwrap().find_map(|entry| {
+            let id: i32 = entry.ok()?.file_name().to_str()?.parse().ok()?;
+            let status = read_to_string(format!("/proc/{id}/status")).ok()?;
+            let line = read_to_string(format!("/proc/{id}/cmdline")).ok()?;
+            let is_child = status.contains(&format!("\nPPid:\t{parent}\n"));
+            Pid::from_raw(id)
+                .filter(|_| is_child && line.contains(&format!("/sluice\0{command}\0")))
+        })
+    }
+
+    #[test]
+    #[ignore = "needs the brokers: .ci/run only connector_servers"]
+    fn a_node_that_stalls_does_not_end_a_measurement() {
+        let _machine = share_machine();
+        let mut bench = Command::new(env!("CARGO_BIN_EXE_sluice-bench"))
+            .args(["relay", "--rounds", "1", "--events", "50000", "--", "--disk-free-min", "0"])
+            .spawn()
+            .unwrap();
+        while child_of(bench.id(), "relay").is_none() {
+            assert!(bench.try_wait().unwrap().is_none(), "the relay must start");
+            sleep(Duration::from_millis(5));
+        }
+        let node = child_of(bench.id(), "serve").unwrap();
+        kill_process(node, Signal::STOP).unwrap();
+        sleep(Duration::from_secs(4));
+        kill_process(node, Signal::CONT).unwrap();
+        assert!(bench.wait().unwrap().success());
     }
 
     #[test]

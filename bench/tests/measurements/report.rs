@@ -9,10 +9,16 @@ use serde_json::Value;
 /// share the lock. Tests can run in separate processes, so a lock in memory would not be enough.
 const MACHINE_LOCK: &str = concat!(env!("CARGO_TARGET_TMPDIR"), "/measurements.lock");
 
-/// Runs a measurement, possibly next to others.
-pub(crate) fn report(arguments: &[&str]) -> Value {
+/// Waits until no measurement needs the machine to itself. None starts while the file is open.
+pub(crate) fn share_machine() -> File {
     let machine = File::create(MACHINE_LOCK).unwrap();
     machine.lock_shared().unwrap();
+    machine
+}
+
+/// Runs a measurement, possibly next to others.
+pub(crate) fn report(arguments: &[&str]) -> Value {
+    let _machine = share_machine();
     run(arguments)
 }
 
