@@ -8,7 +8,7 @@ use sluice_core::request::ReplyItems;
 use sluice_core::session::RequestItems as R;
 use sluice_protocol::group::GroupName;
 use sluice_protocol::line::{ClaimItem, JoinLineItem, LineView, Place, SignedReply};
-use sluice_protocol::request::ReserveItem;
+use sluice_protocol::request::{ReservationIdItem, ReserveItem};
 use sluice_protocol::sale::SaleName;
 use sluice_protocol::text::{TextFields, TextList};
 use sluice_protocol::{Answer, ProductId, ReservationId, Status, UserId};
@@ -100,6 +100,13 @@ impl SweepShop {
         self.time("", request, Status::Done)
     }
 
+    /// Like [`Self::time_done`], for a request that follows a change of a sale. The change of a
+    /// large sale fills the processor's caches, so the request is sent twice.
+    pub(super) fn time_warm(&mut self, request: R<'_>) -> SweepResult<ReplyItems> {
+        self.time_done(request)?;
+        self.time_done(request)
+    }
+
     /// Measures a request. `case` tells several rows of one request apart.
     pub(super) fn time(
         &mut self,
@@ -155,9 +162,12 @@ impl SweepShop {
     }
 
     /// The step of a large line fills the processor's caches, which would count against the next
-    /// request. So a user who is not measured joins and leaves first.
+    /// request. So a user who is not measured buys elsewhere, joins and leaves first.
     fn warm_caches(&mut self) -> SweepResult {
-        let user = self.new_user();
+        let order = self.new_order(IN_NO_SALE);
+        self.send(R::Reserve(&[order]), Status::Reserved)?;
+        self.send(R::Confirm(&[ReservationIdItem::new(order.id())]), Status::Confirmed)?;
+        let user = order.user();
         let reply =
             self.send(R::JoinLine(&[JoinLineItem::new(line_sale(), user, 0)]), Status::Done)?;
         let claim = ClaimItem::new(line_sale(), user, 1, reply.to_rows::<SignedReply>()[0].place());

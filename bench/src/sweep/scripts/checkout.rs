@@ -60,7 +60,7 @@ pub(super) fn pay_and_be_forgotten(shop: &mut SweepShop) -> SweepResult {
     let keys = [card.expect("the key is valid")];
     let limit = |units| KeyLimitItem::new(drop_sale(), KeyLimit::new(keys[0].kind, units), 0);
     shop.time_done(R::SetKeyLimit(&limit(DROP_LIMIT)))?;
-    shop.time_done(R::ListKeyLimits(&drop_sale()))?;
+    shop.time_warm(R::ListKeyLimits(&drop_sale()))?;
     shop.send(R::Reserve(&[order]), Status::Reserved)?;
     let id = [ReservationIdItem::new(order.id())];
     let confirm = (R::Confirm(&id), TextFields { keys: &keys, ..TextFields::NONE });

@@ -62,7 +62,7 @@ pub(super) fn change_sale(shop: &mut SweepShop) -> SweepResult {
     let closes_ms = Some(shop.node.ledger().now_ms() + 3_600_000);
     let change = SaleChange { closes_ms, ..SaleChange::default() };
     shop.time_done(R::PutSale(&PutSaleItem::new(sale, change)))?;
-    shop.time_done(R::LockSale(&SaleLockItem::new(sale, 1, 0)))?;
+    shop.time_warm(R::LockSale(&SaleLockItem::new(sale, 1, 0)))?;
     shop.time_done(R::CloseSale(&sale))?;
     shop.time_done(R::OpenSale(&sale))?;
     shop.time_done(R::AddSaleKey(&SaleKeyItem::new(sale, key_id, KeySecret([4; 32]))))?;
@@ -75,7 +75,7 @@ pub(super) fn change_sale(shop: &mut SweepShop) -> SweepResult {
 
 pub(super) fn move_product(shop: &mut SweepShop) -> SweepResult {
     let page = SalePageItem::new(drop_sale(), HOT, 1);
-    shop.time_done(R::ListSaleProducts(&page))?;
+    shop.time_warm(R::ListSaleProducts(&page))?;
     shop.time_done(R::ListSales(&SalePageItem::new(drop_sale(), ProductId(0), 1)))?;
     let product = ProductId(shop.new_number());
     shop.send(R::PutProduct(&[put_item(product, 1)]), Status::Done)?;
