@@ -66,6 +66,13 @@ fn the_frozen_types_have_their_released_variants_and_fields() {
     assert_eq!(ProductTerms::default(), terms);
 }
 
+/// This test does not compile if a new destination keeps a relay from being shared between threads.
+#[test]
+fn a_push_relay_is_send_and_sync() {
+    fn check<T: Send + Sync>() {}
+    check::<sluice_relay::PushRelay>();
+}
+
 /// Lets rustdoc describe the crates as JSON, and converts that to lines.
 fn current_api(target: &Path) -> ApiListing {
     let mut cargo = Command::new(env!("CARGO"));

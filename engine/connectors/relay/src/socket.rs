@@ -85,11 +85,11 @@ impl DestinationTls {
 }
 
 pub(crate) trait DestinationSocket:
-    AsyncRead + AsyncWrite + fmt::Debug + Send + Unpin
+    AsyncRead + AsyncWrite + fmt::Debug + Send + Sync + Unpin
 {
 }
 
-impl<T: AsyncRead + AsyncWrite + fmt::Debug + Send + Unpin> DestinationSocket for T {}
+impl<T: AsyncRead + AsyncWrite + fmt::Debug + Send + Sync + Unpin> DestinationSocket for T {}
 
 #[derive(Debug, Error)]
 pub(crate) enum SocketError {
