@@ -111,7 +111,7 @@ fn redis_cli_in_a_terminal_shows_help_and_hints() {
         for text in [
             "Hold units of a product for a user",
             "product id user quantity [TICKET ticket] [HOLD_MS hold_ms] [NOTE note] \
-             [TRACEPARENT traceparent] [JSON]",
+             [KEY keys] [TRACEPARENT traceparent] [JSON]",
             // The hint that appears while the operator types `sluice.product`.
             "SHOW|PUT|TERMS",
             "1) \"done\"",
