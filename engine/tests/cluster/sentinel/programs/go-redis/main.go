@@ -7,6 +7,7 @@ import (
 	"crypto/tls"
 	"crypto/x509"
 	"fmt"
+	"net"
 	"os"
 	"strings"
 	"time"
@@ -33,6 +34,19 @@ func send(client *redis.Client, line string) (string, error) {
 	return call(context.Background(), client, words...)
 }
 
+// dial gives up long before DialTimeout, which also covers the search for the master. If that
+// time ends first, go-redis keeps its frozen Sentinel, and asks it again.
+func dial(ctx context.Context, network, address string) (net.Conn, error) {
+	dialer := &net.Dialer{Timeout: time.Second}
+	authority, err := os.ReadFile(os.Getenv("SLUICE_TRUST"))
+	if err != nil {
+		return dialer.DialContext(ctx, network, address)
+	}
+	config := &tls.Config{RootCAs: x509.NewCertPool()}
+	config.RootCAs.AppendCertsFromPEM(authority)
+	return (&tls.Dialer{NetDialer: dialer, Config: config}).DialContext(ctx, network, address)
+}
+
 func main() {
 	token := os.Getenv("SLUICE_TOKEN")
 	options := redis.FailoverOptions{
@@ -40,12 +54,11 @@ func main() {
 		SentinelAddrs:    os.Args[1:],
 		Password:         token,
 		SentinelPassword: token,
-		DialTimeout:      time.Second,
+		Dialer:           dial,
+		DialerRetries:    1,
+		DialTimeout:      15 * time.Second,
 		ReadTimeout:      3 * time.Second,
-	}
-	if authority, err := os.ReadFile(os.Getenv("SLUICE_TRUST")); err == nil {
-		options.TLSConfig = &tls.Config{RootCAs: x509.NewCertPool()}
-		options.TLSConfig.RootCAs.AppendCertsFromPEM(authority)
+		MaxRetries:       -1,
 	}
 	client := redis.NewFailoverClient(&options)
 	for input := bufio.NewScanner(os.Stdin); input.Scan(); {
