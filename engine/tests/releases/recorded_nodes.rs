@@ -6,6 +6,7 @@
 use std::fs;
 use std::path::Path;
 use std::process::{Command, Stdio};
+use std::time::{Duration, Instant};
 
 use serde_json::{Value, json};
 use sluice_client::Client;
@@ -26,6 +27,7 @@ pub struct RecordedNodes {
     launches: Vec<ServerLaunch>,
     /// The peer addresses, in the order of `launches`. Only the nodes of a cluster use them.
     peers: Vec<String>,
+    opened: Instant,
     pub dir: TempDir,
 }
 
@@ -56,7 +58,8 @@ impl RecordedNodes {
             }
         };
         let launches = ids.iter().zip(&peers).map(launch).collect();
-        let mut nodes = Self { processes: Vec::new(), launches, peers, dir };
+        let mut nodes =
+            Self { processes: Vec::new(), launches, peers, opened: Instant::now(), dir };
         nodes.start().await;
         nodes
     }
@@ -83,6 +86,18 @@ impl RecordedNodes {
         for process in std::mem::take(&mut self.processes) {
             process.kill().unwrap_or_else(|error| panic!("{error}\n{}", self.log_output()));
         }
+    }
+
+    /// Freezes all nodes for this long.
+    pub async fn stall(&self, time: Duration) {
+        self.processes.iter().for_each(|process| process.pause().unwrap());
+        tokio::time::sleep(time).await;
+        self.processes.iter().for_each(|process| process.resume().unwrap());
+    }
+
+    /// The time since just before the first start of the nodes.
+    pub fn age(&self) -> Duration {
+        self.opened.elapsed()
     }
 
     /// Adds flags for the next start.

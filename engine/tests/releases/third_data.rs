@@ -14,7 +14,7 @@
 use std::time::Duration;
 
 use crate::recorded_nodes::RecordedNodes;
-use crate::replay::replay;
+use crate::replay::{replay, replay_on};
 
 const RELEASE: &str = "856d6e24";
 
@@ -36,6 +36,13 @@ async fn a_node_with_its_log_in_sled_opens_whole() {
 #[tokio::test]
 async fn a_cluster_with_a_replaced_node_opens_whole() {
     replay(RELEASE, "cluster").await;
+}
+
+#[tokio::test]
+async fn a_cluster_that_stalls_after_its_start_opens_whole() {
+    let nodes = RecordedNodes::open(RELEASE, "cluster").await;
+    nodes.stall(Duration::from_secs(2)).await;
+    replay_on(nodes, RELEASE, "cluster", str::to_owned).await;
 }
 
 #[tokio::test]
