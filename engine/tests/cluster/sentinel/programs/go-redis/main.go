@@ -38,9 +38,13 @@ func send(client *redis.Client, line string) (string, error) {
 // time ends first, go-redis keeps its frozen Sentinel, and asks it again.
 func dial(ctx context.Context, network, address string) (net.Conn, error) {
 	dialer := &net.Dialer{Timeout: time.Second}
-	authority, err := os.ReadFile(os.Getenv("SLUICE_TRUST"))
-	if err != nil {
+	trust := os.Getenv("SLUICE_TRUST")
+	if trust == "" {
 		return dialer.DialContext(ctx, network, address)
+	}
+	authority, err := os.ReadFile(trust)
+	if err != nil {
+		return nil, err
 	}
 	config := &tls.Config{RootCAs: x509.NewCertPool()}
 	config.RootCAs.AppendCertsFromPEM(authority)
