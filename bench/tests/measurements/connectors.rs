@@ -1,13 +1,14 @@
 //! Measures each connector with a few events.
 
 mod thorough {
-    use std::fs::{read_dir, read_to_string};
-    use std::process::Command;
+    use std::fs::read_to_string;
+    use std::process::{Child, Command};
     use std::thread::sleep;
     use std::time::Duration;
 
     use rustix::process::{Pid, Signal, kill_process};
     use serde_json::Value;
+    use sluice_testkit::children;
 
     use crate::report::{report, share_machine};
 
@@ -40,14 +41,10 @@ mod thorough {
     }
 
     /// The child of `parent` that runs this command of `sluice`.
-    fn child_of(parent: u32, command: &str) -> Option<Pid> {
-        read_dir("/proc").unwrap().find_map(|entry| {
-            let id: i32 = entry.ok()?.file_name().to_str()?.parse().ok()?;
-            let status = read_to_string(format!("/proc/{id}/status")).ok()?;
-            let line = read_to_string(format!("/proc/{id}/cmdline")).ok()?;
-            let is_child = status.contains(&format!("\nPPid:\t{parent}\n"));
-            Pid::from_raw(id)
-                .filter(|_| is_child && line.contains(&format!("/sluice\0{command}\0")))
+    fn child_of(parent: &Child, command: &str) -> Option<Pid> {
+        children(Pid::from_child(parent)).into_iter().find(|child| {
+            let line = read_to_string(format!("/proc/{}/cmdline", child.as_raw_nonzero()));
+            line.is_ok_and(|line| line.contains(&format!("/sluice\0{command}\0")))
         })
     }
 
@@ -59,11 +56,11 @@ mod thorough {
             .args(["relay", "--rounds", "1", "--events", "50000", "--", "--disk-free-min", "0"])
             .spawn()
             .unwrap();
-        while child_of(bench.id(), "relay").is_none() {
+        while child_of(&bench, "relay").is_none() {
             assert!(bench.try_wait().unwrap().is_none(), "the relay must start");
             sleep(Duration::from_millis(5));
         }
-        let node = child_of(bench.id(), "serve").unwrap();
+        let node = child_of(&bench, "serve").unwrap();
         kill_process(node, Signal::STOP).unwrap();
         sleep(Duration::from_secs(4));
         kill_process(node, Signal::CONT).unwrap();

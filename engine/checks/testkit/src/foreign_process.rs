@@ -114,3 +114,11 @@ pub(crate) fn output_of(command: &mut Command) -> Result<String, String> {
         false => Err(text(&[output.stdout, output.stderr].concat())),
     }
 }
+
+/// The processes that the main thread of this process has started.
+pub fn children(pid: Pid) -> Vec<Pid> {
+    let number = pid.as_raw_nonzero();
+    let list =
+        fs::read_to_string(format!("/proc/{number}/task/{number}/children")).unwrap_or_default();
+    list.split_whitespace().filter_map(|child| Pid::from_raw(child.parse().ok()?)).collect()
+}

@@ -54,7 +54,7 @@ pub use acceptor::Acceptor;
 pub use background_task::{BackgroundTask, Shutdown};
 pub use copy_dir::copy_dir;
 pub use fixed_port::fixed_address;
-pub use foreign_process::{ForeignProcess, PASSWORD, installed_program};
+pub use foreign_process::{ForeignProcess, PASSWORD, children, installed_program};
 pub use java::JavaUse;
 pub use kafka::KafkaCluster;
 pub use memory_dir::memory_dir;

@@ -24,6 +24,7 @@ use sluice_access::test_certificates::TestCertificates;
 use tempfile::TempDir;
 
 use crate::fixed_port::fixed_address;
+use crate::foreign_process::children;
 
 /// The command that installs the server.
 const INSTALL: &str = "apt-get install --no-install-recommends postgresql";
@@ -440,11 +441,4 @@ fn is_alive(pid: Pid) -> bool {
     // The state is the first field after the name of the program, which is in parentheses.
     let state = status.rsplit(") ").next().and_then(|fields| fields.chars().next());
     !matches!(state, None | Some('Z' | 'X'))
-}
-
-fn children(pid: Pid) -> Vec<Pid> {
-    let number = pid.as_raw_nonzero();
-    let list =
-        fs::read_to_string(format!("/proc/{number}/task/{number}/children")).unwrap_or_default();
-    list.split_whitespace().filter_map(|child| Pid::from_raw(child.parse().ok()?)).collect()
 }
