@@ -32,6 +32,9 @@ class RedisStock implements Stock, AutoCloseable {
         this.redis = redis;
         this.topic = topic;
         producer.setNamesrvAddr(nameServer);
+        // A send that gives up loses its unit, and a cold broker can need more than the default of 3 s.
+        producer.setSendMsgTimeout(30_000);
+        producer.setMqClientApiTimeout(30_000);
         producer.start();
     }
 
