@@ -69,6 +69,8 @@ async function answer(request, response) {
 
 /** Starts a node, the shop and a door. The sale `drop` has one shoe, and opens in an hour. */
 async function startSite(test, flagsFor = () => []) {
+  // These hooks run in their order. A page that outlives its door would log a failed request.
+  test.after(() => Promise.all(browser.contexts().map((context) => context.close())));
   const node = await startNode(test);
   const sluice = async (line) => {
     const words = ["sluice", ...line.split(" "), "--json", "--server", node.url];
