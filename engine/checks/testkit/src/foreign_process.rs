@@ -4,13 +4,15 @@ use std::ffi::OsStr;
 use std::fs::{self, File};
 use std::path::{Path, PathBuf};
 use std::process::{Child, Command, Stdio};
-use std::time::Instant;
+use std::time::{Duration, Instant};
 use std::{env, thread};
 
 use rustix::process::{Pid, Signal, WaitId, WaitIdOptions, kill_process, waitid};
 
-use crate::postgres::POLL;
 use crate::until::TIMEOUT;
+
+/// Interval between two checks whether the server answers, or whether its processes have ended.
+pub(crate) const POLL: Duration = Duration::from_millis(20);
 
 /// The password of the user `shop` on each test server that has logins.
 pub const PASSWORD: &str = "s3cret-of-the-shop";

@@ -13,8 +13,9 @@ use std::time::Instant;
 
 use tempfile::TempDir;
 
+use crate::foreign_process::POLL;
 use crate::postgres::{
-    POLL, PORT, PostgresServer, READY_TIMEOUT, USER, psql, server_command, server_folder,
+    PORT, PostgresServer, READY_TIMEOUT, USER, psql, server_command, server_folder,
 };
 
 /// A running PgBouncer. It ends when it is dropped, or with the thread that started it.

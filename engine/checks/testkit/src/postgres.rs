@@ -24,7 +24,7 @@ use sluice_access::test_certificates::TestCertificates;
 use tempfile::TempDir;
 
 use crate::fixed_port::fixed_address;
-use crate::foreign_process::children;
+use crate::foreign_process::{POLL, children};
 
 /// The command that installs the server.
 const INSTALL: &str = "apt-get install --no-install-recommends postgresql";
@@ -47,9 +47,6 @@ pub(crate) const READY_TIMEOUT: Duration = Duration::from_secs(120);
 /// Maximum time until the processes of the server have ended after a signal. A server that does not
 /// end in this time after SIGQUIT is killed.
 const STOP_TIMEOUT: Duration = Duration::from_secs(10);
-
-/// Interval between two checks whether the server answers, or whether its processes have ended.
-pub(crate) const POLL: Duration = Duration::from_millis(20);
 
 /// A running PostgreSQL server. Dropping it stops the server and removes its data.
 #[derive(Debug)]
