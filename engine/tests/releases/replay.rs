@@ -7,6 +7,7 @@
 use std::time::Duration;
 
 use serde_json::{Value, json};
+use sluice_protocol::ticket::{Ticket, TicketClaims};
 use sluice_testkit::until;
 
 use crate::recorded::{assert_subset, correct_unlimited_stock, is_subset, json_lines, read};
@@ -67,7 +68,11 @@ fn allow_for_outages(recorded: &mut Value, found: &Value, age: Duration) {
         return;
     };
     if now > then && Duration::from_millis(now - then) <= age {
-        let fields = recorded.as_object_mut().unwrap();
-        fields.retain(|name, _| !["ticket", "latest", "latest_ms"].contains(&name.as_str()));
+        let claims =
+            |it: &Value| it["ticket"].as_str().unwrap().parse::<Ticket>().unwrap().claims();
+        assert_eq!(claims(found), TicketClaims { latest_ms: now, ..claims(recorded) });
+        for name in ["ticket", "latest", "latest_ms"] {
+            recorded[name] = found[name].clone();
+        }
     }
 }
