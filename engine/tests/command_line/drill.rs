@@ -8,7 +8,7 @@ use std::process::{Command, Stdio};
 
 use rustix::process::{Pid, Signal, kill_process};
 use serde_json::{Value, json};
-use sluice_testkit::{MysqlFlavour, until};
+use sluice_testkit::{MysqlFlavour, children, until};
 use tempfile::TempDir;
 
 use crate::disaster::wait_for;
@@ -121,10 +121,9 @@ fn an_interrupted_drill_leaves_no_folder_and_no_process() {
         let has_sign =
             |entry: std::io::Result<fs::DirEntry>| entry.unwrap().path().join(sign).exists();
         run(until(sign, async || fs::read_dir(shop.path("tmp")).unwrap().any(has_sign)));
-        let children = format!("/proc/{0}/task/{0}/children", drill.id());
-        let child = || fs::read_to_string(&children).unwrap().trim().to_owned();
-        run(until("a child process", async || !child().is_empty()));
-        let child = PathBuf::from("/proc").join(child());
+        let child = || children(Pid::from_child(&drill)).pop();
+        run(until("a child process", async || child().is_some()));
+        let child = PathBuf::from(format!("/proc/{}", child().unwrap().as_raw_nonzero()));
         kill_process(Pid::from_child(&drill), Signal::INT).unwrap();
         let output = drill.wait_with_output().unwrap();
         assert!(String::from_utf8_lossy(&output.stdout).contains("interrupted"), "{output:?}");

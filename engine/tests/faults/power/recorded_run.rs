@@ -12,6 +12,7 @@ use std::process::Child;
 use fastrand::Rng;
 use rustix::process::{Pid, Signal, WaitId, WaitIdOptions, kill_process, waitid};
 use sluice_client::{ReservationId, ReservationState};
+use sluice_testkit::children;
 use tempfile::TempDir;
 use tokio::task::LocalSet;
 
@@ -305,9 +306,10 @@ struct TracedServer(Child);
 
 impl TracedServer {
     fn server(&self) -> Pid {
-        let children = format!("/proc/{0}/task/{0}/children", self.0.id());
-        let children = fs::read_to_string(children).unwrap();
-        Pid::from_raw(children.trim().parse().expect("strace has one child")).unwrap()
+        let [server] = children(Pid::from_child(&self.0))[..] else {
+            panic!("strace must have one child");
+        };
+        server
     }
 
     fn signal(&self, signal: Signal) {

@@ -15,6 +15,7 @@ use sluice_client::{
 };
 use sluice_server::http_client;
 use sluice_storage::wal::Backend;
+use sluice_testkit::children;
 
 use crate::injected_faults::{calls_after_fault, failed_call, strace_with_fault};
 use crate::process::{
@@ -223,9 +224,9 @@ async fn sell(client: &Client, frames: usize, calls: &mut ReserveCalls) {
 /// Stops a server that runs under strace, and returns its standard error. strace does not forward
 /// signals. It ends together with the server.
 pub(crate) fn stop_traced(mut server: ServingProcess) -> String {
-    let children = format!("/proc/{0}/task/{0}/children", server.child.id());
-    let children = std::fs::read_to_string(children).unwrap();
-    let server_pid = Pid::from_raw(children.trim().parse().expect("strace has one child")).unwrap();
+    let [server_pid] = children(Pid::from_child(&server.child))[..] else {
+        panic!("strace must have one child");
+    };
     kill_process(server_pid, Signal::TERM).unwrap();
     assert_eq!(server.child.wait().unwrap().code(), Some(0));
     kill_and_read_stderr(&mut server.child)
