@@ -126,7 +126,7 @@ impl Reserve {
 
     /// Creates a request that you pass on for a program which may repeat its requests without
     /// saying so, such as an HTTP client. A refusal costs no log entry, and the leader makes sure
-    /// that no other copy of the request takes units. `docs/reference/protocol.md` states the
+    /// that no other copy of the request takes units. `docs/internals/protocol.md` states the
     /// limits of this under "Unmarked requests".
     ///
     /// The client never resolves such an id, because the other program may still repeat the

@@ -1,4 +1,4 @@
-"""A Sluice client that was written only from docs/reference/protocol.md, to show that this is possible.
+"""A Sluice client that was written only from docs/internals/protocol.md, to show that this is possible.
 
 It needs only the standard library.
 

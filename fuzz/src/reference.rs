@@ -1,4 +1,4 @@
-//! A reference implementation of the protocol, written from docs/reference/protocol.md. The fuzz
+//! A reference implementation of the protocol, written from docs/internals/protocol.md. The fuzz
 //! targets compare the code of Sluice with it. It parses the whole stream at once, and uses no
 //! types of Sluice.
 //!

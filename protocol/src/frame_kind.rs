@@ -129,7 +129,7 @@ impl From<FrameKind> for FrameType {
 
 macro_rules! frame_kinds {
     ($($request:ident, $reply:ident = $number:literal;)*) => {
-        /// The kind of a frame in version 1 of the protocol. `docs/reference/protocol.md` describes
+        /// The kind of a frame in version 1 of the protocol. `docs/internals/protocol.md` describes
         /// each. A reply has the kind of its request, with the highest bit set.
         #[derive(Clone, Copy, Debug, PartialEq, Eq, Hash)]
         #[repr(u8)]

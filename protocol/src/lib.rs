@@ -1,6 +1,6 @@
 //! The wire protocol of Sluice: the bytes that clients and servers exchange.
 //!
-//! `docs/reference/protocol.md` has the rules for other languages. `docs/reference/frames.md` has
+//! `docs/internals/protocol.md` has the rules for other languages. `docs/internals/frames.md` has
 //! the bytes, and is generated from this crate. Every message is a frame. A frame has a [`header`]
 //! of 32 bytes and a body, which usually consists of items of a fixed size. All integers are
 //! little-endian, and all reserved bytes are zero. The [`FrameKind`] of a frame determines the type

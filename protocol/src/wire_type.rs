@@ -1,5 +1,5 @@
 //! Declares each struct on the wire once. Its getters, the check of its reserved bytes, its text in
-//! the audit log, and its table in `docs/reference/frames.md` follow from its rows:
+//! the audit log, and its table in `docs/internals/frames.md` follow from its rows:
 //!
 //! ```text
 //! /// The help of the struct.

@@ -16,7 +16,7 @@ export class Ids {
   }
 }
 
-/** Returns the only id that a single-use ticket allows. docs/reference/frames.md has the layout. */
+/** Returns the only id that a single-use ticket allows. docs/internals/frames.md has the layout. */
 export function idOfTicket(ticket: unknown): string | undefined {
   const bytes = Buffer.from(typeof ticket === "string" ? ticket : "", "base64url");
   if (bytes.length !== 112 || bytes[0] !== 1) return undefined;

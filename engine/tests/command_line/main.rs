@@ -1,6 +1,6 @@
 //! Tests of what users run: the commands of `sluice` with their output and exit codes, the first
 //! sale in the README, and a client in Python that was written only from
-//! `docs/reference/protocol.md`.
+//! `docs/internals/protocol.md`.
 
 #![allow(
     clippy::unwrap_used,

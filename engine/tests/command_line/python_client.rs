@@ -1,4 +1,4 @@
-//! Tests a Python client that was written only from `docs/reference/protocol.md`. The client must
+//! Tests a Python client that was written only from `docs/internals/protocol.md`. The client must
 //! produce the bytes of the example session, and must run a sale on a real server. This shows that
 //! the document is sufficient.
 //!
@@ -199,7 +199,7 @@ fn the_client_sells_with_a_real_server() {
     assert_eq!(event["detail"], step(&lines, "extend")[0]["b"]);
 
     // The fields `a`, `b` and `c` below are the numbers of an answer. Their meaning depends on the
-    // status, see `docs/reference/protocol.md`.
+    // status, see `docs/internals/protocol.md`.
     let reserved = step(&lines, "reserve a")[0];
     assert_eq!(
         step(&lines, "reserve a again")[0]["b"],

@@ -101,7 +101,7 @@ impl ServerWithAccounts {
 
 /// Reads the table of requests in the documentation: the roles for the name of each request.
 fn documented_roles() -> BTreeMap<&'static str, &'static str> {
-    let lines = include_str!("../../../docs/reference/frames.md").lines();
+    let lines = include_str!("../../../docs/internals/frames.md").lines();
     let rows = lines.filter(|line| line.starts_with("| 0x"));
     let cells = rows.map(|row| row.split(" | ").collect::<Vec<_>>());
     cells.map(|cells| (cells[1], cells[6])).collect()

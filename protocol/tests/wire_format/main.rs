@@ -1,4 +1,4 @@
-//! Tests that the bytes on the wire are those in `docs/reference/protocol.md` and `frames.md`, from
+//! Tests that the bytes on the wire are those in `docs/internals/protocol.md` and `frames.md`, from
 //! which clients in other languages are written. Valid frames must have exactly the documented
 //! bytes, and invalid ones must be rejected with the documented error.
 

@@ -1,9 +1,9 @@
-//! Reads the hexadecimal blocks and the tables of `docs/reference/protocol.md`, and the frames of
+//! Reads the hexadecimal blocks and the tables of `docs/internals/protocol.md`, and the frames of
 //! `example_session.md`, for the tests that compare these documents with the code.
 
 use std::collections::BTreeMap;
 
-const PAGE: &str = concat!(env!("CARGO_MANIFEST_DIR"), "/../docs/reference/protocol.md");
+const PAGE: &str = concat!(env!("CARGO_MANIFEST_DIR"), "/../docs/internals/protocol.md");
 const SESSION: &str = include_str!("example_session.md");
 
 /// The text of the document.
@@ -44,7 +44,7 @@ pub(crate) fn table(title: &str) -> Vec<Vec<String>> {
     };
     let mut lines =
         text.lines().skip_while(|line| !line.starts_with('|') || cells(line)[0] != title);
-    assert!(lines.next().is_some(), "docs/reference/protocol.md has no table `{title}`");
+    assert!(lines.next().is_some(), "docs/internals/protocol.md has no table `{title}`");
     lines.skip(1).take_while(|line| line.starts_with('|')).map(cells).collect()
 }
 

@@ -1,4 +1,4 @@
-//! Generates `docs/reference/frames.md` from the declarations, and checks that the file is current.
+//! Generates `docs/internals/frames.md` from the declarations, and checks that the file is current.
 //! With `SLUICE_RECORD=1`, it writes the file.
 //!
 //! So the committed page pins each number, offset, role and limit: none changes without a diff.
@@ -23,7 +23,7 @@ use zerocopy::FromBytes;
 
 use crate::page;
 
-const PAGE: &str = concat!(env!("CARGO_MANIFEST_DIR"), "/../docs/reference/frames.md");
+const PAGE: &str = concat!(env!("CARGO_MANIFEST_DIR"), "/../docs/internals/frames.md");
 const RECORD_COMMAND: &str =
     "SLUICE_RECORD=1 cargo test --workspace --test wire_format reference::";
 
@@ -46,7 +46,7 @@ fn the_page_of_frames_is_current() {
     let (new, gone) = (&wanted - &found, &found - &wanted);
     assert!(
         page == file,
-        "docs/reference/frames.md is out of date.\nnew: {new:#?}\ngone: {gone:#?}\n\
+        "docs/internals/frames.md is out of date.\nnew: {new:#?}\ngone: {gone:#?}\n\
          Run: {RECORD_COMMAND}"
     );
 }

@@ -86,7 +86,7 @@ fn only_a_plain_number_is_a_number() {
 
 #[test]
 fn the_numbers_of_texts_are_the_documented_hashes() {
-    let page = include_str!("../../../docs/reference/protocol.md");
+    let page = include_str!("../../../docs/internals/protocol.md");
     let (user, id) = (UserKey::from("ada").id(), ReservationKey::from("2026-000123").id());
     assert!(page.contains(&format!("`ada` is {user}")) && page.contains(&format!("`{id}`")));
     assert!((0..1000).all(|n| ReservationKey::from(n.to_string()).id().created_ms().is_none()));

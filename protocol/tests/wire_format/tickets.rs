@@ -1,4 +1,4 @@
-//! Tests tickets and keys: the test vector of `docs/reference/protocol.md`, signatures, the text
+//! Tests tickets and keys: the test vector of `docs/internals/protocol.md`, signatures, the text
 //! forms, and that `Debug` prints nothing with which an attacker could buy.
 //!
 //! Python's `hmac` and `base64` computed the bytes, the text and the fingerprint of the test

@@ -1,7 +1,7 @@
 //! Invariant 18: all copies of an unmarked request agree.
 //!
 //! - After a copy was refused without the log, no copy takes units. The only exceptions are those
-//!   that `docs/reference/protocol.md` lists under "Unmarked requests".
+//!   that `docs/internals/protocol.md` lists under "Unmarked requests".
 //! - A leader repeats a refusal from its memory only if a leader may have given this refusal.
 //! - A leader answers `TooOld` from its memory only because of the age of the id, or because a
 //!   leader may have evicted the refusal of an id that is as new.

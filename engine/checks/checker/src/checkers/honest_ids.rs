@@ -4,7 +4,7 @@
 //! - A single-use ticket gets no answer from this memory: neither `TooOld` nor an earlier refusal.
 //! - A fresh id gets no `TooOld` from it, however many other requests were refused.
 //! - After a leader has handed its refusals over, no later leader gives units to a copy of them.
-//!   The only exceptions are those that `docs/reference/protocol.md` lists under "Unmarked
+//!   The only exceptions are those that `docs/internals/protocol.md` lists under "Unmarked
 //!   requests".
 //!
 //! Deliberately not here: the other rules for unmarked requests (`copies`), and evictions from the

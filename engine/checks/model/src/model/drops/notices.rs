@@ -1,5 +1,5 @@
 //! The events about drops and pauses, and how a takeover repeats them
-//! (`docs/reference/protocol.md`).
+//! (`docs/internals/protocol.md`).
 
 use std::collections::BTreeSet;
 

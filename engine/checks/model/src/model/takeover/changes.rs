@@ -1,4 +1,4 @@
-//! Repeats a change of the catalogue from its definition (`docs/reference/protocol.md`).
+//! Repeats a change of the catalogue from its definition (`docs/internals/protocol.md`).
 
 use sluice_ledger::command::PutProductCommand;
 use sluice_protocol::basket::DrawsItem;

@@ -26,7 +26,7 @@ final class Ids {
         timeMs = () -> originMs + Clock.nowMs();
     }
 
-    /** Returns the id in a single-use ticket, or else "". docs/reference/frames.md has the layout. */
+    /** Returns the id in a single-use ticket, or else "". docs/internals/frames.md has the layout. */
     static String ofTicket(Object ticket) {
         if (!(ticket instanceof String text) || !TICKET.matcher(text).matches()) {
             return "";

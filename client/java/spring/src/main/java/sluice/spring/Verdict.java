@@ -14,7 +14,7 @@ import sluice.client.Status;
  *
  * <p>Sluice stores the verdict as a tombstone, which needs only the role {@code buy} and has no event. An id
  * can be written as a text or as the number of this text, and a tombstone remembers which form has made it:
- * see "Texts" in docs/reference/protocol.md. The text means "keep", and the number means "undo". The mere
+ * see "Texts" in docs/internals/protocol.md. The text means "keep", and the number means "undo". The mere
  * presence of a tombstone could not carry a verdict: after the retention time, Sluice answers
  * {@code maybe_forgotten} both with and without one.
  *
