@@ -114,7 +114,7 @@ fn the_released_examples_are_unchanged() {
         let text = text
             .replace("docs/start/from-redis.md", "docs/FROM-REDIS.md")
             .replace("docs/reference/http.md", "docs/HTTP.md")
-            .replace("docs/internals/protocol.md", "docs/PROTOCOL.md");
+            .replace("docs/reference/protocol.md", "docs/PROTOCOL.md");
         crc32fast::hash(text.as_bytes())
     };
     for (file, released) in COPIES {

@@ -226,8 +226,9 @@ fn numbers() -> String {
 
 fn outcomes() -> String {
     let text = "The Rust client turns an answer into one of these types. The other ports and the \
-        command line show it with one of these [statuses](routes.md#statuses), or `invalid`. A \
-        repeated request can get the status of its earlier refusal in place of `refused`.";
+        command line show it with one of these [statuses](../reference/routes.md#statuses), or \
+        `invalid`. A repeated request can get the status of its earlier refusal in place of \
+        `refused`.";
     let rows = [
         outcome_row::<outcome::ReserveOutcome>,
         outcome_row::<outcome::CartOutcome>,
