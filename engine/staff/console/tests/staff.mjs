@@ -1,0 +1,137 @@
+// What the tests of the console share. They run in a real Chromium, where staff use only the pages.
+// The HTTP port plays the shop, and checks what the pages have done. The node is older than its
+// retention time.
+
+import assert from "node:assert/strict";
+import { execFileSync } from "node:child_process";
+import { readFileSync } from "node:fs";
+import { createRequire } from "node:module";
+import { join } from "node:path";
+import { it } from "node:test";
+import {
+  DEADLINE_MS, launchBrowser, startNode, waitUntil,
+} from "../../../tests/browser/programs.mjs";
+
+/** The tests go on with the last one. */
+const DEVICES = {
+  phone: { width: 375, height: 740, colorScheme: "dark" },
+  desktop: { width: 1280, height: 860, colorScheme: "light" },
+};
+
+const AXE = readFileSync(createRequire(import.meta.url).resolve("axe-core/axe.min.js"), "utf8");
+const VIOLATIONS = `axe.run({ preload: false, resultTypes: ["violations"] }).then(({ violations }) =>
+  violations.map(({ id, nodes }) => id + " at " + nodes[0].html.slice(0, 120)))`;
+
+/** Only the preview of a file may scroll sideways. */
+const CLIPPED = `[...document.querySelectorAll("html, dialog .content, .scroll:not(:has(.cell))")]
+  .filter((it) => it.scrollWidth > it.clientWidth)
+  .map((it) => "clipped: " + it.tagName + " " + it.innerText.slice(0, 60))`;
+
+export const HOSTILE = `=1+1<img src=x onerror=alert(1)>"\u202e`;
+export const HOSTILE_SHOWN = `=1+1<img src=x onerror=alert(1)>"\\u{202e}`;
+
+export let node;
+let browser;
+export let page;
+export let paid = 0;
+const errors = [];
+
+export const sku = (n) => `SNK-${String(n).padStart(3, "0")}`;
+export const button = (name, where = page) => where.getByRole("button", { name, exact: true });
+export const link = (name, where = page) => where.getByRole("link", { name, exact: true }).first();
+export const field = (name, where = page) => where.getByLabel(name, { exact: true });
+export const dialog = (where = page) => where.getByRole("dialog");
+export const sees = (text, where = page) => where.getByText(text).first().waitFor();
+
+export async function openTab(address = "") {
+  const options = { viewport: { width: 1280, height: 860 }, timezoneId: "Europe/Berlin" };
+  const tab = await browser.newPage({ ...options, locale: "en-GB" });
+  tab.setDefaultTimeout(Number(process.env.SLUICE_PAGE_TIMEOUT_MS ?? DEADLINE_MS));
+  tab.on("pageerror", (error) => errors.push(error.message));
+  tab.on("request", (request) => {
+    if (new URL(request.url()).origin !== new URL(node.ops).origin) errors.push(request.url());
+  });
+  await tab.goto(new URL(address, node.ops).href);
+  return tab;
+}
+
+/** Checks a page on a desktop, and on a phone in the dark: its width, and the rules of axe. */
+export async function inspect(name, where = page) {
+  const folder = process.env.SLUICE_SCREENSHOTS;
+  const fullPage = (await dialog(where).count()) === 0;
+  if (await where.evaluate("!window.axe")) await where.evaluate(AXE);
+  for (const [device, { colorScheme, ...size }] of Object.entries(DEVICES)) {
+    await where.setViewportSize(size);
+    await where.emulateMedia({ colorScheme });
+    const title = `${name}-${device}`;
+    if (folder) await where.screenshot({ path: join(folder, `console-${title}.png`), fullPage });
+    const faults = [...(await where.evaluate(CLIPPED)), ...(await where.evaluate(VIOLATIONS))];
+    errors.push(...faults.map((fault) => `${title}: ${fault}`));
+  }
+}
+
+/** Sends a request to the HTTP port, and repeats it while its outcome is unknown. */
+export function shop(method, path, body, id) {
+  const headers = { "content-type": "application/json" };
+  if (id) headers["idempotency-key"] = `%"${encodeURIComponent(id)}"`;
+  return waitUntil(`${path} has an answer`, async () => {
+    const options = { method, headers, body: JSON.stringify(body) };
+    const response = await fetch(new URL(`/v1/${path}`, node.http), options);
+    const answer = await response.json();
+    const status = response.ok ? answer.status : answer.code;
+    return response.status < 500 && { ...answer, status };
+  });
+}
+
+export const hold = (id, product, user, note) =>
+  shop("POST", "reservations", { product, user, quantity: 1, note }, id);
+
+export async function pay(id) {
+  const answer = await shop("POST", `reservations/${encodeURIComponent(id)}/confirm`, {});
+  if (answer.status === "confirmed") paid += 1;
+  return answer;
+}
+
+/** Lets the node forget an id. */
+async function age() {
+  await shop("POST", "reservations/past/cancel", {});
+  await waitUntil("an id is forgotten", async () => {
+    return (await shop("GET", "reservations/past")).status === "unknown_reservation";
+  });
+}
+
+/** Waits until the paid orders are folded. Later holds are remembered, however slow the test is. */
+export async function passNight(orders = paid) {
+  await waitUntil("the orders are folded", async () => {
+    const metrics = await (await fetch(new URL("/metrics", node.ops))).text();
+    return metrics.includes(`\nsluice_ledger_purchase_records ${orders}\n`);
+  });
+  sluice("limits --outcome-retention 24h");
+}
+
+export function sluice(command) {
+  const flags = ["--server", node.url, "--deadline", "60s"];
+  execFileSync(process.env.SLUICE_BINARY, [...command.split(" "), ...flags]);
+}
+
+export const confirm = (opener, name = opener) => fillIn(opener, name, {});
+
+export async function fillIn(opener, name, fields) {
+  await button(opener).click();
+  for (const [label, text] of Object.entries(fields)) await field(label, dialog()).fill(text);
+  await button(name, dialog()).click();
+  await dialog().waitFor({ state: "detached" });
+}
+
+/** Runs the steps in their order, in one tab of a new node. */
+export function testSteps(title, steps) {
+  it(title, { timeout: 10 * DEADLINE_MS }, async (test) => {
+    node = await startNode(test, ["--adapter-deadline", "30s", "--outcome-retention", "1s"]);
+    await age();
+    browser = await launchBrowser();
+    test.after(() => browser.close());
+    page = await openTab();
+    for (const [name, step] of Object.entries(steps)) await test.test(name, step);
+    assert.deepEqual(errors, []);
+  });
+}

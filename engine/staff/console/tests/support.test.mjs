@@ -1,0 +1,150 @@
+// Support answers complaints about orders that the node has folded.
+
+import assert from "node:assert/strict";
+import { waitUntil } from "../../../tests/browser/programs.mjs";
+import {
+  HOSTILE, HOSTILE_SHOWN, button, confirm, dialog, field, fillIn, hold, inspect, link, page,
+  passNight, pay, sees, shop, sku, testSteps,
+} from "./staff.mjs";
+
+async function type(text) {
+  await field("Customer, order number or SKU").fill(text);
+  await page.locator("[aria-busy=false]").waitFor();
+}
+
+async function find(text, result) {
+  await link("Customers").click();
+  // The index follows the ledger, so a name can take a moment to appear.
+  await waitUntil(`the search lists ${result}`, async () => {
+    await type(text);
+    return (await link(result).count()) > 0;
+  });
+}
+
+async function search(text, result) {
+  await find(text, result);
+  await link(result).click();
+}
+
+testSteps("the customers of the console", {
+  async "a drop has sold"() {
+    await link("Create a drop").click();
+    await field("Name").fill("summer");
+    await field("Start").fill("2026-01-01T00:00");
+    await field("Most units").fill("1");
+    for (let n = 0; n < 7; n++) {
+      await field("SKU of another product").fill(sku(n));
+      await field("Units").fill(String(n + 1));
+      await button("Add the product").click();
+    }
+    await confirm("Review and save", "Save and sell now");
+    for (const [id, product, user, note] of [
+      ["A-1", sku(5), "ann@example.com", "gift wrap"],
+      ["C-11", sku(2), "buyer11@example.com"],
+      ["C-12", sku(2), "buyer12@example.com"],
+      [HOSTILE, sku(0), HOSTILE, HOSTILE],
+    ]) {
+      await hold(id, product, user, note);
+      await pay(id);
+    }
+    await passNight();
+    await find("ann", "ann@example.com");
+    await inspect("search");
+  },
+
+  async "a complaint gets its answer"() {
+    assert.equal((await hold("A-2", sku(6), "ann@example.com")).status, "limit_reached");
+    await search("ANN@", "ann@example.com");
+    await sees("ann@example.com has 1 of 1 allowed in the drop summer, by order A-1.");
+    await sees(`Paid for 1 × ${sku(5)}`);
+    await sees("would have exceeded the limit");
+    await inspect("customer");
+    await confirm("Record a return", "Record the return");
+    await sees("Yes, the customer can buy 1 unit now");
+    assert.equal((await hold("A-3", sku(6), "ann@example.com")).status, "reserved");
+  },
+
+  async "a search that is still under way swallows no click"() {
+    await find("ann", "ann@example.com");
+    await link("ann@example.com").evaluate((found) => {
+      found.click();
+      found.ownerDocument.querySelector("[role=search]").requestSubmit();
+    });
+    await button("Forget").waitFor();
+
+    await find("ann", "ann@example.com");
+    await waitUntil("the index is current", async () => {
+      await type("ann");
+      return (await page.getByText("The newest orders are not").count()) === 0;
+    });
+    await link("ann@example.com").hover();
+    const searched = page.waitForResponse(/search$/);
+    await field("Customer, order number or SKU").dispatchEvent("input");
+    await page.mouse.down();
+    await searched;
+    await page.locator("[aria-busy=false]").waitFor();
+    await page.mouse.up();
+    await button("Forget").waitFor();
+  },
+
+  async "support extends, cancels, bans and unbans"() {
+    const order = () => shop("GET", "reservations/A-3");
+    const deadline = Number((await order()).deadline_ms);
+    await search("a-3", "A-3");
+    await confirm("Give more time");
+    assert.equal(Number((await order()).deadline_ms), deadline + 300_000);
+    await confirm("Cancel the order");
+    await sees("Support cancelled it.");
+    await confirm("Ban", "Ban the customer");
+    await sees("No, the customer cannot buy 1 unit now");
+    await inspect("banned");
+    assert.equal((await hold("A-4", sku(6), "ann@example.com")).status, "banned");
+    await confirm("Lift the ban");
+    assert.equal((await hold("A-5", sku(6), "ann@example.com")).status, "reserved");
+  },
+
+  async "names stay text on the pages"() {
+    await search("snk-000", sku(0));
+    await link(HOSTILE_SHOWN).click();
+    await sees(`The shop's note: ${HOSTILE_SHOWN}`);
+    assert.equal(await page.locator("main img").count(), 0);
+  },
+
+  async "support moves a cart, transfers an order, and exchanges it"() {
+    const order = (id) => shop("GET", `reservations/${id}`);
+    await shop("POST", "groups/orders/accept-exchanges", {});
+    assert.equal((await hold("M-1", sku(3), "guest-17")).status, "reserved");
+    await search("guest-17", "guest-17");
+    await fillIn("Move to another customer", "Move the order", { "The other customer": "mia" });
+    await pay("M-1");
+    assert.equal((await order("M-1")).user, "mia");
+    await search("buyer11@", "buyer11@example.com");
+    const number = "Number of the new order";
+    await fillIn("Transfer", "Make the transfer", { "The new owner": "noor", [number]: "M-2" });
+    await search("buyer12@", "buyer12@example.com");
+    await button("Exchange").click();
+    const wanted = field("The product that the customer gets", dialog());
+    await wanted.fill("NO-SUCH-SKU");
+    await button("Make the exchange", dialog()).click();
+    await dialog().getByText("does not exist").waitFor();
+    await wanted.fill(sku(4));
+    await button("Make the exchange", dialog()).click();
+    await sees(`Paid for 1 × ${sku(4)}`);
+    const { status, user } = await order("M-2");
+    assert.deepEqual([status, user], ["confirmed", "noor"]);
+  },
+
+  async "support sees who shares a card, and forgets a customer"() {
+    const keys = ["card:0000000a-000000000000000b"];
+    for (const [id, user] of Object.entries({ "K-1": "kim", "K-2": "kim-again" })) {
+      await shop("POST", "reservations", { product: sku(5), user, quantity: 1, keys }, id);
+    }
+    await search("kim", "kim");
+    await link("Orders with the same card").click();
+    await link("kim-again").click();
+    await confirm("Forget", "Forget the customer");
+    const { user, keys: left } = await shop("GET", "reservations/K-2");
+    assert.match(user, /^\d+$/);
+    assert.equal(left, undefined);
+  },
+});
