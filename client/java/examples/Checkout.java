@@ -1,15 +1,15 @@
 import sluice.client.Client;
+import sluice.client.Item;
+import sluice.client.Status;
 
 class Checkout {
     public static void main(String[] args) {
-        try (var client = new Client(System.getenv("SLUICE_NODES"))) {
-            var hold = client.reserve("SNK-AIR-42", "ada", 1);
-            if (hold.ok()) {
-                // Take the payment here. If it fails, call client.cancel(hold.id()).
-                System.out.println(client.confirm(hold.id()).status());
-            } else {
-                System.out.println("sorry: " + hold.status());
-            }
+        var client = new Client(System.getenv("SLUICE_NODES"));
+        var hold = client.holdCart(System.getenv("CART"), "ada", java.util.List.of(new Item("SNK-AIR-42", 1)));
+        System.out.println("cart: " + hold.status());
+        if (hold.status() == Status.RESERVED) {
+            // Ada pays here, with the hold's id and version as the idempotency key.
+            System.out.println(client.confirm(hold.id(), it -> it.version(hold.version())).status());
         }
     }
 }

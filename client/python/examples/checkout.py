@@ -3,9 +3,8 @@ import os
 import sluice
 
 with sluice.Client(os.environ["SLUICE_NODES"]) as client:
-    hold = client.reserve("SNK-AIR-42", user="ada")
-    if hold.ok:
-        # Take the payment here. If it fails, call client.cancel(hold.id).
-        print(client.confirm(hold.id).status)
-    else:
-        print("sorry:", hold.status)
+    hold = client.hold_cart(os.environ["CART"], "ada", {"SNK-AIR-42": 1})
+    print("cart:", hold.status)
+    if hold.status == "reserved":
+        # Ada pays here, with the hold's id and version as the idempotency key.
+        print(client.confirm(hold.id, version=hold.version).status)

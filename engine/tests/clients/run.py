@@ -75,7 +75,7 @@ async def passes(case: tuple, nodes: dict, crash: Crash, slots: asyncio.Semaphor
 
 
 async def check_checkouts(node: servers.Node, checkouts: list[str]) -> None:
-    """Each documented checkout buys the last unit, and is then refused."""
+    """Each documented checkout buys the last unit, takes no second payment, and is then refused."""
     await node.ask("PUT", "products/SNK-AIR-42", stock=0)
     for sold, checkout in enumerate(checkouts, 1):
         language, program = checkout.split("=", 1)
@@ -84,9 +84,11 @@ async def check_checkouts(node: servers.Node, checkouts: list[str]) -> None:
         page = ROOT / "docs/start/packages.md"
         assert source.read_text() in page.read_text(), f"{page} does not show {source}"
         await node.command("product", "restock", "SNK-AIR-42", "1")
-        for status in ("confirmed", "insufficient"):
-            printed = await servers.output([program], {"SLUICE_NODES": f"{node.http},{node.http}"})
-            assert status in printed, f"{source} has printed {printed}"
+        runs = [(1, "cart: reserved\nconfirmed"), (1, "cart: confirmed"), (2, "cart: insufficient")]
+        for cart, expected in runs:
+            environment = {"SLUICE_NODES": f"{node.http},{node.http}", "CART": f"{language}-{cart}"}
+            printed = await servers.output([program], environment)
+            assert printed.strip() == expected, f"{source} has printed {printed}"
         assert (await node.ask("GET", "products/SNK-AIR-42"))["sold"] == str(sold)
         print(f"{language}: the checkout has bought a unit")
 

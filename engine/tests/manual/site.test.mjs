@@ -48,7 +48,7 @@ it("finds a page by its words, and has the others in its navigation", async () =
 
 it("leads to the API of each package", async () => {
   for (const name of ["the module sluice", "the package sluice-client", "the package sluice.client"]) {
-    await open("reference/api.html");
+    await open("reference/packages.html");
     await page.getByRole("link", { name, exact: true }).click();
     assert.match(page.url(), /\/api\/(python|node|java)\//);
   }

@@ -61,10 +61,10 @@ def main():
         return
     page = load(options.url)
     action = urljoin(options.url, re.search(r'action="(.*?)"', page)[1])
-    form = {"order": re.search(r'name="order" value="(.*?)"', page)[1], "name": options.name}
+    form = {"cart": re.search(r'name="cart" value="(.*?)"', page)[1], "name": options.name}
     answer = load(action, form)
     assert load(action, form) == answer, "a double click has got another answer"
-    print(answer)
+    print(load(re.search(r'href="(.*?)"', answer)[1], {"card": "good"}))
 
 
 main()

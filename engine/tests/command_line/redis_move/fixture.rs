@@ -14,7 +14,7 @@ use sluice_testkit::{ForeignProcess, TIMEOUT, fixed_address, until};
 use crate::run;
 use crate::shop::TestShop;
 
-pub const GUIDE: &str = include_str!("../../../../docs/guides/move-from-redis.md");
+pub const GUIDE: &str = include_str!("../../../../docs/reference/move-from-redis.md");
 pub const KEYS: &str = "--stock-key stock:{product} --buyers-key buyers:{product}";
 
 pub fn blocks(language: &str) -> Vec<&'static str> {
