@@ -43,6 +43,7 @@ PING |  | has no limit
 PING | --per-user-limit 2 | use --buyer-units
 PING | --sale none | there is no sale
 SET stock:OPEN 1 | --per-user-limit 1 | has unsold units in Sluice
+SET stock:SHOE 1 | --per-user-limit 1 | is in a drop
 SET stock:SOLD 1 | --per-user-limit 1 | has sales in Sluice"#;
 
 fn rows<const N: usize>(table: &str) -> impl Iterator<Item = [&str; N]> {
@@ -107,6 +108,8 @@ fn an_unclear_value_is_named_and_changes_nothing() {
     let shop = MovingShop::start();
     shop.sluice.run("sluice product put OPEN --stock 1; sluice product put SOLD --stock 1");
     shop.expect("reserved", &["SOLD ada"]);
+    shop.sluice.run(r#"printf 'drop = "shoes"\nproducts.SHOE.stock = 0' > drop.toml"#);
+    shop.sluice.run("sluice apply drop.toml");
     let before = shop.sluice.run("sluice product list");
     for [change, flags, cause] in rows(FAULTS) {
         shop.redis.run(&format!("FLUSHALL; SET stock:A 5; SADD buyers:A ada; {change}"));

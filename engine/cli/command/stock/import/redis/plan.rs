@@ -87,6 +87,9 @@ pub(super) async fn check<'a>(
         }
         causes.into_iter().flatten().for_each(|it| faults.push(step.product.to_string(), it));
     }
+    if layout.buyers_key.is_some() {
+        plan.check_drops(client, &mut faults).await?;
+    }
     faults.refuse_if_any()?;
     plan.check_room(client).await?;
     Ok(plan)
@@ -98,6 +101,27 @@ impl MovePlan<'_> {
         let effect = KnownProduct::effect(known, (!step.is_done).then_some(step.units));
         let rules = (!step.is_done).then_some(&self.rules);
         ProductChange { key: &step.product, known, effect: Some(effect), rules }
+    }
+
+    /// A drop counts only its own orders, so each imported buyer could buy there again.
+    async fn check_drops(&self, client: &Client, faults: &mut KeyRemarks) -> Result<(), Error> {
+        let steps = self.steps.iter().filter(|step| !step.is_done && step.known.is_some());
+        let products = Vec::from_iter(steps.map(|step| step.product.clone()));
+        let found = match client.availability(&products).await {
+            // Such a server has no drops.
+            Err(Error::NeedsUpgrade) => return Ok(()),
+            found => found?,
+        };
+        for (product, availability) in products.iter().zip(found) {
+            if availability.is_some_and(|it| it.is_drop) {
+                faults.push(
+                    product.to_string(),
+                    "is in a drop, whose limits count no imported buyers: remove it from the \
+                    drop, or use --no-buyers",
+                );
+            }
+        }
+        Ok(())
     }
 
     /// Each buyer and each restock needs a record. Buyers that have one already count again.
