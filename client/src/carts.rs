@@ -1,4 +1,4 @@
-//! The calls for carts. `docs/reference/carts.md` has their rules.
+//! The calls for carts. `docs/reference/checkout.md` has their rules.
 
 use std::time::{SystemTime, UNIX_EPOCH};
 

@@ -1,4 +1,4 @@
-//! Carts: one command makes the hold of a cart equal to its items. `docs/reference/carts.md` has
+//! Carts: one command makes the hold of a cart equal to its items. `docs/reference/checkout.md` has
 //! the rules.
 //!
 //! The holds of a cart are ordinary orders with the ids `NAME#1`, `NAME#2` and so on. So order
@@ -8,11 +8,13 @@
 //! - `search`: finds the last order of a cart
 //! - `plan`: what a request must do with it, and the answers that need no log entry
 //! - `commands`: does it
+//! - `single_use`: lets a single-use ticket serve only one order
 //! - `rows`: stores the row of a cart, and frees it with its order
 
 mod commands;
 mod plan;
 mod rows;
 mod search;
+mod single_use;
 
 pub use plan::CartCheck;
