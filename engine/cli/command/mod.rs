@@ -10,7 +10,7 @@
 //! - `cluster`: nodes, their settings, their accounts and their health
 //! - `prepare`: all files of a cluster for production
 //! - [`demo`]: a flash sale on this machine
-//! - `help`: completions, manual pages and errors of usage
+//! - `help`: the groups of commands, completions, manual pages and errors of usage
 //!
 //! What they share:
 //!
@@ -52,7 +52,7 @@ mod stock;
 mod stream;
 
 use clap::{CommandFactory, FromArgMatches, Parser, Subcommand};
-use help::usage;
+use help::{overview, usage};
 use output::{EXIT_HELP, layout};
 
 #[cfg(feature = "full")]
@@ -87,7 +87,7 @@ pub struct SluiceCli {
 /// The subcommands.
 #[derive(Debug, Subcommand)]
 pub enum SluiceCommand {
-    /// Run a node
+    /// Run a server, with the console for staff
     Serve(cluster::serve::ServeArgs),
     /// Run a front node: the Redis port and the HTTP port, without a disk
     Front(cluster::front::FrontArgs),
@@ -127,20 +127,20 @@ pub enum SluiceCommand {
     Reconcile(Box<ReconcileArgs>),
     /// Let a cluster that was restored from a backup sell again
     Resume(ResumeArgs),
-    /// Make the cluster match the file of a drop: a sale with its products
+    /// Create or change a drop, as its file describes it
     Apply(admission::sale::apply::ApplyArgs),
     /// Run the file of a drop on a throw-away node, with a simulated crowd
     Rehearse(RehearseArgs),
-    /// Show, pause, postpone, try and call off a drop, and read its results
+    /// Start, pause, end and check a drop, and read its results
     #[command(subcommand)]
     Drop(Box<admission::drop::DropSubcommand>),
-    /// Create, change, show and list products; add and remove stock
+    /// Show and list products; add, remove and count their stock
     #[command(subcommand)]
     Product(stock::product::ProductCommand),
-    /// Prepare, check, open and close sales: schedule, tickets and rate limits
+    /// Manage a sale, which is the older form of a drop
     #[command(subcommand)]
     Sale(admission::sale::SaleSubcommand),
-    /// Manage the waiting room of a sale, and check that its order is fair
+    /// Manage the waiting room of a drop, and check that its order is fair
     #[command(subcommand)]
     Line(admission::line::LineSubcommand),
     /// Run a waiting room in front of a shop, or manage its doors
@@ -279,7 +279,7 @@ impl SluiceCli {
 
     fn parse_with_old_names() -> Result<Self, clap::Error> {
         let command = read_paths(first_release::accept_old_names(Self::command()));
-        let matches = command.try_get_matches()?;
+        let matches = overview::with_groups(command).try_get_matches()?;
         let mut cli = Self::from_arg_matches(&matches)?;
         first_release::read_old_flags(&mut cli.command, &matches);
         Ok(cli)
@@ -301,7 +301,7 @@ mod tests {
     }
 
     fn command() -> Command {
-        let mut command = SluiceCli::command();
+        let mut command = overview::with_groups(SluiceCli::command());
         command.build();
         command
     }

@@ -17,6 +17,7 @@ use sluice_testkit::resp_client::{RespClient, RespValue};
 use sluice_testkit::{TIMEOUT, TestServer, until};
 
 use crate::process::ServingProcess;
+use crate::reference_commands::commands_page;
 use crate::run;
 
 const RECORD_COMMAND: &str =
@@ -27,9 +28,7 @@ const PEER_METRICS: &str = "sluice_peer_";
 
 #[test]
 fn the_page_of_commands_is_current() {
-    let text = "Each command lists its flags with `--help`. [The command line](command-line.md) \
-                has the rules that all commands share.\n";
-    check_page("Commands", &(text.to_owned() + &table("command|effect", command_rows(&[]))));
+    check_page("Commands", &commands_page(&output_of(&["--help"])));
 }
 
 #[test]
@@ -116,22 +115,6 @@ fn check_page(title: &str, text: &str) {
         page == file,
         "{name} is out of date.\nnew: {new:#?}\ngone: {gone:#?}\nRun: {RECORD_COMMAND}"
     );
-}
-
-/// One row for the command with this path, or the rows of all its subcommands.
-fn command_rows(path: &[&str]) -> Vec<String> {
-    let help = output_of(&[path, &["-h"]].concat());
-    let paragraph = |start| help.split("\n\n").find_map(|text| text.strip_prefix(start));
-    let Some(commands) = paragraph("Commands:\n") else {
-        let usage = one_line(paragraph("Usage:").unwrap()).replace(" [OPTIONS]", "");
-        let forms = usage.split("sluice ").skip(1).map(|form| format!("`sluice {}`", form.trim()));
-        let forms: Vec<_> = forms.collect();
-        return vec![row(&[&forms.join("<br>"), &one_line(paragraph("").unwrap())])];
-    };
-    // A line that continues a description is indented more, so its first word is empty.
-    let names = commands.lines().filter_map(|line| line.strip_prefix("  ")?.split(' ').next());
-    let names = names.filter(|name| !matches!(*name, "" | "help"));
-    names.flat_map(|name| command_rows(&[path, &[name]].concat())).collect()
 }
 
 fn output_of(arguments: &[&str]) -> String {

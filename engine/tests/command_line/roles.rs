@@ -1,4 +1,4 @@
-//! Runs each command with the roles that the table in `docs/operate/security.md` names, and
+//! Runs each command with the roles that the table in `docs/reference/access.md` names, and
 //! with all other roles. Also tests that a join token ends with the role of its inviter.
 
 use std::fs;
@@ -123,7 +123,13 @@ const EXAMPLES: &str = "
     drop postpone filed --delay 1h
     drop start filed --yes
     drop results filed
+    drop list
+    ? drop check filed
+    drop key add filed 1 --key-file drop.key
+    drop key remove filed 1 --yes
+    drop end filed --yes
     drop call-off filed --yes
+    product close 1
     product seal 1
     ? product retire 2
     ? status
@@ -143,7 +149,8 @@ const DROP_FILE: &str = "drop = 'filed'\nopens = '2097-01-15T10:00Z'\nproducts.A
 const CONNECTORS: [&str; 5] = ["front", "mysql-sink", "postgres-sink", "reconcile", "relay"];
 
 /// The commands that need two roles together.
-const TWO_ROLE_EXAMPLES: [&str; 4] = [
+const TWO_ROLE_EXAMPLES: [&str; 5] = [
+    "drop export room",
     "sale export room",
     "door show room",
     "door unban room 192.0.2.1",
@@ -152,7 +159,7 @@ const TWO_ROLE_EXAMPLES: [&str; 4] = [
 
 /// Returns the grants that the table names for a command line. Without an account, it has none.
 fn documented_grants(line: &str) -> u8 {
-    let lines = include_str!("../../../docs/operate/security.md").lines();
+    let lines = include_str!("../../../docs/reference/access.md").lines();
     let mut rows = (lines.skip_while(|line| *line != "| commands | need |").skip(2))
         .map_while(|row| row.trim_matches(['|', ' ']).split_once(" | "));
     let is_named = |name: &str| format!("{line} ").starts_with(&format!("{name} "));
@@ -189,7 +196,7 @@ impl NodeWithAccounts {
     fn start() -> Self {
         let (directory, peer) = (tempfile::tempdir().unwrap(), free_address().unwrap().to_string());
         let accounts = (1..2 * OPERATE).map(|grants| (format!("a{grants}"), account(grants)));
-        let accounts = AccountsFile(accounts.collect());
+        let accounts = AccountsFile { entries: accounts.collect(), revoked: Vec::new() };
         let [file, data] = ["accounts.toml", "data"].map(|name| directory.path().join(name));
         fs::write(&file, accounts.to_text()).unwrap();
         let flags = ["--peer-listen", &peer, "--accounts", file.to_str().unwrap()];
@@ -222,7 +229,7 @@ impl NodeWithAccounts {
     }
 
     fn change_account(&mut self, grants: u8, change: impl FnOnce(&mut AccountEntry)) {
-        change(self.accounts.0.get_mut(&format!("a{grants}")).unwrap());
+        change(self.accounts.entries.get_mut(&format!("a{grants}")).unwrap());
         let [new, file] = ["new", "accounts.toml"].map(|name| self.directory.path().join(name));
         fs::write(&new, self.accounts.to_text()).unwrap();
         fs::rename(new, file).unwrap();

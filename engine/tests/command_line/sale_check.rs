@@ -230,9 +230,6 @@ fn show_ends_with_the_problems_and_names_only_some_of_many_products() {
     );
     let text = shop.run("sluice sale show drop");
     let problem = "\nerror: each of the products 1, 2, 3, 4, 5 and 2 more: It has no stock.";
-    assert!(
-        text.contains(problem) && text.trim_end().ends_with("`sluice group create`."),
-        "{text}"
-    );
+    assert!(text.contains(problem) && text.trim_end().ends_with("or start a consumer."), "{text}");
     assert_eq!(text.lines().find(|line| line.chars().count() > 80), None);
 }

@@ -165,7 +165,10 @@ fn serve_prints_the_address_of_each_open_port() {
         stdout.read_line(&mut first).unwrap();
         assert!(first.contains(" serves clients at sluice://127.0.0.1:"), "{first}");
         assert_eq!(server.stop(Signal::TERM), 0);
-        let lines: Vec<String> = stdout.lines().map(Result::unwrap).collect();
+        let mut lines: Vec<String> = stdout.lines().map(Result::unwrap).collect();
+        let last = lines.pop().unwrap();
+        let ops = lines.iter().find_map(|line| line.strip_prefix("  ops   ")).unwrap();
+        assert_eq!(last, format!("Open the console at {ops}/console"));
         let names: Vec<_> =
             lines.iter().filter_map(|line| line.split_whitespace().next()).collect();
         assert_eq!(names, expected, "{lines:?}");

@@ -106,7 +106,7 @@ fn a_put_shows_the_stock_that_it_has_not_set() {
 #[test]
 fn ids_are_strings_too_and_a_large_one_causes_one_warning() {
     let shop = TestShop::start();
-    let small = shop.shell("sluice product put 7 --stock 1 --deadline 60s --json");
+    let small = shop.shell("sluice product put 7 --stock 1 --opens now --deadline 60s --json");
     assert_eq!((small.status.code(), &small.stderr[..]), (Some(0), &b""[..]));
     shop.run(&format!("sluice product put {LARGE_ID} --stock 5; sluice ban add {LARGE_ID}"));
     shop.run(&format!("sluice sale put drop; sluice sale product add drop {LARGE_ID}"));

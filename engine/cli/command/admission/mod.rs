@@ -15,7 +15,7 @@ use crate::command::server_client::ServerArgs;
 /// The name of a sale, and the servers that have it.
 #[derive(Debug, Args)]
 pub struct SaleNameArgs {
-    /// Name of the sale, such as black-friday
+    /// Name of the drop or the sale, such as black-friday
     #[arg(value_name = "SALE", value_parser = parse_sale)]
     pub(super) name: String,
     #[command(flatten)]

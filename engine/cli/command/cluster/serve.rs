@@ -19,7 +19,7 @@ use tokio::sync::oneshot;
 use tracing_subscriber::EnvFilter;
 
 use crate::command::input::signals::{stop_signal, survive_hangups};
-use crate::command::output::{Exit, printer};
+use crate::command::output::{Exit, FIRST_DROP_ADVICE, printer};
 
 /// Run a node.
 #[derive(Debug, Args)]
@@ -141,9 +141,11 @@ impl ServeArgs {
             };
             let ports: String = rows.into_iter().filter_map(row).collect();
             let version = env!("CARGO_PKG_VERSION");
-            format!("sluice {version} serves clients at {url}\n{ports}  data  {data}\n")
+            let console = format!("Open the console at {ops}/console");
+            format!("sluice {version} serves clients at {url}\n{ports}  data  {data}\n{console}\n")
         };
         printer::print(&line, Exit::Done);
+        printer::suggest(FIRST_DROP_ADVICE);
         tracing::info!(%url, %ops, %data, %cluster, node = id.0, "serving");
         notify_systemd(NotifyState::Ready);
     }

@@ -144,7 +144,9 @@ pub fn run(args: DemoArgs) -> Exit {
         Ok(report) => {
             let exit = if report.is_ok() { Exit::Done } else { Exit::Refused };
             let text = if args.json { format!("{}\n", report.json()) } else { report.text() };
-            printer::print(&text, exit)
+            let exit = printer::print(&text, exit);
+            printer::suggest("\nFor a drop of your own, see the example in `sluice --help`.");
+            exit
         }
         Err(error) => report_error(&error, Some(&dir), args.json),
     }

@@ -221,7 +221,7 @@ pub(crate) fn parse_tier(text: &str) -> Result<u8, String> {
 }
 
 pub(crate) fn parse_ticket(text: &str) -> Result<Ticket, String> {
-    trim(text).parse().map_err(|error| format!("{error}; `sluice sale ticket` prints one"))
+    trim(text).parse().map_err(|error| format!("{error}; `sluice drop ticket` prints one"))
 }
 
 /// The address of an ops port.

@@ -33,13 +33,7 @@ Exit codes:
    4  the data directory cannot be used: the message says what to do
   70  internal error, or an error of the disk
 
-Examples:
-  sluice demo                      run a flash sale on this machine
-  sluice serve                     start a node
-  sluice product put 42 --stock 100
-  sluice reserve 42 --user 7
-
-Every command has its own help, such as `sluice group create --help`.";
+Every command has its own help, such as `sluice cart hold --help`.";
 
 impl From<Exit> for ExitCode {
     fn from(exit: Exit) -> Self {

@@ -22,3 +22,7 @@ pub use exit::Exit;
 pub(super) use printer::CommandError;
 pub(super) use shell_command::{ShellCommand, shell_word};
 pub(super) use units::{count_of, grouped, printable};
+
+/// The next step of somebody who has no drop yet.
+pub(super) const FIRST_DROP_ADVICE: &str =
+    "To create a drop with its products, see `sluice apply --help`.";

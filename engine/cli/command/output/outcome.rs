@@ -33,7 +33,7 @@ const ADVICE: &[(Is, &str, &str)] = &[
     ),
     (Is::Invalid, "records_max", "A limit can only be raised."),
     (Is::Invalid, "retention_ms", "A limit can only be raised."),
-    (Is::Invalid, "sale_keys", "Use `sluice sale key remove`."),
+    (Is::Invalid, "sale_keys", "Use `sluice drop key remove`."),
     (Is::Invalid, "sales", "Use `sluice sale remove`."),
     (Is::Invalid, "ticket_ms", "The time must be from 500ms to 1d."),
     (Is::Invalid, "wave_ms", "The time must be from 500ms to 1d."),
@@ -54,9 +54,9 @@ const ADVICE: &[(Is, &str, &str)] = &[
     (
         Is::UnknownLine,
         "",
-        "The sale does not exist, or has no line. `sluice line put` creates a line.",
+        "The drop does not exist, or has no waiting room. Add `[waiting_room]` to its file.",
     ),
-    (Is::UnknownSale, "line put", "Create the sale first with `sluice sale put`."),
+    (Is::UnknownSale, "line put", "Create the drop first with `sluice apply`."),
     (
         Is::Unverifiable,
         "",

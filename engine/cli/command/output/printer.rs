@@ -226,6 +226,18 @@ pub(crate) fn print_error(message: &str, exit: Exit) -> Exit {
     exit
 }
 
+/// Warns on standard error of an effect that the operator may not expect.
+pub(crate) fn warn(text: &str) {
+    report(&format!("sluice: warning: {text}"));
+}
+
+/// Suggests a next step to a person. Scripts and logs do not get it.
+pub(crate) fn suggest(text: &str) {
+    if io::stdout().is_terminal() {
+        report(text);
+    }
+}
+
 /// Writes text to standard error. Long lines are broken only for a terminal, so that a message in a
 /// log file stays on one line.
 pub(crate) fn report(text: &str) {

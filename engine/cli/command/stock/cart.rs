@@ -20,12 +20,20 @@ use crate::command::input::trace::TraceArgs;
 use crate::command::output::{CommandError, CommandOutput, Exit, stored_user_json};
 use crate::command::server_client::ServerArgs;
 
+/// The end of the help of both subcommands.
+const EXAMPLES: &str = "\
+Examples:
+  sluice cart hold cart-1 SNK-AIR-42 LACES=2 --user ada
+  sluice cart confirm cart-1 SNK-AIR-42 LACES=2 --user ada";
+
 /// Hold and confirm carts.
 #[derive(Debug, Subcommand)]
 pub enum CartSubcommand {
     /// Make the hold of a cart equal to these items. Without items, the hold ends
+    #[command(after_help = EXAMPLES)]
     Hold(Box<CartHoldArgs>),
     /// Sell the hold of a cart, if it has this user and these items
+    #[command(after_help = EXAMPLES)]
     Confirm(Box<CartArgs>),
 }
 

@@ -7,7 +7,7 @@ use sluice_json::views::ProductJson;
 
 use super::product_output::unknown_product;
 use crate::command::input::arguments::{parse_count, parse_product_key};
-use crate::command::output::{CommandError, CommandOutput, Exit};
+use crate::command::output::{CommandError, CommandOutput, Exit, FIRST_DROP_ADVICE, printer};
 use crate::command::server_client::ServerArgs;
 
 /// The fields of a product in a list. All fields would double the memory for a million products.
@@ -51,6 +51,9 @@ impl ProductListArgs {
             remaining -= page.len() as u64;
             next = page.last().and_then(|last| last.id.0.checked_add(1)).map(ProductId);
             rows.extend(page.iter().map(product_row));
+        }
+        if rows.is_empty() {
+            printer::suggest(FIRST_DROP_ADVICE);
         }
         Ok(product_list(rows))
     }

@@ -9,7 +9,9 @@
 //! - `return_terms`: `sluice product returns`
 //! - `import`, `export`: `sluice product import` and `export`
 //! - `lookup`: `sluice reservations`; `explain`: `sluice explain`
+//! - `single_use`: the warning that a ticket is used up
 //! - `reservation`: `sluice reserve`, `extend`, `confirm`, `cancel`, `resolve` and `show`
+//! - `open_products`: `sluice product close`, and the warning about products that need it
 //! - `product_output`: what several of them print about a product
 
 pub(super) mod cart;
@@ -21,9 +23,11 @@ mod export;
 mod import;
 pub(super) mod list;
 pub(super) mod lookup;
+pub(super) mod open_products;
 pub(super) mod product;
 mod product_output;
 pub(super) mod replacement;
 pub(super) mod reservation;
 mod return_terms;
+mod single_use;
 mod tier;

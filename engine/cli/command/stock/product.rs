@@ -19,6 +19,7 @@ use super::export::ProductExportArgs;
 use super::import::ProductImportArgs;
 use super::import::redis::RedisImportArgs;
 use super::list::ProductListArgs;
+use super::open_products::{close, warn_if_open};
 use super::product_output::{
     as_stored, id_field, unknown_product, with_availability, with_drop_note, with_shortfall_note,
 };
@@ -29,7 +30,7 @@ use crate::command::input::file::usage_error;
 use crate::command::input::question::QuestionArgs;
 use crate::command::input::time::{TimeArg, millis_saturating, now_ms, parse_duration, parse_time};
 use crate::command::output::{
-    CommandError, CommandOutput, Exit, count_of, grouped, printable, shell_word,
+    CommandError, CommandOutput, Exit, count_of, grouped, printable, printer, shell_word,
 };
 use crate::command::server_client::ServerArgs;
 
@@ -41,7 +42,10 @@ sluice product put <PRODUCT> --stock <UNITS> [OPTIONS]
 
 /// The end of `sluice product put --help`.
 const PUT_EXAMPLES: &str = "\
+A drop has its products in its file: see `sluice apply --help`.
+
 Terms that are not given stay unchanged. A new product gets the defaults.
+To sell it to everybody at once without a warning, add --opens now.
 
 Examples:
   sluice product put SNK-42 --stock 10000 --opens 2026-11-27T20:00Z
@@ -50,8 +54,6 @@ Examples:
 /// Manage products.
 #[derive(Debug, Subcommand)]
 pub enum ProductCommand {
-    /// Create a product, or change the terms of an existing one
-    Put(ProductPutArgs),
     /// Show the stock, the terms, the draws and the tiers of a product
     Show(ProductIdArgs),
     /// List products: first those with numbers, then those with names by age
@@ -64,8 +66,8 @@ pub enum ProductCommand {
     SetStock(SetStockArgs),
     /// Set the unsold units to what the warehouse has counted
     Count(ProductCountArgs),
-    /// Let each unit also take units of other products, such as the parts of a bundle
-    Draw(ProductDrawArgs),
+    /// Stop selling a product outside drops. Its holds can still be paid
+    Close(ProductIdArgs),
     /// Show or change how long returns are checked against their orders
     Returns(ProductReturnsArgs),
     /// Create the products of a stock file, and set their counts
@@ -78,6 +80,10 @@ pub enum ProductCommand {
     Seal(ProductEndArgs),
     /// Stop selling a product permanently and free its memory. The id and the final sums stay
     Retire(ProductEndArgs),
+    /// Create a product that sells without a drop, or change its own terms
+    Put(ProductPutArgs),
+    /// Let each unit also take units of other products, such as the parts of a bundle
+    Draw(ProductDrawArgs),
     /// Give a tier of users an earlier opening, its own limit, or units that are set aside
     #[command(subcommand)]
     Tier(TierSubcommand),
@@ -90,6 +96,9 @@ impl ProductCommand {
                 args.put(&client).await.map_err(|error| error.naming_limit(FrameKind::PutProduct))
             }),
             Self::Show(args) => args.remote.run(async |client| show(&client, &args.product).await),
+            Self::Close(args) => {
+                args.remote.run(async |client| close(&client, &args.product).await)
+            }
             Self::Draw(args) => args.run(),
             Self::Returns(args) => args.run(),
             Self::Import(args) => args.run(),
@@ -247,6 +256,7 @@ impl ProductPutArgs {
         };
         let after = product.map(|product| product.terms);
         let after = after.unwrap_or_else(|| change.terms(&before.unwrap_or_default()));
+        self.warn_of_opening(client, before, after).await;
         let mut output = with_terms(output, before, after, &change);
         if before.is_some() {
             output = with_drop_note(client, &key, output).await;
@@ -265,6 +275,27 @@ impl ProductPutArgs {
             Some(allowed) => output.field("late_confirms", allowed),
             None => output,
         })
+    }
+
+    /// Warns if the command has opened the product, although it names no time for that.
+    async fn warn_of_opening(
+        &self,
+        client: &Client,
+        before: Option<ProductTerms>,
+        after: ProductTerms,
+    ) {
+        let is_open = |terms: ProductTerms| terms.schedule().is_open(now_ms());
+        if before.is_some_and(is_open) || !is_open(after) {
+            return;
+        }
+        match self.opens {
+            None => warn_if_open(client, std::slice::from_ref(&self.product)).await,
+            Some(TimeArg::Never) => printer::warn(
+                "--opens never removes the opening time, so the product is open now, unless its \
+                 sale is not. To keep it shut, use `sluice product close`",
+            ),
+            Some(_) => {}
+        }
     }
 
     fn request(&self, change: TermsChange) -> ProductPut {

@@ -15,6 +15,8 @@ use sluice_json::views::{OrderItemJson, reservation_report, with_cause, with_fin
 use sluice_protocol::report::{Report, ReportStatus};
 
 use super::product_output::as_stored;
+use super::replacement::tell_replacements;
+use super::single_use::{fixes_id, warn_if_used_up};
 use crate::command::input::arguments::{
     parse_note, parse_product_key, parse_quantity, parse_reason, parse_reservation_key,
     parse_ticket, parse_user_key, parse_version,
@@ -91,6 +93,9 @@ impl ReserveArgs {
     ) -> Result<CommandOutput, CommandError> {
         let id = order.key();
         let report = client.reserve_with_details(order).await?.report();
+        if fixes_id(self.ticket, &id) {
+            warn_if_used_up(client, &id, &report).await;
+        }
         let fields = json!({
             "id": id.to_string(),
             "product": product_json(&as_stored(client, &self.product).await),
@@ -171,7 +176,7 @@ fn is_used_up(report: &Report) -> bool {
 /// One reservation, and the servers that have it.
 #[derive(Debug, Args)]
 pub struct ReservationArgs {
-    /// Id of the reservation, as `sluice reserve` printed it
+    /// Id of the order, as `sluice cart hold` printed it
     #[arg(value_parser = parse_reservation_key)]
     id: ReservationKey,
     #[command(flatten)]
@@ -181,7 +186,10 @@ pub struct ReservationArgs {
 impl ReservationArgs {
     pub(crate) fn show(&self) -> Exit {
         self.remote.run(async |client| match find_reservation(&client, &self.id).await? {
-            Some(found) => order_output(&client, found).await,
+            Some(found) => {
+                let notes = tell_replacements(&client, &found).await?;
+                Ok(notes.into_iter().fold(order_output(&client, found).await?, CommandOutput::note))
+            }
             None => Ok(unknown_reservation(&self.id)),
         })
     }

@@ -18,7 +18,7 @@ pub struct PositionArgs {
     /// Name of the consumer group
     #[arg(value_parser = parse_group)]
     group: String,
-    /// Id of the reservation, as `sluice reserve` printed it
+    /// Id of the order, as `sluice cart hold` printed it
     #[arg(value_parser = parse_reservation_key)]
     id: ReservationKey,
     #[command(flatten)]

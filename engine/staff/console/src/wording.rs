@@ -21,11 +21,13 @@ pub(crate) fn without_commands(text: &str) -> String {
 
 /// Quoted texts come from a file, and can contain anything.
 fn position_of_command(sentence: &str) -> Option<usize> {
+    let is_about_file = sentence.contains("the file") || sentence.contains("its file");
     let mut is_quoted = false;
     sentence.char_indices().find_map(|(at, letter)| {
         is_quoted ^= letter == '"';
         let is_command = [" --", "`--", "`sluice "].iter().any(|it| sentence[at..].starts_with(it));
-        (is_command && !is_quoted).then_some(at)
+        let is_key = is_about_file && letter == '`';
+        ((is_command || is_key) && !is_quoted).then_some(at)
     })
 }
 
@@ -38,6 +40,7 @@ mod tests {
         for (text, shown) in [
             ("It has no stock. Add units with `sluice product restock`.", "It has no stock."),
             ("Users can buy. To prevent this, set --tickets required.", "Users can buy."),
+            ("It is slow. Set `hold` in the file.", "It is slow."),
             ("several sheets have stock: choose one with --sheet: a", "several sheets have stock."),
             (
                 "It is wrong. \"a --b\" is no count: correct it",

@@ -43,6 +43,8 @@ pub struct DropCatalogue {
 #[derive(Clone, Debug)]
 pub(crate) struct CatalogueProduct {
     pub(crate) key: ProductKey,
+    /// Empty if it has none.
+    pub(crate) title: String,
     /// As it was read. `None` if it is only planned.
     pub(crate) stored: Option<Product>,
     pub(crate) offer: Option<OfferTerms>,
@@ -105,6 +107,11 @@ impl DropCatalogue {
             };
             let listed = calls.products(round).await?;
             catalogue.read_products(client, &listed, named.unwrap_or_default()).await?;
+            for (key, title) in calls.titles().await? {
+                if let Some(position) = catalogue.positions.get(&key) {
+                    catalogue.products[*position].title = title;
+                }
+            }
             if calls.status().await?.map_or(0, |(it, _)| it.revision) == catalogue.revision() {
                 return Ok(catalogue);
             }
@@ -189,6 +196,7 @@ impl CatalogueProduct {
     pub(crate) fn planned(key: ProductKey) -> Self {
         Self {
             key,
+            title: String::new(),
             stored: None,
             offer: None,
             stock: None,
@@ -208,6 +216,11 @@ impl CatalogueProduct {
         self.stock.map_or(u64::MAX, |stock| stock.saturating_sub(self.sold()))
     }
 
+    /// Whether its own terms let anybody buy it at this time.
+    pub(crate) fn sells_alone(&self, time_ms: u64) -> bool {
+        self.stored.is_some_and(|it| !it.retired && it.terms.schedule().is_open(time_ms))
+    }
+
     pub(crate) fn is_retired(&self) -> bool {
         self.stored.is_some_and(|stored| stored.retired)
     }
@@ -225,6 +238,7 @@ impl CatalogueProduct {
         contains.sort_by_key(|(key, _)| key.to_string());
         Ok(Self {
             key: stored.key(),
+            title: String::new(),
             stored: Some(stored),
             offer: listed.and_then(|it| it.offer.clone()),
             stock: (!stored.terms.unlimited).then(|| stored.stock - stored.shortfall),

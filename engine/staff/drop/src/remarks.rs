@@ -17,11 +17,13 @@ pub struct PlanOptions {
     pub reopens: bool,
     /// Takes products out of another sale that has closed.
     pub moves_products: bool,
-    /// Lets the file of a drop undo what staff have changed.
+    /// Lets the file of a drop undo the settings that staff have changed, but not the stock.
     pub overwrites: bool,
     /// The text is a person's edit of the whole drop, and not its file. So it wins, and is not
     /// remembered. A total stock still needs `changes_stock`.
     pub is_by_staff: bool,
+    /// Who the history of the drop names. It counts only if a node sends the change.
+    pub author: String,
 }
 
 impl PlanOptions {

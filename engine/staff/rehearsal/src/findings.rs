@@ -196,7 +196,7 @@ fn check_readiness(readiness: &SaleReadiness) -> Option<String> {
     let errors = readiness.problems.iter().filter(|it| it.severity == ProblemSeverity::Error);
     let codes: Vec<_> =
         errors.map(|it| it.code).filter(|it| !OTHER_PROBLEMS.contains(it)).collect();
-    (!codes.is_empty()).then(|| format!("`sluice sale check` would fail: {}.", codes.join(", ")))
+    (!codes.is_empty()).then(|| format!("`sluice drop check` would fail: {}.", codes.join(", ")))
 }
 
 fn customer_words(tier: u8) -> String {

@@ -27,7 +27,9 @@ fn a_count_has_the_free_units_and_applies_once() {
     count(&shop, "A,60\nA,20\nB,many");
     assert_says(&apply(&shop, COUNTED, "", "usage"), "message", "add_rows = true");
     let file = format!("{COUNTED}stock_file.add_rows = true\nstock_file.skip_unclear = true");
-    assert_says(&apply(&shop, &file, "", "applied"), "warnings", "up to 15");
+    assert_says(&apply(&shop, &file, "", "unchanged"), "differences", "`taken_at`");
+    assert_eq!(free(&shop, "A"), 65);
+    assert_says(&apply(&shop, &file, "--change-stock", "applied"), "warnings", "up to 15");
     assert_eq!([free(&shop, "A"), free(&shop, "B")], [80, 6]);
 }
 
@@ -45,7 +47,7 @@ fn another_drop_with_the_same_stock_file_restocks_nothing() {
     buy(&shop, "A=30", "ada", "confirmed");
     assert_says(&apply(&shop, &copy(2093), "", "applied"), "differences", "taken_at");
     count(&shop, "A,70");
-    apply(&shop, COUNTED, "", "applied");
+    apply(&shop, COUNTED, "--change-stock", "applied");
     buy(&shop, "A=20", "bob", "confirmed");
     for year in [2091, 2093] {
         apply(&shop, &copy(year), "--overwrite", "unchanged");

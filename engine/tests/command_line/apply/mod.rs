@@ -4,6 +4,7 @@
 //! - `weeks`: several drops of one product; `slots`: slots on the clocks of a zone
 //! - `staff`: changes from both sides; `counts`: stock files
 //! - `whole`: a change is made whole, or not at all
+//! - `surprises`: what the older commands warn of, and how a drop avoids it
 //! - `older_form`: its warnings, and its conversion
 
 mod counts;
@@ -11,6 +12,7 @@ mod older_form;
 mod reading;
 mod slots;
 mod staff;
+mod surprises;
 mod weeks;
 mod whole;
 

@@ -86,7 +86,10 @@ fn a_total_applies_unless_others_have_changed_the_stock_too() {
     apply(&shop, &stock("120"), "", "applied");
     shop.run("sluice product write-off A 5");
     apply(&shop, &stock("120"), "", "unchanged");
-    apply(&shop, &stock("130"), "", "not_possible");
+    apply(&shop, &stock("120"), "--overwrite", "unchanged");
+    for flags in ["", "--overwrite"] {
+        assert_says(&apply(&shop, &stock("130"), flags, "not_possible"), "obstacles", "restock");
+    }
     assert_eq!(free(&shop, "A"), 85);
     apply(&shop, &stock("125"), "--change-stock=A", "applied");
     assert_eq!(free(&shop, "A"), 95);

@@ -59,7 +59,9 @@ fn read_help(binary: &Path, command: &str, items: &mut Items) -> bool {
         let first_word = entry.split([' ', ',']).next().unwrap();
         match section {
             "Commands:" if first_word == "help" => {}
-            "Commands:" => assert!(read_help(binary, &format!("{command} {first_word}"), items)),
+            _ if section.starts_with("Commands") => {
+                assert!(read_help(binary, &format!("{command} {first_word}"), items));
+            }
             "Exit codes:" => drop(items.insert(format!("exit {command} {first_word}"))),
             "Arguments:" => {
                 position += 1;

@@ -1,7 +1,7 @@
 //! `sluice drop …`: shows and steers a drop. `sluice apply` creates and changes it.
 //!
 //! - `state`: its state; `results`: what it has sold
-//! - `steering`: pauses, another start, and calling off
+//! - `steering`: pauses, another start, ending and calling off
 //! - `trial`: a round for testers
 
 mod results;
@@ -16,6 +16,9 @@ use sluice_protocol::drops::DropStatus;
 use sluice_protocol::report::ReportStatus;
 
 use super::sale::convert::ConvertArgs;
+use super::sale::export::SaleExportArgs;
+use super::sale::keys::{KeySubcommand, TicketArgs};
+use super::sale::{CHECK_EXIT_CODES, SaleListArgs, check};
 use crate::command::input::arguments::parse_sale;
 use crate::command::output::{CommandError, CommandOutput, Exit, printer};
 use crate::command::server_client::ServerArgs;
@@ -23,6 +26,11 @@ use crate::command::server_client::ServerArgs;
 /// Show and steer drops.
 #[derive(Debug, Subcommand)]
 pub enum DropSubcommand {
+    /// List the drops and the sales, ordered by name
+    List(SaleListArgs),
+    /// Check that a drop is ready for buyers, and list what is missing
+    #[command(after_help = CHECK_EXIT_CODES)]
+    Check(DropNameArgs),
     /// Show the state of a drop, with its current and its next round
     Show(DropNameArgs),
     /// Show what a drop has sold
@@ -37,8 +45,20 @@ pub enum DropSubcommand {
     Start(steering::ConfirmedDropArgs),
     /// Let testers buy in an extra round, which spends neither the quota nor the draw
     Try(trial::TrialArgs),
+    /// End a drop now, with all its slots. Its carts can still be paid
+    End(steering::ConfirmedDropArgs),
     /// End a drop for good, and cancel its unpaid carts
     CallOff(steering::ConfirmedDropArgs),
+    /// Add and remove the keys with which your shop signs tickets
+    #[command(subcommand)]
+    Key(KeySubcommand),
+    /// Issue one ticket, to try a drop. The command needs no server
+    #[command(
+        override_usage = "sluice drop ticket <SALE> --user <USER> --key <KEY> --key-file <FILE>"
+    )]
+    Ticket(TicketArgs),
+    /// Print a drop as a file for `sluice apply`, without its secrets
+    Export(SaleExportArgs),
     /// Print a file with the key `sale` as the file of a drop
     Convert(ConvertArgs),
     /// Print the JSON schema of a drop's file, with which editors complete it
@@ -48,6 +68,8 @@ pub enum DropSubcommand {
 impl DropSubcommand {
     pub(crate) fn run(&self) -> Exit {
         match self {
+            Self::List(args) => args.run("drops"),
+            Self::Check(args) => args.remote.run(async |client| check(&client, &args.name).await),
             Self::Show(args) => args.remote.run(async |client| state::show(&client, args).await),
             Self::Results(args) => args.run(),
             Self::Pause(args) => args.run(),
@@ -55,7 +77,11 @@ impl DropSubcommand {
             Self::Postpone(args) => args.run(),
             Self::Start(args) => args.start(),
             Self::Try(args) => args.run(),
+            Self::End(args) => args.end(),
             Self::CallOff(args) => args.call_off(),
+            Self::Key(command) => command.run(),
+            Self::Ticket(args) => args.run(),
+            Self::Export(args) => args.run(),
             Self::Convert(args) => args.run(),
             Self::Schema => printer::print(&sluice_drop::drop_schema(), Exit::Done),
         }
@@ -96,6 +122,6 @@ impl DropNameArgs {
 
     fn unknown(&self) -> CommandOutput {
         CommandOutput::missing(ReportStatus::UnknownSale, json!({ "drop": self.name }))
-            .note("`sluice sale list` lists all drops and sales.")
+            .note("`sluice drop list` lists all drops and sales.")
     }
 }

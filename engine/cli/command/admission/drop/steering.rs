@@ -1,4 +1,4 @@
-//! `sluice drop pause`, `resume`, `postpone`, `start` and `call-off`.
+//! `sluice drop pause`, `resume`, `postpone`, `start`, `end` and `call-off`.
 
 use std::time::Duration;
 
@@ -122,6 +122,16 @@ impl ConfirmedDropArgs {
         })
     }
 
+    pub(super) fn end(&self) -> Exit {
+        let name = &self.drop.name;
+        self.drop.run_on_drop("sluice sale close", async |client, _, _| {
+            self.question.ask(&format!(
+                "{name} will end now, with all its slots. `sluice drop pause` only interrupts it."
+            ))?;
+            steering_output(client, "sale close", name, client.close_sale(name).await?).await
+        })
+    }
+
     pub(super) fn call_off(&self) -> Exit {
         let name = &self.drop.name;
         self.drop.run_on_drop("sluice sale close", async |client, status, _| {
@@ -156,7 +166,8 @@ async fn move_round(
     start: NewStart,
 ) -> Result<CommandOutput, CommandError> {
     let name = status.name.as_str();
-    let after = DropSlot::new(move_start(client, status.name, start, Some(status.revision)).await?);
+    let after =
+        DropSlot::new(move_start(client, status.name, start, Some(status.revision), "").await?);
     let before = status.round.as_ref().map_or(after, DropSlot::of_round);
     let times = |slot: DropSlot| json!({ "opens_ms": slot.opens_ms, "closes_ms": slot.closes_ms });
     let output = CommandOutput::success(outcome, json!({ "drop": name }));

@@ -41,7 +41,7 @@ Exit codes:
 Examples:
   place=$(sluice line join drop --user 7)
   ticket=$(sluice line claim drop --user 7 --place $place --wait)
-  sluice reserve 42 --user 7 --ticket $ticket";
+  sluice cart hold cart-1 SNK-AIR-42 --user 7 --ticket $ticket";
 
 /// Arguments of `sluice line join`.
 #[derive(Debug, Args)]

@@ -21,6 +21,8 @@ use crate::command::output::{CommandError, CommandOutput, Exit};
 
 /// The end of `sluice line put --help`.
 const PUT_EXAMPLES: &str = "\
+A drop has these settings in `[waiting_room]` of its file.
+
 Settings that are not given stay unchanged. A new line gets the defaults.
 A room that is off is switched on.
 

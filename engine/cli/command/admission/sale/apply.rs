@@ -20,7 +20,7 @@ const EXAMPLE: &str = "\
 A file:
   drop = \"sneakers\"
   time_zone = \"Europe/Berlin\"
-  opens = \"2027-01-15 20:00\"
+  opens = \"2037-01-15 20:00\"
   limit = 2
   products.SNK-AIR-42.stock = 100
 
@@ -46,7 +46,7 @@ pub struct ApplyArgs {
     /// Only show what would change
     #[arg(long)]
     dry_run: bool,
-    /// Let the file undo what staff have changed, also in the stock. A pause stays
+    /// Let the file undo the settings that staff have changed. The stock and a pause stay
     #[arg(long)]
     overwrite: bool,
     /// Remove the products and the waiting room that the file lacks
@@ -56,7 +56,7 @@ pub struct ApplyArgs {
     #[arg(long, value_name = "PRODUCT", num_args = 0..=1, require_equals = true)]
     #[arg(value_parser = parse_product_key)]
     change_stock: Option<Vec<ProductKey>>,
-    /// Open a drop again that has ended
+    /// Open a drop again that has ended, until the end in the file
     #[arg(long)]
     reopen: bool,
     /// Take products out of a sale that has closed. Only a file with `sale` needs it
@@ -133,7 +133,7 @@ impl ApplyArgs {
             reopens: self.reopen,
             moves_products: self.move_products,
             overwrites: self.overwrite,
-            is_by_staff: false,
+            ..PlanOptions::default()
         }
     }
 

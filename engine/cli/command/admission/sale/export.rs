@@ -18,7 +18,7 @@ pub struct SaleExportArgs {
 }
 
 impl SaleExportArgs {
-    pub(super) fn run(&self) -> Exit {
+    pub(crate) fn run(&self) -> Exit {
         let SaleNameArgs { name, remote } = &self.sale;
         remote.run_lines(async |client| {
             // Without the groups, the file would be incomplete. So it needs their role too.

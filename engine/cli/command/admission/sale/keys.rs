@@ -29,16 +29,16 @@ The secret is 64 hexadecimal digits. The servers store it in their data
 directories, and no command prints it.
 
 Examples:
-  sluice sale key add drop 1 --key-file drop-1.key --generate
-  sluice sale key add drop 2 --key-file - < drop-2.key";
+  sluice drop key add sneakers 1 --key-file 1.key --generate
+  sluice drop key add sneakers 2 --key-file - < 2.key";
 
 /// The end of `sluice sale ticket --help`.
 const TICKET_EXAMPLES: &str = "\
-A sale with a line refuses these tickets. Use `sluice line claim` for it.
+A drop with a waiting room refuses these tickets. Use `sluice line claim`.
 
 Examples:
-  ticket=$(sluice sale ticket drop --key 1 --key-file drop-1.key --user 7)
-  sluice reserve 42 --user 7 --ticket $ticket";
+  ticket=$(sluice drop ticket sneakers --key 1 --key-file 1.key --user ada)
+  sluice cart hold cart-1 SNK-AIR-42 --user ada --ticket $ticket";
 
 /// Manage the ticket keys of a sale.
 #[derive(Debug, Subcommand)]
@@ -50,7 +50,7 @@ pub enum KeySubcommand {
 }
 
 impl KeySubcommand {
-    pub(super) fn run(&self) -> Exit {
+    pub(crate) fn run(&self) -> Exit {
         match self {
             Self::Add(args) => {
                 args.sale.remote.run_with(args.given_secret(), async |client, given| {
@@ -153,12 +153,9 @@ impl KeyRemoveArgs {
 
 /// Issue one ticket, to try a sale. The command needs no server.
 #[derive(Debug, Args)]
-#[command(
-    override_usage = "sluice sale ticket <SALE> --user <USER> --key <KEY> --key-file <FILE>",
-    after_help = TICKET_EXAMPLES
-)]
+#[command(after_help = TICKET_EXAMPLES)]
 pub struct TicketArgs {
-    /// Name of the sale, such as black-friday
+    /// Name of the drop or the sale, such as black-friday
     #[arg(value_parser = parse_sale)]
     sale: String,
     /// Number or name of the user, such as 7 or ann@example.com
@@ -179,7 +176,7 @@ pub struct TicketArgs {
     /// How long the ticket is valid from its earliest use
     #[arg(long, value_name = "TIME", default_value = "10m", value_parser = parse_duration)]
     valid_for: Duration,
-    /// Put a reservation id into the ticket, so that it reserves at most once
+    /// Let the ticket serve only one order
     #[arg(long)]
     single_use: bool,
     /// Print JSON with all claims, instead of only the ticket
@@ -188,7 +185,7 @@ pub struct TicketArgs {
 }
 
 impl TicketArgs {
-    pub(super) fn run(&self) -> Exit {
+    pub(crate) fn run(&self) -> Exit {
         match self.issue(now_ms()) {
             Ok(ticket) if !self.json => printer::print(&format!("{ticket}\n"), Exit::Done),
             result => printer::print_result(

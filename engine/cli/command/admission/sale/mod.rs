@@ -11,10 +11,10 @@
 
 pub(crate) mod apply;
 pub(crate) mod convert;
-mod export;
+pub(super) mod export;
 mod key_file;
 mod key_limits;
-mod keys;
+pub(super) mod keys;
 mod plan_text;
 mod products;
 mod put;
@@ -36,7 +36,9 @@ use sluice_protocol::report::{Report, ReportStatus};
 use super::SaleNameArgs;
 use super::drop::state::{is_drop, state_of_sale, with_pause};
 use crate::command::input::arguments::parse_user_limit;
-use crate::command::output::{CommandError, CommandOutput, Exit, merged, printer};
+use crate::command::output::{
+    CommandError, CommandOutput, Exit, FIRST_DROP_ADVICE, merged, printer,
+};
 use crate::command::server_client::ServerArgs;
 use keys::{KeySubcommand, TicketArgs};
 use products::SaleProductSubcommand;
@@ -44,7 +46,7 @@ use put::SalePutArgs;
 use readiness::with_readiness;
 
 /// The end of `sluice sale check --help`.
-const CHECK_EXIT_CODES: &str = "\
+pub(super) const CHECK_EXIT_CODES: &str = "\
 Exit codes:
    0  there is no error, but there may be hints
    1  there is an error, or the sale does not exist
@@ -80,7 +82,7 @@ pub enum SaleSubcommand {
     /// A sale that was closed during the early access of a tier opens only for this tier, and keeps
     /// its opening time for the other users. To change this time, use `sluice sale put --opens`.
     Open(SaleNameArgs),
-    /// Close a sale now. Its holds can still be confirmed
+    /// End a sale now. Its holds can still be confirmed. To interrupt it, use `sluice drop pause`
     Close(SaleNameArgs),
     /// Remove a sale with its keys. Its products must be retired
     Remove(SaleRemoveArgs),
@@ -91,6 +93,9 @@ pub enum SaleSubcommand {
     #[command(subcommand)]
     Key(KeySubcommand),
     /// Issue one ticket, to try a sale. The command needs no server
+    #[command(
+        override_usage = "sluice sale ticket <SALE> --user <USER> --key <KEY> --key-file <FILE>"
+    )]
     Ticket(TicketArgs),
 }
 
@@ -109,14 +114,11 @@ impl SaleSubcommand {
                 args.remote.run(async |client| key_limits::list(&client, &args.name).await)
             }
             Self::Show(args) => args.remote.run(async |client| show(&client, &args.name).await),
-            Self::List(args) => args.remote.run(async |client| list(&client).await),
+            Self::List(args) => args.run("sales"),
             Self::Check(args) => args.remote.run(async |client| check(&client, &args.name).await),
             Self::Export(args) => args.run(),
             Self::Schema => printer::print(&sluice_drop::sale_schema(), Exit::Done),
-            Self::Open(args) => args.remote.run(async |client| {
-                let outcome = client.open_sale(&args.name).await?;
-                schedule_output(&client, "sale open", &args.name, &outcome.report()).await
-            }),
+            Self::Open(args) => args.remote.run(async |client| open(&client, &args.name).await),
             Self::Close(args) => args.remote.run(async |client| close(&client, &args.name).await),
             Self::Remove(args) => args.sale.remote.run(async |client| args.remove(&client).await),
             Self::Product(command) => command.run(),
@@ -131,6 +133,13 @@ impl SaleSubcommand {
 pub struct SaleListArgs {
     #[command(flatten)]
     remote: ServerArgs,
+}
+
+impl SaleListArgs {
+    /// `title` is the name of the list in the output.
+    pub(super) fn run(&self, title: &'static str) -> Exit {
+        self.remote.run(async |client| list(&client, title).await)
+    }
 }
 
 /// Arguments of `sluice sale limit`.
@@ -203,7 +212,7 @@ async fn show(client: &Client, name: &str) -> Result<CommandOutput, CommandError
     Ok(with_readiness(output, &readiness).at(sale.at))
 }
 
-async fn check(client: &Client, name: &str) -> Result<CommandOutput, CommandError> {
+pub(super) async fn check(client: &Client, name: &str) -> Result<CommandOutput, CommandError> {
     let Some(sale) = client.sale(name).await? else { return Ok(unknown_sale(name)) };
     let readiness = SaleReadiness::read(client, &sale).await?;
     let output = if readiness.is_ready() {
@@ -213,6 +222,19 @@ async fn check(client: &Client, name: &str) -> Result<CommandOutput, CommandErro
     };
     let output = with_state(client, output, &sale).await?;
     Ok(with_readiness(output, &readiness).at(sale.at))
+}
+
+async fn open(client: &Client, name: &str) -> Result<CommandOutput, CommandError> {
+    let before = client.sale(name).await.ok().flatten();
+    let was_closed = before.is_some_and(|it| it.settings.schedule().has_closed(it.at.time_ms));
+    let outcome = client.open_sale(name).await?;
+    if was_closed && outcome.is_done() {
+        printer::warn(
+            "the sale had closed, and now has no end. Set one with `sluice sale put --closes`. To \
+             interrupt a sale and keep its end, use `sluice drop pause`",
+        );
+    }
+    schedule_output(client, "sale open", name, &outcome.report()).await
 }
 
 /// Closing replaces the planned end, so the output says how to get it back.
@@ -231,7 +253,7 @@ async fn close(client: &Client, name: &str) -> Result<CommandOutput, CommandErro
         ),
         Some(end) if outcome.is_done() => output.note(format!(
             "To continue until the planned end, use `sluice sale put` with --closes {end}. After \
-            `sluice sale open`, the sale has no end."
+            `sluice sale open`, the sale has no end. `sluice drop pause` would have kept it."
         )),
         _ => output,
     })
@@ -261,8 +283,11 @@ fn unknown_sale(name: &str) -> CommandOutput {
     CommandOutput::missing(ReportStatus::UnknownSale, json!({ "sale": name }))
 }
 
-async fn list(client: &Client) -> Result<CommandOutput, CommandError> {
+async fn list(client: &Client, title: &'static str) -> Result<CommandOutput, CommandError> {
     let sales = client.sales().await?;
+    if sales.is_empty() {
+        printer::suggest(FIRST_DROP_ADVICE);
+    }
     let states = try_join_all(sales.iter().map(|sale| state_of_sale(client, sale))).await?;
     // A line has space for only one time.
     let mut columns = vec!["sale", "state", "product_count", "keys", "opens_ms"];
@@ -270,7 +295,7 @@ async fn list(client: &Client) -> Result<CommandOutput, CommandError> {
         columns.insert(1, "kind");
     }
     let rows = sales.iter().zip(&states).map(|(sale, found)| list_row(sale, found.as_ref()));
-    Ok(CommandOutput::list("sales", rows).columns(&columns))
+    Ok(CommandOutput::list(title, rows).columns(&columns))
 }
 
 async fn with_state(

@@ -3,10 +3,10 @@
 use serde_json::{Value as Json, json};
 use sluice_client::SaleName;
 use sluice_drop::{
-    DropPlan, PlanRemark, PlanSubject, RemarkBlock, SalePlan, SaleReadiness, ShopZone,
+    DropPlan, PlanRemark, PlanSubject, RemarkBlock, SalePlan, SaleProblem, SaleReadiness, ShopZone,
 };
 
-use super::readiness::{readiness_json, readiness_lines};
+use super::readiness::{problem_text, readiness_json};
 use crate::command::output::{CommandError, Exit, grouped, merged, printable, product_json};
 
 /// A heading names this many products, and a list has this many headings. JSON has everything.
@@ -64,13 +64,21 @@ impl<'a> PlanView<'a> {
             format!("Changes of the {} {} (times in {})", self.kind, self.name, zone.name());
         let mut changed = remark_lines(self.changes);
         changed.extend(self.pauses_buyers.then(|| format!("  {pause}")));
-        let checked = readiness_lines(&self.readiness).into_iter().map(|line| format!("  {line}"));
+        let mut checked = Vec::new();
+        let mut steps = Vec::new();
+        for problem in &self.readiness.problems {
+            match self.next_step(problem) {
+                Some(step) => steps.push(format!("  {step}")),
+                None => checked.push(format!("  {}", problem_text(problem))),
+            }
+        }
         let sections = [
             (changes.as_str(), changed),
             ("Differences from the file that stay", remark_lines(self.differences)),
             ("Notes", remark_lines(self.notes)),
             ("Warnings", remark_lines(self.warnings)),
-            ("Afterwards, `sluice sale check` says", checked.collect()),
+            ("Check", checked),
+            ("Next steps", steps),
         ];
         let filled = sections.into_iter().filter(|(_, lines)| !lines.is_empty());
         filled.map(|(title, lines)| format!("{title}:\n{}\n\n", lines.join("\n"))).collect()
@@ -87,6 +95,22 @@ impl<'a> PlanView<'a> {
             "pauses_buyers": self.pauses_buyers,
         });
         merged([own, readiness_json(&self.readiness)])
+    }
+
+    /// What a correct first file leaves to do is no mistake, so it reads as a step.
+    fn next_step(&self, problem: &SaleProblem) -> Option<String> {
+        let name = self.name;
+        let start = if self.kind == "drop" { "drop start" } else { "sale open" };
+        Some(match problem.code {
+            "not_scheduled" => format!("Set `opens` in the file, or run `sluice {start} {name}`."),
+            "no_key" => "Add a key for its tickets with `sluice drop key add`.".into(),
+            "tickets_optional" => "To admit buyers in a fair order, add `[waiting_room]`.".into(),
+            "no_user_rate" => "To slow down scripts, set `user_rate = \"5/s\"`.".into(),
+            "no_consumer_group" => {
+                "To keep the orders for your order system, add `[groups.orders]`.".into()
+            }
+            _ => return None,
+        })
     }
 }
 

@@ -11,6 +11,7 @@ use super::{SaleNameArgs, unknown_sale};
 use crate::command::input::arguments::parse_product_key;
 use crate::command::output::{CommandError, CommandOutput, Exit, product_json};
 use crate::command::stock::list::{product_list, product_row};
+use crate::command::stock::open_products::warn_if_open;
 
 /// Manage the products of a sale.
 #[derive(Debug, Subcommand)]
@@ -122,10 +123,13 @@ impl SaleProductsRemoveArgs {
         if !self.yes {
             let fields = json!({ "sale": sale.name, "products": products.len() });
             let note = "Without the sale, the products have only their own terms. They may be open \
-                to all users at once, without tickets and rate limits.";
+                to all users at once, without tickets and rate limits. To prevent this, use \
+                `sluice product close` first.";
             return Ok(CommandOutput::confirmation_required(fields).note(note));
         }
         let remove = async |ids: &[_]| client.remove_sale_products(&sale.name, ids).await;
-        self.selected.send(client, "sale product remove", "removed", remove).await
+        let output = self.selected.send(client, "sale product remove", "removed", remove).await?;
+        warn_if_open(client, products).await;
+        Ok(output)
     }
 }

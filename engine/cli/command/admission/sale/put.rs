@@ -9,10 +9,12 @@ use sluice_input::{parse_burst, parse_rate};
 use super::{SaleNameArgs, settings_fields};
 use crate::command::input::file::usage_error;
 use crate::command::input::time::{TimeArg, now_ms, parse_time};
-use crate::command::output::{CommandError, CommandOutput, Exit};
+use crate::command::output::{CommandError, CommandOutput, Exit, printer};
 
 /// The end of `sluice sale put --help`.
 const PUT_EXAMPLES: &str = "\
+A drop has these settings in its file: see `sluice apply --help`.
+
 Settings that are not given stay unchanged. A new sale gets the defaults.
 
 Examples:
@@ -96,6 +98,12 @@ impl SalePutArgs {
         let Some(before) = before else {
             return Ok(output.named("created").fields(settings_fields(&after)));
         };
+        if before.schedule().is_open(now_ms()) && after.schedule().is_unscheduled() {
+            printer::warn(
+                "with --opens never, the sale has stopped selling. `sluice sale open` opens it. To \
+                 interrupt a sale and keep its times, use `sluice drop pause`",
+            );
+        }
         // After a lost reply, `changed` is false although the settings differ.
         let output = if after == before { output } else { output.named("done") };
         Ok(output.changes(settings_fields(&before), settings_fields(&after)))

@@ -42,7 +42,7 @@ fn severity_word(problem: &SaleProblem) -> &'static str {
     }
 }
 
-fn problem_text(problem: &SaleProblem) -> String {
+pub(super) fn problem_text(problem: &SaleProblem) -> String {
     format!("{}: {}", severity_word(problem), problem_sentences(problem))
 }
 

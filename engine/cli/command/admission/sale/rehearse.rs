@@ -86,6 +86,7 @@ impl RehearseArgs {
         let wanted = wanted.map_err(|it| CommandError::from(it).concerning(self.file.display()))?;
         let crowd = CrowdSettings {
             customers: self.customers,
+            customers_max: CUSTOMERS_MAX,
             tier_percents: self.tier_share.clone(),
             paying_percent: self.paying,
             seed: self.seed,
@@ -158,7 +159,7 @@ fn report_text(report: &RehearsalReport, readiness: &SaleReadiness) -> String {
     let notes = report.notes();
     lines.extend((!notes.is_empty()).then(|| format!("\n{}", printable(notes.join(" ")))));
     if !readiness.is_ready() {
-        lines.push("\n`sluice sale check` would say:".to_owned());
+        lines.push("\n`sluice drop check` would say:".to_owned());
         lines.extend(readiness_lines(readiness).into_iter().map(|line| format!("  {line}")));
     }
     let findings = report.findings(readiness);

@@ -78,7 +78,7 @@ impl DropStatusArgs {
         report: &mut DropReport,
     ) -> Result<(), CommandError> {
         let Some(sale) = client.sale(name).await? else {
-            let text = "No drop has this name. Run `sluice apply FILE`, or see `sluice sale list`.";
+            let text = "No drop has this name. Run `sluice apply FILE`, or see `sluice drop list`.";
             report.add(DropCheck::Drop, vec![DropFinding::error("unknown_drop", text)]);
             return Ok(());
         };

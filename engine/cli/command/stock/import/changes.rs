@@ -109,7 +109,7 @@ impl ChangeSums {
         if question.must_ask() {
             return question.ask(&format!("{warning} {advice}"));
         }
-        printer::report(&format!("warning: {warning}"));
+        printer::report(&format!("warning: {warning} {advice}"));
         Ok(())
     }
 

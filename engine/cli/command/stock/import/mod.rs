@@ -33,18 +33,20 @@ use sluice_stock_file::{
     StockFile, StockFileError, StockOptions, open_stock_file, parse_decimal_mark, read_stock_file,
 };
 
-use self::attempt::ImportAttempt;
+use self::attempt::{AttemptOrigin, ImportAttempt};
 use self::file_report::with_file_report;
 use self::flags::{ImportTargetArgs, parse_import_id};
 use super::change::parse_moment;
 use crate::command::input::file::{input_name, is_standard_input, usage_error};
 use crate::command::input::question::QuestionArgs;
-use crate::command::input::time::TimeArg;
+use crate::command::input::time::{TimeArg, now_ms};
 use crate::command::output::{CommandError, CommandOutput, Exit, printable, printer};
 use crate::command::server_client::ServerArgs;
 
 /// The end of `sluice product import --help`.
 const EXAMPLES: &str = "\
+A drop names its stock file in `[stock_file]`, and needs no import.
+
 It knows the exports of Shopify, WooCommerce, Magento, Etsy and Wix, and headers
 such as `sku,stock`. If a row is unclear, nothing changes, and the message names
 the flag that helps. After an interruption, repeat the command: it keeps its id
@@ -52,7 +54,7 @@ and its moment, so nothing sold comes back.
 
 Examples:
   sluice product import inventory.csv --dry-run
-  sluice product import drop.xlsx --sale drop --per-user-limit 2
+  sluice product import inventory.csv --taken-at 2026-11-27T06:00Z
   sluice product import lager.csv --key-column Artikel --count-column Bestand";
 
 /// Arguments of `sluice product import`.
@@ -146,6 +148,10 @@ impl ProductImportArgs {
         plan::keep_unformatted(client, &mut file).await?;
         let plan = plan::check(client, &file, &attempt, target).await?;
         let mut plan = plan.map_err(|rows| summary::refusal(&name, &rows, Some(&attempt)))?;
+        summary::warn_of_open_products(&plan, now_ms());
+        if self.taken_at.is_none() && attempt.origin == AttemptOrigin::New {
+            summary::warn_of_missing_moment(&plan);
+        }
         if self.dry_run {
             attempt.try_saving()?;
             let output = summary::dry_run(&file, &plan, &attempt, self.remote.is_json());

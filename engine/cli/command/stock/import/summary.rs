@@ -10,7 +10,8 @@ use super::plan::{ImportPlan, ProductStep};
 use super::steps::ImportResult;
 use crate::command::input::file::usage_error;
 use crate::command::input::question::QuestionArgs;
-use crate::command::output::{CommandError, CommandOutput, count_of, grouped};
+use crate::command::output::{CommandError, CommandOutput, count_of, grouped, printer};
+use crate::command::stock::open_products::warn_of;
 
 /// A dry run lists unchanged products until it has this many rows, as text and as JSON.
 const TEXT_PRODUCTS_MAX: usize = 100;
@@ -25,6 +26,36 @@ const ADVICE: &str = "If the file is older than these sales, import it with --ta
 /// Tells the operator if the import can bring sold units back. Call it before the first change.
 pub(super) fn warn(plan: &ImportPlan<'_>, question: &QuestionArgs) -> Result<(), CommandError> {
     change_sums(plan).warn(question, ADVICE)
+}
+
+/// Names the products that the import opens, although it has neither a sale nor a time for them.
+pub(super) fn warn_of_open_products(plan: &ImportPlan<'_>, now_ms: u64) {
+    let target = plan.rules.target;
+    if target.sale.is_some() || target.terms.opens_ms.is_some_and(|time_ms| time_ms > 0) {
+        return;
+    }
+    let opens = |step: &&ProductStep<'_>| {
+        let before = step.known.map(|product| product.terms);
+        let after = plan.rules.terms_after(&before.unwrap_or_default());
+        let was_open = before.is_some_and(|terms| terms.schedule().is_open(now_ms));
+        !was_open && after.schedule().is_open(now_ms) && step.units != Some(0)
+    };
+    warn_of(plan.steps.iter().filter(opens).map(|step| &step.row.product));
+}
+
+/// A count that adds no unit can still be older than some sales. [`warn`] covers the other counts.
+pub(super) fn warn_of_missing_moment(plan: &ImportPlan<'_>) {
+    let is_doubtful = |step: &ProductStep<'_>| {
+        let has_sales = step.known.is_some_and(|product| product.sold > 0);
+        has_sales && step.effect.change() != 0 && step.effect.free > 0
+    };
+    let adds_units = plan.steps.iter().any(|step| plan.change(step).may_be_sold() > 0);
+    if !adds_units && plan.steps.iter().any(is_doubtful) {
+        printer::warn(
+            "units that were sold since the export of this file are on sale again after the \
+             import. To subtract them, pass the time of the export as --taken-at",
+        );
+    }
 }
 
 /// The error for rows that prevent an import.

@@ -91,6 +91,7 @@ impl DropPlan {
         let mut after = before.clone();
         let (stock, memo) = self.plan_stock(wanted, said, &mut after, counts);
         let said = said.map(|said| &said.wanted);
+        self.plan_title(wanted, said, &before);
         let mut merge = SettingMerge { plan: self, subject, is_new: before.offer.is_none() };
         after.offer = Some(merge.offer(MergeSides {
             said: said.map(|said| &said.offer),
@@ -116,6 +117,32 @@ impl DropPlan {
         memo
     }
 
+    /// A title decides nothing, so two different ones are no obstacle. The newer one wins.
+    fn plan_title(
+        &mut self,
+        wanted: &WantedProduct,
+        said: Option<&WantedProduct>,
+        before: &CatalogueProduct,
+    ) {
+        let is_by_staff = self.options.is_by_staff;
+        let was_shown = is_by_staff && before.offer.is_some() && !wanted.is_capacity;
+        let old = &before.title;
+        let new = wanted.title.as_deref().or(was_shown.then_some(""));
+        let Some(new) = new.filter(|new| new != old) else { return };
+        let subject = PlanSubject::Product(wanted.key.clone());
+        let was_said = said.is_some_and(|said| said.title == wanted.title);
+        if old.is_empty() {
+            self.changes.extend(before.stored.map(|_| subject.remark("gets a title")));
+        } else if was_said && !is_by_staff && !self.options.overwrites {
+            return self
+                .differences
+                .push(subject.remark(format!("title: {old:?} (the file has {new:?})")));
+        } else {
+            self.changes.push(subject.remark(format!("title: {old:?} → {new:?}")));
+        }
+        self.change.titles.push((wanted.key.clone(), new.to_owned()));
+    }
+
     fn plan_removal(&mut self, product: CatalogueProduct, was_in_file: bool) {
         let subject = PlanSubject::Product(product.key.clone());
         let said = Some(was_in_file || product.is_retired());
@@ -124,9 +151,12 @@ impl DropPlan {
             return;
         }
         if self.before.is_running() {
-            let text =
-                "leaves the drop at once, and has its own terms again. Its orders still count";
-            self.warnings.push(subject.remark(text));
+            self.warnings.push(subject.remark("leaves the drop at once. Its orders still count"));
+            if product.sells_alone(self.before.now_ms) && !product.is_capacity {
+                let text = "is then on sale to everybody, without the drop's limits. To prevent \
+                    this, use `sluice product close` first";
+                self.warnings.push(subject.remark(text));
+            }
         }
         self.change.offers.push((product.key.clone(), None));
         self.after.put(CatalogueProduct { offer: None, ..product });

@@ -2,7 +2,7 @@
 //! an existing product proves nothing: the file may be a copy of last week's.
 //!
 //! A total applies if only the file has changed it. A count applies once, and only if its age is
-//! known: it names its moment, or it is newer than the product's last count.
+//! known: it names its moment, or it is newer than the last count of a product without sales.
 
 use std::collections::HashMap;
 
@@ -120,12 +120,12 @@ impl DropPlan {
     }
 
     /// Whether a count without a moment is of now. Two drops can share a stock file, and the count
-    /// is old when the second one meets it.
+    /// is old when the second one meets it. After a sale, any count can be older than that sale.
     fn is_count_fresh(&self, stored: &Product, said: Option<&MemoProduct>) -> bool {
         let said = said.filter(|said| said.wanted.stock.is_some());
         self.options.is_by_staff
             || self.options.changes_stock_of(&stored.key())
-            || said.is_some_and(|said| stored.counted_ms <= said.stock_since_ms)
+            || said.is_some_and(|said| stored.sold == 0 && stored.counted_ms <= said.stock_since_ms)
     }
 
     fn plan_creation(
@@ -160,22 +160,23 @@ impl DropPlan {
         match said {
             _ if self.options.is_by_staff => {}
             Some(WantedStock::Total(said)) if said == from => {}
-            _ if is_forced || (self.options.overwrites && said.is_some()) => {
-                let text =
-                    "gets the stock of the file, which undoes restocks, write-offs and counts";
+            _ if is_forced => {
+                let text = "gets the stock of the file, which undoes restocks, write-offs and \
+                    counts. `sluice product restock` adds units and keeps these";
                 self.warnings.push(subject.remark(text));
             }
             Some(WantedStock::Total(said)) if said != to => {
                 self.obstacles.push(subject.remark(format!(
                     "stock: the file has gone from {said} to {to}, but others have made it {from}. \
-                     If {to} is right, with the {sold} sold units, name it in --change-stock"
+                     Write {said} again, and use `sluice product restock` or `write-off`. Only if \
+                     {to} includes their changes and the {sold} sold units, add --change-stock"
                 )));
                 return None;
             }
             _ => {
                 let text = format!(
-                    "stock: {}, of which {sold} are sold (the file has {to}, which \
-                     --change-stock sets)",
+                    "stock: {}, of which {sold} are sold (the file has {to}). New units need \
+                     `sluice product restock`",
                     units(from)
                 );
                 self.differences.push(subject.remark(text));
@@ -206,7 +207,7 @@ impl DropPlan {
             }
             CountVerdict::Undated => {
                 "keeps its units, because its count may be an old one. Say when it was taken in \
-                 taken_at, or add --change-stock if it is of now"
+                 `taken_at`, or add --change-stock if it is of now"
             }
             CountVerdict::TooOld => {
                 "keeps its units, because its count is older than the last one, or than the sales \

@@ -70,6 +70,11 @@ impl DropPlan {
         };
         let room = self.merge_room(sides.map(|it| it.room));
         let is_new = self.drop_revision() == 0;
+        let mut closes = sides.map(|it| it.closes_ms);
+        // Staff who end a drop early replace its planned end, which reopening brings back.
+        if self.options.reopens && closes.ledger <= self.before.now_ms {
+            closes.said = Some(closes.ledger);
+        }
         let mut merge = SettingMerge { plan: self, subject: PlanSubject::Drop, is_new };
         let zone_name = if is_new {
             merge.change("new");
@@ -80,7 +85,7 @@ impl DropPlan {
         DropRules {
             zone: zone_name.clone(),
             opens_ms: merge.setting("opens", sides.map(|it| it.opens_ms), time),
-            closes_ms: merge.setting("closes", sides.map(|it| it.closes_ms), time),
+            closes_ms: merge.setting("closes", closes, time),
             slots: merge.setting("slots", sides.map(|it| it.slots.as_ref()), slots).cloned(),
             limit: merge.setting("limit for each customer", sides.map(|it| it.limit), count),
             unpaid_holds: merge.setting(

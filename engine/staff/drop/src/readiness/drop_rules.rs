@@ -10,7 +10,7 @@ pub(super) const DROP_RULES: &[ReadinessRule<DropCatalogue>] = &[
     ReadinessRule {
         severity: ProblemSeverity::Error,
         code: "not_scheduled",
-        message: "The drop has no start. Set opens in its file, or use `sluice drop start`.",
+        message: "The drop has no start. Set `opens` in its file, or use `sluice drop start`.",
         applies: |drop| drop.round().is_some_and(|round| round.opens_ms == NEVER),
     },
     ReadinessRule {
@@ -34,8 +34,8 @@ pub(super) const DROP_RULES: &[ReadinessRule<DropCatalogue>] = &[
     ReadinessRule {
         severity: ProblemSeverity::Error,
         code: "no_key",
-        message: "The drop requires tickets, but has no waiting room and no key. Add one with \
-            `sluice sale key add`.",
+        message: "The drop requires tickets, but has no waiting room and no key. Add \
+            `[waiting_room]` to its file, or use `sluice drop key add`.",
         applies: |drop| drop.terms.needs_ticket && drop.terms.room.is_none() && !drop.has_keys,
     },
     ReadinessRule {
@@ -81,7 +81,8 @@ pub(super) const DROP_RULES: &[ReadinessRule<DropCatalogue>] = &[
     ReadinessRule {
         severity: ProblemSeverity::Hint,
         code: "tickets_optional",
-        message: "Users can buy without a ticket. To prevent this, add a waiting room.",
+        message: "Users can buy without a ticket. To prevent this, add `[waiting_room]` to the \
+            file.",
         applies: |drop| !drop.terms.needs_ticket && drop.terms.room.is_none(),
     },
     ReadinessRule {
@@ -102,7 +103,8 @@ pub(super) const DROP_RULES: &[ReadinessRule<DropCatalogue>] = &[
     ReadinessRule {
         severity: ProblemSeverity::Hint,
         code: "no_beacon",
-        message: "The waiting room has no beacon, so its order cannot be proven.",
+        message: "The waiting room has no beacon, so its order cannot be proven. To prove it, set \
+            `beacon`.",
         applies: |drop| drop.terms.room.is_some_and(|room| room.beacon.is_none()),
     },
     ReadinessRule {
@@ -116,7 +118,7 @@ pub(super) const DROP_RULES: &[ReadinessRule<DropCatalogue>] = &[
         severity: ProblemSeverity::Hint,
         code: "keys_ignored",
         message: "The drop accepts only the tickets of its waiting room, and ignores its own \
-            keys. Remove them with `sluice sale key remove`.",
+            keys. Remove them with `sluice drop key remove`.",
         applies: |drop| drop.has_keys && drop.terms.room.is_some(),
     },
 ];

@@ -23,7 +23,7 @@ pub(super) struct OfferFacts {
     drop_limit: u32,
     drop_has_limit: bool,
     drop_has_signer: bool,
-    is_open_before: bool,
+    is_open_outside: bool,
     has_group: bool,
     must_queue: bool,
 }
@@ -77,7 +77,7 @@ pub(super) const OFFER_RULES: &[ReadinessRule<OfferFacts>] = &[
         severity: ProblemSeverity::Error,
         code: "tiers_without_key",
         message: "It has tiers, but the drop has no waiting room and no key, so no user can get \
-            a tier. Add a key with `sluice sale key add`.",
+            a tier. Add a key with `sluice drop key add`.",
         applies: |it| !it.offer.tiers.is_empty() && !it.drop_has_signer,
     },
     ReadinessRule {
@@ -99,9 +99,9 @@ pub(super) const OFFER_RULES: &[ReadinessRule<OfferFacts>] = &[
     ReadinessRule {
         severity: ProblemSeverity::Hint,
         code: "open_before_drop",
-        message: "By its own terms, anybody can buy it before the drop, unless a sale keeps it \
-            closed. To prevent this, set --closes now with `sluice product put`.",
-        applies: |it| it.is_open_before && !it.product.is_capacity,
+        message: "Anybody can buy it outside the drop, without the drop's limits, unless a sale \
+            keeps it closed. To sell it only in drops, use `sluice product close`.",
+        applies: |it| it.is_open_outside && !it.product.is_capacity,
     },
     ReadinessRule {
         severity: ProblemSeverity::Hint,
@@ -161,8 +161,8 @@ pub(super) const OFFER_RULES: &[ReadinessRule<OfferFacts>] = &[
     ReadinessRule {
         severity: ProblemSeverity::Hint,
         code: "no_consumer_group",
-        message: "No consumer group receives its events, so no order system gets its orders. \
-            Start a consumer, or use `sluice group create`.",
+        message: "No consumer group receives its events, so no order system gets its orders. Add \
+            `[groups.orders]` to the file, or start a consumer.",
         applies: |it| !it.has_group,
     },
 ];
@@ -170,14 +170,13 @@ pub(super) const OFFER_RULES: &[ReadinessRule<OfferFacts>] = &[
 impl OfferFacts {
     pub(super) fn of_offers(drop: &DropCatalogue) -> Vec<Self> {
         let Some(round) = drop.round() else { return Vec::new() };
-        let has_trial = drop.status.as_ref().is_some_and(|status| status.trial.is_some());
-        let is_waiting = !drop.is_running() && !has_trial;
+        // The product's own terms apply before the round, and after it.
+        let outside_ms = if drop.is_running() { round.closes_ms } else { drop.now_ms };
         let parts: HashSet<_> =
             drop.offers().flat_map(|(it, _)| &it.contains).map(|(key, _)| key).collect();
         let facts = |(product, offer): (&CatalogueProduct, &OfferTerms)| {
             let id = product.stored.map(|stored| stored.id);
             let mut receivers = drop.groups.iter().flatten().filter(|group| group.receives(id));
-            let own = product.stored.filter(|_| is_waiting).map(|stored| stored.terms.schedule());
             let contents = product.contains.iter();
             Self {
                 product: product.clone(),
@@ -194,8 +193,7 @@ impl OfferFacts {
                 drop_limit: drop.terms.limit,
                 drop_has_limit: drop.has_limit(),
                 drop_has_signer: drop.has_keys || drop.terms.room.is_some(),
-                is_open_before: own
-                    .is_some_and(|it| it.has_opened(drop.now_ms) && !it.has_closed(drop.now_ms)),
+                is_open_outside: outside_ms != NEVER && product.sells_alone(outside_ms),
                 has_group: drop.groups.is_none() || receivers.clone().next().is_some(),
                 must_queue: receivers.any(ListedGroup::stops_reserves),
             }

@@ -69,7 +69,7 @@ impl SalePlan {
         if read_status(client, wanted.sale).await?.is_some_and(|status| status.terms.is_some()) {
             let message = format!(
                 "{0} is a drop, and this file has the older form with `sale`. Convert it with \
-                 `sluice drop convert`, or get the drop's file with `sluice sale export {0}`",
+                 `sluice drop convert`, or get the drop's file with `sluice drop export {0}`",
                 wanted.sale
             );
             return Err(DropError::File { line: None, message });
@@ -243,6 +243,11 @@ impl SalePlan {
         let has_begun = is_on_sale || before.held + before.sold > 0 || before.has_returns;
         let is_harmless = before.id.is_none() || !has_begun && wanted.stock < before.total();
         if is_harmless || self.options.changes_stock_of(&wanted.key) {
+            if !is_harmless && wanted.stock > before.total() {
+                let text = "gets more units, which undoes any write-off. For a delivery, use \
+                    `sluice product restock`";
+                self.warnings.push(PlanSubject::Product(before.key.clone()).remark(text));
+            }
             return wanted.stock + before.shortfall;
         }
         let text = format!(

@@ -32,15 +32,15 @@ pub(super) const DRAW_RULES: &[ReadinessRule<DrawFault>] = &[
     ReadinessRule {
         severity: ProblemSeverity::Error,
         code: "draw_above_limit",
-        message: "One unit draws more than the limit of the drawn product allows a user, so nobody \
-            can buy it. Raise that --per-user-limit with `sluice product put`.",
+        message: "One unit draws more than the limit of the drawn product allows a user, so \
+            nobody can buy it. Raise that `limit` in the file.",
         applies: |fault| *fault == DrawFault::AboveLimit,
     },
     ReadinessRule {
         severity: ProblemSeverity::Error,
         code: "draw_above_sale_limit",
         message: "One unit draws more than the sale of the drawn product allows a user, so nobody \
-            can buy it. Each drawn unit counts. Raise the limit with `sluice sale limit`.",
+            can buy it. Each drawn unit counts. Raise that `limit` in the file.",
         applies: |fault| *fault == DrawFault::AboveSaleLimit,
     },
     ReadinessRule {
@@ -53,16 +53,16 @@ pub(super) const DRAW_RULES: &[ReadinessRule<DrawFault>] = &[
     ReadinessRule {
         severity: ProblemSeverity::Error,
         code: "source_open",
-        message: "Anyone can buy the drawn product directly, without the rules of the sale. Close \
-            it with `sluice product put` and --closes, or add it to the sale.",
+        message: "Anyone can buy the drawn product directly, without the rules of the sale. Add \
+            it to `[products]` in the file, or use `sluice product close`.",
         applies: |fault| *fault == DrawFault::OpenSource,
     },
     ReadinessRule {
         severity: ProblemSeverity::Error,
         code: "drawn_from_outside",
         message: "It is not in this sale, so its buyers get the drawn units without the schedule, \
-            the tickets and the rates of the sale. Add it with `sluice sale product add`, or close \
-            it.",
+            the tickets and the rates of the sale. Add it to `[products]` in the file, or use \
+            `sluice product close`.",
         applies: |fault| *fault == DrawFault::FromOutside,
     },
     ReadinessRule {

@@ -32,29 +32,29 @@ pub(super) const PRODUCT_RULES: &[ReadinessRule<ProductFacts>] = &[
     ReadinessRule {
         severity: ProblemSeverity::Error,
         code: "never_open",
-        message: "Its own terms keep it closed for the rest of the sale. Change --opens or \
-            --closes with `sluice product put`.",
+        message: "Its own terms keep it closed for the rest of the sale. Change its `opens` or \
+            `closes` in the file.",
         applies: |facts| facts.is_never_open() && !facts.is_source,
     },
     ReadinessRule {
         severity: ProblemSeverity::Error,
         code: "distant_opening",
         message: "By its own terms, it opens more than a year after the sale. To open it with the \
-            sale, set --opens never with `sluice product put`.",
+            sale, apply a file that gives it no `opens`.",
         applies: |facts| facts.is_parked() && !facts.is_source,
     },
     ReadinessRule {
         severity: ProblemSeverity::Error,
         code: "hold_too_short",
         message: "Its holds end before anyone can pay, and it forbids late confirms. Set a longer \
-            --hold with `sluice product put`.",
+            `hold` in the file.",
         applies: |facts| has_short_hold(facts) && !facts.product.late_confirms,
     },
     ReadinessRule {
         severity: ProblemSeverity::Error,
         code: "group_lags",
-        message: "A consumer group has reached its --max-lag, so all buyers must wait. Start its \
-            consumer, and see `sluice group list`.",
+        message: "A consumer group has reached its greatest lag, so all buyers must wait. Start \
+            its consumer, and see `sluice group list`.",
         applies: |facts| facts.must_queue,
     },
     ReadinessRule {
@@ -68,7 +68,7 @@ pub(super) const PRODUCT_RULES: &[ReadinessRule<ProductFacts>] = &[
         severity: ProblemSeverity::Error,
         code: "set_aside_ends_early",
         message: "The set-aside time of a tier ends before the tier opens. Set a later \
-            --set-aside-until with `sluice product tier set`.",
+            `set_aside_until` in the file.",
         applies: |facts| {
             let opens_ms =
                 |tier: &TierTerms| facts.opens_ms().map(|ms| ms.saturating_sub(tier.early_ms));
@@ -81,7 +81,7 @@ pub(super) const PRODUCT_RULES: &[ReadinessRule<ProductFacts>] = &[
         severity: ProblemSeverity::Hint,
         code: "set_aside_not_released",
         message: "Units stay set aside until it closes, so other users never get the rest. To \
-            change this, set an earlier --set-aside-until.",
+            change this, set an earlier `set_aside_until` in the file.",
         applies: |facts| {
             facts.closes_ms() > facts.now_ms
                 && facts.tiers_with_units().any(|tier| tier.set_aside_until_ms >= facts.closes_ms())
@@ -97,15 +97,15 @@ pub(super) const PRODUCT_RULES: &[ReadinessRule<ProductFacts>] = &[
     ReadinessRule {
         severity: ProblemSeverity::Hint,
         code: "short_hold",
-        message: "Its holds end before anyone can pay, so others can take the units meanwhile. Set \
-            a longer --hold with `sluice product put`.",
+        message: "Its holds end before anyone can pay, so others can take the units meanwhile. \
+            Set a longer `hold` in the file.",
         applies: |facts| has_short_hold(facts) && facts.product.late_confirms,
     },
     ReadinessRule {
         severity: ProblemSeverity::Hint,
         code: "tier_above_sale_limit",
-        message: "A tier has a higher limit than the sale, whose limit applies to all tiers. Raise \
-            it with `sluice sale limit`.",
+        message: "A tier has a higher limit than the sale, whose limit applies to all tiers. \
+            Raise the sale's `limit` in the file.",
         applies: |facts| {
             let limit = facts.product.sale_limit;
             limit > 0 && facts.product.tiers.values().any(|tier| tier.per_user_limit > limit)
@@ -126,8 +126,7 @@ pub(super) const PRODUCT_RULES: &[ReadinessRule<ProductFacts>] = &[
     ReadinessRule {
         severity: ProblemSeverity::Hint,
         code: "no_user_limit",
-        message: "One user can buy all its units. To prevent this, set --per-user-limit with \
-            `sluice product put`.",
+        message: "One user can buy all its units. To prevent this, set a `limit` in the file.",
         applies: |facts| {
             let sources = facts.sources.iter().map(|source| &source.product);
             let mut parts = sources.chain([&facts.product]);
@@ -140,8 +139,8 @@ pub(super) const PRODUCT_RULES: &[ReadinessRule<ProductFacts>] = &[
     ReadinessRule {
         severity: ProblemSeverity::Hint,
         code: "no_consumer_group",
-        message: "No consumer group receives its events, so no order system gets its orders. Start \
-            a consumer, or use `sluice group create`.",
+        message: "No consumer group receives its events, so no order system gets its orders. Add \
+            `[groups.orders]` to the file, or start a consumer.",
         applies: |facts| !facts.has_group,
     },
 ];

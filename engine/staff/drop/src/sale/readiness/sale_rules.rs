@@ -43,20 +43,20 @@ pub(super) const SALE_RULES: &[ReadinessRule<SaleFacts>] = &[
     ReadinessRule {
         severity: ProblemSeverity::Error,
         code: "not_scheduled",
-        message: "The sale has no opening time. Set it with `sluice sale put` and --opens.",
+        message: "The sale has no opening time. Set `opens` in its file, or use `sluice sale \
+            open`.",
         applies: |sale| sale.settings.schedule().is_unscheduled() && !sale.has_closed(),
     },
     ReadinessRule {
         severity: ProblemSeverity::Error,
         code: "closed",
-        message: "The sale has closed. To sell again, set --opens and --closes with \
-            `sluice sale put`.",
+        message: "The sale has closed. To sell again, set `opens` and `closes` in its file.",
         applies: SaleFacts::has_closed,
     },
     ReadinessRule {
         severity: ProblemSeverity::Error,
         code: "no_products",
-        message: "The sale has no products. Add them with `sluice sale product add`.",
+        message: "The sale has no products. Add `[products]` to its file.",
         applies: |sale| !sale.has_products,
     },
     ReadinessRule {
@@ -68,20 +68,22 @@ pub(super) const SALE_RULES: &[ReadinessRule<SaleFacts>] = &[
     ReadinessRule {
         severity: ProblemSeverity::Hint,
         code: "tickets_optional",
-        message: "Users can buy without a ticket. To prevent this, set --tickets required.",
+        message: "Users can buy without a ticket. To prevent this, add `[waiting_room]` or \
+            `needs_ticket` to the file.",
         applies: |sale| !sale.settings.requires_ticket,
     },
     ReadinessRule {
         severity: ProblemSeverity::Hint,
         code: "no_user_rate",
-        message: "One user can send any number of requests. To prevent this, set --user-rate.",
+        message: "One user can send any number of requests. To prevent this, set `user_rate` in \
+            the file.",
         applies: |sale| sale.settings.user_rate == RateLimit::NONE,
     },
     ReadinessRule {
         severity: ProblemSeverity::Hint,
         code: "no_sale_limit",
         message: "Each limit counts only its own product, so one user can buy all sizes. To \
-            prevent this, use `sluice sale limit`.",
+            prevent this, give the sale a `limit` in its file.",
         applies: |sale| sale.limited_products > 1 && !sale.has_limit,
     },
 ];
@@ -135,8 +137,8 @@ pub(super) const LINE_RULES: &[ReadinessRule<LineFacts>] = &[
         severity: ProblemSeverity::Error,
         code: "beacon_after_start",
         message: "The beacon publishes its value only after the line starts, so the order will \
-            not be proven. Set an earlier --early-until with `sluice line put`, or open the sale \
-            later. Early access of a tier also starts the line.",
+            not be proven. Set an earlier `early_until` in the file, or open the sale later. \
+            Early access of a tier also starts the line.",
         applies: |facts| {
             facts.value_due_ms().zip(facts.start_ms).is_some_and(|(due, start)| due >= start)
         },
@@ -151,8 +153,8 @@ pub(super) const LINE_RULES: &[ReadinessRule<LineFacts>] = &[
     ReadinessRule {
         severity: ProblemSeverity::Error,
         code: "wave_after_close",
-        message: "The first wave of the line ends after the products have closed, so nobody can use \
-            a ticket. Set a shorter --wave with `sluice line put`, or close later.",
+        message: "The first wave of the line ends after the products have closed, so nobody can \
+            use a ticket. Set a shorter `wave` in the file, or close later.",
         applies: |facts| {
             let from_ms = facts.start_ms.unwrap_or(0).max(facts.now_ms);
             let ends_ms = match facts.line.wave_ends_ms {
@@ -181,7 +183,7 @@ pub(super) const LINE_RULES: &[ReadinessRule<LineFacts>] = &[
         severity: ProblemSeverity::Hint,
         code: "no_beacon",
         message: "The line has no beacon, so its order cannot be proven. Until the early list \
-            closes, you can set --beacon with `sluice line put`.",
+            closes, you can set `beacon` in the file.",
         applies: |facts| facts.line.settings.announcement.beacon.is_none(),
     },
     ReadinessRule {
