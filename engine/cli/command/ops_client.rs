@@ -84,9 +84,9 @@ impl<'a> OpsClient<'a> {
     }
 
     /// Sends a JSON text that the node stores.
-    pub(super) fn post(&self, path: &str, body: &Json) -> Result<(), CommandError> {
+    pub(super) fn post(&self, path: &str, body: &Json) -> Result<OpsBody, CommandError> {
         let sent = self.credentials.post_json(self.address, path, &body.to_string(), self.timeout);
-        self.check_response(sent).map(drop)
+        self.check_response(sent)
     }
 
     /// The error for a missing or unusable response.
@@ -98,9 +98,13 @@ impl<'a> OpsClient<'a> {
                 name its certificate authority"
             }
         };
+        self.no_answer(why, &format!(". {tls}"))
+    }
+
+    fn no_answer(&self, why: impl Display, more_advice: &str) -> CommandError {
         let message = format!(
             "no answer from the ops port at {}: {why}. Check that the node is running, and that \
-            --ops is the address of its ops port. {tls}",
+            --ops is the address of its ops port{more_advice}",
             self.address
         );
         CommandError::new(Exit::Unavailable, "unavailable", message)
@@ -116,6 +120,10 @@ impl<'a> OpsClient<'a> {
             io::ErrorKind::InvalidInput => {
                 CommandError::new(Exit::Usage, "usage", error.to_string())
             }
+            // Nothing listens there, so TLS is not the cause.
+            io::ErrorKind::ConnectionRefused
+            | io::ErrorKind::HostUnreachable
+            | io::ErrorKind::NetworkUnreachable => self.no_answer(error, ""),
             _ if TlsMismatch::is_cause_of(&error) => {
                 tls_mismatch(format!("{}: {error}", self.address))
             }

@@ -52,7 +52,7 @@ nodes:
     className: ""
   resources:
     requests: {cpu: "1", memory: 2Gi}
-    # Each GiB allows about two million reservations.
+    # `sluice status --drop` says whether a drop fits into this limit.
     limits: {memory: 2Gi}
   # The pods are spread evenly over these labels. A machine that lacks one of them gets no pod.
   spreadOver: [topology.kubernetes.io/zone, kubernetes.io/hostname]
@@ -97,10 +97,10 @@ door:
 # nodes, the authority and a token.
 #   - name: orders
 #     args: [postgres-sink]
-#     envFrom: [{secretRef: {name: orders-database}}]  # has SLUICE_POSTGRES
+#     envFrom: [{secretRef: {name: orders-database}}]  # has SLUICE_POSTGRES, with sslmode=verify-full
 #   - name: shop
 #     args: [mysql-sink]
-#     envFrom: [{secretRef: {name: shop-database}}]    # has SLUICE_MYSQL
+#     envFrom: [{secretRef: {name: shop-database}}]    # has SLUICE_MYSQL, with ssl-mode=verify_identity
 #   - name: events
 #     args: [relay, "--kinds=confirmed,returned"]      # without this flag, it sends all events
 #     replicas: 2                                      # the second one stands by

@@ -9,6 +9,7 @@ use sluice_launcher::free_address;
 use sluice_server::http_client;
 use sluice_testkit::until;
 
+use crate::command_process::CommandProcess;
 use crate::run;
 use crate::shop::TestShop;
 
@@ -65,7 +66,9 @@ fn the_ledger_must_have_records_and_memory_for_the_drop() {
     let shop = TestShop::start_with(&["--records-max", "1000", "--memory-max", "1GiB"]);
     apply(&shop, "big", "products.A.stock = 5000");
     let text = expect_status(&shop, &only("ledger", "big"), 1, &["ledger_too_small"]);
-    expect_status(&shop, &only("ledger", "big --holds 900"), 0, &[]);
+    // The cart of each hold takes a record too.
+    expect_status(&shop, &only("ledger", "big --holds 501"), 1, &["ledger_too_small"]);
+    expect_status(&shop, &only("ledger", "big --holds 450"), 0, &[]);
     shop.run(text.split('`').nth(1).unwrap());
     expect_status(&shop, &only("ledger", "big"), 0, &[]);
 
@@ -75,7 +78,7 @@ fn the_ledger_must_have_records_and_memory_for_the_drop() {
     apply(&shop, "hall", hall);
     apply(&shop, "daily", slots);
     shop.run("sluice sale put old; sluice product put F --stock 7; sluice sale product add old F");
-    for (name, need) in [("hall", "100 holds need 200"), ("daily", "60 holds"), ("old", "14 holds")]
+    for (name, need) in [("hall", "100 holds need 300"), ("daily", "60 holds"), ("old", "14 holds")]
     {
         let text = expect_status(&shop, &only("ledger", name), 0, &[]);
         assert!(text.contains(need), "{text}");
@@ -84,7 +87,7 @@ fn the_ledger_must_have_records_and_memory_for_the_drop() {
     apply(&shop, "endless", "products.G.stock = 'unlimited'");
     expect_status(&shop, &only("ledger", "endless"), 3, &["size_unknown"]);
     shop.run("sluice limits --records-max 9000000");
-    expect_status(&shop, &only("ledger", "endless --holds 5000000"), 1, &["memory_too_small"]);
+    expect_status(&shop, &only("ledger", "endless --holds 2500000"), 1, &["memory_too_small"]);
 }
 
 #[test]
@@ -109,6 +112,41 @@ fn what_cannot_be_read_is_never_ready() {
         shop.write("token", token.as_str().unwrap());
         expect_status(&shop, &only(check, "shoes --token-file token"), 3, &["forbidden"]);
     }
+}
+
+#[test]
+fn a_backup_without_a_key_warns_once_there_is_a_secret() {
+    let shop = TestShop::start();
+    assert!(!shop.run("sluice backup first").contains("Warning"));
+    apply(&shop, "shoes", "waiting_room.rate = '5/s'\nproducts.A.stock = 5");
+    let text = shop.run("sluice backup second");
+    assert!(text.contains("Warning") && text.contains("backup.key_file"), "{text}");
+}
+
+#[test]
+fn a_following_backup_gets_each_new_secret_before_the_drop_is_ready() {
+    let shop = TestShop::start();
+    shop.write("key", "ab".repeat(32));
+    let shop = shop.restart_with(&["--backup-key-file", "key"]);
+    shop.run("mkdir backups");
+    let folder = shop.dir.path().join("backups");
+    let ports = ["--server", &shop.server.url, "--ops", &shop.server.ops];
+    let words = [&["backup", folder.to_str().unwrap(), "--follow", "--json"], &ports[..]].concat();
+    let follower = CommandProcess::start(&words, &shop.dir.path().join("backup.log"));
+    let expect_backups = |count: usize| {
+        expect_status(&shop, &only("backup", "hats"), 0, &[]);
+        let files = shop.run("ls backups");
+        assert_eq!(files.matches(".backup").count(), count, "{}", follower.log_output());
+    };
+    run(until("the first backup", async || follower.log_output().contains("backed_up")));
+    apply(&shop, "hats", "products.B.stock = 5");
+    expect_backups(1);
+    apply(&shop, "shoes", "waiting_room.rate = '5/s'\nproducts.A.stock = 5");
+    expect_backups(2);
+    let drill = shop.run("sluice drill backups --messages backups --backup-key-file key --json");
+    assert!(!drill.contains("needs_apply"), "{drill}");
+    shop.run("sluice drop try shoes --tester ada");
+    expect_backups(2);
 }
 
 #[test]

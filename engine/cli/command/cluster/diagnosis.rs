@@ -1,7 +1,7 @@
 //! Decides whether a node and its cluster are well, from the statistics of the node.
 //!
 //! Each problem is one or two sentences: what is wrong, and what the operator should do. The most
-//! important problem comes first. `docs/operate/run.md` lists the metrics with the same meaning.
+//! important problem comes first. `docs/reference/node.md` lists the metrics for the same alarms.
 //!
 //! Deliberately not here: the figures that `sluice status` prints.
 
@@ -159,8 +159,8 @@ fn member_problem(stats: &Stats, member: &MemberStatus) -> Option<StatusProblem>
             format!("Node {node} is not connected: {}. Start it.", member.connection_error)
         }
         _ if !member.connected => format!(
-            "Node {node} is not connected: {}. Start it. If its disk is lost, replace it with `sluice node \
-            replace`.",
+            "Node {node} is not connected: {}. Start it. If its disk is lost, start it with an \
+            empty directory. A node without `peers.list` needs `sluice node replace`.",
             member.connection_error
         ),
         Some(MemberProgress { snapshot_len: len @ 1.., snapshot_sent, .. }) => format!(
@@ -230,6 +230,13 @@ fn group_problem(group: &GroupStats) -> Option<StatusProblem> {
         format!(
             "Buyers cannot reserve, because consumer group {name} lags by {lag}. Check its \
             consumers, or raise its --max-lag."
+        )
+    } else if group.is_late && group.members == 0 {
+        format!(
+            "Consumer group {name} lags by {lag}, and the oldest is {} old. See `sluice group show \
+             {name}`, and start its consumer. If you no longer need it, run `sluice group remove \
+             {name}`, or its events can fill the disk.",
+            duration(group.oldest_unacknowledged_seconds)
         )
     } else if group.is_late {
         format!(
@@ -305,6 +312,7 @@ mod tests {
         stats.ledger.conservation_error = -2;
         let texts = texts(&stats);
         assert!(texts[0].starts_with("2 units were lost or created. Stop the sale"), "{texts:?}");
+        assert!(texts[1].contains("start it with an empty directory"), "{texts:?}");
         assert!(texts[1].contains("`sluice node replace`"), "{texts:?}");
     }
 

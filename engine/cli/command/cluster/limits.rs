@@ -14,7 +14,7 @@ use crate::command::server_client::ServerArgs;
 /// Arguments of `sluice limits`.
 #[derive(Debug, Args)]
 pub struct LimitsArgs {
-    /// Raise the maximum number of records. Each needs about 120 bytes of memory on every node
+    /// Raise the maximum number of records. `sluice status --drop` says how many a drop needs
     #[arg(long, value_name = "N", value_parser = parse_count)]
     records_max: Option<u64>,
     /// Raise the time for which outcomes are remembered, such as 48h

@@ -19,7 +19,7 @@ pub struct DropDemand {
     pub products: Vec<(ProductId, ProductKey)>,
     /// The most units that it can still sell within the retention time. `None` without a limit.
     pub units: Option<u64>,
-    /// The most records that one item of an order needs.
+    /// The most records that one item of an order needs. It has one itself, and one for its cart.
     pub item_records: u64,
     /// Whether it has a waiting room.
     pub has_room: bool,
@@ -87,7 +87,7 @@ impl DropDemand {
         Self {
             products,
             units: (units < NO_QUOTA).then_some(units),
-            item_records: (1 + parts_max + key_limits) as u64,
+            item_records: (2 + parts_max + key_limits) as u64,
             has_room: false,
         }
     }
