@@ -25,7 +25,7 @@ declare -A parts=(
     [bug-bank]="bug_bank"
     [fuzzing]="lint_shipped_code lint_fuzz_targets fuzzing documentation"
     [deployments]="build deployments"
-    [production]="build production"
+    [production]="build production tasks_on_hosts"
     [rollouts]="build rollouts"
     [oldest-kubernetes]="build oldest_kubernetes"
     [packages]="build packages with_gradle install_clients thorough_clients"
@@ -146,8 +146,8 @@ site() {
     SLUICE_SITE=$target/site in_browser engine/tests/manual/site.test.mjs
 }
 
-# Uses the console and the dashboard, waits at a door, and buys in the reference shop.
-browser() { in_browser engine/{staff/console,node/server,door}/tests/*.test.mjs engine/shop/tests/browser/*.test.mjs; }
+# Uses the console, waits at a door, and buys in the reference shop.
+browser() { in_browser engine/{staff/console,door}/tests/*.test.mjs engine/shop/tests/browser/*.test.mjs; }
 
 in_browser() {
     SLUICE_BINARY=$built/sluice SLUICE_SHOP_BINARY=$built/sluice-shop NODE_PATH=$libraries/browser/node_modules \
@@ -297,6 +297,9 @@ deployments() {
 
 # Follows the manual from empty hosts to a drop, and through the later changes.
 production() { as_root python3 -B engine/deploy/checks/production.py "$built"/sluice; }
+
+# Runs the examples of the manual that need several hosts.
+tasks_on_hosts() { as_root python3 -B engine/tests/manual/examples.py "$built" "$clients_folder" --hosts; }
 
 rollouts() {
     newest_kubernetes

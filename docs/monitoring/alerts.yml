@@ -13,7 +13,7 @@ groups:
           summary: >-
             Units were created or lost on {{ $labels.instance }}. Stop selling, keep the data of
             all nodes, and report a bug.
-          runbook: docs/operate/run.md#alarms
+          runbook: docs/operate/trouble.md#units-were-created-or-lost
 
       - alert: SluiceProductsUnbalanced
         expr: sluice_ledger_unbalanced_products > 0
@@ -23,7 +23,7 @@ groups:
           summary: >-
             The stock of a product on {{ $labels.instance }} is not free + held + sold. Stop
             selling, keep the data of all nodes, and report a bug.
-          runbook: docs/operate/run.md#alarms
+          runbook: docs/operate/trouble.md#units-were-created-or-lost
 
       - alert: SluiceReplicasDiffer
         expr: sluice_digest_mismatches_total > 0
@@ -33,7 +33,7 @@ groups:
           summary: >-
             {{ $labels.instance }} and another node have different states. Stop selling, keep the
             data of all nodes, and report a bug.
-          runbook: docs/operate/run.md#alarms
+          runbook: docs/operate/trouble.md#units-were-created-or-lost
 
       - alert: SluiceRivalCluster
         expr: sluice_rival_cluster > 0
@@ -57,7 +57,7 @@ groups:
           summary: >-
             Prometheus cannot read the metrics of {{ $labels.instance }}. Check the node and the
             token.
-          runbook: docs/operate/cluster.md#check-a-cluster
+          runbook: docs/operate/trouble.md#one-node-is-down
 
       - alert: SluiceNoLeader
         expr: sluice_raft_leader == 0
@@ -68,7 +68,7 @@ groups:
           summary: >-
             {{ $labels.instance }} knows no leader. Check that a majority of the voters can
             communicate.
-          runbook: docs/operate/cluster.md#check-a-cluster
+          runbook: docs/operate/trouble.md#two-nodes-are-down
 
       - alert: SluiceTooFewVoters
         expr: sluice_raft_voters < 3 and sluice_raft_voters + sluice_raft_learners > 1
@@ -91,7 +91,7 @@ groups:
           summary: >-
             {{ $labels.instance }} has seen several elections, and no node has restarted. Check
             the network, and look for paused processes.
-          runbook: docs/operate/run.md#alarms
+          runbook: docs/operate/trouble.md#answers-are-slow
 
       - alert: SluicePeerDisconnected
         expr: sluice_peer_connected == 0
@@ -102,7 +102,7 @@ groups:
           summary: >-
             {{ $labels.instance }} cannot reach node {{ $labels.peer }}. `sluice node list` shows
             the reason.
-          runbook: docs/operate/trouble.md#cannot-connect-to-a-peer
+          runbook: docs/operate/trouble.md#one-node-is-down
 
       - alert: SluicePeerLags
         expr: |
@@ -115,7 +115,7 @@ groups:
           summary: >-
             Node {{ $labels.peer }} of {{ $labels.job }} lags more and more. Check its disk and
             its network.
-          runbook: docs/operate/trouble.md#a-node-lags-and-gets-a-snapshot
+          runbook: docs/operate/trouble.md#answers-are-slow
 
       - alert: SluiceLedgerTimeLags
         expr: abs(sluice_ledger_lag_seconds) > 2
@@ -126,7 +126,7 @@ groups:
           summary: >-
             Ledger time on {{ $labels.instance }} differs from the clocks by more than 2 s. Check
             the disk and the clocks.
-          runbook: docs/operate/time.md#a-clock-is-wrong
+          runbook: docs/operate/trouble.md#a-clock-is-wrong
 
       - alert: SluiceClockIsWrong
         expr: abs(sluice_clock_offset_seconds) > 2
@@ -136,7 +136,7 @@ groups:
         annotations:
           summary: >-
             The clock of {{ $labels.instance }} differs from the other clocks by more than 2 s.
-          runbook: docs/operate/time.md#a-clock-is-wrong
+          runbook: docs/operate/trouble.md#a-clock-is-wrong
 
       - alert: SluiceIdsAreTooOld
         expr: |
@@ -149,7 +149,7 @@ groups:
           summary: >-
             {{ $labels.job }} rejects purchases because their ids are too old. Check the clocks of
             the application servers.
-          runbook: docs/operate/time.md#the-clock-of-a-client-is-wrong
+          runbook: docs/operate/trouble.md#a-clock-is-wrong
 
       - alert: SluiceNetworkIsSlow
         expr: histogram_quantile(0.99, rate(sluice_read_index_duration_seconds_bucket[5m])) > 0.05
@@ -160,7 +160,7 @@ groups:
           summary: >-
             {{ $labels.instance }} needs more than 50 ms to confirm its leadership, so refusals
             are slow. Check the network between the nodes.
-          runbook: docs/operate/run.md#alarms
+          runbook: docs/operate/trouble.md#answers-are-slow
 
   - name: sluice-storage
     rules:
@@ -173,7 +173,7 @@ groups:
           summary: >-
             A sync of the log on {{ $labels.instance }} takes more than 50 ms. The disk limits the
             rate of reservations.
-          runbook: docs/operate/run.md#alarms
+          runbook: docs/operate/trouble.md#answers-are-slow
 
       # 4 times log.disk_free_min. Change the rule if you change this setting.
       - alert: SluiceDiskIsNearlyFull
@@ -236,7 +236,7 @@ groups:
         annotations:
           summary: >-
             {{ $labels.instance }} lacks more events than before. Other nodes may still have them.
-          runbook: docs/operate/trouble.md#events-are-missing-on-this-node
+          runbook: docs/operate/trouble.md#events-are-missing-or-lost
 
       - alert: SluiceEventsAreLost
         expr: sluice_events_lost > 0
@@ -246,7 +246,7 @@ groups:
           summary: >-
             No node of {{ $labels.job }} has some events. Run `sluice reconcile` to find the
             affected orders.
-          runbook: docs/operate/trouble.md#events-are-lost
+          runbook: docs/operate/trouble.md#events-are-missing-or-lost
 
       - alert: SluiceEventReadsFail
         expr: sluice_events_reads_failed_total > 0
@@ -256,7 +256,7 @@ groups:
           summary: >-
             An event file of {{ $labels.instance }} is damaged, or its disk fails. The log of the
             node names the file.
-          runbook: docs/operate/run.md#alarms
+          runbook: docs/operate/trouble.md#events-are-missing-or-lost
 
       # 2 times stream.retention_bytes. Change the rule if you change this setting.
       - alert: SluiceEventsUseTooMuchDisk
@@ -268,7 +268,7 @@ groups:
           summary: >-
             {{ $labels.instance }} keeps too many events, because a consumer group does not
             advance.
-          runbook: docs/operate/consumer-groups.md#limit-the-stored-events
+          runbook: docs/operate/reconciliation.md#find-out-why-a-group-lags
 
   - name: sluice-clients
     rules:
@@ -281,7 +281,7 @@ groups:
         annotations:
           summary: >-
             Requests wait too long in the queue of {{ $labels.instance }}.
-          runbook: docs/operate/run.md#alarms
+          runbook: docs/operate/trouble.md#answers-are-slow
 
       - alert: SluiceNodeIsOverloaded
         expr: sluice_connections_waiting > 0
@@ -291,7 +291,7 @@ groups:
         annotations:
           summary: >-
             {{ $labels.instance }} gets more requests than it can decide.
-          runbook: docs/operate/run.md#alarms
+          runbook: docs/operate/trouble.md#answers-are-slow
 
       - alert: SluiceSlowClientsAreClosed
         expr: increase(sluice_faults_total{code="slow_client"}[5m]) > 0
@@ -300,7 +300,7 @@ groups:
         annotations:
           summary: >-
             {{ $labels.instance }} closes connections that do not read their replies.
-          runbook: docs/operate/trouble.md#hostile-clients
+          runbook: docs/reference/node.md#hostile-clients
 
       - alert: SluiceConnectionsAreNearlyUsedUp
         expr: sluice_connections_open / sluice_connections_max >= 0.9
@@ -310,7 +310,7 @@ groups:
         annotations:
           summary: >-
             {{ $labels.instance }} has used at least 90 percent of its connections.
-          runbook: docs/operate/trouble.md#all-connections-are-used-up
+          runbook: docs/operate/trouble.md#answers-are-slow
 
       - alert: SluiceConnectionsAreRefused
         expr: increase(sluice_connections_refused_total[5m]) > 0
@@ -319,7 +319,7 @@ groups:
         annotations:
           summary: >-
             {{ $labels.instance }} has reached its maximum of connections.
-          runbook: docs/operate/run.md#ports
+          runbook: docs/operate/trouble.md#answers-are-slow
 
       - alert: SluiceOutcomesAreUnknown
         expr: |
@@ -343,7 +343,7 @@ groups:
           summary: >-
             {{ $labels.job }} rejects requests, and no reservation succeeds. Check the keys and
             the clock of the gateway.
-          runbook: docs/operate/run.md#rejected-requests
+          runbook: docs/reference/sales.md#refused-tickets
 
       - alert: SluiceSaleRateIsReached
         expr: increase(sluice_rejections_total{reason="sale_rate"}[5m]) > 0
@@ -367,7 +367,7 @@ groups:
           summary: >-
             {{ $labels.instance }} cannot use its changed accounts or certificates. It would not
             start again.
-          runbook: docs/operate/security.md#a-reload-fails
+          runbook: docs/operate/trouble.md#a-node-does-not-start
 
       # 21 days is tls.expiry_warning. Change the rule if you change this setting.
       - alert: SluiceCertificateExpiresSoon
@@ -379,7 +379,7 @@ groups:
           summary: >-
             The certificate of {{ $labels.instance }} or its authority expires soon, or has
             expired.
-          runbook: docs/operate/security.md#tls
+          runbook: docs/operate/security.md#renew-the-certificates
 
       - alert: SluiceLoginsAreRefused
         expr: increase(sluice_logins_refused_total[5m]) > 0
@@ -389,7 +389,7 @@ groups:
         annotations:
           summary: >-
             A client of {{ $labels.instance }} has no token, or a revoked one.
-          runbook: docs/operate/security.md#send-a-token
+          runbook: docs/reference/access.md#send-a-token
 
       - alert: SluiceRequestsAreForbidden
         expr: increase(sluice_requests_forbidden_total[5m]) > 0
@@ -409,7 +409,7 @@ groups:
           summary: >-
             TLS handshakes with {{ $labels.instance }} fail. Check the certificate and the
             clients.
-          runbook: docs/operate/security.md#tls
+          runbook: docs/reference/access.md#tls
 
   - name: sluice-lines
     rules:
@@ -422,7 +422,7 @@ groups:
           summary: >-
             The line of {{ $labels.sale }} admits no users. A consumer group lags, the disk or the
             ledger is full, or an operator has postponed the sale.
-          runbook: docs/operate/consumer-groups.md#back-pressure
+          runbook: docs/operate/reconciliation.md#find-out-why-a-group-lags
 
       - alert: SluiceBeaconValueIsMissing
         expr: time() - max by (job, sale) (sluice_line_beacon_awaited_time_seconds > 0) > 30
@@ -443,7 +443,7 @@ groups:
         annotations:
           summary: >-
             A count in {{ $labels.job }} has found fewer units than buyers hold, so some confirms
-            will fail. The dashboard lists the products first. Count them again, or restock.
+            will fail. The console lists the products first. Count them again, or restock.
           runbook: docs/operate/trouble.md#a-product-has-a-shortfall
 
       - alert: SluiceGroupLags
@@ -454,7 +454,7 @@ groups:
         annotations:
           summary: >-
             The consumer group {{ $labels.group }} lags.
-          runbook: docs/operate/consumer-groups.md#find-out-why-a-group-lags
+          runbook: docs/operate/reconciliation.md#find-out-why-a-group-lags
 
       - alert: SluiceGroupHasNoMembers
         expr: sluice_group_members == 0
@@ -464,7 +464,7 @@ groups:
         annotations:
           summary: >-
             No consumer reads the events of the group {{ $labels.group }}.
-          runbook: docs/operate/consumer-groups.md#find-out-why-a-group-lags
+          runbook: docs/operate/reconciliation.md#find-out-why-a-group-lags
 
       # Only the leader exports groups. The rule also compares values of different leaders.
       - alert: SluiceDeadLettersRise
@@ -477,7 +477,7 @@ groups:
           summary: >-
             The group {{ $labels.group }} cannot process some events. `sluice dead list` shows
             them.
-          runbook: docs/operate/consumer-groups.md#dead-letters
+          runbook: docs/operate/reconciliation.md#dead-letters
 
       # Several nodes may have a report of a source. Only the newest one counts.
       - alert: SluiceReconciliationDiffers
@@ -534,4 +534,4 @@ groups:
           summary: >-
             {{ $labels.source }} has not reported a reconciliation for an hour. Check that it
             runs.
-          runbook: docs/operate/monitoring.md#reports
+          runbook: docs/operate/reconciliation.md#compare-the-order-table

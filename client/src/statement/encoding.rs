@@ -1,5 +1,5 @@
 //! The binary encoding of a stock statement: records of 64 bytes, little-endian.
-//! docs/operate/reconciliation.md lists the fields.
+//! docs/internals/statements.md lists the fields.
 //!
 //! The encoding starts with a header. The reservations follow in any order, then the products
 //! sorted by id, and last a trailer. The trailer has the number of reservations and products, the

@@ -103,7 +103,7 @@ mod tests {
     }
 
     /// Computed with the Python version of the function. See
-    /// docs/operate/reconciliation.md.
+    /// docs/internals/statements.md.
     const HASH_SHARE_OF_ENTRY: u128 = 0x2d31_3d3c_0d1c_aed7_053c_abd5_0b77_0003;
 
     #[test]

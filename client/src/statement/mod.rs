@@ -2,7 +2,7 @@
 //! which these units are counted.
 //!
 //! Auditors use it. A server exports its statement on its ops port, as
-//! docs/operate/reconciliation.md describes. This module computes, checks and decodes it.
+//! docs/internals/statements.md describes. This module computes, checks and decodes it.
 //! The totals and their hash follow from the events alone. So two servers return the same values
 //! for the same sequence.
 //!

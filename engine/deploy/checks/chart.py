@@ -3,6 +3,7 @@
 import contextlib
 import http.client
 import json
+import shlex
 import ssl
 import sys
 import threading
@@ -23,6 +24,7 @@ from control_plane import (
 )
 from kubelet import DOMAIN, Kubelet, disk, secret
 from sandbox import (
+    DEPLOY,
     GATEWAY,
     PATIENCE_S,
     Sandbox,
@@ -33,7 +35,9 @@ from sandbox import (
     spawn,
     wait_for,
 )
+from transcripts import Step, steps_under
 
+PAGE = (DEPLOY / "../../docs/operate/kubernetes.md").read_text()
 DATABASE = f"postgres://shop@{GATEWAY}/postgres"
 STOCK = 100_000
 VALUES = {
@@ -75,6 +79,20 @@ class Scenario:
 
     def sluice(self, *arguments: str) -> Any:
         return json.loads(self.kubelet.pods["sluice-0"].container.execute("sluice", *arguments, "--json"))
+
+    def follow(self, step: Step, old: str = "", new: str = "") -> None:
+        """Runs a command of the page, with one text replaced. `kubectl exec` would need a real kubelet."""
+        match shlex.split(step.command.replace(old, new)):
+            case ["kubectl", "exec", "deployment/sluice-backup", "--", *command]:
+                [pod] = wait_for("the pod of the backups", lambda: self.kubelet.ready("backup"))
+                printed = pod.container.execute(*command)
+            case ["kubectl", "exec", name, "--", *command]:
+                printed = wait_for(step.command, lambda: self.kubelet.pods[name].container.execute(*command))
+            case ["helm", verb, "sluice", "engine/deploy/chart", *flags]:
+                printed = helm(verb, *flags, f"--timeout={PATIENCE_S}s")
+            case words:
+                printed = run(*words)
+        assert step.accepts(printed), f"{step.command} has printed\n{printed}"
 
     def settle(self, count: int = 3) -> set[int]:
         wait_for("the rollout", lambda: is_rolled_out(count))
@@ -129,17 +147,20 @@ class Scenario:
         create(f"{CORE}/persistentvolumeclaims", "backups",
                spec={"accessModes": ["ReadWriteOnce"], "resources": {"requests": {"storage": "1Gi"}}})
         Path("values.json").write_text(json.dumps(VALUES))
-        for values in [], ["--values=values.json"], ["--values=values.json", "--set=stopped=true,restore.file=x"]:
+        Path("values.yaml").write_text(PAGE.split("```yaml\n")[1].split("```")[0])
+        restoring = ["--values=values.json", "--set=stopped=true,restore.file=x"]
+        for values in [], ["--values=values.yaml"], ["--values=values.json"], restoring:
             run("kubectl", "create", "--dry-run=server", "--validate=strict", "--warnings-as-errors", "-f-",
                 text=helm("template", *values))
-        helm("install", "--values=values.json", "--wait", f"--timeout={PATIENCE_S}s")
+        install, ask_status = steps_under("Install", PAGE)
+        self.follow(install, "values.yaml", "values.json")
         self.settle()
         # The shop keeps both, so an upgrade must not change them.
         self.token, self.authority = secret("sluice-credentials")["shop.token"], secret("sluice-tls")["ca.crt"]
         nodes = [self.kubelet.pods[f"sluice-{number}"] for number in range(3)]
         assert sorted(pod.spec["nodeName"][0] for pod in nodes) == ["a", "b", "c"]
         wait_for("liveness", lambda: all(pod.passes("livenessProbe") for pod in nodes + self.kubelet.ready("front")))
-        wait_for("a good status", lambda: self.sluice("status"))
+        self.follow(ask_status)
         self.sluice("product", "put", "phone", "--stock", str(STOCK), "--hold", "1h")
         Path("ca.crt").write_text(self.authority)
         for service in "sluice", "sluice-front":
@@ -176,7 +197,8 @@ class Scenario:
 
     def roll_out_a_setting(self) -> None:
         with self.selling():
-            upgrade("nodes.settings.stream.retention=47h,front.settings.adapters.deadline=3s")
+            [change] = steps_under("Change a setting or the version", PAGE)
+            self.follow(change, "--set ", "--set front.settings.adapters.deadline=3s,")
             self.settle()
         assert "47h" in json.dumps(self.sluice("check-config"))
 
@@ -230,16 +252,17 @@ class Scenario:
                      == secret("sluice-tls")["tls.crt"])
 
     def start_again(self, values: str, *lost: str, survivor: str = "") -> None:
+        stop, delete, restore, start, _ = steps_under("Restore", PAGE)
         expect_error("needs stopped", upgrade, values)
-        upgrade("stopped=true")
+        self.follow(stop)
         expect_error("exists", upgrade, values)
-        run("kubectl", "delete", "pvc", *lost)
-        helm("upgrade", "--reuse-values", "--set", values, "--wait", "--wait-for-jobs")
+        self.follow(delete, "data-sluice-0 data-sluice-1 data-sluice-2", " ".join(lost))
+        self.follow(restore, "restore.file=FILE", values)
         assert api(f"/apis/batch/v1/namespaces/{NAMESPACE}/jobs/sluice-restore")["status"]["succeeded"]
         if survivor:
             run("kubectl", "delete", "job", "sluice-restore")
             run("kubectl", "delete", "pvc", survivor)
-        upgrade("stopped=false,restore.file=,restore.survivor=")
+        self.follow(start)
         self.settle()
 
     def catch_up_and_resume(self) -> None:
@@ -270,8 +293,7 @@ class Scenario:
         drill = sys.argv[1], "drill", file, "--messages", file.parent, "--backup-key-file=backup.key", "--json"
         wait_for("a drill that has each sale", lambda: int(json.loads(run(*drill))["sold"]) == self.sold)
         self.start_again(f"restore.file={file.name}", "data-sluice-0", "data-sluice-1", "data-sluice-2")
-        [pod] = wait_for("the pod of the backups", lambda: self.kubelet.ready("backup"))
-        pod.container.execute("sluice", "reconcile", "--catch-up", "--messages", "/backups")
+        self.follow(steps_under("Restore", PAGE)[-1])
         assert int(self.sluice("product", "show", "phone")["sold"]) == self.sold
         self.catch_up_and_resume()
 

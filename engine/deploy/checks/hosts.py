@@ -1,24 +1,28 @@
-"""Hosts for `production.py`. Each has its own network, processes, users, /etc and /var/lib.
+"""Hosts for `production.py` and the manual. Each has its own network, processes, users, /etc and /var/lib.
 
-Call this only within the namespaces of `sandbox.isolate`, because it mounts over system folders.
+Call this only within the namespaces of `sandbox.isolate` or of a page, because it mounts over system folders.
 """
 
 import os
 import shutil
 import signal
 import sys
+from functools import partial
 from pathlib import Path
 
 from sandbox import DEPLOY, GATEWAY, run, spawn, wait_for
 
-ADDRESSES = {name: f"10.77.0.{number}"
-             for number, name in enumerate(["db1", "db2", "db3", "db4", "db5", "vault"], start=11)}
+NAMES = "db1", "db2", "db3", "db4", "db5", "vault", "sluice.internal"
+ADDRESSES = {name: f"10.77.0.{number}" for number, name in enumerate(NAMES, start=11)}
 
 STAND_INS = {
     "ssh": """pid=$(cat "$SANDBOX/machines/${1#root@}/pid"); shift
-        exec env -i PATH=/usr/bin SANDBOX="$SANDBOX" \
+        exec env -i PATH=/usr/bin:/usr/sbin SANDBOX="$SANDBOX" \
             nsenter --target "$pid" --mount --net --pid --uts sh -c "cd /home && $*" """,
-    "scp": 'host=${3#root@}; cp "$1" "$2" "$SANDBOX/machines/${host%:}/home"',
+    "scp": """case $2 in
+        root@*) path=${2#*:}; ssh "${2%%:*}" tar -c -C "${path%/*}" "${path##*/}" | tar -x -C "$3" ;;
+        *) host=${3#root@}; cp "$1" "$2" "$SANDBOX/machines/${host%:}/home" ;;
+        esac""",
     "systemctl": f'exec {os.path.realpath(sys.executable)} -B "$SANDBOX/systemctl.py" "$@"',
 }
 
@@ -31,6 +35,7 @@ BOOT = """set -e
     mount --bind home /home
     mount -t tmpfs tmpfs /var/log
     mount -t tmpfs tmpfs /run
+    cp ../../database/ca.pem /etc/ssl/certs/ca-certificates.crt
     touch booted
     sleep infinity & wait"""
 
@@ -52,6 +57,26 @@ def create_network(binary: str) -> None:
         Path("bin", name).chmod(0o755)
     run("mount", "-t", "overlay", "overlay", "-o", "lowerdir=bin:/usr/bin", "/usr/bin")
     os.environ["PATH"] = "/usr/bin:/usr/sbin"
+
+
+def start_database() -> None:
+    """It accepts only TLS with a password. The hosts get its authority as that of their system."""
+    programs = max(Path("/usr/lib/postgresql").glob("*/bin"))
+    run("sluice", "certificates", "database", "--host", "orders")
+    Path("database/password").write_text("PASSWORD")
+    run("chown", "-R", "nobody", "database")
+    as_owner = ["setpriv", "--reuid=nobody", "--regid=nogroup", "--clear-groups"]
+    run(*as_owner, programs / "initdb", "--no-sync", "--username=shop", "--pwfile=database/password", "database/data")
+    Path("database/data/pg_hba.conf").write_text("hostssl all all all scram-sha-256\n")
+    spawn("postgres", *as_owner, programs / "postgres", "-D", "database/data", "-h", "orders", "-k", "",
+          "--ssl=on", "--ssl_cert_file=../node.pem", "--ssl_key_file=../node.key",
+          "--dynamic_shared_memory_type=mmap")
+    wait_for("the database", partial(query, "CREATE DATABASE shop", "postgres"))
+    os.environ["SSL_CERT_FILE"] = os.path.abspath("database/ca.pem")
+
+
+def query(statement: str, database: str = "shop") -> str:
+    return run("psql", f"postgres://shop:PASSWORD@orders/{database}", "-Atc", statement).strip()
 
 
 class Host:

@@ -1,10 +1,10 @@
 """Follows docs/operate/production.md, with the commands and the files on that page.
+Then it changes the cluster as the other pages say, while buyers come through the doors.
 
 The shop is that of the door's guide, and the visitor that of its reference.
 """
 
 import json
-import os
 import re
 import shutil
 import ssl
@@ -12,8 +12,9 @@ import sys
 from functools import partial
 from pathlib import Path
 
-from hosts import Host, create_network
+from hosts import Host, create_network, query, start_database
 from sandbox import DEPLOY, expect_error, isolate, run, spawn, wait_for
+from transcripts import Step, steps_under
 
 ROOT = DEPLOY.parent.parent
 PAGE = (ROOT / "docs/operate/production.md").read_text()
@@ -26,11 +27,13 @@ def blocks(text: str, language: str) -> list[str]:
     return re.findall(rf"^```{language}\n(.*?)^```", text, re.DOTALL | re.MULTILINE)
 
 
-def commands(heading: str) -> list[str]:
-    return blocks(PAGE.split(f"## {heading}\n")[1].split("\n##")[0], "sh")
+def commands(page: str, heading: str) -> list[str]:
+    """The commands of a section, without the hidden ones."""
+    text = re.sub(r"<!-- run: .*", "", (ROOT / "docs/operate" / page).read_text())
+    return [step.command + "\n" for step in steps_under(heading, text)]
 
 
-PREPARE, INSTALL, FIND_CLUSTER, APPLY, ASK_READY = commands("Five commands")
+PREPARE, INSTALL, FIND_CLUSTER, _, ASK_READY = commands("production.md", "Five commands")
 
 
 def shell(script: str) -> str:
@@ -41,34 +44,13 @@ def operate(script: str) -> str:
     return shell(FIND_CLUSTER + script)
 
 
+def follow(step: Step) -> None:
+    printed = operate(step.command) if Path("production").exists() else shell(step.command)
+    assert step.accepts(printed), f"{step.command} has printed\n{printed}"
+
+
 def example(page: str, words: str) -> str:
     return next(block for block in blocks((ROOT / "docs" / page).read_text(), "python") if words in block)
-
-
-def start_database() -> None:
-    """It accepts only TLS with a password. The hosts get its authority as that of their system."""
-    programs = max(Path("/usr/lib/postgresql").glob("*/bin"))
-    run("sluice", "certificates", "database", "--host", "orders")
-    Path("database/password").write_text("PASSWORD")
-    run("chown", "-R", "nobody", "database")
-    as_owner = ["setpriv", "--reuid=nobody", "--regid=nogroup", "--clear-groups"]
-    run(*as_owner, programs / "initdb", "--no-sync", "--username=shop", "--pwfile=database/password", "database/data")
-    Path("database/data/pg_hba.conf").write_text("hostssl all all all scram-sha-256\n")
-    spawn("postgres", *as_owner, programs / "postgres", "-D", "database/data", "-h", "orders", "-k", "",
-          "--ssl=on", "--ssl_cert_file=../node.pem", "--ssl_key_file=../node.key",
-          "--dynamic_shared_memory_type=mmap")
-    wait_for("the database", partial(query, "CREATE DATABASE shop", "postgres"))
-    os.environ["SSL_CERT_FILE"] = os.path.abspath("database/ca.pem")
-
-
-def query(statement: str, database: str = "shop") -> str:
-    return run("psql", f"postgres://shop:PASSWORD@orders/{database}", "-Atc", statement).strip()
-
-
-def boot(name: str) -> Host:
-    host = Host(name)
-    host.run('cp "$SANDBOX/database/ca.pem" /etc/ssl/certs/ca-certificates.crt')
-    return host
 
 
 def start_shop() -> None:
@@ -104,16 +86,14 @@ def has_voters(count: int) -> bool:
 
 
 def set_up() -> None:
-    assert shell(PREPARE) == blocks(PAGE, "text")[0]
-    for name, text in re.findall(r"This is `(\S+)`.*?```\w+\n(.*?)```", PAGE, re.DOTALL):
-        if name == "drop.toml":
-            Path(name).write_text(text)
-        else:
-            assert Path("production", name).read_text() == text, name
+    Path("deploy.sh").write_text(blocks(PAGE, "sh")[0])
+    Path("drop.toml").write_text(blocks(PAGE, "toml")[0])
+    prepare, install, _, apply, ask_ready = steps_under("Five commands", PAGE)
+    follow(prepare)
     start_shop()
-    shell(INSTALL)
-    operate(APPLY)
-    wait_until_ready()
+    follow(install)
+    follow(apply)
+    wait_for("readiness", lambda: ask_ready.accepts(operate(ASK_READY)))
     assert operate("sluice digest --wait 60s").count(" agrees") == 2
     assert json.loads(shell(PREPARE.strip() + " --json"))["changed"] == []
     assert "installed" not in shell(INSTALL)
@@ -147,11 +127,10 @@ def lose(host: Host) -> None:
     wait_for(f"{host.name} to lead", partial(operate, f"sluice node transfer {node}"))
     host.kill()
     buy("db2", "bob")
-    reconcile, drill = commands("Lose a host, and run the drill")
+    reconcile = "sluice reconcile " + PREPARE.splitlines()[-1]
     assert "2 equal, 0 missing" in wait_for("the comparison", partial(operate, reconcile))
-    back_up, drill = drill.split("\n", 1)
+    drill = "".join(commands("backup.md", "Rehearse a restore")).replace("@vault", "@db2")
     wait_for("both sales in the drill", lambda: re.search(r"sold +2 units", operate(drill)))
-    shell(back_up)
     wait_for("the secret in a backup", lambda: "needs_apply" not in operate(drill))
     expect_error("status 1", operate, ASK_READY)
 
@@ -162,29 +141,29 @@ def serves(port: int, path: str) -> bool:
 
 def renew() -> None:
     old = shutil.copy("production/certificates/db2/node.pem", "old.pem")
-    shell(*commands("Renew the certificates"))
-    assert "restart" not in shell(INSTALL)
+    assert "restart" not in shell("".join(commands("security.md", "Renew the certificates")))
     for port, name in (7380, "node"), (443, "door"):
         wait_for(f"the {name}'s certificate", partial(serves, port, f"production/certificates/db2/{name}.pem"))
     assert not serves(7380, old)
 
 
 def replace_token() -> None:
-    shutil.copy("production/tokens/door.token", "old.token")
-    create, revoke = commands("Replace a token")
-    shell(create)
+    steps = commands("security.md", "Replace a token")
+    copy, create, _, revoke, *_ = (command.replace("shop", "door") for command in steps)
+    shell(copy + create)
     assert shell(INSTALL).count("systemctl restart sluice-door\n") == 3
     shell("for host in db1 db2 db3; do ssh root@$host systemctl restart sluice-door; done")
-    shell(revoke + INSTALL)
+    shell("accounts=production/shared/node/accounts.toml\n" + revoke + INSTALL)
     wait_for("the end of the old token", lambda: "token_refused" in operate(
         "sluice product list --token-file old.token --json || true"))
     buy("db1", "carol")
 
 
 def grow() -> None:
-    add, restart = commands("Add hosts")
+    add, *_ = commands("cluster.md", "Add hosts")
+    restart, *_ = commands("cluster.md", "Restart the hosts")
     for name in "db4", "db5":
-        boot(name)
+        Host(name)
     shell(add + INSTALL)
     wait_for("five voters", partial(has_voters, 5))
     shell(restart)
@@ -192,8 +171,9 @@ def grow() -> None:
 
 
 def move_backups(old: Host) -> None:
-    vault = boot("vault")
-    shell("sed -i s/^#backup/backup/ production/shared/hosts.toml; sluice prepare production\n" + INSTALL)
+    vault = Host("vault")
+    for step in steps_under("Give the backups their own host", PAGE):
+        follow(step)
     wait_for("a backup in the vault", partial(vault.run, "ls /var/lib/sluice-backup/*.jsonl"))
     vault.run("test ! -e /etc/sluice/node")
     assert old.run("systemctl is-active sluice-backup") == "inactive\n"
@@ -210,7 +190,7 @@ def use_public_certificate() -> None:
 def check(binary: str) -> None:
     create_network(binary)
     start_database()
-    db1, db2, _ = [boot(name) for name in ("db1", "db2", "db3")]
+    db1, db2, _ = [Host(name) for name in ("db1", "db2", "db3")]
     # The Debian package has left its sample on one host.
     db2.run(f"cat >/etc/sluice.toml <<'END'\n{(DEPLOY / 'debian/sluice.toml').read_text()}END")
     set_up()
@@ -219,7 +199,7 @@ def check(binary: str) -> None:
     operate("sluice drop start sneakers --yes")
     buy("db1", "ada")
     lose(db1)
-    boot("db1")
+    Host("db1")
     wait_for("three voters", partial(has_voters, 3))
     renew()
     replace_token()

@@ -98,6 +98,9 @@ def main() -> None:
             print((STATES / name).read_text() if (STATES / name).exists() else "inactive")
         case ["start", *flags, name]:
             start(name, waits="--no-block" not in flags)
+        case ["stop", pattern]:
+            for state in sorted(STATES.glob(pattern.removesuffix(".service"))):
+                stop(state.name)
         case ["restart", pattern]:
             for state in sorted(STATES.glob(pattern.removesuffix(".service"))):
                 stop(state.name)

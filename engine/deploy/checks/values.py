@@ -46,7 +46,7 @@ def refuse_bad_values() -> None:
 
 
 def accept_each_role_of_the_manual() -> None:
-    page = (DEPLOY / "../../docs/operate/security.md").read_text()
+    page = (DEPLOY / "../../docs/reference/access.md").read_text()
     table = page.partition("\n| role |")[2].partition("\n\n")[0]
     roles = re.findall(r"^\| `(\w+)`", table, re.MULTILINE)
     assert {"buy", "support"} <= set(roles), roles

@@ -1,4 +1,4 @@
-//! Builds the cluster of docs/operate/cluster.md with the configuration file and the commands on
+//! Builds the cluster of docs/reference/node.md with the configuration file and the commands on
 //! that page: with a list, and by hand from a single node that has sold units. Then it kills the
 //! first node, and checks that the other two continue the sale.
 //!
@@ -14,7 +14,8 @@ use std::time::{Duration, Instant};
 
 use rustix::process::{Pid, Signal, kill_process};
 
-const PAGE: &str = include_str!("../../../docs/operate/cluster.md");
+const PAGE: &str = include_str!("../../../docs/reference/node.md");
+const DIGESTS_PAGE: &str = include_str!("../../../docs/internals/statements.md");
 
 /// Number of hosts on the page.
 const HOSTS: usize = 3;
@@ -145,7 +146,7 @@ fn field<'a>(output: &'a str, name: &str) -> &'a str {
 
 #[test]
 fn the_documented_file_forms_a_cluster() {
-    let (mut hosts, mut lines) = (Hosts::new(), indented_lines("Create a cluster"));
+    let (mut hosts, mut lines) = (Hosts::new(), indented_lines("A cluster by hand"));
     let serve = lines.pop().unwrap();
     fs::write(hosts.path(1, "secret"), "5e".repeat(32)).unwrap();
     (1..=HOSTS).for_each(|host| hosts.write_config(host, &lines.join("\n")));
@@ -160,7 +161,7 @@ fn the_documented_file_forms_a_cluster() {
 #[test]
 fn the_documented_commands_build_a_cluster_that_survives_the_loss_of_its_first_node() {
     let (commands, mut file) =
-        (indented_lines("Without a list"), indented_lines("Create a cluster"));
+        (indented_lines("Without a list"), indented_lines("A cluster by hand"));
     file.retain(|line| !["list ", "secret_file ", "sluice "].iter().any(|it| line.starts_with(it)));
     let file = format!("{}\n", file.join("\n"));
     let (before, after) = file.split_once("[peers]\n").unwrap();
@@ -213,8 +214,10 @@ fn the_documented_commands_build_a_cluster_that_survives_the_loss_of_its_first_n
         HOSTS - 1,
         "all vote, and one of them leads: {list}"
     );
-    let digest =
-        PAGE.lines().find(|line| line.starts_with("    sluice digest --ops 10.0.0.1:")).unwrap();
+    let digest = DIGESTS_PAGE
+        .lines()
+        .find(|line| line.starts_with("    sluice digest --ops 10.0.0.1:"))
+        .unwrap();
     assert_eq!(hosts.run(1, digest.trim()).matches(" agrees").count(), HOSTS - 1);
 
     // The first node is killed, and the others continue with its data.

@@ -7,6 +7,9 @@ Python, Node and Java find Sluice's packages.
     <!-- file: NAME -->        Before a block: writes it into this file.
     <!-- run: COMMAND -->      Runs a command that readers need not see: see functions.sh.
     <!-- no node -->           The page starts its servers itself.
+    <!-- repeat -->            Before a block: repeats each command until it prints what is shown.
+    <!-- repeat: COMMAND -->   The same, with this hidden command before each try.
+    <!-- checked by FILE -->   This script runs the page instead.
 
 A command without output on the page must succeed. In an output, `…` stands for any text in a line,
 or alone for any lines. Times and random ids may differ, and so may the spaces between words.
@@ -19,67 +22,39 @@ import shlex
 import subprocess
 import sys
 import tempfile
-import textwrap
 from concurrent.futures import ThreadPoolExecutor
-from dataclasses import dataclass
 from pathlib import Path
+
+from transcripts import steps_of
 
 HERE = Path(__file__).resolve().parent
 ROOT = HERE.parents[2]
-PARTS = re.compile(
-    r"^ *<!-- run: (?P<hidden>(?s:.*?)) -->$"
-    r"|^(?: *<!-- file: (?P<file>\S+) -->\n(?: *<!-- from .* -->\n)?)?"
-    r" *```(?P<language>\w*)\n(?P<text>(?s:.*?))^ *```$",
-    re.MULTILINE,
-)
-COMMAND = re.compile(r"^\$ ((?:.*\\\n)*.*)\n((?:(?!\$ ).*\n)*)", re.MULTILINE)
-VARYING = re.compile(
-    r"\d{4}-\d\d-\d\d[T ]\d\d:\d\d(?::\d\d(?:\.\d+)?)?"  # a time
-    r"|\b1\d{12}\b"  # a time in milliseconds
-    r"|\b[0-9a-f]{32}\b"  # a random id
-)
 FOR_A_TERMINAL = re.compile(r"sluice (sale|line|door|ban|reserve|product tier) (?!.*--(json|csv))")
 # A URL must not be broken, and an error is one line.
 TOO_WIDE = re.compile(r"^(?! *https://|sluice: ).{81}", re.MULTILINE)
-PAGE_SECONDS = 240
+PAGE_SECONDS = 480
 
 
-@dataclass
-class Step:
-    line: int
-    command: str
-    shown: str = ""
+def command_of(step):
+    if not step.repeats:
+        return step.command
+    line = step.command
+    if step.before_each_try:
+        line = f"{step.before_each_try} >/dev/null && {line}"
+    if step.must_succeed:
+        return shlex.join(["await", "eval", line])
+    return shlex.join(["await_transcript", step.shown, line])
 
 
-def steps_of(page):
-    for part in PARTS.finditer(page):
-        line, text = page.count("\n", 0, part.start()) + 1, textwrap.dedent(part["text"] or "")
-        if part["hidden"]:
-            yield Step(line, part["hidden"])
-        elif part["file"]:
-            yield Step(line, f"write {part['file']} {shlex.quote(text)}")
-        elif part["language"] == "console":
-            assert text.startswith("$ "), f"the block in line {line} does not begin with a command"
-            for found in COMMAND.finditer(text):
-                yield Step(line + 1 + text.count("\n", 0, found.start()), *found.groups())
-
-
-def lines_of(text):
-    return [" ".join(line.split()) for line in VARYING.sub("#", text).splitlines() if line.strip()]
-
-
-def matches(shown, printed):
-    def pattern(line):
-        return r"(?:.*\n)*?" if line == "…" else ".*".join(map(re.escape, line.split("…"))) + "\n"
-
-    return re.fullmatch("".join(map(pattern, lines_of(shown))), "\n".join([*lines_of(printed), ""]))
+def needs_hosts(page):
+    return "<!-- run: start_production" in page
 
 
 def run(steps, has_node, options, folder):
     """Leaves the output and the exit code of each step in the folder."""
     script = [f"source {shlex.quote(str(HERE / 'functions.sh'))}", "start_node" * has_node]
     for nth, step in enumerate(steps):
-        script.append(f"{{ {step.command}\n}} >$results/{nth} 2>&1; echo $? >$results/{nth}.code")
+        script.append(f"{{ {command_of(step)}\n}} >$results/{nth} 2>&1; echo $? >$results/{nth}.code")
     (folder / "script").write_text("\n".join(script))
     (folder / "work").mkdir()
     packages = options.packages.resolve()
@@ -124,9 +99,9 @@ def check(page, options):
             exit_code = int(code.read_text())
             if options.show:
                 print(f"$ {step.command}\n{printed}")
-            if step.shown.strip() and not matches(step.shown, printed):
+            if not step.accepts(printed):
                 complaints.append(f"{step.line}: `{step.command}` has printed\n{printed}")
-            elif exit_code and not step.shown.strip(" …\n"):
+            elif exit_code and step.must_succeed:
                 complaints.append(f"{step.line}: `{step.command}` has failed\n{printed}")
             elif FOR_A_TERMINAL.match(step.command) and TOO_WIDE.search(printed):
                 complaints.append(f"{step.line}: `{step.command}` needs over 80 columns\n{printed}")
@@ -137,9 +112,10 @@ def main():
     parser = argparse.ArgumentParser(description=__doc__, formatter_class=argparse.RawTextHelpFormatter)
     parser.add_argument("programs", type=Path, help="the folder with the program sluice")
     parser.add_argument("packages", type=Path, help="the folder of `clients/check install`")
-    parser.add_argument("pages", type=Path, nargs="*", help="default: all")
+    parser.add_argument("pages", type=Path, nargs="*", help="default: all that need only one host")
     parser.add_argument("--libraries", type=Path, default=ROOT / "target/libraries")
     parser.add_argument("--show", action="store_true", help="print each command with its output")
+    parser.add_argument("--hosts", action="store_true", help="choose the pages with several hosts, which need root")
     options = parser.parse_args()
     for wrong in ("$ echo 1\n2", "$ echo 1; echo 2\n1", "$ false", "$ false\n…", "$ exit"):
         _, complaints = check(f"<!-- no node -->\n```console\n{wrong}\n```", options)
@@ -147,6 +123,9 @@ def main():
 
     paths = options.pages or [ROOT / "README.md", *sorted((ROOT / "docs").rglob("*.md"))]
     paths = [path for path in paths if any(steps_of(path.read_text()))]
+    paths = [path for path in paths if "<!-- checked by " not in path.read_text()]
+    if not options.pages:
+        paths = [path for path in paths if needs_hosts(path.read_text()) == options.hosts]
     assert paths, "no page has an example"
     failed = False
     with ThreadPoolExecutor(2) as threads:

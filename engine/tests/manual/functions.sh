@@ -22,6 +22,16 @@ await_output() { await prints "$@"; }
 
 prints() { "${@:2}" | grep -F -e "$1"; }
 
+# await_transcript SHOWN LINE: repeats a command line until its output matches, and prints this.
+await_transcript() {
+    local end=$((SECONDS + 90))
+    while eval "$2" >"$results"/awaited 2>&1; [ "$SECONDS" -lt "$end" ]; do
+        python3 "$repository"/engine/tests/manual/transcripts.py "$1" <"$results"/awaited && break
+        sleep 1
+    done
+    cat "$results"/awaited
+}
+
 start_node() {
     sluice serve --data "$results"/node >"$results"/node.log 2>&1 &
     await sluice product list || exit
@@ -62,4 +72,56 @@ start_mariadb() {
         --bind-address=127.0.0.1 >"$folder"/log 2>&1 &
     await "${as_root[@]}" "SELECT 1" &&
         "${as_root[@]}" "CREATE DATABASE shop; CREATE USER shop; GRANT ALL ON shop.* TO shop"
+}
+
+# A running drop of 1,000 pairs.
+apply_sneakers() {
+    printf '%s\n' 'drop = "sneakers"' 'opens = "2037-01-15T19:00Z"' 'limit = 1' 'user_rate = "5/s"' \
+        'products.SNK-AIR-43 = { stock = 1000 }' >drop.toml
+    await sluice apply drop.toml --deadline 60s && sluice drop start sneakers --yes --deadline 60s
+}
+
+# buy USER: holds a pair of that drop, and pays.
+buy() {
+    sluice cart hold "cart-of-$1" SNK-AIR-43 --user "$1" --deadline 60s &&
+        sluice cart confirm "cart-of-$1" SNK-AIR-43 --user "$1" --deadline 60s
+}
+
+# start_production: the hosts of docs/operate/production.md without doors, and the drop above. The
+# page reaches them with ssh and scp. It needs root.
+start_production() {
+    export SANDBOX=$results SSL_CERT_FILE=$results/database/ca.pem
+    export SLUICE_POSTGRES='postgres://shop:PASSWORD@orders/shop?sslmode=verify-full&sslrootcert=system'
+    with_hosts "create_network('$(command -v sluice)'); start_database()" || exit
+    # The stand-ins for ssh and scp must hide the real programs.
+    PATH=$results/bin:$PATH
+    boot db1 db2 db3 || exit
+    sluice prepare production --host db1,db2,db3 --postgres "$SLUICE_POSTGRES" || exit
+    sed -n '/^# deploy.sh/,/^exit/p' "$repository"/docs/operate/production.md >deploy.sh
+    sh deploy.sh || exit
+    # shellcheck source=/dev/null
+    source production/operator/env
+    apply_sneakers && await_output sluice_orders sluice group list || exit
+}
+
+with_hosts() {
+    env --chdir="$results" PYTHONPATH="$repository"/engine/deploy/checks python3 -c "from hosts import *; $1"
+}
+
+# await_voters COUNT
+await_voters() { await_transcript "$1" "sluice node list | grep -cE '(leader|voter) .*:7401'" | grep -x "$1"; }
+
+# boot HOST…
+boot() {
+    local host
+    for host; do with_hosts "Host('$host')" || return; done
+}
+
+# destroy HOST…: cuts their power, and takes their disks away.
+destroy() {
+    local host
+    for host; do
+        ip link delete "$host" && kill -KILL "$(<"$results/machines/$host/pid")" &&
+            mv --backup=numbered -T "$results/machines/$host"{,.lost} || return
+    done
 }

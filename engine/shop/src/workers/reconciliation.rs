@@ -3,7 +3,7 @@
 //! The worker of `orders` commits the events of a product in their order. So at each moment, its
 //! rows must equal the engine's state at one sequence, however much the worker lags. The
 //! reconciliation finds this sequence, and asks a node for its stock statement at exactly this
-//! sequence. It changes nothing. `docs/operate/reconciliation.md` describes statements.
+//! sequence. It changes nothing. `docs/internals/statements.md` describes statements.
 //!
 //! Events of different products have no common order, so each product has its own sequence.
 

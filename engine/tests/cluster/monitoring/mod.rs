@@ -142,7 +142,7 @@ fn each_alert_has_a_severity_a_summary_a_runbook_and_a_unit_test() {
 
 #[test]
 fn each_alarm_of_the_manual_has_a_rule() {
-    let (manual, alerts) = (read("docs/operate/run.md"), alerts());
+    let (manual, alerts) = (read("docs/reference/node.md"), alerts());
     let alarms: Vec<&str> = between(&manual, "## Alarms", "\n## ").split("- **`").collect();
     assert!(alarms.len() > 20, "only {} alarms were found", alarms.len());
     for selector in alarms[1..].iter().map(|alarm| alarm.split('`').next().unwrap()) {

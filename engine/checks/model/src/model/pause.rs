@@ -1,5 +1,5 @@
 //! The pause of a restored ledger: how it begins, what must wait, and how it ends
-//! (`docs/operate/catch-up.md`).
+//! (`docs/reference/restore.md`).
 
 use std::sync::Arc;
 

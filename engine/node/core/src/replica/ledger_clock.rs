@@ -2,7 +2,7 @@
 //!
 //! The clock runs on the leader's monotonic clock, and approaches the median clock of the voters
 //! slowly. It jumps only after an outage, or after a restart of all nodes. So one wrong system
-//! clock cannot end holds early. docs/operate/time.md has the rules.
+//! clock cannot end holds early. docs/reference/node.md has the rules.
 //!
 //! A new leader must know whether there was an outage, even if its system clock is wrong. So the
 //! nodes pass an *anchor* to each other: the latest value of the ledger clock at which the cluster

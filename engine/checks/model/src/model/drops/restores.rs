@@ -1,5 +1,5 @@
 //! The draws of a restored ledger, and the rounds of the orders that it takes over
-//! (`docs/operate/catch-up.md`).
+//! (`docs/reference/restore.md`).
 
 use std::collections::{BTreeMap, BTreeSet};
 use std::sync::Arc;

@@ -1,6 +1,6 @@
 //! The takeover: a paused ledger repeats what the lost cluster has done after the backup.
 //!
-//! The rules are in `docs/operate/catch-up.md`. Each *row* is a run of items: one version of an
+//! The rules are in `docs/reference/restore.md`. Each *row* is a run of items: one version of an
 //! order, a return, a count or a change. The model moves its sequence and its clock back to those
 //! of the row, uses its ordinary rules, and then discards the events.
 //!

@@ -1,0 +1,1 @@
+../../tests/manual/transcripts.py
