@@ -9,6 +9,7 @@ use zerocopy::little_endian::{U32, U64};
 use crate::request::RequestItem;
 use crate::response::Answer;
 use crate::sale::SaleName;
+use crate::text::TextFields;
 use crate::ticket::{KeySecret, TicketKey};
 use crate::wire_type::layouts;
 
@@ -30,6 +31,24 @@ pub const PERIOD_KEYS: usize = PAST_KEYS + 2;
 
 /// The bytes of one bulletin.
 pub type BulletinBytes = [u8; BULLETIN_LEN];
+
+/// The note of each hold with which a door counts a visitor.
+pub const SEAT_NOTE: &str = "sluice:visitor";
+
+/// The room whose visitors a door would count in a product with this name.
+pub fn room_of_seats(product: &str) -> Option<&str> {
+    product.strip_suffix(".seats").or_else(|| product.strip_suffix(".extra"))
+}
+
+/// Whether a hold with these texts only counts a visitor. The note alone does not decide, because a
+/// shop may let buyers write notes.
+#[inline]
+pub fn is_seat(texts: TextFields<'_>) -> bool {
+    texts.note == SEAT_NOTE.as_bytes()
+        && texts.id.is_empty()
+        && texts.order.is_empty()
+        && std::str::from_utf8(texts.product).ok().and_then(room_of_seats).is_some()
+}
 
 layouts! {
     /// Posts bulletins, and asks for those that were posted since the last reply.

@@ -450,6 +450,9 @@ impl Report {
             TicketFault::NotAdmitted => {
                 self.detail("the ticket was used, or the line has withdrawn it: join again")
             }
+            TicketFault::WrongReservation => self.detail(
+                "the single-use ticket belongs to another order: get a new ticket for this one",
+            ),
             TicketFault::TooManyUnits => {
                 self.detail("the ticket allows fewer units: reserve at most the units of its claim")
             }

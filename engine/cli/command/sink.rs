@@ -29,6 +29,10 @@ use super::output::{CommandError, Exit, printable};
 use super::repair::database::{self, orders_table, postgres_targets, shard_groups, sink_tables};
 use super::repair::printed_commands::PrintedCommands;
 
+/// How the destination of a sink's group begins. Stored bindings depend on these texts.
+pub(super) const POSTGRES_LABEL: &str = "PostgreSQL table";
+pub(super) const MYSQL_LABEL: &str = "MySQL table";
+
 /// Maintain a table of orders in PostgreSQL, with one row for each reservation.
 #[derive(Debug, Args)]
 pub struct PostgresSinkArgs {
@@ -67,7 +71,7 @@ impl PostgresSinkArgs {
             &commands,
             targets,
             |target, settings| {
-                settings.destination = Some(format!("PostgreSQL table {}", self.table));
+                settings.destination = Some(format!("{POSTGRES_LABEL} {}", self.table));
                 let orders = OrdersTable::new(orders_table(&self.table));
                 target.into_database(settings, sink_tables(self.schema.as_deref()), orders)
             },
@@ -109,7 +113,7 @@ impl MysqlSinkArgs {
             &commands,
             targets,
             |(target, orders), settings| {
-                settings.destination = Some(format!("MySQL table {}", self.table));
+                settings.destination = Some(format!("{MYSQL_LABEL} {}", self.table));
                 Ok(target.into_database(settings, orders))
             },
         )

@@ -16,6 +16,7 @@ use sluice_client::{
     Client, Error, NamedReserve, Product, ProductKey, Reservation, ReservationId, ReservationState,
     ReserveOutcome, UserKey,
 };
+use sluice_protocol::door::SEAT_NOTE;
 
 /// The most seats that one admission takes, one after the other.
 const SEATS_PER_TURN_MAX: u128 = 64;
@@ -149,7 +150,7 @@ impl SeatHistory {
         holder: UserKey,
     ) -> Result<bool, Error> {
         let Some(id) = self.next_id else { return Ok(false) };
-        let request = NamedReserve::new(product, holder, 1).with_new_id(id);
+        let request = NamedReserve::new(product, holder, 1).with_new_id(id).with_note(SEAT_NOTE);
         Ok(matches!(client.reserve_order(&request).await?, ReserveOutcome::Reserved { .. }))
     }
 }

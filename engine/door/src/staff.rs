@@ -92,6 +92,15 @@ pub async fn set_capacity(
     count_visitors(client, sale, &seats).await
 }
 
+/// The present [`RoomCapacity::idle`] of a room, if it exists.
+///
+/// # Errors
+/// The cluster does not answer.
+pub async fn idle_time(client: &Client, sale: &str) -> Result<Option<Duration>, DoorError> {
+    let seats = client.product(SeatNames::of(sale).seats).await?;
+    Ok(seats.map(|seats| Duration::from_millis(seats.terms.hold_ms.into())))
+}
+
 async fn put_seats(
     client: &Client,
     names: &SeatNames,

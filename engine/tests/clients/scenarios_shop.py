@@ -75,13 +75,30 @@ async def texts_stay_texts(stage: Stage) -> None:
     await stage.stock(held=1)
 
 
-@scenario(since="856d6e24")
-async def tickets(stage: Stage) -> None:
-    shop, sale = await stage.client(), f"sales/{stage.name}"
+async def require_tickets(stage: Stage) -> None:
+    sale = f"sales/{stage.name}"
     await stage.ask("PUT", sale, requires_ticket=True)
     await stage.ask("PUT", f"{sale}/keys/1", secret="0123456789abcdef" * 4)
     await stage.ask("PUT", f"{sale}/products/{stage.name}")
     await stage.ask("POST", f"{sale}/open")
+
+
+@scenario(http_only=True)
+async def a_cart_uses_a_single_use_ticket_once(stage: Stage) -> None:
+    shop = await stage.client()
+    await require_tickets(stage)
+    issued = await shop.ticket("done", sale=stage.name, user="ada", single_use=True, valid_ms=600_000)
+    buyer = {"user": "ada", "ticket": issued["ticket"]}
+    for status, units in [("insufficient", 11), ("reserved", 1), ("reserved", 2)]:
+        await shop.hold_cart(status, cart=stage.name, items=stage.items(units), **buyer)
+    await shop.hold_cart("bad_ticket", cart=f"{stage.name}-2", items=stage.items(1), **buyer)
+    await stage.stock(held=2)
+
+
+@scenario(since="856d6e24")
+async def tickets(stage: Stage) -> None:
+    shop = await stage.client()
+    await require_tickets(stage)
     await shop.reserve("bad_ticket", ok=False)
     for single_use, held in [(True, 1), (False, 3)]:
         terms = {"single_use": single_use, "valid_ms": 600_000}

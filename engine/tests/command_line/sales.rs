@@ -118,6 +118,28 @@ fn each_product_of_a_command_has_its_own_outcome() {
 }
 
 #[test]
+fn a_cart_keeps_a_single_use_ticket_and_older_commands_say_when_it_is_used_up() {
+    let shop = TestShop::start();
+    shop.run(OPEN_SALE);
+    let warning = |command: &str| String::from_utf8(shop.shell(command).stderr).unwrap();
+    let issue = "sluice sale ticket drop --user 2 --key 1 --key-file 1.key --valid-for 1h";
+    let new_ticket = || shop.expect(&format!("{issue} --single-use"), 0, "ticket");
+    for older in ["reserve 42 --quantity 11", "basket 42=11"] {
+        let issued = new_ticket();
+        let command = format!("sluice {older} --user 2 --ticket {}", issued["ticket"]);
+        assert_eq!(warning(&command.replace("--user 2", "--user 3")), "");
+        // With an id, it may be a retry, so the log decides it.
+        let warned = warning(&format!("{command} --id {}", issued["id"]));
+        assert!(warned.contains("used up") && warned.contains("sluice cart hold"), "{warned}");
+    }
+    let flags = format!("--user 2 --ticket {}", new_ticket()["ticket"]);
+    shop.expect(&format!("sluice cart hold A 42=11 {flags}"), 1, "insufficient");
+    shop.expect(&format!("sluice cart hold A 42 {flags}"), 0, "reserved");
+    let shop = shop.kill_and_restart();
+    shop.expect(&format!("sluice cart hold B 42 {flags}"), 1, "bad_ticket");
+}
+
+#[test]
 fn a_ticket_is_valid_until_its_key_is_removed() {
     let shop = TestShop::start();
     shop.run(OPEN_SALE);

@@ -1,6 +1,9 @@
 //! A shop that keeps its stock elsewhere, and admits by a number of visitors and a rate.
 
+use std::process::Command;
+
 use serde_json::json;
+use sluice_protocol::door::SEAT_NOTE;
 
 use crate::site::{Site, wait_until};
 use crate::visitor::Visitor;
@@ -48,6 +51,29 @@ fn nobody_waits_below_the_limits_and_all_doors_count_together() {
     assert_eq!(visitors[3].get("/checkout").status, 200);
     before_the_badge.at(doors[0].address).wait_for("admitted");
     assert_eq!(site.done("door show drop")["visitors"], 4, "a lost answer takes no second seat");
+}
+
+#[test]
+fn seats_are_marked_and_staff_learn_which_groups_get_their_events() {
+    let site = room("--visitors 3 --rate 100/s");
+    let door = site.door(&[]);
+    enter_freely(&mut door.visitor("192.0.2.1"));
+    let words = ["reservations", "--product", "drop.seats", "--json", "--server", &site.node.url];
+    let listed = Command::new(env!("CARGO_BIN_EXE_sluice")).args(words).output().unwrap();
+    assert!(String::from_utf8_lossy(&listed.stdout).contains(SEAT_NOTE), "{listed:?}");
+    site.done("group create mails --kind confirmed");
+    site.done("group create carts");
+    let changed = site.done("door capacity drop --visitors 4 --rate 100/s");
+    assert_eq!(changed["groups_with_visitors"], json!(["carts"]));
+}
+
+#[test]
+fn the_idle_time_outlasts_off_and_on_and_a_new_capacity() {
+    let site = room("--visitors 3 --rate 100/s --idle 20m");
+    site.done("door off drop");
+    site.done("door on drop");
+    site.done("door capacity drop --visitors 4 --rate 100/s");
+    assert_eq!(site.done("product show drop.seats")["hold_ms"], 20 * 60_000);
 }
 
 #[test]

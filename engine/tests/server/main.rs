@@ -16,6 +16,7 @@ mod client_tls;
 mod config;
 mod direct_baskets;
 mod direct_carts;
+mod draw_retention;
 mod event_threads;
 mod forgotten_early;
 mod hostile_clients;

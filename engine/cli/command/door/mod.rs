@@ -4,9 +4,11 @@
 //! - `staff`: capacity, the switch, a tester's link, and the bans of addresses
 //! - `pass`: lets staff into the protected paths
 //! - `check`: looks for mistakes in the set-up
+//! - `seat_readers`: the warning of `sluice door capacity`
 
 mod check;
 mod pass;
+mod seat_readers;
 mod serve;
 mod staff;
 

@@ -10,10 +10,13 @@ use sluice_door::Subscriber;
 use sluice_door::staff::{self, AddressBan, RoomCapacity};
 use sluice_input::parse_rate;
 
+use super::seat_readers::warn_about_readers;
 use crate::command::admission::SaleNameArgs;
 use crate::command::input::arguments::{parse_small, parse_user_key};
 use crate::command::input::time::parse_duration;
 use crate::command::output::{CommandOutput, Exit, count_of, printer};
+
+const IDLE_DEFAULT: Duration = Duration::from_secs(5 * 60);
 
 #[derive(Debug, Args)]
 pub(super) struct CapacityArgs {
@@ -23,9 +26,9 @@ pub(super) struct CapacityArgs {
     /// Admit visitors at most at this rate, such as 10/s
     #[arg(long, value_name = "RATE", value_parser = parse_rate)]
     rate: RateLimit,
-    /// Count a visitor out after this time without a request
-    #[arg(long, value_name = "TIME", default_value = "5m", value_parser = parse_idle)]
-    idle: Duration,
+    /// Count a visitor out after this time without a request [default: unchanged, or 5m]
+    #[arg(long, value_name = "TIME", value_parser = parse_idle)]
+    idle: Option<Duration>,
     #[command(flatten)]
     sale: SaleNameArgs,
 }
@@ -34,10 +37,18 @@ impl CapacityArgs {
     pub(super) fn run(&self) -> Exit {
         let SaleNameArgs { name, remote } = &self.sale;
         remote.run(async |client| {
-            let capacity =
-                RoomCapacity { visitors: self.visitors, rate: self.rate, idle: self.idle };
+            let idle = match self.idle {
+                Some(idle) => idle,
+                None => staff::idle_time(&client, name).await?.unwrap_or(IDLE_DEFAULT),
+            };
+            let capacity = RoomCapacity { visitors: self.visitors, rate: self.rate, idle };
             let active = staff::set_capacity(&client, name, capacity).await?;
-            let fields = json!({ "sale": name, "visitors_max": self.visitors, "visitors": active });
+            let mut fields =
+                json!({ "sale": name, "visitors_max": self.visitors, "visitors": active });
+            let readers = warn_about_readers(&client).await;
+            if remote.is_json() && !readers.is_empty() {
+                fields["groups_with_visitors"] = readers.into();
+            }
             Ok(CommandOutput::success("done", fields))
         })
     }

@@ -9,6 +9,7 @@ use sluice_client::{Basket, Client, ProductKey, ReservationKey, Return, Ticket, 
 use sluice_json::refusals::{with_pause_message, with_refused_draw};
 use sluice_json::views::basket_report;
 
+use super::single_use::{fixes_id, warn_if_used_up};
 use crate::command::input::arguments::{
     parse_note, parse_product_key, parse_quantity, parse_reservation_key, parse_ticket,
     parse_user_key, parse_version,
@@ -73,7 +74,12 @@ impl BasketContentArgs {
             json!({ "id": id.to_string(), "user": stored_user_json(client, &self.user).await });
         let output = CommandOutput::of(command, fields, &report).map_err(name_id)?;
         let is_refused = report.refusal.is_some() || report.failed_items.is_some();
+        let has_fixed_id = fixes_id(self.ticket, &id);
+        if has_fixed_id {
+            warn_if_used_up(client, &id, &report).await;
+        }
         let note = match version {
+            1 if has_fixed_id => "Nothing is reserved.",
             1 => "Nothing is reserved. To try again, use another id.",
             _ => "Nothing has changed. To try again, use a higher --order-version.",
         };

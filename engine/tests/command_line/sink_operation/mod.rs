@@ -6,7 +6,7 @@
 //! - `live_tables`: a catch-up with tables that another cluster uses
 //! - `messages`: the errors and stalls of a sink
 //! - `forgetting`, `reused_ids`: the rows of forgotten customers, and of two orders with one id
-//! - `rounds`: the rows of drops
+//! - `rounds`: the rows of drops; `seats`: the visitors of a door get none
 //! - `triggers`: the errors of a shop's triggers
 
 mod forgetting;
@@ -15,5 +15,6 @@ mod messages;
 mod older_tables;
 mod reused_ids;
 mod rounds;
+mod seats;
 mod site;
 mod triggers;

@@ -14,6 +14,7 @@ on_each_port! {
     a_pool_in_a_limited_sale_lets_a_user_buy_up_to_the_limit,
     a_sale_admits_only_the_tickets_that_it_has_issued,
     a_forged_ticket_does_not_use_up_the_id_of_the_real_one,
+    a_single_use_ticket_outlasts_each_refusal_of_a_cart_and_buys_once,
     tickets_and_bans_belong_to_named_users,
 }
 
@@ -109,6 +110,43 @@ fn a_forged_ticket_does_not_use_up_the_id_of_the_real_one(shop: &mut Shop) {
     shop.fails(&buy, "bad_ticket fault=missing");
     shop.fails(&buy.with("ticket", forged.to_string()), "bad_ticket");
     shop.succeeds(&buy.with("ticket", ticket.to_string()), "reserved");
+}
+
+fn a_single_use_ticket_outlasts_each_refusal_of_a_cart_and_buys_once(shop: &mut Shop) {
+    put_sale_with_tickets(shop, "SNK");
+    shop.set_up(&put_product("LACES", 9).with("per_user_limit", 1));
+    shop.set_up(&put_product("SOON", 9).with("opens_ms", 9_999_999_999_999_u64));
+    shop.set_up(&put_product("OVER", 9).with("closes_ms", 1));
+    let terms = json!({ "user": "ada", "single_use": true, "valid_ms": "1h" });
+    let [first, second] = [(); 2].map(|()| shop.issue_ticket(&terms));
+    let with = |issued: &Value, call: Call| call.with("ticket", issued["ticket"].clone());
+    let cart = |name, items: &[(&str, u32)]| with(&first, hold_cart(name, "ada", items));
+    let older = |it: &Value| with(it, reserve(it["id"].as_str().unwrap(), "SNK", "ada", 1));
+    let one = ("SNK", 1);
+
+    shop.fails(&cart("A", &[("SNK", 6)]), "insufficient");
+    shop.fails(&cart("A", &[one, ("LACES", 2)]), "limit_reached");
+    shop.fails(&cart("A", &[one, ("SOON", 1)]), "not_open");
+    shop.fails(&cart("A", &[one, ("OVER", 1)]), "closed");
+    shop.fails(&cart("A", &[one, ("NONE", 1)]), "unknown_product");
+    shop.fails(&with(&first, hold_cart("A", "bob", &[one])), "bad_ticket");
+    shop.operator.done(r#"PUT /v1/bans/ada {"reason":4}"#);
+    shop.fails(&cart("A", &[one]), "banned");
+    shop.operator.done("DELETE /v1/bans/ada");
+
+    shop.succeeds(&cart("A", &[one]), "reserved order=A#1 repeated=0");
+    shop.succeeds(&cart("A", &[one]), "reserved order=A#1 repeated=1");
+    shop.succeeds(&cart("A", &[("SNK", 2)]), "reserved order=A#1 version=2");
+
+    shop.fails(&cart("B", &[one]), "bad_ticket");
+    shop.succeeds(&hold_cart("B", "ada", &[("LACES", 1)]), "reserved");
+    shop.fails(&cart("B", &[one]), "bad_ticket");
+    shop.fails(&older(&first), "tombstone");
+    shop.succeeds(&cart("A", &[]), "cancelled");
+    shop.fails(&cart("A", &[one]), "bad_ticket");
+    shop.succeeds(&older(&second), "reserved");
+    shop.fails(&with(&second, hold_cart("A", "ada", &[one])), "bad_ticket");
+    shop.succeeds(&show_product("SNK"), "done held=1");
 }
 
 fn tickets_and_bans_belong_to_named_users(shop: &mut Shop) {

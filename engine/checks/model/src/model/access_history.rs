@@ -11,7 +11,7 @@ use sluice_protocol::limits::{ITEMS_MAX, SALES_PAGE_MAX};
 use sluice_protocol::request::ReserveItem;
 use sluice_protocol::response::{LedgerPosition, ProductReply, ProductView};
 use sluice_protocol::sale::{SaleName, SaleReply};
-use sluice_protocol::ticket::TicketReserveItem;
+use sluice_protocol::ticket::{TicketFault, TicketReserveItem};
 use sluice_protocol::tier::TierReply;
 use sluice_protocol::{Answer, ProductId, RefusedField, Status, UserId};
 
@@ -66,6 +66,16 @@ impl Timeline {
         };
         let items = request.reserve_items();
         let item = TicketReserveItem { reserve: items[position], ticket };
+        // A cart acts under the id of its ticket, until something has used this id.
+        let ticket_id = ticket.claims().reservation;
+        let cart_ticket = ticket_id.filter(|_| matches!(request, RecordedRequest::Cart(_)));
+        if let Some(id) = cart_ticket
+            && verdict == TicketVerdict::Invalid(TicketFault::WrongReservation as u8)
+        {
+            let mut states = indexes.map(|index| PastState(self, self.at(index)));
+            return states.any(|state| !<dyn ShopState>::is_unused_ticket(&state, id.0));
+        }
+        let order = cart_ticket.unwrap_or(item.reserve.id()).0;
         // A basket has no verdict for an unknown product.
         let product = item.reserve.product().0;
         let is_unknown =
@@ -84,6 +94,7 @@ impl Timeline {
                         && is_verdict_true(
                             verdict,
                             &item,
+                            order,
                             access.selling_sale_of(product),
                             times_ms,
                         )

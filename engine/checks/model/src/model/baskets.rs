@@ -332,6 +332,6 @@ pub(super) fn is_about_hold_time(answer: &Answer) -> bool {
         && answer.refused_field().is_some_and(|(field, ..)| field == RefusedField::HoldMs)
 }
 
-fn is_single_use(items: &[BasketCommand]) -> bool {
+pub(super) fn is_single_use(items: &[BasketCommand]) -> bool {
     items.iter().any(|item| matches!(item.reserve.ticket, TicketVerdict::SingleUse(_)))
 }

@@ -5,7 +5,7 @@ use sluice_ledger::command::{BasketCommand, CartTerms, TicketVerdict};
 use sluice_protocol::ReservationState::{Confirmed, Held};
 use sluice_protocol::cart::{cart_order_id, split_cart_order_id};
 use sluice_protocol::ticket::TicketFault;
-use sluice_protocol::{Answer, InvalidCause, Texts};
+use sluice_protocol::{Answer, InvalidCause, ReservationId, Texts};
 
 use super::cart_rows::ModelCart;
 use super::record::ModelRecord;
@@ -55,6 +55,11 @@ impl SentCart<'_> {
     pub(super) fn order_id(&self, number: u16) -> u128 {
         let (name, sent) = self.name();
         if number == sent { self.items[0].reserve.id } else { cart_order_id(name, number).id().0 }
+    }
+
+    /// The ids of the tombstones which say that this order has used the single-use ticket.
+    pub(super) fn ticket_marks(&self, order: u128) -> [u128; 2] {
+        [0, (order % (1 << 62)).max(1)].map(|bits| self.terms.ticket_id ^ bits)
     }
 
     fn is_empty(&self) -> bool {
@@ -181,14 +186,24 @@ impl dyn ShopState + '_ {
             None => 1,
         };
         let mut items = request.items.clone();
+        let [ticket, receipt] = request.ticket_marks(id);
+        let is_own = version > 1 && self.record(receipt).is_some();
+        let is_foreign = ticket != 0 && !self.is_unused_ticket(ticket) && !is_own;
         for item in &mut items {
-            if item.reserve.id != id && matches!(item.reserve.ticket, TicketVerdict::SingleUse(_)) {
+            if is_foreign && matches!(item.reserve.ticket, TicketVerdict::SingleUse(_)) {
                 item.reserve.ticket = TicketVerdict::Invalid(TicketFault::WrongReservation as u8);
             }
             item.reserve.id = id;
             item.version = version;
         }
         Ok(items)
+    }
+
+    /// Whether it is certain that nothing has used the single-use ticket with this id.
+    pub(super) fn is_unused_ticket(&self, id: u128) -> bool {
+        ReservationId(id).created_ms() >= Some(self.horizon().timed_ms)
+            && self.record(id).is_none()
+            && self.newest_purchase(id).is_none()
     }
 
     pub(super) fn has_user_and_items(&self, order: &LastOrder, request: &SentCart<'_>) -> bool {

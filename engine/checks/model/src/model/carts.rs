@@ -7,11 +7,12 @@ use sluice_protocol::text::TextFields;
 use sluice_protocol::{Answer, ReservationState, Status, Texts};
 
 use super::applier::ModelApplier;
-use super::baskets::is_about_hold_time;
+use super::baskets::{is_about_hold_time, is_single_use};
 use super::cart_plan::{CartAction, KnownCart, LastOrder, SentCart};
 use super::cart_rows::ModelCart;
 use super::checkout_case::CheckoutCase;
 use super::order_plan::OrderPlan;
+use super::record::RecordKind;
 use super::shop_state::named_items;
 
 impl ModelApplier<'_> {
@@ -93,7 +94,10 @@ impl ModelApplier<'_> {
             Err(answer) if is_about_hold_time(&answer) => return Ok(self.hold_time_answers(&items)),
             result => result?,
         };
-        self.check_space(plan.records() + usize::from(!cart.is_stored)).map_or(Ok(()), Err)?;
+        let uses_ticket =
+            is_single_use(&items) && self.shop().is_unused_ticket(request.terms.ticket_id);
+        let records = plan.records() + usize::from(!cart.is_stored) + 2 * usize::from(uses_ticket);
+        self.check_space(records).map_or(Ok(()), Err)?;
         if let Some(order) = &cart.last {
             self.follow_order(order, cart.key, shared.user);
         }
@@ -103,7 +107,22 @@ impl ModelApplier<'_> {
         let reserved = self.shop().with_early_warning(reserved, items[0].reserve.id);
         let row = self.stamped_row(request, cart, true);
         self.store_cart(cart.key, row, false);
+        if uses_ticket {
+            self.store_marks(request.ticket_marks(items[0].reserve.id));
+        }
         Ok(vec![reserved.of_cart(cart.number, items[0].version, row.revision); items.len()])
+    }
+
+    fn store_marks(&mut self, ids: [u128; 2]) {
+        let texts = std::mem::take(&mut self.texts);
+        for id in ids {
+            if self.shop().record(id).is_none() {
+                let mut mark = self.new_record(RecordKind::Tombstone, 0, 0, 0);
+                mark.state = ReservationState::Tombstone;
+                self.store_record(id, mark);
+            }
+        }
+        self.texts = texts;
     }
 
     /// A hold of this user is about to replace or to follow the last order of a cart.

@@ -22,6 +22,7 @@ const LINE_FAULTS: [TicketFault; 2] = [TicketFault::NotAdmitted, TicketFault::To
 pub(super) fn is_verdict_true(
     verdict: TicketVerdict,
     item: &TicketReserveItem,
+    order: u128,
     sale: Option<&ModelSale>,
     times_ms: &RangeInclusive<u64>,
 ) -> bool {
@@ -48,7 +49,7 @@ pub(super) fn is_verdict_true(
         }
         TicketFault::WrongSale => sale.is_none_or(|sale| sale.name.bytes() != bytes[8..40]),
         TicketFault::WrongUser => number(40, 48) != u128::from(item.reserve.user().0),
-        TicketFault::WrongReservation => id != 0 && id != item.reserve.id().0,
+        TicketFault::WrongReservation => id != 0 && id != order,
         TicketFault::TooEarly => *times_ms.start() < earliest_ms,
         TicketFault::Expired => *times_ms.end() > latest_ms,
         TicketFault::UnknownKey => secret.is_none(),

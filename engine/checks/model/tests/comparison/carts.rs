@@ -3,6 +3,7 @@
 use sluice_ledger::command::{
     BasketCommand, CancelCommand, CartCommand, CartTerms, CommandBatch as Batch, TicketVerdict,
 };
+use sluice_protocol::ReservationId;
 use sluice_protocol::cart::{CartStamp, cart_order_id};
 use sluice_protocol::returns::ReturnTermsItem;
 
@@ -49,10 +50,11 @@ impl RandomShop {
             8 => order.name = name.to_owned(),
             _ => {}
         }
-        let terms = CartTerms::new(self.stamp(name), order.user);
+        let mut terms = CartTerms::new(self.stamp(name), order.user);
         let hold_ms = if self.one_in(8) { self.pick(&[50, 500]) } else { 0 };
         let mut items = basket_items(&order, confirms);
         if self.one_in(20) {
+            terms.ticket_id = ReservationId::with_time(1, self.sent.len() as u128 / 100).0;
             items.iter_mut().for_each(|item| item.reserve.ticket = TicketVerdict::SingleUse(1));
         }
         let command = |item| CartCommand { item: BasketCommand { hold_ms, ..item }, terms };

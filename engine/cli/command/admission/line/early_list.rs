@@ -136,8 +136,9 @@ pub(super) async fn read_events(
         Some((from, to)) => {
             let message = format!(
                 "the servers no longer store the events {from} to {to}, so they have only {} of \
-                {} early joins. The retention of the stream has deleted the events, or they are \
-                lost. Use a file that `sluice line export` has written earlier",
+                {} early joins. They keep a list for stream.draw_retention, unless its events \
+                exceed stream.retention_bytes, the disk fills up, or a restore loses them. \
+                Use a file that `sluice line export` has written earlier",
                 progress.joins, line.early_joins
             );
             Err(CommandError::new(Exit::Refused, "events_deleted", message))

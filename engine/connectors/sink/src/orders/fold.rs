@@ -12,6 +12,7 @@ use std::collections::hash_map::Entry;
 
 use sluice_client::statement::StatementReturn;
 use sluice_client::{Event, EventKind, EventType, ReservationId, Texts, TraceParent};
+use sluice_protocol::door::is_seat;
 
 use super::row::{Order, OrderState, link_of};
 
@@ -97,9 +98,13 @@ pub fn fold_extensions(events: &[Event]) -> Vec<Order> {
 /// Orders with their texts.
 pub type NamedOrders = Vec<(Order, Texts)>;
 
-/// The results of [`fold_events`] and of [`fold_extensions`], with their texts.
+/// The results of [`fold_events`] and of [`fold_extensions`], with their texts. The seat of a
+/// door's visitor is no order, unless somebody sells it.
 pub fn fold_rows(named: &[(Event, &Texts)]) -> (NamedOrders, NamedOrders) {
-    let events: Vec<_> = named.iter().map(|(event, _)| *event).collect();
+    let orders = named
+        .iter()
+        .filter(|(it, texts)| it.kind == EventType::Confirmed || !is_seat(texts.fields()));
+    let events: Vec<_> = orders.map(|(event, _)| *event).collect();
     let texts = fold_texts(named);
     let row =
         |order: Order| (order, texts.get(&order.reservation).copied().cloned().unwrap_or_default());

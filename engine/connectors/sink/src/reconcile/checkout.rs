@@ -3,12 +3,13 @@
 //! Returns are compared one by one, by the sequences of their events, also if their orders are
 //! folded. Of a retired product, the server keeps only the sum of the returned units.
 
-use std::collections::{BTreeMap, HashMap};
+use std::collections::{BTreeMap, BTreeSet, HashMap};
 use std::fmt;
 
 use sluice_client::statement::{StatementDetails, StatementReturn};
 use sluice_client::{Event, EventType, ProductId, ReservationId, ReservationKey, Texts};
 use sluice_protocol::basket::OrderLink;
+use sluice_protocol::door::is_seat;
 use sluice_protocol::event::partition_of;
 
 use super::buyers::{BuyerComparison, not_erased};
@@ -87,6 +88,8 @@ pub(super) struct CheckoutComparison {
     retired_at: BTreeMap<ProductId, u64>,
     pub(super) report: ReturnsReport,
     pub(super) buyers: BuyerComparison,
+    /// The products in which a door counts visitors.
+    pub(super) seats: BTreeSet<ProductId>,
 }
 
 /// The name itself needs no memory, because it must have the id of the order as its hash.
@@ -98,7 +101,10 @@ enum NameForm {
 }
 
 impl CheckoutComparison {
-    pub(super) fn add_reservation(&mut self, id: ReservationId, texts: &Texts) {
+    pub(super) fn add_reservation(&mut self, id: ReservationId, product: ProductId, texts: &Texts) {
+        if is_seat(texts.fields()) {
+            self.seats.insert(product);
+        }
         let form = match order_name(texts) {
             None => NameForm::Absent,
             Some(name) if name.is_ascii() => NameForm::Ascii,
@@ -126,7 +132,7 @@ impl CheckoutComparison {
     pub(super) fn apply(&mut self, event: &Event, texts: &Texts) {
         self.buyers.apply(event, texts);
         if event.kind == EventType::Reserved {
-            self.add_reservation(event.id, texts);
+            self.add_reservation(event.id, event.product, texts);
         }
         self.returns.extend(StatementReturn::from_event(event, texts).map(|it| (it.sequence, it)));
     }

@@ -1,6 +1,7 @@
 //! Compares the entries of a stock statement with the rows of the table of orders. Both must be
 //! sorted by reservation id.
 
+use std::collections::BTreeSet;
 use std::iter::Peekable;
 use std::vec::IntoIter;
 
@@ -29,6 +30,8 @@ pub(super) struct OrderComparison<F> {
     pub(super) earliest_start: Cursors,
     latest_start: Cursors,
     shard: Shard,
+    /// The products in which a door counts visitors. Only a sale of these needs a row.
+    pub(super) seats: BTreeSet<ProductId>,
     on_finding: F,
     pub(super) report: ReconcileReport,
 }
@@ -42,6 +45,7 @@ impl<F: FnMut(Shard, &Finding)> OrderComparison<F> {
             earliest_start: [u64::MAX; PARTITIONS as usize],
             latest_start: [0; PARTITIONS as usize],
             shard: Shard::WHOLE,
+            seats: BTreeSet::new(),
             on_finding,
             report: ReconcileReport::default(),
         }
@@ -106,6 +110,20 @@ impl<F: FnMut(Shard, &Finding)> OrderComparison<F> {
         (self.on_finding)(self.shard, &Finding::Differs(entry, differences));
     }
 
+    pub(super) fn report_missing(&mut self, shard: Shard, entry: StatementEntry) {
+        self.report.missing += 1;
+        (self.on_finding)(shard, &Finding::Missing(entry));
+    }
+
+    /// Leaves out the folded orders of a product that the table need not have.
+    pub(super) fn settle_folded(&mut self, product: ProductId) {
+        if let Some(FoldedComparison { table, .. }) = self.report.folded.remove(&product)
+            && table.reservations > 0
+        {
+            self.report.folded.insert(product, FoldedComparison { server: table, table });
+        }
+    }
+
     /// Ends the comparison. Call it after the last row of the table.
     pub(super) fn finish(mut self) -> ReconcileReport {
         self.add_rest();
@@ -113,7 +131,7 @@ impl<F: FnMut(Shard, &Finding)> OrderComparison<F> {
         self.report.folded.retain(|product, FoldedComparison { server, table }| {
             let partition = partition_of(*product) as usize;
             // If the sink has received all folded orders of the product, the sums can be compared.
-            if server.first_sequence > self.latest_start[partition] {
+            if server == table || server.first_sequence > self.latest_start[partition] {
                 return true;
             }
             if server.last_sequence <= self.earliest_start[partition] && table.reservations == 0 {
@@ -141,13 +159,15 @@ impl<F: FnMut(Shard, &Finding)> OrderComparison<F> {
     /// Counts an order that the table does not have. Reports it as missing, unless its last event
     /// was before the start of the sink.
     fn add_missing(&mut self, entry: StatementEntry) {
+        if entry.state != ReservationState::Confirmed && self.seats.contains(&entry.product) {
+            return;
+        }
         if self.is_before_start(&entry) {
             self.report.before_start += 1;
             return;
         }
         self.count_entry(&entry);
-        self.report.missing += 1;
-        (self.on_finding)(self.shard, &Finding::Missing(entry));
+        self.report_missing(self.shard, entry);
     }
 
     /// Handles a row that has no entry in the stock statement. If the server may have folded the
@@ -214,7 +234,7 @@ impl<F: FnMut(Shard, &Finding)> OrderComparison<F> {
 }
 
 /// Returns the columns that differ.
-fn differences(entry: &StatementEntry, row: &Order) -> Vec<Difference> {
+pub(super) fn differences(entry: &StatementEntry, row: &Order) -> Vec<Difference> {
     let number_or_none =
         |number: Option<u64>| number.map_or("none".to_owned(), |number| number.to_string());
     let state = order_state(entry);

@@ -1,7 +1,8 @@
 //! The comparison of the tables of orders with a stock statement. Call [`wait_for`] for each group,
 //! then [`compare`].
 
-use std::collections::HashSet;
+use std::collections::{BTreeSet, HashSet};
+use std::sync::Arc;
 use std::time::{Duration, Instant};
 
 use futures_util::TryStreamExt;
@@ -9,11 +10,13 @@ use sluice_client::statement::StatementEntry;
 use sluice_client::statement::encoding::StatementHeader;
 use sluice_client::{Client, ClusterId, Group, ReservationState, Texts};
 
+use super::accepted::SumDifferences;
 use super::checkout::{CheckoutComparison, ReturnsReport};
 use super::compare::OrderComparison;
 use super::database::SavedProgress;
 use super::error::ComparisonError;
 use super::finding::{Finding, ReconcileReport};
+use super::folded::PurchaseComparison;
 use super::names::{product_names, text_differences};
 use super::server_side::{DetailedStatement, entries_as_of, last_event_of};
 use super::session::{OpenTables, OrderDatabase, assert_complete, each_row, find_order, within};
@@ -31,6 +34,7 @@ const POLL_INTERVAL: Duration = Duration::from_millis(200);
 pub struct ComparisonReports {
     pub orders: ReconcileReport,
     pub returns: ReturnsReport,
+    pub sums: SumDifferences,
     /// The cursors of each database, for a repair.
     pub cursors: Vec<Cursors>,
 }
@@ -69,7 +73,10 @@ pub async fn compare(
     assert_complete(databases);
     let sequence = statement.stock.header.sequence;
     let orders = OrderComparison::new(sequence, on_finding);
-    let mut run = ComparisonRun { client, orders, checkout: None };
+    let sales = statement.checkout.as_ref().map(|it| Arc::clone(&it.buyers.sales));
+    let purchases = PurchaseComparison::new(sales.filter(|it| it.knows_buyers).unwrap_or_default());
+    let mut run =
+        ComparisonRun { client, orders, purchases, accepted: BTreeSet::new(), checkout: None };
     let mut cursors = Vec::new();
     for (index, statement) in std::iter::repeat_n(statement, databases.len()).enumerate() {
         let added = run.add_database(&mut databases[index], statement, replica_timeout).await;
@@ -77,17 +84,22 @@ pub async fn compare(
         // The cursor of an idle partition can lag, also by a gap.
         cursors.push(run.orders.report.cursors.map(|cursor| cursor.max(sequence)));
     }
-    let returns = run.checkout.map(|it| it.finish(&run.orders.earliest_start)).unwrap_or_default();
+    let mut returns =
+        run.checkout.map(|it| it.finish(&run.orders.earliest_start)).unwrap_or_default();
+    run.purchases.explain(&mut run.orders);
+    let sums = SumDifferences::find(&run.accepted, &mut run.orders, &mut returns);
     let mut orders = run.orders.finish();
     orders.skipped.sort_by_key(|event| event.sequence);
     orders.gaps.sort_by_key(|gap| (gap.from, gap.to));
     orders.gaps.dedup();
-    Ok(ComparisonReports { orders, returns, cursors })
+    Ok(ComparisonReports { orders, returns, sums, cursors })
 }
 
 struct ComparisonRun<'a, F> {
     client: &'a Client,
     orders: OrderComparison<F>,
+    purchases: PurchaseComparison,
+    accepted: BTreeSet<u128>,
     /// That of the last database.
     checkout: Option<CheckoutComparison>,
 }
@@ -118,6 +130,7 @@ impl<F: FnMut(Shard, &Finding)> ComparisonRun<'_, F> {
                 report.cursors = tables.progress.cursors.done_through;
                 report.skipped.extend(tables.progress.skipped);
                 report.gaps.extend(tables.progress.gaps);
+                self.accepted.extend(tables.accepted);
                 return within(tables.timeout, tables.sql.commit()).await;
             };
             if started_at.elapsed() >= replica_timeout {
@@ -149,7 +162,9 @@ impl<F: FnMut(Shard, &Finding)> ComparisonRun<'_, F> {
         let restored = client.restore_status().await?;
         let taken_over = restored.map_or(0..0, |it| it.last_known() + 1..it.gap_end() + 1);
         let earlier = take_earlier_rows(tables, &mut entries).await?;
+        self.orders.seats.extend(checkout.iter().flat_map(|it| &it.seats));
         self.orders.begin(shard, entries, began_after);
+        self.purchases.begin(shard, began_after);
         if shard.index() == 0 {
             totals.products.iter().for_each(|it| self.orders.add_folded(it.product, it.folded));
         }
@@ -202,6 +217,7 @@ impl<F: FnMut(Shard, &Finding)> ComparisonRun<'_, F> {
         row: &Order,
         texts: &Texts,
     ) {
+        self.purchases.add_row(row);
         let found = checkout.and_then(|it| it.buyers.folded_differences(row, texts));
         if let Some((entry, differences)) = found {
             self.orders.add_different(entry, differences);

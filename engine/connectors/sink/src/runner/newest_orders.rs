@@ -6,6 +6,7 @@
 use std::pin::pin;
 
 use sluice_client::{ConsumerBuilder, Event, EventType, ReservationId, Start, Texts};
+use sluice_protocol::door::is_seat;
 use tokio::time::timeout;
 
 use super::SinkRunner;
@@ -99,6 +100,7 @@ impl SinkRunner<'_> {
 /// The other items of an order lose their ids if the shop uses its id again.
 fn has_lasting_row(event: &Event, texts: &Texts) -> bool {
     matches!(event.kind, EventType::Reserved | EventType::Confirmed)
+        && !is_seat(texts.fields())
         && link_of(texts).is_none_or(|link| link.order() == event.id)
 }
 

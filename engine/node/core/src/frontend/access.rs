@@ -31,6 +31,8 @@ pub(super) struct ReserveAttempt {
     pub(super) is_unmarked: bool,
     /// Whether the ticket of a line may name another user, as in a cart.
     pub(super) borrows_ticket: bool,
+    /// Whether the ledger judges the id in a single-use ticket, because the order has another.
+    pub(super) is_cart: bool,
     /// Whether a name stands for the product. Each decision looks its number up again.
     pub(super) has_name: bool,
     /// The product for the refusal memory. It must not change when a name gets a number.
@@ -51,6 +53,7 @@ impl ReserveAttempt {
             is_retry,
             is_unmarked: false,
             borrows_ticket: false,
+            is_cart: false,
             has_name: false,
             copy_product: command.product,
             copy_key: None,
@@ -229,7 +232,8 @@ impl AccessCheck<'_> {
         if !self.published.is_same_user(claims.user, command.user.into()) && !is_lent() {
             return Err(TicketFault::WrongUser);
         }
-        if claims.reservation.is_some_and(|id| id != ReservationId(command.id)) {
+        if claims.reservation.is_some_and(|id| id != ReservationId(command.id) && !attempt.is_cart)
+        {
             return Err(TicketFault::WrongReservation);
         }
         if self.clock_ms < claims.earliest_ms && !self.is_in_time_for_voters(ticket) {

@@ -65,6 +65,8 @@ impl RunItem for CartItem {
         let is_retry = !matches!(run.first.reserve.attempt, 0 | ATTEMPT_UNMARKED);
         let mut attempt = ReserveAttempt::new(item.reserve, is_retry);
         let claims = run.ticket.map(Ticket::claims);
+        attempt.is_cart = true;
+        terms.ticket_id = claims.and_then(|claims| claims.reservation).map_or(0, |id| id.0);
         if let Some(claims) = claims.filter(|claims| claims.earliest_ms != BOUND_EARLIEST_MS)
             && !published.is_same_user(claims.user, item.reserve.user.into())
         {

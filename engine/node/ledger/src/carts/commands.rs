@@ -11,6 +11,7 @@ use sluice_protocol::{Answer, ReservationState};
 
 use super::plan::{CartRequest, CartStep};
 use super::search::{CartOrderId, FoundCart};
+use super::single_use::TICKET_RECORDS;
 use crate::command::{ArchivedCartCommand, BasketCommand, CartCommand};
 use crate::demand::BasketDemand;
 use crate::entry_applier::EntryApplier;
@@ -106,6 +107,8 @@ impl EntryApplier<'_> {
         let texts = TextFields { id: &id.text, ..request.own_texts() };
         let old = self.ledger.old_portions(&basket[0]);
         self.ledger.check_secret(texts.keys)?;
+        let ticket_id = request.terms().ticket_id;
+        let uses_ticket = self.ledger.judge_single_use(ticket_id, basket);
         demand.lent_ticket = self.ledger.lent_ticket(request);
         self.admit_basket((basket, texts.keys), &old, demand)?;
         if let Some((_, refusal)) = demand.first_failure() {
@@ -113,7 +116,8 @@ impl EntryApplier<'_> {
             return Err(BasketFailure::Items(refusal));
         }
         let terms = self.check_new_portions(basket, &old, demand)?;
-        if !self.has_capacity_for(demand.records() + usize::from(cart.row_slot.is_none())) {
+        let records = demand.records() + usize::from(cart.row_slot.is_none());
+        if !self.has_capacity_for(records + if uses_ticket { TICKET_RECORDS } else { 0 }) {
             return Err(self.full_answer().into());
         }
         match &cart.last {
@@ -128,6 +132,9 @@ impl EntryApplier<'_> {
         self.report_taken(demand, 0);
         let row = self.stamped(request, cart, id.number, true);
         self.ledger.store_cart(cart.row_slot, row);
+        if uses_ticket {
+            self.use_up_ticket(ticket_id, id.id);
+        }
         Ok(reserved.of_cart(id.number, basket[0].version, row.revision))
     }
 

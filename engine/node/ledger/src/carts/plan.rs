@@ -6,7 +6,6 @@ use std::cmp::Ordering;
 use sluice_protocol::Answer;
 use sluice_protocol::ReservationState::{Confirmed, Held};
 use sluice_protocol::text::TextFields;
-use sluice_protocol::ticket::TicketFault;
 
 use super::search::{CartOrder, CartOrderId, FoundCart};
 use crate::Ledger;
@@ -67,9 +66,6 @@ impl<'a> CartRequest<'a> {
     pub(super) fn write_basket(self, id: u128, version: u16, basket: &mut Vec<BasketCommand>) {
         basket.clear();
         for CartCommand { mut item, .. } in self.items.iter().copied() {
-            if matches!(item.reserve.ticket, TicketVerdict::SingleUse(_)) && item.reserve.id != id {
-                item.reserve.ticket = TicketVerdict::Invalid(TicketFault::WrongReservation as u8);
-            }
             item.reserve.id = id;
             basket.push(BasketCommand { version, ..item });
         }
@@ -100,6 +96,7 @@ impl Ledger {
             CartStep::Keep(_) | CartStep::Empty => return CartCheck::NeedsLog,
             CartStep::Hold { id, version } => request.write_basket(id.id, version, &mut basket),
         }
+        self.judge_single_use(request.terms().ticket_id, &mut basket);
         demand.lent_ticket = self.lent_ticket(request);
         let refusal = self.refusal_of_basket(&basket, request.own_texts().keys, clock_ms, demand);
         demand.lent_ticket = None;

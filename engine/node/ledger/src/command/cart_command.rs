@@ -24,16 +24,19 @@ pub struct CartTerms {
     pub is_time: bool,
     /// The user to whom a line has given the request's ticket, or else the user of the request.
     pub ticket_holder: u64,
+    /// The id in the request's ticket, if this is single-use. Otherwise 0.
+    pub ticket_id: u128,
 }
 
 impl CartTerms {
     /// Creates the terms of a request.
     pub fn new(stamp: CartStamp, ticket_holder: u64) -> Self {
-        match stamp {
-            CartStamp::Revision(stamp) => Self { stamp, is_time: false, ticket_holder },
-            CartStamp::SentUs(stamp) => Self { stamp, is_time: true, ticket_holder },
-            _ => Self { stamp: 0, is_time: false, ticket_holder },
-        }
+        let (stamp, is_time) = match stamp {
+            CartStamp::Revision(stamp) => (stamp, false),
+            CartStamp::SentUs(stamp) => (stamp, true),
+            _ => (0, false),
+        };
+        Self { stamp, is_time, ticket_holder, ticket_id: 0 }
     }
 }
 
@@ -53,6 +56,7 @@ impl From<&ArchivedCartCommand> for CartCommand {
             stamp: command.terms.stamp.to_native(),
             is_time: command.terms.is_time,
             ticket_holder: command.terms.ticket_holder.to_native(),
+            ticket_id: command.terms.ticket_id.to_native(),
         };
         Self { item: (&command.item).into(), terms }
     }

@@ -3,7 +3,7 @@
 //! Deliberately not here: which draws a drop has (`drops`).
 
 use rkyv::{Archive, Deserialize, Serialize};
-use sluice_protocol::line::{JoinLineItem, LinePhase, LineSettings, LineView};
+use sluice_protocol::line::{JoinLineItem, LinePhase, LineReply, LineSettings, LineView};
 use sluice_protocol::sale::SaleName;
 use sluice_protocol::ticket::KeySecret;
 
@@ -132,6 +132,18 @@ impl LineTable {
 }
 
 impl Ledger {
+    /// The first event in the early lists of all draws that start after this time, or have not
+    /// started yet. It reads all rounds.
+    pub fn first_early_join(&self, after_ms: u64) -> Option<u64> {
+        let lines = self.lines.lines.values().chain(self.lines.later.values());
+        let present = lines.filter_map(|it| Some(it.view(self.sales.get(it.state.sale)?.name)));
+        let present = present.filter(|it| it.ordering_key.is_none() || it.start_ms > after_ms);
+        let ended = self.drops.rounds.values().flat_map(|round| &round.draws);
+        let ended = ended.filter_map(LineReply::view);
+        let drawn = ended.filter(|it| it.ordering_key.is_some() && it.start_ms > after_ms);
+        present.chain(drawn).filter(|it| it.early_joins > 0).map(|it| it.first_sequence).min()
+    }
+
     /// Whether the user who joins has given the early place away, or its turn is over.
     pub(crate) fn is_early_place_spent(
         &self,

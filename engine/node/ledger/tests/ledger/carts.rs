@@ -4,7 +4,8 @@ use sluice_ledger::command::{
     BasketCommand, CartCommand, CartTerms, CommandBatch as Batch, PutProductCommand, TicketVerdict,
 };
 use sluice_ledger::settings::LedgerSettings;
-use sluice_protocol::Status::{self, Already, Cancelled, IdConflict, Reserved};
+use sluice_protocol::ReservationId;
+use sluice_protocol::Status::{self, Already, BadTicket, Cancelled, IdConflict, Reserved};
 use sluice_protocol::basket::line_id;
 use sluice_protocol::cart::{CartStamp, cart_order_id};
 use sluice_protocol::returns::RETURN_PERIOD_MS_DEFAULT;
@@ -65,6 +66,27 @@ fn pay(shop: &mut ObservedLedger, product: u64) -> Seen {
     let item = BasketCommand { confirms: true, ..reserve_command(id(1), product, ADA, 1).into() };
     let terms = CartTerms::new(CartStamp::None, ADA);
     send(shop, 1, Batch::Cart(vec![CartCommand { item, terms }]))
+}
+
+#[test]
+fn a_single_use_ticket_serves_one_order_even_after_this_is_forgotten() {
+    let shop = &mut shop();
+    let new_ticket = |shop: &ObservedLedger| ReservationId::with_time(shop.ledger.now_ms(), 1).0;
+    let buy = |shop: &mut ObservedLedger, ticket_id, units| {
+        let mut reserve = reserve_command(id(1), 1, ADA, units);
+        reserve.ticket = TicketVerdict::SingleUse(0);
+        let terms = CartTerms { ticket_id, ..CartTerms::new(CartStamp::None, ADA) };
+        send(shop, 1, Batch::Cart(vec![CartCommand { item: reserve.into(), terms }])).0
+    };
+    let ticket = new_ticket(shop);
+    let statuses = [10, 1, 1, 2].map(|units| buy(shop, ticket, units));
+    assert_eq!(statuses, [Status::Insufficient, Reserved, Already, Reserved]);
+    for _ in 0..8 {
+        shop.wait(SETTINGS.retention_ms / 2);
+        assert_eq!(buy(shop, ticket, 1), BadTicket);
+    }
+    let ticket = new_ticket(shop);
+    assert_eq!(buy(shop, ticket, 1), Reserved);
 }
 
 #[test]
@@ -176,6 +198,6 @@ fn the_ticket_of_a_visitor_serves_one_cart_and_survives_a_refusal() {
         let terms = CartTerms::new(CartStamp::None, places[0].user.0);
         send(&mut sale.observed, 1, Batch::Cart(vec![CartCommand { item, terms }])).0
     });
-    assert_eq!(statuses, [Status::BadTicket, Reserved, Status::BadTicket]);
+    assert_eq!(statuses, [BadTicket, Reserved, BadTicket]);
     assert_eq!((sale.view().used, sale.view().tickets), (1, 0));
 }

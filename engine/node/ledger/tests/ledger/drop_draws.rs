@@ -92,6 +92,20 @@ fn a_trial_leaves_the_real_draw_as_it_would_have_been() {
 }
 
 #[test]
+fn an_early_list_is_needed_while_it_is_open_and_also_after_its_round() {
+    let mut sale = SaleWithLine::of_drop(&plain_drop());
+    assert_eq!(sale.observed.ledger.first_early_join(0), None);
+    sale.join_each(1..4, 0);
+    let first = Some(sale.view().first_sequence);
+    assert_eq!(sale.observed.ledger.first_early_join(u64::MAX), first);
+    for now_ms in [OPENS_MS, plain_drop().terms.calendar.closes_ms + HOUR] {
+        sale.go_to(now_ms);
+        let needed = [OPENS_MS - 1, OPENS_MS].map(|ms| sale.observed.ledger.first_early_join(ms));
+        assert_eq!(needed, [first, None]);
+    }
+}
+
+#[test]
 fn each_slot_has_its_own_keys_order_places_and_tickets() {
     let every = |first_ms| Renewal::new("", Duration::from_millis(2 * HOUR), [first_ms]).unwrap();
     let mut change = plain_drop();

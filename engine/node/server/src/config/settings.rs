@@ -11,9 +11,9 @@ use sluice_protocol::limits::{
 };
 use sluice_storage::wal::Backend;
 
-use super::ResolvedConfig;
 use super::text_rules::{BAN_REASONS, HEADER, NETWORKS};
 use super::value::{AdapterAddress, FromValue, IoChoice, MemoryChoice, SettingKind};
+use super::{ChosenKeys, ResolvedConfig};
 
 /// The declaration of a setting.
 #[derive(Debug)]
@@ -45,7 +45,10 @@ macro_rules! sections {
         /// The configuration of one node. Only [`Config::load`] creates it, so it is always valid.
         #[derive(Clone, Debug, PartialEq)]
         #[non_exhaustive]
-        pub struct Config { $($(#[$doc])* pub $section: $name,)* }
+        pub struct Config {
+            $($(#[$doc])* pub $section: $name,)*
+            pub(crate) chosen: ChosenKeys,
+        }
 
         pub(super) static SETTINGS: &[SettingDeclaration] = &[$($(
             SettingDeclaration {
@@ -62,7 +65,7 @@ macro_rules! sections {
             pub(super) fn build(resolved: &ResolvedConfig) -> Self {
                 Self { $($section: $name {
                     $($field: field_value(resolved, concat!(stringify!($section), ".", stringify!($field))),)*
-                },)* }
+                },)* chosen: ChosenKeys::of(resolved) }
             }
         }
     };
@@ -89,8 +92,8 @@ const HOUR: u64 = 60 * MINUTE;
 const DAY: u64 = 24 * HOUR;
 
 sections! {
-    /// Settings on which all nodes of a cluster must agree. They are read when the cluster is
-    /// created, and then stored in its data. `sluice limits` raises them later.
+    /// The limits of the whole cluster, which stores them in its data. A node that starts with a
+    /// higher value raises them, as `sluice limits` does. They cannot be lowered.
     cluster: ClusterConfig {
         /// Maximum number of remembered reservations, restocks and write-offs. Beyond it, requests
         /// with new ids are answered with `Full`.
@@ -296,12 +299,19 @@ sections! {
         /// How long events are retained, by ledger time. Events that a consumer group still needs
         /// are kept longer.
         retention: Duration = "stream-retention", "24h", SettingKind::duration(MINUTE, 365 * DAY);
+        /// How long after a draw its early list and all later events are retained, so that `sluice
+        /// line export` works. It gives way to `stream.retention_bytes` and to a filling disk. 0s
+        /// switches it off.
+        draw_retention: Duration = "stream-draw-retention", "30d", SettingKind::duration(0, 365 * DAY);
         /// Maximum bytes of retained events. Beyond it, the oldest events are deleted earlier,
         /// unless a consumer group still needs them.
         retention_bytes: u64 = "stream-retention-bytes", "16GiB", SettingKind::size(STREAM_RETAIN_MIN, 1024 * TIB);
         /// Report a consumer group as lagging when its oldest unacknowledged event is older than
         /// this.
         lag_alarm_age: Duration = "stream-lag-alarm-age", "10s", SettingKind::duration(SECOND, DAY);
+        /// When space gets short, stop keeping the events of a consumer group that nobody has read
+        /// for this long. Its consumer gets a gap if it returns. 0s = never.
+        abandoned_after: Duration = "stream-abandoned-after", "0s", SettingKind::duration(0, 365 * DAY);
     }
 
     /// The files of `sluice backup`.
@@ -313,7 +323,7 @@ sections! {
 
     /// The HTTP port for operators.
     ops: OpsConfig {
-        /// Address of the ops port with the dashboard, the probes, `/metrics` and `/stats`.
+        /// Address of the ops port with the console, the probes, `/metrics` and `/stats`.
         listen: SocketAddr = "ops-listen", "127.0.0.1:7480", SettingKind::Address;
         /// Maximum open connections of the ops port. Further connections wait.
         connections_max: usize = "ops-connections-max", "64", SettingKind::count(1, 10_000);
@@ -327,7 +337,8 @@ sections! {
         /// Memory for the search by the beginning of a name, and for the charts over time. At most
         /// a sixteenth of the memory limit is used. 0B switches both off.
         index_memory: usize = "console-index-memory", "256MiB", SettingKind::size(0, 32 * GIB);
-        /// About how many refusals the leader keeps for support, with 24 bytes each. 0 = none.
+        /// About how many refusals a node keeps for support, and as many steps of buyers in
+        /// waiting rooms, with 32 bytes each. 0 = none.
         refusals_kept: usize = "console-refusals-kept", "1000000", SettingKind::count(0, 100_000_000);
         /// Words for the reason codes of your bans.
         ban_reasons: String = "ban-reasons", "off", SettingKind::Checked(&BAN_REASONS);

@@ -56,6 +56,7 @@ struct EventWriterState {
     queued_bytes: AtomicU64,
     /// The first sequence that is still needed.
     retention_floor: AtomicU64,
+    ageless_from: AtomicU64,
     /// The current ledger time, in milliseconds.
     ledger_ms: AtomicU64,
 }
@@ -82,6 +83,7 @@ pub fn new_writer(store: EventStore) -> (EventWriterHandle, EventWriter) {
         index: store.index(),
         queued_bytes: AtomicU64::new(0),
         retention_floor: AtomicU64::new(0),
+        ageless_from: AtomicU64::new(0),
         ledger_ms: AtomicU64::new(0),
     });
     (
@@ -173,6 +175,11 @@ impl EventWriterHandle {
         self.state.ledger_ms.store(ledger_ms, Ordering::Relaxed);
     }
 
+    /// See [`EventStore::set_ageless_from`].
+    pub fn set_ageless_from(&self, sequence: u64) {
+        self.state.ageless_from.store(sequence, Ordering::Relaxed);
+    }
+
     /// Stops the thread after it has written and synced all events that were sent before.
     pub fn stop(&self) {
         self.enqueue(WriterJob::Stop);
@@ -217,6 +224,7 @@ impl EventWriter {
             {
                 last_retention = Instant::now();
                 has_new_segment = false;
+                self.store.set_ageless_from(self.state.ageless_from.load(Ordering::Relaxed));
                 let floor = &self.state.retention_floor;
                 let ledger_ms = &self.state.ledger_ms;
                 self.store.apply_retention(

@@ -18,9 +18,11 @@
 //! - `front`: a node with only these two ports
 //! - `drain`: how a stopping node gives up its clients
 //! - `error`: why a node did not start
+//! - `draw_retention`: keeps the events for the proof of a draw
 //! - `disk_space`: which requests the free disk space allows
 //! - `memory`: the memory limit; `resources`, `warnings`: the state of all members
 //! - `readiness`, `capacity`, `clock_monitor`: what the node reports about its condition
+//! - `upkeep`: the changes that the settings ask for
 //! - `upgrade`: a process that cannot read its data waits for a newer version
 //!
 //! A node has N net threads, one thread each for the replica, the log, snapshots, peers and the ops
@@ -35,6 +37,7 @@ mod clock_monitor;
 mod cluster_status;
 mod disk_space;
 mod drain;
+mod draw_retention;
 mod error;
 mod event_threads;
 mod founding;
@@ -57,6 +60,7 @@ mod scheduler;
 mod services;
 mod snapshot_worker;
 mod upgrade;
+mod upkeep;
 mod warnings;
 
 use std::net::{SocketAddr, TcpListener};
@@ -156,6 +160,7 @@ impl Node {
         let peer_listener = config.peers.listen.map(listen_for_peers).transpose()?;
         adapters::check_addresses(config)?;
         let opened = recovery::open(config)?;
+        access.keep_revocations_in(&config.node.data.join("REVOKED"))?;
         check_recovered(&opened, peer_listener.is_some())?;
         let identity = (opened.identity.cluster, opened.identity.node);
         // `set` fails only if the cell has a value. The metrics are new, so it is empty.
@@ -182,13 +187,12 @@ impl Node {
             .map_err(|error| RecoveryError::Storage(error.into()))?;
         failpoint::reach(Point::StartReplica);
         set_log_metrics(&shared.metrics, &replica, opened.log_first);
-        let log = opened.log;
         let data_dir = Arc::new(opened.data_dir);
         let snapshot_files =
             SnapshotFiles::new(opened.snapshots, config.limits.records_expected, opened.hash_key);
         let events = workers.start(&shared, &data_dir, identity.0, config.peers.snapshot_rate)?;
         let (jobs, snapshots) = start_snapshots(config, &shared, &data_dir, snapshot_files)?;
-        let scheduler = new_scheduler(config, &shared, replica, log, jobs, outbox);
+        let scheduler = new_scheduler(config, &shared, replica, opened.log, jobs, outbox);
         let [for_log, for_replica] = [Arc::clone(&scheduler), Arc::clone(&scheduler)];
         let log_writer = spawn("log", &data_dir, move || for_log.run_log_thread())?;
         let replica = spawn("replica", &data_dir, move || for_replica.run_replica_thread())?;

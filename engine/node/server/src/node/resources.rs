@@ -11,6 +11,7 @@ use sluice_core::replica::disk::Membership;
 use sluice_core::replica::{PeerStatus, Replica};
 
 use super::disk_space::DiskSpace;
+use super::draw_retention::DrawRetention;
 use super::memory::MemoryMeter;
 use super::old_node_guard::OldNodeGuard;
 use super::peer_driver::PeerDriver;
@@ -59,6 +60,7 @@ impl ResourceLevels {
 /// Watches the resources of all members. The replica thread calls `check` whenever `is_due`.
 pub(super) struct ResourceMonitor {
     pub(super) disk: DiskSpace,
+    pub(super) draws: DrawRetention,
     pub(super) memory: MemoryMeter,
     pub(super) old_nodes: OldNodeGuard,
     redis_ports: RedisPorts,
@@ -74,6 +76,7 @@ impl ResourceMonitor {
     pub(super) fn new(config: &Config, disk: DiskSpace) -> Self {
         Self {
             disk,
+            draws: DrawRetention::new(config),
             memory: MemoryMeter::new(config),
             old_nodes: OldNodeGuard::new(&config.peers.list),
             expiry_warning: config.tls.expiry_warning,
@@ -134,6 +137,7 @@ impl ResourceMonitor {
         metrics.has_rival.set((has_old_nodes || shared.published.is_fenced()).into());
         let mut texts = warnings::of_rivals(shared, self.old_nodes.warning());
         texts.extend(warnings::own_warnings(shared, own.disk, self.expiry_warning));
+        texts.extend(warnings::accounts_warning(shared, peers));
         warnings::publish(shared, replica.membership(), &texts, of_peers);
         let redis = self.redis_ports.update(shared, replica, peers);
         if let Some(inbox) = &shared.peer_inbox {
@@ -144,13 +148,12 @@ impl ResourceMonitor {
                 redis,
                 is_fenced,
                 related_addresses: shared.rivals.related_addresses(),
+                accounts: shared.access.accounts.digest(),
+                revoked_tokens: shared.access.accounts.last_revoked(NodeReport::REVOKED_TOKENS_MAX),
             });
         }
-        if self.must_transfer(own, majority, now_ms) {
-            let mut fit = present.iter().rev().filter(|(_, levels)| levels.covers(allowed));
-            if fit.any(|(node, _)| replica.transfer_leadership(*node).is_ok()) {
-                self.transferred_at = Some(own);
-            }
+        if self.must_transfer(own, majority, now_ms) && hand_over(replica, &present, allowed) {
+            self.transferred_at = Some(own);
         }
     }
 
@@ -167,6 +170,16 @@ impl ResourceMonitor {
         self.transferred_at.is_none()
             && self.short_since_ms.is_some_and(|since_ms| now_ms >= since_ms + TRANSFER_DELAY_MS)
     }
+}
+
+/// Returns whether a transfer to a node with these levels has begun. The last node is tried first.
+fn hand_over(
+    replica: &mut Replica,
+    present: &[(u64, ResourceLevels)],
+    wanted: ResourceLevels,
+) -> bool {
+    let mut fit = present.iter().rev().filter(|(_, levels)| levels.covers(wanted));
+    fit.any(|(node, _)| replica.transfer_leadership(*node).is_ok())
 }
 
 /// Stops the sales while any member is fenced, and collects the addresses of old nodes that have

@@ -71,6 +71,8 @@ pub struct EventStore {
     dir: DiskPath,
     cluster: ClusterId,
     retention: EventRetention,
+    /// Events from this sequence on are never too old.
+    ageless_from: u64,
     index: Arc<SequenceIndex>,
     /// The segment to which events are appended.
     open_segment: Option<OpenSegment>,
@@ -114,6 +116,7 @@ impl EventStore {
             dir,
             cluster,
             retention,
+            ageless_from: u64::MAX,
             index,
             open_segment,
             full_segments: Vec::new(),
@@ -343,6 +346,11 @@ impl EventStore {
         Ok(())
     }
 
+    /// Exempts the events from this sequence on from the limit of age, but not from that of size.
+    pub fn set_ageless_from(&mut self, sequence: u64) {
+        self.ageless_from = sequence;
+    }
+
     /// Deletes old segments and returns their number. A segment is deleted if its events are too
     /// old at the ledger time `ledger_ms`, or if the files are too large. All its events must be
     /// below `floor`, the first sequence that is still needed. The last segment is never deleted.
@@ -390,8 +398,9 @@ impl EventStore {
             let is_too_large = bytes > self.retention.max_bytes;
             bytes -= segment.bytes();
             let is_old = |newest_ms: u64| newest_ms.saturating_add(retain_ms) < ledger_ms;
+            let can_age = segment.next_sequence <= self.ageless_from;
             segment.next_sequence <= floor
-                && (is_too_large || is_old(self.last_event_time_ms(**segment)))
+                && (is_too_large || (can_age && is_old(self.last_event_time_ms(**segment))))
         };
         let all_but_last = stored.segments.split_last().map_or(&[][..], |(_, older)| older);
         all_but_last.iter().take_while(&mut is_removable).copied().collect()

@@ -72,6 +72,10 @@ impl ReplicaLoop {
         }
         self.sample_group_metrics(ledger_ms);
         self.resources.disk.update_admission(shared);
+        let free_bytes = metrics.disk_free_bytes.get();
+        let first =
+            self.resources.draws.first_needed(self.replica.ledger(), free_bytes, now.mono_ms);
+        shared.event_writer.set_ageless_from(first);
         self.resources.check(shared, &mut self.replica, &self.peer_driver);
         self.peer_driver.update_members(&mut self.replica);
         update_readiness(shared, &self.replica, &self.peer_driver);
