@@ -1,16 +1,16 @@
 //! Changes, steers and reads drops, for the programs of Sluice. This module is internal.
 
 use sluice_protocol::drops::{
-    CHANGE_BYTES_MAX, CommitDropItem, DropChange, DropDraws, DropFault, DropPartItem,
+    CHANGE_BYTES_MAX, CommitDropItem, DropChange, DropDraws, DropFault, DropHistory, DropPartItem,
     DropPieceReply, DropProduct, DropRefusal, DropStatus, DropSubject, MemoPage,
-    PARTS_PER_FRAME_MAX, Packed, ProductPage, ReadDropItem, RoundPage, RoundView, SteerAction,
-    SteerSaleItem,
+    PARTS_PER_FRAME_MAX, Packed, ProductPage, ReadDropItem, RefusedBuyers, RoundPage, RoundView,
+    SteerAction, SteerSaleItem, TitlePage,
 };
 use sluice_protocol::limits::is_time_ms;
 use sluice_protocol::operation::RequestItems;
 use sluice_protocol::response::LedgerPosition;
 use sluice_protocol::sale::SaleName;
-use sluice_protocol::{Answer, DropRound, Status};
+use sluice_protocol::{Answer, DropRound, ProductKey, Status};
 
 use crate::Client;
 use crate::error::Error;
@@ -33,7 +33,17 @@ impl DropCalls<'_> {
         revision: u64,
         change: &DropChange,
     ) -> Result<Result<u64, DropRefusal>, Error> {
-        self.send_change(revision, change, |item| item).await
+        self.change_as("", revision, change).await
+    }
+
+    /// Only the client of a node can choose the author.
+    pub async fn change_as(
+        self,
+        author: &str,
+        revision: u64,
+        change: &DropChange,
+    ) -> Result<Result<u64, DropRefusal>, Error> {
+        self.send_change(revision, change, |item| item.with_author(author)).await
     }
 
     /// Returns the refusal that [`Self::change`] would get, and changes nothing.
@@ -47,12 +57,17 @@ impl DropCalls<'_> {
 
     /// The answer is `Done`, `UnknownSale` or a [`DropRefusal`].
     pub async fn steer(self, action: &SteerAction) -> Result<Answer, Error> {
+        self.steer_as("", action).await
+    }
+
+    /// Only the client of a node can choose the author.
+    pub async fn steer_as(self, author: &str, action: &SteerAction) -> Result<Answer, Error> {
         let item = SteerSaleItem::new(self.name, action).ok_or(Error::InvalidSetting {
             setting: "message or testers",
             got: "too long".to_owned(),
             allowed: "a message of up to 200 bytes without NUL, and up to 16 testers",
         })?;
-        self.client.answer_to(RequestItems::SteerSale(&item)).await
+        self.client.answer_to(RequestItems::SteerSale(&item.with_author(author))).await
     }
 
     /// `None` if no sale has the name.
@@ -78,6 +93,35 @@ impl DropCalls<'_> {
         self.list(DropSubject::Memo, |page: MemoPage| (page.bytes, page.next)).await
     }
 
+    /// Empty if the sale is no drop.
+    pub async fn history(self) -> Result<DropHistory, Error> {
+        Ok(self.read(DropSubject::History, 0).await?.unwrap_or_default().0)
+    }
+
+    /// The titles of all products, whatever the name of the drop is.
+    pub async fn titles(self) -> Result<Vec<(ProductKey, String)>, Error> {
+        self.list(DropSubject::Titles, |page: TitlePage| (page.titles, page.next)).await
+    }
+
+    /// It grows with each change of a title, and is 0 before the first.
+    pub async fn title_version(self) -> Result<u64, Error> {
+        match self.read::<TitlePage>(DropSubject::Titles, u64::MAX).await {
+            Err(Error::NeedsUpgrade) => Ok(0),
+            read => Ok(read?.map_or(0, |(page, _)| page.version)),
+        }
+    }
+
+    /// `None` if the leader counts none.
+    pub async fn refused_buyers(
+        self,
+        round: Option<DropRound>,
+    ) -> Result<Option<RefusedBuyers>, Error> {
+        match self.read(DropSubject::Refusals(round), 0).await {
+            Err(Error::NeedsUpgrade) => Ok(None),
+            read => Ok(read?.and_then(|(buyers, _)| buyers)),
+        }
+    }
+
     pub async fn rounds(self) -> Result<Vec<RoundView>, Error> {
         self.list(DropSubject::Rounds, |page: RoundPage| (page.rounds, page.next)).await
     }
@@ -92,7 +136,7 @@ impl DropCalls<'_> {
         self,
         revision: u64,
         change: &DropChange,
-        finish: fn(CommitDropItem) -> CommitDropItem,
+        finish: impl FnOnce(CommitDropItem) -> CommitDropItem,
     ) -> Result<Result<u64, DropRefusal>, Error> {
         // A start in seconds would be in 1970, and the drop would sell at once.
         let calendar = &change.terms.calendar;

@@ -8,5 +8,6 @@ use sluice_engine::command::SluiceCli;
 
 fn main() -> ExitCode {
     guard::install_abort_hook();
+    sluice_rehearsal::work_if_asked();
     SluiceCli::main().into()
 }

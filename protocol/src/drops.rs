@@ -9,11 +9,12 @@
 //! - `terms`: what a drop offers, and a change of it; `fault`: why the ledger refuses one
 //! - `views`: what a read returns; `draws`: what it returns for a waiting page
 //! - `items`: the requests that carry all these
-//! - `notice`: what events say about a change
+//! - `notice`: what events say about a change; `history`: what people read about it
 
 mod calendar;
 mod draws;
 mod fault;
+mod history;
 mod items;
 mod notice;
 mod packed;
@@ -23,6 +24,7 @@ mod views;
 pub use self::calendar::{DropCalendar, NEVER, RoundTimes, SlotSeries};
 pub use self::draws::{DrawView, DropDraws, LISTED_OFFERS_MAX, OfferStock};
 pub use self::fault::{DropFault, DropRefusal};
+pub use self::history::{DropEdit, DropHistory, EditKind, SUMMARY_MAX};
 pub use self::items::{
     CHANGE_BYTES_MAX, CommitDropItem, DropPartItem, DropPieceReply, DropSubject,
     PARTS_PER_FRAME_MAX, PAUSE_MESSAGE_MAX, PIECE_LEN, PIECES_MAX, ReadDropItem, SteerAction,
@@ -34,9 +36,9 @@ pub use self::notice::{
 pub use self::packed::Packed;
 pub use self::terms::{
     BeaconTerms, DropChange, DropTerms, NO_QUOTA, OfferTerms, OfferTier, ProductChange, RoomTerms,
-    SLOT_SERIES_MAX, StockChange,
+    SLOT_SERIES_MAX, StockChange, TITLE_MAX,
 };
 pub use self::views::{
-    DropProduct, DropResults, DropStatus, DropUnits, MemoPage, ProductPage, RoundPage, RoundView,
-    SalePause,
+    DropProduct, DropResults, DropStatus, DropUnits, MemoPage, ProductPage, RefusedBuyers,
+    RoundPage, RoundView, SalePause, TitlePage,
 };

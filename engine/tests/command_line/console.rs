@@ -60,7 +60,8 @@ fn the_page_and_each_file_that_it_names_are_served() {
     while let Some(path) = paths.get(next) {
         let response = http_request::send(address, None, &format!("GET {path}"), []);
         assert!(response.status == 200 && response.head.contains("default-src 'self'"), "{path}");
-        let text = response.text();
+        // Only comments import the types.
+        let text = response.text().replace("\"./replies.js", "");
         for rest in text.split("=\"/console/").skip(1).chain(text.split("from \"./").skip(1)) {
             let path = format!("/console/{}", rest.split('"').next().unwrap());
             paths.extend((!paths.contains(&path)).then_some(path));
@@ -82,12 +83,15 @@ fn roles_separate_the_two_jobs_and_each_change_has_a_name() {
     let status =
         |who: Headers<'_>, name, body: &Value| call_with(&shop.server.ops, who, name, body).0;
 
-    let of_merchandise = "drops steer drop-form drop-file upload plan save results winners";
-    let of_support = "search customer order product explain help";
+    let of_merchandise = "drops steer drop-form drop-file upload plan save results winners slots \
+        edits rehearse rehearsal";
+    let of_support = "search customer order bans explain hold-limit help";
     for (names, stranger) in [(of_merchandise, &sam), (of_support, &mia)] {
         for name in names.split(' ') {
             let refused = [&stranger[..], &other, &[]].map(|who| status(who, name, &json!({})));
-            assert_eq!(refused, [403, 403, 401], "{name}");
+            // The roles buy and observe together may look orders up, so only the input is wrong.
+            let of_other = if ["search", "customer", "order"].contains(&name) { 400 } else { 403 };
+            assert_eq!(refused, [403, of_other, 401], "{name}");
         }
     }
     let large = json!({ "base64": BASE64_STANDARD.encode("sku,stock\nA,1\n".repeat(1000)) });
@@ -97,6 +101,9 @@ fn roles_separate_the_two_jobs_and_each_change_has_a_name() {
     assert_eq!(status(&mia, "steer", &json!({ "sale": "drop", "action": "pause" })), 200);
     let ban = json!({ "action": "ban", "customer": "eve\naccount=mia", "reason": 1, "until_ms": 0, "cancels_holds": false });
     assert_eq!(status(&sam, "help", &ban), 200);
+    let story = |who: Headers<'_>| call_with(&shop.server.ops, who, "customer", &ban).1;
+    assert!(story(&sam)["ban"].is_string());
+    assert_eq!(story(&other).get("ban"), Some(&Value::Null));
     let log = shop.read("server.log");
     let audited: Vec<_> = log.lines().filter(|line| line.contains("in the console")).collect();
     assert_eq!(audited.len(), 3, "{audited:?}");

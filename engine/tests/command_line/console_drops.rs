@@ -42,7 +42,7 @@ pub fn start_later_slot(shop: &TestShop, name: &str) {
     steer(shop, name, "start");
 }
 
-fn edited(shop: &TestShop, name: &str, edit: impl FnOnce(&mut Value)) -> Value {
+pub fn edited(shop: &TestShop, name: &str, edit: impl FnOnce(&mut Value)) -> Value {
     let mut loaded = call(shop, "drop-form", &json!({ "sale": name }));
     edit(&mut loaded["form"]);
     json!({ "form": loaded["form"], "loaded": loaded["revision"], "restocked": [] })

@@ -38,6 +38,7 @@ const MAY_USE: &[(&str, &[&str])] = &[
             "sluice-stock-file",
             "sluice-access",
             "sluice-drop",
+            "sluice-rehearsal",
             "sluice-support",
         ],
     ),

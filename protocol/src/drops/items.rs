@@ -3,6 +3,7 @@
 use zerocopy::FromZeros;
 use zerocopy::little_endian::{U32, U64};
 
+use super::history::{AUTHOR_MAX, author_field, author_of};
 use crate::request::RequestItem;
 use crate::response::LedgerPosition;
 use crate::sale::SaleName;
@@ -53,6 +54,9 @@ layouts! {
         },
         /// Random bytes from which the keys of all draws follow. A drop keeps its first secret.
         pub secret: KeySecret,
+        /// Who sends it, for the history of the drop: UTF-8, followed by zeros. The server replaces
+        /// it with the name of the account.
+        author: [u8; AUTHOR_MAX] as WireForm::Secret,
     }
 
     /// Pauses or resumes a sale, or tries a drop, or calls it off.
@@ -73,6 +77,9 @@ layouts! {
         testers: [U64; TESTERS_MAX],
         /// The message of a pause in UTF-8, followed by zeros.
         message: [u8; PAUSE_MESSAGE_MAX] as WireForm::Secret,
+        /// Who sends it, for the history of the drop: UTF-8, followed by zeros. The server replaces
+        /// it with the name of the account.
+        author: [u8; AUTHOR_MAX] as WireForm::Secret,
     }
 
     /// Reads a packed value about a drop.
@@ -84,7 +91,9 @@ layouts! {
         /// The slot, or the start of the trial.
         slot_ms: U64,
         /// 1 = status, 2 = memo, 3 = rounds, 4 = products with the results of all rounds, 5 = with
-        /// those of one round, 6 = with those of one trial, 7 = the draws that are not over.
+        /// those of one round, 6 = with those of one trial, 7 = the draws that are not over,
+        /// 8 = history, 9 = the titles of all products, 10 = the refused buyers of all rounds, 11 =
+        /// those of one round, 12 = those of one trial.
         subject: u8,
         reserved: [u8; 7] as WireForm::Reserved,
     }
@@ -122,6 +131,11 @@ pub enum DropSubject {
     /// With the results of one round, or else of all but the trials.
     Products(Option<DropRound>),
     Draws,
+    History,
+    /// Those of all products. It needs no name.
+    Titles,
+    /// In one round, or else in all but the trials.
+    Refusals(Option<DropRound>),
 }
 
 fn padded(piece: &[u8]) -> (U32, [u8; PIECE_LEN]) {
@@ -159,12 +173,22 @@ impl CommitDropItem {
             size,
             flags: U32::ZERO,
             secret,
+            author: [0; AUTHOR_MAX],
         }
     }
 
     #[must_use]
     pub fn as_preview(self) -> Self {
         Self { flags: IS_PREVIEW.into(), ..self }
+    }
+
+    #[must_use]
+    pub fn with_author(self, name: &str) -> Self {
+        Self { author: author_field(name), ..self }
+    }
+
+    pub fn author(&self) -> &str {
+        author_of(&self.author)
     }
 
     pub fn is_preview(&self) -> bool {
@@ -203,6 +227,15 @@ impl SteerSaleItem {
         Some(item)
     }
 
+    #[must_use]
+    pub fn with_author(self, name: &str) -> Self {
+        Self { author: author_field(name), ..self }
+    }
+
+    pub fn author(&self) -> &str {
+        author_of(&self.author)
+    }
+
     /// `None` if the item is invalid.
     pub fn action(&self) -> Option<SteerAction> {
         match self.action {
@@ -236,6 +269,10 @@ impl ReadDropItem {
             DropSubject::Memo => (2, 0),
             DropSubject::Rounds => (3, 0),
             DropSubject::Draws => (7, 0),
+            DropSubject::History => (8, 0),
+            DropSubject::Titles => (9, 0),
+            DropSubject::Refusals(None) => (10, 0),
+            DropSubject::Refusals(Some(round)) => (11 + u8::from(round.is_trial), round.slot_ms),
             DropSubject::Products(None) => (4, 0),
             DropSubject::Products(Some(round)) => (5 + u8::from(round.is_trial), round.slot_ms),
         };
@@ -244,7 +281,7 @@ impl ReadDropItem {
 
     /// `None` if it is unknown.
     pub fn subject(&self) -> Option<DropSubject> {
-        let round = DropRound::new(self.name, self.slot_ms.get(), self.subject == 6);
+        let round = DropRound::new(self.name, self.slot_ms.get(), matches!(self.subject, 6 | 12));
         match self.subject {
             1 => Some(DropSubject::Status),
             2 => Some(DropSubject::Memo),
@@ -252,6 +289,10 @@ impl ReadDropItem {
             4 => Some(DropSubject::Products(None)),
             5 | 6 => Some(DropSubject::Products(Some(round))),
             7 => Some(DropSubject::Draws),
+            8 => Some(DropSubject::History),
+            9 => Some(DropSubject::Titles),
+            10 => Some(DropSubject::Refusals(None)),
+            11 | 12 => Some(DropSubject::Refusals(Some(round))),
             _ => None,
         }
     }

@@ -25,6 +25,9 @@ pub const NO_QUOTA: u64 = STOCK_MAX;
 /// each of its weekdays.
 pub const SLOT_SERIES_MAX: usize = 64;
 
+/// The most bytes of the title of a product.
+pub const TITLE_MAX: usize = 200;
+
 packed! {
     /// The terms of a drop, without its offers. Quotas and limits apply to each round.
     pub struct DropTerms {
@@ -120,6 +123,10 @@ packed! {
         pub products: Vec<ProductChange>,
         /// Replaces the *memo*, which is what the file said last. The ledger does not read it.
         pub memo: Option<Vec<u8>>,
+        /// Sets what staff read beside these SKUs. An empty title removes one.
+        pub titles: Vec<(ProductKey, String)>,
+        /// What changes, for the history. Each line is a subject, a tab and a text.
+        pub summary: String,
     }
 }
 
@@ -155,7 +162,14 @@ impl Packed for StockChange {
 
 impl From<DropTerms> for DropChange {
     fn from(terms: DropTerms) -> Self {
-        Self { terms, offers: Vec::new(), products: Vec::new(), memo: None }
+        Self {
+            terms,
+            offers: Vec::new(),
+            products: Vec::new(),
+            memo: None,
+            titles: Vec::new(),
+            summary: String::new(),
+        }
     }
 }
 

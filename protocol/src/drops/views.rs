@@ -1,5 +1,6 @@
 //! What a read of a drop returns. Each page has the position of the next one, if there is one.
 
+use std::collections::BTreeMap;
 use std::ops::AddAssign;
 
 use super::calendar::RoundTimes;
@@ -91,6 +92,24 @@ packed! {
     pub struct RoundPage {
         pub rounds: Vec<RoundView>,
         pub next: Option<u64>,
+    }
+
+    #[derive(Default)]
+    pub struct TitlePage {
+        /// It grows with each change of a title.
+        pub version: u64,
+        pub titles: Vec<(ProductKey, String)>,
+        pub next: Option<u64>,
+    }
+
+    /// How many different users the leader has refused. These are estimates, within about 3 %.
+    #[derive(Default)]
+    pub struct RefusedBuyers {
+        /// Refusals before this time can be missing.
+        pub complete_from_ms: u64,
+        pub all: u64,
+        /// By the byte of the status. `Insufficient` counts as `SoldOut`.
+        pub by_status: BTreeMap<u8, u64>,
     }
 
     pub struct MemoPage {

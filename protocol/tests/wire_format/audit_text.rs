@@ -47,9 +47,10 @@ fn a_request_shows_each_byte_except_those_of_keys_and_signatures() {
             Operation::BindTicket => 88..120,
             Operation::MovePlace | Operation::MovePlaceToTier => 136..168,
             Operation::StageDrop => 16..512,
-            Operation::CommitDrop => 56..88,
+            // The last 64 bytes are the author. The audit log has the real account instead.
+            Operation::CommitDrop => 56..152,
             // The audit log has the message as a text instead.
-            Operation::SteerSale => 176..376,
+            Operation::SteerSale => 176..440,
             _ => 0..0,
         };
         // The reserved bytes of tickets, places and events are not checked, and not shown.

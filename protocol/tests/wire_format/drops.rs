@@ -26,9 +26,14 @@ fn the_requests_have_their_bytes() {
     let parts = DropPartItem::split(7, &[9; 497]);
     let second = bytes(512, &[(0, 7), (8, 240), (9, 1), (12, 1), (16, 9)]);
     check(RequestItems::StageDrop(&parts[1..]), 0x6C, &second);
-    let commit = CommitDropItem::new(name(), 2, 7, 3, KeySecret([5; 32])).as_preview();
+    let commit =
+        CommitDropItem::new(name(), 2, 7, 3, KeySecret([5; 32])).as_preview().with_author("m");
     let head = bytes(56, &[(0, b'd'), (32, 7), (40, 2), (48, 3), (52, 1)]);
-    check(RequestItems::CommitDrop(&commit), 0x6D, &[head, vec![5; 32]].concat());
+    check(
+        RequestItems::CommitDrop(&commit),
+        0x6D,
+        &[head, vec![5; 32], bytes(64, &[(0, b'm')])].concat(),
+    );
     let read =
         ReadDropItem::new(name(), DropSubject::Products(Some(DropRound::new(name(), 4, true))), 3);
     check(RequestItems::ReadDrop(&read), 0x6F, &bytes(56, &[(0, b'd'), (32, 3), (40, 4), (48, 6)]));
@@ -61,7 +66,7 @@ fn each_action_has_its_bytes_and_only_a_trial_needs_a_disk_that_can_sell() {
     ] {
         let item = SteerSaleItem::new(name(), &action).unwrap();
         let request = RequestItems::SteerSale(&item);
-        check(request, 0x6E, &bytes(376, &[set, &[(0, b'd')]].concat()));
+        check(request, 0x6E, &bytes(440, &[set, &[(0, b'd')]].concat()));
         assert_eq!(request.write_level() == WriteLevel::AllRequests, action == trial);
         assert_eq!(item.action(), Some(action));
     }
@@ -110,7 +115,7 @@ fn a_change_is_packed_as_the_protocol_page_says() {
     let calendar: &[u8] = &[1, 0xac, 2, 0, 0];
     let other_terms = &[0, 2, 0, 0, 0, 0, 0, 0, 0, 0, 0, 0, 9];
     let offers = &[1, 1, b'A', 1, 5, 1, 3, 0, 8, 1, 0, 0, 0];
-    let packed = [calendar, other_terms, offers, &[1, 1, b'A', 1, 0, 1, 6, 0, 0], &[0]].concat();
+    let packed = [calendar, other_terms, offers, &[1, 1, b'A', 1, 0, 1, 6, 0, 0], &[0; 3]].concat();
     assert_eq!(change.to_packed(), packed);
     assert_eq!(DropChange::from_packed(&packed), Some(change));
     assert!((0..packed.len()).all(|len| DropChange::from_packed(&packed[..len]).is_none()));
@@ -124,4 +129,18 @@ fn an_order_names_its_round_from_version_4_on() {
     assert_eq!(DropRound::new(name(), 4, true).to_text(), bytes(10, &[(0, 4), (8, 1), (9, b'd')]));
     let texts = |version| FrameType::Reply(Operation::QueryReservation).texts(version);
     assert_eq!([3, 4].map(|it| texts(it).names().any(|name| name == "round")), [false, true]);
+}
+
+#[test]
+fn a_long_history_loses_its_oldest_edits_and_fits_into_a_reply() {
+    let item = SteerSaleItem::new(name(), &SteerAction::Resume).unwrap();
+    let author = item.with_author(&"李".repeat(30)).author().to_owned();
+    assert_eq!(author, "李".repeat(21));
+    let mut history = DropHistory::default();
+    for time_ms in 0..100 {
+        let kind = EditKind::Summary("x".repeat(SUMMARY_MAX));
+        history.push(&DropEdit { time_ms, author: author.clone(), kind });
+    }
+    assert!(history.forgotten > 0 && history.to_packed().len() <= PIECE_LEN * PIECES_MAX);
+    assert!(history.edits().map(|edit| edit.time_ms).eq(history.forgotten..100));
 }

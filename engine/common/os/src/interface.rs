@@ -66,4 +66,7 @@ pub trait OperatingSystem: Sync {
 
     /// Lets the kernel kill the child when the thread that starts it ends, if the system can.
     fn kill_with_parent(&self, command: &mut Command);
+
+    /// Lets the kernel kill this child first when memory runs out, if the system can.
+    fn mark_as_expendable(&self, process_id: u32);
 }

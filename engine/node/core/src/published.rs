@@ -17,7 +17,10 @@
 mod bulletin_board;
 mod read_indexes;
 mod recent_refusals;
+mod recent_visits;
+mod refused_buyers;
 mod sale_locks;
+mod user_slots;
 
 use std::hash::BuildHasher;
 use std::sync::Arc;
@@ -48,6 +51,9 @@ pub use read_indexes::ReadIndexes;
 pub(crate) use recent_refusals::ItemBuyer;
 pub use recent_refusals::REFUSAL_BYTES;
 use recent_refusals::RecentRefusals;
+use recent_visits::RecentVisits;
+use refused_buyers::BuyerSketches;
+pub(crate) use refused_buyers::RefusalCounter;
 use sale_locks::SaleLocks;
 
 /// How long clients wait before they try again while the leader's gate is shut, in milliseconds.
@@ -107,6 +113,8 @@ pub struct PublishedState {
     pub(crate) lines: PublishedLines,
     pub(crate) bulletins: BulletinBoard,
     pub(crate) recent_refusals: RecentRefusals,
+    pub(crate) recent_visits: RecentVisits,
+    pub(crate) refused_buyers: BuyerSketches,
     pub(crate) sale_locks: SaleLocks,
     user_buckets: UserBuckets,
     keys: ArcSwapOption<LedgerKeys>,
@@ -156,6 +164,8 @@ impl PublishedState {
             lines: papaya::HashMap::with_hasher(hash_key),
             bulletins: BulletinBoard::default(),
             recent_refusals: RecentRefusals::default(),
+            recent_visits: RecentVisits::default(),
+            refused_buyers: BuyerSketches::default(),
             sale_locks: SaleLocks::default(),
             user_buckets: UserBuckets::with_capacity(capacity),
             keys: ArcSwapOption::empty(),
@@ -175,7 +185,8 @@ impl PublishedState {
 
     /// Lets the leader keep about this many refusals for support. By default it keeps none.
     pub fn with_recent_refusals(self, refusals: usize) -> Self {
-        Self { recent_refusals: RecentRefusals::new(refusals), ..self }
+        let recent_visits = RecentVisits::new(refusals);
+        Self { recent_refusals: RecentRefusals::new(refusals), recent_visits, ..self }
     }
 
     /// The id of this node.
@@ -370,6 +381,11 @@ impl PublishedState {
     /// A key of a sale, as of the applied index of this node.
     pub fn ticket_key(&self, sale: SaleName, key_id: u32) -> Option<TicketKey> {
         self.sales.pin().get(&sale)?.issuing_key(sale, key_id)
+    }
+
+    /// All sales in any order, as of the applied index of this node.
+    pub fn all_sales(&self) -> Vec<Arc<LedgerSale>> {
+        self.sales.pin().values().cloned().collect()
     }
 
     /// The public state of all lines, as of the applied index of this node.

@@ -215,6 +215,10 @@ impl RefusalMemory {
         self.unseal();
     }
 
+    pub(crate) fn leader_since_ms(&self) -> u64 {
+        self.leader_since_ms.load(Ordering::Relaxed)
+    }
+
     /// Records how far the ledger clock is ahead of the clocks of the voters.
     pub(crate) fn set_lead(&self, lead_ms: u64) {
         mutant!(IdsAgeByLedgerTime => return);

@@ -1,17 +1,21 @@
 //! All calls of the pages, with the role that each needs. A call takes a JSON object, and returns
 //! one. Only the pages of the same binary use them, so they can change in any release.
+//!
+//! `web/replies.d.ts` is generated from the types that the functions return.
 
-use std::fmt::Display;
-
-use serde::Deserialize;
-use serde::de::DeserializeOwned;
-use serde_json::{Value as Json, json};
-use sluice_access::role::{Account, Permission};
+use schemars::generate::SchemaSettings;
+use schemars::{JsonSchema, Schema, SchemaGenerator, json_schema};
+use serde_json::{Map, Value as Json};
+use sluice_access::role::{Account, Permission, PermissionError};
 
 use crate::customers::{changes, reads, search};
 use crate::desk::StaffDesk;
-use crate::drops::{overview, results, saving, steering, upload, winners};
+use crate::drops::{
+    edits, orders, overview, rehearsal, results, saving, slots, steering, upload, winners,
+};
 use crate::error::{ConsoleError, ConsoleResult};
+use crate::products::{listing, stock, titles};
+use crate::{bans, rates, session};
 
 /// The limit for a body with a stock file in Base64, or with the form of the largest drop.
 pub const LARGE_BODY_BYTES_MAX: usize = upload::FILE_BYTES_MAX / 3 * 4 + (64 << 10);
@@ -22,48 +26,115 @@ pub fn takes_large_body(call: &str, account: &Account) -> bool {
         && account.check(Permission::Merchandise).is_ok()
 }
 
-pub(crate) async fn answer(desk: &StaffDesk<'_>, call: &str, body: Json) -> ConsoleResult {
-    let merchandise = || desk.account.check(Permission::Merchandise);
-    let support = || desk.account.check(Permission::Support);
-    match call {
-        "session" => Ok(session(desk)),
-
-        "drops" => overview::list(desk, input(merchandise(), body)?).await,
-        "steer" => steering::steer(desk, input(merchandise(), body)?).await,
-        "drop-form" => saving::load(desk, input(merchandise(), body)?).await,
-        "drop-file" => saving::export(desk, input(merchandise(), body)?).await,
-        "upload" => upload::preview(desk, input(merchandise(), body)?).await,
-        "plan" => saving::plan(desk, input(merchandise(), body)?).await,
-        "save" => saving::save(desk, input(merchandise(), body)?).await,
-        "results" => results::read(desk, input(merchandise(), body)?).await,
-        "winners" => winners::read_page(desk, input(merchandise(), body)?).await,
-
-        "search" => search::find(desk, input(support(), body)?).await,
-        "customer" => reads::customer(desk, input(support(), body)?).await,
-        "order" => reads::order(desk, input(support(), body)?).await,
-        "product" => reads::product(desk, input(support(), body)?).await,
-        "explain" => reads::explain(desk, input(support(), body)?).await,
-        "help" => changes::make(desk, input(support(), body)?).await,
-
-        _ => Err(ConsoleError::not_found("The console has no such call. Reload the page.")),
-    }
+/// The JSON Schema of each type in a reply, by its name. `Replies` has the reply of each call.
+/// `add_others` adds the types that the pages get from other routes of the node.
+pub fn reply_schemas(add_others: impl FnOnce(&mut SchemaGenerator)) -> Map<String, Json> {
+    let mut generator = SchemaSettings::draft2020_12().for_serialize().into_generator();
+    let replies = schema_of_replies(&mut generator);
+    generator.subschema_for::<ConsoleError>();
+    add_others(&mut generator);
+    let mut schemas = generator.take_definitions(true);
+    schemas.insert("Replies".to_owned(), replies.to_value());
+    schemas
 }
 
-fn input<T: DeserializeOwned>(allowed: Result<(), impl Display>, body: Json) -> ConsoleResult<T> {
-    allowed.map_err(ConsoleError::forbidden)?;
-    Deserialize::deserialize(body).map_err(ConsoleError::invalid)
+/// Each row has the name of a call, who may make it, and its function.
+macro_rules! calls {
+    ($($name:literal: $check:ident => $function:path,)*) => {
+        pub(crate) async fn answer(
+            desk: &StaffDesk<'_>,
+            call: &str,
+            body: Json,
+        ) -> ConsoleResult<String> {
+            match call {
+                $($name => {
+                    $check(desk.account).map_err(ConsoleError::forbidden)?;
+                    let input = serde_json::from_value(body).map_err(ConsoleError::invalid)?;
+                    let reply = $function(desk, input).await?;
+                    serde_json::to_string(&reply).map_err(ConsoleError::unavailable)
+                })*
+                _ => Err(ConsoleError::not_found("The console has no such call. Reload the page.")),
+            }
+        }
+
+        fn schema_of_replies(generator: &mut SchemaGenerator) -> Schema {
+            let mut replies = Map::new();
+            $(replies.insert($name.to_owned(), schema_of_reply($function, generator));)*
+            json_schema!({ "type": "object", "properties": replies, "required": [$($name),*] })
+        }
+    };
 }
 
-fn session(desk: &StaffDesk<'_>) -> Json {
-    let may = |permission| desk.account.check(permission).is_ok();
-    let reason = |(code, words)| json!({ "code": code, "words": words });
-    let reasons = desk.ban_reasons.iter().filter(|_| may(Permission::Support));
-    json!({
-        "name": desk.account.name,
-        "may_merchandise": may(Permission::Merchandise),
-        "may_support": may(Permission::Support),
-        "may_observe": may(Permission::Observe),
-        "ban_reasons": reasons.map(reason).collect::<Json>(),
-        "file_bytes_max": upload::FILE_BYTES_MAX,
-    })
+calls! {
+    "session": anybody => session::read,
+
+    "drops": merchandise => overview::list,
+    "steer": merchandise => steering::steer,
+    "drop-form": merchandise => saving::load,
+    "drop-file": merchandise => saving::export,
+    "upload": merchandise => upload::preview,
+    "plan": merchandise => saving::plan,
+    "save": merchandise => saving::save,
+    "results": merchandise => results::read,
+    "winners": merchandise => winners::read_page,
+    "slots": merchandise => slots::list,
+    "edits": merchandise => edits::list,
+    "rehearse": merchandise => rehearsal::start,
+    "rehearsal": merchandise => rehearsal::read,
+    "orders": staff_or_watcher => orders::list,
+    "titles": staff_or_watcher => titles::read,
+
+    "search": support_or_watcher => search::find,
+    "customer": support_or_watcher => reads::customer,
+    "order": support_or_watcher => reads::order,
+    "explain": support => reads::explain,
+    "hold-limit": support => changes::hold_limit,
+    "help": support => changes::make,
+    "bans": support => bans::list,
+
+    "products": staff_or_watcher => listing::list,
+    "product": staff_or_watcher => listing::read,
+    "rates": watcher => rates::list,
+
+    "prepare-stock": operate => stock::prepare,
+    "change-stock": operate => stock::change,
+    "product-limit": operate => stock::set_limit,
+    "change-rates": operate => rates::change,
+}
+
+fn anybody(_: &Account) -> Result<(), PermissionError> {
+    Ok(())
+}
+
+fn merchandise(account: &Account) -> Result<(), PermissionError> {
+    account.check(Permission::Merchandise)
+}
+
+fn support(account: &Account) -> Result<(), PermissionError> {
+    account.check(Permission::Support)
+}
+
+fn operate(account: &Account) -> Result<(), PermissionError> {
+    account.check(Permission::Operate)
+}
+
+/// Such an account may use the ops port, and may read the same on the HTTP port.
+fn watcher(account: &Account) -> Result<(), PermissionError> {
+    account.check(Permission::Observe)?;
+    account.check(Permission::Read)
+}
+
+fn support_or_watcher(account: &Account) -> Result<(), PermissionError> {
+    watcher(account).or(support(account))
+}
+
+fn staff_or_watcher(account: &Account) -> Result<(), PermissionError> {
+    support_or_watcher(account).or(merchandise(account))
+}
+
+fn schema_of_reply<Input, Reply: JsonSchema, Call: Future<Output = ConsoleResult<Reply>>>(
+    _: impl Fn(&'static StaffDesk<'static>, Input) -> Call,
+    generator: &mut SchemaGenerator,
+) -> Json {
+    generator.subschema_for::<Reply>().to_value()
 }

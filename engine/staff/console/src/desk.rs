@@ -1,17 +1,20 @@
 //! What one call may use, and the audit log of its changes.
 
 use std::fmt::Debug;
+use std::sync::Arc;
 
 use serde::de::Error as _;
 use serde::{Deserialize, Deserializer};
 use sluice_access::AUDIT_TARGET;
 use sluice_access::role::Account;
-use sluice_client::Client;
+use sluice_client::{Client, ProductId};
 use sluice_drop::ShopZone;
 use sluice_support::BanReasons;
 
 use crate::error::{ConsoleError, ConsoleResult};
 use crate::index::StaffIndex;
+use crate::stage::RehearsalStage;
+use crate::titles::{ProductTitles, TitleCache};
 
 /// The client has the account of the node. The table of calls has checked the role.
 pub(crate) struct StaffDesk<'a> {
@@ -19,11 +22,18 @@ pub(crate) struct StaffDesk<'a> {
     pub(crate) account: &'a Account,
     pub(crate) index: Option<&'a StaffIndex>,
     pub(crate) ban_reasons: &'a BanReasons,
+    pub(crate) title_cache: &'a TitleCache,
+    pub(crate) rehearsals: &'a RehearsalStage,
+    pub(crate) busiest_products: &'a dyn Fn() -> Vec<ProductId>,
     /// The zone in which the person reads times.
     pub(crate) zone: ShopZone,
 }
 
 impl StaffDesk<'_> {
+    pub(crate) async fn titles(&self) -> ConsoleResult<Arc<ProductTitles>> {
+        self.title_cache.read(self.client).await
+    }
+
     /// Logs a change before it is made, so that a crash cannot hide it, and again with its result.
     pub(crate) async fn audited<T>(
         &self,

@@ -1,12 +1,15 @@
-//! The console: the pages on which merchandisers and support staff work. The ops port of each node
-//! serves it. `docs/guides/console.md` shows how to use it.
+//! The console: the pages on which merchandisers, support and operators work. The ops port of each
+//! node serves it. `docs/guides/console.md` shows how to use it.
 //!
 //! From the lowest layer to the highest:
 //!
 //! - `error`: why a call has failed; `wording`: the words of the command line, for a page
 //! - `index`: the names that support searches, and the sales of each product over time
+//! - `titles`: a copy of the titles of products; `stage`: runs a rehearsal
 //! - `desk`: what one call may use, and the audit log
 //! - `drops`: the calls of merchandisers; `customers`: those of support
+//! - `products`, `bans`, `rates`: these lists, and the changes of operators
+//! - `session`: who has signed in
 //! - `calls`: the table of all calls, with their roles
 //! - `service`: the thread that runs them
 //! - `pages`: the files in the folder `web`
@@ -16,6 +19,7 @@
 //!
 //! This crate is internal to Sluice. Its Rust API promises nothing, and can change in any release.
 
+mod bans;
 mod calls;
 mod customers;
 mod desk;
@@ -23,11 +27,17 @@ mod drops;
 mod error;
 mod index;
 mod pages;
+mod products;
+mod rates;
 mod service;
+mod session;
+mod stage;
+mod titles;
 mod wording;
 
-pub use calls::{LARGE_BODY_BYTES_MAX, takes_large_body};
+pub use calls::{LARGE_BODY_BYTES_MAX, reply_schemas, takes_large_body};
 pub use error::ConsoleError;
 pub use index::{HistoryKey, IndexWriter, StaffIndex};
-pub use pages::CONSOLE_FILES;
+pub use pages::{CONSOLE_FILES, CONSOLE_PAGE};
 pub use service::{Console, ConsoleParts, lower_priority};
+pub use session::StaffSession;

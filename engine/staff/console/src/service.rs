@@ -9,7 +9,7 @@ use std::sync::Arc;
 use parking_lot::Mutex;
 use serde_json::Value as Json;
 use sluice_access::role::Account;
-use sluice_client::Client;
+use sluice_client::{Client, ProductId};
 use sluice_drop::ShopZone;
 use sluice_support::BanReasons;
 use tokio::sync::{Semaphore, mpsc, oneshot};
@@ -19,6 +19,8 @@ use crate::calls;
 use crate::desk::StaffDesk;
 use crate::error::{ConsoleError, ConsoleResult};
 use crate::index::StaffIndex;
+use crate::stage::RehearsalStage;
+use crate::titles::TitleCache;
 
 /// On a core that a sale keeps busy, a thread with this `nice` value gets about 3 % of the time.
 const NICENESS: i32 = 15;
@@ -31,16 +33,27 @@ const CALLS_MAX: usize = 64;
 pub struct ConsoleParts {
     /// Starts a client with the account of the node, on the runtime of the caller.
     pub start_client: Box<dyn Fn() -> Client + Send + Sync>,
+    /// The products that the list of all products begins with.
+    pub busiest_products: Box<dyn Fn() -> Vec<ProductId> + Send + Sync>,
     /// `None` if it is switched off.
     pub index: Option<Arc<StaffIndex>>,
     /// The words for the reasons of bans.
     pub ban_reasons: Arc<BanReasons>,
+    /// The bytes that the node could still use.
+    pub spare_memory: Box<dyn Fn() -> u64 + Send + Sync>,
 }
 
 /// The console of one node. Its thread starts at the first call, and ends when this is dropped.
 pub struct Console {
     parts: Arc<ConsoleParts>,
     calls: Mutex<Option<mpsc::Sender<ConsoleCall>>>,
+}
+
+/// What the calls share on their thread.
+struct ConsoleState {
+    client: Client,
+    title_cache: TitleCache,
+    rehearsals: RehearsalStage,
 }
 
 struct ConsoleCall {
@@ -107,16 +120,21 @@ pub fn lower_priority() {
 }
 
 async fn serve(parts: Arc<ConsoleParts>, mut calls: mpsc::Receiver<ConsoleCall>) {
-    let client = Rc::new((parts.start_client)());
+    let node = Arc::clone(&parts);
+    let state = Rc::new(ConsoleState {
+        client: (parts.start_client)(),
+        title_cache: TitleCache::default(),
+        rehearsals: RehearsalStage::new(move || (node.spare_memory)()),
+    });
     let permits = Arc::new(Semaphore::new(CALLS_MAX));
     while let Some(ConsoleCall { account, name, body, reply }) = calls.recv().await {
         parts.index.iter().for_each(|index| index.record_call());
         let permit = Arc::clone(&permits).acquire_owned().await;
         let parts = Arc::clone(&parts);
-        let client = Rc::clone(&client);
+        let state = Rc::clone(&state);
         spawn_local(async move {
             // The browser may have left.
-            let _ = reply.send(run(&parts, &client, &account, &name, body).await);
+            let _ = reply.send(run(&parts, &state, &account, &name, body).await);
             drop(permit);
         });
     }
@@ -124,7 +142,7 @@ async fn serve(parts: Arc<ConsoleParts>, mut calls: mpsc::Receiver<ConsoleCall>)
 
 async fn run(
     parts: &ConsoleParts,
-    client: &Client,
+    ConsoleState { client, title_cache, rehearsals }: &ConsoleState,
     account: &Account,
     name: &str,
     body: Vec<u8>,
@@ -134,6 +152,15 @@ async fn run(
     let zone = input.get("zone").and_then(Json::as_str).map_or(Ok(ShopZone::default()), str::parse);
     let zone = zone.map_err(|why| ConsoleError::invalid(why).at(vec!["zone".to_owned()]))?;
     let index = parts.index.as_deref();
-    let desk = StaffDesk { client, account, index, ban_reasons: &parts.ban_reasons, zone };
-    Ok(calls::answer(&desk, name, input).await?.to_string())
+    let desk = StaffDesk {
+        client,
+        title_cache,
+        rehearsals,
+        account,
+        index,
+        ban_reasons: &parts.ban_reasons,
+        busiest_products: &*parts.busiest_products,
+        zone,
+    };
+    calls::answer(&desk, name, input).await
 }

@@ -57,6 +57,15 @@ testSteps("the drops of the console", {
     assert.equal((await hold("early", sku(0), "ann@example.com")).status, "not_open");
   },
 
+  async "a rehearsal says who would get the units"() {
+    await link("Rehearsal").click();
+    await field("Size of the crowd").fill("60");
+    await button("Rehearse the drop").click();
+    await sees("Who got what");
+    await inspect("rehearsal");
+    await link("Results").click();
+  },
+
   async "a postponed drop keeps its length"() {
     await button("Postpone").click();
     await field("New start").fill("2097-12-02T21:00");
@@ -117,7 +126,24 @@ testSteps("the drops of the console", {
     // One more was paid in the trial.
     await passNight(paid + 1);
     await page.getByRole("region", { name: "Units by product" }).getByText(sku(10)).waitFor();
+    await hold("A-2", sku(6), "ann@example.com");
+    await hold("B-1", sku(0), "bob@example.com");
+    for (const cause of ["Too early, or paused", "At a limit", "Too few units"]) await sees(cause);
     await inspect("results");
+    await field("Filter by SKU or title").fill("größe 199");
+    await link(sku(199)).waitFor();
+  },
+
+  async "its orders lead to their customers, and its history has each step"() {
+    await link("History").click();
+    for (const text of ["Back at eight", "began a trial", "15m → 20m"]) await sees(text);
+    await inspect("history");
+    await link("Orders").click();
+    await sees("Größe 5");
+    await inspect("orders");
+    await link("In carts").click();
+    await link("buyer0@example.com").click();
+    await button("Forget").waitFor();
   },
 
   async "names stay text in the spreadsheet"() {
@@ -145,10 +171,15 @@ testSteps("the drops of the console", {
     assert.equal(Math.round(days), 7);
     for (const [label, text] of Object.entries({
       Start: "2098-01-01T00:00", End: "2098-02-01T00:00", "Time slots": "10:00-12:00, 20:00-21:00",
-      "Quota of each product": "10", "Minutes of presale": "30", "Share of the presale": "30%",
+      "Quota of each product": "10", "Share of the presale": "30%",
       "Most units a day": "2", "A day begins at": "06:00", "Most unpaid carts": "3",
       "New capacity": "HALL", Places: "500",
     })) await field(label).fill(text);
+    await button("Add the tier").click();
+    await field("Minutes of presale, tier 1").fill("30");
+    await field("Only for the SKU").fill(sku(9));
+    await field("Units set aside, tier 1").fill("2");
+    await field(`Title of ${sku(9)}`).fill("Air Runner, limited edition in midnight blue");
     await button("Add the capacity").click();
     await field(`${sku(9)} takes a place of HALL`).check();
     await inspect("repeat");
@@ -162,7 +193,7 @@ testSteps("the drops of the console", {
     const file = readFileSync(await (await download).path(), "utf8");
     for (const text of [
       'drop = "summer-2"', '"20:00-21:00"', "quota = 10", "presale = 3", '"30m"',
-      'renews_at = "06:00"', "unpaid_holds = 3", "HALL = 1",
+      'renews_at = "06:00"', "unpaid_holds = 3", "HALL = 1", "set_aside = 2", "Größe 7",
     ]) assert.ok(file.includes(text), text);
     await link("Edit").click();
     await button("Review and save").click();
@@ -184,9 +215,17 @@ testSteps("the drops of the console", {
     await pay("S-1");
     await page.getByRole("region", { name: "Units by product" }).getByText(sku(9)).waitFor();
     await inspect("slots");
+    await page.getByRole("region", { name: "Tiers" }).getByText("Air Runner").waitFor();
+    await link("Slots").click();
+    await button("Next").click();
+    await sees("Page 2");
+    await inspect("slot-list");
     await page.getByRole("link", { name: /^Slot of/ }).click();
     await page.getByRole("heading", { name: /^Slot of Thu, 2 Jan 2098, 10:00/ }).waitFor();
+    await link("Orders").click();
+    await link("S-1").waitFor();
     await link("‹ summer-2").click();
+    await link("Results").click();
     await confirm("Call off", "Call off the drop");
     await sees("Called off");
   },

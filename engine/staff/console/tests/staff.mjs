@@ -23,7 +23,7 @@ const VIOLATIONS = `axe.run({ preload: false, resultTypes: ["violations"] }).the
   violations.map(({ id, nodes }) => id + " at " + nodes[0].html.slice(0, 120)))`;
 
 /** Only the preview of a file may scroll sideways. */
-const CLIPPED = `[...document.querySelectorAll("html, dialog .content, .scroll:not(:has(.cell))")]
+const CLIPPED = `[...document.querySelectorAll("html, dialog, dialog .content, .scroll:not(:has(.cell))")]
   .filter((it) => it.scrollWidth > it.clientWidth)
   .map((it) => "clipped: " + it.tagName + " " + it.innerText.slice(0, 60))`;
 
@@ -48,6 +48,7 @@ export async function openTab(address = "") {
   const tab = await browser.newPage({ ...options, locale: "en-GB" });
   tab.setDefaultTimeout(Number(process.env.SLUICE_PAGE_TIMEOUT_MS ?? DEADLINE_MS));
   tab.on("pageerror", (error) => errors.push(error.message));
+  tab.on("console", (it) => /Security Policy|Trusted/.test(it.text()) && errors.push(it.text()));
   tab.on("request", (request) => {
     if (new URL(request.url()).origin !== new URL(node.ops).origin) errors.push(request.url());
   });
@@ -123,15 +124,58 @@ export async function fillIn(opener, name, fields) {
   await dialog().waitFor({ state: "detached" });
 }
 
+/** Goes to a page without a reload. */
+export async function visit(name, query = {}) {
+  const hash = `#${name}?${new URLSearchParams(query)}`;
+  await page.evaluate(async (hash) => {
+    if (location.hash === hash) return;
+    location.hash = hash;
+    await new Promise((resolve) => addEventListener("hashchange", resolve, { once: true }));
+  }, hash);
+}
+
+/** Sends a dialog, and again while its result is unknown, as it can be during an election. */
+async function submit(opener, fields) {
+  await button(opener).click();
+  for (const [label, text] of Object.entries(fields)) {
+    await field(label, dialog()).clear();
+    // A browser drops some keys in a field for numbers, which `fill` would not show.
+    await field(label, dialog()).pressSequentially(text);
+  }
+  await waitUntil("the change has an outcome", async () => {
+    await dialog().locator("footer .primary").click();
+    await button("Working…").waitFor({ state: "hidden" });
+    return (await dialog().getByText("The result is unknown").count()) === 0;
+  });
+}
+
+export async function change(opener, fields, result) {
+  await submit(opener, fields);
+  assert.deepEqual(await dialog().allTextContents(), []);
+  await sees(result);
+}
+
+export async function refusal(opener, fields, reason) {
+  await submit(opener, fields);
+  assert.match(await dialog().locator("footer .bad").textContent(), reason);
+  await button("Cancel", dialog()).click();
+}
+
 /** Runs the steps in their order, in one tab of a new node. */
 export function testSteps(title, steps) {
   it(title, { timeout: 10 * DEADLINE_MS }, async (test) => {
     node = await startNode(test, ["--adapter-deadline", "30s", "--outcome-retention", "1s"]);
     await age();
-    browser = await launchBrowser();
-    test.after(() => browser.close());
-    page = await openTab();
-    for (const [name, step] of Object.entries(steps)) await test.test(name, step);
-    assert.deepEqual(errors, []);
+    await runSteps(test, node, steps);
   });
+}
+
+/** The same for a node that the test has started. */
+export async function runSteps(test, started, steps) {
+  node = started;
+  const own = (browser = await launchBrowser());
+  test.after(() => own.close());
+  page = await openTab();
+  for (const [name, step] of Object.entries(steps)) await test.test(name, step);
+  assert.deepEqual(errors.splice(0), []);
 }

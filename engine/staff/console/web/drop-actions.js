@@ -108,7 +108,6 @@ export function trialBanner(drop, soldInTrials, refresh) {
 function steeringButton({ sale, revision, slot_ms }, steering, refresh) {
   const { action, verb, confirm = `${verb} the drop`, isDangerous } = steering;
   async function act() {
-    /** @type {{returned?: number, kept?: number}} */
     const { returned, kept } = await call("steer", {
       sale,
       revision,

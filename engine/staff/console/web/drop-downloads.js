@@ -2,11 +2,11 @@
 
 import { call, zone } from "./api.js";
 import { ask, tell } from "./dialog.js";
-import { roundName } from "./drop-rounds.js";
+import { roundName } from "./drop-tabs.js";
 import { moment, plural } from "./format.js";
-import { button, buttons, download, field, fill, h, toast } from "./view.js";
+import { button, buttons, download, field, fill, h, note, toast } from "./view.js";
 
-/** @typedef {import("./drop-rounds.js").RoundKey} RoundKey */
+/** @typedef {import("./drop-tabs.js").RoundKey} RoundKey */
 
 /** @param {import("./drop-list.js").Drop} drop @param {RoundKey} [round] */
 export function downloads({ sale, is_drop }, round) {
@@ -20,13 +20,15 @@ export function downloads({ sale, is_drop }, round) {
       fill(dialog.submit, `Reading… ${plural(rows, "row")}`);
     const dialog = ask({
       title: `The winners of ${sale}`,
-      content: is_drop ? h("p", {}, scope) : field("Only orders that were paid since", since, hint),
+      content: [
+        is_drop ? h("p", {}, scope) : field("Only orders that were paid since", since, hint),
+        note("The column “returned” also counts exchanged and transferred units, which need no refund."),
+      ],
       confirm: "Download the spreadsheet",
       act: () => downloadWinners({ sale, round, since: since.value || undefined }, progress),
     });
   });
   const file = async () => {
-    /** @type {{file: string}} */
     const exported = await call("drop-file", { sale });
     download(`${sale}.toml`, "application/toml", [exported.file]);
   };
@@ -49,8 +51,8 @@ async function downloadWinners(query, progress) {
   /** @type {object | undefined} */
   let from;
   do {
-    /** @type {{csv: string, rows: number, forgotten_before_ms: number, next?: object | null}} */
-    const part = await call("winners", { ...query, from });
+    /** @type {import("./replies.js").WinnerRows} */
+    const part = await call("winners", { ...query, from, has_titles: true });
     parts.push(part.csv);
     rows += part.rows;
     forgottenBeforeMs = Math.max(forgottenBeforeMs, part.forgotten_before_ms);

@@ -1,32 +1,32 @@
 // The list of all drops, and the words for the state of one.
 
 import { call } from "./api.js";
-import { count, duration, moment } from "./format.js";
+import { count, duration, moment, sentence, some } from "./format.js";
+import { pager } from "./pager.js";
 import {
   address,
   badge,
+  banner,
   bar,
   buttonLink,
-  buttons,
+  card,
   fill,
+  filterInput,
   h,
   heading,
   link,
   note,
-  table,
+  stackedTable,
 } from "./view.js";
 
-/**
- * @typedef {{
- *   sale: string, state: "open" | "paused" | "unscheduled" | "scheduled" | "ended",
- *   opens_ms: number | null, closes_ms: number | null, now_ms: number, limit: number,
- *   products: number, is_unlimited: boolean, free: number, held: number, sold: number,
- *   returned: number, is_drop: boolean, has_slots: boolean, is_called_off: boolean,
- *   is_over: boolean, revision: number, pause_message: string | null, slot_ms: number | null,
- *   presale_ms: number | null, next_ms: number | null,
- *   trial: import("./drop-rounds.js").Round | null,
- * }} Drop
- */
+/** @typedef {import("./replies.js").DropOverview} Drop */
+
+/** The parts of the list, each with its title and its words for an empty list. */
+const ERAS = [
+  ["running", "Running", "No drop is running."],
+  ["coming", "Coming", "No drop is planned."],
+  ["past", "Past", "No drop has ended."],
+];
 
 /** @type {Record<Drop["state"], [import("./view.js").Level, string]>} */
 const STATES = {
@@ -67,62 +67,61 @@ export function schedule({ state, has_slots, presale_ms, opens_ms, closes_ms, ne
   }[state];
 }
 
-/** @param {HTMLElement} root @param {import("./api.js").Visit} visit */
-export async function dropListPage(root, { query }) {
-  const from = Number(query.get("from") ?? 0);
-  /** @type {{drops: Drop[], next: number | null}} */
-  const { drops, next } = await call("drops", { from });
-  if (drops.length === 0 && from === 0) {
+/** @param {Drop} drop */
+export const slotHours = ({ slots, zone }) =>
+  slots.length > 0 && note(`Slots: ${some(slots)} (${zone})`);
+
+/** @param {HTMLElement} root */
+export async function dropListPage(root) {
+  const create = buttonLink("Create a drop", "#new", "primary");
+  const first = await readLists("");
+  if (first.every((list) => list.isEmpty)) {
     const advice =
       "A drop is a sale of limited stock. Give it products and a start, and Sluice decides who gets one.";
-    const start = buttonLink("Create a drop", "#new", "primary");
-    const empty = h(
-      "div",
-      { class: "card empty" },
-      h("h2", {}, "No drop yet"),
-      h("p", {}, advice),
-      start,
-    );
-    return fill(root, heading({ title: "Drops" }), empty);
+    const parts = [h("h2", {}, "No drop yet"), h("p", {}, advice), create];
+    return fill(root, heading({ title: "Drops" }), h("div", { class: "card empty" }, parts));
   }
+  const cardsOf = (/** @type {typeof first} */ all) => all.map((list) => list.element);
+  const lists = h("div", { class: "stack" }, cardsOf(first));
+  const filter = filterInput("Filter by name", async () => {
+    const text = filter.value;
+    const cards = await readLists(text).then(cardsOf, (error) => banner("bad", sentence(error)));
+    if (text === filter.value) fill(lists, cards);
+  });
+  const age = "A past drop stays for as long as it keeps its results: 90 days, unless you edit that.";
+  fill(root, heading({ title: "Drops" }, filter, create), lists, note(age));
+}
+
+/** @param {string} filter */
+function readLists(filter) {
+  const lists = ERAS.map(async ([era, title, nothing]) => {
+    let isEmpty = true;
+    const list = pager(`${era} drops`, async (/** @type {number | undefined} */ from) => {
+      const { drops, next } = await call("drops", { era, filter, from });
+      isEmpty = drops.length === 0;
+      const empty = note(filter ? "None has such a name." : nothing);
+      return { content: isEmpty ? empty : dropTable(drops), next };
+    });
+    await list.reload();
+    return { element: card(title, list.element), isEmpty };
+  });
+  return Promise.all(lists);
+}
+
+/** @param {Drop[]} drops */
+function dropTable(drops) {
   const rows = drops.map((drop) => {
-    const units = drop.free + drop.held + drop.sold;
+    const { sale, sold, held } = drop;
+    const units = drop.free + held + sold;
     const hasTotal = !drop.is_unlimited && !drop.has_slots;
+    const title = h("b", {}, link(address("drop", { sale }), sale));
     return [
-      [h("b", {}, link(address("drop", { sale: drop.sale }), drop.sale)), note(schedule(drop))],
-      stateBadge(drop),
+      [h("div", { class: "line" }, title, stateBadge(drop)), note(schedule(drop)), slotHours(drop)],
       count(drop.products),
-      hasTotal ? `${count(drop.sold)} of ${count(units)}` : count(drop.sold),
-      hasTotal &&
-        bar(
-          [
-            ["sold", drop.sold],
-            ["held", drop.held],
-          ],
-          units,
-        ),
+      hasTotal
+        ? [`${count(sold)} of ${count(units)}`, bar(Object.entries({ sold, held }), units)]
+        : count(sold),
     ];
   });
-  fill(
-    root,
-    heading({ title: "Drops" }, buttonLink("Create a drop", "#new", "primary")),
-    h(
-      "div",
-      { class: "card" },
-      table(
-        [
-          ["Drop"],
-          ["State"],
-          ["Products", "number optional"],
-          ["Units sold", "number"],
-          ["", "optional"],
-        ],
-        rows,
-      ),
-      buttons(
-        from > 0 && buttonLink("First drops", "#drops"),
-        next !== null && buttonLink("More drops", address("drops", { from: String(next) })),
-      ),
-    ),
-  );
+  return stackedTable([["Drop", "main"], ["Products", "number"], ["Units sold", "number long"]], rows);
 }

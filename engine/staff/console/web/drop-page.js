@@ -3,10 +3,14 @@
 import { call } from "./api.js";
 import { chart } from "./chart.js";
 import { actionsOf, trialBanner } from "./drop-actions.js";
+import { funnel, room, spansSlots, tierCard } from "./drop-customers.js";
 import { downloads } from "./drop-downloads.js";
-import { isSoldOut, schedule, stateBadge } from "./drop-list.js";
-import { chosenRound, roundName, roundsCard } from "./drop-rounds.js";
+import { isSoldOut, schedule, slotHours, stateBadge } from "./drop-list.js";
+import { chosenRound, placeOf, tabbedHeading, tabs } from "./drop-tabs.js";
 import { count, duration, plural, sentence } from "./format.js";
+import { keepCurrent, update } from "./live.js";
+import { pager } from "./pager.js";
+import { titled } from "./titles.js";
 import {
   address,
   badge,
@@ -14,110 +18,84 @@ import {
   bar,
   card,
   fill,
+  filterInput,
   h,
   heading,
-  name,
   note,
   table,
-  textInput,
   tiles,
 } from "./view.js";
 
-/**
- * @typedef {{
- *   from_ms: number, step_ms: number, last_cart_ms: number, last_payment_ms: number,
- *   carted: number, paid: number, sold: number[], curves: {product: string, sold: number[]}[],
- *   lacks_carts: boolean,
- * }} Course
- * @typedef {{
- *   phase: string, rate_per_minute: number, joined: number, waiting: number, admitted: number,
- *   ordering: number, ordered: number,
- * }} Line
- * @typedef {{
- *   product: string, free: number | null, held: number, sold: number, returned: number,
- *   sold_out_after_ms: number | null, is_capacity: boolean,
- * }} Row
- * @typedef {import("./drop-rounds.js").Round} Round
- * @typedef {{
- *   drop: import("./drop-list.js").Drop, unfinished: number, rows: Row[], matching: number,
- *   line: Line | null, has_index: boolean, course: Course | null,
- *   round: Round | null, rounds: Round[], sold_in_trials: number,
- * }} Results
- */
+/** @typedef {import("./replies.js").ShownResults} Results */
 
-/** The page asks again after this time. Each request reads all products, so many take longer. */
-const POLL_MS = 2000;
+const PAGE_LEN = 20;
+
+/** Each request reads all products, so the page waits longer if there are many. */
 const POLL_MS_PER_PRODUCT = 1;
-
-/** @type {Record<string, string>} */
-const PHASES = {
-  gathering: "Customers can join. Those who come before the start get a random place.",
-  awaiting_draw: "The early list is closed, and the order is drawn at the start.",
-  admitting: "Customers are being admitted.",
-  paused: "Nobody is admitted at the moment, and everybody keeps their place.",
-  all_taken: "All units are in carts. Customers keep their places, because some can come back.",
-  no_stock: "All units are sold.",
-  closed: "It has closed.",
-};
 
 /** @param {HTMLElement} root @param {import("./api.js").Visit} visit */
 export async function dropPage(root, { query, left }) {
   const sale = query.get("sale") ?? "";
   const round = chosenRound(query);
   const top = steady();
-  const rounds = steady();
   const warning = h("div", { role: "alert" });
   const figures = h("div", { class: "stack" });
-  const rows = h("div", { class: "stack" });
-  const filter = textInput({
-    type: "search",
-    placeholder: "Filter by SKU",
-    "aria-label": "Filter by SKU",
+  const rows = h("div", {});
+  const toolbar = h("div", { class: "line spread" });
+  const filter = filterInput("Filter by SKU or title", () => {
+    list = pager("products", load, update);
+    return refresh();
   });
+  let list = pager("products", load, update);
   let asked = 0;
+  let dueMs = 0;
 
-  async function load() {
+  async function load(from = 0) {
     const nth = ++asked;
-    /** @type {Results} */
-    const results = await call("results", { sale, round, filter: filter.value });
-    if (nth !== asked || left.aborted) return results;
+    const input = { sale, round, filter: filter.value, from, limit: PAGE_LEN };
+    const results = await call("results", input);
+    if (nth === asked && !left.aborted) draw(results);
+    const next = from + PAGE_LEN < results.matching ? from + PAGE_LEN : null;
+    return { content: productTable(results), next };
+  }
+
+  /** @param {Results} results */
+  function draw(results) {
     const { drop, sold_in_trials } = results;
     const state = [stateBadge(drop).textContent, schedule(drop), drop.revision, drop.pause_message];
     top.draw([state, drop.held > 0, drop.trial?.slot_ms, sold_in_trials], () =>
       head(results, refresh),
     );
-    rounds.draw(results.rounds, () => !round && roundsCard(sale, results.rounds));
-    const advice = "A save was interrupted, so they stay closed. Edit the drop, and save it again.";
-    const incomplete = `The terms of ${plural(results.unfinished, "product")} are incomplete`;
-    fill(warning, results.unfinished > 0 && banner("warn", incomplete, h("p", {}, advice)));
-    fill(
-      figures,
-      summary(results),
-      charts(results),
-      h("div", { class: "columns" }, funnel(results), room(results)),
-    );
-    fill(rows, productTable(results));
-    return results;
+    update(figures, cards(results));
+    if (!toolbar.hasChildNodes()) fill(toolbar, filter, downloads(drop, round));
+    if (rows.firstChild !== list.element) fill(rows, list.element);
+    dueMs = performance.now() + drop.products * POLL_MS_PER_PRODUCT;
   }
 
   async function refresh() {
     try {
-      await load();
+      await list.reload();
     } catch (error) {
       fill(warning, banner("warn", "These figures are not current", h("p", {}, sentence(error))));
     }
   }
 
-  const { drop } = await load();
-  filter.addEventListener("input", refresh);
-  const toolbar = h("div", { class: "line spread" }, filter, downloads(drop, round));
-  fill(root, top.element, warning, figures, rounds.element, card("Products", toolbar, rows));
-  while (!left.aborted) {
-    await new Promise((resolve) =>
-      setTimeout(resolve, POLL_MS + drop.products * POLL_MS_PER_PRODUCT),
-    );
-    if (!left.aborted && !document.hidden) await refresh();
-  }
+  await list.reload();
+  fill(root, top.element, warning, figures, card("Products", toolbar, rows));
+  await keepCurrent(left, warning, async () => performance.now() >= dueMs && list.reload());
+}
+
+/** @param {Results} results */
+function cards(results) {
+  const advice = "A save was interrupted, so they stay closed. Edit the drop, and save it again.";
+  const incomplete = `The terms of ${plural(results.unfinished, "product")} are incomplete`;
+  return [
+    results.unfinished > 0 && banner("warn", incomplete, h("p", {}, advice)),
+    summary(results),
+    charts(results),
+    h("div", { class: "columns" }, funnel(results), room(results)),
+    tierCard(results),
+  ];
 }
 
 /** A part that is drawn only when its facts change, because that takes the focus from it. */
@@ -137,10 +115,12 @@ function steady() {
 /** @param {Results} results @param {() => Promise<void>} refresh */
 function head({ drop, round, sold_in_trials }, refresh) {
   const { sale, state, pause_message } = drop;
-  if (round) return heading({ title: roundName(round), back: [sale, address("drop", { sale })] });
-  const words = { title: sale, state: stateBadge(drop), below: note(schedule(drop)) };
+  if (round) return tabbedHeading("drop", sale, round);
+  const below = h("div", {}, note(schedule(drop)), slotHours(drop));
+  const words = { title: sale, state: stateBadge(drop), below };
   return [
     heading({ ...words, back: ["Drops", "#drops"] }, actionsOf(drop, refresh)),
+    tabs("drop", sale, undefined, drop.is_drop),
     state === "paused" &&
       pause_message &&
       banner("warn", "The message for customers", h("p", {}, pause_message)),
@@ -151,9 +131,6 @@ function head({ drop, round, sold_in_trials }, refresh) {
       ),
   ];
 }
-
-/** Whether the sold units are those of all slots. @param {Results} results */
-const spansSlots = ({ drop, round }) => drop.has_slots && !round;
 
 /** @param {Results} results */
 function freeTitle(results) {
@@ -174,7 +151,7 @@ function summary(results) {
     [
       "Units sold",
       count(drop.sold),
-      drop.returned > 0 ? `without ${plural(drop.returned, "returned unit")}` : limit,
+      drop.returned > 0 ? `without ${plural(drop.returned, "unit")} taken back` : limit,
     ],
     ["In carts", count(drop.held), "waiting for payment"],
     [
@@ -192,7 +169,7 @@ function summary(results) {
 /** @param {Results} results @returns {[string, string]} */
 function sellOut(results) {
   const { drop, course } = results;
-  if (spansSlots(results)) return ["–", "choose a slot below"];
+  if (spansSlots(results)) return ["–", "each slot has its own"];
   if (drop.is_unlimited && !drop.is_over) return ["–", "it cannot sell out"];
   if (drop.sold + drop.held === 0) return ["–", "no order yet"];
   if (!course) return ["–", "not known on this node"];
@@ -223,9 +200,13 @@ function charts(results) {
     return card("Units sold over time", note(why));
   }
   const gap = !isWhole(results) && note("The newest or the oldest payments are missing here.");
+  const curves = course.curves.map(({ product, title, sold }) => ({
+    product: title ? `${product} (${title})` : product,
+    sold,
+  }));
   const byProduct =
     course.curves.length > 0
-      ? chart(course.curves, course)
+      ? chart(curves, course)
       : note("None of these products has an order.");
   return h(
     "div",
@@ -235,71 +216,25 @@ function charts(results) {
       "Units by product",
       byProduct,
       drop.products > course.curves.length &&
-        note("These sell best. To see others, filter the products below."),
+        note("These are the first products of the table below."),
     ),
   );
 }
 
 /** @param {Results} results */
-function funnel(results) {
-  const { drop, line, course } = results;
-  const paid = drop.sold + drop.returned;
-  const carted = Math.max(course?.carted ?? 0, paid + drop.held);
-  /** @type {[string, number][]} */
-  const people =
-    line && !spansSlots(results)
-      ? [
-          ["Joined the line", line.joined],
-          ["Were admitted", line.admitted],
-          ["Ordered", line.ordered],
-        ]
-      : [];
-  /** @type {[string, number][]} */
-  const units = [
-    ["Units put in carts", carted],
-    ["Units paid", paid],
-    ["Units kept", drop.sold],
-  ];
-  const stages = (/** @type {[string, number][]} */ list, /** @type {string} */ kind) => {
-    const most = Math.max(0, ...list.map(([, value]) => value));
-    return list.flatMap(([text, value]) => [
-      h("span", {}, text),
-      bar([[kind, value]], most),
-      h("b", {}, count(value)),
-    ]);
-  };
-  return card(
-    "Funnel",
-    h("div", { class: "funnel" }, stages(people, "people"), stages(units, "sold")),
-  );
-}
-
-/** @param {Results} results */
-function room({ line, drop }) {
-  if (!line && drop.is_over) return card("Waiting room", note("Nobody has waited in one."));
-  if (!line) return card("Waiting room", note("This drop has none, so the fastest customers win."));
-  const facts = [
-    ["Not yet called, about", line.waiting],
-    ["Ordering now", line.ordering],
-    ["Admitted so far", line.admitted],
-    ["Admitted each minute, at most", line.rate_per_minute],
-  ].map(([title, value]) => h("div", {}, h("dt", {}, title), h("dd", {}, count(Number(value)))));
-  return card(
-    "Waiting room",
-    h("p", {}, PHASES[line.phase] ?? line.phase),
-    h("dl", { class: "facts" }, facts),
-  );
-}
-
-/** @param {Results} results */
 function productTable(results) {
-  const { rows, matching, drop } = results;
+  const { rows, round, drop } = results;
+  const place = placeOf(drop.sale, round ?? undefined);
   if (rows.length === 0)
     return note(
-      drop.products === 0 ? "Edit the drop to add products." : "No SKU contains this text.",
+      drop.products === 0 ? "Edit the drop to add products." : "No product has this text.",
     );
   const cells = rows.map(({ product, free, held, sold, sold_out_after_ms, is_capacity }) => [
-    [name(product), " ", is_capacity && badge("quiet", "capacity")],
+    [
+      titled(product, address("orders", { ...place, product })),
+      " ",
+      is_capacity && badge("quiet", "capacity"),
+    ],
     free !== null &&
       !spansSlots(results) &&
       bar(
@@ -317,7 +252,7 @@ function productTable(results) {
   return [
     table(
       [
-        ["SKU"],
+        ["Product"],
         ["", "optional"],
         ["Sold", "number"],
         ["In carts", "number"],
@@ -326,7 +261,6 @@ function productTable(results) {
       ],
       cells,
     ),
-    matching > rows.length &&
-      note(`These are the first ${rows.length} of ${count(matching)}, the best sellers first.`),
+    note("The best sellers come first. Choose a product to see its orders."),
   ];
 }

@@ -1,44 +1,63 @@
-// The slots and the trials of a drop. Each has a page with its own figures.
+// The slots and the trials of a drop. Each that has begun has a page with its own figures.
 
-import { count, moment } from "./format.js";
-import { address, badge, card, link, note, table } from "./view.js";
+import { call } from "./api.js";
+import { placeOf, roundName, tabbedHeading } from "./drop-tabs.js";
+import { count, duration, moment } from "./format.js";
+import { pager } from "./pager.js";
+import { address, badge, card, fill, link, note, stackedTable, table } from "./view.js";
 
-/**
- * @typedef {{slot_ms: number, is_trial: boolean}} RoundKey
- * @typedef {RoundKey & {
- *   opens_ms: number | null, closes_ms: number | null, held: number, sold: number, returned: number,
- * }} Round
- */
+/** @import {RoundRow, SlotList} from "./replies.js" */
 
-/** @param {URLSearchParams} query @returns {RoundKey | undefined} */
-export function chosenRound(query) {
-  const time = query.get("trial") ?? query.get("slot");
-  return time === null ? undefined : { slot_ms: Number(time), is_trial: query.has("trial") };
-}
-
-/** @param {RoundKey} round */
-export const roundName = ({ slot_ms, is_trial }) =>
-  `${is_trial ? "Trial" : "Slot"} of ${moment(slot_ms)}`;
-
-/** @param {string} sale @param {Round[]} rounds */
-export function roundsCard(sale, rounds) {
-  // The only round of a drop without slots is the drop itself.
-  const rows = rounds
-    .filter((round) => round.slot_ms > 0)
-    .map((round) => {
-      const { slot_ms, is_trial, opens_ms } = round;
-      const page = address("drop", { sale, [is_trial ? "trial" : "slot"]: String(slot_ms) });
-      const isMoved = !is_trial && opens_ms !== null && opens_ms !== slot_ms;
-      return [
-        [link(page, roundName(round)), " ", isMoved && badge("quiet", "Moved")],
-        ...[round.sold, round.held, round.returned].map(count),
-      ];
-    });
-  const list = table(
-    [["When"], ["Sold", "number"], ["In carts", "number"], ["Returned", "number optional"]],
-    rows,
+/** @param {HTMLElement} root @param {import("./api.js").Visit} visit */
+export async function slotsPage(root, { query }) {
+  const sale = query.get("sale") ?? "";
+  const [begun, coming] = [false, true].map((is_coming) =>
+    pager(is_coming ? "coming slots" : "slots", async (/** @type {number | undefined} */ from) => {
+      const list = await call("slots", { sale, is_coming, from });
+      return { content: is_coming ? comingSlots(list) : begunSlots(sale, list), next: list.next };
+    }),
   );
-  list.classList.add("short");
-  const remark = "Trials do not count for the drop. Past slots without customers are left out.";
-  return rows.length > 0 && card("Slots and trials", list, note(remark));
+  await Promise.all([begun.reload(), coming.reload()]);
+  fill(
+    root,
+    tabbedHeading("slots", sale),
+    card("Running and past", begun.element),
+    card("Coming", coming.element),
+  );
 }
+
+/** @param {string} sale @param {SlotList} list */
+function begunSlots(sale, { rounds, now_ms }) {
+  if (rounds.length === 0) return note("No slot or trial has had customers yet.");
+  const rows = rounds.map((round) => {
+    const isOpen = (round.opens_ms ?? Infinity) <= now_ms && now_ms < (round.closes_ms ?? Infinity);
+    const page = link(address("drop", placeOf(sale, round)), roundName(round));
+    return [
+      [page, " ", isOpen && badge("good", "Running"), moved(round)],
+      ...[round.sold, round.held, round.returned].map(count),
+    ];
+  });
+  return [
+    stackedTable(
+      [["When"], ["Sold", "number"], ["In carts", "number"], ["Taken back", "number"]],
+      rows,
+    ),
+    note(
+      "Trials do not count for the drop. A past slot is left out if it had no customers, or is older than the drop keeps its results.",
+    ),
+  ];
+}
+
+/** @param {SlotList} list */
+function comingSlots({ rounds }) {
+  if (rounds.length === 0) return note("No slot is planned. Edit the drop to add time slots.");
+  const rows = rounds.map((round) => [
+    [moment(round.slot_ms), moved(round)],
+    duration((round.closes_ms ?? 0) - (round.opens_ms ?? 0)),
+  ]);
+  return table([["Start"], ["Length", "number"]], rows);
+}
+
+/** @param {RoundRow} round */
+const moved = ({ is_trial, slot_ms, opens_ms }) =>
+  !is_trial && opens_ms !== null && opens_ms !== slot_ms && note(`Moved to ${moment(opens_ms)}`);

@@ -30,11 +30,12 @@ export function bound(path, attributes, store) {
 
 /**
  * A field for one term of all products, also of those that are added later.
- * @param {ProductEditor} products @param {string[]} path @param {string} placeholder
+ * @param {import("./editor-products.js").ProductScope} products
+ * @param {string[]} path @param {string} placeholder
  * @param {(product: Product) => string | undefined} read
  * @param {(product: Product, text: string | undefined) => void} write
  */
-function forAll(products, path, placeholder, read, write) {
+export function forAll(products, path, placeholder, read, write) {
   const values = new Set(products.all().map(read));
   const [value = read({})] = values;
   if (values.size === 1) write(products.template, value);
@@ -86,6 +87,7 @@ export function scheduleCard(form, isNew) {
       ),
       field("End", time("closes"), "Without one, no later drop can have its products."),
       isNew && field("Time zone", zones, "The console then shows all times in this zone."),
+      isDrop(form) && keepField(form),
     ),
     isDrop(form) &&
       field(
@@ -94,6 +96,16 @@ export function scheduleCard(form, isNew) {
         "Such as 10:00-12:00; 14:00-16:00; Fri 20:00-21:00. They repeat from the start to the end, each with the whole quota and with new limits.",
       ),
   );
+}
+
+/** @param {Form} form */
+function keepField(form) {
+  const value = form.keep_results?.replace(/^(\d+)d$/, "$1");
+  const attributes = { value, placeholder: "90", inputmode: "numeric" };
+  const days = bound(["keep_results"], attributes, (text) => {
+    form.keep_results = text?.replace(/^\d+$/, "$&d");
+  });
+  return field("Days to keep the results", days, "They stay at least for the return period.");
 }
 
 /** @param {ProductEditor} products */
@@ -107,33 +119,17 @@ export function quotaCard(products) {
       (product) => product[key],
       (product, text) => (product[key] = text),
     );
-  const tiers = products.all().flatMap((product) => Object.entries(product.tiers ?? {}));
-  const tier = tiers.find(([, terms]) => terms.early)?.[0] ?? "1";
-  /** @param {Product} product @param {string | undefined} minutes */
-  function setEarly(product, minutes) {
-    const terms = { ...product.tiers?.[tier], early: minutes && fromMinutes(minutes) };
-    const all = Object.entries({ ...product.tiers, [tier]: terms });
-    const used = all.filter(([, own]) => Object.values(own).some(Boolean));
-    product.tiers = used.length > 0 ? Object.fromEntries(used) : undefined;
-  }
-  const readEarly = (/** @type {Product} */ product) =>
-    toMinutes(product.tiers?.[tier]?.early ?? "") || undefined;
   return card(
-    "Quota and presale",
+    "Quota",
     field(
       "Quota of each product",
       term("quota", "All its stock"),
       "The most units that the drop sells, or each of its slots.",
     ),
     field(
-      "Minutes of presale",
-      forAll(products, ["tiers", "early"], "None", readEarly, setEarly),
-      `Members can buy this much earlier. Your shop must give them a ticket of tier ${tier}.`,
-    ),
-    field(
       "Share of the presale",
       term("presale", "The whole quota"),
-      "The most that members get before the start, such as 30 or 30%.",
+      "The most that tiers get before the start, such as 30 or 30%.",
     ),
   );
 }

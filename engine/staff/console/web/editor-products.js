@@ -13,11 +13,14 @@ import {
   h,
   name,
   note,
-  table,
+  stackedTable,
   textInput,
 } from "./view.js";
 
-/** @typedef {import("./form.js").Product} Product */
+/**
+ * @typedef {import("./form.js").Product} Product
+ * @typedef {Pick<ProductEditor, "template" | "all" | "changeAll">} ProductScope
+ */
 
 const PAGE_LEN = 10;
 
@@ -38,8 +41,8 @@ export class ProductEditor {
   #rows = h("div", { class: "stack" });
   #filter = textInput({
     type: "search",
-    placeholder: "Filter by SKU",
-    "aria-label": "Filter by SKU",
+    placeholder: "Filter by SKU or title",
+    "aria-label": "Filter by SKU or title",
   });
   #sku = textInput({ maxlength: 128 });
   #units = textInput({});
@@ -73,7 +76,8 @@ export class ProductEditor {
     const upload = uploadButton(
       session,
       () => this.#products.size,
-      (rows, takenMs, replaces) => this.#take(rows, takenMs, replaces),
+      this.#isDrop,
+      (stock, takenMs, replaces) => this.#take(stock, takenMs, replaces),
     );
     this.element = card(
       "Products",
@@ -102,6 +106,18 @@ export class ProductEditor {
   changeAll(change) {
     for (const product of [...this.all(), this.template]) change(product);
     this.#draw();
+  }
+
+  /** @param {string} sku @returns {ProductScope | undefined} */
+  only(sku) {
+    const product = this.#products.get(sku);
+    if (!product) return undefined;
+    /** @type {ProductScope["changeAll"]} */
+    const changeAll = (change) => {
+      change(product);
+      this.#draw();
+    };
+    return { template: {}, all: () => [product], changeAll };
   }
 
   /** @param {string[]} names */
@@ -150,17 +166,17 @@ export class ProductEditor {
     this.#turnTo(Math.max(0, [...this.#products.keys()].indexOf(sku)));
   }
 
-  /** @param {[string, string][]} rows @param {number} takenMs @param {boolean} replaces */
-  #take(rows, takenMs, replaces) {
+  /** @param {import("./replies.js").UploadedStock} file @param {number} takenMs @param {boolean} replaces */
+  #take({ products: rows, titles }, takenMs, replaces) {
     for (const [sku, stock] of rows) {
       if (stock === "unlimited") this.#moments.delete(sku);
       else this.#moments.set(sku, takenMs);
     }
     const uploaded = new Map(
-      rows.map(([sku, stock]) => [
-        sku,
-        { ...(this.#products.get(sku) ?? structuredClone(this.template)), stock },
-      ]),
+      rows.map(([sku, stock], nth) => {
+        const product = this.#products.get(sku) ?? structuredClone(this.template);
+        return [sku, Object.assign(product, { stock, title: titles[nth] ?? product.title })];
+      }),
     );
     // A stock file cannot name a bundle.
     const kept = [...this.#products].filter(([, { contains }]) => !replaces || contains);
@@ -178,7 +194,9 @@ export class ProductEditor {
   #draw() {
     const size = this.#products.size;
     const wanted = this.#filter.value.trim().toLowerCase();
-    const matching = [...this.#products].filter(([sku]) => sku.toLowerCase().includes(wanted));
+    const matching = [...this.#products].filter(([sku, { title = "" }]) =>
+      wanted.split(/\s+/).every((word) => `${sku} ${title}`.toLowerCase().includes(word)),
+    );
     this.#filter.hidden = size <= PAGE_LEN && wanted === "";
     if (size === 0) {
       return fill(
@@ -215,10 +233,11 @@ export class ProductEditor {
         note(
           "Typed units are all of the product, with the sold ones. If 20 more have arrived, add 20.",
         ),
-      table(
+      stackedTable(
         [
           ["SKU"],
-          [hasOrders ? "Sold or in carts" : "", "number optional"],
+          [this.#isDrop ? "Title" : "", "whole"],
+          [hasOrders ? "Sold or in carts" : ""],
           ["Units"],
           [this.#isDrop ? "Quota" : ""],
           ["Most for each customer"],
@@ -257,12 +276,12 @@ export class ProductEditor {
 
   /** @param {string} sku @param {Product} product */
   #cells(sku, product) {
-    /** @param {"stock" | "quota" | "limit"} key @param {string} label @param {string} placeholder */
+    /** @param {"title" | "stock" | "quota" | "limit"} key @param {string} label @param {string} placeholder */
     const input = (key, label, placeholder) => {
       const attributes = {
         value: product[key],
         placeholder,
-        inputmode: "numeric",
+        ...(key === "title" ? { class: "wide" } : { inputmode: "numeric" }),
         "aria-label": `${label} of ${sku}`,
       };
       const element = textInput({
@@ -295,6 +314,7 @@ export class ProductEditor {
         name(sku),
         terms.map((term) => term && badge("quiet", term)),
       ),
+      this.#isDrop && input("title", "Title", ""),
       this.#ordered.size > 0 && count(this.#ordered.get(sku) ?? 0),
       units,
       this.#isDrop && input("quota", "Quota", "All"),

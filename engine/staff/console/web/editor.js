@@ -5,6 +5,7 @@ import { tell } from "./dialog.js";
 import { capacityEditor } from "./editor-capacities.js";
 import { USER_RATE, limitsCard, quotaCard, roomCard, scheduleCard } from "./editor-cards.js";
 import { ProductEditor } from "./editor-products.js";
+import { tierEditor } from "./editor-tiers.js";
 import { isDrop, loadDrop, moveStart, nameOf, repeatLater } from "./form.js";
 import { plural, sentence } from "./format.js";
 import { review } from "./plan.js";
@@ -91,6 +92,7 @@ function edit(root, visit, draft) {
         roomCard(form),
       ),
     ),
+    tierEditor(form, products, touch),
     h(
       "div",
       { class: "buttons savebar" },
@@ -151,7 +153,7 @@ function showMistake(page, products, error) {
   // One field can set a term of all products.
   const input =
     inputAt(path) ??
-    (path[0] === "products" && inputAt(["each_product", ...path.slice(2, 3), ...path.slice(4)]));
+    (path[0] === "products" && inputAt(["each_product", ...path.slice(2)]));
   if (!input)
     return tell(
       "The drop cannot be saved yet",

@@ -4,24 +4,9 @@
 import { call } from "./api.js";
 
 /**
- * @typedef {{limit?: string, required?: string, renews?: string, renews_at?: string}} KeyLimit
- * @typedef {{early?: string, set_aside_until?: string}} Tier
- * @typedef {{
- *   stock?: string, limit?: string, hold?: string, opens?: string, closes?: string,
- *   quota?: string, presale?: string, opens_after?: string, closes_after?: string,
- *   contains?: Record<string, string>, tiers?: Record<string, Tier>,
- * }} Product
- * @typedef {{rate?: string, early_until?: string, beacon?: string, beacon_round?: string, beacon_time?: string}} Room
- * @typedef {{
- *   drop?: string, sale?: string, time_zone: string, opens?: string, closes?: string,
- *   slots?: string[], limit?: string, unpaid_holds?: string, user_rate?: string,
- *   needs_ticket?: string, capacities?: Record<string, string | {stock?: string}>,
- *   products?: Record<string, Product>, waiting_room?: Room, key_limits?: Record<string, KeyLimit>,
- * }} Form
- * @typedef {{
- *   form: Form, revision: string, unfinished: number, ordered: [string, number][],
- *   has_ended: boolean,
- * }} LoadedDrop
+ * @typedef {import("./replies.js").DropForm} Form
+ * @typedef {NonNullable<Form["products"]>[string]} Product
+ * @typedef {NonNullable<Product["tiers"]>[string]} Tier
  * @typedef {{product: string, units: number, taken_ms: number}} Count
  */
 
@@ -32,7 +17,7 @@ const WEEK_MS = 7 * UNIT_MS.d;
 
 export const NAME_MAX = 32;
 
-/** @param {string} sale @returns {Promise<LoadedDrop>} */
+/** @param {string} sale */
 export const loadDrop = (sale, is_copy = false) => call("drop-form", { sale, is_copy });
 
 /** @param {Form} form */

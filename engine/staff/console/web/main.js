@@ -1,13 +1,21 @@
 // Signs the person in, and shows the page that the address names.
 
-import { CallError, call, hasToken, setToken, setZone, zone } from "./api.js";
+import { CallError, call, hasToken, maySeeCustomers, setToken, setZone, zone } from "./api.js";
+import { bansPage } from "./bans.js";
 import { customerPage, orderPage } from "./customer.js";
+import { historyPage } from "./drop-history.js";
 import { dropListPage } from "./drop-list.js";
 import { dropPage } from "./drop-page.js";
+import { rehearsalPage } from "./drop-rehearsal.js";
+import { slotsPage } from "./drop-rounds.js";
 import { copyPage, editPage, hasUnsavedChanges, newPage } from "./editor.js";
 import { sentence, zoneChoices } from "./format.js";
+import { ordersPage } from "./orders.js";
 import { productPage } from "./product.js";
+import { productListPage } from "./product-list.js";
+import { ratesPage } from "./rates.js";
 import { searchPage } from "./search.js";
+import { serversPage } from "./servers.js";
 import { banner, button, field, fill, h, note, select } from "./view.js";
 
 /**
@@ -19,13 +27,21 @@ import { banner, button, field, fill, h, note, select } from "./view.js";
 const PAGES = new Map([
   ["drops", ["drops", dropListPage]],
   ["drop", ["drops", dropPage]],
+  ["orders", ["drops", ordersPage]],
+  ["slots", ["drops", slotsPage]],
+  ["history", ["drops", historyPage]],
+  ["rehearsal", ["drops", rehearsalPage]],
   ["new", ["drops", newPage]],
   ["edit", ["drops", editPage]],
   ["copy", ["drops", copyPage]],
   ["search", ["search", searchPage]],
   ["customer", ["search", customerPage]],
   ["order", ["search", orderPage]],
-  ["product", ["search", productPage]],
+  ["products", ["products", productListPage]],
+  ["product", ["products", productPage]],
+  ["bans", ["bans", bansPage]],
+  ["servers", ["servers", serversPage]],
+  ["rates", ["servers", ratesPage]],
 ]);
 
 const LEAVING = "Your changes to the drop are not saved. Leave the page anyway?";
@@ -34,6 +50,9 @@ const part = (/** @type {string} */ selector) =>
   /** @type {HTMLElement} */ (document.querySelector(selector));
 
 let visit = new AbortController();
+
+// Earlier releases had a page of its own for operators.
+if (location.pathname === "/dashboard") history.replaceState(null, "", "/console#servers");
 
 try {
   start(await call("session"));
@@ -45,8 +64,7 @@ try {
 
 /** @param {Session} session */
 function start(session) {
-  if (!session.may_merchandise && !session.may_support) {
-    if (session.may_observe) return location.replace("/dashboard");
+  if (!session.may_merchandise && !session.may_support && !session.may_observe) {
     const roles = "needs the role merchandise, support or observe";
     return signIn(hasToken() ? `The account ${session.name} ${roles}.` : "");
   }
@@ -61,7 +79,7 @@ function start(session) {
 /** @param {Session} session */
 async function show(session) {
   const [name, query = ""] = location.hash.slice(1).split("?");
-  const home = session.may_merchandise ? "drops" : "search";
+  const home = homeOf(session);
   const [section, page] = PAGES.get(name) ?? /** @type {[string, Page]} */ (PAGES.get(home));
   visit.abort();
   visit = new AbortController();
@@ -84,15 +102,24 @@ async function show(session) {
   }
 }
 
+/** @param {Session} session */
+function homeOf({ may_merchandise, may_support }) {
+  if (may_merchandise) return "drops";
+  return may_support ? "search" : "servers";
+}
+
 /** @param {Session} session @param {string} section */
 function drawFrame(session, section) {
   const entry = (/** @type {string} */ page, /** @type {string} */ text) =>
     h("a", { href: `#${page}`, "aria-current": page === section && "page" }, text);
+  const maySeeProducts = session.may_merchandise || maySeeCustomers(session);
   fill(
     part("nav"),
     session.may_merchandise && entry("drops", "Drops"),
-    session.may_support && entry("search", "Customers"),
-    session.may_observe && h("a", { href: "/dashboard" }, "Cluster"),
+    maySeeProducts && entry("products", "Products"),
+    maySeeCustomers(session) && entry("search", "Customers"),
+    session.may_support && entry("bans", "Bans"),
+    session.may_observe && entry("servers", "Servers"),
   );
   const zones = select(zoneChoices(), zone());
   zones.addEventListener("change", () => {
@@ -109,11 +136,14 @@ function drawFrame(session, section) {
     field("Times are shown in", zones),
     session.name !== "anonymous" && note("Signed in as ", h("b", {}, session.name)),
     hasToken() && button("Sign out", signOut),
+    session.name === "anonymous" && !session.may_operate && button("Sign in", () => signIn("")),
   );
 }
 
 /** @param {string} reason */
 function signIn(reason) {
+  visit.abort();
+  for (const dialog of document.querySelectorAll("dialog")) dialog.close();
   setToken(null);
   const rules = {
     type: "password",

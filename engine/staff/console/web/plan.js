@@ -4,6 +4,7 @@ import { CallError, call } from "./api.js";
 import { ask } from "./dialog.js";
 import { nameOf } from "./form.js";
 import { count, some } from "./format.js";
+import { titled } from "./titles.js";
 import { banner, button, fill, h, name, note, toast } from "./view.js";
 
 /**
@@ -12,13 +13,8 @@ import { banner, button, fill, h, name, note, toast } from "./view.js";
  *   form: import("./form.js").Form, loaded: string | null, restocked: string[],
  *   counts?: import("./form.js").Count[],
  * }} Edited
- * @typedef {{subjects: string[], texts: string[]}} Block
- * @typedef {{is_error: boolean, code: string, text: string, products: string[]}} Problem
- * @typedef {{
- *   planned: string, is_outdated: boolean, pauses_buyers: boolean, opens_now: boolean,
- *   closes_now: boolean, changes: Block[], notes: Block[], obstacles: Block[], problems: Problem[],
- *   warnings: Block[],
- * }} Plan
+ * @typedef {import("./replies.js").ReviewBlock} Block
+ * @typedef {import("./replies.js").ReviewedPlan} Plan
  */
 
 /** Further blocks of a list are folded. */
@@ -38,14 +34,12 @@ const HINTS = {
  * @returns {Promise<"saved" | "back" | "reload">}
  */
 export async function review(edited) {
-  /** @type {Plan} */
   let plan = await call("plan", edited);
   let wantsReload = false;
   let hasFailed = false;
 
   async function save() {
     try {
-      /** @type {{matches: boolean}} */
       const { matches } = await call("save", { ...edited, planned: plan.planned });
       toast(
         matches
@@ -58,10 +52,7 @@ export async function review(edited) {
         edited.loaded ??= "";
         hasFailed = true;
       }
-      plan = await call("plan", edited).then(
-        (next) => /** @type {Plan} */ (next),
-        () => plan,
-      );
+      plan = await call("plan", edited).catch(() => plan);
       // The dialog restores its button first.
       setTimeout(draw);
       throw error;
@@ -160,7 +151,7 @@ function blocks(list) {
         "h3",
         {},
         subjects.length > 1 && `${count(subjects.length)} products: `,
-        name(some(subjects)),
+        subjects.length > 1 ? name(some(subjects)) : titled(subjects[0]),
       ),
       h(
         "ul",

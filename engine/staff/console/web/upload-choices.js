@@ -38,6 +38,9 @@ export function usualChoices(preview, choices, choose) {
       sheets.length > 1 && list("Sheet", "sheet", [["", "Automatic"], ...same(sheets)]),
       column("Column with the SKUs", "key_column", stock?.key_columns),
       column("Column with the units", "count_column", stock?.count_columns),
+      Boolean(choices.reads_titles) &&
+        column("Column with the titles", "title_column", stock ? [stock.title_column ?? "none"] : undefined),
+      countedAt(choices, choose),
       sheets.length === 0 && list("Text encoding", "encoding", ENCODINGS),
     ),
     Boolean(preview.has_repeats || choices.adds_rows) &&
@@ -49,19 +52,10 @@ export function usualChoices(preview, choices, choose) {
 export function rareChoices(preview, choices, choose) {
   const { list, box, names } = controls(choices, choose);
   const columns = same(headerOf(preview));
-  const time = h("input", { type: "datetime-local", value: String(choices.taken_at ?? "") });
-  // Each digit of the year is a change.
-  time.addEventListener("blur", () => choose("taken_at", time.value || undefined));
-  time.addEventListener("keydown", (event) => {
-    if (event.key !== "Enter") return;
-    event.preventDefault();
-    time.blur();
-  });
   return [
     h(
       "div",
       { class: "fields" },
-      field("Counted at", time, `In ${zone()}. Later sales come off the units. Empty means now.`),
       list("Column with the locations", "location_column", [["", "Automatic"], ...columns]),
       names("Only these locations", "locations", some(preview.stock?.locations ?? []) || "All"),
       names("Columns to ignore", "ignored_columns", "None"),
@@ -71,6 +65,19 @@ export function rareChoices(preview, choices, choose) {
     ),
     box("Name the products that have no SKU", "makes_names"),
   ];
+}
+
+/** @param {Choices} choices @param {Chooser} choose */
+function countedAt(choices, choose) {
+  const time = h("input", { type: "datetime-local", value: String(choices.taken_at ?? "") });
+  // Each digit of the year is a change.
+  time.addEventListener("blur", () => choose("taken_at", time.value || undefined));
+  time.addEventListener("keydown", (event) => {
+    if (event.key !== "Enter") return;
+    event.preventDefault();
+    time.blur();
+  });
+  return field("Counted at", time, `In ${zone()}. Later sales come off the units. Empty means now.`);
 }
 
 /** @param {Choices} choices @param {Chooser} choose */

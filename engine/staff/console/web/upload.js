@@ -7,24 +7,18 @@ import { rareChoices, usualChoices } from "./upload-choices.js";
 import { banner, button, choice, fill, h, name, note } from "./view.js";
 
 /**
- * @typedef {{count: number, first: [number, string][]}} Remarks
- * @typedef {{
- *   key_columns: string[], count_columns: string[], products: [string, string][],
- *   skipped_rows: number, notes: string[], row_notes: Remarks, locations: string[],
- * }} Stock
- * @typedef {{
- *   sheets: string[], first_rows: [number, string[]][], bad_rows?: Remarks, fault?: string,
- *   stock?: Stock, column_choices: string[][], has_repeats?: boolean, taken_ms: number,
- * }} Preview
- * @typedef {(products: [string, string][], takenMs: number, replaces: boolean) => void} Taker
+ * @typedef {import("./replies.js").UploadRemarks} Remarks
+ * @typedef {import("./replies.js").UploadPreview} Preview
+ * @typedef {(stock: import("./replies.js").UploadedStock, takenMs: number, replaces: boolean) => void} Taker
  */
 
 /**
  * @param {import("./api.js").Session} session
  * @param {() => number} present The number of products that the editor has.
+ * @param {boolean} reads_titles
  * @param {Taker} take
  */
-export function uploadButton({ file_bytes_max }, present, take) {
+export function uploadButton({ file_bytes_max }, present, reads_titles, take) {
   const picker = h("input", { type: "file", accept: ".csv,.tsv,.txt,.xlsx", hidden: true });
   const opener = button("Upload a stock file", () => picker.click());
   picker.addEventListener("change", async () => {
@@ -37,7 +31,7 @@ export function uploadButton({ file_bytes_max }, present, take) {
         throw new Error(
           `It has more than ${file_bytes_max >> 20} MiB. Export only the products of this drop`,
         );
-      await showPreview(file, present(), take);
+      await showPreview(file, present(), { reads_titles }, take);
     } catch (error) {
       tell(`${file.name} cannot be read`, error);
     }
@@ -48,18 +42,18 @@ export function uploadButton({ file_bytes_max }, present, take) {
   return h("span", {}, opener, picker);
 }
 
-/** @param {File} file @param {number} present @param {Taker} take */
-async function showPreview(file, present, take) {
+/**
+ * @param {File} file @param {number} present
+ * @param {import("./upload-choices.js").Choices} choices @param {Taker} take
+ */
+async function showPreview(file, present, choices, take) {
   const base64 = await toBase64(file);
-  /** @type {import("./upload-choices.js").Choices} */
-  const choices = {};
-  /** @type {Preview} */
-  let preview = await call("upload", { base64 });
+  let preview = await call("upload", { base64, ...choices });
   let asked = 0;
   const replaces = h("input", { type: "checkbox" });
   const uploadedMs = preview.taken_ms;
   const takenMs = () => (choices.taken_at ? preview.taken_ms : uploadedMs);
-  const act = () => take(preview.stock?.products ?? [], takenMs(), replaces.checked);
+  const act = () => preview.stock && take(preview.stock, takenMs(), replaces.checked);
   const more = h("details", {});
   const dialog = ask({
     title: `Products from ${file.name}`,
@@ -73,7 +67,7 @@ async function showPreview(file, present, take) {
   async function choose(key, value) {
     if (choices[key] === value) return;
     if (key === "sheet" || key === "encoding")
-      choices.key_column = choices.count_column = choices.location_column = undefined;
+      for (const use of ["key", "count", "title", "location"]) delete choices[`${use}_column`];
     choices[key] = value;
     if (!choices.key_column) choices.second_key_column = undefined;
     dialog.submit.disabled = true;
@@ -83,9 +77,7 @@ async function showPreview(file, present, take) {
       stock: undefined,
       fault: sentence(error),
     });
-    const next = /** @type {Preview} */ (
-      await call("upload", { base64, ...choices }).catch(failed)
-    );
+    const next = await call("upload", { base64, ...choices }).catch(failed);
     if (nth !== asked) return;
     preview = next;
     const label = document.activeElement?.ariaLabel;
@@ -132,7 +124,7 @@ async function showPreview(file, present, take) {
 
 /** @param {Preview} preview */
 function firstRows({ first_rows, stock }) {
-  const used = [...(stock?.key_columns ?? []), ...(stock?.count_columns ?? [])];
+  const used = [...(stock?.key_columns ?? []), ...(stock?.count_columns ?? []), stock?.title_column];
   const header =
     first_rows.find(([, cells]) => cells.some((cell) => used.includes(cell)))?.[1] ?? [];
   const rows = first_rows.map(([number, cells]) => {

@@ -1,6 +1,8 @@
 // The parts that all pages are built from. Each string becomes a text node or the value of an
 // attribute, so a name or a note cannot add HTML to a page.
 
+import { count } from "./format.js";
+
 /**
  * @typedef {Node | string | number | false | null | undefined} Part
  * @typedef {Part | Part[] | (Part | Part[])[]} Content
@@ -121,7 +123,9 @@ export function select(options, chosen) {
 
 /** @param {[string, string?][]} columns The title and the class of each. @param {Content[][]} rows */
 export function table(columns, rows) {
-  const head = columns.map(([title, kind]) => h("th", { scope: "col", class: kind }, title));
+  const head = columns.map(([title, kind]) =>
+    title ? h("th", { scope: "col", class: kind }, title) : h("td", { class: kind }),
+  );
   const body = rows.map((cells) =>
     h(
       "tr",
@@ -156,6 +160,17 @@ export function bar(parts, whole) {
   return h("div", { class: "bar", "aria-hidden": "true" }, pieces);
 }
 
+/** Named numbers, each with a bar. @param {string} kind @param {[string, number][]} rows */
+export function bars(kind, rows) {
+  const most = Math.max(0, ...rows.map(([, value]) => value));
+  const cells = rows.map(([text, value]) => [
+    h("span", {}, text),
+    bar([[kind, value]], most),
+    h("b", {}, count(value)),
+  ]);
+  return h("div", { class: "funnel" }, cells);
+}
+
 /** @type {ReturnType<typeof setTimeout> | undefined} */
 let toastTimer;
 
@@ -173,3 +188,17 @@ export function download(file, type, parts) {
   h("a", { href, download: file }).click();
   setTimeout(() => URL.revokeObjectURL(href), 60_000);
 }
+
+/** On a phone, each row becomes a block, and each cell gets its title. @type {typeof table} */
+export const stackedTable = (columns, rows) => {
+  const element = table(columns, rows);
+  element.classList.add("stacked");
+  for (const cell of element.querySelectorAll("td")) {
+    cell.dataset.label = columns[cell.cellIndex][0];
+  }
+  return element;
+};
+
+/** A field that filters a list. @param {string} label @param {() => unknown} oninput */
+export const filterInput = (label, oninput) =>
+  textInput({ type: "search", placeholder: label, "aria-label": label, maxlength: 200, oninput });

@@ -8,6 +8,7 @@
 //! - `wanted`: what a file asks for; `memo`: what it said last; `catalogue`: what the cluster has
 //! - `file`: reads a file, and writes one from a catalogue
 //! - `readiness`: what is missing in a catalogue; `refusal`: the ledger's refusals in words
+//! - `history`: the changes of a drop in words
 //! - `plan`: merges the file, the memo and the catalogue into one change, and makes it
 //! - `steer`: moves a start, and ends a trial; `rehearsal`: prepares a file for an empty node
 //! - `sale`: the same for the older form of the file; `shop_file`: reads either form
@@ -21,6 +22,7 @@ mod demand;
 mod error;
 mod file;
 mod groups;
+mod history;
 mod memo;
 mod plan;
 mod problems;
@@ -42,6 +44,7 @@ pub use catalogue::DropCatalogue;
 pub use demand::DropDemand;
 pub use error::DropError;
 pub use file::{ROUND_GAP_MS, drop_schema, read_drop_text, write_drop_file};
+pub use history::describe_edit;
 pub use plan::DropPlan;
 pub use problems::{ProblemSeverity, SaleProblem, SaleReadiness};
 pub use refusal::explain_refusal;

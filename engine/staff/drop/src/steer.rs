@@ -25,7 +25,7 @@ pub enum NewStart {
 }
 
 /// Moves the round that runs, or else the next one, and returns its times. A slot still ends before
-/// the next one. `revision` is that which a person has seen.
+/// the next one. `revision` is that which a person has seen. Only a node can name an `author`.
 ///
 /// # Errors
 /// The round cannot move there, or the cluster does not answer.
@@ -34,6 +34,7 @@ pub async fn move_start(
     name: SaleName,
     start: NewStart,
     revision: Option<u64>,
+    author: &str,
 ) -> Result<RoundTimes, DropError> {
     let calls = DropCalls { client, name };
     let (status, at) = calls.status().await?.ok_or_else(|| unknown(name))?;
@@ -53,7 +54,7 @@ pub async fn move_start(
     } else if moved != round {
         moved = move_slot(&mut terms.calendar, moved, lead, now_ms)?;
     }
-    match calls.change(revision.unwrap_or(status.revision), &terms.into()).await? {
+    match calls.change_as(author, revision.unwrap_or(status.revision), &terms.into()).await? {
         Ok(_) => Ok(moved),
         Err(refusal) => Err(DropError::Refused(explain_refusal(client, refusal, &zone).await)),
     }

@@ -11,6 +11,7 @@ pub(crate) struct StockRemarks {
     pub(crate) notes: Vec<PlanRemark>,
     /// Whether its header says that the counts lack the sold units.
     pub(crate) says_free_units: bool,
+    pub(crate) titles: HashMap<ProductKey, String>,
     /// SKUs as a sheet shows them, each with the number that earlier releases have read.
     pub(crate) formatted: Vec<[ProductKey; 2]>,
 }

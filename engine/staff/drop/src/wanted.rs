@@ -33,6 +33,8 @@ pub struct WantedDrop {
 packed! {
     pub(crate) struct WantedProduct {
         pub(crate) key: ProductKey,
+        /// `None` if the file leaves it to others.
+        pub(crate) title: Option<String>,
         pub(crate) offer: OfferTerms,
         /// `None` if the file leaves it to others.
         pub(crate) stock: Option<WantedStock>,

@@ -31,10 +31,12 @@ const EARLY_PERCENT: u32 = 70;
 const ARRIVAL_MS_MEAN: f64 = 20_000.0;
 
 /// Who comes to a rehearsal.
-#[derive(Clone, Debug)]
+#[derive(Clone, Debug, serde::Serialize, serde::Deserialize)]
 pub struct CrowdSettings {
     /// The customers of each round. `None` chooses a number that fits its units.
     pub customers: Option<u32>,
+    /// The most customers of all rounds together. It limits the number of rounds.
+    pub customers_max: u32,
     /// Tiers with their percentages of the crowd. The other tiers of the drop get a default.
     pub tier_percents: Vec<(u8, u32)>,
     /// The percentage of the customers with a cart who pay.

@@ -6,6 +6,7 @@
 //! - `customer`: what one customer does, and what has happened to them
 //! - `arrivals`: creates the customers; `crowd`: lets each act at the right time
 //! - `report`: who got what; `findings`: what looks wrong in it
+//! - `worker`: runs a rehearsal for the console
 //!
 //! This crate is internal to Sluice. Its Rust API promises nothing, and can change in any release.
 
@@ -17,6 +18,7 @@ mod node;
 mod report;
 mod round;
 mod shop;
+mod worker;
 
 use std::collections::HashSet;
 
@@ -30,6 +32,7 @@ use sluice_drop::{
     DropError, DropPlan, PlanOptions, PlanRemark, SalePlan, SaleReadiness, ShopFile,
 };
 use sluice_protocol::drops::SLOT_SERIES_MAX;
+pub use worker::{RehearsalDigest, RehearsalJob, RehearsalState, start_worker, work_if_asked};
 
 use crate::arrivals::{CrowdArrivals, GATHERING_MS};
 use crate::crowd::Crowd;
@@ -128,10 +131,9 @@ async fn apply(
     }
 }
 
-/// All rounds together have at most [`CUSTOMERS_MAX`] customers.
 fn count_rounds(shop: &RehearsalShop, settings: &CrowdSettings) -> usize {
     let Some(calendar) = shop.slot_calendar() else { return 1 };
-    let fitting = CUSTOMERS_MAX / settings.customers.unwrap_or(1).max(1);
+    let fitting = settings.customers_max / settings.customers.unwrap_or(1).max(1);
     let mut missing = calendar.slots.clone();
     let mut count = 0;
     for round in calendar.rounds_from(shop.node.now_ms()).take(fitting as usize) {

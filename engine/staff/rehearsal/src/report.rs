@@ -2,7 +2,8 @@
 
 use std::collections::{BTreeMap, HashSet};
 
-use serde::Serialize;
+use schemars::JsonSchema;
+use serde::{Deserialize, Serialize};
 use sluice_client::ProductKey;
 use sluice_drop::ShopZone;
 use sluice_protocol::drops::NEVER;
@@ -39,7 +40,7 @@ pub struct RehearsalReport {
 }
 
 /// What one round has sold. A bundle is one unit, and what products share counts once.
-#[derive(Clone, Debug, Serialize)]
+#[derive(Clone, Debug, Serialize, Deserialize, JsonSchema)]
 pub struct RoundResult {
     /// Its public start.
     pub opens_ms: u64,
@@ -58,7 +59,7 @@ pub struct RoundResult {
 }
 
 /// What one kind of customers got.
-#[derive(Clone, Debug, Serialize)]
+#[derive(Clone, Debug, Serialize, Deserialize, JsonSchema)]
 pub struct GroupResult {
     /// Their tier. 0 = none.
     pub tier: u8,
@@ -79,7 +80,7 @@ pub struct GroupResult {
 }
 
 /// What became of one product.
-#[derive(Clone, Debug, Serialize)]
+#[derive(Clone, Debug, Serialize, Deserialize, JsonSchema)]
 pub struct ProductResult {
     /// Its name or number.
     pub product: String,

@@ -8,6 +8,7 @@ use crate::shop::{ShopFormat, ShopRules};
 use crate::side_columns::SideColumns;
 use crate::stock::StockOptions;
 use crate::table::{TableRows, quote_all};
+use crate::titles::TitleColumn;
 use crate::words::{find_term_flags, is_among, is_for_sale, is_on_hand, is_withheld};
 
 /// The header must be among this many rows that have a value.
@@ -58,6 +59,7 @@ pub(crate) struct TableLayout {
     pub(crate) has_location_headers: bool,
     pub(crate) location: Option<usize>,
     pub(crate) side: SideColumns,
+    pub(crate) titles: Option<TitleColumn>,
 }
 
 /// The best explanation so far why a table has no header.
@@ -168,6 +170,7 @@ fn read_layout(
     let side = SideColumns::new(names, &shop, taken, count, options);
     Ok(Some(TableLayout {
         shop,
+        titles: TitleColumn::find(names, &keys, options)?,
         title_rows: Vec::new(),
         headers,
         header_width: names.row.width,

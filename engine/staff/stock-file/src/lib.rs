@@ -12,7 +12,7 @@
 //! - `layout`: finds the header, and the columns with products, counts and locations
 //! - `shop`: the rules of each shop's export
 //! - `side_columns`: the other columns that lower a count, or seem to have an effect
-//! - `locations`: which locations count
+//! - `locations`: which locations count; `titles`: what people call a product
 //! - `value`: the product or the count in a cell
 //! - `reader`: reads each row into `records`
 //! - `family`: parents and their variants
@@ -43,6 +43,7 @@ mod side_columns;
 mod stock;
 mod sums;
 mod table;
+mod titles;
 mod totals;
 mod unformatted;
 mod value;

@@ -59,6 +59,7 @@ pub(crate) fn read_records(
         families: ProductFamilies::default(),
         store_views: HashMap::new(),
         numbers: Vec::new(),
+        title: None,
         parts,
     };
     let rows_max = options.rows_max.unwrap_or(FILE_ROWS_MAX);
@@ -82,6 +83,8 @@ struct RecordReader<'a> {
     /// The records whose products are numbers without the mark of a text.
     numbers: Vec<(usize, u64)>,
     parts: PartColumns,
+    /// That of the present row.
+    title: Option<Box<str>>,
 }
 
 impl RecordReader<'_> {
@@ -91,6 +94,8 @@ impl RecordReader<'_> {
             self.records.left_out.push(row.number, kind);
             return Ok(());
         }
+        let TableLayout { titles, shop, .. } = &mut self.records.layout;
+        self.title = titles.as_mut().and_then(|titles| titles.read(row, shop));
         let layout = &self.records.layout;
         if let Err(cause) = check_width(row, layout).and(row.value_of(layout.location)) {
             self.push(row, 0, Err(cause.into()));
@@ -227,6 +232,7 @@ impl RecordReader<'_> {
         let list = &mut self.records.list;
         list.push(StockRecord {
             row,
+            title: self.title.clone(),
             location,
             product,
             unformatted,

@@ -16,6 +16,7 @@ pub(crate) type RowFault = Cow<'static, str>;
 #[derive(Debug)]
 pub(crate) struct StockRecord {
     pub(crate) row: u32,
+    pub(crate) title: Option<Box<str>>,
     pub(crate) location: usize,
     pub(crate) product: Result<ProductKey, RowFault>,
     /// Its product without the formats of a sheet, if they change it.

@@ -29,6 +29,10 @@ pub struct StockOptions {
     pub key_columns: Vec<String>,
     /// The column with the counts.
     pub count_column: Option<String>,
+    /// Whether the products get their titles.
+    pub reads_titles: bool,
+    /// The column with these titles.
+    pub title_column: Option<String>,
     /// The column with the locations.
     pub location_column: Option<String>,
     /// Only these locations count. Empty = all.
@@ -83,6 +87,8 @@ pub struct StockRow {
     pub unformatted: Option<ProductKey>,
     /// Its units.
     pub supply: Supply,
+    /// Its title, with [`StockOptions::reads_titles`].
+    pub title: Option<Box<str>>,
 }
 
 /// The clear products of a file.
@@ -95,6 +101,8 @@ pub struct StockFile {
     pub key_columns: Vec<String>,
     /// The headers of the columns with the counts.
     pub count_columns: Vec<String>,
+    /// The header of the column with the titles, if they were read.
+    pub title_column: Option<String>,
     /// Whether the file itself says that its counts lack the sold units, as `Available` does.
     pub says_free_units: bool,
     /// The headers of the columns that have no effect.

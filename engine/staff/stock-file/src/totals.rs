@@ -99,6 +99,7 @@ impl StockTotals {
                 product: key.clone(),
                 unformatted,
                 supply,
+                title: record.title.clone(),
             });
         }
         if let Some(note) = count.note.or(record.note.as_deref()) {

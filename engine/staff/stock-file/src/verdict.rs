@@ -126,7 +126,9 @@ fn accept(records: StockRecords, mut totals: StockTotals) -> StockFile {
     };
     let is_table = layout.shop.format == ShopFormat::Table;
     let mut count_columns = headers(&layout.counts);
-    let unread_columns = headers(&layout.side.unread);
+    let title_column = layout.titles.as_ref().map(|titles| choices[titles.column].clone());
+    let mut unread_columns = headers(&layout.side.unread);
+    unread_columns.retain(|column| Some(column) != title_column.as_ref());
     if layout.has_location_headers {
         for location in &locations.all {
             let Some(cause) = &location.exclusion else { continue };
@@ -152,6 +154,7 @@ fn accept(records: StockRecords, mut totals: StockTotals) -> StockFile {
         format: layout.shop.format.name(),
         key_columns: headers(&layout.keys),
         count_columns,
+        title_column,
         says_free_units: !is_table || layout.side.is_net || layout.side.subtracts(),
         unread_columns,
         locations: counted.map(|it| it.name).filter(|name| !name.is_empty()).collect(),

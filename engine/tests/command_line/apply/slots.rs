@@ -95,7 +95,7 @@ fn a_slot_without_an_end_leaves_time_for_the_next_presale_and_draw() {
 
     let postpone = |hours: u64| {
         let start = NewStart::Later(hours * 3_600_000);
-        with_drop(&shop, "drop", async |it| move_start(it.client, it.name, start, None).await)
+        with_drop(&shop, "drop", async |it| move_start(it.client, it.name, start, None, "").await)
     };
     postpone(3).unwrap_err();
     postpone(1).unwrap();

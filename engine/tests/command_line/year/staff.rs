@@ -68,7 +68,7 @@ impl YearStaff {
                 "key"
             }
             StaffAction::Postpone(by_ms) => {
-                move_start(client, name, NewStart::Later(*by_ms), None).await.unwrap();
+                move_start(client, name, NewStart::Later(*by_ms), None, "").await.unwrap();
                 "postponement"
             }
             StaffAction::Try(users) => {

@@ -119,6 +119,11 @@ impl OperatingSystem for LinuxSystem {
         Ok(())
     }
 
+    fn mark_as_expendable(&self, process_id: u32) {
+        // The child may have ended already.
+        let _ = fs::write(format!("/proc/{process_id}/oom_score_adj"), "1000");
+    }
+
     fn kill_with_parent(&self, command: &mut Command) {
         #[expect(unsafe_code, reason = "`pre_exec` runs between fork and exec")]
         // SAFETY: The closure makes one system call. It allocates nothing and takes no lock.

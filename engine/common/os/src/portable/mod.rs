@@ -112,6 +112,8 @@ impl OperatingSystem for PortableSystem {
         Ok(())
     }
 
+    fn mark_as_expendable(&self, _process_id: u32) {}
+
     fn kill_with_parent(&self, _command: &mut Command) {}
 }
 

@@ -79,7 +79,7 @@ use self::reserve_requests::DeferredRequest;
 use crate::gate::{Gate, LentTokens, ProductGate, ProductRules};
 use crate::ledger::key_reader::KeyReader;
 use crate::ledger::settings::FULL_RETRY_MS;
-use crate::published::{MemoryLevel, PublishedState};
+use crate::published::{MemoryLevel, PublishedState, RefusalCounter};
 use crate::request::{
     FrameTexts, ReplicaOperation, ReplicaRequest, ReplyItems, RequestOrigin, rows_mut,
 };
@@ -116,6 +116,7 @@ pub struct Frontend {
     /// The number of items in these requests.
     items_in_flight: usize,
     counts: FrontendCounts,
+    refusal_counter: RefusalCounter,
     /// The product gate that was used last. Consecutive requests for a popular product find it
     /// without a hash lookup.
     last_product_gate: Option<(ProductId, Arc<ProductGate>)>,
@@ -142,6 +143,7 @@ impl Frontend {
             deferred_items: 0,
             basket_scratch: BasketScratch::default(),
             has_long_wait: false,
+            refusal_counter: RefusalCounter::new(),
             event_fetches: EventFetches::default(),
             outgoing: Vec::new(),
             replies: Vec::new(),

@@ -4,6 +4,7 @@
 use sluice_protocol::basket::ReturnItem;
 use sluice_protocol::basket::{BasketItem, TicketBasketItem, VersionItem};
 use sluice_protocol::consumer_request::MemberItem;
+use sluice_protocol::drops::DropSubject;
 use sluice_protocol::hold::{ExtendItem, HoldAgePutItem};
 use sluice_protocol::line::MoveToTierItem;
 use sluice_protocol::operation::Operation;
@@ -109,7 +110,12 @@ impl Frontend {
             R::StageDrop(items) => Commands(Batch::StageDrop(items.to_vec())),
             R::CommitDrop(item) => Commands(Batch::CommitDrop(vec![*item])),
             R::SteerSale(item) => Commands(Batch::SteerSale(vec![*item])),
-            R::ReadDrop(item) => ReplicaOperation::ReadDrop(*item),
+            R::ReadDrop(item) => match item.subject() {
+                Some(DropSubject::Refusals(round)) => {
+                    return self.read_refused_buyers(target, item.name, round);
+                }
+                _ => ReplicaOperation::ReadDrop(*item),
+            },
 
             // Lines.
             R::PutLine(item) => line(LineCommand::Put(*item)),
@@ -169,6 +175,7 @@ impl Frontend {
             // Staff.
             R::QueryPurchase(items) => return self.judge_purchases(frame, items),
             R::ListRefusals(item) => return self.list_refusals(target, item),
+            R::ListVisits(item) => ReplicaOperation::ListVisits(item.user()),
             R::LockSale(item) => return self.lock_sale(target, item, now),
 
             // The ledger as a whole.

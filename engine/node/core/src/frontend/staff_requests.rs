@@ -2,8 +2,10 @@
 //! purchases, and locks sales.
 
 use sluice_protocol::ban::UserIdItem;
+use sluice_protocol::drops::{DropPieceReply, Packed};
+use sluice_protocol::sale::SaleName;
 use sluice_protocol::staff::{PurchaseItem, PurchaseReply, SaleLockItem};
-use sluice_protocol::{Answer, Status};
+use sluice_protocol::{Answer, DropRound, Status};
 
 use super::pending_frames::{NewFrame, PendingFrame};
 use super::{FrameReply, Frontend, ReplyTarget};
@@ -25,7 +27,7 @@ impl Frontend {
         let has_baskets = frame.has_baskets;
         let (target, answers) = frame.into_parts();
         if !buyers.is_empty() {
-            let time_ms = self.published.applied().time_ms;
+            let at = self.published.applied();
             // In a basket, an item that could be had repeats the refusal of another item.
             let is_own = |answer: &Answer| {
                 !has_baskets
@@ -34,9 +36,13 @@ impl Frontend {
                         answer.status(),
                         Some(Status::Banned | Status::Limited | Status::Queueing)
                     )
+                    || matches!(answer.status(), Some(Status::WrongPhase | Status::InUse))
             };
             let items = buyers.into_iter().zip(&answers).filter(|(_, answer)| is_own(answer));
-            self.published.recent_refusals.record(items, time_ms);
+            let counter = &mut self.refusal_counter;
+            let items =
+                items.inspect(|(it, answer)| counter.count(&self.published, at, it, answer));
+            self.published.recent_refusals.record(items, at.time_ms);
         }
         self.reply_answers(target, answers);
     }
@@ -44,6 +50,22 @@ impl Frontend {
     pub(super) fn list_refusals(&mut self, target: ReplyTarget, item: &UserIdItem) {
         let done = Answer::done(self.published.applied(), 0);
         let rows = self.published.recent_refusals.of_user(item.user().0, done);
+        self.replies.push(FrameReply { target, items: ReplyItems::from_rows(rows) });
+    }
+
+    pub(super) fn read_refused_buyers(
+        &mut self,
+        target: ReplyTarget,
+        name: SaleName,
+        round: Option<DropRound>,
+    ) {
+        let published = &self.published;
+        let sale = published.sales.pin().get(&name).map(|sale| sale.id);
+        let counted = sale.filter(|_| published.recent_refusals.is_on());
+        let since_ms = published.refusals.leader_since_ms();
+        let packed =
+            counted.map(|it| published.refused_buyers.read((it, round), since_ms)).to_packed();
+        let rows = DropPieceReply::split(Answer::drop_revision(published.applied(), 0), &packed);
         self.replies.push(FrameReply { target, items: ReplyItems::from_rows(rows) });
     }
 

@@ -12,7 +12,6 @@ use std::sync::Arc;
 use rkyv::with::Skip;
 use rkyv::{Archive, Deserialize, Serialize};
 use sluice_protocol::RefusedField;
-use sluice_protocol::UserId;
 use sluice_protocol::drops::SalePause;
 use sluice_protocol::key_limit::KeyLimit;
 use sluice_protocol::limits::{RATE_PERIOD_MS_MAX, SALE_KEYS_MAX, SALE_USER_LIMIT_MAX, SALES_MAX};
@@ -22,6 +21,7 @@ use sluice_protocol::sale::{
 };
 use sluice_protocol::schedule::Opening;
 use sluice_protocol::ticket::{KeySecret, SECRET_LEN, TicketKey};
+use sluice_protocol::{DropRound, UserId};
 use zerocopy::IntoBytes;
 
 use crate::catalogue::product::LedgerProduct;
@@ -82,6 +82,8 @@ pub struct LedgerSale {
 /// What net threads and lines must know about a drop. It is not part of an image.
 #[derive(Clone, Debug, PartialEq, Eq)]
 pub struct DropMarks {
+    /// The round that new orders join.
+    pub front_round: DropRound,
     /// Unless it is empty, a trial runs in which only these users can buy.
     pub testers: Vec<UserId>,
     /// When the drop opens for the other users.
@@ -113,6 +115,13 @@ impl LedgerSale {
             pause: None,
             marks: None,
         }
+    }
+
+    /// The secrets that no event has. The keys of all draws of a drop follow from one of them.
+    pub fn root_secrets(&self) -> impl Iterator<Item = KeySecret> {
+        let of_drop = self.marks.as_ref().and_then(|marks| marks.door_secret);
+        let of_room = self.line_key.map(|key| of_drop.map_or(key.secret, |(secret, _)| secret));
+        self.keys.iter().map(|key| key.secret).chain(of_room)
     }
 
     /// Whether this is its line, or that of a later draw.

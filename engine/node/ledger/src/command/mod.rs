@@ -197,9 +197,9 @@ pub enum CommandBatch {
     /// Store parts of the changes of drops.
     StageDrop(#[rkyv(with = Map<WireBytes<512>>)] Vec<DropPartItem>),
     /// Make staged changes.
-    CommitDrop(#[rkyv(with = Map<WireBytes<88>>)] Vec<CommitDropItem>),
+    CommitDrop(#[rkyv(with = Map<WireBytes<152>>)] Vec<CommitDropItem>),
     /// Pause or resume sales, or try drops, or call them off.
-    SteerSale(#[rkyv(with = Map<WireBytes<376>>)] Vec<SteerSaleItem>),
+    SteerSale(#[rkyv(with = Map<WireBytes<440>>)] Vec<SteerSaleItem>),
     /// Add users to lines, unless they have had their turns.
     JoinLineOnce(#[rkyv(with = Map<WireBytes<56>>)] Vec<JoinOnceItem>),
 }

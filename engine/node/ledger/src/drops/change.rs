@@ -5,7 +5,7 @@ use std::collections::BTreeMap;
 use std::sync::Arc;
 
 use sluice_protocol::drops::{
-    CommitDropItem, DropFault, DropNotice, DropRefusal, DropTerms, NEVER,
+    CommitDropItem, DropFault, DropNotice, DropRefusal, DropTerms, EditKind, NEVER, SUMMARY_MAX,
 };
 use sluice_protocol::limits::SALE_PRODUCTS_MAX;
 use sluice_protocol::sale::{SaleName, SaleSettings};
@@ -43,7 +43,7 @@ impl EntryApplier<'_> {
         let name = item.name;
         self.ledger.check_revision(name, item.revision())?;
         let change = self.ledger.read_draft(item)?;
-        if item.secret.0 == [0; SECRET_LEN] {
+        if item.secret.0 == [0; SECRET_LEN] || change.summary.len() > SUMMARY_MAX {
             return Err(DropFault::Malformed.into());
         }
         if change.products.len() > SALE_PRODUCTS_MAX || change.offers.len() > 2 * SALE_PRODUCTS_MAX
@@ -55,6 +55,7 @@ impl EntryApplier<'_> {
         })?;
         let offers = self.ledger.changed_offers(name, &change, &products)?;
         self.ledger.check_terms(name, &change.terms, &offers)?;
+        let titles = self.ledger.changed_titles(&change.titles, &products)?;
         if !self.has_capacity_for(products.records()) {
             return Ok(self.full_answer());
         }
@@ -66,12 +67,16 @@ impl EntryApplier<'_> {
             self.announce_notice(name, &DropNotice::Beginning);
         }
         self.change_products(&products);
+        for (slot, title) in titles {
+            self.ledger.drops.titles.set(slot, title);
+        }
         let sale = self.find_or_add_drop(name, &change.terms);
         let drop = self.ledger.drops.drop_mut(sale);
         let is_same = drop.secret.is_some() && drop.terms == change.terms && drop.offers == offers;
         let memo = change.memo.map(Arc::new).filter(|memo| *memo != drop.memo);
         let has_new_memo = memo.is_some();
-        let is_revised = !is_same || has_new_memo || !change.products.is_empty();
+        let is_edited = !is_same || !change.products.is_empty() || !change.titles.is_empty();
+        let is_revised = is_edited || has_new_memo;
         let earlier = Arc::clone(&drop.offers);
         drop.revision += u64::from(is_revised);
         drop.memo = memo.unwrap_or_else(|| Arc::clone(&drop.memo));
@@ -79,6 +84,13 @@ impl EntryApplier<'_> {
         drop.changes.truncate(CHANGES_MAX - 1);
         drop.changes.insert(0, (item.change(), drop.revision));
         let done = Answer::drop_revision(self.at, drop.revision);
+        if is_edited {
+            let kind = match change.summary.is_empty() {
+                true => EditKind::of_terms(&drop.terms, &change.terms),
+                false => EditKind::Summary(change.summary),
+            };
+            self.ledger.record_edit(sale, item.author(), kind);
+        }
         if !is_same {
             self.set_drop_terms(sale, change.terms, offers);
         }
@@ -124,6 +136,7 @@ impl EntryApplier<'_> {
             offers: Arc::default(),
             leads_ms: BTreeMap::new(),
             memo: Arc::default(),
+            history: Arc::default(),
             changes: Vec::new(),
             secret: None,
             called_off_ms: None,

@@ -3,7 +3,10 @@
 use std::collections::{BTreeMap, BTreeSet};
 use std::sync::Arc;
 
-use sluice_protocol::drops::{DropCalendar, DropChange, DropFault, DropRefusal, DropTerms, NEVER};
+use sluice_protocol::ProductKey;
+use sluice_protocol::drops::{
+    DropCalendar, DropChange, DropFault, DropRefusal, DropTerms, NEVER, TITLE_MAX,
+};
 use sluice_protocol::limits::{PRODUCT_TIERS_MAX, SALE_PRODUCTS_MAX, SALES_MAX};
 use sluice_protocol::sale::{SaleName, SaleSettings};
 
@@ -81,6 +84,20 @@ impl Ledger {
             return Err(DropFault::TooMany.into());
         }
         Ok(offers)
+    }
+
+    /// The titles of a change, each with the slot of its product.
+    pub(super) fn changed_titles<'c>(
+        &self,
+        titles: &'c [(ProductKey, String)],
+        products: &ProductPlan<'_>,
+    ) -> Result<Vec<(u32, &'c str)>, DropFault> {
+        if titles.len() > SALE_PRODUCTS_MAX || titles.iter().any(|(_, it)| it.len() > TITLE_MAX) {
+            return Err(DropFault::Malformed);
+        }
+        let found =
+            titles.iter().map(|(key, it)| Some((products.slot_of(self, key)?, it.as_str())));
+        found.collect::<Option<_>>().ok_or(DropFault::UnknownProduct)
     }
 
     /// Checks the terms, and that each product is in one round at a time.

@@ -13,7 +13,7 @@
 //! - `demand`: the round of each item of a request; `limits`: whether its buyer may have the units
 //! - `counting`: the results and the tallies of a round
 //! - `drafts`: changes that are staged; `change`: makes one, after `change_checks`
-//! - `products`: what such a change does to the products themselves
+//! - `products`: what such a change does to the products themselves; `titles`: their titles
 //! - `steering`: pauses, trials and calling off; `sale_commands`: the commands of sales, for a drop
 //! - `reads`: the answers to queries
 //! - `notices`: the events about changes; `restored`: drops in a restored ledger
@@ -35,6 +35,7 @@ mod sale_commands;
 mod sections;
 mod steering;
 mod table;
+mod titles;
 mod turns;
 
 pub(crate) use sections::{DropLoader, FrozenDrops};

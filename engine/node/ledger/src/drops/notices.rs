@@ -1,10 +1,11 @@
 //! The events about drops and pauses, while the catalogue is recorded. `restored` repeats them.
+//! Also the history of each drop.
 
 use std::sync::Arc;
 
 use sluice_protocol::definition::Definition;
 use sluice_protocol::drops::{
-    ChangedOffers, DropNotice, DropRevision, NOTICE_BYTES_MAX, SteerAction,
+    ChangedOffers, DropEdit, DropNotice, DropRevision, EditKind, NOTICE_BYTES_MAX, SteerAction,
 };
 use sluice_protocol::sale::SaleName;
 
@@ -73,6 +74,14 @@ impl EntryApplier<'_> {
 }
 
 impl Ledger {
+    /// Does nothing unless the sale is a drop.
+    pub(crate) fn record_edit(&mut self, sale: u64, author: &str, kind: EditKind) {
+        if self.drops.has(sale) {
+            let edit = DropEdit { time_ms: self.now_ms, author: author.to_owned(), kind };
+            Arc::make_mut(&mut self.drops.drop_mut(sale).history).push(&edit);
+        }
+    }
+
     /// The first product of the sale, or else the newest of all. `None` if there is to be no event.
     fn product_for_notice(&self, name: SaleName) -> Option<u32> {
         if !self.restore.catalogue.is_recorded {

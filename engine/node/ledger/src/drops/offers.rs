@@ -177,6 +177,7 @@ impl Ledger {
         });
         let beacon = drop.terms.room.and_then(|room| room.beacon);
         DropMarks {
+            front_round: self.drops.rounds[&drop.front_round()].name(),
             testers: drop.testers.clone(),
             real_opens_ms: self.drops.rounds[&drop.round].opens_ms,
             real_closes_ms: schedule(0, self.drops.rounds[&drop.round].closes_ms).to_fields().1,

@@ -4,7 +4,7 @@ use std::collections::BTreeMap;
 
 use sluice_protocol::drops::{
     DropFault, DropProduct, DropRefusal, DropResults, DropStatus, DropSubject, MemoPage, PIECE_LEN,
-    PIECES_MAX, Packed, ProductPage, ReadDropItem, RoundPage, RoundView,
+    PIECES_MAX, Packed, ProductPage, ReadDropItem, RoundPage, RoundView, TitlePage,
 };
 use sluice_protocol::line::LineReply;
 use sluice_protocol::{Answer, DropRound, ProductKey, Status};
@@ -30,15 +30,23 @@ impl Ledger {
     pub fn read_drop(&self, item: &ReadDropItem) -> Result<(Answer, Vec<u8>), Answer> {
         let at = self.position();
         let from = item.from();
+        if item.subject() == Some(DropSubject::Titles) {
+            let page = self.title_page(from.try_into().unwrap_or(u32::MAX));
+            return Ok((Answer::drop_revision(at, 0), page.to_packed()));
+        }
         let sale = if item.name.is_valid() { self.sale_named(item.name) } else { self.sale(from) };
         let sale = sale.ok_or(Answer::status_only(at, Status::UnknownSale))?;
         let drop = self.drops.drops.get(&sale.id);
         let packed = match (item.subject(), drop) {
-            (None, _) => return Err(DropRefusal::from(DropFault::Malformed).answer(at)),
+            // Only the net threads know the refusals.
+            (None | Some(DropSubject::Titles | DropSubject::Refusals(_)), _) => {
+                return Err(DropRefusal::from(DropFault::Malformed).answer(at));
+            }
             (Some(DropSubject::Status), _) => self.drop_status(sale).to_packed(),
             (Some(DropSubject::Draws), _) => self.drop_draws(sale).to_packed(),
             (_, None) => return Err(DropRefusal::from(DropFault::NotADrop).answer(at)),
             (Some(DropSubject::Memo), Some(drop)) => memo_page(drop, from).to_packed(),
+            (Some(DropSubject::History), Some(drop)) => drop.history.to_packed(),
             (Some(DropSubject::Rounds), Some(drop)) => self.round_page(drop, from).to_packed(),
             (Some(DropSubject::Products(round)), Some(drop)) => {
                 self.product_page(drop, round, from.try_into().unwrap_or(u32::MAX)).to_packed()
@@ -122,21 +130,44 @@ impl Ledger {
         page
     }
 
+    /// The position of a title is the slot of its product.
+    fn title_page(&self, from: u32) -> TitlePage {
+        let mut page = TitlePage { version: self.drops.titles.version, ..TitlePage::default() };
+        let mut bytes = 0;
+        for (slot, title) in self.drops.titles.starting_at(from) {
+            if bytes > PAGE_BYTES {
+                return TitlePage { next: Some((*slot).into()), ..page };
+            }
+            let entry = (self.key_in_slot(*slot), title.clone());
+            bytes += entry.to_packed().len();
+            // Another product can have taken the name of a retired one.
+            if self.slot_of(&entry.0) == Some(*slot) {
+                page.titles.push(entry);
+            }
+        }
+        page
+    }
+
+    fn key_in_slot(&self, slot: u32) -> ProductKey {
+        let product = self.products.get(slot);
+        let name = str::from_utf8(product.name()).ok().filter(|name| !name.is_empty());
+        ProductKey::from_parts(product.id.into(), name)
+    }
+
     fn drop_product(&self, drop: &LedgerDrop, slot: u32, results: DropResults) -> DropProduct {
-        let key_of = |slot| {
-            let product = self.products.get(slot);
-            let name = str::from_utf8(product.name()).ok().filter(|name| !name.is_empty());
-            ProductKey::from_parts(product.id.into(), name)
-        };
         let product = self.products.get(slot);
         DropProduct {
-            product: key_of(slot),
+            product: self.key_in_slot(slot),
             id: product.id.into(),
             offer: drop.offers.get(&slot).cloned(),
             results,
             stock: (!product.is_unlimited()).then(|| product.stock() - product.shortfall()),
             free: product.free(),
-            contains: product.components().iter().map(|it| (key_of(it.0), it.1)).collect(),
+            contains: product
+                .components()
+                .iter()
+                .map(|it| (self.key_in_slot(it.0), it.1))
+                .collect(),
             is_capacity: product.is_capacity(),
         }
     }

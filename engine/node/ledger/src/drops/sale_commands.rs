@@ -3,7 +3,7 @@
 
 use std::sync::Arc;
 
-use sluice_protocol::drops::{DropNotice, DropTerms, NEVER, RoomTerms};
+use sluice_protocol::drops::{DropNotice, DropTerms, EditKind, NEVER, RoomTerms};
 use sluice_protocol::limits::SALE_USER_LIMIT_MAX;
 use sluice_protocol::line::{LineSettings, PutLineItem};
 use sluice_protocol::sale::PutSaleItem;
@@ -79,6 +79,8 @@ impl EntryApplier<'_> {
         if self.ledger.check_terms(drop.name, &terms, &offers).is_err() {
             return InvalidCause::SaleIsDrop.answer(self.at, 0);
         }
+        let kind = EditKind::of_terms(&drop.terms, &terms);
+        self.ledger.record_edit(sale, "", kind);
         self.ledger.drops.drop_mut(sale).revision += 1;
         self.set_drop_terms(sale, terms, Arc::clone(&offers));
         self.announce_revision(sale, &offers, false);

@@ -1,18 +1,19 @@
 //! The drops in an image. Each section has one packed value: first a summary, and then each drop,
-//! each round, each draft, each later line, and what format 3 lacks of each line. A ledger without
-//! any of these and without pauses has none.
+//! each round, each draft, each later line, what format 3 lacks of each line, and the titles. A
+//! ledger without any of these and without pauses has none.
 
 use std::collections::{BTreeMap, BTreeSet};
 use std::sync::Arc;
 
 use rkyv::rancor::Failure;
-use sluice_protocol::drops::{Packed, SalePause};
+use sluice_protocol::drops::{Packed, SalePause, TITLE_MAX};
 use sluice_protocol::line::order::commitment;
 use sluice_protocol::ticket::KeySecret;
 use sluice_protocol::{DropRound, packed};
 
 use super::change_checks::fault_of;
 use super::table::{DropDraft, LedgerDrop, LedgerRound, leads_of};
+use super::titles::TitleChunk;
 use crate::Ledger;
 use crate::buyers::tallies::Tally;
 use crate::catalogue::offer::NO_ROUND;
@@ -33,6 +34,8 @@ packed! {
         drafts: u32,
         later_lines: u32,
         rooms: u32,
+        title_chunks: u32,
+        title_version: u64,
         last_scope: u32,
         tallies: u32,
         unswept_tallies: u32,
@@ -49,6 +52,7 @@ pub(crate) struct FrozenDrops {
     drafts: Vec<Arc<DropDraft>>,
     later_lines: Vec<LaterLineRow>,
     rooms: Vec<((u64, u64), RoomState)>,
+    titles: Vec<TitleChunk>,
 }
 
 /// The sections of an image that is being loaded.
@@ -66,6 +70,7 @@ impl FrozenDrops {
             .chain(self.drafts.into_iter().map(|draft| draft.to_packed()))
             .chain(self.later_lines.into_iter().map(archive))
             .chain(self.rooms.into_iter().map(|room| room.to_packed()))
+            .chain(self.titles.into_iter().map(|chunk| chunk.to_packed()))
     }
 
     /// The secret of each drop, and then the ordering key of each later line.
@@ -109,12 +114,15 @@ impl Ledger {
         let table = &self.drops;
         let sales = self.sales.freeze();
         let rooms = self.lines.freeze_rooms();
+        let titles = table.titles.freeze();
         let summary = DropSummary {
             drops: table.drops.len() as u32,
             rounds: table.rounds.len() as u32,
             drafts: table.drafts.len() as u32,
             later_lines: self.lines.later_len() as u32,
             rooms: rooms.len() as u32,
+            title_chunks: titles.len() as u32,
+            title_version: table.titles.version,
             last_scope: table.last_scope,
             tallies: self.tallies.rows.len(),
             unswept_tallies: self.tallies.unswept,
@@ -127,6 +135,7 @@ impl Ledger {
             drafts: table.drafts.clone(),
             later_lines: self.lines.freeze_later(),
             rooms,
+            titles,
         }
     }
 
@@ -186,6 +195,15 @@ impl Ledger {
             let (ids, room) = Packed::from_packed(values.next()?)?;
             self.lines.load_room(ids, room)?;
         }
+        for _ in 0..summary.title_chunks {
+            for (slot, title) in TitleChunk::from_packed(values.next()?)?.iter() {
+                if *slot >= self.products.len() || title.len() > TITLE_MAX {
+                    return None;
+                }
+                table.titles.set(*slot, title);
+            }
+        }
+        table.titles.version = summary.title_version;
         for (id, pause) in summary.pauses {
             let sale = LedgerSale::clone(self.sales.get(id)?);
             self.sales.put(LedgerSale { pause: Some(pause), ..sale });
@@ -211,6 +229,7 @@ impl Ledger {
             && self.sales.products(drop.sale).is_empty()
             && drop.revision <= IMAGE_COUNTER_MAX
             && drop.advanced_ms <= self.now_ms
+            && drop.history.is_valid()
             && fault_of(&drop.terms).is_none()
             && drop.offers.values().all(|offer| offer.fault().is_none())
             && drop.leads_ms == leads_of(&drop.offers)

@@ -2,7 +2,7 @@
 //! is a term of a drop. The others keep the revision, and no change of the terms undoes them.
 
 use sluice_protocol::drops::{
-    DropCalendar, DropFault, DropNotice, DropRefusal, RoomTerms, SalePause, SteerAction,
+    DropCalendar, DropFault, DropNotice, DropRefusal, EditKind, RoomTerms, SalePause, SteerAction,
     SteerSaleItem,
 };
 use sluice_protocol::limits::LINE_ABSENCE_MS_MAX;
@@ -33,6 +33,7 @@ impl EntryApplier<'_> {
             Err(refusal) => return refusal.answer(self.at),
         };
         if has_changed {
+            self.ledger.record_edit(sale, item.author(), EditKind::of_steering(action.clone()));
             self.announce_notice(item.name, &DropNotice::Steering(action));
         }
         Answer::done_without_event(self.at, has_changed)

@@ -3,13 +3,16 @@
 use std::collections::{BTreeMap, BTreeSet};
 use std::sync::Arc;
 
-use sluice_protocol::drops::{DropResults, DropTerms, NEVER, OfferTerms, Packed, RoundTimes};
+use sluice_protocol::drops::{
+    DropHistory, DropResults, DropTerms, NEVER, OfferTerms, Packed, RoundTimes,
+};
 use sluice_protocol::line::LineReply;
 use sluice_protocol::sale::SaleName;
 use sluice_protocol::text::KeyKind;
 use sluice_protocol::ticket::KeySecret;
 use sluice_protocol::{DropRound, UserId, packed};
 
+use super::titles::TitleTable;
 use crate::catalogue::offer::NO_ROUND;
 
 /// The offers of a drop, by the slot of their product.
@@ -28,6 +31,7 @@ packed! {
         /// How long before the public each tier of a presale can buy any product.
         pub(crate) leads_ms: BTreeMap<u8, u64>,
         pub(crate) memo: Arc<Vec<u8>>,
+        pub(crate) history: Arc<DropHistory>,
         /// The numbers of its last changes, each with the revision that it has left.
         pub(crate) changes: Vec<(u64, u64)>,
         /// `None` after a restore without keys.
@@ -115,6 +119,7 @@ pub(crate) struct DropTable {
     pub(crate) rounds: BTreeMap<u32, Arc<LedgerRound>>,
     /// The one that has waited longest for its next part is first.
     pub(super) drafts: Vec<Arc<DropDraft>>,
+    pub(super) titles: TitleTable,
     pub(crate) last_scope: u32,
     pub(crate) rounds_by_name: BTreeMap<DropRound, u32>,
     /// The slot of each offered product, with the id of a drop that offers it.
@@ -153,7 +158,7 @@ impl LedgerDrop {
         // The nodes of a B-tree are at least half full. Three indexes have each offer too.
         let offers = self.offers.len() * 2 * (size_of::<OfferTerms>() + 80);
         let results = self.earlier_results.len() * 2 * size_of::<DropResults>();
-        size_of::<Self>() + offers + results + self.memo.len()
+        size_of::<Self>() + offers + results + self.memo.len() + self.history.bytes.len()
     }
 }
 
@@ -256,6 +261,6 @@ impl DropTable {
         let drops = self.drops.values().map(|drop| drop.memory_bytes());
         let rounds = self.rounds.values().map(|round| round.memory_bytes());
         let drafts = self.drafts.iter().map(|draft| draft.bytes.capacity());
-        drops.chain(rounds).chain(drafts).sum::<usize>() as u64
+        (drops.chain(rounds).chain(drafts).sum::<usize>() + self.titles.memory_bytes) as u64
     }
 }

@@ -3,7 +3,7 @@
 //! A room is off if its sale has a line, and requires no ticket. So it stays off from one draw of a
 //! drop to the next.
 
-use sluice_protocol::drops::{DropNotice, SteerAction};
+use sluice_protocol::drops::{DropNotice, EditKind, SteerAction};
 use sluice_protocol::limits::{LINE_ABSENCE_MS_MAX, OUTAGE_LEASE_MS_MAX};
 use sluice_protocol::line::{LinePhase, LineReply, OutageItem, RoomStatus, Standstill};
 use sluice_protocol::sale::SaleSettings;
@@ -37,6 +37,7 @@ impl EntryApplier<'_> {
         if answer.status() != Some(Status::Done) || !self.ledger.switch_room(sale.id, true) {
             return answer;
         }
+        self.ledger.record_edit(sale.id, "", EditKind::Steering(SteerAction::RoomOn));
         self.announce_notice(sale.name, &DropNotice::Steering(SteerAction::RoomOn));
         Answer::done_without_event(self.at, true)
     }

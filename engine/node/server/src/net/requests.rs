@@ -160,6 +160,16 @@ impl RequestExchange {
         {
             audit.record_request(&account.name, target, items, &texts);
         }
+        // The history of a drop shows the author. Only the console and the ports may name another.
+        let items = match items {
+            RequestItems::CommitDrop(item) if !login.is_node() => {
+                RequestItems::CommitDrop(&item.with_author(&account.name))
+            }
+            RequestItems::SteerSale(item) if !login.is_node() => {
+                RequestItems::SteerSale(&item.with_author(&account.name))
+            }
+            _ => items,
+        };
         let remaining_ms = u64::from(self.frontend.budget_ms(budget_ms)).saturating_sub(waited_ms);
         match remaining_ms {
             0 => self.frontend.reject(target, items.len()),

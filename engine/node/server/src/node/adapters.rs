@@ -21,8 +21,8 @@ use sluice_protocol::ProductKey;
 use sluice_protocol::availability::ProductAvailability;
 use sluice_storage::events::EventReader;
 
-use super::NodeError;
 use super::redis_topology::own_address;
+use super::{NodeError, upkeep};
 use crate::config::{AdapterAddress, Config, LimitsConfig};
 use crate::console_index;
 use crate::listener;
@@ -78,7 +78,7 @@ pub(super) fn check_addresses(config: &Config) -> Result<(), NodeError> {
     open_both(config, listener::bind).map(drop)
 }
 
-/// Opens both ports, starts their threads, and connects the dashboard and the console. Returns a
+/// Opens both ports, starts their threads, and connects the ops port and the console. Returns a
 /// link for each net thread.
 pub(super) fn start(
     config: &Config,
@@ -118,6 +118,7 @@ pub(super) fn start(
     let wakers = shared.nets.iter().map(|net| net.waker.to_waker());
     let (running, links) =
         AdapterThreads::start(&listeners, &node, threads, wakers).map_err(NodeError::Thread)?;
+    upkeep::start(config, shared, AdapterHandle::new(node)).map_err(NodeError::Thread)?;
     let drain_delay = config.adapters.drain_delay;
     Ok((AdapterPorts { redis_address, http_address, threads: running, drain_delay }, links))
 }
@@ -195,7 +196,16 @@ fn new_console(
     };
     let adapter = AdapterHandle::new(node.clone());
     let start_client = Box::new(move || adapter.client().clone());
+    let limit = shared.metrics.memory_limit_bytes.clone();
+    let resident = shared.metrics.memory_resident_bytes.clone();
+    let spare_memory = Box::new(move || match limit.get() {
+        0 => u64::MAX,
+        bytes => bytes.saturating_sub(resident.get()),
+    });
+    let metrics = Arc::clone(&shared.metrics);
     Ok(Console::new(ConsoleParts {
+        busiest_products: Box::new(move || metrics.totals.get().busiest.ids().collect()),
+        spare_memory,
         start_client,
         index,
         ban_reasons: Arc::clone(&node.ban_reasons),

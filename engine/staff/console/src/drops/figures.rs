@@ -3,14 +3,16 @@
 //! A drop has results of its own, which count what customers have ordered. A sale has only the
 //! counters of its products. There a bundle counts by its parts, as it does for the sale's limit.
 
-use std::collections::{HashMap, HashSet};
+use std::collections::{BTreeMap, HashMap, HashSet};
 
 use futures_util::future::try_join_all;
 use serde::Deserialize;
 use sluice_client::drop_calls::DropCalls;
 use sluice_client::{Client, Opening, Product, ProductId, ProductKey, Sale};
 use sluice_protocol::DropRound;
-use sluice_protocol::drops::{DropProduct, DropStatus, DropUnits, NO_QUOTA, RoundView};
+use sluice_protocol::drops::{
+    DropCalendar, DropProduct, DropStatus, DropUnits, NO_QUOTA, OfferTier, RoundView,
+};
 use sluice_support::{front_round, read_status};
 
 use crate::error::ConsoleResult;
@@ -54,6 +56,8 @@ pub(super) struct ProductFigures {
     pub(super) is_capacity: bool,
     /// False if the sums have its units under other products.
     pub(super) is_summed: bool,
+    /// Empty in a sale.
+    pub(super) tiers: BTreeMap<u8, OfferTier>,
 }
 
 impl ShownDrop {
@@ -76,9 +80,19 @@ impl ShownDrop {
         self.present().is_some()
     }
 
+    pub(super) fn calendar(&self) -> Option<&DropCalendar> {
+        Some(&self.status.as_ref()?.terms.as_ref()?.calendar)
+    }
+
     pub(super) fn has_slots(&self) -> bool {
-        let terms = self.status.as_ref().and_then(|status| status.terms.as_ref());
-        terms.is_some_and(|terms| !terms.calendar.slots.is_empty())
+        self.calendar().is_some_and(|calendar| !calendar.slots.is_empty())
+    }
+
+    /// The start of its first round, or of the present presale.
+    pub(super) fn begins_ms(&self) -> u64 {
+        let Some(present) = self.present() else { return self.sale.settings.opens_ms };
+        let first = self.calendar().and_then(|calendar| calendar.round_at(0));
+        first.map_or(present.begins_ms, |first| first.opens_ms.min(present.begins_ms))
     }
 
     /// The chosen round, or else the present one.
@@ -135,6 +149,7 @@ impl ShownDrop {
             free: orderable(product, &free),
             is_capacity: product.is_capacity,
             is_summed: !product.is_capacity,
+            tiers: product.offer.as_ref().map(|offer| offer.tiers.clone()).unwrap_or_default(),
         };
         let products = products.iter().map(row).collect();
         Ok(DropFigures { products, free: orderable_together(of_round, free), unfinished: 0 })
@@ -214,6 +229,7 @@ async fn figures_of_sale(client: &Client, products: &[Product]) -> ConsoleResult
         free: (!product.terms.unlimited).then_some(product.free),
         is_capacity: false,
         is_summed: !by_parts.contains(&product.id),
+        tiers: BTreeMap::new(),
     };
     let on_sale = products.iter().filter(|it| !it.retired && !by_parts.contains(&it.id));
     let is_unfinished = |it: &&Product| it.terms.schedule().opening() == Opening::Unfinished;

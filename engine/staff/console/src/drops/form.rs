@@ -2,12 +2,14 @@
 //! keys that it knows, and passes the others back. So one reader checks a file and a form, and one
 //! plan serves both.
 
+use std::borrow::Cow;
 use std::collections::HashSet;
 
-use serde::Deserialize;
-use serde_json::{Map, Value as Json};
+use schemars::{JsonSchema, Schema, SchemaGenerator};
+use serde::{Deserialize, Serialize};
+use serde_json::{Map, Value as Json, json};
 use sluice_client::ProductKey;
-use sluice_drop::{DropError, PlanOptions};
+use sluice_drop::{DropError, PlanOptions, drop_schema, sale_schema};
 
 use crate::desk::parsed;
 use crate::error::{ConsoleError, ConsoleResult};
@@ -17,6 +19,18 @@ const OPERATORS_TABLE: &str = "groups";
 
 /// Each line repeats its keys, so a small form could become a huge text.
 const TEXT_BYTES_MAX: usize = 8 << 20;
+
+#[derive(Serialize)]
+pub(super) struct DropForm(Json);
+
+#[derive(Serialize, JsonSchema)]
+pub(crate) struct LoadedDrop {
+    pub(super) form: DropForm,
+    pub(super) revision: String,
+    pub(super) unfinished: usize,
+    pub(super) ordered: Vec<(String, u64)>,
+    pub(super) has_ended: bool,
+}
 
 /// What the editor sends for a review, and for a save.
 #[derive(Deserialize)]
@@ -60,11 +74,34 @@ impl EditedDrop {
     }
 }
 
+/// It has the keys of both kinds of files.
+impl JsonSchema for DropForm {
+    fn schema_name() -> Cow<'static, str> {
+        "DropForm".into()
+    }
+
+    fn json_schema(_: &mut SchemaGenerator) -> Schema {
+        let mut form = json!({ "required": ["time_zone"] });
+        for file in [drop_schema(), sale_schema()] {
+            let file: Json = file.parse().expect("a schema is JSON");
+            add_schema(&mut form, &file, &file);
+        }
+        let keys = form["properties"].as_object_mut().expect("a file has keys");
+        keys.retain(|key, _| {
+            ![OPERATORS_TABLE, "stock_file", "each_product"].contains(&key.as_str())
+        });
+        let text = json!({ "type": "string" });
+        let table = json!({ "type": "object", "additionalProperties": text });
+        keys["capacities"]["additionalProperties"] = json!({ "anyOf": [text, table] });
+        Schema::try_from(form).expect("it is an object")
+    }
+}
+
 /// The form of an exported file.
-pub(super) fn form_of(file: &str) -> Json {
+pub(super) fn form_of(file: &str) -> DropForm {
     let mut table: toml::Table = file.parse().expect("an exported file is valid");
     table.remove(OPERATORS_TABLE);
-    to_json(toml::Value::Table(table))
+    DropForm(to_json(toml::Value::Table(table)))
 }
 
 /// An error names the field with the mistake.
@@ -130,6 +167,28 @@ impl<'a> FormFile<'a> {
     }
 }
 
+/// Adds a part of the schema of a file to that of a form, in which each single value is a text.
+fn add_schema(form: &mut Json, part: &Json, file: &Json) {
+    let named = part["$ref"].as_str().and_then(|path| file.pointer(&path[1..]));
+    if let Some(inner) = named.or(part["anyOf"].get(0)).or(part["allOf"].get(0)) {
+        return add_schema(form, inner, file);
+    }
+    if let Some(keys) = part["properties"].as_object() {
+        form["type"] = "object".into();
+        for (key, inner) in keys {
+            add_schema(&mut form["properties"][key], inner, file);
+        }
+    } else if let Some(inner) = part.get("additionalProperties") {
+        form["type"] = "object".into();
+        add_schema(&mut form["additionalProperties"], inner, file);
+    } else if let Some(inner) = part.get("items") {
+        form["type"] = "array".into();
+        add_schema(&mut form["items"], inner, file);
+    } else {
+        form["type"] = "string".into();
+    }
+}
+
 /// A string of JSON is one of TOML too, unless it contains the character DEL.
 fn quoted(text: &str) -> String {
     Json::from(text).to_string().replace('\x7f', "\\u007f")
@@ -148,13 +207,13 @@ fn to_json(value: toml::Value) -> Json {
 
 #[cfg(test)]
 mod tests {
-    use serde_json::json;
+
     use sluice_drop::read_drop_text;
 
     use super::*;
 
     fn mistake_in(form: &Json) -> Json {
-        read_form(form.as_object().unwrap(), read_drop_text).unwrap_err().to_json()
+        json!(read_form(form.as_object().unwrap(), read_drop_text).unwrap_err())
     }
 
     #[test]

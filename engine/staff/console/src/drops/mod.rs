@@ -6,14 +6,19 @@
 //! - `saving`: loads, plans and saves a drop; `sale_saving`: the same for a sale
 //! - `upload`: the preview of a stock file
 //! - `results`: the page of a drop; `winners`: its paid orders as a spreadsheet
+//! - `slots`, `orders`, `edits`: its lists; `rehearsal`: runs it with a simulated crowd
 
+pub(crate) mod edits;
 mod figures;
 mod form;
+pub(crate) mod orders;
 pub(crate) mod overview;
+pub(crate) mod rehearsal;
 pub(crate) mod results;
 mod review;
 mod sale_saving;
 pub(crate) mod saving;
+pub(crate) mod slots;
 pub(crate) mod steering;
 pub(crate) mod upload;
 pub(crate) mod winners;

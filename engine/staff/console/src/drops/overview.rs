@@ -2,9 +2,10 @@
 
 use std::cmp::Reverse;
 
-use serde::Deserialize;
-use serde_json::{Value as Json, json};
+use schemars::JsonSchema;
+use serde::{Deserialize, Serialize};
 use sluice_client::{Client, Sale, SchedulePhase};
+use sluice_drop::slot_texts;
 use sluice_protocol::drops::{NEVER, RoundView};
 
 use super::figures::{DropFigures, ShownDrop};
@@ -18,6 +19,76 @@ const PAGE_LEN: usize = 20;
 pub(crate) struct DropPage {
     #[serde(default)]
     from: usize,
+    /// `None` for all.
+    era: Option<DropEra>,
+    /// A part of the name.
+    #[serde(default)]
+    filter: String,
+}
+
+#[derive(Clone, Copy, PartialEq, Eq, Deserialize)]
+#[serde(rename_all = "snake_case")]
+enum DropEra {
+    Running,
+    Coming,
+    Past,
+}
+
+#[derive(Serialize, JsonSchema)]
+pub(crate) struct DropList {
+    drops: Vec<DropOverview>,
+    next: Option<usize>,
+}
+
+#[derive(Serialize, JsonSchema)]
+#[serde(rename_all = "snake_case")]
+enum ShownState {
+    Open,
+    Paused,
+    Unscheduled,
+    Scheduled,
+    Ended,
+}
+
+/// The state and the units of a drop. Its times are those of its present round.
+#[derive(Serialize, JsonSchema)]
+pub(super) struct DropOverview {
+    sale: String,
+    is_drop: bool,
+    has_slots: bool,
+    /// As its file has them, on the clocks of its zone.
+    slots: Vec<String>,
+    zone: Option<String>,
+    revision: u64,
+    state: ShownState,
+    pause_message: Option<String>,
+    is_called_off: bool,
+    slot_ms: Option<u64>,
+    presale_ms: Option<u64>,
+    opens_ms: Option<u64>,
+    closes_ms: Option<u64>,
+    next_ms: Option<u64>,
+    trial: Option<RoundRow>,
+    now_ms: u64,
+    limit: u32,
+    products: usize,
+    is_over: bool,
+    is_unlimited: bool,
+    free: u64,
+    held: u64,
+    sold: u64,
+    returned: u64,
+}
+
+#[derive(Serialize, JsonSchema)]
+pub(super) struct RoundRow {
+    slot_ms: u64,
+    is_trial: bool,
+    opens_ms: Option<u64>,
+    closes_ms: Option<u64>,
+    held: u64,
+    sold: u64,
+    returned: u64,
 }
 
 /// Names a drop.
@@ -41,8 +112,14 @@ impl DropName {
     }
 }
 
-pub(crate) async fn list(desk: &StaffDesk<'_>, page: DropPage) -> ConsoleResult {
-    let mut sales = desk.client.sales().await?;
+pub(crate) async fn list(desk: &StaffDesk<'_>, page: DropPage) -> ConsoleResult<DropList> {
+    let filter = page.filter.trim().to_lowercase();
+    let mut sales = Vec::new();
+    for sale in desk.client.sales().await? {
+        if sale.name.as_str().contains(&filter) && is_of_era(desk.client, &sale, page.era).await? {
+            sales.push(sale);
+        }
+    }
     sales.sort_by_key(|sale| match stage_of(sale) {
         DropStage::Ended => (DropStage::Ended, Reverse(sale.settings.closes_ms), 0),
         stage => (stage, Reverse(0), sale.settings.opens_ms),
@@ -53,59 +130,60 @@ pub(crate) async fn list(desk: &StaffDesk<'_>, page: DropPage) -> ConsoleResult 
         drops.push(summary(&shown, &shown.figures(desk.client).await?));
     }
     let next = Some(page.from.saturating_add(PAGE_LEN)).filter(|next| *next < sales.len());
-    Ok(json!({ "drops": drops, "next": next }))
+    Ok(DropList { drops, next })
 }
 
-/// The state and the units of a drop. Its times are those of its present round.
-pub(super) fn summary(shown: &ShownDrop, figures: &DropFigures) -> Json {
+pub(super) fn summary(shown: &ShownDrop, figures: &DropFigures) -> DropOverview {
     let sale = &shown.sale;
     let status = shown.status.as_ref();
     let pause = status.and_then(|status| status.pause.as_ref());
     let state = match real_stage(shown) {
-        DropStage::Ended => "ended",
-        _ if pause.is_some() || has_lost_its_start(shown, figures) => "paused",
-        DropStage::Open => "open",
-        DropStage::Unscheduled => "unscheduled",
-        DropStage::Scheduled => "scheduled",
+        DropStage::Ended => ShownState::Ended,
+        _ if pause.is_some() || has_lost_its_start(shown, figures) => ShownState::Paused,
+        DropStage::Open => ShownState::Open,
+        DropStage::Unscheduled => ShownState::Unscheduled,
+        DropStage::Scheduled => ShownState::Scheduled,
     };
     let schedule = sale.settings.schedule();
     let present = shown.present();
-    json!({
-        "sale": sale.name.as_str(),
-        "is_drop": shown.is_drop(),
-        "has_slots": shown.has_slots(),
-        "revision": status.map_or(0, |status| status.revision),
-        "state": state,
-        "pause_message": pause.map(|pause| &pause.message),
-        "is_called_off": status.is_some_and(|status| status.called_off_ms.is_some()),
-        "slot_ms": present.map(|view| view.round.slot_ms),
-        "presale_ms": present.filter(|it| it.begins_ms < it.opens_ms).map(|it| it.begins_ms),
-        "opens_ms": present.map_or(schedule.opening().time_ms(), |view| finite(view.opens_ms)),
-        "closes_ms": present.map_or(schedule.closing_ms(), |view| finite(view.closes_ms)),
-        "next_ms": status.and_then(|status| finite(status.following?.opens_ms)),
-        "trial": status.and_then(|status| status.trial.as_ref()).map(round_json),
-        "now_ms": sale.at.time_ms,
-        "limit": sale.per_user_limit,
-        "products": figures.products.iter().filter(|product| !product.is_capacity).count(),
-        "is_over": shown.is_over(),
-        "is_unlimited": figures.free.is_none(),
-        "free": figures.free.unwrap_or_else(|| limited_free(figures)),
-        "held": figures.sum(|units| units.held),
-        "sold": figures.sum(|units| units.sold),
-        "returned": figures.sum(|units| units.returned),
-    })
+    DropOverview {
+        sale: sale.name.to_string(),
+        slots: status.map(slot_texts).unwrap_or_default(),
+        zone: status.and_then(|status| Some(status.terms.as_ref()?.zone.clone())),
+        is_drop: shown.is_drop(),
+        has_slots: shown.has_slots(),
+        revision: status.map_or(0, |status| status.revision),
+        state,
+        pause_message: pause.map(|pause| pause.message.clone()),
+        is_called_off: status.is_some_and(|status| status.called_off_ms.is_some()),
+        slot_ms: present.map(|view| view.round.slot_ms),
+        presale_ms: present.filter(|it| it.begins_ms < it.opens_ms).map(|it| it.begins_ms),
+        opens_ms: present.map_or(schedule.opening().time_ms(), |view| finite(view.opens_ms)),
+        closes_ms: present.map_or(schedule.closing_ms(), |view| finite(view.closes_ms)),
+        next_ms: status.and_then(|status| finite(status.following?.opens_ms)),
+        trial: status.and_then(|status| status.trial.as_ref()).map(round_row),
+        now_ms: sale.at.time_ms,
+        limit: sale.per_user_limit,
+        products: figures.products.iter().filter(|product| !product.is_capacity).count(),
+        is_over: shown.is_over(),
+        is_unlimited: figures.free.is_none(),
+        free: figures.free.unwrap_or_else(|| limited_free(figures)),
+        held: figures.sum(|units| units.held),
+        sold: figures.sum(|units| units.sold),
+        returned: figures.sum(|units| units.returned),
+    }
 }
 
-pub(super) fn round_json(view: &RoundView) -> Json {
-    json!({
-        "slot_ms": view.round.slot_ms,
-        "is_trial": view.round.is_trial,
-        "opens_ms": finite(view.opens_ms),
-        "closes_ms": finite(view.closes_ms),
-        "held": view.results.ordered.held,
-        "sold": view.results.ordered.sold,
-        "returned": view.results.ordered.returned,
-    })
+pub(super) fn round_row(view: &RoundView) -> RoundRow {
+    RoundRow {
+        slot_ms: view.round.slot_ms,
+        is_trial: view.round.is_trial,
+        opens_ms: finite(view.opens_ms),
+        closes_ms: finite(view.closes_ms),
+        held: view.results.ordered.held,
+        sold: view.results.ordered.sold,
+        returned: view.results.ordered.returned,
+    }
 }
 
 /// Whether a sale has orders, but no start. That is how earlier releases have paused it.
@@ -125,6 +203,17 @@ pub(super) fn real_stage(shown: &ShownDrop) -> DropStage {
         Some(round) if round.opens_ms == NEVER => DropStage::Unscheduled,
         Some(_) => DropStage::Scheduled,
     }
+}
+
+/// A drop runs from its first slot or presale on, also between its slots. A trial does not count.
+async fn is_of_era(client: &Client, sale: &Sale, era: Option<DropEra>) -> ConsoleResult<bool> {
+    let Some(era) = era else { return Ok(true) };
+    let has_ended = stage_of(sale) == DropStage::Ended;
+    if has_ended || era == DropEra::Past {
+        return Ok(has_ended && era == DropEra::Past);
+    }
+    let shown = ShownDrop::read(client, sale.clone(), None).await?;
+    Ok((shown.begins_ms() <= sale.at.time_ms) == (era == DropEra::Running))
 }
 
 fn unknown_drop(name: &str) -> ConsoleError {

@@ -2,25 +2,27 @@
 //! over time comes from the history of this node, which can lag, or lack its beginning.
 
 use std::cmp::Reverse;
+use std::collections::BTreeMap;
 
-use serde::Deserialize;
-use serde_json::{Value as Json, json};
-use sluice_client::LineView;
-use sluice_protocol::drops::RoundView;
+use schemars::JsonSchema;
+use serde::{Deserialize, Serialize};
+use sluice_client::{LineView, Status};
+use sluice_protocol::drops::{OfferTier, RefusedBuyers, RoundView};
 use sluice_protocol::line::order::places_between;
 use sluice_support::front_round;
 
 use super::figures::{ChosenRound, ProductFigures, ShownDrop};
-use super::overview::{DropName, round_json, summary};
+use super::overview::{DropName, DropOverview, RoundRow, round_row, summary};
 use crate::desk::StaffDesk;
 use crate::error::{ConsoleError, ConsoleResult};
 use crate::index::{ProductHistory, SalesHistory};
+use crate::titles::ProductTitles;
 
 /// The rows of the table of products.
 const ROWS_MAX: usize = 50;
 
-/// The rows of the table of rounds. Three slots a day have fewer in 90 days.
-const ROUNDS_MAX: usize = 300;
+/// The rows of the table of tiers. Each product can have other terms.
+const TIER_ROWS_MAX: usize = 20;
 
 /// The products in the chart. More curves could not be told apart.
 const CURVES_MAX: usize = 6;
@@ -32,10 +34,94 @@ const STEPS: u64 = 120;
 pub(crate) struct ResultsQuery {
     #[serde(flatten)]
     name: DropName,
-    /// Only the products that contain this text, in any letter case, get a row and a curve.
+    /// Only the products whose SKU or title has this text get a row and a curve.
     #[serde(default)]
     filter: String,
     round: Option<ChosenRound>,
+    /// The first row, and the most rows.
+    #[serde(default)]
+    from: usize,
+    limit: Option<usize>,
+}
+
+#[derive(Serialize, JsonSchema)]
+pub(crate) struct ShownResults {
+    drop: DropOverview,
+    round: Option<RoundRow>,
+    sold_in_trials: u64,
+    unfinished: usize,
+    rows: Vec<ResultRow>,
+    matching: usize,
+    line: Option<RoomFigures>,
+    has_index: bool,
+    course: Option<SalesCourse>,
+    /// `None` if the leader counts none.
+    refused: Option<RefusedFigures>,
+    tiers: Vec<SharedTier>,
+    has_more_tiers: bool,
+}
+
+#[derive(Serialize, JsonSchema)]
+struct ResultRow {
+    product: String,
+    is_capacity: bool,
+    free: Option<u64>,
+    held: u64,
+    sold: u64,
+    returned: u64,
+    sold_out_after_ms: Option<u64>,
+}
+
+#[derive(Serialize, JsonSchema)]
+struct RoomFigures {
+    phase: &'static str,
+    rate_per_minute: u32,
+    joined: u64,
+    waiting: u64,
+    admitted: u64,
+    ordering: u64,
+    ordered: u64,
+}
+
+#[derive(Serialize, JsonSchema)]
+struct SalesCourse {
+    from_ms: u64,
+    step_ms: u64,
+    last_cart_ms: u64,
+    last_payment_ms: u64,
+    lacks_carts: bool,
+    carted: i64,
+    paid: u64,
+    sold: Vec<i64>,
+    curves: Vec<ProductCurve>,
+}
+
+#[derive(Serialize, JsonSchema)]
+struct ProductCurve {
+    product: String,
+    title: Option<String>,
+    sold: Vec<i64>,
+}
+
+/// Estimates of different customers.
+#[derive(Serialize, JsonSchema)]
+struct RefusedFigures {
+    all: u64,
+    by_status: BTreeMap<&'static str, u64>,
+    /// Present if the counts can lack a part of the sale before this time.
+    since_ms: Option<u64>,
+}
+
+/// Terms that a tier has at some products.
+#[derive(Serialize, JsonSchema)]
+struct SharedTier {
+    tier: u8,
+    early_ms: u64,
+    limit: u32,
+    set_aside: u64,
+    set_aside_ms: Option<u64>,
+    first_product: String,
+    products: usize,
 }
 
 /// The part of the history that belongs to the figures.
@@ -45,7 +131,7 @@ struct ShownHistory<'a> {
     shown: &'a ShownDrop,
 }
 
-pub(crate) async fn read(desk: &StaffDesk<'_>, query: ResultsQuery) -> ConsoleResult {
+pub(crate) async fn read(desk: &StaffDesk<'_>, query: ResultsQuery) -> ConsoleResult<ShownResults> {
     let client = desk.client;
     let shown = ShownDrop::read(client, query.name.read(client).await?, query.round).await?;
     let rounds = if shown.is_drop() { shown.calls(client).rounds().await? } else { Vec::new() };
@@ -56,26 +142,33 @@ pub(crate) async fn read(desk: &StaffDesk<'_>, query: ResultsQuery) -> ConsoleRe
     }
     let figures = shown.figures(client).await?;
     let line = read_line(desk, &shown, round).await?;
-    let filter = query.filter.trim().to_lowercase();
-    let is_wanted = |it: &&ProductFigures| it.key.to_string().to_lowercase().contains(&filter);
+    let begins_ms = rounds.iter().filter(|it| shown.covers(Some(it.round))).map(|it| it.begins_ms);
+    let begins_ms = begins_ms.chain(shown.only.is_none().then(|| shown.begins_ms())).min();
+    let refused = shown.calls(client).refused_buyers(shown.only).await?;
+    let tiers = shared_tiers(&figures.products);
+    let titles = desk.titles().await?;
+    let is_wanted = |it: &&ProductFigures| titles.matches(&it.key, &query.filter);
     let mut wanted: Vec<_> = figures.products.iter().filter(is_wanted).collect();
     wanted.sort_by_key(|product| Reverse((product.units.sold, product.units.held)));
-    let rows = &wanted[..wanted.len().min(ROWS_MAX)];
+    let rows = wanted.get(query.from..).unwrap_or_default();
+    let rows = &rows[..rows.len().min(query.limit.unwrap_or(ROWS_MAX)).min(ROWS_MAX)];
     let history = desk.index.map(|index| index.history());
     let history = history.as_deref().map(|all| ShownHistory { all, shown: &shown });
     let trials = rounds.iter().filter(|view| view.round.is_trial);
-    Ok(json!({
-        "drop": summary(&shown, &figures),
-        "round": shown.only.and(round).map(round_json),
-        "rounds": rounds.iter().rev().take(ROUNDS_MAX).map(round_json).collect::<Json>(),
-        "sold_in_trials": trials.map(|view| view.results.ordered.sold).sum::<u64>(),
-        "unfinished": figures.unfinished,
-        "rows": rows.iter().map(|product| row_json(product, history)).collect::<Json>(),
-        "matching": wanted.len(),
-        "line": line.as_ref().map(line_json),
-        "has_index": history.is_some(),
-        "course": history.and_then(|history| course_json(history, &figures.products, rows)),
-    }))
+    Ok(ShownResults {
+        drop: summary(&shown, &figures),
+        round: shown.only.and(round).map(round_row),
+        refused: refused.map(|it| refused_figures(&it, begins_ms.unwrap_or(0))),
+        has_more_tiers: tiers.len() > TIER_ROWS_MAX,
+        tiers: tiers.into_iter().take(TIER_ROWS_MAX).collect(),
+        sold_in_trials: trials.map(|view| view.results.ordered.sold).sum::<u64>(),
+        unfinished: figures.unfinished,
+        rows: rows.iter().map(|product| result_row(product, history)).collect(),
+        matching: wanted.len(),
+        line: line.as_ref().map(room_figures),
+        has_index: history.is_some(),
+        course: history.and_then(|history| sales_course(history, &figures.products, rows, &titles)),
+    })
 }
 
 impl<'a> ShownHistory<'a> {
@@ -99,16 +192,46 @@ async fn read_line(
     Ok(round.and_then(|view| view.draws.last()?.view()))
 }
 
-fn row_json(product: &ProductFigures, history: Option<ShownHistory<'_>>) -> Json {
-    json!({
-        "product": product.key.to_string(),
-        "is_capacity": product.is_capacity,
-        "free": product.free,
-        "held": product.units.held,
-        "sold": product.units.sold,
-        "returned": product.units.returned,
-        "sold_out_after_ms": history.and_then(|history| sold_out_after_ms(product, history)),
-    })
+fn refused_figures(refused: &RefusedBuyers, begins_ms: u64) -> RefusedFigures {
+    let named = |(byte, buyers): (&u8, &u64)| Some((Status::from_byte(*byte)?.name(), *buyers));
+    RefusedFigures {
+        all: refused.all,
+        by_status: refused.by_status.iter().filter_map(named).collect(),
+        since_ms: Some(refused.complete_from_ms).filter(|ms| *ms > begins_ms),
+    }
+}
+
+fn shared_tiers(products: &[ProductFigures]) -> Vec<SharedTier> {
+    let mut rows = BTreeMap::new();
+    for product in products {
+        for (&tier, &OfferTier { early_ms, limit, set_aside, set_aside_ms }) in &product.tiers {
+            let new = || SharedTier {
+                tier,
+                early_ms,
+                limit,
+                set_aside,
+                set_aside_ms,
+                first_product: product.key.to_string(),
+                products: 0,
+            };
+            rows.entry((tier, early_ms, limit, set_aside, set_aside_ms))
+                .or_insert_with(new)
+                .products += 1;
+        }
+    }
+    rows.into_values().collect()
+}
+
+fn result_row(product: &ProductFigures, history: Option<ShownHistory<'_>>) -> ResultRow {
+    ResultRow {
+        product: product.key.to_string(),
+        is_capacity: product.is_capacity,
+        free: product.free,
+        held: product.units.held,
+        sold: product.units.sold,
+        returned: product.units.returned,
+        sold_out_after_ms: history.and_then(|history| sold_out_after_ms(product, history)),
+    }
 }
 
 /// `None` unless it has sold out in one round, and this node has seen all of that.
@@ -120,26 +243,27 @@ fn sold_out_after_ms(product: &ProductFigures, history: ShownHistory<'_>) -> Opt
     (is_gone && is_whole && course.paid > 0).then(|| course.last_payment_ms - course.first_cart_ms)
 }
 
-fn line_json(state: &LineView) -> Json {
+fn room_figures(state: &LineView) -> RoomFigures {
     let joined = state.crowd + state.late_joins;
     let passed_below = state.tiers.iter().map(|tier| tier.passed_below).min().unwrap_or(0);
-    json!({
-        "phase": state.phase.name(),
-        "rate_per_minute": state.settings.rate_per_minute,
-        "joined": joined,
-        "waiting": joined.saturating_sub(places_between(0, passed_below, state.crowd)),
-        "admitted": state.issued,
-        "ordering": state.tickets,
-        "ordered": state.used,
-    })
+    RoomFigures {
+        phase: state.phase.name(),
+        rate_per_minute: state.settings.rate_per_minute,
+        joined,
+        waiting: joined.saturating_sub(places_between(0, passed_below, state.crowd)),
+        admitted: state.issued,
+        ordering: state.tickets,
+        ordered: state.used,
+    }
 }
 
 /// `None` before the first order.
-fn course_json(
+fn sales_course(
     history: ShownHistory<'_>,
     products: &[ProductFigures],
     rows: &[&ProductFigures],
-) -> Option<Json> {
+    titles: &ProductTitles,
+) -> Option<SalesCourse> {
     let summed = products.iter().filter(|product| product.is_summed);
     let summed: Vec<_> = summed.flat_map(|product| history.of(product)).collect();
     let courses = || summed.iter().copied();
@@ -157,19 +281,18 @@ fn course_json(
         units
     };
     let curves = rows.iter().map(|product| (&product.key, history.of(product)));
-    let curves = curves
-        .filter(|(_, own)| !own.is_empty())
-        .take(CURVES_MAX)
-        .map(|(key, own)| json!({ "product": key.to_string(), "sold": curve(&own) }));
-    Some(json!({
-        "from_ms": from_ms,
-        "step_ms": step_ms,
-        "last_cart_ms": courses().map(|course| course.last_cart_ms).max(),
-        "last_payment_ms": courses().map(|course| course.last_payment_ms).max(),
-        "lacks_carts": courses().any(|course| course.lacks_carts),
-        "carted": courses().map(|course| course.carted).sum::<i64>(),
-        "paid": courses().map(|course| course.paid).sum::<u64>(),
-        "sold": curve(&summed),
-        "curves": curves.collect::<Json>(),
-    }))
+    let curves = curves.filter(|(_, own)| !own.is_empty()).take(CURVES_MAX).map(|(key, own)| {
+        ProductCurve { product: key.to_string(), title: titles.of(key), sold: curve(&own) }
+    });
+    Some(SalesCourse {
+        from_ms,
+        step_ms,
+        last_cart_ms: courses().map(|course| course.last_cart_ms).max()?,
+        last_payment_ms: courses().map(|course| course.last_payment_ms).max()?,
+        lacks_carts: courses().any(|course| course.lacks_carts),
+        carted: courses().map(|course| course.carted).sum::<i64>(),
+        paid: courses().map(|course| course.paid).sum::<u64>(),
+        sold: curve(&summed),
+        curves: curves.collect(),
+    })
 }

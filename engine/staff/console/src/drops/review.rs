@@ -1,6 +1,7 @@
 //! A plan as its page shows it, and the check that a save makes only what the person has seen.
 
-use serde_json::{Value as Json, json};
+use schemars::JsonSchema;
+use serde::Serialize;
 use sluice_drop::{PlanRemark, PlanSubject, ProblemSeverity, RemarkBlock, SaleProblem};
 
 use super::form::EditedDrop;
@@ -9,6 +10,40 @@ use crate::wording::without_commands;
 
 pub(super) const CHANGED_MEANWHILE: &str = "Somebody else has just changed this drop, or is saving \
     it. Nothing was saved. Review the changes again.";
+
+#[derive(Serialize, JsonSchema)]
+pub(crate) struct ReviewedPlan {
+    pub(super) planned: String,
+    pub(super) is_outdated: bool,
+    pub(super) pauses_buyers: bool,
+    pub(super) opens_now: bool,
+    pub(super) closes_now: bool,
+    pub(super) changes: Vec<ReviewBlock>,
+    pub(super) notes: Vec<ReviewBlock>,
+    pub(super) warnings: Vec<ReviewBlock>,
+    pub(super) obstacles: Vec<ReviewBlock>,
+    pub(super) problems: Vec<ReviewProblem>,
+}
+
+#[derive(Serialize, JsonSchema)]
+pub(super) struct ReviewBlock {
+    subjects: Vec<String>,
+    texts: Vec<String>,
+}
+
+#[derive(Serialize, JsonSchema)]
+pub(super) struct ReviewProblem {
+    is_error: bool,
+    code: &'static str,
+    text: String,
+    products: Vec<String>,
+}
+
+#[derive(Serialize, JsonSchema)]
+pub(crate) struct SavedDrop {
+    /// False if somebody else has changed a sale at the same time.
+    pub(super) matches: bool,
+}
 
 /// The revision and the obstacles are those of a plan that was made for the save.
 pub(super) fn check_reviewed(
@@ -31,7 +66,7 @@ pub(super) fn name_is_taken(key: &str) -> ConsoleError {
     ConsoleError::invalid("another drop has this name").at(vec![key.to_owned()])
 }
 
-pub(super) fn blocks_json(remarks: &[PlanRemark]) -> Json {
+pub(super) fn review_blocks(remarks: &[PlanRemark]) -> Vec<ReviewBlock> {
     let block = |block: RemarkBlock<'_>| {
         let name = |subject: &&PlanSubject| match subject {
             PlanSubject::Drop | PlanSubject::Sale => "The drop".to_owned(),
@@ -41,16 +76,16 @@ pub(super) fn blocks_json(remarks: &[PlanRemark]) -> Json {
             PlanSubject::Group(name) => format!("The consumer group {name}"),
         };
         let texts = block.texts.iter().map(|text| without_commands(text));
-        json!({ "subjects": block.subjects.iter().map(name).collect::<Json>(), "texts": texts.collect::<Json>() })
+        ReviewBlock { subjects: block.subjects.iter().map(name).collect(), texts: texts.collect() }
     };
     RemarkBlock::group(remarks).into_iter().map(block).collect()
 }
 
-pub(super) fn problem_json(problem: &SaleProblem) -> Json {
-    json!({
-        "is_error": problem.severity == ProblemSeverity::Error,
-        "code": problem.code,
-        "text": without_commands(problem.message),
-        "products": problem.products.iter().map(|(key, _)| key.to_string()).collect::<Json>(),
-    })
+pub(super) fn review_problem(problem: &SaleProblem) -> ReviewProblem {
+    ReviewProblem {
+        is_error: problem.severity == ProblemSeverity::Error,
+        code: problem.code,
+        text: without_commands(problem.message),
+        products: problem.products.iter().map(|(key, _)| key.to_string()).collect(),
+    }
 }

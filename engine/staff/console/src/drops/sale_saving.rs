@@ -13,29 +13,32 @@ use sluice_drop::{
 use sluice_protocol::staff::{SALE_LOCK_MS_MAX, SaleLockItem};
 use sluice_protocol::stock::CountItem;
 
-use super::form::{EditedDrop, UploadedCount, form_of, read_form};
-use super::review::{CHANGED_MEANWHILE, blocks_json, check_reviewed, name_is_taken, problem_json};
+use super::form::{EditedDrop, LoadedDrop, UploadedCount, form_of, read_form};
+use super::review::{
+    CHANGED_MEANWHILE, ReviewedPlan, SavedDrop, check_reviewed, name_is_taken, review_blocks,
+    review_problem,
+};
 use crate::desk::StaffDesk;
 use crate::error::{ConsoleError, ConsoleResult};
 
 /// A new leader has no locks, so a holder renews its lock often.
 const RENEWAL_INTERVAL: Duration = Duration::from_millis(500);
 
-pub(super) async fn load(desk: &StaffDesk<'_>, sale: &Sale) -> ConsoleResult {
+pub(super) async fn load(desk: &StaffDesk<'_>, sale: &Sale) -> ConsoleResult<LoadedDrop> {
     let mut catalogue = SaleCatalogue::read(desk.client, sale).await?;
     let revision = catalogue.revision();
     let unfinished = catalogue.take_unfinished();
     let ordered = catalogue.ordered_units().filter(|(_, units)| *units > 0);
-    Ok(json!({
-        "form": form_of(&write_sale_file(&catalogue, &desk.zone)?),
-        "revision": revision,
-        "unfinished": unfinished.len(),
-        "ordered": ordered.map(|(key, units)| json!([key.to_string(), units])).collect::<Json>(),
-        "has_ended": sale.settings.schedule().has_closed(sale.at.time_ms),
-    }))
+    Ok(LoadedDrop {
+        form: form_of(&write_sale_file(&catalogue, &desk.zone)?),
+        revision,
+        unfinished: unfinished.len(),
+        ordered: ordered.map(|(key, units)| (key.to_string(), units)).collect(),
+        has_ended: sale.settings.schedule().has_closed(sale.at.time_ms),
+    })
 }
 
-pub(super) async fn plan(desk: &StaffDesk<'_>, edited: &EditedDrop) -> ConsoleResult {
+pub(super) async fn plan(desk: &StaffDesk<'_>, edited: &EditedDrop) -> ConsoleResult<ReviewedPlan> {
     let wanted = read_wanted(desk.client, edited).await?;
     let mut plan = SalePlan::read(desk.client, &wanted, &edited.options()).await?;
     if edited.loaded.is_none() && plan.sale_revision().is_some() {
@@ -44,21 +47,21 @@ pub(super) async fn plan(desk: &StaffDesk<'_>, edited: &EditedDrop) -> ConsoleRe
     // These warn that a file undoes the work of staff. Here, staff make the change themselves.
     plan.warnings.clear();
     plan_counts(desk.client, edited, &mut plan).await?;
-    Ok(json!({
-        "planned": plan.revision(),
-        "is_outdated": edited.loaded != plan.sale_revision(),
-        "pauses_buyers": plan.pauses_buyers(),
-        "opens_now": plan.opens_now(),
-        "closes_now": plan.closes_now(),
-        "changes": blocks_json(&plan.changes),
-        "notes": blocks_json(&plan.notes),
-        "warnings": blocks_json(&plan.warnings),
-        "obstacles": blocks_json(&plan.obstacles),
-        "problems": plan.readiness().problems.iter().map(problem_json).collect::<Json>(),
-    }))
+    Ok(ReviewedPlan {
+        planned: plan.revision(),
+        is_outdated: edited.loaded != plan.sale_revision(),
+        pauses_buyers: plan.pauses_buyers(),
+        opens_now: plan.opens_now(),
+        closes_now: plan.closes_now(),
+        changes: review_blocks(&plan.changes),
+        notes: review_blocks(&plan.notes),
+        warnings: review_blocks(&plan.warnings),
+        obstacles: review_blocks(&plan.obstacles),
+        problems: plan.readiness().problems.iter().map(review_problem).collect(),
+    })
 }
 
-pub(super) async fn save(desk: &StaffDesk<'_>, edited: &EditedDrop) -> ConsoleResult {
+pub(super) async fn save(desk: &StaffDesk<'_>, edited: &EditedDrop) -> ConsoleResult<SavedDrop> {
     let wanted = read_wanted(desk.client, edited).await?;
     let lock = DropLock::take(desk.client, wanted.sale).await?;
     let result = tokio::select! {
@@ -66,7 +69,7 @@ pub(super) async fn save(desk: &StaffDesk<'_>, edited: &EditedDrop) -> ConsoleRe
         never = lock.renew() => match never {},
     };
     let is_alone = lock.end().await;
-    Ok(json!({ "matches": result? && is_alone }))
+    Ok(SavedDrop { matches: result? && is_alone })
 }
 
 /// Returns whether the cluster matches the form afterwards.
@@ -79,7 +82,7 @@ async fn save_locked(
     let mut plan = SalePlan::read(desk.client, wanted, &options).await?;
     let counts = plan_counts(desk.client, edited, &mut plan).await?;
     check_reviewed(edited, &plan.revision(), &plan.obstacles)?;
-    let changes = blocks_json(&plan.changes);
+    let changes = json!(review_blocks(&plan.changes));
     let apply = async {
         // The counts come first, because the plan may open the sale.
         for result in desk.client.set_counts(&counts).await {

@@ -1,10 +1,14 @@
 //! The changes of a drop that take effect at once, without a review.
 
-use serde::Deserialize;
-use serde_json::json;
+use std::time::Duration;
+
+use schemars::JsonSchema;
+use serde::{Deserialize, Serialize};
 use sluice_client::{Status, UserKey};
 use sluice_drop::{NewStart, explain_refusal, move_start};
-use sluice_protocol::drops::{DropRefusal, PAUSE_MESSAGE_MAX, SteerAction, TESTERS_MAX};
+use sluice_protocol::drops::{
+    DropChange, DropRefusal, NEVER, PAUSE_MESSAGE_MAX, SteerAction, TESTERS_MAX,
+};
 use sluice_support::return_trial_orders;
 
 use super::figures::ShownDrop;
@@ -14,6 +18,9 @@ use crate::error::{ConsoleError, ConsoleResult};
 use crate::wording::without_commands;
 
 const MINUTE_MS: u32 = 60_000;
+
+/// A cluster that is short of space takes no change. After this time, a drop ends without one.
+const ENDING_TIME: Duration = Duration::from_secs(3);
 
 #[derive(Debug, Deserialize)]
 pub(crate) struct SteerDrop {
@@ -51,13 +58,22 @@ enum SteeringAction {
     CallOff,
 }
 
+/// After a trial, the units that have come back, and those that could not.
+#[derive(Default, Serialize, JsonSchema)]
+pub(crate) struct SteeredDrop {
+    #[serde(skip_serializing_if = "Option::is_none")]
+    returned: Option<u64>,
+    #[serde(skip_serializing_if = "Option::is_none")]
+    kept: Option<u64>,
+}
+
 struct DropSteering<'a> {
     desk: &'a StaffDesk<'a>,
     change: &'a SteerDrop,
     shown: ShownDrop,
 }
 
-pub(crate) async fn steer(desk: &StaffDesk<'_>, change: SteerDrop) -> ConsoleResult {
+pub(crate) async fn steer(desk: &StaffDesk<'_>, change: SteerDrop) -> ConsoleResult<SteeredDrop> {
     let make = async {
         let sale = DropName { sale: change.sale.clone() }.read(desk.client).await?;
         let shown = ShownDrop::read(desk.client, sale, None).await?;
@@ -67,14 +83,17 @@ pub(crate) async fn steer(desk: &StaffDesk<'_>, change: SteerDrop) -> ConsoleRes
 }
 
 impl DropSteering<'_> {
-    async fn make(&self) -> ConsoleResult {
+    async fn make(&self) -> ConsoleResult<SteeredDrop> {
         let client = self.desk.client;
         match &self.change.action {
             SteeringAction::EndTrial { returns_orders } => {
                 self.send(SteerAction::EndTrial).await?;
                 if *returns_orders {
                     let units = return_trial_orders(client, self.shown.sale.name).await?;
-                    return Ok(json!({ "returned": units.returned, "kept": units.kept }));
+                    return Ok(SteeredDrop {
+                        returned: Some(units.returned),
+                        kept: Some(units.kept),
+                    });
                 }
             }
             SteeringAction::CallOff => self.send(SteerAction::CallOff).await?,
@@ -89,11 +108,9 @@ impl DropSteering<'_> {
             SteeringAction::Try { testers, wait_minutes, minutes } => {
                 self.begin_trial(testers, *wait_minutes, *minutes).await?;
             }
-            SteeringAction::End => {
-                ConsoleError::check(&client.close_sale(&self.change.sale).await?)?;
-            }
+            SteeringAction::End => self.end().await?,
         }
-        Ok(json!({}))
+        Ok(SteeredDrop::default())
     }
 
     fn is_paused(&self) -> bool {
@@ -129,6 +146,24 @@ impl DropSteering<'_> {
         ConsoleError::check(&self.desk.client.open_sale(&self.change.sale).await?)
     }
 
+    /// Only a change has an author. The close after it ends the drop even if the change has failed.
+    async fn end(&self) -> ConsoleResult<()> {
+        let StaffDesk { client, account, .. } = self.desk;
+        if let Some(status) = &self.shown.status
+            && let Some(mut terms) = status.terms.clone()
+        {
+            let calendar = &mut terms.calendar;
+            calendar.closes_ms = self.shown.sale.at.time_ms;
+            if calendar.opens_ms >= calendar.closes_ms {
+                calendar.opens_ms = NEVER;
+            }
+            let change = DropChange { summary: "\tended".to_owned(), ..terms.into() };
+            let send = self.shown.calls(client).change_as(&account.name, status.revision, &change);
+            let _ = tokio::time::timeout(ENDING_TIME, send).await;
+        }
+        ConsoleError::check(&client.close_sale(&self.change.sale).await?)
+    }
+
     async fn postpone(&self, start: &str) -> ConsoleResult<()> {
         let start_ms = self.desk.zone.read(start).map_err(ConsoleError::invalid)?;
         if start_ms <= self.shown.sale.at.time_ms {
@@ -146,7 +181,14 @@ impl DropSteering<'_> {
         if slot_ms.is_some() && slot_ms != self.shown.round().map(|round| round.slot_ms) {
             return Err(ConsoleError::refused("This slot is no longer the next one."));
         }
-        move_start(self.desk.client, self.shown.sale.name, start, revision).await?;
+        move_start(
+            self.desk.client,
+            self.shown.sale.name,
+            start,
+            revision,
+            &self.desk.account.name,
+        )
+        .await?;
         Ok(())
     }
 
@@ -177,7 +219,7 @@ impl DropSteering<'_> {
 
     async fn send(&self, action: SteerAction) -> ConsoleResult<()> {
         let StaffDesk { client, zone, .. } = self.desk;
-        let answer = self.shown.calls(client).steer(&action).await?;
+        let answer = self.shown.calls(client).steer_as(&self.desk.account.name, &action).await?;
         if answer.status() == Some(Status::Done) {
             return Ok(());
         }

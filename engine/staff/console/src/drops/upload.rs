@@ -3,8 +3,8 @@
 use std::collections::HashSet;
 
 use base64::prelude::{BASE64_STANDARD, Engine};
-use serde::Deserialize;
-use serde_json::{Value as Json, json};
+use schemars::JsonSchema;
+use serde::{Deserialize, Serialize};
 use sluice_protocol::limits::SALE_PRODUCTS_MAX;
 use sluice_stock_file::{
     RowRemarks, StockFile, StockFileError, StockOptions, column_choices, count_moment,
@@ -29,6 +29,8 @@ pub(crate) struct StockUpload {
     /// The SKU is the first column, a slash, and this one.
     second_key_column: Option<String>,
     count_column: Option<String>,
+    title_column: Option<String>,
+    reads_titles: bool,
     location_column: Option<String>,
     locations: Vec<String>,
     ignored_columns: Vec<String>,
@@ -41,7 +43,46 @@ pub(crate) struct StockUpload {
     taken_at: Option<String>,
 }
 
-pub(crate) async fn preview(desk: &StaffDesk<'_>, upload: StockUpload) -> ConsoleResult {
+#[derive(Default, Serialize, JsonSchema)]
+pub(crate) struct UploadPreview {
+    sheets: Vec<String>,
+    first_rows: Vec<(u32, Vec<String>)>,
+    column_choices: Vec<Vec<String>>,
+    taken_ms: u64,
+    has_repeats: bool,
+    #[serde(skip_serializing_if = "Option::is_none")]
+    bad_rows: Option<UploadRemarks>,
+    #[serde(skip_serializing_if = "Option::is_none")]
+    fault: Option<String>,
+    #[serde(skip_serializing_if = "Option::is_none")]
+    stock: Option<UploadedStock>,
+}
+
+#[derive(Serialize, JsonSchema)]
+struct UploadedStock {
+    key_columns: Vec<String>,
+    count_columns: Vec<String>,
+    title_column: Option<String>,
+    locations: Vec<String>,
+    /// Each SKU with its units.
+    products: Vec<(String, String)>,
+    /// In the order of the products.
+    titles: Vec<Option<Box<str>>>,
+    skipped_rows: usize,
+    notes: Vec<String>,
+    row_notes: UploadRemarks,
+}
+
+#[derive(Serialize, JsonSchema)]
+struct UploadRemarks {
+    count: u64,
+    first: Vec<(u32, String)>,
+}
+
+pub(crate) async fn preview(
+    desk: &StaffDesk<'_>,
+    upload: StockUpload,
+) -> ConsoleResult<UploadPreview> {
     let taken_ms = upload.taken_at.as_ref().map(|time| desk.zone.read(time)).transpose();
     let taken_ms = taken_ms.map_err(ConsoleError::invalid)?;
     // What is sold from this moment on comes off the counts, however long the review takes.
@@ -49,7 +90,7 @@ pub(crate) async fn preview(desk: &StaffDesk<'_>, upload: StockUpload) -> Consol
         .ok_or_else(|| ConsoleError::invalid("The time of the count is in the future."))?;
     let read = tokio::task::spawn_blocking(move || upload.read());
     let (mut preview, file) = read.await.map_err(ConsoleError::unavailable)??;
-    preview["taken_ms"] = taken_ms.into();
+    preview.taken_ms = taken_ms;
     if let Some(mut file) = file {
         let keys = file.formatted_products();
         if !keys.is_empty() {
@@ -58,18 +99,20 @@ pub(crate) async fn preview(desk: &StaffDesk<'_>, upload: StockUpload) -> Consol
             let existing: HashSet<_> = existing.map(|(key, _)| key.clone()).collect();
             file.keep_unformatted(|key| existing.contains(key));
         }
-        preview["stock"] = stock_json(&file);
+        preview.stock = Some(uploaded_stock(file));
     }
     Ok(preview)
 }
 
 impl StockUpload {
     /// Returns the preview without the products, and the file if it can be used.
-    fn read(self) -> ConsoleResult<(Json, Option<StockFile>)> {
+    fn read(self) -> ConsoleResult<(UploadPreview, Option<StockFile>)> {
         let bytes = BASE64_STANDARD.decode(self.base64).map_err(ConsoleError::invalid)?;
         let mut options = StockOptions::default();
         options.key_columns.extend(self.key_column.into_iter().chain(self.second_key_column));
         options.count_column = self.count_column;
+        options.title_column = self.title_column;
+        options.reads_titles = self.reads_titles;
         options.location_column = self.location_column;
         options.locations = self.locations;
         options.ignored_columns = self.ignored_columns;
@@ -84,55 +127,60 @@ impl StockUpload {
         options.unpacked_bytes_max = Some(UNPACKED_BYTES_MAX);
 
         let glance = glance_at_stock_file(&bytes, &options);
-        let mut preview = json!({ "sheets": glance.sheets, "first_rows": glance.rows });
-        preview["column_choices"] =
-            glance.rows.iter().map(|(_, cells)| column_choices(cells)).collect();
+        let mut preview = UploadPreview {
+            sheets: glance.sheets,
+            column_choices: glance.rows.iter().map(|(_, cells)| column_choices(cells)).collect(),
+            first_rows: glance.rows,
+            ..UploadPreview::default()
+        };
         let mut result = read_stock_file(&mut &bytes[..], &options);
         if let Err(StockFileError::Rows(unclear)) = &result {
-            preview["bad_rows"] = remarks_json(&unclear.rows);
-            preview["has_repeats"] = unclear.has_repeats.into();
+            preview.bad_rows = Some(upload_remarks(&unclear.rows));
+            preview.has_repeats = unclear.has_repeats;
             options.skips_unclear = true;
             result = read_stock_file(&mut &bytes[..], &options);
         }
         match result {
             Ok(file) if file.products.len() > SALE_PRODUCTS_MAX => {
                 let products = file.products.len();
-                preview["fault"] =
-                    format!("it has {products} products, and a drop can have {SALE_PRODUCTS_MAX}")
-                        .into();
+                preview.fault = Some(format!(
+                    "it has {products} products, and a drop can have {SALE_PRODUCTS_MAX}"
+                ));
             }
             Ok(file) => return Ok((preview, Some(file))),
-            Err(StockFileError::File(cause)) => preview["fault"] = without_commands(&cause).into(),
+            Err(StockFileError::File(cause)) => preview.fault = Some(without_commands(&cause)),
             Err(StockFileError::Rows(_)) => {
-                preview["fault"] = "none of its rows can be read".into();
+                preview.fault = Some("none of its rows can be read".to_owned());
             }
         }
         Ok((preview, None))
     }
 }
 
-fn stock_json(file: &StockFile) -> Json {
+fn uploaded_stock(file: StockFile) -> UploadedStock {
     let products = file.products.iter().map(|row| {
         let units = row.supply.units().map_or("unlimited".to_owned(), |units| units.to_string());
-        json!([row.product.to_string(), units])
+        (row.product.to_string(), units)
     });
     let others = file.other_rows.groups.iter().map(|(cause, rows)| match rows.len() {
         1 => format!("Row {} is left out: it is {cause}.", rows[0]),
         count => format!("{count} rows, from row {} on, are left out: each is {cause}.", rows[0]),
     });
     let notes = file.file_notes.iter().map(|note| without_commands(note)).chain(others);
-    json!({
-        "key_columns": file.key_columns,
-        "count_columns": file.count_columns,
-        "locations": file.locations,
-        "products": products.collect::<Json>(),
-        "skipped_rows": file.unclear_rows.count(),
-        "notes": notes.collect::<Json>(),
-        "row_notes": remarks_json(&file.notes),
-    })
+    UploadedStock {
+        key_columns: file.key_columns,
+        count_columns: file.count_columns,
+        locations: file.locations,
+        products: products.collect(),
+        title_column: file.title_column,
+        titles: file.products.into_iter().map(|row| row.title).collect(),
+        skipped_rows: file.unclear_rows.count(),
+        notes: notes.collect(),
+        row_notes: upload_remarks(&file.notes),
+    }
 }
 
-fn remarks_json(remarks: &RowRemarks) -> Json {
-    let first = remarks.first.iter().map(|(row, text)| json!([row, without_commands(text)]));
-    json!({ "count": remarks.count, "first": first.collect::<Json>() })
+fn upload_remarks(remarks: &RowRemarks) -> UploadRemarks {
+    let first = remarks.first.iter().map(|(row, text)| (*row, without_commands(text)));
+    UploadRemarks { count: remarks.count, first: first.collect() }
 }

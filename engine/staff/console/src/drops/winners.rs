@@ -2,10 +2,11 @@
 //! after another, and joins them.
 
 use std::collections::BTreeMap;
+use std::sync::Arc;
 use std::time::{Duration, Instant};
 
+use schemars::JsonSchema;
 use serde::{Deserialize, Serialize};
-use serde_json::json;
 use sluice_client::{Lookup, NamedReservation, ProductId, ReservationState};
 use sluice_input::spreadsheet::{BYTE_ORDER_MARK, push_row};
 
@@ -13,11 +14,12 @@ use super::figures::{ChosenRound, ShownDrop};
 use super::overview::DropName;
 use crate::desk::{StaffDesk, parsed};
 use crate::error::{ConsoleError, ConsoleResult};
+use crate::titles::ProductTitles;
 
 /// A part ends after this time, so that the page can show its progress.
-const PART_TIME: Duration = Duration::from_millis(500);
+pub(super) const PART_TIME: Duration = Duration::from_millis(500);
 
-const ROWS_PER_READ: u32 = 1000;
+pub(super) const ROWS_PER_READ: u32 = 1000;
 
 #[derive(Deserialize)]
 pub(crate) struct WinnersQuery {
@@ -28,11 +30,23 @@ pub(crate) struct WinnersQuery {
     since: Option<String>,
     /// `None` for the first part.
     from: Option<WinnersCursor>,
+    /// Whether a last column has the title of the product.
+    #[serde(default)]
+    has_titles: bool,
 }
 
-#[derive(Clone, Copy, Deserialize, Serialize)]
+#[derive(Serialize, JsonSchema)]
+pub(crate) struct WinnerRows {
+    csv: String,
+    rows: usize,
+    forgotten_before_ms: u64,
+    next: Option<WinnersCursor>,
+}
+
+#[derive(Clone, Copy, Deserialize, Serialize, JsonSchema)]
 struct WinnersCursor {
     #[serde(deserialize_with = "parsed", serialize_with = "as_text")]
+    #[schemars(with = "String")]
     product: u64,
     row: u32,
     /// The units in the earlier rows of this product.
@@ -44,19 +58,25 @@ struct WinnersPart<'a> {
     desk: &'a StaffDesk<'a>,
     shown: ShownDrop,
     since_ms: u64,
+    titles: Option<Arc<ProductTitles>>,
     csv: String,
     rows: usize,
     /// The end of each product whose orders from before a time may be forgotten.
     doubts: Vec<(WinnersCursor, u64)>,
 }
 
-pub(crate) async fn read_page(desk: &StaffDesk<'_>, query: WinnersQuery) -> ConsoleResult {
+pub(crate) async fn read_page(
+    desk: &StaffDesk<'_>,
+    query: WinnersQuery,
+) -> ConsoleResult<WinnerRows> {
     let since_ms = query.since.map_or(Ok(0), |time| desk.zone.read(&time));
     let since_ms = since_ms.map_err(ConsoleError::invalid)?;
     let sale = query.name.read(desk.client).await?;
     let shown = ShownDrop::read(desk.client, sale, query.round).await?;
-    let csv = if query.from.is_none() { header(desk, &shown) } else { String::new() };
-    let mut part = WinnersPart { desk, shown, since_ms, csv, rows: 0, doubts: Vec::new() };
+    let csv =
+        if query.from.is_none() { header(desk, &shown, query.has_titles) } else { String::new() };
+    let titles = if query.has_titles { Some(desk.titles().await?) } else { None };
+    let mut part = WinnersPart { titles, desk, shown, since_ms, csv, rows: 0, doubts: Vec::new() };
     let paid = part.paid_units().await?;
     let first_from = |id: u64| {
         let (product, _) = paid.range(id..).find(|(_, units)| **units > 0)?;
@@ -72,9 +92,7 @@ pub(crate) async fn read_page(desk: &StaffDesk<'_>, query: WinnersQuery) -> Cons
     }
     let forgotten_before_ms = part.forgotten_before_ms().await?;
     let WinnersPart { csv, rows, .. } = part;
-    Ok(
-        json!({ "csv": csv, "rows": rows, "forgotten_before_ms": forgotten_before_ms, "next": next }),
-    )
+    Ok(WinnerRows { csv, rows, forgotten_before_ms, next })
 }
 
 impl WinnersPart<'_> {
@@ -99,7 +117,9 @@ impl WinnersPart<'_> {
         winners.sort_by_key(|winner| winner.sequence);
         for winner in &winners {
             let slot = self.shown.has_slots().then(|| slot_cell(self.desk, winner));
-            push_row(&mut self.csv, cells(self.desk, winner).into_iter().chain(slot));
+            let title =
+                self.titles.as_ref().map(|it| it.of(&winner.product_key()).unwrap_or_default());
+            push_row(&mut self.csv, cells(self.desk, winner).into_iter().chain(slot).chain(title));
         }
         self.rows += winners.len();
         if page.next.is_none() && page.remembers_from_ms > self.since_ms {
@@ -120,12 +140,13 @@ impl WinnersPart<'_> {
     }
 }
 
-fn header(desk: &StaffDesk<'_>, shown: &ShownDrop) -> String {
+fn header(desk: &StaffDesk<'_>, shown: &ShownDrop, has_titles: bool) -> String {
     let paid_at = format!("paid at ({})", desk.zone.name());
     let bundle = "part of a bundle";
     let titles = ["order", "customer", "product", "units", "returned", &paid_at, bundle, "note"];
     let mut csv = BYTE_ORDER_MARK.to_owned();
-    push_row(&mut csv, titles.into_iter().chain(shown.has_slots().then_some("slot")));
+    let last = [shown.has_slots().then_some("slot"), has_titles.then_some("title")];
+    push_row(&mut csv, titles.into_iter().chain(last.into_iter().flatten()));
     csv
 }
 
@@ -148,6 +169,9 @@ fn slot_cell(desk: &StaffDesk<'_>, winner: &NamedReservation) -> String {
 }
 
 /// JavaScript would round a large number.
-fn as_text<S: serde::Serializer>(number: &u64, serializer: S) -> Result<S::Ok, S::Error> {
+pub(super) fn as_text<S: serde::Serializer>(
+    number: &u64,
+    serializer: S,
+) -> Result<S::Ok, S::Error> {
     serializer.collect_str(number)
 }

@@ -80,6 +80,9 @@ pub(crate) struct DropFileTable {
 #[derive(Default, Deserialize, JsonSchema)]
 #[serde(deny_unknown_fields, expecting = "a table, such as { stock = 100 }")]
 pub(crate) struct ProductTable {
+    /// What staff read beside the SKU. It belongs to the product, and stays after the drop.
+    #[schemars(with = "Option<String>")]
+    pub(crate) title: FileField,
     /// The most units that each round sells. Without it, only the stock limits them.
     #[schemars(with = "Option<LimitSchema>")]
     pub(crate) quota: FileField,
@@ -142,6 +145,8 @@ pub(crate) struct StockFileTable {
     pub(crate) key_columns: Vec<String>,
     /// The column with the units, if the header does not show it.
     pub(crate) count_column: Option<String>,
+    /// The column with the titles of a drop's products, if the header does not show it.
+    pub(crate) title_column: Option<String>,
     /// The column with the locations.
     pub(crate) location_column: Option<String>,
     /// Only these locations count.

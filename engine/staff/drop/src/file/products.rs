@@ -4,7 +4,7 @@ use std::collections::{BTreeMap, HashMap};
 use std::path::Path;
 
 use sluice_client::ProductKey;
-use sluice_protocol::drops::{NEVER, NO_QUOTA, OfferTerms, OfferTier};
+use sluice_protocol::drops::{NEVER, NO_QUOTA, OfferTerms, OfferTier, TITLE_MAX};
 use sluice_protocol::limits::{
     HOLD_MS_MAX, PRODUCT_DRAWS_MAX, PRODUCT_TIERS_MAX, QUANTITY_MAX, SALE_PRODUCTS_MAX, STOCK_MAX,
 };
@@ -40,7 +40,11 @@ impl FieldReader<'_> {
         if let Some(part) = each.contains.keys().next() {
             return Err(self.error(part, "only a single product can contain others"));
         }
-        let (rows, remarks) = self.stock_rows(file.stock_file.as_ref(), folder, &file.products)?;
+        if let Some(title) = &each.title {
+            return Err(self.error(title, "only a single product can have a title"));
+        }
+        let (rows, mut remarks) =
+            self.stock_rows(file.stock_file.as_ref(), folder, &file.products)?;
         let taken_ms =
             file.stock_file.as_ref().map_or(Ok(None), |it| self.time(&it.taken_at, NEVER))?;
         let count = |units: Option<u32>| {
@@ -78,6 +82,9 @@ impl FieldReader<'_> {
         if products.len() > SALE_PRODUCTS_MAX {
             let message = format!("a drop has at most {SALE_PRODUCTS_MAX} products: divide them");
             return Err(self.error(at, message));
+        }
+        for product in products.iter_mut().filter(|product| product.title.is_none()) {
+            product.title = remarks.titles.remove(&product.key);
         }
         Ok((products, remarks))
     }
@@ -130,7 +137,8 @@ impl FieldReader<'_> {
             let units = self.value(units, |text| parse_count(text, 1..=QUANTITY_MAX.into()))?;
             contains.push((self.key(name)?, units));
         }
-        Ok(WantedProduct { key: key.clone(), offer, stock, contains, is_capacity: false })
+        let title = self.field(&own.title, parse_title)?;
+        Ok(WantedProduct { key: key.clone(), title, offer, stock, contains, is_capacity: false })
     }
 
     fn offer(
@@ -179,6 +187,13 @@ impl FieldReader<'_> {
         };
         table.tiers.iter().map(tier).collect()
     }
+}
+
+fn parse_title(text: &str) -> Result<String, String> {
+    if text.len() > TITLE_MAX || text.contains(sluice_input::is_unprintable) {
+        return Err(format!("a title is one line of up to {TITLE_MAX} bytes"));
+    }
+    Ok(text.trim().to_owned())
 }
 
 fn parse_quota(text: &str) -> Result<Option<u64>, String> {

@@ -55,10 +55,13 @@ impl FieldReader<'_> {
         let rows = file.products.iter();
         let formatted =
             rows.clone().filter_map(|it| Some([it.product.clone(), it.unformatted.clone()?]));
+        let titles =
+            rows.clone().filter_map(|it| Some((it.product.clone(), it.title.clone()?.into())));
         let remarks = StockRemarks {
             notes: notes.iter().map(|text| PlanSubject::StockFile.remark(text)).collect(),
             says_free_units: file.says_free_units,
             formatted: formatted.collect(),
+            titles: titles.collect(),
         };
         Ok((rows.map(|row| (row.product.clone(), row.supply.units())).collect(), remarks))
     }
@@ -69,6 +72,8 @@ impl FieldReader<'_> {
         })?;
         let mut options = StockOptions::default();
         options.key_columns.clone_from(&table.key_columns);
+        options.reads_titles = true;
+        options.title_column.clone_from(&table.title_column);
         options.count_column.clone_from(&table.count_column);
         options.location_column.clone_from(&table.location_column);
         options.locations.clone_from(&table.locations);

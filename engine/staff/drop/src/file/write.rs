@@ -71,6 +71,8 @@ impl FileWriter<'_> {
         let kind = if product.is_capacity { "capacities" } else { "products" };
         let table = format!("{kind}.{}", key_text(&product.key.to_string()));
         self.text += &format!("\n[{table}]\n");
+        let has_title = !product.title.is_empty() && !product.is_capacity;
+        self.text("title", has_title.then_some(&product.title));
         self.text("stock", product.stock.is_none().then_some("unlimited"));
         self.plain("stock", product.stock);
         self.plain("quota", Some(offer.quota).filter(|quota| *quota != NO_QUOTA));

@@ -20,6 +20,7 @@ use sluice_protocol::drops::{DropChange, DropFault, DropRefusal};
 use crate::catalogue::DropCatalogue;
 use crate::error::DropError;
 use crate::groups::{GroupChanges, plan_groups};
+use crate::history::summarise;
 use crate::memo::FileMemo;
 use crate::problems::SaleReadiness;
 use crate::refusal::explain_refusal;
@@ -88,6 +89,7 @@ impl DropPlan {
             plan.change.memo = Some(memo.into_bytes());
         }
         plan.finish(&wanted);
+        plan.change.summary = summarise(&plan.changes);
         plan.preview(client).await?;
         Ok(plan)
     }
@@ -112,7 +114,9 @@ impl DropPlan {
         }
         progress("sending the change, which takes effect when all of it has arrived");
         let calls = DropCalls { client, name: self.before.name };
-        let Err(refusal) = calls.change(self.drop_revision(), &self.change).await? else {
+        let Err(refusal) =
+            calls.change_as(&self.options.author, self.drop_revision(), &self.change).await?
+        else {
             return Ok(());
         };
         Err(DropError::Refused(match self.explain(client, refusal).await {

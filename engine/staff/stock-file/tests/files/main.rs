@@ -6,6 +6,7 @@
 mod invented_units;
 mod shops;
 mod tables;
+mod titles;
 mod ways_out;
 mod workbooks;
 
@@ -34,6 +35,8 @@ fn try_read(bytes: impl AsRef<[u8]>, flags: &str) -> Result<StockFile, StockFile
             "encoding" => options.encoding = Some(value.parse().unwrap()),
             "unclear" if value == "skip" => options.skips_unclear = true,
             "unclear" if value == "name" => options.makes_names = true,
+            "titles" => options.reads_titles = true,
+            "title" => options.title_column = Some(value),
             "rows" => options.adds_rows = true,
             "sheet" => options.sheet = Some(value),
             "mark" => options.decimal_mark = value.chars().next(),

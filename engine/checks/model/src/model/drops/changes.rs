@@ -93,6 +93,10 @@ impl ModelApplier<'_> {
             .map_err(|(nth, fault)| refusal_at(change.offers.len() + nth, fault))?;
         let offers = self.offers_after(item.name, &change, before)?;
         self.check_drop(item.name, &change.terms, &offers)?;
+        for (key, title) in &change.titles {
+            let id = self.live_product(key).ok_or(DropFault::UnknownProduct)?;
+            self.drops_mut().titles.push((id, title.clone()));
+        }
 
         if !self.drops().all.contains_key(&item.name) {
             self.add_drop(item.name, &change.terms);
@@ -102,8 +106,8 @@ impl ModelApplier<'_> {
             drop.secret.is_none() || (&drop.terms, &drop.offers) != (&change.terms, &offers);
         drop.secret.get_or_insert(item.secret.0);
         let memo = change.memo.unwrap_or(drop.memo.clone());
-        drop.revision +=
-            u64::from(has_new_terms || memo != drop.memo || !change.products.is_empty());
+        let changes_products = !change.products.is_empty() || !change.titles.is_empty();
+        drop.revision += u64::from(has_new_terms || memo != drop.memo || changes_products);
         (drop.terms, drop.offers, drop.memo) = (change.terms, offers, memo);
         if has_new_terms {
             drop.wakes_ms = 0;

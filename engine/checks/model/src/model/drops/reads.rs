@@ -5,13 +5,14 @@ use std::fmt::Debug;
 use sluice_ledger::Ledger;
 use sluice_protocol::drops::{
     DropProduct, DropStatus, DropSubject, MemoPage, Packed, ProductPage, ReadDropItem, RoundPage,
-    RoundView, SalePause,
+    RoundView, SalePause, TitlePage,
 };
 use sluice_protocol::line::LineReply;
 use sluice_protocol::sale::SaleName;
 use sluice_protocol::{Answer, ProductKey, UserId};
 
 use super::calendar::next_round;
+use super::products::find_product;
 use super::state::{ModelDrop, ModelRound, RoundId, RoundLine};
 use crate::model::access::ModelSale;
 use crate::model::state::ModelState;
@@ -28,6 +29,7 @@ impl Timeline {
         for sale in state.access.all_sales() {
             self.compare_read(ledger, sale.name, DropSubject::Status, state.drop_status(sale))?;
         }
+        self.compare_read(ledger, SaleName::NONE, DropSubject::Titles, state.title_page())?;
         for (name, drop) in &drops.all {
             let memo = MemoPage { bytes: drop.memo.clone(), next: None };
             self.compare_read(ledger, *name, DropSubject::Memo, memo)?;
@@ -98,6 +100,24 @@ impl ModelState {
         RoundView { round: name, begins_ms, opens_ms, closes_ms, results, draws: Vec::new() }
     }
 
+    fn title_page(&self) -> TitlePage {
+        let all = &self.access.drops.titles;
+        let mut last: Vec<_> = all.iter().rev().collect();
+        last.sort_by_key(|(id, _)| self.products[id].creation_order);
+        last.dedup_by_key(|(id, _)| *id);
+        last.retain(|(id, it)| {
+            !it.is_empty() && find_product(self, &self.product_key(*id)) == Some(*id)
+        });
+        let titles =
+            last.iter().map(|(id, title)| (self.product_key(*id), title.clone())).collect();
+        TitlePage { version: all.len() as u64, titles, next: None }
+    }
+
+    fn product_key(&self, id: u64) -> ProductKey {
+        let name = str::from_utf8(self.product_name(id)).ok().filter(|name| !name.is_empty());
+        ProductKey::from_parts(id.into(), name)
+    }
+
     /// The offered products, and those of the lines that count.
     fn product_page(&self, drop: &ModelDrop, counts: impl Fn(&RoundLine) -> bool) -> ProductPage {
         let drops = &self.access.drops;
@@ -105,20 +125,20 @@ impl ModelState {
         let mut ids: Vec<u64> = sold.chain(drop.offers.keys().copied()).collect();
         ids.sort_by_cached_key(|id| self.products[id].creation_order);
         ids.dedup();
-        let key_of = |id: u64| {
-            let name = str::from_utf8(self.product_name(id)).ok().filter(|name| !name.is_empty());
-            ProductKey::from_parts(id.into(), name)
-        };
+
         let row = |id: u64| {
             let product = &self.products[&id];
             DropProduct {
-                product: key_of(id),
+                product: self.product_key(id),
                 id: id.into(),
                 offer: drop.offers.get(&id).cloned(),
                 results: drops.results(|line| line.product == id && counts(line)),
                 stock: (!product.terms.unlimited).then(|| product.sold + product.unsold()),
                 free: product.free(),
-                contains: product.draws().map(|(part, each)| (key_of(part), each as u32)).collect(),
+                contains: product
+                    .draws()
+                    .map(|(part, each)| (self.product_key(part), each as u32))
+                    .collect(),
                 is_capacity: product.is_capacity,
             }
         };

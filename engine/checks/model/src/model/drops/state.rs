@@ -23,6 +23,8 @@ pub(in crate::model) struct ModelDrops {
     /// The rounds that are not forgotten.
     pub(super) rounds: BTreeMap<RoundId, ModelRound>,
     pub(super) rounds_made: u32,
+    /// Each title that a change has set, with its product.
+    pub(super) titles: Vec<(u64, String)>,
     /// Each line that a round has ever had. None is removed.
     pub(super) lines: Vec<Arc<RoundLine>>,
     /// For each product, the round whose offer a new order meets.

@@ -65,7 +65,11 @@ impl DropShop {
                 change.offers.push((self.product_key(), offer));
             }
             8..12 => self.add_product_changes(&mut change),
-            12 => change.memo = Some(vec![7; self.pick(&[0, 900])]),
+            12 => {
+                let len = self.pick(&[0, 900]);
+                change.memo = Some(vec![7; len]);
+                change.titles = vec![(1_u64.into(), "t".repeat(len / 100))];
+            }
             _ => self.spoil(&mut change),
         }
         change

@@ -12,7 +12,7 @@ mod orders;
 
 use std::sync::Arc;
 
-use sluice_protocol::drops::Packed;
+use sluice_protocol::drops::{EditKind, Packed};
 
 use crate::Ledger;
 use crate::entry_applier::EntryApplier;
@@ -42,6 +42,7 @@ impl Ledger {
             if !self.restore.catalogue.is_complete {
                 self.replace_coming_keys(sale);
             }
+            self.record_edit(sale, "", EditKind::Restore);
             self.advance_drop(sale);
         }
         if self.drops.rounds.values().any(|it| it.is_called_off && it.results.held() > 0) {

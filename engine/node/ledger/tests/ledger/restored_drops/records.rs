@@ -3,7 +3,8 @@
 use sluice_ledger::command::{CommandBatch as Batch, SaleCommand};
 use sluice_protocol::Status::{Insufficient, NotOpen, Reserved};
 use sluice_protocol::drops::{
-    DropChange, DropSubject, MemoPage, NOTICE_BYTES_MAX, OfferTerms, SteerAction,
+    DropChange, DropHistory, DropSubject, EditKind, MemoPage, NOTICE_BYTES_MAX, OfferTerms,
+    SteerAction,
 };
 use sluice_protocol::restore::listed::ListedHead;
 use sluice_protocol::restore::rows::TakeOverRun;
@@ -101,6 +102,9 @@ fn a_change_waits_for_a_record_that_has_all_its_pieces_and_the_revision_before_i
     restored.catch_up(&lost);
     assert_eq!(restored.status("day"), lost.status("day"));
     assert_eq!(restored.read::<MemoPage>("day", DropSubject::Memo).unwrap().bytes, [7; 500]);
+    restored.resume();
+    let history: DropHistory = restored.read("day", DropSubject::History).unwrap();
+    assert_eq!(history.edits().last().unwrap().kind, EditKind::Restore);
 }
 
 #[test]
