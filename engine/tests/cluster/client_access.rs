@@ -60,7 +60,7 @@ fn changes_are_logged_with_the_account_and_without_secrets() {
                 tokens: vec![token.hash()],
                 ..AccountEntry::default()
             };
-            file.0.insert(name.to_owned(), entry);
+            file.entries.insert(name.to_owned(), entry);
             token.reveal().to_owned()
         });
         let path = directory.path().join("accounts.toml");

@@ -163,6 +163,7 @@ fn a_mistake_is_named_and_changes_nothing() {
     empty.assert_changes_nothing("", 2, "--host");
     empty.assert_changes_nothing("--host db1,db2,DB1", 2, "db1 is named twice");
     empty.assert_changes_nothing("--host db1 --postgres mysql://db/shop", 2, "mysql");
+    empty.assert_changes_nothing("--host db1 --postgres postgres://db/shop", 2, "verify-full");
     for host in ["db1:7400", "../db1", "root@db1", "0.0.0.0", "10.0.0.256"] {
         empty.assert_changes_nothing(&format!("--host {host}"), 2, "without a port");
     }
@@ -174,6 +175,8 @@ fn a_mistake_is_named_and_changes_nothing() {
         ("shared/sluice.toml", "keyfile = 'a'", "  backup.keyfile"),
         ("shared/door/rules.toml", "[[rule]", "line 7"),
         ("shared/door/rules.toml", "acess = 'open'", "line 7"),
+        ("shared/connector/orders.env", "SLUICE_POSTGRES='host=db user=shop'", "verify-full"),
+        ("shared/connector/orders.env", "ARGUMENTS=a --postgres=postgres://db/a", "verify-full"),
         ("shared/door/door.env", "    --units 4", "line 4"),
     ] {
         let good = folder.read(name);

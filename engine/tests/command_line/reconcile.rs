@@ -313,6 +313,8 @@ fn folded_orders_are_compared_by_their_sums_and_their_hash(store: &OrderStore) {
         for flags in [&[][..], &["--repair"]] {
             let (exit, printed) = lines(&reconcile(&server, store, flags));
             assert_eq!(exit, Some(1), "{printed:?}");
+            assert!(printed.contains(&format!("differs {}  user: 0 / 98", ids[0])), "{printed:?}");
+            assert!(printed.concat().contains(&format!("missing {}", ids[8])), "{printed:?}");
             for sums in ["2 / 2; units: 4 / 4; hash: different", "2 / 1; units: 4 / 2"] {
                 assert!(printed.concat().contains(sums), "{printed:?}");
             }

@@ -57,7 +57,7 @@ impl ServerWithAccounts {
                 tokens: vec![token.hash()],
                 ..AccountEntry::default()
             };
-            file.0.insert(name.to_owned(), entry);
+            file.entries.insert(name.to_owned(), entry);
             tokens.insert(name, token);
         }
         let directory = tempfile::tempdir().unwrap();
@@ -69,7 +69,7 @@ impl ServerWithAccounts {
 
     /// Changes one account in the file. The server notices this later.
     fn change(&mut self, name: &str, change: impl FnOnce(&mut AccountEntry)) {
-        change(self.file.0.get_mut(name).unwrap());
+        change(self.file.entries.get_mut(name).unwrap());
         let [new, path] = ["new", "accounts.toml"].map(|name| self.directory.path().join(name));
         std::fs::write(&new, self.file.to_text()).unwrap();
         std::fs::rename(new, path).unwrap();

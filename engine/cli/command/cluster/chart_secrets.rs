@@ -138,7 +138,7 @@ fn prepare_credentials(api: &KubernetesAccount, plan: &Json) -> Result<Vec<Strin
     let mut secret = ChartSecret::read(api, &plan["secret"])?;
     secret.keep_or_generate("cluster.secret");
     secret.keep_or_generate("backup.key");
-    for (name, entry) in &mut accounts.0 {
+    for (name, entry) in &mut accounts.entries {
         let token = secret.keep_or_generate(&format!("{name}.token"));
         entry.tokens = vec![TokenHash::of(token.as_bytes())];
     }
@@ -147,7 +147,7 @@ fn prepare_credentials(api: &KubernetesAccount, plan: &Json) -> Result<Vec<Strin
         .map_err(|why| usage_error(format!("{} stays as it is: {why}", secret.name)))?;
     secret.put("accounts.toml", &accounts.to_text());
     for (key, _) in secret.stored["data"].as_object().into_iter().flatten() {
-        if key.strip_suffix(".token").is_some_and(|name| !accounts.0.contains_key(name)) {
+        if key.strip_suffix(".token").is_some_and(|name| !accounts.entries.contains_key(name)) {
             secret.changes.insert(key.clone(), None);
         }
     }

@@ -47,19 +47,19 @@ pub(super) fn prepare_accounts(
     for (name, roles) in required.iter().chain(&optional) {
         let path = token_path(name);
         if rotated.contains(name) {
-            accounts.0.entry(name.clone()).or_insert_with(|| new_account(roles));
-        } else if !accounts.0.contains_key(name) && !folder.is_recorded(&path) {
+            accounts.entries.entry(name.clone()).or_insert_with(|| new_account(roles));
+        } else if !accounts.entries.contains_key(name) && !folder.is_recorded(&path) {
             // A token file without an account is from an interrupted run, and was never valid.
             let tokens = vec![create_token(folder, name)];
-            accounts.0.insert(name.clone(), AccountEntry { tokens, ..new_account(roles) });
+            accounts.entries.insert(name.clone(), AccountEntry { tokens, ..new_account(roles) });
         } else if folder.has(&path) {
             // This records a token that an interrupted run has written.
             folder.derive(&path, folder.bytes(&path)?)?;
         }
     }
     for name in rotated {
-        let Some(account) = accounts.0.get_mut(name) else {
-            let names = accounts.0.into_keys().collect::<Vec<_>>().join(", ");
+        let Some(account) = accounts.entries.get_mut(name) else {
+            let names = accounts.entries.into_keys().collect::<Vec<_>>().join(", ");
             return Err(folder.error(ACCOUNTS, format!("it has no account {name:?}, only {names}")));
         };
         account.tokens.push(create_token(folder, name));
@@ -121,7 +121,7 @@ fn check_token(
     let advice = format!("For a new token, add --new-token {name}");
     let text = folder.text(&path).map_err(|error| error.with_advice(&advice))?;
     let hash = TokenHash::of(read_secret(&text).as_bytes());
-    if accounts.0.get(name).is_some_and(|account| account.tokens.contains(&hash)) {
+    if accounts.entries.get(name).is_some_and(|account| account.tokens.contains(&hash)) {
         return Ok(());
     }
     Err(folder.error(&path, format!("{ACCOUNTS} does not list this token for {name}. {advice}")))

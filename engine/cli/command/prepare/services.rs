@@ -6,13 +6,15 @@ use std::str::FromStr;
 
 use clap::Args;
 use sluice_door::{PathPattern, SiteUrl, check_rules};
+use sluice_postgres::PostgresTarget;
 use toml::Value;
 
 use super::folder::ProductionFolder;
 use super::hosts::{ProductionHosts, ServiceKind};
 use crate::command::input::arguments::parse_sale;
+use crate::command::input::file::usage_error;
 use crate::command::output::CommandError;
-use crate::command::repair::database::postgres_targets;
+use crate::command::repair::database::{postgres_targets, tls_risk};
 
 const RULES: &str = "shared/door/rules.toml";
 
@@ -109,10 +111,10 @@ impl ServiceArgs {
 
     fn add_sink(&self, folder: &mut ProductionFolder) -> Result<(), CommandError> {
         let Some(url) = &self.postgres else { return Ok(()) };
-        postgres_targets(std::slice::from_ref(url))?;
-        if !url.contains("verify-full") && !url.contains("sslrootcert=system") {
-            folder.warn("without sslmode=verify-full, an attacker can pose as the database");
+        if let Some(risk) = tls_risk(url).filter(|_| url.parse::<PostgresTarget>().is_ok()) {
+            return Err(usage_error(format!("--postgres: {risk}")));
         }
+        postgres_targets(std::slice::from_ref(url))?;
         let url = url.replace('\\', r"\\").replace('"', "\\\"");
         let text = format!(
             "ARGUMENTS=postgres-sink --metrics-listen 127.0.0.1:7410\nSLUICE_POSTGRES=\"{url}\"\n"
@@ -155,10 +157,22 @@ fn check_service(service: &HostService, text: &str) -> Result<(), String> {
         return Err("it needs a line ARGUMENTS=…".to_owned());
     }
     let lines = text.lines().filter(|line| !line.trim_start().starts_with(['#', ';']));
+    if let Some(risk) = lines.clone().flat_map(possible_addresses).find_map(tls_risk) {
+        return Err(risk.to_owned());
+    }
     let mut words = lines.flat_map(|line| line.split([' ', '\t', '=', '"', '\'', '\\']));
     let is_connector = matches!(service.kind, ServiceKind::Connector);
     if is_connector && !words.any(|word| CONNECTORS.contains(&word)) {
         return Err(format!("ARGUMENTS must name one of the commands {}", CONNECTORS.join(", ")));
     }
     Ok(())
+}
+
+/// The value of a variable, and each URL among its words.
+fn possible_addresses(line: &str) -> impl Iterator<Item = &str> {
+    let value = line.split_once('=').map(|(_, value)| value.trim().trim_matches(['"', '\'']));
+    let words = line.split([' ', '\t', '"', '\'']).filter(|word| word.contains("://"));
+    let urls =
+        words.map(|word| word.trim_start_matches("--postgres=").trim_start_matches("--mysql="));
+    value.into_iter().chain(urls)
 }

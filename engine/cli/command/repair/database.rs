@@ -2,12 +2,34 @@
 //!
 //! Deliberately not here: connecting to the database.
 
+use std::net::IpAddr;
+
 use sluice_postgres::{PostgresTarget, SinkTables, TableName};
 use sluice_sink::Shard;
 
 use crate::command::connector::ConnectorKind;
 use crate::command::input::arguments::parse_group;
-use crate::command::output::{CommandError, Exit};
+use crate::command::output::{CommandError, Exit, printer};
+
+const POSTGRES_TLS_RISK: &str = "anybody on the network can pose as the database. Add \
+    sslmode=verify-full to its URL, and sslrootcert=FILE or sslrootcert=system. If you trust the \
+    network, choose sslmode=require or sslmode=disable";
+
+#[cfg(feature = "mysql")]
+const MYSQL_TLS_RISK: &str = "anybody on the network can pose as the database. Add ssl-ca=FILE or \
+    ssl-mode=verify_identity to its URL. If you trust the network, choose ssl-mode=required or \
+    ssl-mode=disabled";
+
+/// Says what to change if this is the address of a database on another machine, with the default
+/// mode of TLS. That mode stays the default, because released programs connect with it.
+pub(crate) fn tls_risk(url: &str) -> Option<&'static str> {
+    #[cfg(feature = "mysql")]
+    if let Ok(target) = url.parse::<sluice_mysql::MysqlTarget>() {
+        return has_remote_host(&target.hosts_with_optional_tls()).then_some(MYSQL_TLS_RISK);
+    }
+    let target: PostgresTarget = url.parse().ok()?;
+    has_remote_host(&target.hosts_with_optional_tls()).then_some(POSTGRES_TLS_RISK)
+}
 
 pub(crate) fn postgres_targets(urls: &[String]) -> Result<Vec<PostgresTarget>, CommandError> {
     parse_targets(urls, ConnectorKind::Postgres, "postgres", 5432)
@@ -50,6 +72,7 @@ pub(crate) fn sink_tables(schema: Option<&str>) -> SinkTables {
     schema.map_or_else(SinkTables::default, SinkTables::in_schema)
 }
 
+/// Also prints the warning of [`tls_risk`].
 /// The error omits the address, because it may contain a password.
 fn parse_targets<T: std::str::FromStr<Err: std::fmt::Display>>(
     urls: &[String],
@@ -69,5 +92,17 @@ fn parse_targets<T: std::str::FromStr<Err: std::fmt::Display>>(
             ))
         })
     };
-    urls.iter().enumerate().map(parse).collect()
+    let targets = urls.iter().enumerate().map(parse).collect::<Result<_, _>>()?;
+    if let Some(risk) = urls.iter().find_map(|url| tls_risk(url)) {
+        printer::warn(risk);
+    }
+    Ok(targets)
+}
+
+fn has_remote_host(hosts: &[String]) -> bool {
+    let is_local = |host: &String| {
+        host.eq_ignore_ascii_case("localhost")
+            || host.parse().is_ok_and(|ip: IpAddr| ip.is_loopback())
+    };
+    !hosts.iter().all(is_local)
 }

@@ -72,6 +72,9 @@ pub struct ReconcileArgs {
     /// Write missing and different orders and returns. Extra ones are kept
     #[arg(long)]
     repair: bool,
+    /// With --repair, stop reporting the old orders and returns that cannot be rebuilt
+    #[arg(long, requires = "repair")]
+    accept_lost: bool,
     /// Give a restored cluster the orders that its backup lacks, from the table or another record
     #[arg(long, conflicts_with_all = ["at", "repair", "report"])]
     catch_up: bool,
@@ -194,8 +197,15 @@ impl ReconcileArgs {
                 Some(purchases) => purchases,
                 None => &self.fetch_purchases(&reports.orders)?,
             };
-            let repair =
-                RepairRun { client, reports: &reports, plan, sequence, texts: &texts, purchases };
+            let repair = RepairRun {
+                client,
+                reports: &reports,
+                plan,
+                sequence,
+                texts: &texts,
+                purchases,
+                accepts_lost: self.accept_lost,
+            };
             repair.run(&mut databases, self.remote.is_json()).await?;
         }
         let ComparisonReports { orders: report, returns, .. } = reports;
@@ -258,8 +268,16 @@ impl ReconcileArgs {
         if self.repair {
             repair.add_returns(returns);
         }
-        let summary =
-            ReconcileSummary { sequence, report, returns, listed, names, counts, counts_total };
+        let summary = ReconcileSummary {
+            sequence,
+            report,
+            returns,
+            accepted: &reports.sums.accepted,
+            listed,
+            names,
+            counts,
+            counts_total,
+        };
         printer::try_print(&if self.remote.is_json() {
             printer::json_line(summary.json())
         } else {

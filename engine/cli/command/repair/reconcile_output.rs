@@ -81,6 +81,8 @@ pub(super) struct ReconcileSummary<'a> {
     pub(super) sequence: u64,
     pub(super) report: &'a ReconcileReport,
     pub(super) returns: &'a ReturnsReport,
+    /// The products with a difference that `--accept-lost` has recorded.
+    pub(super) accepted: &'a BTreeSet<ProductId>,
     /// The number of findings that were printed.
     pub(super) listed: u64,
     pub(super) names: ReportNames,
@@ -204,6 +206,7 @@ impl ReconcileSummary<'_> {
             "products": products.collect::<Json>(), "skipped": skipped.collect::<Json>(),
             "gaps": gaps.collect::<Json>(), "folded": folded.collect::<Json>(),
             "folded_not_compared": not_compared.collect::<Json>(),
+            "accepted_products": self.accepted_json(),
             "counts": counts.collect::<Json>(), "counts_total": self.counts_total, "shortfalls": shortfalls,
             "returns": self.returns_json(),
         })
@@ -213,6 +216,10 @@ impl ReconcileSummary<'_> {
     fn wrong_returns(&self) -> [usize; 3] {
         let count = |name| self.returns.findings.iter().filter(|it| it.name == name).count();
         ["missing", "extra", "differs"].map(count)
+    }
+
+    fn accepted_json(&self) -> Json {
+        self.accepted.iter().map(|it| with_product(&self.names.product(*it), json!({}))).collect()
     }
 
     fn returns_json(&self) -> Json {
@@ -245,9 +252,10 @@ impl ReconcileSummary<'_> {
         for (product, (server, table)) in retired.iter().filter(|(_, units)| units.0 != units.1) {
             let product = printable(self.names.product(*product));
             let advice = if self.report.began_after > 0 && table < server {
-                "The missing ones may be from before the start of the sink"
+                "They may be older than the sink. If --repair leaves them, add --accept-lost"
             } else {
-                "--repair writes those whose events the servers still have"
+                "--repair writes those whose events the servers still have, and --accept-lost \
+                 accepts the rest"
             };
             text += &format!(
                 "DIFFERENT: returned units of the retired product {product}: {server} / {table}. {advice}\n"
@@ -319,8 +327,14 @@ impl ReconcileSummary<'_> {
             let product = printable(self.names.product(*product));
             text += &format!(
                 "NOT COMPARED: all folded orders of product {product}, because the sink started after \
-            its first sale. The table may lack some of them\n"
+            its first sale. The table may lack some of them. To compare the later ones \
+                 again, run this command with --repair --accept-lost\n"
             );
+        }
+        for product in self.accepted {
+            let product = printable(self.names.product(*product));
+            text +=
+                &format!("ACCEPTED: the table lacks old orders or returns of product {product}\n");
         }
         if equal > 0 {
             text += &format!("folded orders with equal sums and hashes: {equal}\n");
@@ -428,6 +442,7 @@ mod tests {
             sequence: 9,
             report: &report,
             returns: &ReturnsReport::default(),
+            accepted: &BTreeSet::new(),
             listed: 0,
             names,
             counts,

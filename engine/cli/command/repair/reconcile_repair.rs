@@ -29,6 +29,7 @@ pub(super) struct RepairRun<'a> {
     pub(super) sequence: u64,
     pub(super) texts: &'a StatementTexts,
     pub(super) purchases: &'a [StatementPurchase],
+    pub(super) accepts_lost: bool,
 }
 
 impl RepairRun<'_> {
@@ -45,6 +46,29 @@ impl RepairRun<'_> {
         self.plan.add_forgotten(rows, &reports.orders);
         let counts = self.write(databases).await?;
         printer::try_print(&if as_json { json_text(counts, &lost) } else { text(counts, &lost) })?;
+        if self.accepts_lost {
+            self.accept_lost(&mut databases[0], counts, as_json).await?;
+        }
+        Ok(())
+    }
+
+    /// A written or deleted row changes the sums, so the comparison must have found no single row.
+    async fn accept_lost(
+        &self,
+        database: &mut OrderDatabase<'_>,
+        counts: RepairCounts,
+        as_json: bool,
+    ) -> Result<(), CommandError> {
+        let ComparisonReports { orders, sums, .. } = self.reports;
+        let is_final = counts == RepairCounts::default() && orders.extra == 0;
+        let accepted = if is_final { sums.accept(orders, database).await? } else { 0 };
+        printer::try_print(&if as_json {
+            printer::row_line(json!({ "accepted_differences": accepted }))
+        } else if is_final {
+            format!("accepted: {} of sums\n", count_of(accepted as u64, "difference"))
+        } else {
+            "accepted nothing yet: repeat this command when it lists no single order\n".to_owned()
+        })?;
         Ok(())
     }
 
@@ -98,7 +122,7 @@ fn text(counts: RepairCounts, lost: &[(ProductKey, LostOrders)]) -> String {
     for (product, lost) in lost {
         text += &format!(
             "LOST: {} with {} of product {}. The servers have neither their events nor their \
-             purchase records: use a backup of the table\n",
+             purchase records: use a backup of the table, or add --accept-lost\n",
             count_of(lost.orders, "folded order"),
             count_of(lost.units, "unit"),
             printable(product)

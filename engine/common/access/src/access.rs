@@ -19,6 +19,7 @@ use thiserror::Error;
 
 use crate::accounts::Accounts;
 use crate::accounts_file::{AccountsFile, AccountsFileError};
+use crate::revocations::RevocationFile;
 use crate::tls::{NodeTls, TlsFileError, TlsFiles};
 use crate::web_guard::WebGuard;
 
@@ -72,6 +73,7 @@ pub struct Access {
 #[derive(Debug)]
 struct LoadedFiles {
     accounts: AccountsFile,
+    revocations: Option<RevocationFile>,
     /// `None` after an error, so that the next reload tries again.
     tls: Option<TlsDigests>,
 }
@@ -104,6 +106,7 @@ impl Access {
             settings,
             loaded: Mutex::new(LoadedFiles {
                 accounts: accounts.unwrap_or_default(),
+                revocations: None,
                 tls: digests,
             }),
         })
@@ -118,7 +121,19 @@ impl Access {
     /// A digest of each account that is in force, by its name. It shows whether nodes agree.
     pub fn account_digests(&self) -> BTreeMap<String, String> {
         let loaded = self.loaded.lock().expect("a reload does not panic");
-        loaded.accounts.0.iter().map(|(name, entry)| (name.clone(), entry.digest())).collect()
+        loaded.accounts.entries.iter().map(|(name, entry)| (name.clone(), entry.digest())).collect()
+    }
+
+    /// Reads the revoked tokens from this file. Each later reload adds the new ones to it.
+    ///
+    /// # Errors
+    /// [`AccessError`] if the file exists, and cannot be read.
+    pub fn keep_revocations_in(&self, path: &Path) -> Result<(), AccessError> {
+        let opened = RevocationFile::open(path);
+        let (file, hashes) = opened.map_err(|error| revocation_error(path, &error))?;
+        self.accounts.revoke(&hashes);
+        self.loaded.lock().expect("a reload does not panic").revocations = Some(file);
+        Ok(())
     }
 
     /// Starts the thread that reloads changed files, if there are files. If the errors in the
@@ -160,15 +175,17 @@ impl Access {
         let AccessSettings { accounts, tls, .. } = &self.settings;
         let accounts = accounts.as_ref().map(|path| self.reload_accounts(path, &mut loaded));
         let tls = tls.as_ref().map(|files| self.reload_tls(files, &mut loaded));
-        accounts.into_iter().chain(tls).filter_map(Result::err).collect()
+        let stored = loaded.revocations.as_mut().map(|file| self.store_revocations(file));
+        accounts.into_iter().chain(tls).chain(stored).filter_map(Result::err).collect()
     }
 
     /// Compares the parsed accounts. So the node cannot keep a part of a file that it has read
     /// while another program was writing it.
     fn reload_accounts(&self, path: &Path, loaded: &mut LoadedFiles) -> Result<(), AccessError> {
         let file = AccountsFile::read(path)?;
-        let old = &loaded.accounts.0;
-        let new = &file.0;
+        self.accounts.revoke(&file.revoked);
+        let old = &loaded.accounts.entries;
+        let new = &file.entries;
         let names = old.keys().chain(new.keys());
         let changed: BTreeSet<_> = names.filter(|name| old.get(*name) != new.get(*name)).collect();
         if !changed.is_empty() {
@@ -177,6 +194,11 @@ impl Access {
             loaded.accounts = file;
         }
         Ok(())
+    }
+
+    fn store_revocations(&self, file: &mut RevocationFile) -> Result<(), AccessError> {
+        let stored = file.update(&self.accounts.last_revoked(usize::MAX));
+        stored.map_err(|error| revocation_error(file.path(), &error))
     }
 
     fn reload_tls(&self, files: &TlsFiles, loaded: &mut LoadedFiles) -> Result<(), AccessError> {
@@ -190,6 +212,10 @@ impl Access {
         loaded.tls = Some(digests);
         Ok(())
     }
+}
+
+fn revocation_error(path: &Path, error: &io::Error) -> AccessError {
+    AccountsFileError { path: path.to_owned(), why: error.to_string() }.into()
 }
 
 /// Logs the end of an error. If a file has its old content again, no reload shows this.

@@ -12,6 +12,7 @@ use arc_swap::ArcSwap;
 use thiserror::Error;
 
 use crate::accounts_file::{ANONYMOUS_ACCOUNT, AccountEntry, AccountsFile, NODE_ACCOUNT};
+use crate::revocations::RevokedTokens;
 use crate::role::{Account, Permission};
 use crate::token::{AccessToken, TokenHash};
 
@@ -66,7 +67,8 @@ impl Login {
 #[derive(Debug)]
 pub struct Accounts {
     table: ArcSwap<AccountTable>,
-    /// Increases after each change of `table` or `node_token`.
+    revoked: ArcSwap<RevokedTokens>,
+    /// Increases after each change of `table`, `revoked` or `node_token`.
     version: AtomicU64,
     /// The token that this node sends, and the hashes of the node tokens that it accepts.
     node_token: ArcSwap<(AccessToken, Vec<TokenHash>)>,
@@ -79,8 +81,8 @@ struct AccountTable {
     anonymous: Option<Arc<Account>>,
     /// The accounts that list people or teams.
     of_staff: Vec<AccountEntry>,
-    /// Whether the node has no accounts file.
-    is_open: bool,
+    /// `None` if the node has no accounts file.
+    digest: Option<TokenHash>,
 }
 
 impl Accounts {
@@ -90,11 +92,13 @@ impl Accounts {
             by_token: HashMap::new(),
             anonymous: Some(Arc::new(Account::operator(ANONYMOUS_ACCOUNT))),
             of_staff: Vec::new(),
-            is_open: true,
+            digest: None,
         };
         let node_token = AccessToken::generate();
+        let revoked = file.map(|file| RevokedTokens::default().with(&file.revoked));
         Self {
             table: ArcSwap::from_pointee(file.map_or_else(open, AccountTable::new)),
+            revoked: ArcSwap::from_pointee(revoked.unwrap_or_default()),
             version: AtomicU64::new(0),
             node_token: ArcSwap::from_pointee((node_token.clone(), vec![node_token.hash()])),
         }
@@ -104,6 +108,29 @@ impl Accounts {
     pub fn replace(&self, file: &AccountsFile) {
         self.table.store(Arc::new(AccountTable::new(file)));
         self.version.fetch_add(1, Ordering::Release);
+    }
+
+    /// Refuses these tokens from now on, whatever a file says. Returns whether one of them is new.
+    pub fn revoke(&self, hashes: &[TokenHash]) -> bool {
+        let known = self.revoked.load();
+        if hashes.iter().all(|hash| known.contains(hash)) {
+            return false;
+        }
+        self.revoked.rcu(|known| known.with(hashes));
+        self.version.fetch_add(1, Ordering::Release);
+        true
+    }
+
+    /// The last `count` revoked tokens of which this node has learnt.
+    pub fn last_revoked(&self, count: usize) -> Vec<TokenHash> {
+        let revoked = self.revoked.load();
+        let list = revoked.list();
+        list[list.len().saturating_sub(count)..].to_vec()
+    }
+
+    /// Equal on nodes whose files have the same accounts. `None` without a file.
+    pub fn digest(&self) -> Option<TokenHash> {
+        self.table.load().digest
     }
 
     /// Sets the tokens with which the nodes of this cluster use each other. This node sends the
@@ -124,7 +151,7 @@ impl Accounts {
 
     /// Whether the node has no accounts file, so that every client may do everything.
     pub fn is_open(&self) -> bool {
-        self.table.load().is_open
+        self.digest().is_none()
     }
 
     /// Finds the account of a token. An empty token means that the client has sent none.
@@ -189,7 +216,10 @@ impl Accounts {
             Some(hash) if self.node_token.load().1.contains(&hash) => {
                 Arc::new(Account::operator(NODE_ACCOUNT))
             }
-            Some(_) if table.is_open => return Err(LoginError::NoAccounts),
+            Some(_) if table.digest.is_none() => return Err(LoginError::NoAccounts),
+            Some(hash) if self.revoked.load().contains(&hash) => {
+                return Err(LoginError::UnknownToken);
+            }
             Some(hash) => table.by_token.get(&hash).cloned().ok_or(LoginError::UnknownToken)?,
         };
         Ok(Login { account, hash, version })
@@ -199,10 +229,14 @@ impl Accounts {
 impl AccountTable {
     fn new(file: &AccountsFile) -> Self {
         let lists_staff = |it: &&AccountEntry| !it.people.is_empty() || !it.teams.is_empty();
-        let of_staff = file.0.values().filter(lists_staff).cloned().collect();
-        let mut table =
-            Self { by_token: HashMap::new(), anonymous: None, of_staff, is_open: false };
-        for (name, entry) in &file.0 {
+        let of_staff = file.entries.values().filter(lists_staff).cloned().collect();
+        let mut table = Self {
+            by_token: HashMap::new(),
+            anonymous: None,
+            of_staff,
+            digest: Some(file.digest()),
+        };
+        for (name, entry) in &file.entries {
             let roles = entry.roles.clone();
             let groups = entry.groups.clone();
             let account = Arc::new(Account { name: name.clone(), roles, groups });

@@ -15,6 +15,7 @@ use serde::{Deserialize, Serialize};
 use sluice_protocol::group::GroupName;
 use thiserror::Error;
 
+use crate::revocations;
 use crate::role::{ALL_GROUPS, Role};
 use crate::token::{TokenHash, redact};
 
@@ -24,9 +25,16 @@ pub const ANONYMOUS_ACCOUNT: &str = "anonymous";
 /// The account with which the nodes of a cluster use each other. The file must not list it.
 pub const NODE_ACCOUNT: &str = "node";
 
-/// The contents of an accounts file: each account by its name.
+/// The contents of an accounts file.
 #[derive(Clone, Debug, Default, PartialEq, Eq, Serialize, Deserialize)]
-pub struct AccountsFile(pub BTreeMap<String, AccountEntry>);
+#[serde(transparent)]
+pub struct AccountsFile {
+    /// Each account by its name.
+    pub entries: BTreeMap<String, AccountEntry>,
+    /// The tokens that no member may accept, whatever its own file says. The oldest is first.
+    #[serde(skip)]
+    pub revoked: Vec<TokenHash>,
+}
 
 /// One account in the file.
 #[derive(Clone, Debug, Default, PartialEq, Eq, Serialize, Deserialize)]
@@ -68,11 +76,12 @@ impl AccountsFile {
         let failure = |why: String| AccountsFileError { path: path.to_owned(), why: redact(&why) };
         let text =
             sluice_input::read_text_file(path).map_err(|error| failure(error.to_string()))?;
-        let file: Self = toml::from_str(&text).map_err(|error| {
+        let mut file: Self = toml::from_str(&text).map_err(|error| {
             let before = &text.as_bytes()[..error.span().map_or(0, |span| span.start)];
             let line = 1 + before.iter().filter(|byte| **byte == b'\n').count();
             failure(format!("line {line}: {}", error.message()))
         })?;
+        file.revoked = revocations::from_text(&text);
         file.check().map_err(failure)?;
         Ok(file)
     }
@@ -80,7 +89,14 @@ impl AccountsFile {
     /// The text of the file.
     pub fn to_text(&self) -> String {
         let text = toml::to_string_pretty(self).expect("TOML can represent all accounts");
+        let text = format!("{}\n\n{}", text.trim_end(), revocations::to_text(&self.revoked));
         format!("{}\n", text.trim_end())
+    }
+
+    /// Equal for two files with the same accounts.
+    pub(crate) fn digest(&self) -> TokenHash {
+        let lines = self.entries.iter().map(|(name, entry)| format!("{name} {}\n", entry.digest()));
+        TokenHash::of(lines.collect::<String>().as_bytes())
     }
 
     /// Checks the names, the groups and the tokens.
@@ -89,13 +105,15 @@ impl AccountsFile {
     /// A text that says what is wrong.
     pub fn check(&self) -> Result<(), String> {
         // A file that is being written is empty for a moment. It must not remove all accounts.
-        if self.0.is_empty() {
+        if self.entries.is_empty() {
             return Err("it lists no account: add one with `sluice account add`".to_owned());
         }
         let mut hashes = HashSet::new();
-        for (name, entry) in &self.0 {
+        for (name, entry) in &self.entries {
             let why = if !entry.tokens.iter().all(|hash| hashes.insert(*hash)) {
                 "one of its tokens is listed twice"
+            } else if entry.tokens.iter().any(|hash| self.revoked.contains(hash)) {
+                "one of its tokens was revoked: delete it, and run `sluice account rotate`"
             } else if let Err(why) = entry.check(name) {
                 why
             } else {

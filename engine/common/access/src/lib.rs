@@ -3,6 +3,7 @@
 //! The modules from the top down. No module uses one above it:
 //! - [`Access`]: what all ports of one node share, and the reload of changed files
 //! - [`accounts`]: checks tokens; [`accounts_file`]: the file that lists the accounts
+//! - `revocations`: the tokens that all members refuse
 //! - [`role`]: what an account may do; [`token`]: tokens and their hashes
 //! - [`chart_certificates`]: creates those of the Helm chart
 //! - [`tls`]: the certificates of a node; [`test_certificates`]: creates some for a test cluster
@@ -20,6 +21,7 @@ pub mod accounts;
 pub mod accounts_file;
 pub mod chart_certificates;
 mod expiry;
+mod revocations;
 pub mod role;
 pub mod test_certificates;
 pub mod tls;

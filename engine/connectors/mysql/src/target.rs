@@ -50,6 +50,17 @@ pub(crate) enum MysqlTlsMode {
     VerifyIdentity,
 }
 
+impl MysqlTarget {
+    /// The hosts to which a connection may go without TLS, although the URL does not switch it off.
+    #[doc(hidden)]
+    pub fn hosts_with_optional_tls(&self) -> Vec<String> {
+        if self.options.mode != MysqlTlsMode::Preferred {
+            return Vec::new();
+        }
+        self.hosts.iter().map(|(name, _)| name.clone()).collect()
+    }
+}
+
 impl fmt::Debug for MysqlTarget {
     fn fmt(&self, f: &mut fmt::Formatter<'_>) -> fmt::Result {
         let mut fields = f.debug_struct("MysqlTarget");

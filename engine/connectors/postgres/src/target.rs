@@ -12,7 +12,7 @@ use tokio_postgres::Config;
 use tokio_postgres::config::Host;
 
 use crate::postgres_error::error_text;
-use crate::tls::{PostgresTls, PostgresTlsError};
+use crate::tls::{PostgresTls, PostgresTlsError, PostgresTlsMode};
 
 /// A database to connect to. Parse it from a connection string of libpq, which is a URL or a list
 /// of `key=value` pairs:
@@ -34,6 +34,23 @@ pub struct PostgresTarget {
     pub(crate) tls: PostgresTls,
     pub(crate) wanted: WantedSession,
     pub(crate) passfile: Option<PathBuf>,
+}
+
+impl PostgresTarget {
+    /// The names or addresses of the hosts to which a connection may go without TLS, although the
+    /// string does not switch it off.
+    #[doc(hidden)]
+    pub fn hosts_with_optional_tls(&self) -> Vec<String> {
+        if self.tls.mode != PostgresTlsMode::Prefer {
+            return Vec::new();
+        }
+        let over_tcp = |host: &PostgresHost| match (host.address, &host.name) {
+            (Some(address), _) => Some(address.to_string()),
+            (None, Host::Tcp(name)) => Some(name.clone()),
+            (None, Host::Unix(_)) => None,
+        };
+        self.hosts.iter().filter_map(over_tcp).collect()
+    }
 }
 
 /// Why a connection string is invalid. No message contains the password.

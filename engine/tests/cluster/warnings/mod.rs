@@ -1,6 +1,7 @@
 //! Provokes each warning on real processes. Every node must show it, in `sluice status` and in the
 //! figures of the dashboard, until its cause is removed.
 
+mod accounts;
 mod certificates;
 mod connections;
 mod disks;

@@ -128,4 +128,7 @@ fn folded_orders_come_from_their_purchase_records_and_the_rest_is_counted(store:
     );
     let expected = ["cart|cancelled", "cart|sold", "cart|sold", "no|expired", "paid|sold"];
     assert_eq!(site.rows(&states), expected);
+    assert_eq!(site.reconcile("--repair --accept-lost").1["accepted_differences"], 1);
+    let (exit, summary) = site.reconcile("");
+    assert_eq!(json!([exit, summary["accepted_products"][0]["product"]]), json!([0, "CAKE"]));
 }

@@ -21,6 +21,9 @@ use crate::command::output::{CommandError, CommandOutput, Exit, printer};
 const TOKEN_NOTE: &str = "Store the token now. The file contains only its hash.";
 const COPY_NOTE: &str = "Copy the file to all nodes. They reload it within seconds.";
 
+const REVOKED_NOTE: &str = "When one node has the file, the whole cluster refuses the old tokens \
+    for good. A front node does so only when it has the file itself.";
+
 /// The subcommands of `sluice account`.
 #[derive(Debug, Subcommand)]
 pub enum AccountCommand {
@@ -91,8 +94,8 @@ impl AccountCommand {
 impl AccountsFileArgs {
     fn list(&self) -> Result<CommandOutput, CommandError> {
         let accounts = read_accounts(&self.file)?;
-        let lists_staff = accounts.0.values().any(is_for_staff);
-        let rows = accounts.0.iter().map(|(name, entry)| fields_of(name, entry, lists_staff));
+        let lists_staff = accounts.entries.values().any(is_for_staff);
+        let rows = accounts.entries.iter().map(|(name, entry)| fields_of(name, entry, lists_staff));
         Ok(CommandOutput::list("accounts", rows))
     }
 }
@@ -105,7 +108,7 @@ impl AddAccountArgs {
         }
         let editor = AccountsEditor::create_directory_and_lock(&self.account.accounts.file)?;
         let mut accounts = editor.read_or_empty()?;
-        if accounts.0.contains_key(name) {
+        if accounts.entries.contains_key(name) {
             let message = format!(
                 "the account {name} exists. For a new token, use `sluice account rotate`. To \
                 change its roles, edit the file"
@@ -134,7 +137,7 @@ impl AddAccountArgs {
         let output = CommandOutput::success("added", account_fields(name, &entry))
             .field("token", token.as_ref().map(AccessToken::reveal))
             .note(note);
-        accounts.0.insert(name.clone(), entry);
+        accounts.entries.insert(name.clone(), entry);
         editor.write(&accounts)?;
         Ok(output.note(COPY_NOTE))
     }
@@ -154,7 +157,7 @@ impl NamedAccountArgs {
             return Ok(output);
         }
         editor.write(&accounts)?;
-        Ok(output.note(COPY_NOTE))
+        Ok(output.note(COPY_NOTE).note_if(accounts.revoked != before.revoked, REVOKED_NOTE))
     }
 
     fn rotate(&self, accounts: &mut AccountsFile) -> Result<CommandOutput, CommandError> {
@@ -170,18 +173,21 @@ impl NamedAccountArgs {
     fn revoke(&self, accounts: &mut AccountsFile) -> Result<CommandOutput, CommandError> {
         let entry = self.entry(accounts)?;
         let revoked = entry.tokens.len().saturating_sub(1);
-        entry.tokens.drain(..revoked);
+        let hashes: Vec<_> = entry.tokens.drain(..revoked).collect();
+        let fields = account_fields(&self.name, entry);
+        accounts.revoked.extend(hashes);
         let word = if revoked == 0 { "unchanged" } else { "revoked" };
         let note = "The newest token stays valid. To revoke it, first run `sluice account rotate`.";
-        Ok(CommandOutput::success(word, account_fields(&self.name, entry))
+        Ok(CommandOutput::success(word, fields)
             .field("revoked_tokens", revoked)
             .note_if(revoked == 0, note))
     }
 
     fn remove(&self, accounts: &mut AccountsFile) -> Result<CommandOutput, CommandError> {
-        self.entry(accounts)?;
-        accounts.0.remove(&self.name);
-        if accounts.0.is_empty() {
+        let hashes = std::mem::take(&mut self.entry(accounts)?.tokens);
+        accounts.revoked.extend(hashes);
+        accounts.entries.remove(&self.name);
+        if accounts.entries.is_empty() {
             let message = format!(
                 "{} is the last account, and nodes reject a file without accounts: add another \
                 account first",
@@ -196,7 +202,7 @@ impl NamedAccountArgs {
         &self,
         accounts: &'a mut AccountsFile,
     ) -> Result<&'a mut AccountEntry, CommandError> {
-        accounts.0.get_mut(&self.name).ok_or_else(|| {
+        accounts.entries.get_mut(&self.name).ok_or_else(|| {
             let message =
                 format!("there is no account {}; `sluice account list` shows all", self.name);
             CommandError::new(Exit::Refused, "unknown_account", message)

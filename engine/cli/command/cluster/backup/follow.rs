@@ -28,6 +28,10 @@ const STEP_WAIT: Duration = Duration::from_millis(200);
 /// The time after which a failed backup is tried again, unless the interval is shorter.
 const RETRY_INTERVAL: Duration = Duration::from_secs(10);
 
+/// The least time from one backup to an extra one for new secrets. It doubles with each of these,
+/// so that a script with many drops cannot displace all backups of `--keep`.
+const SECRETS_PAUSE_MIN: Duration = Duration::from_secs(1);
+
 /// Runs until a signal arrives.
 pub(super) fn run(args: &BackupArgs) -> Exit {
     let _lock = match lock_folder(&args.target) {
@@ -79,6 +83,7 @@ struct BackupFollower<'a> {
     last_start: Option<Instant>,
     /// Whether the files lack something that only a new backup can add.
     needs_backup: bool,
+    secrets_pause: Duration,
     /// A catch-up causes no events, so the end of the pause needs a backup.
     is_paused: bool,
     is_cut_off: bool,
@@ -98,6 +103,7 @@ impl<'a> BackupFollower<'a> {
             has_gap: false,
             last_start: None,
             needs_backup: false,
+            secrets_pause: SECRETS_PAUSE_MIN,
             is_paused: status.is_some_and(|status| !status.is_selling()),
             is_cut_off: false,
         };
@@ -139,6 +145,16 @@ impl<'a> BackupFollower<'a> {
                 // From now on, events describe the catalogue. While a node runs an older release,
                 // this fails, and a catch-up says what it lacks.
                 let _ = self.client.record_catalogue().await;
+                self.secrets_pause = SECRETS_PAUSE_MIN;
+                Ok(self.start_backup())
+            }
+            BackupPhase::Waiting(_)
+                if self.has_paused_for_secrets() && self.heartbeat.take_request_for_backup() =>
+            {
+                printer::report(
+                    "sluice: a waiting room or a ticket key has changed, so a backup follows",
+                );
+                self.secrets_pause *= 2;
                 Ok(self.start_backup())
             }
             BackupPhase::Taking(result) => match result.try_recv() {
@@ -152,6 +168,7 @@ impl<'a> BackupFollower<'a> {
                 let tail = self.client.tail(Start::After(backup.header.sequence)).await?;
                 self.copy = Some(EventCopy { file, tail });
                 self.has_gap = self.needs_backup;
+                self.heartbeat.secrets = backup.secrets;
                 Ok(BackupPhase::Switched(backup, copied.unwrap_or(0)))
             }
             BackupPhase::Switched(backup, old_end) if copied.is_none_or(|it| it >= old_end) => {
@@ -159,6 +176,10 @@ impl<'a> BackupFollower<'a> {
             }
             unchanged => Ok(unchanged),
         }
+    }
+
+    fn has_paused_for_secrets(&self) -> bool {
+        self.last_start.is_some_and(|start| start.elapsed() >= self.secrets_pause)
     }
 
     fn start_backup(&mut self) -> BackupPhase {

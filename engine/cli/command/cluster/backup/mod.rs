@@ -21,6 +21,7 @@ use std::time::Duration;
 
 use clap::Args;
 use serde_json::json;
+use sluice_server::backup::secrets::SecretsMark;
 use sluice_storage::rescue::backup_file::{
     BackupFileError, BackupHeader, BackupReader, BackupRecord,
 };
@@ -49,8 +50,9 @@ Examples:
   sluice backup /backups --follow --keep 48 --ops db1:7480 --server db1:7400
   sluice backup - | zstd > shop.backup.zst";
 
-const LEFT_OUT_NOTE: &str = "The keys of tickets and lines are left out, because the node has no \
-    backup.key_file. After a restore, you must add the keys and the lines again.";
+const LEFT_OUT_NOTE: &str = "Warning: the keys of tickets and waiting rooms are left out, so a \
+    restore loses all tickets and places. To include them, give each node the same backup.key_file \
+    with the output of `openssl rand -hex 32`, and keep a copy of it.";
 
 /// Write a backup of a running cluster.
 #[derive(Clone, Debug, Args)]
@@ -106,6 +108,8 @@ struct StoredBackup {
     header: BackupHeader,
     path: PathBuf,
     output: CommandOutput,
+    /// Only `--follow` asks for it.
+    secrets: Option<SecretsMark>,
 }
 
 impl BackupArgs {
@@ -166,6 +170,7 @@ impl BackupArgs {
         target: &BackupTarget,
     ) -> Result<StoredBackup, CommandError> {
         let (file, temp_path) = target.create()?;
+        let mark = self.follow.then(|| heartbeat::read_secrets(node)).flatten();
         let input = request_backup(node, self.all_events)?;
         let mut copy = CopyingReader {
             input,
@@ -201,7 +206,7 @@ impl BackupArgs {
         });
         let output = CommandOutput::success("backed_up", fields);
         let output = output.note_if(secrets == "left_out", LEFT_OUT_NOTE);
-        Ok(StoredBackup { header, path, output })
+        Ok(StoredBackup { header, path, output, secrets: mark })
     }
 }
 

@@ -59,6 +59,7 @@ fn wait_for_follower(survey: &NodeSurvey<'_>, began: Instant) -> Result<(), Drop
             None => not_following(taken_ms),
             Some(report) if Duration::from_millis(report.age_ms) >= waited => stopped(report),
             Some(report) if report.sequence < last_event => lagging(last_event - report.sequence),
+            Some(report) if report.lacks_secrets => without_secrets(),
             Some(_) => return Ok(()),
         };
         if waited >= survey.deadline.max(WAIT_MIN) {
@@ -83,6 +84,12 @@ fn stopped(report: FollowerReport) -> DropFinding {
         HumanDuration { ms: report.age_ms }
     );
     DropFinding::error("backup_stopped", text)
+}
+
+fn without_secrets() -> DropFinding {
+    let text = "The secret of a new waiting room or ticket key is in no backup yet. `sluice backup \
+                --follow` takes one soon, or at once if you restart it.";
+    DropFinding::error("backup_lacks_secrets", text)
 }
 
 fn lagging(events: u64) -> DropFinding {

@@ -8,6 +8,7 @@ use sluice_client::statement::{Forgettings, StatementEntry};
 use sluice_client::{BuyerKey, Event, EventType, ReservationId, ReservationState, Texts};
 use sluice_protocol::text::keys_to_text;
 
+use super::compare;
 use super::finding::Difference;
 use super::rounds::{ReservationRounds, round_difference};
 use super::sales::{StatementSales, is_mark, with_person_of_purchase};
@@ -95,7 +96,8 @@ impl BuyerComparison {
         }
         let entry = sale.to_entry();
         let person = PersonOutline::of(&with_person_of_purchase(texts, &known));
-        let mut differences = self.person_differences(&entry, Some(&person), texts);
+        let mut differences = compare::differences(&entry, &Order { reason: None, ..*row });
+        differences.extend(self.person_differences(&entry, Some(&person), texts));
         differences.extend(round_difference(known.round(), texts));
         differences.extend(self.reason_difference(&entry, row, &known));
         (!differences.is_empty()).then_some((entry, differences))

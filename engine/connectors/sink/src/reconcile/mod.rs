@@ -18,7 +18,8 @@
 //! its hold to the present one. Each row with an earlier deadline costs one request.
 //!
 //! The server folds old sold reservations into sums. Their rows are compared by number, units and
-//! hash for each product ([`ReconcileReport::folded`]).
+//! hash for each product ([`ReconcileReport::folded`]), and one by one while they have purchase
+//! records.
 //!
 //! Several databases are compared one after the other, each as of its own cursors. Only together
 //! do they have the rows for the sums, so there is one report.
@@ -32,6 +33,8 @@
 //! - `reconciliation`: the steps of a comparison
 //! - `server_side`: brings the stock statement up to date
 //! - `compare`, `names`, `checkout`: compare orders, their names, and baskets and returns
+//! - `folded`: names the folded orders that a table lacks
+//! - `accepted`: the differences of sums that an operator has accepted
 //! - `rounds`: the round of a drop in each row
 //! - `buyers`: compares keys, reasons and forgettings; `sales`: what a statement says about them
 //! - `finding`, `error`: the results
@@ -47,6 +50,8 @@
 //!
 //! Deliberately not here: the request for a stock statement.
 
+#[doc(hidden)]
+pub mod accepted;
 mod buyers;
 mod catalogue_doubt;
 #[doc(hidden)]
@@ -60,6 +65,7 @@ mod compare;
 pub mod database;
 mod error;
 mod finding;
+mod folded;
 #[doc(hidden)]
 pub mod forgotten;
 #[doc(hidden)]

@@ -82,6 +82,8 @@ impl RepairPlan {
                 self.ended_holds.push(hold);
             }
         }
+        // An event has more than the purchase record of a finding.
+        self.entries.retain(|entry| !rows.sales.contains_key(&entry.sequence));
         self.returns.append(&mut rows.returns);
         self.forgotten = rows;
         for (product, sums) in &report.folded {

@@ -1,11 +1,13 @@
 //! One database in a reconciliation. Each wait for it has a limit.
 
+use std::collections::BTreeSet;
 use std::time::Duration;
 
 use futures_util::TryStreamExt;
 use sluice_client::statement::StatementReturn;
 use sluice_client::{Client, ClusterId, ReservationId, Texts};
 
+use super::accepted::stored_hashes;
 use super::database::{OrderTransaction, RecordedCount, SavedOrders, SavedProgress, SqlRows};
 use super::error::ComparisonError;
 use super::finding::Finding;
@@ -34,6 +36,8 @@ pub(super) struct OpenTables<'a> {
     /// also recognised if the same backup is restored a second time.
     pub(super) origin: Option<ClusterId>,
     pub(super) progress: SavedProgress,
+    /// The hashes of the accepted differences.
+    pub(super) accepted: BTreeSet<u128>,
 }
 
 impl OrderDatabase<'_> {
@@ -174,5 +178,13 @@ async fn open<'a>(
     };
     let origin = groups.get(&origin_row(group)).copied();
     let progress = within(timeout, sql.progress(group)).await?;
-    Ok(OpenTables { sql, shard, timeout, cluster, origin, progress })
+    Ok(OpenTables {
+        sql,
+        shard,
+        timeout,
+        cluster,
+        origin,
+        progress,
+        accepted: stored_hashes(&groups),
+    })
 }

@@ -1,6 +1,7 @@
 //! Takes backups, and makes a new cluster from a backup or from one data directory.
 //!
 //! - `source`: the part of a running node that writes backups
+//! - [`secrets`]: whether a backup lacks one
 //! - `addresses`: where the old nodes were
 //! - [`restore`]: what `sluice restore` and `sluice recover` do
 //!
@@ -8,4 +9,5 @@
 
 mod addresses;
 pub mod restore;
+pub mod secrets;
 pub(crate) mod source;

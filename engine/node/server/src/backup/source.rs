@@ -7,6 +7,7 @@ use std::sync::Arc;
 use std::time::{Duration, Instant};
 
 use parking_lot::{Mutex, MutexGuard};
+use serde::Deserialize;
 use sluice_core::ledger::Image;
 use sluice_protocol::ticket::SECRET_LEN;
 use sluice_protocol::{ClusterId, NodeId};
@@ -17,6 +18,7 @@ use sluice_storage::files::replace_atomically;
 use sluice_storage::rescue::backup_file::{BackupHeader, BackupRecord, BackupWriter};
 
 use super::addresses;
+use super::secrets::SecretsMark;
 use crate::backup_key::BackupKey;
 use crate::clock::system_clock_ms;
 use crate::config::Config;
@@ -35,8 +37,17 @@ pub(crate) struct BackupSource {
     key_file: Option<PathBuf>,
     events: Mutex<EventReader>,
     time_file: Mutex<DiskPath>,
-    /// When `sluice backup --follow` has last reported, and the last event that it had stored.
-    pub(crate) followed: Mutex<Option<(Instant, u64)>>,
+    /// When `sluice backup --follow` has last reported, and what it had stored.
+    pub(crate) followed: Mutex<Option<(Instant, FollowedState)>>,
+}
+
+/// What `sluice backup --follow` has stored.
+#[derive(Clone, Copy, Debug, Deserialize)]
+pub(crate) struct FollowedState {
+    /// The last event.
+    pub(crate) sequence: u64,
+    /// The secrets in its last backup.
+    pub(crate) secrets: Option<SecretsMark>,
 }
 
 /// What a client wants in a backup.
@@ -118,6 +129,17 @@ impl BackupSource {
     /// `None` if the node has no key. The error is a message.
     pub(crate) fn read_key(&self) -> Result<Option<BackupKey>, String> {
         self.key_file.as_deref().map(BackupKey::read).transpose()
+    }
+
+    /// `None` if backups leave the secrets out.
+    pub(crate) fn secrets(&self) -> Option<SecretsMark> {
+        self.key_file.is_some().then(|| SecretsMark::of(&self.shared.published))
+    }
+
+    /// Whether a new backup would add secrets to those of this report.
+    pub(crate) fn has_newer_secrets(&self, followed: FollowedState) -> bool {
+        let Some(own) = self.secrets() else { return false };
+        followed.secrets.map_or(!own.is_empty(), |stored| own.has_changed_since(stored))
     }
 
     /// Records that a client has stored a whole backup.

@@ -93,6 +93,28 @@ impl LimitsConfig {
     }
 }
 
+/// The keys of the settings that a file, a variable or a flag has given.
+#[derive(Clone, Debug)]
+pub(crate) struct ChosenKeys(Vec<&'static str>);
+
+impl ChosenKeys {
+    fn of(resolved: &ResolvedConfig) -> Self {
+        let chosen = resolved.settings().iter().filter(|it| it.origin != SettingOrigin::Default);
+        Self(chosen.map(|setting| setting.key).collect())
+    }
+
+    pub(crate) fn has(&self, key: &'static str) -> bool {
+        self.0.contains(&key)
+    }
+}
+
+/// Two configurations are equal if their values are, wherever these come from.
+impl PartialEq for ChosenKeys {
+    fn eq(&self, _: &Self) -> bool {
+        true
+    }
+}
+
 impl ClusterConfig {
     /// Converts these settings into the form that the ledger stores.
     pub fn ledger_settings(&self) -> LedgerSettings {

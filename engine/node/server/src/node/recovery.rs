@@ -7,7 +7,6 @@
 use std::path::PathBuf;
 
 use sluice_core::hash_key::HashKey;
-use sluice_core::ledger::Ledger;
 use sluice_core::replica::RecoveredState;
 use sluice_storage::data_dir::{DataDir, DataDirIdentity};
 use sluice_storage::events::{EventRetention, EventStore};
@@ -115,7 +114,6 @@ pub(super) fn open(config: &Config) -> Result<RecoveredNode, RecoveryError> {
     };
     let RecoveredStores { log, snapshots, events, recovered, log_first } =
         recovery::open_stores(&data_dir, options)?;
-    warn_ignored_settings(&recovered.ledger, config);
     Ok(RecoveredNode {
         data_dir,
         identity,
@@ -127,23 +125,6 @@ pub(super) fn open(config: &Config) -> Result<RecoveredNode, RecoveryError> {
         nonce,
         hash_key,
     })
-}
-
-/// Warns if the `[cluster]` settings in the configuration differ from those in the ledger. The
-/// latter stay in effect.
-fn warn_ignored_settings(ledger: &Ledger, config: &Config) {
-    let effective = ledger.settings();
-    let configured = config.cluster.ledger_settings();
-    if effective != configured {
-        tracing::warn!(
-            records_max = effective.records_max,
-            retention_ms = effective.retention_ms,
-            configured_records_max = configured.records_max,
-            configured_retention_ms = configured.retention_ms,
-            "the [cluster] settings in the configuration are ignored: the cluster has different \
-            ones. To raise them, run `sluice limits`"
-        );
-    }
 }
 
 #[cfg(test)]

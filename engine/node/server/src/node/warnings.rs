@@ -1,4 +1,4 @@
-//! The warnings that `sluice status` and the dashboard show, whichever node they ask.
+//! The warnings that `sluice status` and the console show, whichever node they ask.
 //!
 //! A warning contains no figure that changes often, because each change is logged and sent to the
 //! peers.
@@ -9,6 +9,7 @@ use sluice_core::published::WriteLevel;
 use sluice_core::replica::disk::Membership;
 
 use super::disk_space::describe_level;
+use super::peer_driver::PeerDriver;
 use crate::metrics::Metrics;
 use crate::shared::NodeShared;
 
@@ -69,6 +70,19 @@ pub(super) fn publish(
 pub(super) fn disk_warning(node: u64, level: WriteLevel) -> Option<String> {
     (level < WriteLevel::AllRequests).then(|| {
         format!("The disk of node {node} is nearly full or too slow. Free some space on it.")
+    })
+}
+
+/// Each follower compares its accounts with those of the leader.
+pub(super) fn accounts_warning(shared: &NodeShared, peers: &PeerDriver) -> Option<String> {
+    let own = shared.access.accounts.digest()?;
+    let node = shared.published.node().0;
+    let leader = shared.published.leader();
+    (peers.report_of(leader)?.accounts? != own).then(|| {
+        format!(
+            "Nodes {node} and {leader} have different accounts. Copy the newest accounts file to \
+             all nodes."
+        )
     })
 }
 

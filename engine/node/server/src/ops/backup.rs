@@ -27,7 +27,7 @@ use super::dashboard::Dashboard;
 use super::guard::{self, OpsGuard};
 use super::paths::error_response;
 use super::pieces::{PIECE_LEN, PIECES_MAX, PieceSender, PieceStream, send};
-use crate::backup::source::{BackupContents, BackupSource};
+use crate::backup::source::{BackupContents, BackupSource, FollowedState};
 
 /// Maximum time for one backup. The node gives up much earlier if the client does not read.
 const TRANSFER_TIME_MAX: Duration = Duration::from_secs(6 * 3600);
@@ -49,7 +49,8 @@ struct StoredBackup {
 #[derive(Deserialize)]
 struct FollowedEvents {
     cluster: String,
-    sequence: u64,
+    #[serde(flatten)]
+    state: FollowedState,
 }
 
 pub(super) fn routes<S: Clone + Send + Sync + 'static>(
@@ -140,8 +141,9 @@ async fn following(
     if events.cluster != source.identity.0.to_string() {
         return error_response(StatusCode::CONFLICT, OTHER_CLUSTER);
     }
-    *source.followed.lock() = Some((Instant::now(), events.sequence));
-    Json(json!({ "ok": true })).into_response()
+    *source.followed.lock() = Some((Instant::now(), events.state));
+    Json(json!({ "ok": true, "lacks_secrets": source.has_newer_secrets(events.state) }))
+        .into_response()
 }
 
 fn parse_query(query: &str) -> Option<BackupContents> {

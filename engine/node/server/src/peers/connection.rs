@@ -132,7 +132,11 @@ async fn receive(
                     inbox.deliver(envelope, len).await;
                     delivered_bytes += len;
                 }
-                PeerFrameKind::Report => queue.set_report(frame.parse_json()?),
+                PeerFrameKind::Report => {
+                    let report = frame.parse_json()?;
+                    inbox.learn_revocations(&report);
+                    queue.set_report(report);
+                }
                 PeerFrameKind::Addresses => {
                     inbox.learn_addresses(&frame.parse_json::<PeerAddresses>()?);
                 }

@@ -75,7 +75,7 @@ use std::time::Duration;
 
 use crossbeam_queue::{ArrayQueue, SegQueue};
 use parking_lot::Mutex;
-use sluice_access::Access;
+use sluice_access::{AUDIT_TARGET, Access};
 use sluice_core::replica::peer::{Envelope, PeerIdentity, PeerMessage};
 use sluice_protocol::ids::ClusterId;
 use tokio::sync::{OwnedSemaphorePermit, Semaphore, mpsc, watch};
@@ -210,6 +210,12 @@ impl PeerInbox {
     /// Sends the report of this node to its peers, if it has changed.
     pub(crate) fn set_report(&self, report: NodeReport) {
         self.report.send_if_modified(|last| last.replace(report) != *last);
+    }
+
+    fn learn_revocations(&self, report: &NodeReport) {
+        if self.access.accounts.revoke(&report.revoked_tokens) {
+            tracing::info!(target: AUDIT_TARGET, "another member has reported revoked tokens");
+        }
     }
 
     /// Stores addresses that another node has sent.

@@ -4,6 +4,7 @@
 //! change. The handshake must have asked for it, because 71fa258f does not know this frame.
 
 use serde::{Deserialize, Serialize};
+use sluice_access::token::TokenHash;
 use sluice_adapter::RedisAddress;
 
 /// The resources of one node.
@@ -23,6 +24,16 @@ pub(crate) struct NodeReport {
     /// The peer addresses that it has learnt from callers with the same stock.
     #[serde(default)]
     pub(crate) related_addresses: Vec<String>,
+    /// The digest of its accounts. `None` if it has none, or runs an earlier release.
+    pub(crate) accounts: Option<TokenHash>,
+    /// The tokens that it knows to be revoked.
+    #[serde(default)]
+    pub(crate) revoked_tokens: Vec<TokenHash>,
+}
+
+impl NodeReport {
+    /// A report has the newest revoked tokens. So many fill a third of a frame.
+    pub(crate) const REVOKED_TOKENS_MAX: usize = 1_000;
 }
 
 /// The Redis port of one node.

@@ -1,0 +1,53 @@
+//! The changes that a node makes because of its settings. It sends them as a client does, so the
+//! ledger needs no rules for them.
+//!
+//! - `limits`: raises the limits of the cluster to those in `[cluster]`
+//! - `abandoned_groups`: `stream.abandoned_after`
+
+mod abandoned_groups;
+mod limits;
+
+use std::sync::Arc;
+use std::time::Duration;
+use std::{io, thread};
+
+use sluice_adapter::AdapterHandle;
+
+use self::abandoned_groups::AbandonedGroups;
+use self::limits::ConfiguredLimits;
+use crate::config::Config;
+use crate::shared::NodeShared;
+
+/// The pause between two checks. A request that has failed is repeated by the next one.
+const CHECK_INTERVAL: Duration = Duration::from_secs(1);
+
+/// Starts a thread if the settings need one. It ends when its work is done, or the node stops.
+pub(super) fn start(
+    config: &Config,
+    shared: &Arc<NodeShared>,
+    adapter: AdapterHandle,
+) -> io::Result<()> {
+    let mut limits = ConfiguredLimits::of(config);
+    let mut groups = AbandonedGroups::of(config);
+    if limits.is_none() && groups.is_none() {
+        return Ok(());
+    }
+    let shared = Arc::clone(shared);
+    let runtime = tokio::runtime::Builder::new_current_thread().enable_all().build()?;
+    let work = async move {
+        while !shared.is_stopping() && (limits.is_some() || groups.is_some()) {
+            if let Some(wanted) = &limits
+                && wanted.apply(&shared.metrics, &adapter).await
+            {
+                limits = None;
+            }
+            if let Some(groups) = &mut groups
+                && let Err(error) = groups.check(&shared, &adapter).await
+            {
+                tracing::debug!(%error, "cannot check for abandoned consumer groups");
+            }
+            tokio::time::sleep(CHECK_INTERVAL).await;
+        }
+    };
+    thread::Builder::new().name("upkeep".to_owned()).spawn(move || runtime.block_on(work)).map(drop)
+}

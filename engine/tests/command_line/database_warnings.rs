@@ -1,0 +1,43 @@
+//! The commands warn if a database on another machine needs no TLS.
+
+use std::net::TcpListener;
+use std::process::Command;
+
+/// The command ends before it connects to the database, because its server never answers.
+fn is_warned(command: &str, url: &str) -> bool {
+    let silent = TcpListener::bind("127.0.0.1:0").unwrap();
+    let output = Command::new(env!("CARGO_BIN_EXE_sluice"))
+        .args(command.split(' '))
+        .args([url, "--deadline=10ms", "--server", &silent.local_addr().unwrap().to_string()])
+        .output()
+        .unwrap();
+    assert_eq!(output.status.code(), Some(3), "{output:?}");
+    String::from_utf8_lossy(&output.stderr).contains("warning: anybody on the network")
+}
+
+#[test]
+fn postgres_needs_a_chosen_mode_beyond_loopback() {
+    for (url, has_risk) in [
+        ("postgres://shop@db.invalid/shop", true),
+        ("postgres://shop@localhost,db.invalid/shop?sslrootcert=ca.pem", true),
+        ("host=db.invalid sslmode=prefer", true),
+        ("postgres://shop@db.invalid/shop?sslrootcert=system", false),
+        ("postgres://shop@db.invalid/shop?sslmode=disable", false),
+        ("postgres://shop@localhost,[::1]/shop", false),
+        ("host=db.invalid hostaddr=127.0.0.1", false),
+        ("host=/nonexistent", false),
+    ] {
+        assert_eq!(is_warned("postgres-sink --postgres", url), has_risk, "{url}");
+    }
+    assert!(is_warned("reconcile --postgres", "host=db.invalid"));
+}
+
+#[cfg(feature = "mysql")]
+#[test]
+fn mysql_needs_a_chosen_mode_beyond_loopback() {
+    for command in ["mysql-sink --mysql", "reconcile --mysql"] {
+        assert!(is_warned(command, "mysql://shop@db.invalid/shop"));
+        assert!(!is_warned(command, "mysql://shop@db.invalid/shop?ssl-ca=ca.pem"));
+        assert!(!is_warned(command, "mysql://shop@127.0.0.1/shop"));
+    }
+}
