@@ -1,4 +1,4 @@
-//! The JSON of an event of version 1. `docs/reference/messages.md` lists the fields.
+//! The JSON of an event of version 1. `docs/reference/brokers.md` lists the fields.
 
 use serde_json::Value as Json;
 use sluice_client::{Event, EventKind, EventView, Texts};

@@ -1,5 +1,5 @@
 //! Sends events in signed batches to an HTTP endpoint, by the specification Standard Webhooks.
-//! `docs/reference/messages.md` describes the requests, and the meaning of each answer.
+//! `docs/reference/brokers.md` describes the requests, and the meaning of each answer.
 //!
 //! - [`WebhookTarget`]: the URL and TLS
 //! - [`WebhookSecrets`]: the signatures
