@@ -14,6 +14,7 @@ mod commands;
 mod crates;
 mod gate;
 mod layers;
+mod manual;
 mod messages;
 mod modules;
 mod outcomes;
