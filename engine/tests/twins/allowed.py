@@ -78,6 +78,11 @@ ALLOWED = [
         r"(customer page|explain): refusals.*",
         "The last refusals for support are only in the memory of the leader.",
     ),
+    Allowance(
+        "restarted",
+        r"results: refused\..*",
+        "So are the counts of refused customers. The page says since when they are complete.",
+    ),
 ]
 
 
