@@ -176,7 +176,7 @@ impl SupervisorArgs {
         if settings.https.is_some() && self.certificate.is_none() {
             println!("The certificate is new, so your browser will ask you to accept it.");
         }
-        println!("The page links to the operator's dashboard. To send a crowd, run:\n");
+        println!("The page links to the console. To send a crowd, run:\n");
         let program = std::env::args().next().unwrap_or_else(|| "sluice-shop".to_owned());
         println!("    {program} crowd --data {}\n", data.display());
         println!("Press Ctrl-C to stop the shop.");
@@ -242,7 +242,7 @@ async fn start_cluster(data: &Path) -> Result<(LocalCluster, Vec<SocketAddr>), S
         let node = cluster.node_mut(id);
         let address = node.process().expect("the node has just started").ops_address().to_owned();
         ops.push(address.parse()?);
-        // The dashboard keeps its address over restarts.
+        // The console keeps its address over restarts.
         node.launch_mut().flags.extend(["--ops-listen".to_owned(), address]);
     }
     Ok((cluster, ops))

@@ -2,32 +2,30 @@
 
 use std::fmt::Display;
 
-use serde_json::{Value as Json, json};
+use schemars::JsonSchema;
+use serde::Serialize;
 use sluice_client::Error;
 use sluice_client::outcome::Outcome;
 use sluice_drop::DropError;
 
 use crate::wording::without_commands;
 
-pub(crate) type ConsoleResult<T = Json> = Result<T, ConsoleError>;
+pub(crate) type ConsoleResult<T> = Result<T, ConsoleError>;
 
-/// The failure of a call.
-#[derive(Debug)]
+/// The failure of a call, and the body of its response.
+#[derive(Debug, Serialize, JsonSchema)]
 pub struct ConsoleError {
     /// The HTTP status.
+    #[serde(skip)]
     pub status: u16,
     code: &'static str,
+    #[serde(rename = "error")]
     message: String,
     /// The keys that lead to the wrong value in the form of a drop.
     field: Vec<String>,
 }
 
 impl ConsoleError {
-    /// The body of the response.
-    pub fn to_json(&self) -> Json {
-        json!({ "error": self.message, "code": self.code, "field": self.field })
-    }
-
     pub(crate) fn invalid(message: impl Display) -> Self {
         Self::new(400, "invalid", message.to_string())
     }
@@ -43,6 +41,11 @@ impl ConsoleError {
     /// The state of the cluster does not allow the change. Nothing was done.
     pub(crate) fn refused(message: impl Display) -> Self {
         Self::new(409, "refused", message.to_string())
+    }
+
+    /// The ledger has forgotten the id of a change, so a repeat cannot tell its outcome.
+    pub(crate) fn forgotten(message: impl Display) -> Self {
+        Self::new(410, "forgotten", message.to_string())
     }
 
     /// A change may have been made, in whole or in part.

@@ -1,14 +1,15 @@
 // Sends calls to the node that has served the page. It keeps the token and the time zone.
 
-/** The dashboard uses the same key, so one sign-in serves both. */
 const TOKEN_KEY = "sluice-token";
 const ZONE_KEY = "sluice-zone";
 
+/** A read of the figures gives up after this time, so that the next one can reach a new process. */
+const READ_TIMEOUT_MS = 8000;
+
 /**
- * @typedef {{
- *   name: string, may_merchandise: boolean, may_support: boolean, may_observe: boolean,
- *   ban_reasons: {code: number, words: string}[], file_bytes_max: number,
- * }} Session
+ * @import {ConsoleError, FiguresReply, Replies, StoredReports} from "./replies.js"
+ * @typedef {{"/dashboard/figures": FiguresReply, "/reports": StoredReports}} Reads
+ * @typedef {Replies["session"]} Session
  * @typedef {{session: Session, query: URLSearchParams, left: AbortSignal}} Visit
  */
 
@@ -22,6 +23,12 @@ export class CallError extends Error {
     this.field = field;
   }
 }
+
+/** @param {Session} session */
+export const mayWatchStock = (session) => session.may_observe && session.may_read;
+
+/** @param {Session} session */
+export const maySeeCustomers = (session) => session.may_support || mayWatchStock(session);
 
 export const hasToken = () => sessionStorage.getItem(TOKEN_KEY) !== null;
 
@@ -41,24 +48,38 @@ export function zone() {
 export const setZone = (name) => localStorage.setItem(ZONE_KEY, name);
 
 /**
- * @template T
- * @param {string} name
+ * @template {keyof Replies} Name
+ * @param {Name} name
  * @param {object} input
- * @returns {Promise<T>}
+ * @returns {Promise<Replies[Name]>}
  */
-export async function call(name, input = {}) {
+export function call(name, input = {}) {
+  const body = JSON.stringify({ zone: zone(), ...input });
+  return send(`/console/api/${name}`, { method: "POST", body });
+}
+
+/**
+ * Reads the figures of the servers. Unlike a call, this needs no leader, and waits for no upload.
+ * @template {keyof Reads} Path
+ * @param {Path} path
+ * @returns {Promise<Reads[Path]>}
+ */
+export const read = (path) => send(path, { signal: AbortSignal.timeout(READ_TIMEOUT_MS) });
+
+/** @param {string} path @param {RequestInit} request */
+async function send(path, request) {
   const headers = new Headers({ "Content-Type": "application/json" });
   if (hasToken()) headers.set("Authorization", `Bearer ${sessionStorage.getItem(TOKEN_KEY)}`);
-  const body = JSON.stringify({ zone: zone(), ...input });
   let response;
   let answer;
   try {
-    response = await fetch(`/console/api/${name}`, { method: "POST", headers, body });
+    response = await fetch(path, { ...request, headers });
     answer = await response.json();
   } catch {
     // A proxy whose session has ended answers with its own page.
     throw new CallError(0, "Sluice has not answered. If this lasts, reload the page.");
   }
-  if (!response.ok) throw new CallError(response.status, answer.error, answer.field);
-  return answer;
+  if (response.ok) return answer;
+  const { error, field } = /** @type {ConsoleError} */ (answer);
+  throw new CallError(response.status, error, field);
 }

@@ -45,6 +45,9 @@ export function sentence(error) {
   return text.charAt(0).toUpperCase() + text.slice(1) + (/[.?]$/.test(text) ? "" : ".");
 }
 
+/** Such as "Sold out" for `sold_out`. @param {string} name */
+export const words = (name) => name.charAt(0).toUpperCase() + name.slice(1).replaceAll("_", " ");
+
 /** Such as "a, b, c and 197 more". @param {string[]} names */
 export function some(names, limit = 5) {
   const more = names.length - limit;

@@ -1,56 +1,111 @@
-// The page of a product for support: its units, and who has them.
+// The page of a product: its units in all drops together, and the terms of a new order.
 
 import { call } from "./api.js";
-import { count } from "./format.js";
-import { customerAddress, orderAddress } from "./search.js";
-import { card, fill, h, heading, link, note, table, tiles } from "./view.js";
+import { count, duration, moment, plural } from "./format.js";
+import { keepCurrent, update } from "./live.js";
+import { productActions, unfinishedEdit } from "./product-actions.js";
+import { productBadge } from "./product-list.js";
+import {
+  address,
+  banner,
+  buttonLink,
+  buttons,
+  card,
+  fill,
+  h,
+  heading,
+  link,
+  note,
+  tiles,
+} from "./view.js";
 
-/**
- * @typedef {{rows: {customer: string, order: string, units: number}[], has_more: boolean}} Buyers
- * @typedef {{
- *   product: string, free: number | null, held: number, sold: number, limit: number,
- *   sale_limit: number, drop: string | null, carts: Buyers, buyers: Buyers,
- * }} Product
- */
+/** @import {StaffSession, StockedProduct} from "./replies.js" */
 
 /** @param {HTMLElement} root @param {import("./api.js").Visit} visit */
-export async function productPage(root, { query }) {
-  /** @type {Product} */
-  const found = await call("product", { product: query.get("sku") });
-  const { product, free, held, sold, limit, sale_limit, drop, carts, buyers } = found;
-  const ofDrop = sale_limit > 0 ? `the whole drop allows ${count(sale_limit)}` : undefined;
-  fill(
-    root,
-    heading({ title: product, back: ["Customers", "#search"] }),
-    tiles([
-      ["Free", free === null ? "Unlimited" : count(free)],
-      ["In carts", count(held)],
-      ["Sold", count(sold)],
-      [
-        "Most for each customer",
-        limit + sale_limit === 0
-          ? "No limit"
-          : count(Math.min(limit || Infinity, sale_limit || Infinity)),
-        ofDrop,
-      ],
-    ]),
-    drop && note(`The limits are those of the drop ${drop}. The units are all of the product.`),
-    h("div", { class: "columns" }, list("In carts", carts), list("Paid", buyers)),
+export async function productPage(root, { session, query, left }) {
+  const read = () => call("product", { product: query.get("sku") });
+  const top = h("div", { class: "stack" });
+  const warning = h("div", { role: "alert" });
+  const body = h("div", { class: "stack" });
+  const shelf = { product: await read(), reload };
+
+  async function reload() {
+    try {
+      shelf.product = await read();
+    } finally {
+      draw();
+    }
+  }
+
+  function draw() {
+    if (left.aborted) return;
+    const { product } = shelf;
+    const below = product.title !== null && note(product.title);
+    const words = { title: product.product, state: productBadge(product), below };
+    const actions = session.may_operate && productActions(shelf);
+    update(
+      top,
+      heading({ ...words, back: ["Products", "#products"] }, actions),
+      session.may_operate && unfinishedEdit(shelf),
+      product.shortfall > 0 && shortfall(product),
+    );
+    const cards = h("div", { class: "columns" }, terms(product, session), orders(product));
+    update(body, units(product), cards);
+  }
+
+  draw();
+  fill(root, top, warning, body);
+  await keepCurrent(left, warning, reload);
+}
+
+/** @param {StockedProduct} product */
+function shortfall(product) {
+  const title = `Carts hold ${plural(product.shortfall, "unit")} more than were counted`;
+  const advice = "The last payments will be refused, unless units are added or carts expire.";
+  return banner("bad", title, h("p", {}, advice));
+}
+
+/** @param {StockedProduct} product */
+function units({ free, held, sold, limit, sale_limit, is_bundle }) {
+  const most = Math.min(limit || Infinity, sale_limit || Infinity);
+  const ofParts = is_bundle ? "its parts can have limits too" : undefined;
+  return tiles([
+    free === null ? ["Free", "Unlimited"] : ["Free", count(free), `of ${count(free + held + sold)}`],
+    ["In carts", count(held), "waiting for payment"],
+    ["Sold", count(sold), "in all drops"],
+    [
+      "Most for each customer",
+      most === Infinity ? "No limit" : count(most),
+      sale_limit > 0 ? `the whole drop allows ${count(sale_limit)}` : ofParts,
+    ],
+  ]);
+}
+
+/** @param {StockedProduct} product @param {StaffSession} session */
+function terms(product, session) {
+  const { sale, state, opens_ms, closes_ms, counted_ms } = product;
+  const drop = sale && session.may_merchandise ? link(address("drop", { sale }), sale) : sale;
+  const sentences = [
+    drop ? ["The times and the limits are those of the drop ", drop, "."] : "It is in no drop now.",
+    state === "scheduled" && opens_ms && `It goes on sale on ${moment(opens_ms)}.`,
+    state !== "closed" && closes_ms && `Its sale ends on ${moment(closes_ms)}.`,
+    !product.is_in_drop && `Customers have ${duration(product.own_hold_ms)} to pay.`,
+    product.is_sealed && "It is sealed, so its stock can never grow.",
+    counted_ms && `It was last counted on ${moment(counted_ms)}.`,
+  ];
+  return card(
+    "Terms",
+    sentences.filter(Boolean).map((text) => h("p", {}, text)),
   );
 }
 
-/** @param {string} title @param {Buyers} buyers */
-function list(title, { rows, has_more }) {
-  const cells = rows.map(({ customer, order, units }) => [
-    link(customerAddress(customer), customer),
-    link(orderAddress(order), order),
-    count(units),
-  ]);
+/** @param {StockedProduct} product */
+function orders({ product }) {
   return card(
-    title,
-    rows.length > 0
-      ? table([["Customer"], ["Order"], ["Units", "number"]], cells)
-      : note("Sluice lists no such order."),
-    has_more && note("There are more. Search for the customer or the order."),
+    "Who has its units",
+    buttons(
+      buttonLink("Unpaid carts", address("orders", { product, state: "held" })),
+      buttonLink("Paid orders", address("orders", { product, state: "confirmed" })),
+    ),
   );
 }

@@ -1,4 +1,4 @@
-//! The dashboard on the ops port of a single node: its files, its data, its changes, and who may
+//! The routes below `/dashboard` of a single node: the page, the data, the changes, and who may
 //! use them. Its changes are routes of the HTTP port, so it shares the helpers of these tests.
 
 use serde_json::{Value, json};
@@ -80,17 +80,18 @@ fn the_page_and_each_file_that_it_names_need_no_token() {
         assert_eq!(response.status, 200, "{path}");
         let policy = "content-security-policy: default-src 'self'; frame-ancestors 'none';";
         assert!(response.head.lines().any(|line| line.starts_with(policy)), "{path}");
-        let response = response.text();
-        let links = response.split("=\"/dashboard/").skip(1);
+        // Only comments import the types.
+        let response = response.text().replace("\"./replies.js", "");
+        let links = response.split("=\"/console/").skip(1);
         for rest in links.chain(response.split("from \"./").skip(1)) {
-            let path = format!("/dashboard/{}", rest.split('"').next().unwrap());
+            let path = format!("/console/{}", rest.split('"').next().unwrap());
             if !paths.contains(&path) {
                 paths.push(path);
             }
         }
         next += 1;
     }
-    assert_eq!(paths.len(), 13, "{paths:?}");
+    assert_eq!(paths.len(), sluice_console::CONSOLE_FILES.len(), "{paths:?}");
 }
 
 #[test]
@@ -100,6 +101,8 @@ fn a_node_that_is_starting_has_figures_but_makes_no_change() {
     let answer = succeed(&ops, "GET /dashboard/figures");
     assert_eq!(answer["leader_error"], "this node knows no leader");
     assert_eq!(answer["figures"]["stats"]["node"]["condition"], "starting");
+    assert_eq!(succeed(&ops, "POST /console/api/session {}")["may_observe"], true);
+    assert_eq!(ops.send_unchecked("POST /console/api/products {}").status, 503);
     for request in ["GET /dashboard/catalog", "GET /dashboard/search?text=7", CHANGES[0]] {
         assert_eq!(ops.send_unchecked(request).status, 503, "{request}");
     }

@@ -133,7 +133,7 @@ pub struct StockTotals {
     pub shortfall: u64,
     /// The number of limited products for which `stock = free + held + sold` is false.
     pub unbalanced_products: u64,
-    /// The products that the dashboard lists first.
+    /// The products that the console lists first.
     pub busiest: BusiestProducts,
     /// The holds of all products by age, up to a limit.
     pub hold_ages: HoldAges,

@@ -1,6 +1,7 @@
-//! One sample of a node's numbers, for the charts of the dashboard. The page computes rates and
+//! One sample of a node's numbers, for the charts of the console. The page computes rates and
 //! recent latencies from the differences between two samples.
 
+use schemars::JsonSchema;
 use serde::Serialize;
 use serde_json::Value;
 
@@ -10,8 +11,8 @@ use super::stats::Stats;
 use crate::clock::system_clock_ms;
 
 /// The numbers of a node at one moment.
-#[derive(Debug, Serialize)]
-struct NodeFigures {
+#[derive(Debug, Serialize, JsonSchema)]
+pub(crate) struct NodeFigures {
     /// The system clock of the node, in milliseconds since 1970.
     time_ms: u64,
     /// When the process has started, in seconds since 1970. All counters start at this time.

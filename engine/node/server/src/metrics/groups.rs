@@ -9,6 +9,7 @@
 use std::fmt::Result;
 
 use prometheus_client::encoding::DescriptorEncoder;
+use schemars::JsonSchema;
 use serde::{Deserialize, Serialize};
 use sluice_protocol::consumer_response::GroupView;
 
@@ -17,7 +18,7 @@ use super::export::series;
 const MILLIS_PER_SECOND: f64 = 1e3;
 
 /// The statistics of one consumer group.
-#[derive(Clone, Debug, Default, PartialEq, Serialize, Deserialize)]
+#[derive(Clone, Debug, Default, PartialEq, Serialize, Deserialize, JsonSchema)]
 pub struct GroupStats {
     /// The name of the group.
     pub group: String,

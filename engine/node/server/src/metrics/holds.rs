@@ -6,6 +6,7 @@ use std::fmt::Result;
 
 use prometheus_client::encoding::DescriptorEncoder;
 use prometheus_client::metrics::MetricType::Gauge;
+use schemars::JsonSchema;
 use serde::{Deserialize, Serialize};
 use sluice_core::ledger::{HOLD_AGE_BOUNDS_MS, HoldAges};
 
@@ -16,7 +17,7 @@ use super::export::export_series;
 pub const HOLDS_COUNTED_MAX: usize = 5000;
 
 /// The holds in one range of ages. The range starts after the end of the previous one.
-#[derive(Clone, Copy, Debug, PartialEq, Eq, Serialize, Deserialize)]
+#[derive(Clone, Copy, Debug, PartialEq, Eq, Serialize, Deserialize, JsonSchema)]
 pub struct HoldAgeRange {
     /// The highest age, in milliseconds. `None` for the range of the oldest holds.
     pub up_to_ms: Option<u64>,

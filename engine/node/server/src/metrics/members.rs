@@ -4,12 +4,13 @@
 use std::fmt::Result;
 
 use prometheus_client::encoding::DescriptorEncoder;
+use schemars::JsonSchema;
 use serde::{Deserialize, Serialize};
 
 use super::export::series;
 
 /// The status of a cluster, as one of its nodes sees it.
-#[derive(Clone, Debug, Default, PartialEq, Eq, Serialize, Deserialize)]
+#[derive(Clone, Debug, Default, PartialEq, Eq, Serialize, Deserialize, JsonSchema)]
 pub struct ClusterStatus {
     /// The id of the cluster.
     pub cluster: String,
@@ -39,7 +40,7 @@ impl ClusterStatus {
 }
 
 /// The status of one member.
-#[derive(Clone, Debug, Default, PartialEq, Eq, Serialize, Deserialize)]
+#[derive(Clone, Debug, Default, PartialEq, Eq, Serialize, Deserialize, JsonSchema)]
 pub struct MemberStatus {
     /// The member's node id.
     pub node: u64,
@@ -73,7 +74,7 @@ impl MemberStatus {
 }
 
 /// The replication progress of a member.
-#[derive(Clone, Debug, Default, PartialEq, Eq, Serialize, Deserialize)]
+#[derive(Clone, Debug, Default, PartialEq, Eq, Serialize, Deserialize, JsonSchema)]
 pub struct MemberProgress {
     /// The last log index that is durable on the member.
     pub match_index: u64,

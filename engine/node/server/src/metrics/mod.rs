@@ -18,7 +18,7 @@
 //! - [`reports`], [`report_types`]: what a shop reports about its reconciliation and its gateway
 //! - [`health`]: the condition of the node and its reason
 //! - [`stats`]: the main numbers as JSON; `export`: all of them in the OpenMetrics format
-//! - `figures`: one sample of the numbers, for the dashboard
+//! - `figures`: one sample of the numbers, for the console
 //!
 //! Deliberately not here: HTTP, and metrics per product. A shop may have a million products, and
 //! one time series for each would overload the monitoring system. Clients can request the figures

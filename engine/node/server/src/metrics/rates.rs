@@ -4,6 +4,7 @@
 //! One thread samples the counters regularly. A reader gets the rates between the last two samples.
 
 use parking_lot::Mutex;
+use schemars::JsonSchema;
 use serde::{Deserialize, Serialize};
 use sluice_protocol::Status;
 use sluice_protocol::operation::Operation;
@@ -27,7 +28,7 @@ struct AnswerSamples {
 }
 
 /// Answers per second.
-#[derive(Clone, Copy, Debug, Default, PartialEq, Serialize, Deserialize)]
+#[derive(Clone, Copy, Debug, Default, PartialEq, Serialize, Deserialize, JsonSchema)]
 pub struct RateStats {
     /// Answers of all kinds.
     pub answers_per_second: f64,

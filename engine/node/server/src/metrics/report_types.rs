@@ -2,6 +2,7 @@
 //!
 //! Deliberately not here: storing them (`reports`).
 
+use schemars::JsonSchema;
 use serde::{Deserialize, Serialize};
 use thiserror::Error;
 
@@ -17,7 +18,7 @@ pub const DETAIL_BYTES_MAX: usize = 1000;
 const COUNT_MAX: u64 = i64::MAX as u64;
 
 /// How a reconciliation has ended.
-#[derive(Clone, Copy, Debug, PartialEq, Eq, Serialize, Deserialize)]
+#[derive(Clone, Copy, Debug, PartialEq, Eq, Serialize, Deserialize, JsonSchema)]
 #[serde(rename_all = "snake_case")]
 pub enum ReportedResult {
     /// The orders match the ledger.
@@ -35,7 +36,7 @@ impl ReportedResult {
 }
 
 /// The result of one comparison of a shop's orders with the ledger.
-#[derive(Clone, Debug, PartialEq, Eq, Serialize, Deserialize)]
+#[derive(Clone, Debug, PartialEq, Eq, Serialize, Deserialize, JsonSchema)]
 #[serde(deny_unknown_fields)]
 pub struct ReportedReconciliation {
     /// The name of the program or of the table.
@@ -52,7 +53,7 @@ pub struct ReportedReconciliation {
 }
 
 /// How many requests have passed each check of a gateway.
-#[derive(Clone, Debug, PartialEq, Eq, Serialize, Deserialize)]
+#[derive(Clone, Debug, PartialEq, Eq, Serialize, Deserialize, JsonSchema)]
 #[serde(deny_unknown_fields)]
 pub struct ReportedFunnel {
     /// The name of the gateway.
@@ -62,7 +63,7 @@ pub struct ReportedFunnel {
 }
 
 /// One stage of a funnel.
-#[derive(Clone, Debug, PartialEq, Eq, Serialize, Deserialize)]
+#[derive(Clone, Debug, PartialEq, Eq, Serialize, Deserialize, JsonSchema)]
 #[serde(deny_unknown_fields)]
 pub struct ReportedStage {
     /// The name of the stage.

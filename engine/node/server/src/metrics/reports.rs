@@ -12,6 +12,7 @@ use std::time::{Duration, Instant};
 
 use parking_lot::Mutex;
 use prometheus_client::encoding::DescriptorEncoder;
+use schemars::JsonSchema;
 use serde::Serialize;
 
 use super::export::series;
@@ -33,7 +34,7 @@ pub struct ReportsCell {
 }
 
 /// All stored reports, sorted by source. `GET /reports` returns this.
-#[derive(Clone, Debug, Serialize)]
+#[derive(Clone, Debug, Serialize, JsonSchema)]
 pub struct StoredReports {
     /// The last reconciliation of each source.
     pub reconciliation: Vec<AgedReport<ReportedReconciliation>>,
@@ -42,7 +43,8 @@ pub struct StoredReports {
 }
 
 /// A report and its age.
-#[derive(Clone, Debug, Serialize)]
+#[derive(Clone, Debug, Serialize, JsonSchema)]
+#[schemars(rename = "Aged{R}")]
 pub struct AgedReport<R> {
     /// The report.
     #[serde(flatten)]

@@ -7,6 +7,7 @@
 use std::collections::BTreeMap;
 
 use prometheus_client::metrics::gauge::Gauge;
+use schemars::JsonSchema;
 use serde::{Deserialize, Serialize};
 use sluice_protocol::Status;
 use sluice_protocol::operation::Operation;
@@ -29,7 +30,7 @@ macro_rules! stats {
         $($(#[$attribute:meta])* $field:ident: $type:ty = $value:expr;)*
     })*) => {$(
         $(#[$doc])*
-        #[derive(Clone, Debug, Serialize, Deserialize)]
+        #[derive(Clone, Debug, Serialize, Deserialize, JsonSchema)]
         pub struct $name { $($(#[$attribute])* pub $field: $type,)* }
 
         impl $name {

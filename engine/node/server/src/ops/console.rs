@@ -11,15 +11,21 @@ use axum::extract::{ConnectInfo, DefaultBodyLimit, Path, State};
 use axum::http::request::Parts;
 use axum::http::{HeaderMap, HeaderValue, StatusCode, header};
 use axum::middleware::map_response;
-use axum::response::{IntoResponse, Json, Redirect, Response};
+use axum::response::{Html, IntoResponse, Json, Redirect, Response};
 use axum::routing::{get, post};
-use serde_json::json;
+use serde_json::{Map, Value, json};
 use sluice_access::web_guard::WebGuardError;
-use sluice_console::{CONSOLE_FILES, Console, LARGE_BODY_BYTES_MAX, takes_large_body};
+use sluice_console::{
+    CONSOLE_FILES, CONSOLE_PAGE, Console, LARGE_BODY_BYTES_MAX, StaffSession, reply_schemas,
+    takes_large_body,
+};
+use sluice_support::BanReasons;
 
 use super::bounded::TimeExtension;
-use super::dashboard::{add_browser_rules, not_started};
+use super::browser_rules::add_browser_rules;
+use super::dashboard::{FiguresReply, not_started};
 use super::guard::{self, OpsGuard};
+use crate::metrics::reports::StoredReports;
 
 const CALLS_PATH: &str = "/console/api/";
 
@@ -28,6 +34,14 @@ const CALL_TIME_MAX: Duration = Duration::from_mins(10);
 
 /// Empty until the node has loaded its state.
 pub(super) type ConsoleSlot = Arc<OnceLock<Console>>;
+
+/// The JSON Schema of each type that the pages receive, by its name.
+pub fn console_schemas() -> Map<String, Value> {
+    reply_schemas(|generator| {
+        generator.subschema_for::<FiguresReply>();
+        generator.subschema_for::<StoredReports>();
+    })
+}
 
 pub(super) fn routes<S: Clone + Send + Sync + 'static>(
     guard: &OpsGuard,
@@ -40,6 +54,8 @@ pub(super) fn routes<S: Clone + Send + Sync + 'static>(
     Router::new()
         .route("/", get(Redirect::temporary("/console")))
         .route("/console/", get(Redirect::temporary("/console")))
+        // A released address, whose status must stay 200. The page itself goes on to the servers.
+        .route("/dashboard", get(Html(CONSOLE_PAGE)))
         .nest("/console", files)
         .layer(map_response(add_browser_rules))
         .with_state((guard.clone(), Arc::clone(console)))
@@ -72,7 +88,13 @@ async fn call(
         let body = json!({ "error": WebGuardError::NotJson.to_string(), "code": "invalid" });
         return (StatusCode::UNSUPPORTED_MEDIA_TYPE, Json(body)).into_response();
     }
-    let Some(console) = console.get() else { return not_started() };
+    let Some(console) = console.get() else {
+        // An operator can watch a node while it loads its state.
+        if name == "session" {
+            return Json(StaffSession::new(&account, &BanReasons::default())).into_response();
+        }
+        return not_started();
+    };
     time.grant(CALL_TIME_MAX);
     match console.call(account, name, body.into()).await {
         Ok(json) => ([(header::CONTENT_TYPE, "application/json")], json).into_response(),
@@ -82,7 +104,7 @@ async fn call(
             if status == StatusCode::FORBIDDEN {
                 guard.metrics.requests_forbidden.inc();
             }
-            (status, Json(error.to_json())).into_response()
+            (status, Json(error)).into_response()
         }
     }
 }

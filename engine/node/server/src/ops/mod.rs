@@ -5,8 +5,8 @@
 //! - `stream`: a connection with or without TLS
 //! - `guard`: checks the headers and the token of each request
 //! - `staff_proxy`: the sign-in through an authenticating proxy
-//! - `console`: the pages for merchandisers and support
-//! - `dashboard`: the page for operators, with its data and its changes
+//! - `console`: the pages for staff and operators; `browser_rules`: their headers
+//! - `dashboard`: the figures of the leader, and the other released routes below `/dashboard`
 //! - `statement`: the responses to auditors
 //! - `backup`: streams a backup; `pieces`: how both send a long response
 //! - [`setup`]: what `sluice status --drop` reads of each node
@@ -17,6 +17,7 @@
 
 mod backup;
 mod bounded;
+mod browser_rules;
 mod console;
 mod dashboard;
 mod guard;
@@ -29,3 +30,5 @@ pub mod setup;
 pub(crate) mod staff_proxy;
 mod statement;
 mod stream;
+
+pub use console::console_schemas;

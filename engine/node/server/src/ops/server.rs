@@ -1,10 +1,10 @@
-//! The HTTP port for operators: the probes, `/metrics` and `/stats`, the console, the dashboard,
-//! and for auditors `/digest` and `/statement`.
+//! The HTTP port for operators: the probes, `/metrics` and `/stats`, the console, and for
+//! auditors `/digest` and `/statement`.
 //!
 //! The port has its own thread and runtime. So even many requests to it do not use the time of the
 //! threads that serve clients.
 //!
-//! Deliberately not here: the requests of buyers. Only the two pages can change the ledger.
+//! Deliberately not here: the requests of buyers. Only staff can change the ledger here.
 
 use std::io;
 use std::net::SocketAddr;
@@ -163,7 +163,7 @@ impl OpsServer {
         })
     }
 
-    /// Lets the dashboard read and change what is for sale. The node calls this once, after it has
+    /// Enables the reads and changes below `/dashboard`. The node calls this once, after it has
     /// started its net threads.
     pub(crate) fn set_adapter(&self, adapter: AdapterHandle) {
         self.dashboard.adapter.set(adapter).expect("a node starts its net threads once");

@@ -59,7 +59,7 @@ pub(super) async fn answer_operator(
     login: &Login,
     request: OperatorRequest,
 ) -> io::Result<()> {
-    // The replica thread is not needed for this request, so a dashboard cannot delay it.
+    // The replica thread is not needed for this request, so a console cannot delay it.
     if request == OperatorRequest::ReadFigures {
         let response = OperatorResponse::Figures(read_figures(&inbox.metrics, &inbox.health));
         let frame = frame::encode_json(PeerFrameKind::OperatorResponse, &response);

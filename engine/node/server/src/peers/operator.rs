@@ -30,7 +30,7 @@ pub(crate) const INCARNATION_USED: &str = "incarnation_used";
 pub enum OperatorRequest {
     /// List the members and their status.
     ListMembers,
-    /// Return the numbers of the node. The dashboard of a follower sends this to the leader.
+    /// Return the numbers of the node. The console of a follower sends this to the leader.
     ReadFigures,
     /// Create a token with which one new node can join.
     Invite {
@@ -67,7 +67,7 @@ pub enum OperatorRequest {
 pub enum OperatorResponse {
     /// The members and their status.
     Members(ClusterStatus),
-    /// The numbers of the node, as the dashboard shows them.
+    /// The numbers of the node, as the console shows them.
     Figures(serde_json::Value),
     /// A join token was created.
     Invited {

@@ -1,4 +1,4 @@
-//! Gets the numbers of the leader for the dashboard of a follower. Only the leader counts the
+//! Gets the numbers of the leader for the console of a follower. Only the leader counts the
 //! answers, and only it knows the lag of the nodes and of the consumer groups.
 //!
 //! The follower asks the peer port of the leader, with the token of the nodes. It sends one request

@@ -1,7 +1,6 @@
-//! The dashboard: a page for operators at `/dashboard`, with the data and the changes that it
-//! needs. `docs/operate/dashboard.md` describes it for users.
+//! The routes below `/dashboard`, where earlier releases had a page for operators. The console
+//! reads `/figures`. The other routes stay for the programs that were written against them.
 //!
-//! - `files`: the static files from the folder `web`
 //! - `leader_figures`: gets the numbers of the leader, on any node
 //! - `catalog`: reads a page of the products and of the sales
 //! - `search`: finds the product, the user and the order that have a text
@@ -10,7 +9,6 @@
 //! Deliberately not here: the execution of changes. The routes of the HTTP port execute them.
 
 mod catalog;
-mod files;
 mod leader_figures;
 mod query;
 mod search;
@@ -25,16 +23,18 @@ use axum::http::{StatusCode, Uri};
 use axum::middleware::{from_fn_with_state, map_response};
 use axum::response::{IntoResponse, Json, Redirect, Response};
 use axum::routing::{get, patch, post, put};
+use schemars::JsonSchema;
+use serde::Serialize;
 use serde_json::{Value, json};
 use sluice_access::role::{Account, Permission};
 use sluice_adapter::AdapterHandle;
 use sluice_adapter::command::AdapterReply;
 use sluice_protocol::report::ReportStatus;
 
-pub(super) use self::files::add_browser_rules;
 use self::leader_figures::LeaderFigures;
+use super::browser_rules::add_browser_rules;
 use super::guard::{self, OpsGuard};
-use crate::metrics::figures::read_figures;
+use crate::metrics::figures::{NodeFigures, read_figures};
 use crate::metrics::health::NodeHealth;
 
 /// What the handlers of the dashboard share.
@@ -45,6 +45,17 @@ pub(super) struct Dashboard {
     leader_figures: LeaderFigures,
     /// Empty until the node has loaded its state.
     pub(super) adapter: OnceLock<AdapterHandle>,
+}
+
+#[derive(Serialize, JsonSchema)]
+pub(super) struct FiguresReply {
+    node: u64,
+    account: String,
+    may_read: bool,
+    may_operate: bool,
+    leader_error: Option<String>,
+    #[schemars(with = "NodeFigures")]
+    figures: Value,
 }
 
 impl Dashboard {
@@ -78,7 +89,7 @@ impl Dashboard {
             .route_layer(needs(Permission::Operate));
         Router::new()
             .route("/dashboard/", get(Redirect::temporary("/dashboard")))
-            .nest("/dashboard", files::router().merge(data).merge(changes))
+            .nest("/dashboard", data.merge(changes))
             .layer(map_response(add_browser_rules))
             .with_state(Arc::clone(self))
     }
@@ -89,7 +100,7 @@ impl Dashboard {
 async fn figures(
     State(dashboard): State<Arc<Dashboard>>,
     Extension(account): Extension<Account>,
-) -> Json<Value> {
+) -> Json<FiguresReply> {
     let metrics = &dashboard.guard.metrics;
     let cluster = metrics.members.get();
     let own = || read_figures(metrics, &dashboard.health);
@@ -102,14 +113,14 @@ async fn figures(
         Ok(figures) => (figures, None),
         Err(error) => (own(), Some(error)),
     };
-    Json(json!({
-        "node": cluster.node,
-        "account": account.name,
-        "may_read": account.check(Permission::Read).is_ok(),
-        "may_operate": account.check(Permission::Operate).is_ok(),
-        "leader_error": leader_error,
-        "figures": figures,
-    }))
+    Json(FiguresReply {
+        node: cluster.node,
+        may_read: account.check(Permission::Read).is_ok(),
+        may_operate: account.check(Permission::Operate).is_ok(),
+        account: account.name,
+        leader_error,
+        figures,
+    })
 }
 
 async fn catalog(

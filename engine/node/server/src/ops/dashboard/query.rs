@@ -1,4 +1,4 @@
-//! Reads the query of a request from the page, and writes names into the URLs of the HTTP port.
+//! Reads the query of a request, and writes names into the URLs of the HTTP port.
 
 use std::borrow::Cow;
 

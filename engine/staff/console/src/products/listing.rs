@@ -1,0 +1,227 @@
+//! Reads products with their units, and with the terms that a new order meets.
+
+use schemars::JsonSchema;
+use serde::{Deserialize, Serialize};
+use sluice_client::{Error, Product, ProductAvailability, ProductId, ProductKey, SchedulePhase};
+
+use crate::desk::{StaffDesk, parsed};
+use crate::error::{ConsoleError, ConsoleResult};
+use crate::index::{NameKind, StaffIndex};
+
+const PAGE_LEN: usize = 25;
+
+/// The most products that a text finds by their SKUs, and by their titles.
+const FOUND_MAX: usize = 500;
+
+#[derive(Deserialize)]
+pub(crate) struct ProductListQuery {
+    #[serde(default)]
+    text: String,
+    from: Option<ProductCursor>,
+}
+
+#[derive(Deserialize)]
+pub(crate) struct AskedProduct {
+    #[serde(deserialize_with = "parsed")]
+    product: ProductKey,
+}
+
+#[derive(Default, Serialize, Deserialize, JsonSchema)]
+struct ProductCursor {
+    /// The place among the busiest products, or among those that a text has found.
+    rank: usize,
+    /// The number of the first other product.
+    number: Option<String>,
+}
+
+#[derive(Serialize, JsonSchema)]
+pub(crate) struct ProductListPage {
+    products: Vec<StockedProduct>,
+    next: Option<ProductCursor>,
+    /// Whether the text may match products that no page lists.
+    is_partial: bool,
+}
+
+#[derive(Serialize, JsonSchema)]
+pub(crate) struct StockedProduct {
+    product: String,
+    title: Option<String>,
+    /// Changes name the number, because a name can pass to another product.
+    number: String,
+    state: SellingState,
+    /// `None` if the stock is unlimited.
+    free: Option<u64>,
+    held: u64,
+    sold: u64,
+    shortfall: u64,
+    /// The drop or the sale whose terms apply.
+    sale: Option<String>,
+    is_in_drop: bool,
+    opens_ms: Option<u64>,
+    closes_ms: Option<u64>,
+    limit: u32,
+    sale_limit: u32,
+    /// The two terms of the product itself, which a drop replaces.
+    own_limit: u32,
+    own_hold_ms: u32,
+    counted_ms: Option<u64>,
+    is_bundle: bool,
+    is_sealed: bool,
+}
+
+#[derive(Serialize, JsonSchema)]
+#[serde(rename_all = "snake_case")]
+enum SellingState {
+    Retired,
+    Capacity,
+    Closed,
+    Paused,
+    Scheduled,
+    OnSale,
+    InCarts,
+    SoldOut,
+    NoStock,
+}
+
+pub(crate) async fn list(
+    desk: &StaffDesk<'_>,
+    query: ProductListQuery,
+) -> ConsoleResult<ProductListPage> {
+    let from = query.from.unwrap_or_default();
+    match query.text.trim() {
+        "" => list_all(desk, from).await,
+        text => list_matching(desk, text, from.rank).await,
+    }
+}
+
+pub(crate) async fn read(
+    desk: &StaffDesk<'_>,
+    asked: AskedProduct,
+) -> ConsoleResult<StockedProduct> {
+    let product = existing(desk, &asked.product).await?;
+    Ok(describe(desk, &[product]).await?.remove(0))
+}
+
+pub(super) async fn existing(desk: &StaffDesk<'_>, key: &ProductKey) -> ConsoleResult<Product> {
+    let unknown = || ConsoleError::not_found(format_args!("Sluice has no product {key}."));
+    desk.client.product(key).await?.ok_or_else(unknown)
+}
+
+/// The busiest products come first. The others follow in the order of their numbers, so the cost of
+/// a page does not depend on the number of products.
+async fn list_all(desk: &StaffDesk<'_>, from: ProductCursor) -> ConsoleResult<ProductListPage> {
+    let busiest = (desk.busiest_products)();
+    let first = from.number.as_deref().map_or(Ok(0), str::parse).map_err(ConsoleError::invalid)?;
+    let ranked = busiest.iter().skip(from.rank).take(PAGE_LEN);
+    let ranked: Vec<_> = ranked.map(|id| ProductKey::from(*id)).collect();
+    let mut products = read_each(desk, &ranked).await?;
+    let limit = (PAGE_LEN + busiest.len() + 1) as u32;
+    let others = desk.client.list_products(ProductId(first), limit).await?;
+    let mut others = others.into_iter().filter(|product| !busiest.contains(&product.id));
+    products.extend(others.by_ref().take(PAGE_LEN - ranked.len()));
+    let rank = from.rank + ranked.len();
+    let number = others.next().map(|product| product.id.0.to_string());
+    let next = (rank < busiest.len() || number.is_some()).then_some(ProductCursor { rank, number });
+    Ok(ProductListPage { products: describe(desk, &products).await?, next, is_partial: false })
+}
+
+async fn list_matching(
+    desk: &StaffDesk<'_>,
+    text: &str,
+    rank: usize,
+) -> ConsoleResult<ProductListPage> {
+    let indexed = desk.index.map(StaffIndex::names).unwrap_or_default();
+    let shelf = indexed.shelf(NameKind::Product);
+    let by_sku = shelf.find(text, FOUND_MAX);
+    let by_title = desk.titles().await?.find(text, FOUND_MAX);
+    let is_cut = by_sku.len().max(by_title.len()) >= FOUND_MAX;
+    let is_partial = is_cut || desk.index.is_none() || shelf.has_forgotten();
+    let mut keys = Vec::from_iter(exact_match(desk, text).await?);
+    for key in by_sku.iter().filter_map(|sku| sku.parse().ok()).chain(by_title) {
+        if !keys.contains(&key) {
+            keys.push(key);
+        }
+    }
+    let shown: Vec<_> = keys.iter().skip(rank).take(PAGE_LEN).cloned().collect();
+    let rank = rank + shown.len();
+    let next = (rank < keys.len()).then_some(ProductCursor { rank, number: None });
+    let products = describe(desk, &read_each(desk, &shown).await?).await?;
+    Ok(ProductListPage { products, next, is_partial })
+}
+
+/// The ledger finds a whole SKU even while the index lags or is off.
+pub(crate) async fn exact_match(
+    desk: &StaffDesk<'_>,
+    text: &str,
+) -> Result<Option<ProductKey>, Error> {
+    let Ok(key) = text.parse::<ProductKey>() else { return Ok(None) };
+    match desk.client.product(key).await {
+        Err(Error::InvalidSetting { .. }) => Ok(None),
+        found => Ok(found?.map(|product| product.key())),
+    }
+}
+
+async fn read_each(desk: &StaffDesk<'_>, keys: &[ProductKey]) -> ConsoleResult<Vec<Product>> {
+    Ok(desk.client.find_products(keys).await?.into_iter().flatten().collect())
+}
+
+async fn describe(
+    desk: &StaffDesk<'_>,
+    products: &[Product],
+) -> ConsoleResult<Vec<StockedProduct>> {
+    let keys: Vec<_> = products.iter().map(|product| ProductKey::from(product.id)).collect();
+    let offers = desk.client.known_availability(&keys).await?;
+    let titles = desk.titles().await?;
+    let described = products.iter().zip(offers).map(|(product, offer)| {
+        StockedProduct::new(product, titles.of(&product.key()), offer.as_ref())
+    });
+    Ok(described.collect())
+}
+
+impl StockedProduct {
+    /// The leader of an older release knows no `offer`.
+    fn new(product: &Product, title: Option<String>, offer: Option<&ProductAvailability>) -> Self {
+        let schedule = offer.map_or(product.terms.schedule(), ProductAvailability::schedule);
+        Self {
+            product: product.key().to_string(),
+            title,
+            number: product.id.0.to_string(),
+            state: state_of(product, offer, schedule.phase(product.at.time_ms)),
+            free: (!product.terms.unlimited).then_some(product.free),
+            held: product.held,
+            sold: product.sold,
+            shortfall: product.shortfall,
+            sale: offer.and_then(|offer| offer.sale).map(|name| name.to_string()),
+            is_in_drop: offer.is_some_and(|offer| offer.is_drop),
+            opens_ms: schedule.opening().time_ms(),
+            closes_ms: schedule.closing_ms(),
+            limit: offer.map_or(product.terms.per_user_limit, |offer| offer.per_user_limit),
+            sale_limit: offer.map_or(product.sale_limit, |offer| offer.sale_limit),
+            own_limit: product.terms.per_user_limit,
+            own_hold_ms: product.terms.hold_ms,
+            counted_ms: Some(product.counted_ms).filter(|ms| *ms > 0),
+            is_bundle: product.draws > 0,
+            is_sealed: product.sealed,
+        }
+    }
+}
+
+fn state_of(
+    product: &Product,
+    offer: Option<&ProductAvailability>,
+    phase: SchedulePhase,
+) -> SellingState {
+    let available = offer.map_or(product.available(), |offer| offer.available);
+    match phase {
+        _ if product.retired => SellingState::Retired,
+        _ if product.is_capacity => SellingState::Capacity,
+        SchedulePhase::Closed => SellingState::Closed,
+        _ if offer.is_some_and(|offer| offer.is_paused) => SellingState::Paused,
+        SchedulePhase::Scheduled => SellingState::Scheduled,
+        SchedulePhase::Open if available > 0 => SellingState::OnSale,
+        SchedulePhase::Open if product.held > 0 => SellingState::InCarts,
+        SchedulePhase::Open if product.sold > 0 => SellingState::SoldOut,
+        SchedulePhase::Open => SellingState::NoStock,
+        _ => SellingState::Closed,
+    }
+}

@@ -1,0 +1,156 @@
+//! An operator's changes of one product.
+//!
+//! A change of the stock takes two calls. The first changes nothing, and returns the change with an
+//! id and a moment. The page stores it, and sends it until it has seen an outcome. So a repeat
+//! takes effect once, and a late count does not bring back what was sold meanwhile.
+
+use schemars::JsonSchema;
+use serde::{Deserialize, Serialize};
+use sluice_client::{
+    Client, Count, Error, ProductId, ReservationKey, StockChange, TermsChange, new_reservation_id,
+};
+use sluice_stock_file::count_moment;
+
+use super::listing::existing;
+use crate::desk::{StaffDesk, parsed};
+use crate::error::{ConsoleError, ConsoleResult};
+
+#[derive(Clone, Copy, Debug, PartialEq, Serialize, Deserialize, JsonSchema)]
+#[serde(rename_all = "snake_case")]
+enum StockEditKind {
+    Restock,
+    WriteOff,
+    Count,
+}
+
+/// The numbers are texts, as the person has typed them.
+#[derive(Deserialize)]
+pub(crate) struct TypedStockEdit {
+    kind: StockEditKind,
+    #[serde(deserialize_with = "parsed")]
+    number: ProductId,
+    units: String,
+    unshipped: Option<String>,
+}
+
+#[derive(Debug, Serialize, Deserialize, JsonSchema)]
+pub(crate) struct StockEdit {
+    kind: StockEditKind,
+    number: String,
+    units: u32,
+    unshipped: u32,
+    id: String,
+    taken_ms: Option<u64>,
+}
+
+#[derive(Serialize, JsonSchema)]
+pub(crate) struct PreparedStockEdit {
+    edit: StockEdit,
+    risk: Option<RecountRisk>,
+}
+
+/// A count would free units, although some of them may be sold and not yet shipped.
+#[derive(Serialize, JsonSchema)]
+struct RecountRisk {
+    free_before: u64,
+    free: u64,
+    may_be_sold: u64,
+}
+
+#[derive(Debug, Serialize, JsonSchema)]
+pub(crate) struct StockEditResult {
+    /// The free units before and after a count, unless it is a repeat.
+    free: Option<(u64, u64)>,
+}
+
+#[derive(Debug, Deserialize)]
+pub(crate) struct ProductLimitEdit {
+    #[serde(deserialize_with = "parsed")]
+    number: ProductId,
+    limit: String,
+}
+
+#[derive(Serialize, JsonSchema)]
+pub(crate) struct NewProductLimit {
+    limit: u32,
+}
+
+pub(crate) async fn prepare(
+    desk: &StaffDesk<'_>,
+    typed: TypedStockEdit,
+) -> ConsoleResult<PreparedStockEdit> {
+    let edit = StockEdit {
+        kind: typed.kind,
+        number: typed.number.0.to_string(),
+        units: read_units(&typed.units)?,
+        unshipped: typed.unshipped.as_deref().map_or(Ok(0), read_units)?,
+        id: new_reservation_id().to_string(),
+        taken_ms: count_moment(None, desk.client.stream_bounds().await?.at.time_ms),
+    };
+    let product = existing(desk, &typed.number.into()).await?;
+    if edit.kind != StockEditKind::Count {
+        return Ok(PreparedStockEdit { edit, risk: None });
+    }
+    let preview = desk.client.preview_count(edit.to_count(product.id)).await?;
+    ConsoleError::check(&preview)?;
+    let risk = preview.effect.map(|effect| RecountRisk {
+        free_before: effect.free_before,
+        free: effect.free,
+        may_be_sold: effect.may_be_sold(product.sold.saturating_sub(edit.unshipped.into())),
+    });
+    let risk = risk.filter(|risk| risk.may_be_sold > 0);
+    Ok(PreparedStockEdit { edit, risk })
+}
+
+pub(crate) async fn change(
+    desk: &StaffDesk<'_>,
+    edit: StockEdit,
+) -> ConsoleResult<StockEditResult> {
+    desk.audited(&edit, edit.send(desk.client)).await
+}
+
+pub(crate) async fn set_limit(
+    desk: &StaffDesk<'_>,
+    edit: ProductLimitEdit,
+) -> ConsoleResult<NewProductLimit> {
+    let limit = read_units(&edit.limit)?;
+    let terms = TermsChange { per_user_limit: Some(limit), ..TermsChange::default() };
+    let make = async { ConsoleError::check(&desk.client.change_terms(edit.number, terms).await?) };
+    desk.audited(&edit, make).await?;
+    Ok(NewProductLimit { limit })
+}
+
+impl StockEdit {
+    fn to_count(&self, product: ProductId) -> Count {
+        Count::new(product, self.units).unshipped(self.unshipped).taken_at(self.taken_ms)
+    }
+
+    async fn send(&self, client: &Client) -> ConsoleResult<StockEditResult> {
+        let product: ProductId = self.number.parse().map_err(ConsoleError::invalid)?;
+        let id: ReservationKey = self.id.parse().map_err(ConsoleError::invalid)?;
+        let change = StockChange::new(product, self.units).with_key(&id);
+        let result = match self.kind {
+            StockEditKind::Restock => client.restock_with(change).await.map(|it| (it, None)),
+            StockEditKind::WriteOff => client.write_off_with(change).await.map(|it| (it, None)),
+            StockEditKind::Count => {
+                let count = self.to_count(product).with_id(&id);
+                client.set_count_with_report(count).await.map(|it| (it.outcome, it.effect))
+            }
+        };
+        if let Err(Error::TooOld { .. } | Error::MaybeForgotten { .. }) = result {
+            return Err(ConsoleError::forgotten(
+                "Sluice no longer knows whether it has made this change. Check the stock.",
+            ));
+        }
+        let (outcome, effect) = result?;
+        ConsoleError::check(&outcome)?;
+        Ok(StockEditResult { free: effect.map(|effect| (effect.free_before, effect.free)) })
+    }
+}
+
+fn read_units(text: &str) -> ConsoleResult<u32> {
+    let rule = format!("enter a whole number of units instead of {}", sluice_input::quote(text));
+    let units = sluice_input::read_count(text);
+    let units = units.map_err(|error| ConsoleError::invalid(error.explain(&rule)))?;
+    u32::try_from(units).map_err(|_| ConsoleError::invalid(format!("{units} units are too many")))
+}

@@ -1,0 +1,92 @@
+// The list of all products, and the words for the state of one.
+
+import { call } from "./api.js";
+import { count } from "./format.js";
+import { keepCurrent, update } from "./live.js";
+import { pager } from "./pager.js";
+import { address, badge, bar, fill, h, heading, link, name, note, table, textInput } from "./view.js";
+
+/** @import {ProductCursor, SellingState, StockedProduct} from "./replies.js" */
+
+/** @type {Record<SellingState, [import("./view.js").Level, string]>} */
+const STATES = {
+  retired: ["quiet", "Retired"],
+  capacity: ["quiet", "Capacity"],
+  closed: ["quiet", "Not on sale"],
+  paused: ["warn", "Paused"],
+  scheduled: ["info", "Scheduled"],
+  on_sale: ["good", "On sale"],
+  in_carts: ["warn", "All in carts"],
+  sold_out: ["info", "Sold out"],
+  no_stock: ["quiet", "No stock"],
+};
+
+const ORDER =
+  "Up to 30 busy products come first: those with a shortfall, then by their units in carts, then by their sold units.";
+
+/** @param {StockedProduct} product */
+export const productBadge = ({ state, shortfall }) =>
+  shortfall > 0 ? badge("bad", `Shortfall of ${count(shortfall)}`) : badge(...STATES[state]);
+
+/** @param {HTMLElement} root @param {import("./api.js").Visit} visit */
+export async function productListPage(root, { query, left }) {
+  const text = query.get("text") ?? "";
+  async function load(/** @type {ProductCursor | undefined} */ from) {
+    const { products, next, is_partial } = await call("products", { text, from });
+    const none = text
+      ? "No SKU begins like this, and no title has these words."
+      : "There is no product yet. A new drop creates its products.";
+    const content = [
+      products.length > 0 ? productTable(products) : h("p", {}, none),
+      !text && products.length > 0 && note(ORDER),
+      is_partial && note("There may be more. A whole SKU is always found."),
+    ];
+    return { content, next };
+  }
+
+  const list = pager("products", load, update);
+  await list.reload();
+  if (left.aborted) return;
+  const warning = h("div", { role: "alert" });
+  const body = h("div", { class: "card" }, list.element);
+  fill(root, heading({ title: "Products" }, filter(text)), warning, body);
+  await keepCurrent(left, warning, list.reload);
+}
+
+/** @param {string} value */
+function filter(value) {
+  const label = "SKU or title";
+  const input = textInput({ type: "search", value, placeholder: label, "aria-label": label });
+  const form = h("form", { role: "search", class: "buttons" }, input, h("button", {}, "Find"));
+  form.addEventListener("submit", (event) => {
+    event.preventDefault();
+    location.hash = address("products", { text: input.value.trim() });
+  });
+  return form;
+}
+
+/** @param {StockedProduct[]} products */
+function productTable(products) {
+  const rows = products.map((row) => {
+    const { product, free, held, sold } = row;
+    const sku = link(address("product", { sku: product }), product);
+    const title = h("div", { class: "titled" }, sku, row.title !== null && note(name(row.title)));
+    return [
+      h("div", { class: "line spread" }, title, productBadge(row)),
+      free !== null && bar(Object.entries({ sold, held }), free + held + sold),
+      count(sold),
+      count(held),
+      free === null ? "no limit" : count(free),
+    ];
+  });
+  return table(
+    [
+      ["Product", "main"],
+      ["Taken", "optional"],
+      ["Sold", "number"],
+      ["In carts", "number"],
+      ["Free", "number"],
+    ],
+    rows,
+  );
+}
