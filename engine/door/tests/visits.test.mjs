@@ -1,6 +1,9 @@
 // Generates drops in which one thing happens at a random moment, and visits them in Chromium. No
 // honest buyer may lose a turn, be overtaken, loop, buy twice or read something false.
 //
+// If the machine has stalled for a second, an overtaking or a line that has moved in a standstill
+// is only reported. A seed does not fix the draw.
+//
 // SLUICE_VISIT_SEEDS lists the seeds, such as 3,11,19. Eight seeds in a row have each incident.
 
 import { after, before, it } from "node:test";

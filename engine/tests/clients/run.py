@@ -1,4 +1,13 @@
-"""Runs the scenarios for each client library, against real nodes and through a faulty proxy."""
+"""Runs the scenarios for each client library, against real nodes and through a faulty proxy.
+
+The nodes are aged: each has forgotten an id and a sold order, and has folded another. The suite
+must also find the wrong clients of `mutants.py`.
+
+Today's package must have each name, signature and field that a release has recorded, and must run a
+program that was written against it. A released package plays the scenarios whose `since` names its
+release or an earlier one. In some, the proxy adds the fields, statuses and kinds of events that a
+later server might send.
+"""
 
 import argparse
 import asyncio

@@ -6,6 +6,19 @@
    from the tables of its sink. With an even seed, it also folds its orders.
 
 `allowed.py` has the differences that are allowed.
+
+The answers, the reads, the console's pages and the sink's tables must agree, and `sluice reconcile`
+must find nothing. Times and sequences differ between twins, but those of an order must not change.
+
+The history has days and nights. Each night lasts until all paid orders are folded. The shop repeats
+requests for held and paid orders on any day, and other requests only on their own day. If a day has
+outlasted the retention time, the twin starts again with a longer one. So a slow machine changes no
+result.
+
+To add a kind of request, give it a method in `shop.py` and a name in `KINDS`. The history goes on
+until each kind has succeeded. It has no waiting room, no end of a limit's period, and no id that is
+used for a second purchase. The cluster is lost at night, because no record has its refusals.
+Afterwards, the shop sends no outdated request for an open cart.
 """
 
 import argparse

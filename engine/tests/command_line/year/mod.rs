@@ -1,6 +1,12 @@
 //! A year of a shop, in virtual time. Each drop must give the answers and results of its *twin*:
 //! a new node that has only this drop, with the same units and keys, and that nothing disturbs.
 //!
+//! Only sequences and signatures may differ. The ledger's tables and its image must level off,
+//! apart from the record of each return, which stays until its product is retired.
+//!
+//! The history has no bundle and no beacon. Nobody waits in a room when the node is lost, and
+//! nobody pays late across the restore, because a catch-up keeps neither.
+//!
 //! - `steps`: what can happen; `history`: generates it from a seed
 //! - `buyers`, `staff`, `server`: take the steps of their kind
 //! - `player`: plays a history, and notes the answers

@@ -2,6 +2,13 @@
 //! logs have what the programs around a shop send: imports, pools, bindings, definitions and
 //! restores.
 //!
+//! A server trusts the number that a client sends beside a text. So tests of the model give two
+//! texts one number, as if their hashes collided. The model does not know the order of a lookup. It
+//! checks that an order exists in which no page has skipped or repeated a reservation.
+//!
+//! For drops, the model recounts each quota, limit and result from the orders, and takes only the
+//! ranges of single fields from the protocol. The logs must reach each of its rare cases.
+//!
 //! - `carts`: chooses requests for carts, and for old orders
 //! - `customers`: chooses buyer keys, and the users who are forgotten
 //! - `drops`: shops that run drops
