@@ -53,7 +53,8 @@ impl Lookup {
         Self { limit_of: Some(product.into()), ..self }
     }
 
-    /// Selects only those that are held, confirmed, cancelled or expired.
+    /// Selects only those that are held, confirmed, cancelled or expired. In a lookup of a user,
+    /// `Applied` selects the items of returns instead.
     pub fn state(self, state: impl Into<Option<ReservationState>>) -> Self {
         Self { state: state.into(), ..self }
     }

@@ -2,7 +2,7 @@
 
 use sluice_protocol::ban::UserIdItem;
 use sluice_protocol::operation::RequestItems;
-use sluice_protocol::staff::{PurchaseItem, PurchaseReply, RefusalReply, SaleLockItem};
+use sluice_protocol::staff::{PurchaseItem, PurchaseReply, RefusalReply, SaleLockItem, VisitReply};
 use sluice_protocol::{Answer, Status, UserId};
 
 use crate::client::Client;
@@ -22,6 +22,15 @@ impl Client {
     pub async fn recent_refusals(&self, user: UserId) -> Result<Vec<RefusalReply>, Error> {
         let reply = self.send(RequestItems::ListRefusals(&UserIdItem::new(user))).await?;
         let rows = reply.rows::<RefusalReply>().iter();
+        let rows = rows.map(|row| is_done(&row.answer).then_some(*row));
+        rows.collect::<Option<_>>().ok_or(Error::Unanswered)
+    }
+
+    /// Returns what a node still knows about a user in the lines, sorted by line and time.
+    #[doc(hidden)]
+    pub async fn line_visits(&self, user: UserId) -> Result<Vec<VisitReply>, Error> {
+        let reply = self.send(RequestItems::ListVisits(&UserIdItem::new(user))).await?;
+        let rows = reply.rows::<VisitReply>().iter();
         let rows = rows.map(|row| is_done(&row.answer).then_some(*row));
         rows.collect::<Option<_>>().ok_or(Error::Unanswered)
     }

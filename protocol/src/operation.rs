@@ -59,6 +59,7 @@ use crate::returns::ReturnTermsItem;
 use crate::sale::{PutSaleItem, SaleKeyItem, SaleName, SalePageItem, SaleProductItem, SaleReply};
 use crate::staff::{
     PURCHASES_MAX, PurchaseItem, PurchaseReply, RefusalReply, SaleLockItem, USER_REFUSALS_MAX,
+    USER_VISITS_MAX, VisitReply,
 };
 use crate::stock::{BuyerItem, CountItem, ListReservationsItem, SetStockItem};
 use crate::ticket::{SignTicketItem, TicketReserveItem};
@@ -366,6 +367,9 @@ operations! {
     /// Removes the name, the notes and the keys of a user from the ledger.
     ForgetUser = 0x7D, since 3: UserIdItem, 1 => Answer, Each;
         [Operate], Write(ExistingReservations), texts USER => NONE;
+    /// Reads what the node still knows about a user in the lines.
+    ListVisits = 0x7E, since 4: UserIdItem, 1 => VisitReply, Page(USER_VISITS_MAX);
+        [Buy, Support], Read;
 }
 
 impl RequestItems<'_> {

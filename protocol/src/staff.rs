@@ -1,5 +1,5 @@
-//! The requests behind the console and `sluice explain`. They need version 3 of the protocol, and
-//! write nothing to the log. This module is internal to Sluice.
+//! The requests behind the console and `sluice explain`. They write nothing to the log. This
+//! module is internal to Sluice.
 
 use zerocopy::FromZeros;
 use zerocopy::little_endian::{U32, U64};
@@ -7,6 +7,8 @@ use zerocopy::little_endian::{U32, U64};
 use crate::request::RequestItem;
 use crate::response::{Answer, LedgerPosition};
 use crate::sale::SaleName;
+use crate::status::byte_enum;
+use crate::text::KeyKind;
 use crate::ticket::TicketFault;
 use crate::wire_type::layouts;
 use crate::{ProductId, Status, UserId};
@@ -19,6 +21,52 @@ pub const USER_REFUSALS_MAX: usize = 4;
 
 /// The longest time for which one request locks a sale, in milliseconds.
 pub const SALE_LOCK_MS_MAX: u32 = 10_000;
+
+/// The most rows in the reply to ListVisits.
+pub const USER_VISITS_MAX: usize = 64;
+
+/// The letters of a [`KeyKind`], in the order of their codes. So a kind fits into 6 bytes.
+const KIND_LETTERS: &[u8; 38] = b"\0abcdefghijklmnopqrstuvwxyz0123456789_";
+
+byte_enum! {
+    /// What a user has done in a line, or from 32 on, where the user stands now.
+    VisitStep {
+        /// Has joined the early list. The number is the user.
+        JoinedEarly = 1,
+        /// Has joined later. The number is that among the late joins.
+        JoinedLate = 2,
+        /// Has got the early place of the user in the number.
+        GotEarlyPlace = 3,
+        /// Has got the late place with this number from another user.
+        GotLatePlace = 4,
+        /// Has fetched a ticket that ends at the time in the number.
+        GotTicket = 5,
+        /// Has reserved units with a ticket.
+        UsedTicket = 6,
+        /// Has given a place or a ticket to another user.
+        GaveAway = 7,
+        /// Has given up a turn.
+        Left = 8,
+        /// A join or a claim was refused with the status in the number.
+        TurnedAway = 9,
+        /// The line starts at the time in the number.
+        AwaitsDraw = 32,
+        /// About this number of places are ahead.
+        Waits = 33,
+        /// The line calls the place, and the user has not claimed yet.
+        IsCalled = 34,
+        /// The user has claimed, and waits for the end of the wave or for units.
+        HasClaimed = 35,
+        /// Has a ticket until the time in the number.
+        HasTicket = 36,
+        /// The line has passed the place, and would still forgive the absence.
+        CanReturn = 37,
+        /// The place can get no further ticket.
+        IsPassed = 38,
+        /// The line has ended, or is switched off.
+        LineEnded = 39,
+    }
+}
 
 layouts! {
     /// Asks which answer a reserve would get now.
@@ -63,9 +111,28 @@ layouts! {
         time_ms: U64 => u64,
         /// The status of the refusal.
         status: u8,
-        /// For `BadTicket`, the fault of the ticket.
+        /// For `BadTicket`, the fault of the ticket. Otherwise the sum of 1 if a confirm was
+        /// refused, and 2 if the answer had `FLAG_OF_DROP`.
         fault: u8,
-        reserved: [u8; 6] as WireForm::Reserved,
+        /// The kind of the key that has caused the refusal, with 6 bits for each letter, or zero.
+        key_letters: [u8; 6],
+    }
+
+    /// One thing that a node knows about a user in a line.
+    pub struct VisitReply: Debug {
+        /// `Done`, or the reason why there is no list.
+        pub answer: Answer,
+        /// The sale. Zero if it was removed.
+        pub sale: SaleName,
+        /// The id of the line.
+        line_id: U64 => u64,
+        /// When it happened, in ledger time.
+        time_ms: U64 => u64,
+        /// Its meaning depends on the step.
+        number: U64 => u64,
+        /// The [`VisitStep`].
+        step: u8,
+        reserved: [u8; 7] as WireForm::Reserved,
     }
 
     /// Takes, renews or ends the lock of a sale. The lock stops only other requests of this kind.
@@ -113,11 +180,39 @@ impl PurchaseReply {
 }
 
 impl RefusalReply {
+    /// The bit of `fault` for a refused confirm.
+    pub const AT_PAYMENT: u8 = 1;
+
+    /// The bit of `fault` for a pause, and for too many unpaid holds.
+    pub const OF_DROP: u8 = 2;
+
     /// Creates the row. `cause` has the bytes of the status and of the fault.
     pub fn new(answer: Answer, product: ProductId, time_ms: u64, cause: [u8; 2]) -> Self {
         let [status, fault] = cause;
         let product = product.0.into();
-        Self { answer, product, time_ms: time_ms.into(), status, fault, reserved: [0; 6] }
+        Self { answer, product, time_ms: time_ms.into(), status, fault, key_letters: [0; 6] }
+    }
+
+    /// Sets [`Self::key_kind`].
+    #[must_use]
+    pub fn with_key(self, kind: KeyKind) -> Self {
+        let code = |letter| KIND_LETTERS.iter().position(|it| *it == letter).unwrap_or(0) as u64;
+        let bits = kind.as_str().bytes().rev().fold(0, |bits, letter| bits << 6 | code(letter));
+        let [key_letters @ .., _, _] = u64::to_le_bytes(bits);
+        Self { key_letters, ..self }
+    }
+
+    /// The kind of the key that has caused the refusal.
+    pub fn key_kind(&self) -> Option<KeyKind> {
+        let bits = self.key_letters.iter().rev().fold(0, |bits, byte| bits << 8 | u64::from(*byte));
+        let letter =
+            |nth: usize| *KIND_LETTERS.get((bits >> (6 * nth)) as usize % 64).unwrap_or(&0);
+        (bits != 0).then(|| KeyKind::from_bits(u64::from_le_bytes(std::array::from_fn(letter))))
+    }
+
+    /// Whether the refusal has [`Self::AT_PAYMENT`] or [`Self::OF_DROP`].
+    pub fn has(&self, bit: u8) -> bool {
+        self.status() != Some(Status::BadTicket) && self.fault & bit != 0
     }
 
     /// The status of the refusal. `None` if this version does not know it.
@@ -128,6 +223,24 @@ impl RefusalReply {
     /// What was wrong with the ticket.
     pub fn fault(&self) -> Option<TicketFault> {
         TicketFault::from_byte(self.fault)
+    }
+}
+
+impl VisitReply {
+    /// Creates a row without a step.
+    pub fn new(at: LedgerPosition, sale: SaleName, line_id: u64) -> Self {
+        Self { answer: Answer::done(at, 0), sale, line_id: line_id.into(), ..Self::new_zeroed() }
+    }
+
+    /// Sets the step.
+    #[must_use]
+    pub fn with_step(self, step: VisitStep, time_ms: u64, number: u64) -> Self {
+        Self { step: step as u8, time_ms: time_ms.into(), number: number.into(), ..self }
+    }
+
+    /// `None` if this version does not know it.
+    pub fn step(&self) -> Option<VisitStep> {
+        VisitStep::from_byte(self.step)
     }
 }
 

@@ -114,7 +114,7 @@ layouts! {
         cursor: U32 => u32,
         /// The maximum number of reservations: 1 to `RESERVATIONS_PAGE_MAX`.
         limit: U32 => u32,
-        /// Held, Confirmed, Cancelled or Expired. 0 = all of them.
+        /// Held, Confirmed, Cancelled or Expired. 0 = all of them. Applied = the returns of `user`.
         state: u8 => u8,
         flags: u8 {
             /// Only the reservations of `user`.

@@ -6,6 +6,7 @@ use std::time::{Duration, Instant};
 
 use sluice_core::request::ReplyItems;
 use sluice_core::session::RequestItems as R;
+use sluice_protocol::ban::UserIdItem;
 use sluice_protocol::group::GroupName;
 use sluice_protocol::line::{ClaimItem, JoinLineItem, LineView, Place, SignedReply};
 use sluice_protocol::request::{ReservationIdItem, ReserveItem};
@@ -142,6 +143,7 @@ impl SweepShop {
     /// Lets a user join the line of [`line_sale`].
     pub(super) fn join_line(&mut self, user: UserId) -> SweepResult<Place> {
         let reply = self.time_done(R::JoinLine(&[JoinLineItem::new(line_sale(), user, 0)]))?;
+        self.time_done(R::ListVisits(&UserIdItem::new(user)))?;
         Ok(reply.to_rows::<SignedReply>()[0].place())
     }
 

@@ -828,15 +828,17 @@ export interface Answer {
   readonly lookup?: string;
   /** The number that the ledger has given to a product with a name. */
   readonly productNumber?: bigint;
-  /** Whether a reserve would succeed. */
+  /** Whether a reserve without keys would succeed. */
   readonly canBuy?: boolean;
+  /** The kinds of keys, such as `card`, whose limit or ban can still refuse it. */
+  readonly uncheckedKeys?: readonly string[];
   /** The status that this reserve would get, such as `reserved` or `limit_reached`. */
   readonly answer?: string;
   /** One sentence for each obstacle that was found. The first is that of `answer`. */
   readonly obstacles?: readonly string[];
   /** The orders that count towards a limit which refuses. */
   readonly orders?: readonly string[];
-  /** Sentences about what the answer assumes. */
+  /** Sentences about what the answer assumes, and about the time in the waiting room. */
   readonly remarks?: readonly string[];
   /** Sentences about the last refusals of the customer that the leader still knows. */
   readonly refusals?: readonly string[];

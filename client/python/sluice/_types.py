@@ -878,7 +878,9 @@ class Answer(Record):
     product_number: int | None = None
     """The number that the ledger has given to a product with a name."""
     can_buy: bool | None = None
-    """Whether a reserve would succeed."""
+    """Whether a reserve without keys would succeed."""
+    unchecked_keys: tuple[str, ...] | None = None
+    """The kinds of keys, such as `card`, whose limit or ban can still refuse it."""
     answer: str | None = None
     """The status that this reserve would get, such as `reserved` or `limit_reached`."""
     obstacles: tuple[str, ...] | None = None
@@ -886,7 +888,7 @@ class Answer(Record):
     orders: tuple[str, ...] | None = None
     """The orders that count towards a limit which refuses."""
     remarks: tuple[str, ...] | None = None
-    """Sentences about what the answer assumes."""
+    """Sentences about what the answer assumes, and about the time in the waiting room."""
     refusals: tuple[str, ...] | None = None
     """Sentences about the last refusals of the customer that the leader still knows."""
     time_ms: int | None = None

@@ -1,17 +1,18 @@
 //! Accounts that share cards buy, exchange, give away and are forgotten while leaders are killed.
-//! The checkers compare each answer with the model.
+//! The checkers compare each answer with the model. Support reads their stories on each node.
 
 use std::cell::Cell;
 
 use futures_util::future::join_all;
 use sluice_client::{
-    Basket, BuyerKey, Client, ConfirmOutcome, Error, KeyLimit, ProductId, ProductTerms,
+    Basket, BuyerKey, Client, ConfirmOutcome, Error, KeyLimit, LineChange, ProductId, ProductTerms,
     Replacement, SaleChange,
 };
-use sluice_testkit::until;
+use sluice_testkit::{http_request, until};
 
 use crate::harness::evidence::check_and_report;
 use crate::harness::{ClusterHarness, run, seed};
+use crate::statements::ops_address;
 
 const SIZES: [ProductId; 2] = [ProductId(42), ProductId(43)];
 const CARDS: u32 = 8;
@@ -55,6 +56,44 @@ fn a_card_buys_exactly_its_limit_while_leaders_are_killed() {
         harness.wait_until_caught_up().await;
         let evidence = harness.stop_for_evidence().await;
         check_and_report(&evidence, || harness.log_output());
+    });
+}
+
+#[test]
+fn each_node_tells_a_transfer_a_refused_card_and_a_join_after_the_leader_has_died() {
+    run(async {
+        let mut harness = ClusterHarness::start(seed(), &[]).await;
+        let client = harness.client().await;
+        open_sale(&client).await.unwrap();
+        let key = [BuyerKey::new(b"the secret of the shop", "card", "one").unwrap()];
+        for user in ["ann", "bob"] {
+            let basket = Basket::new(user).with_new_id(user).item(SIZES[0], LIMIT);
+            assert!(client.reserve_basket(&basket).await.unwrap().is_reserved());
+            let outcome = client.confirm_with_keys(user, None, &key).await.unwrap().outcome;
+            assert_eq!(matches!(outcome, ConfirmOutcome::LimitReached { .. }), user == "bob");
+        }
+        let transfer = Replacement::transfer("ann", "bob");
+        assert!(client.replace_order(&transfer).await.unwrap().outcome.is_done());
+        assert!(client.put_line("drop", LineChange::default()).await.unwrap().is_done());
+        let _ = client.join_line("drop", "bob", 0).await.unwrap();
+        let leader = harness.leader().await;
+        harness.kill(leader);
+
+        let told = [
+            ("ann", "Transferred 2 × 42 to bob"),
+            ("bob", "ann paid in the order ann"),
+            ("bob", "the limit for each card"),
+            ("bob", "Joined the waiting room"),
+        ];
+        for node in harness.running() {
+            let ops = ops_address(&harness, node);
+            for (customer, words) in told {
+                let request = format!(r#"POST /console/api/customer {{"customer":"{customer}"}}"#);
+                let headers = [("Content-Type", "application/json")];
+                let story = || http_request::send(&ops, None, &request, headers);
+                until(words, async || story().text().contains(words)).await;
+            }
+        }
     });
 }
 

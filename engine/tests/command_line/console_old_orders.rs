@@ -55,7 +55,8 @@ fn support_finds_a_folded_order_after_a_restart_and_takes_it_back_in_three_ways(
         });
         call(&shop, "help", &form);
     }
-    assert_eq!(page_of_ann(&shop)["orders"][1]["sentences"][1], "Returned 3 × SHOE.");
+    let labels = json!(["Partly exchanged", "Partly returned", "Partly transferred"]);
+    assert_eq!(page_of_ann(&shop)["orders"][1]["labels"], labels);
 
     let shop = shop.restart_with(&["--console-index-memory", "0B"]);
     assert_eq!(found(&shop, "bob", "customers"), json!(["bob"]));

@@ -172,6 +172,7 @@ pub fn calls_in(items: RequestItems<'_>, texts: &TextList) -> Option<Vec<FrameCa
         | R::ExchangeBulletins(_)
         | R::QueryPurchase(_)
         | R::ListRefusals(_)
+        | R::ListVisits(_)
         | R::LockSale(_)
         | R::ListGroups(_)
         | R::ListMembers(_)

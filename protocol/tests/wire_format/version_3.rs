@@ -12,7 +12,9 @@ use sluice_protocol::replacement::{AcceptReplacementsItem, MoveHoldItem, Replace
 use sluice_protocol::response::LedgerPosition;
 use sluice_protocol::returns::ReturnTermsItem;
 use sluice_protocol::sale::SaleName;
-use sluice_protocol::staff::{PurchaseItem, PurchaseReply, RefusalReply, SaleLockItem};
+use sluice_protocol::staff::{
+    PurchaseItem, PurchaseReply, RefusalReply, SaleLockItem, VisitReply, VisitStep,
+};
 use sluice_protocol::ticket::{KeySecret, Ticket, TicketKey};
 use sluice_protocol::{Answer, ProductId, ReservationState, UserId};
 use zerocopy::IntoBytes;
@@ -163,6 +165,11 @@ fn the_requests_of_staff_have_their_bytes() {
 
     let row = RefusalReply::new(Answer::done(at, 0), ProductId(42), 9, [5, 6]);
     assert_eq!(row.as_bytes()[48..66], [42, 0, 0, 0, 0, 0, 0, 0, 9, 0, 0, 0, 0, 0, 0, 0, 5, 6]);
+    assert_eq!(row.with_key("ab".parse().unwrap()).as_bytes()[66..], [0x81, 0, 0, 0, 0, 0]);
+    let visit =
+        VisitReply::new(at, SaleName::new("s").unwrap(), 7).with_step(VisitStep::Waits, 8, 9);
+    assert_eq!([48, 80, 88, 96, 104].map(|at| visit.as_bytes()[at]), [b's', 7, 8, 9, 33]);
+    assert_eq!((visit.as_bytes().len(), Operation::ListVisits as u8), (112, 0x7E));
     let lock = SaleLockItem::new(SaleName::new("s").unwrap(), 7, 9);
     let bytes = lock.as_bytes();
     assert_eq!((bytes.len(), bytes[0], bytes[32], bytes[40]), (48, b's', 7, 9));

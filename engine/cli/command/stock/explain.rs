@@ -16,7 +16,8 @@ use crate::command::server_client::ServerArgs;
 /// The end of `sluice explain --help`.
 const EXAMPLE: &str = "\
 The ledger judges the purchase by the rules of a reserve, and takes nothing. The
-exit code is 0 if the user can buy, and 1 if not.
+exit code is 0 if the user can buy, and 1 if not. A limit for each card or
+address is named, but not checked.
 
 Example:
   sluice explain SNK-42 --user ann@example.com";
@@ -80,7 +81,13 @@ impl ExplainArgs {
 
     fn text(&self, explanation: &PurchaseExplanation) -> String {
         let Self { user, quantity, product, .. } = self;
+        let keys = explanation.unchecked_keys.join(" and the ");
         let verdict = match explanation.can_buy {
+            true if !keys.is_empty() => {
+                format!(
+                    "It depends on the {keys}: the account {user} may buy {quantity} × {product} now."
+                )
+            }
             true => format!("Yes: {user} can buy {quantity} × {product} now."),
             false => format!("No: {user} cannot buy {quantity} × {product} now."),
         };

@@ -11,6 +11,7 @@ use sluice_input::spreadsheet::{BYTE_ORDER_MARK, push_row};
 use sluice_json::lookup::{CSV_COLUMNS, csv_rows, time_cell};
 use sluice_json::views::cause_of;
 use sluice_protocol::limits::RESERVATIONS_PAGE_MAX;
+use sluice_support::ItemTrail;
 
 use super::product_output::unknown_product;
 use super::reservation::reservation_output;
@@ -99,7 +100,8 @@ impl ReservationsArgs {
                     text += &printer::row_line(reservation_output(found)?.into_json());
                 }
             } else {
-                text += &table_lines(&page.reservations, &mut widths);
+                let remarks = self.remarks_on_returns(client, &page.reservations).await?;
+                text += &table_lines(&page.reservations, remarks, &mut widths);
             }
             listed += page.reservations.len() as u64;
             if !printer::try_print(&std::mem::take(&mut text))? {
@@ -110,6 +112,24 @@ impl ReservationsArgs {
                 _ => return Ok(self.print_summary(listed, &page)),
             }
         }
+    }
+
+    /// Only the list of a user tells returns from exchanges and transfers. That of a product would
+    /// need a lookup for each of its buyers.
+    async fn remarks_on_returns(
+        &self,
+        client: &Client,
+        page: &[NamedReservation],
+    ) -> Result<Vec<Vec<String>>, CommandError> {
+        if self.user.is_some() {
+            return Ok(ItemTrail::read_all(client, page)
+                .await?
+                .iter()
+                .map(ItemTrail::remarks)
+                .collect());
+        }
+        let remark = |units: u32| (units > 0).then(|| format!("{units} returned or replaced"));
+        Ok(page.iter().map(|found| Vec::from_iter(remark(found.returned))).collect())
     }
 
     /// `None` if no product has the name. All pages use its number, because a name can be reused.
@@ -183,9 +203,14 @@ fn parse_list_limit(text: &str) -> Result<u64, String> {
 }
 
 /// Formats one page. `widths` are 0 before the header, and grow if a later page needs more.
-fn table_lines(page: &[NamedReservation], widths: &mut [usize; TABLE_COLUMNS.len()]) -> String {
+fn table_lines(
+    page: &[NamedReservation],
+    remarks: Vec<Vec<String>>,
+    widths: &mut [usize; TABLE_COLUMNS.len()],
+) -> String {
     let header = (widths[0] == 0 && !page.is_empty()).then(|| TABLE_COLUMNS.map(str::to_owned));
-    let rows: Vec<_> = header.into_iter().chain(page.iter().map(table_cells)).collect();
+    let cells = page.iter().zip(remarks).map(|(found, remarks)| table_cells(found, remarks));
+    let rows: Vec<_> = header.into_iter().chain(cells).collect();
     for row in &rows {
         for (width, cell) in widths.iter_mut().zip(row) {
             *width = cell.chars().count().max(*width);
@@ -198,14 +223,11 @@ fn table_lines(page: &[NamedReservation], widths: &mut [usize; TABLE_COLUMNS.len
     rows.iter().map(line).collect()
 }
 
-fn table_cells(found: &NamedReservation) -> [String; TABLE_COLUMNS.len()] {
+fn table_cells(found: &NamedReservation, on_returns: Vec<String>) -> [String; TABLE_COLUMNS.len()] {
     let state = found.state.name();
-    let remarks = [
-        cause_of(found.reason).map(str::to_owned),
-        found.is_drawn().then(|| "drawn".to_owned()),
-        (found.returned > 0).then(|| format!("{} returned", found.returned)),
-    ];
-    let remarks = remarks.into_iter().flatten().collect::<Vec<_>>().join(", ");
+    let remarks =
+        [cause_of(found.reason).map(str::to_owned), found.is_drawn().then(|| "drawn".to_owned())];
+    let remarks = remarks.into_iter().flatten().chain(on_returns).collect::<Vec<_>>().join(", ");
     [
         printable(found.order_key()),
         if remarks.is_empty() { state.to_owned() } else { format!("{state} ({remarks})") },

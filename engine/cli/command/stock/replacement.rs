@@ -3,15 +3,20 @@
 use clap::Args;
 use serde_json::json;
 use sluice_client::outcome::Outcome;
-use sluice_client::{ProductKey, Replacement, ReservationKey, UserKey};
+use sluice_client::{
+    Client, Error, NamedReservation, ProductKey, Replacement, ReservationKey, ReservationState,
+    UserKey, Utc,
+};
 use sluice_json::refusals::with_pause_message;
 use sluice_json::views::replacement_report;
+use sluice_protocol::report::ReportStatus;
+use sluice_support::{BanReasons, ItemTrail, SupportWords, ToldTrail};
 
 use super::checkout::parse_item;
 use crate::command::input::arguments::{parse_reservation_key, parse_user_key};
 use crate::command::input::buyer_keys::BuyerKeyArgs;
 use crate::command::input::trace::TraceArgs;
-use crate::command::output::{CommandError, CommandOutput, Exit};
+use crate::command::output::{CommandError, CommandOutput, Exit, printable};
 use crate::command::server_client::ServerArgs;
 
 /// Give a hold to another user.
@@ -76,11 +81,10 @@ impl OldOrderArgs {
             let output = match client.replace_order(&request).await {
                 Ok(it) => {
                     let report = replacement_report(&client, &it).await;
-                    CommandOutput::of(
-                        command,
-                        fields,
-                        &with_pause_message(&client, None, report).await,
-                    )
+                    let advice = advice_after(report.status);
+                    let report = with_pause_message(&client, None, report).await;
+                    let output = CommandOutput::of(command, fields, &report);
+                    output.map(|output| advice.into_iter().fold(output, CommandOutput::note))
                 }
                 Err(error) => Err(CommandError::from(error)),
             };
@@ -135,4 +139,41 @@ impl TransferArgs {
         let request = Replacement::transfer(&self.old.order, &self.to_user);
         self.old.send("transfer", request.keep_limit(self.keep_limit))
     }
+}
+
+/// The sentences that tell an exchange or a transfer from a return and a purchase. An order
+/// that has only real returns needs none.
+pub(super) async fn tell_replacements(
+    client: &Client,
+    found: &NamedReservation,
+) -> Result<Vec<String>, Error> {
+    if found.state != ReservationState::Confirmed {
+        return Ok(Vec::new());
+    }
+    let Some(order) = client.order_of(found.clone()).await? else { return Ok(Vec::new()) };
+    let trails = match ItemTrail::read_all(client, &order.items).await {
+        // A release without texts has no exchanges.
+        Err(Error::NeedsUpgrade) => Vec::new(),
+        trails => trails?,
+    };
+    if trails.iter().all(ItemTrail::is_plain) {
+        return Ok(Vec::new());
+    }
+    let time = |ms| Utc(ms).to_string();
+    let words = SupportWords { time: &time, ban_reasons: &BanReasons::default() };
+    let told = ToldTrail::read(client, &trails, &words).await?;
+    Ok(told.origin.iter().chain(&told.returns).map(printable).collect())
+}
+
+fn advice_after(status: ReportStatus) -> Option<&'static str> {
+    if status == ReportStatus::Closed {
+        return Some("If the drop has ended, add --after-closing. A new attempt needs a new --id.");
+    }
+    if status == ReportStatus::Insufficient {
+        return Some("A later drop keeps its units until it ends. A new attempt needs a new --id.");
+    }
+    (status == ReportStatus::UnknownReservation).then_some(
+        "The order of the cart A has an id such as A#1. `sluice reservations --user USER` lists \
+         them. A new attempt needs a new --id.",
+    )
 }

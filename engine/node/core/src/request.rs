@@ -13,7 +13,7 @@ use sluice_protocol::sale::{SaleName, SalePageItem};
 use sluice_protocol::staff::PurchaseItem;
 use sluice_protocol::stock::ListReservationsItem;
 use sluice_protocol::text::{TextFields, TextList};
-use sluice_protocol::{Answer, ProductId, ReservationId};
+use sluice_protocol::{Answer, ProductId, ReservationId, UserId};
 use zerocopy::{FromBytes, Immutable, IntoBytes, Unaligned};
 
 use crate::gate::{Gate, LentTokens};
@@ -115,6 +115,8 @@ pub enum ReplicaOperation {
     ListTiers(ProductId),
     /// Reads the limits of a sale for buyer keys.
     ListKeyLimits(SaleName),
+    /// Reads what is known about a user in the lines.
+    ListVisits(UserId),
     /// Read a packed value about a drop.
     ReadDrop(ReadDropItem),
     /// Reads the components of a product.
@@ -313,6 +315,7 @@ impl ReplicaRequest {
             | ReplicaOperation::ListSaleProducts(_)
             | ReplicaOperation::ListTiers(_)
             | ReplicaOperation::ListKeyLimits(_)
+            | ReplicaOperation::ListVisits(_)
             | ReplicaOperation::ReadDrop(_)
             | ReplicaOperation::ListDraws(_)
             | ReplicaOperation::ListBans(_)

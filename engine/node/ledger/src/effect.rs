@@ -7,6 +7,7 @@
 use sluice_protocol::basket::ReturnedUnits;
 use sluice_protocol::event::{Event, EventKind, EventRecord, EventType, EventView};
 use sluice_protocol::replacement::ReplacementKind;
+use sluice_protocol::staff::VisitStep;
 use sluice_protocol::text::TextFields;
 use sluice_protocol::{Answer, ProductId, ReservationId, UserId};
 
@@ -46,6 +47,12 @@ pub trait EffectSink {
     /// Reports that the ban of a user may have been added, changed or deleted.
     fn on_ban_change(&mut self, _: UserId) {}
 
+    /// Tells support what a user has done in a line. The ledger does not store this.
+    fn on_visit(&mut self, _: UserId, _: LineVisit) {}
+
+    /// Tells support that a confirm has not sold the order of this user, with its first product.
+    fn on_refused_payment(&mut self, _: UserId, _: ProductId, _: &Answer) {}
+
     /// Reports refusals that a leader has handed over. The ledger does not store them.
     fn on_hand_over(&mut self, _: &ArchivedHandedRefusals) {}
 }
@@ -58,6 +65,23 @@ impl EffectSink for DiscardEffects {
     fn on_answer(&mut self, _: Answer) {}
     fn on_event(&mut self, _: LedgerEvent) {}
     fn on_available_change(&mut self, _: ProductId, _: i64) {}
+}
+
+/// One step of a user in a line.
+#[derive(Clone, Copy, Debug, PartialEq, Eq)]
+pub struct LineVisit {
+    /// The id of the sale.
+    pub sale: u64,
+    /// The id of the line.
+    pub line_id: u64,
+    /// What has happened.
+    pub step: VisitStep,
+    /// Its meaning depends on the step.
+    pub number: u64,
+    /// The tier of a new place. Otherwise 0.
+    pub tier: u8,
+    /// When it has happened, in ledger time.
+    pub time_ms: u64,
 }
 
 /// A committed change, as it appears in the event stream.

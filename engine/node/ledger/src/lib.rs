@@ -106,6 +106,7 @@ pub use buyers::padded_users::PaddedUsers;
 pub use carts::CartCheck;
 pub use catalogue::sales::{DropMarks, LedgerSale};
 pub use catalogue::tiers::ProductTiers;
+pub use effect::LineVisit;
 pub use image::{Image, ImageError};
 pub use lifetime::purchases::PURCHASE_BYTES;
 pub use lines::PlaceGivers;

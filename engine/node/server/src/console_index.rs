@@ -5,14 +5,18 @@
 //! While new events keep coming, it rests nine tenths of the time, and catches up afterwards.
 //! If nobody uses the console of this node, it does nothing during a rush.
 
+use std::collections::HashMap;
 use std::ops::Range;
 use std::sync::Arc;
 use std::time::{Duration, Instant};
 use std::{io, thread};
 
 use sluice_console::{HistoryKey, IndexWriter, StaffIndex, lower_priority};
+use sluice_core::ledger::LineVisit;
 use sluice_core::ledger::image::{Image, NamedRow};
 use sluice_core::stream::EventBlock;
+use sluice_protocol::event::{Event, EventType};
+use sluice_protocol::staff::VisitStep;
 use sluice_storage::events::{EventReadError, EventReader};
 
 use crate::shared::NodeShared;
@@ -156,15 +160,39 @@ impl IndexFollower {
 
     fn add(&mut self, block: &EventBlock) {
         let mut events = Vec::with_capacity(block.events().len());
+        let mut joins = Vec::new();
         for record in block.events() {
             let Some(event) = record.event() else { continue };
             let texts = block.texts_of(record);
             if event.sequence > self.named_upto {
                 self.writer.add_names_of(&event, texts);
+            } else if event.kind == EventType::Joined {
+                joins.push(event);
             }
             events.push((HistoryKey::of(event.product, texts), event));
         }
         self.writer.add_history(&events);
+        self.recall_joins(&joins);
+    }
+
+    /// Gives support the early joins from before a restart. An event names neither the sale nor
+    /// the tier, so a join counts in the lowest tier of its line.
+    fn recall_joins(&self, joins: &[Event]) {
+        let published = &self.shared.published;
+        let mut lines = HashMap::new();
+        for &Event { user, detail: line_id, time_ms, .. } in joins {
+            let (sale, tier) = *lines.entry(line_id).or_insert_with(|| {
+                let sale = published.all_sales().into_iter().find(|sale| sale.has_line(line_id));
+                let view = published.line_views().into_iter().find(|view| view.id == line_id);
+                let tier = view.and_then(|view| Some(view.tiers.first()?.tier));
+                (sale.map_or(0, |sale| sale.id), tier.unwrap_or(0))
+            });
+            let step = VisitStep::JoinedEarly;
+            published.recall_visit(
+                user.0,
+                LineVisit { sale, line_id, step, number: user.0, tier, time_ms },
+            );
+        }
     }
 
     fn needs_ledger(&self) -> bool {

@@ -4,7 +4,7 @@ import assert from "node:assert/strict";
 import { waitUntil } from "../../../tests/browser/programs.mjs";
 import {
   HOSTILE, HOSTILE_SHOWN, button, confirm, dialog, field, fillIn, hold, inspect, link, page,
-  passNight, pay, sees, shop, sku, testSteps,
+  passNight, pay, sees, shop, sku, sluice, testSteps,
 } from "./staff.mjs";
 
 async function type(text) {
@@ -93,6 +93,16 @@ testSteps("the customers of the console", {
     await search("a-3", "A-3");
     await confirm("Give more time");
     assert.equal(Number((await order()).deadline_ms), deadline + 300_000);
+    await button("Give more time").click();
+    await sees("at most", dialog());
+    await inspect("more-time");
+    const choices = await dialog().locator("option").count();
+    await field("Time to pay").selectOption({ index: choices - 1 });
+    await button("Give more time", dialog()).click();
+    await dialog().waitFor({ state: "detached" });
+    await button("Give more time").click();
+    await sees("has all the time that its products allow", dialog());
+    await button("Close").click();
     await confirm("Cancel the order");
     await sees("Support cancelled it.");
     await confirm("Ban", "Ban the customer");
@@ -105,6 +115,7 @@ testSteps("the customers of the console", {
 
   async "names stay text on the pages"() {
     await search("snk-000", sku(0));
+    await link("Paid orders").click();
     await link(HOSTILE_SHOWN).click();
     await sees(`The shop's note: ${HOSTILE_SHOWN}`);
     assert.equal(await page.locator("main img").count(), 0);
@@ -127,9 +138,18 @@ testSteps("the customers of the console", {
     await wanted.fill("NO-SUCH-SKU");
     await button("Make the exchange", dialog()).click();
     await dialog().getByText("does not exist").waitFor();
+    await inspect("exchange");
     await wanted.fill(sku(4));
     await button("Make the exchange", dialog()).click();
-    await sees(`Paid for 1 × ${sku(4)}`);
+    await sees(`Got 1 × ${sku(4)} in an exchange`);
+    await dialog().waitFor({ state: "detached" });
+    await inspect("exchanged");
+    await search("noor", "noor");
+    await link("Transferred from the order C-11").click();
+    await sees(`Transferred 1 × ${sku(2)} to noor`);
+    assert.equal(await page.getByText("Returned").count(), 0);
+    await link("Transferred into the order M-2").click();
+    await sees("Got by transfer");
     const { status, user } = await order("M-2");
     assert.deepEqual([status, user], ["confirmed", "noor"]);
   },
@@ -146,5 +166,40 @@ testSteps("the customers of the console", {
     const { user, keys: left } = await shop("GET", "reservations/K-2");
     assert.match(user, /^\d+$/);
     assert.equal(left, undefined);
+  },
+
+  async "a card over its limit, and the time in a waiting room"() {
+    sluice("product put BOOT --stock 9 --opens now");
+    for (const words of ["put boots", "product add boots BOOT", "key-limit boots card 1"]) {
+      sluice(`sale ${words}`);
+    }
+    sluice("sale open boots");
+    const keys = ["card:0000000a-000000000000000c"];
+    for (const user of ["lea", "lea-again"]) {
+      await shop("POST", "reservations", { product: "BOOT", user, quantity: 1, keys }, `L-${user}`);
+    }
+    await search("lea-again", "lea-again");
+    await sees("It depends on the card");
+    await sees("exceeded the limit for each card");
+    await inspect("card");
+
+    sluice("sale put boots --tickets required --opens +9h");
+    sluice("line put boots --rate 10/s");
+    sluice("line join boots --user wes@example.com");
+    await search("wes", "wes@example.com");
+    await sees("Waits for the draw at");
+    assert.equal(await page.getByText("Nothing is known").count(), 0);
+    await inspect("waiting");
+  },
+
+  async "a long list of orders has pages, and opens at the wanted order"() {
+    sluice("product put SOCK --stock 99 --opens now");
+    for (let n = 10; n < 37; n++) await hold(`P-${n}`, "SOCK", "pia");
+    await search("P-10", "P-10");
+    await sees("26 to 27 of 27");
+    await sees("P-10", page.locator(".marked"));
+    await inspect("many-orders");
+    await button("Previous").click();
+    await sees("Order P-36");
   },
 });

@@ -3,9 +3,10 @@
 import { call } from "./api.js";
 import { moment, plural, sentence } from "./format.js";
 import { banButton, forgetButton, orderButtons } from "./help.js";
-import { find, productAddress } from "./search.js";
+import { pagedRows, placeOf } from "./pager.js";
+import { customerAddress, find, orderAddress, productAddress } from "./search.js";
+import { titled } from "./titles.js";
 import {
-  address,
   badge,
   banner,
   buttons,
@@ -18,28 +19,21 @@ import {
   name,
   note,
   textInput,
+  toast,
 } from "./view.js";
 
-/**
- * @typedef {{product: string, quantity: number, returned: number}} Item
- * @typedef {{
- *   order: string, state: string, sentences: string[], items: Item[], note: string | null,
- *   keys: string[], owner: string | null, deadline_ms: number,
- * }} Order
- * @typedef {{
- *   ban: string | null, orders: Order[], refusals: {sentence: string, product: string | null}[],
- *   gaps: string[], now_ms: number, return_id: string,
- * }} Story
- * @typedef {{can_buy: boolean, obstacles: string[], remarks: string[], time_ms: number}} Explanation
- * @typedef {import("./api.js").Visit} Visit
- */
+/** @import {CustomerPage, PurchaseExplanation, RelatedOrder, ToldOrder} from "./replies.js" */
+/** @import {Visit} from "./api.js" */
+/** @import {Content, Level, Part} from "./view.js" */
 
-/** @type {Record<string, [import("./view.js").Level, string]>} */
-const STATES = {
-  held: ["warn", "In the cart"],
-  confirmed: ["good", "Paid"],
-  cancelled: ["quiet", "Cancelled"],
-  expired: ["quiet", "Not paid"],
+/** @type {Record<string, Level>} The other labels are about exchanges and transfers. */
+const LEVELS = {
+  "In the cart": "warn",
+  Paid: "good",
+  Cancelled: "quiet",
+  "Not paid": "quiet",
+  Returned: "quiet",
+  "Partly returned": "quiet",
 };
 
 /** The hash of a card or an address. Its page lists all orders that share it. */
@@ -55,7 +49,6 @@ export function customerPage(root, visit) {
 
 /** @param {HTMLElement} root @param {Visit} visit */
 export async function orderPage(root, visit) {
-  /** @type {{customer: string, order: string, was_refused: boolean}} */
   const { customer, order, was_refused } = await call("order", { order: visit.query.get("id") });
   await showCustomer(root, visit, customer, order);
   if (was_refused)
@@ -71,77 +64,116 @@ async function showCustomer(root, { session }, customer, marked) {
   const past = h("div", { class: "stack" });
   const question = purchaseQuestion(customer);
   const isKey = BUYER_KEY.test(customer);
+  const mayHelp = session.may_support && !isKey;
+  /** @type {{page: number} | undefined} */
+  let place;
 
   async function load() {
-    /** @type {Story} */
     const story = await call("customer", { customer });
     const desk = { session, customer, story, reload: () => load().then(question.askAgain) };
-    const isUnknown = !story.ban && story.orders.length + story.refusals.length === 0;
+    const lists = [story.orders, story.moved_carts, story.waiting, story.refusals];
+    const isUnknown = !story.ban && lists.every((list) => list.length === 0);
     const state = story.ban !== null && badge("bad", "Banned");
     fill(
       top,
       heading(
         { title: customer, back: ["Customers", "#search"], state },
-        banButton(desk),
-        !isKey && forgetButton(desk),
+        session.may_support && [banButton(desk), !isKey && forgetButton(desk)],
       ),
+      !session.may_support && note("You need the role support to see a ban, or to make changes."),
       story.ban && banner("bad", "Banned", h("p", {}, story.ban)),
       isUnknown && banner("warn", "Nothing is known under exactly this name", h("p", {}, SPELLING)),
     );
-    const orders = story.orders.map((order) =>
-      orderItem(order, isKey ? [] : orderButtons(desk, order), order.order === marked),
+    /** @param {ToldOrder} order */
+    const item = (order) =>
+      orderItem(order, mayHelp ? orderButtons(desk, order) : [], order.order === marked);
+    place ??= placeOf(story.orders.findIndex(({ order }) => order === marked));
+    const orders = card(
+      "Orders",
+      pagedRows("orders", story.orders, (some) => listOf(some.map(item)), place),
+      story.moved_carts.map(relatedOrder),
+      story.gaps.map((gap) => note(gap)),
     );
-    fill(
-      past,
-      card(
-        "Orders",
-        orders.length > 0 ? h("ul", { class: "list" }, orders) : h("p", {}, "None is known."),
-        story.gaps.map((gap) => note(gap)),
-      ),
-      card(
-        "Recent refusals",
-        story.refusals.length > 0
-          ? h(
-              "ul",
-              { class: "list" },
-              story.refusals.map((refusal) => h("li", {}, refusal.sentence)),
-            )
-          : h("p", {}, "None is known."),
-        note(
-          "Sluice keeps only the last few refusals, and loses some in a large crowd and at a restart.",
-        ),
-      ),
-    );
+    const attempts = h("div", { class: "columns" }, refusalsCard(story), waitingCard(story));
+    fill(past, orders, !isKey && attempts);
     return story;
   }
 
+  // The message about a change for one customer must not stand on the page of the next.
+  toast("");
   const story = await load();
-  if (isKey) return fill(root, top, past);
+  if (!mayHelp) return fill(root, top, past);
   // An answer that came later would push the buttons of the orders away from under the pointer.
   await question.suggest(story.refusals[0]?.product ?? story.orders[0]?.items[0].product ?? "");
   fill(root, top, question.element, past);
 }
 
-/** @param {Order} order @param {import("./view.js").Part[]} actions @param {boolean} isMarked */
-function orderItem({ order, state, sentences, items, note: text, keys, owner }, actions, isMarked) {
-  const isReturned = items.every((item) => item.returned === item.quantity);
+/** @param {HTMLElement[]} items */
+const listOf = (items) =>
+  items.length > 0 ? h("ul", { class: "list" }, items) : h("p", {}, "None is known.");
+
+/** @param {RelatedOrder} related */
+const relatedOrder = ({ words, order }) =>
+  h("p", {}, link(orderAddress(order), `${words} ${order}`));
+
+/** @param {string[]} sentences @returns {Content} */
+const paragraphs = (sentences) => sentences.map((text) => h("p", {}, name(text)));
+
+/** @param {ToldOrder} order @param {Part[]} actions @param {boolean} isMarked */
+function orderItem(order, actions, isMarked) {
   const title = h(
     "div",
     { class: "line" },
-    h("h3", {}, "Order ", name(order)),
-    isReturned ? badge("quiet", "Returned") : badge(...STATES[state]),
+    h("h3", {}, "Order ", name(order.order)),
+    order.labels.map((label) => badge(LEVELS[label] ?? "info", label)),
+  );
+  const products = order.items.map(({ product }) => titled(product, productAddress(product)));
+  const keys = order.keys.map((key) =>
+    link(customerAddress(key), `Orders with the same ${key.split(":")[0]}`),
   );
   return h(
     "li",
     { class: isMarked && "marked" },
     h("div", { class: "line spread" }, title, buttons(actions)),
-    h("p", {}, sentences.join(" ")),
-    text !== null && note("The shop's note: ", name(text)),
-    owner !== null && note("Customer: ", link(address("customer", { name: owner }), owner)),
-    keys.map((key) =>
-      note(link(address("customer", { name: key }), `Orders with the same ${key.split(":")[0]}`)),
+    h("div", {}, paragraphs(order.sentences)),
+    order.links.map(relatedOrder),
+    order.note !== null && note("The shop's note: ", name(order.note)),
+    order.owner !== null && note("Customer: ", link(customerAddress(order.owner), order.owner)),
+    h("div", { class: "line note" }, products, keys),
+  );
+}
+
+/** @param {CustomerPage} story */
+function waitingCard({ waiting }) {
+  const stays = waiting.map(({ sale, sentences }) =>
+    h("li", {}, h("h3", {}, sale ?? "An earlier drop"), h("div", {}, paragraphs(sentences))),
+  );
+  return card(
+    "Time in the waiting room",
+    listOf(stays),
+    note(
+      "Sluice can lose these steps at a restart and in a very large crowd. It does not know who has waited as a guest, or how long a page stayed open.",
     ),
   );
+}
+
+/** @param {CustomerPage} story */
+function refusalsCard({ refusals }) {
+  return card(
+    "Recent refusals",
+    listOf(refusals.map((refusal) => h("li", {}, name(refusal.sentence)))),
+    note(
+      "Sluice keeps only the last few refusals, and loses some in a large crowd and at a restart.",
+    ),
+  );
+}
+
+/** @param {PurchaseExplanation} explanation @param {string} units @returns {[Level, string]} */
+function verdictOf({ can_buy, unchecked_keys }, units) {
+  if (!can_buy) return ["bad", `No, the customer cannot buy ${units} now`];
+  if (unchecked_keys.length === 0) return ["good", `Yes, the customer can buy ${units} now`];
+  const keys = unchecked_keys.join(" and the ");
+  return ["warn", `It depends on the ${keys}: the account may buy ${units} now`];
 }
 
 /** @param {string} customer */
@@ -174,23 +206,18 @@ function purchaseQuestion(customer) {
         quantity: quantity.valueAsNumber,
         tier: Number(tier.value),
       };
-      /** @type {Explanation} */
-      const { can_buy, obstacles, remarks, time_ms } = await call("explain", question);
-      const units = plural(question.quantity, "unit");
-      const verdict = can_buy
-        ? `Yes, the customer can buy ${units} now`
-        : `No, the customer cannot buy ${units} now`;
+      const explanation = await call("explain", question);
+      const { obstacles, remarks, time_ms } = explanation;
       const asOf = note(
-        link(productAddress(question.product), question.product),
+        titled(question.product, productAddress(question.product)),
         `, checked at ${moment(time_ms, { timeStyle: "medium" })}. The check takes no unit.`,
       );
       if (nth === asked)
         fill(
           answer,
           banner(
-            can_buy ? "good" : "bad",
-            verdict,
-            [...obstacles, ...remarks].map((text) => h("p", {}, text)),
+            ...verdictOf(explanation, plural(question.quantity, "unit")),
+            paragraphs([...obstacles, ...remarks]),
             asOf,
           ),
         );

@@ -2,20 +2,20 @@
 
 import { call, CallError } from "./api.js";
 import { ask, tell } from "./dialog.js";
-import { moment } from "./format.js";
+import { duration, moment } from "./format.js";
 import { button, choice, field, h, note, select, textInput, toast } from "./view.js";
 
 /**
- * @typedef {import("./customer.js").Order} Order
+ * @typedef {import("./replies.js").ToldOrder} Order
  * @typedef {{
- *   session: import("./api.js").Session, customer: string, story: import("./customer.js").Story,
- *   reload: () => Promise<void>,
+ *   session: import("./api.js").Session, customer: string,
+ *   story: import("./replies.js").CustomerPage, reload: () => Promise<void>,
  * }} Desk
  * @typedef {Omit<import("./dialog.js").Question, "act"> & {change: () => object, done: string}} Help
  */
 
 const MINUTE_MS = 60_000;
-const DAY_MS = 86_400_000;
+const HOUR_MS = 3_600_000;
 
 /** @param {Desk} desk @param {Order} order */
 export function orderButtons(desk, order) {
@@ -44,13 +44,17 @@ export function forgetButton(desk) {
   return helpButton(desk, "Forget", () => forgetting(desk));
 }
 
-/** @param {Desk} desk @param {string} text @param {() => Help} prepare */
+/** @param {Desk} desk @param {string} text @param {() => Help | Promise<Help>} prepare */
 function helpButton(desk, text, prepare) {
   return button(text, async () => {
-    const { change, done, ...question } = prepare();
+    const reload = () => desk.reload().catch((error) => tell("The page is not current", error));
+    const help = await Promise.resolve(prepare()).catch((error) => tell(text, error));
+    if (!help) return reload();
+    // A second click can come while the first one waits for the node.
+    if (document.querySelector("dialog[open]")) return;
+    const { change, done, ...question } = help;
     const firstId = desk.story.return_id;
     let refusals = 0;
-    const reload = () => desk.reload().catch((error) => tell("The page is not current", error));
     const act = async () => {
       await call("help", change()).catch((error) => {
         // A refusal is the outcome of its id for ever, so a corrected request needs another one.
@@ -67,20 +71,24 @@ function helpButton(desk, text, prepare) {
   });
 }
 
-/** @param {Order} order @returns {Help} */
-function extension({ order, deadline_ms }) {
+/** @param {Order} order @returns {Promise<Help>} */
+async function extension({ order }) {
+  const { deadline_ms, latest_ms } = await call("hold-limit", { order });
+  const until = (/** @type {number} */ ms) => `until ${moment(ms, { timeStyle: "short" })}`;
+  const mostMs = latest_ms - deadline_ms;
+  if (mostMs <= 0) {
+    throw new Error(`This cart has all the time that its products allow, ${until(latest_ms)}.`);
+  }
+  const steps = [5, 10, 15, 30, 60].map((minutes) => minutes * MINUTE_MS);
   const deadlines = select(
-    [5, 10, 15, 30, 60].map((minutes) => {
-      const untilMs = deadline_ms + minutes * MINUTE_MS;
-      return [
-        String(untilMs),
-        `${minutes} minutes more, until ${moment(untilMs, { timeStyle: "short" })}`,
-      ];
-    }),
+    [...steps.filter((ms) => ms < mostMs), mostMs].map((ms) => [
+      String(deadline_ms + ms),
+      `${duration(ms)} more, ${until(deadline_ms + ms)}`,
+    ]),
   );
   return {
     title: `Give more time for the order ${order}?`,
-    content: field("Time to pay", deadlines, "The units stay in the cart until then."),
+    content: field("Time to pay", deadlines, `This cart can be kept ${until(latest_ms)} at most.`),
     confirm: "Give more time",
     change: () => ({ action: "extend", order, deadline_ms: Number(deadlines.value) }),
     done: "The customer has more time.",
@@ -120,11 +128,15 @@ function unitFields({ items }, label) {
   };
 }
 
-/** Asks for the number of a new order. @param {import("./customer.js").Story} story */
+/** Asks for the number of a new order. @param {Desk["story"]} story */
 function newOrderField(story) {
   const number = textInput({ maxlength: 128 });
   return {
-    field: field("Number of the new order", number, "If you leave it empty, Sluice chooses one."),
+    field: field(
+      "Number of the new order",
+      number,
+      "If you leave it empty, Sluice chooses one. After a refusal, enter another.",
+    ),
     id: () => number.value.trim() || story.return_id,
   };
 }
@@ -231,19 +243,24 @@ function returning({ customer, story }, old) {
   };
 }
 
-/** @param {Desk} desk @returns {Help} */
-function ban({ session, customer, story }) {
+/**
+ * @param {Pick<Desk, "session" | "customer"> & {story: {now_ms: number}}} desk
+ * @returns {Help}
+ */
+export function ban({ session, customer, story }) {
   const reason = select(session.ban_reasons.map(({ code, words }) => [String(code), words]));
-  const days = select([
-    ["1", "1 day"],
-    ["7", "7 days"],
-    ["30", "30 days"],
+  const hours = select([
+    ["1", "1 hour"],
+    ["24", "1 day"],
+    ["168", "7 days"],
+    ["720", "30 days"],
     ["0", "Until staff lift it"],
   ]);
+  hours.value = "24";
   const cancels = h("input", { type: "checkbox" });
   const loaded = performance.now();
   const untilMs = () =>
-    Math.round(story.now_ms + performance.now() - loaded) + Number(days.value) * DAY_MS;
+    Math.round(story.now_ms + performance.now() - loaded) + Number(hours.value) * HOUR_MS;
   return {
     title: `Ban ${customer}?`,
     content: [
@@ -253,7 +270,7 @@ function ban({ session, customer, story }) {
         "The customer can then order nothing under exactly this name, in any drop. Paid orders stay.",
       ),
       field("Reason", reason),
-      field("Duration", days),
+      field("Duration", hours),
       choice("Also cancel the unpaid carts", cancels),
     ],
     confirm: "Ban the customer",
@@ -262,15 +279,15 @@ function ban({ session, customer, story }) {
       action: "ban",
       customer,
       reason: Number(reason.value),
-      until_ms: days.value === "0" ? 0 : untilMs(),
+      until_ms: hours.value === "0" ? 0 : untilMs(),
       cancels_holds: cancels.checked,
     }),
     done: "The customer is banned.",
   };
 }
 
-/** @param {Desk} desk @returns {Help} */
-function unban({ customer }) {
+/** @param {Pick<Desk, "customer">} desk @returns {Help} */
+export function unban({ customer }) {
   return {
     title: `Lift the ban of ${customer}?`,
     content: h(

@@ -2,19 +2,15 @@
 
 import { call } from "./api.js";
 import { sentence } from "./format.js";
+import { titled } from "./titles.js";
 import { address, banner, card, fill, h, heading, link, name, note, textInput } from "./view.js";
 
-/**
- * @typedef {{names: string[], has_more: boolean, has_forgotten: boolean}} Names
- * @typedef {{
- *   customers: Names, orders: Names, products: Names, has_index: boolean, is_current: boolean,
- * }} Found
- */
+/** @import {FoundNames, SearchResults} from "./replies.js" */
 
 /** The page searches after this pause between two keys. */
 const TYPING_MS = 120;
 
-/** @param {string} text @returns {Promise<Found>} */
+/** @param {string} text */
 export const find = (text) => call("search", { text });
 
 /** @param {string} customer */
@@ -44,7 +40,7 @@ export function searchPage(root, { query, left }) {
   let drawn = "";
 
   /** A link that is drawn again loses the focus, and a click that has begun. */
-  function draw(/** @type {Found | null} */ found, /** @type {string} */ text) {
+  function draw(/** @type {SearchResults | null} */ found, /** @type {string} */ text) {
     const next = JSON.stringify([found, text]);
     if (next !== drawn) fill(results, found ? resultsOf(found, text) : welcome());
     drawn = next;
@@ -96,7 +92,7 @@ export function searchPage(root, { query, left }) {
 
 function welcome() {
   const advice =
-    "Type the beginning of an email address, a customer number, an order number or a SKU. For all who have ordered, capitals do not matter.";
+    "Type the beginning of an email address, a customer number, an order number or a SKU, or a word of a product's title. For all who have ordered, capitals do not matter.";
   return h(
     "div",
     { class: "card empty" },
@@ -105,24 +101,24 @@ function welcome() {
   );
 }
 
-/** @param {Found} found @param {string} text */
+/** @param {SearchResults} found @param {string} text */
 function resultsOf({ customers, orders, products, has_index, is_current }, text) {
-  /** @param {string} title @param {Names} list @param {(name: string) => string} addressOf */
-  const list = (title, { names, has_more }, addressOf) =>
+  /** @param {string} title @param {FoundNames} list @param {(name: string) => Node} linkTo */
+  const list = (title, { names, has_more }, linkTo) =>
     names.length > 0 &&
     card(
       title,
       h(
         "ul",
         { class: "list" },
-        names.map((found) => h("li", {}, link(addressOf(found), found))),
+        names.map((found) => h("li", {}, linkTo(found))),
       ),
       has_more && note("There are more. Type more of the name."),
     );
   const lists = [
-    list("Customers", customers, customerAddress),
-    list("Orders", orders, orderAddress),
-    list("Products", products, productAddress),
+    list("Customers", customers, (found) => link(customerAddress(found), found)),
+    list("Orders", orders, (found) => link(orderAddress(found), found)),
+    list("Products", products, (found) => titled(found, productAddress(found))),
   ];
   const exact = h(
     "a",
@@ -131,7 +127,7 @@ function resultsOf({ customers, orders, products, has_index, is_current }, text)
     h("b", {}, name(text)),
   );
   const unlisted =
-    "A customer who was only refused is found only by the whole name, with the capitals that the shop has.";
+    "A customer who has only waited or was refused may need the whole name, with the capitals that the shop has.";
   return [
     h("div", { class: "columns" }, lists),
     !customers.names.includes(text) &&

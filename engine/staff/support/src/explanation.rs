@@ -12,8 +12,10 @@ use sluice_protocol::report::ReportStatus;
 use sluice_protocol::staff::{PurchaseItem, PurchaseReply};
 
 use crate::drops::{front_round, read_status, selling_sale};
+use crate::keys::UncheckedKeys;
 use crate::limits::LimitingOrders;
-use crate::story::tell_refusals;
+use crate::refusals::{ToldRefusal, tell_refusals};
+use crate::waiting::tell_stays;
 use crate::words::{SupportWords, listed, units};
 
 /// A purchase that somebody asks about.
@@ -32,15 +34,17 @@ pub struct PurchaseQuestion {
 /// Whether a customer can buy a product now, and why not.
 #[derive(Clone, Debug, PartialEq, Eq, Serialize, JsonSchema)]
 pub struct PurchaseExplanation {
-    /// Whether a reserve would succeed.
+    /// Whether a reserve without keys would succeed.
     pub can_buy: bool,
+    /// The kinds of keys, such as `card`, whose limit or ban can still refuse it.
+    pub unchecked_keys: Vec<String>,
     /// The status that this reserve would get, such as `reserved` or `limit_reached`.
     pub answer: String,
     /// One sentence for each obstacle that was found. The first is that of `answer`.
     pub obstacles: Vec<String>,
     /// The orders that count towards a limit which refuses.
     pub orders: Vec<String>,
-    /// Sentences about what the answer assumes.
+    /// Sentences about what the answer assumes, and about the time in the waiting room.
     pub remarks: Vec<String>,
     /// Sentences about the last refusals of the customer that the leader still knows.
     pub refusals: Vec<String>,
@@ -99,12 +103,14 @@ impl PurchaseQuestion {
         let obstacles = judged.ticket_obstacle().into_iter().chain(judged.obstacle(&orders).await?);
         let obstacles: Vec<_> = obstacles.collect();
         let refusals = tell_refusals(client, judged.user.id(), words).await?;
+        let keys = judged.unchecked_keys(&refusals).await?;
         Ok(Some(PurchaseExplanation {
             can_buy: obstacles.is_empty(),
+            unchecked_keys: keys.kinds,
             answer: judged.answer().name().to_owned(),
             obstacles,
             orders: orders.names,
-            remarks: judged.remarks(),
+            remarks: [keys.remarks, judged.waiting().await?, judged.remarks()].concat(),
             refusals: refusals.into_iter().map(|refusal| refusal.sentence).collect(),
             time_ms: reply.answer.as_of().time_ms,
         }))
@@ -151,10 +157,7 @@ impl JudgedPurchase<'_> {
             TicketFault::TooManyUnits => {
                 format!("The waiting room of the {seller} has not promised these units to {user}.")
             }
-            _ => format!(
-                "{user} has no turn in the waiting room of the {seller}. The customer has not \
-                 joined, is still waiting, or has missed or used the turn."
-            ),
+            _ => format!("{user} has no turn in the waiting room of the {seller} now."),
         })
     }
 
@@ -380,6 +383,34 @@ impl JudgedPurchase<'_> {
 
     async fn refusing_product(&self) -> Result<Product, Error> {
         self.client.product(self.reply.product()).await?.ok_or(Error::Unanswered)
+    }
+
+    /// There are none if the purchase fails anyway.
+    async fn unchecked_keys(&self, refusals: &[ToldRefusal]) -> Result<UncheckedKeys, Error> {
+        let mut keys = UncheckedKeys::default();
+        if self.answer() != ReportStatus::Reserved {
+            return Ok(keys);
+        }
+        keys.add_refusals(refusals);
+        keys.add_limits(self.client, self.reply.sale).await?;
+        for (part, _) in self.parts().await? {
+            keys.add_limits(self.client, selling_sale(self.client, part.id).await?).await?;
+        }
+        Ok(keys)
+    }
+
+    async fn waiting(&self) -> Result<Vec<String>, Error> {
+        let Some(sale) = &self.sale else { return Ok(Vec::new()) };
+        let mut stays = tell_stays(self.client, self.user.id(), self.words).await?;
+        stays.retain(|stay| stay.sale.as_deref() == Some(sale.name.as_str()));
+        if stays.is_empty() && self.client.line(sale.name.as_str()).await?.is_some() {
+            return Ok(vec![format!(
+                "Nothing is known of {} in the waiting room. The customer may still have joined: \
+                 as a guest, before a restart, or in a very large crowd.",
+                self.user
+            )]);
+        }
+        Ok(stays.into_iter().rev().flat_map(|stay| stay.sentences).collect())
     }
 
     fn remarks(&self) -> Vec<String> {

@@ -5,7 +5,10 @@
 //! - `words`: times, units and the reasons of bans
 //! - `drops`: reads the state of a drop; `trials`: takes the orders of its trials back
 //! - `orders`: reads the orders of a customer
-//! - `story`: their orders, their ban and their refusals
+//! - `trail`: finds the returns, exchanges and transfers of an order; `told_trail`: tells them
+//! - `told_order`, `refusals`, `waiting`: tell an order, a refusal, and a stay in a waiting room
+//! - `story`: all these, and the ban
+//! - `keys`: the limits for cards and addresses, which only a real order can check
 //! - `limits`: the orders that count towards a limit
 //! - `explanation`: whether they can buy a product now
 //!
@@ -15,14 +18,23 @@
 
 mod drops;
 mod explanation;
+mod keys;
 mod limits;
 mod orders;
+mod refusals;
 mod story;
+mod told_order;
+mod told_trail;
+mod trail;
 mod trials;
+mod waiting;
 mod words;
 
 pub use drops::{front_round, read_status, selling_sale};
 pub use explanation::{PurchaseExplanation, PurchaseQuestion};
 pub use story::CustomerStory;
+pub use told_trail::ToldTrail;
+pub use trail::{ItemTrail, find_order};
 pub use trials::{TrialReturns, return_trial_orders};
+pub use waiting::read_visits;
 pub use words::{BanReasons, REASON_SUPPORT, SupportWords};

@@ -8,6 +8,8 @@ const ROWS_MAX: u32 = 1000;
 pub(crate) struct CustomerRows {
     /// In the order of their last changes, without the items that a change has replaced.
     pub(crate) rows: Vec<NamedReservation>,
+    /// The items that a change or a move has replaced.
+    pub(crate) replaced: Vec<NamedReservation>,
     /// Whether the customer may have further rows.
     pub(crate) is_cut: bool,
     /// Unpaid orders from before this time may be forgotten. 0 if none is.
@@ -20,10 +22,11 @@ impl CustomerRows {
         let lookup = Lookup::of_user(user).limit(ROWS_MAX);
         let page = client.look_up(&lookup).await?.ok_or(Error::Unanswered)?;
         let mut rows = page.reservations;
-        rows.retain(|row| row.reason != REASON_CHANGED);
         rows.sort_by_key(|row| row.sequence);
+        let replaced = rows.extract_if(.., |row| row.reason == REASON_CHANGED).collect();
         Ok(Self {
             rows,
+            replaced,
             is_cut: page.next.is_some(),
             remembers_from_ms: page.remembers_from_ms,
             now_ms: page.at.time_ms,

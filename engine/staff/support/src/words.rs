@@ -3,7 +3,7 @@
 use std::collections::BTreeMap;
 use std::str::FromStr;
 
-use sluice_client::BanTerms;
+use sluice_client::{BanTerms, NamedReservation};
 use sluice_protocol::DropRound;
 
 /// The reason with which the console cancels a hold.
@@ -107,6 +107,15 @@ impl SupportWords<'_> {
 
 pub(crate) fn units(count: u64) -> String {
     format!("{count} unit{}", if count == 1 { "" } else { "s" })
+}
+
+/// Such as "2 × SHOE and 1 × CAP". It leaves out the items without units.
+pub(crate) fn listed_items<'a>(items: impl Iterator<Item = (&'a NamedReservation, u32)>) -> String {
+    let spell = |(item, units): (&NamedReservation, u32)| {
+        let part = if item.is_drawn() { " (part of a bundle)" } else { "" };
+        format!("{units} × {}{part}", item.product_key())
+    };
+    listed(&Vec::from_iter(items.filter(|(_, units)| *units > 0).map(spell)))
 }
 
 /// Such as "a, b and c", or "a, b, c, d, e and 7 more".

@@ -94,9 +94,8 @@ impl Frontend {
             | ForgetUser(_)
             | AcceptReplacements(_) => false,
             // These write nothing to the log.
-            Ping(()) | ExchangeBulletins(_) | QueryPurchase(_) | ListRefusals(_) | LockSale(_) => {
-                false
-            }
+            Ping(()) | ExchangeBulletins(_) | QueryPurchase(_) | ListRefusals(_)
+            | ListVisits(_) | LockSale(_) => false,
             QueryReservation(_) | ListReservations(_) | QueryProduct(_) | ListProducts(_)
             | ListDraws(_) | QueryReturnTerms(_) | QueryAvailability(_) | SignTicket(_)
             | ListSales(_) | ListSaleProducts(_) | ListTiers(_) | ListKeyLimits(_)

@@ -34,9 +34,14 @@ impl Frontend {
                     || answer.is_failed_line()
                     || matches!(
                         answer.status(),
-                        Some(Status::Banned | Status::Limited | Status::Queueing)
+                        Some(
+                            Status::Banned
+                                | Status::Limited
+                                | Status::Queueing
+                                | Status::WrongPhase
+                                | Status::InUse
+                        )
                     )
-                    || matches!(answer.status(), Some(Status::WrongPhase | Status::InUse))
             };
             let items = buyers.into_iter().zip(&answers).filter(|(_, answer)| is_own(answer));
             let counter = &mut self.refusal_counter;

@@ -1,29 +1,21 @@
-//! The last refusals of each user, so that support can say why a customer could not buy. They are
-//! only in the memory of this process, and no decision reads them.
-//!
-//! A net thread writes a refusal without reading anything, so it never waits for memory or for
-//! another thread. The refusal replaces whatever was in its slot. The first word of a slot is the
-//! user, mixed with the other two. So a slot that two threads have written at once belongs to
-//! nobody (R. Hyatt, T. Mann: A lockless transposition table implementation, 2002).
+//! The last refusals of each user, so that support can say why a customer could not buy. The net
+//! threads note those of orders, and the replica those of confirms, which name no user.
 
 use std::cmp::Reverse;
-use std::fmt;
-use std::sync::atomic::{AtomicU64, Ordering::Relaxed};
 
 use sluice_protocol::request::ReserveItem;
 use sluice_protocol::staff::{RefusalReply, USER_REFUSALS_MAX};
+use sluice_protocol::text::KeyKind;
 use sluice_protocol::{Answer, ProductId, Status};
-use zerocopy::FromZeros;
 
-/// The memory for one refusal.
-pub const REFUSAL_BYTES: usize = size_of::<RefusalSlot>();
+use super::user_slots::{UserSlot, UserSlots, scramble};
 
-/// The mixed user, the product, and the time above the bytes of the fault and the status.
-type RefusalSlot = [AtomicU64; 3];
+/// The memory for one refusal, and for one step in a line.
+pub const REFUSAL_BYTES: usize = 2 * size_of::<UserSlot>();
 
-/// A user has [`USER_REFUSALS_MAX`] neighbouring slots, which overlap with those of others.
-#[derive(Default)]
-pub(crate) struct RecentRefusals(Box<[RefusalSlot]>);
+/// A slot has the product, the time above the fault and the status, and the kind of the key.
+#[derive(Debug, Default)]
+pub(crate) struct RecentRefusals(UserSlots<USER_REFUSALS_MAX>);
 
 /// The user and the product of one item of a frame.
 #[derive(Clone, Copy, Debug)]
@@ -40,15 +32,13 @@ impl From<&ReserveItem> for ItemBuyer {
 }
 
 impl RecentRefusals {
-    /// With 0 slots, it keeps nothing. The system provides each page at its first use.
     pub(crate) fn new(slots: usize) -> Self {
-        let slots = if slots == 0 { 0 } else { slots + USER_REFUSALS_MAX };
-        Self(<[RefusalSlot]>::new_box_zeroed_with_elems(slots).expect("the settings limit it"))
+        Self(UserSlots::new(slots))
     }
 
     #[inline]
     pub(crate) fn is_on(&self) -> bool {
-        !self.0.is_empty()
+        self.0.is_on()
     }
 
     /// Keeps the refusals among the answers of a frame.
@@ -58,66 +48,63 @@ impl RecentRefusals {
         items: impl IntoIterator<Item = (ItemBuyer, &'a Answer)>,
         time_ms: u64,
     ) {
-        for (ItemBuyer { user, product }, answer) in items {
-            let Some(cause) = cause_of(answer) else { continue };
-            let nth = (scramble(product ^ cause << 56) >> 32) as usize % USER_REFUSALS_MAX;
-            let [owner, stored_product, facts] = &self.0[self.first_slot(user) + nth];
-            let new_facts = time_ms << 16 | cause;
-            owner.store(mix(user, product, new_facts), Relaxed);
-            stored_product.store(product, Relaxed);
-            facts.store(new_facts, Relaxed);
+        for (buyer, answer) in items {
+            if let Some(fault) = fault_of(answer) {
+                self.put(buyer, answer, fault, time_ms);
+            }
+        }
+    }
+
+    /// Keeps the answer to a confirm, if it is a refusal.
+    pub(crate) fn record_payment(&self, buyer: ItemBuyer, answer: &Answer) {
+        if answer.key_kind().is_some() || answer.status() == Some(Status::Expired) {
+            self.put(buyer, answer, RefusalReply::AT_PAYMENT, answer.as_of().time_ms);
         }
     }
 
     /// The newest come first. Each row begins with `done`.
     pub(crate) fn of_user(&self, user: u64, done: Answer) -> Vec<RefusalReply> {
-        let mut rows = Vec::new();
-        for slot in self.0.iter().skip(self.first_slot(user)).take(USER_REFUSALS_MAX) {
-            let [owner, product, facts] = slot.each_ref().map(|word| word.load(Relaxed));
-            if facts != 0 && owner == mix(user, product, facts) {
-                let cause = (facts as u16).to_le_bytes();
-                rows.push(RefusalReply::new(done, ProductId(product), facts >> 16, cause));
-            }
-        }
+        let row = |[product, facts, kind]: [u64; 3]| {
+            let cause = (facts as u16).to_le_bytes();
+            RefusalReply::new(done, ProductId(product), facts >> 16, cause)
+                .with_key(KeyKind::from_bits(kind))
+        };
+        let mut rows: Vec<_> = self.0.of_user(user).map(row).collect();
         rows.sort_by_key(|row| Reverse(row.time_ms()));
         rows
     }
 
+    /// The first slot is for keys. No later check can find such a refusal again, because only the
+    /// shop knows the key. So no other refusal of the user may replace it.
     #[inline]
-    fn first_slot(&self, user: u64) -> usize {
-        let starts = self.0.len().saturating_sub(USER_REFUSALS_MAX) as u128;
-        ((u128::from(scramble(user)) * starts) >> 64) as usize
+    fn put(
+        &self,
+        ItemBuyer { user, product }: ItemBuyer,
+        answer: &Answer,
+        fault: u8,
+        time_ms: u64,
+    ) {
+        let cause = u64::from(fault) << 8 | u64::from(answer.status_byte());
+        let kind = answer.key_kind().map_or(0, KeyKind::to_bits);
+        let other = (scramble(product ^ cause << 48) >> 32) as usize % (USER_REFUSALS_MAX - 1);
+        let nth = if kind == 0 { 1 + other } else { 0 };
+        self.0.put(user, nth, [product, time_ms << 16 | cause, kind]);
     }
 }
 
-impl fmt::Debug for RecentRefusals {
-    fn fmt(&self, f: &mut fmt::Formatter<'_>) -> fmt::Result {
-        write!(f, "RecentRefusals({} slots)", self.0.len())
-    }
-}
-
-/// The bytes of the fault and the status, if the answer turns a buyer away.
+/// The byte of the fault, if the answer turns a buyer away.
 #[inline]
-fn cause_of(answer: &Answer) -> Option<u64> {
+fn fault_of(answer: &Answer) -> Option<u8> {
     use Status::*;
-    let fault = match answer.status()? {
-        BadTicket => answer.ticket_fault().map_or(0, |fault| fault as u64),
+    Some(match answer.status()? {
+        BadTicket => answer.ticket_fault().map_or(0, |fault| fault as u8),
+        NotOpen if answer.is_paused() => RefusalReply::OF_DROP,
+        LimitReached if answer.is_too_many_unpaid() => RefusalReply::OF_DROP,
+        WrongPhase | InUse if answer.key_kind().is_some() => 0,
         Insufficient | SoldOut | LimitReached | NotOpen | Closed | Banned | UnknownProduct
         | Limited | Queueing => 0,
         _ => return None,
-    };
-    Some(fault << 8 | u64::from(answer.status_byte()))
-}
-
-/// It needs no secret key: chosen users can only replace refusals, as any flood does.
-#[inline]
-fn scramble(value: u64) -> u64 {
-    value.wrapping_mul(0x9e37_79b9_7f4a_7c15)
-}
-
-#[inline]
-fn mix(user: u64, product: u64, facts: u64) -> u64 {
-    user ^ scramble(scramble(product).rotate_left(32) ^ facts)
+    })
 }
 
 #[cfg(test)]
@@ -161,11 +148,18 @@ mod tests {
     }
 
     #[test]
-    fn a_slot_that_two_threads_have_written_belongs_to_nobody() {
-        let table = RecentRefusals::new(1);
-        table.record([(ItemBuyer { user: 1, product: 42 }, &Answer::sold_out(AT))], 5);
-        table.0.iter().for_each(|slot| slot[1].store(43, Relaxed));
-        assert!((0..100).all(|user| listed(&table, user).is_empty()));
-        assert_eq!(listed(&RecentRefusals::new(0), 1), []);
+    fn the_refusal_of_a_key_keeps_its_kind_and_outlasts_the_other_refusals_of_its_user() {
+        for kind in ["a", "card", "zip_0189"].map(|kind| kind.parse::<KeyKind>().unwrap()) {
+            let table = RecentRefusals::new(1000);
+            let refusal = Answer::limit_reached(AT, 1, 1).with_key(kind);
+            table.record_payment(ItemBuyer { user: 7, product: 42 }, &refusal);
+            for product in 1..100 {
+                table.record([(ItemBuyer { user: 7, product }, &Answer::sold_out(AT))], 5);
+            }
+            let rows = table.of_user(7, Answer::done(AT, 0));
+            let kinds: Vec<_> = rows.iter().map(RefusalReply::key_kind).collect();
+            assert_eq!(kinds, [None, None, None, Some(kind)]);
+            assert!(rows[3].has(RefusalReply::AT_PAYMENT));
+        }
     }
 }

@@ -17,13 +17,13 @@ use std::collections::VecDeque;
 
 use sluice_protocol::Answer;
 
+use super::applied_ledger::AppliedLedger;
 use super::ledger_answers;
 use super::outbox::ReplicaOutbox;
 use super::peer::PeerMessage;
 use super::read_queue::{QueuedRead, ReadQueue};
 use super::ticks::{ELECTION_TICKS, ticks_for_ms};
 use crate::frontend::BUSY_RETRY_MS;
-use crate::ledger::Ledger;
 use crate::request::ReplicaRequest;
 
 /// Ticks after which a request is repeated. This is the election timeout. A leader that cannot
@@ -88,15 +88,15 @@ impl FollowerReads {
     /// whose index is applied.
     pub(super) fn answer_applied(
         &mut self,
-        ledger: &Ledger,
+        state: &AppliedLedger,
         completed: &mut Vec<Box<ReplicaRequest>>,
     ) {
         completed.append(&mut self.timed_out);
-        let applied = ledger.index();
+        let applied = state.ledger().index();
         while let Some((_, due)) = self.awaiting_apply.pop_front_if(|(index, _)| *index <= applied)
         {
             for mut read in due {
-                ledger_answers::answer_query(ledger, &mut read.request);
+                ledger_answers::answer_query(state, &mut read.request);
                 self.counts.answered += 1;
                 completed.push(read.request);
             }

@@ -15,13 +15,15 @@ use sluice_protocol::text::TextFields;
 use sluice_protocol::tier::TierReply;
 use sluice_protocol::{Answer, ProductId, Status, limits, pool};
 
+use super::applied_ledger::AppliedLedger;
 use crate::frontend::BUSY_RETRY_MS;
 use crate::ledger::Ledger;
 use crate::ledger::groups::GroupDeadLetter;
 use crate::request::{ReplicaOperation, ReplicaRequest, ReplyItems};
 
 /// Answers a query from the current state of the ledger.
-pub(super) fn answer_query(ledger: &Ledger, request: &mut ReplicaRequest) {
+pub(super) fn answer_query(applied: &AppliedLedger, request: &mut ReplicaRequest) {
+    let ledger = applied.ledger();
     let at = ledger.position();
     let texts = &request.texts;
     request.reply_items = match &request.operation {
@@ -62,6 +64,10 @@ pub(super) fn answer_query(ledger: &Ledger, request: &mut ReplicaRequest) {
         }
         ReplicaOperation::ListProducts { from, limit } => {
             product_page(ledger, ledger.products_from(*from), *limit)
+        }
+        ReplicaOperation::ListVisits(user) => {
+            let visits = applied.published().recent_visits.of_user(user.0);
+            ReplyItems::from_rows(ledger.visit_rows(*user, visits))
         }
         ReplicaOperation::ListSales(item) => sales(ledger, item),
         ReplicaOperation::ListSaleProducts(item) => {

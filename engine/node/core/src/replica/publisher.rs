@@ -19,8 +19,8 @@ use crate::gate::{
 use crate::hash_key::HashKey;
 use crate::ledger::command::{ArchivedHandedRefusals, CommandBatch};
 use crate::ledger::effect::{EffectSink, LedgerEvent};
-use crate::ledger::{Ledger, LedgerSale, ProductState};
-use crate::published::PublishedState;
+use crate::ledger::{Ledger, LedgerSale, LineVisit, ProductState};
+use crate::published::{ItemBuyer, PublishedState};
 use crate::request::{ReplicaOperation, ReplicaRequest, ReplyItems};
 use crate::stream::{EventBlock, EventLogStep};
 
@@ -101,6 +101,15 @@ impl EffectSink for EffectCollector<'_> {
 
     fn on_ban_change(&mut self, user: UserId) {
         self.ban_changes.push(user);
+    }
+
+    fn on_visit(&mut self, user: UserId, visit: LineVisit) {
+        self.published.recent_visits.record(user.0, visit);
+    }
+
+    fn on_refused_payment(&mut self, user: UserId, product: ProductId, answer: &Answer) {
+        let buyer = ItemBuyer { user: user.0, product: product.0 };
+        self.published.recent_refusals.record_payment(buyer, answer);
     }
 
     fn on_hand_over(&mut self, refusals: &ArchivedHandedRefusals) {

@@ -39,7 +39,7 @@ impl EntryApplier<'_> {
     ) -> Answer {
         let sale = match self.find_line_of_claim(claim) {
             Ok(sale) => sale,
-            Err(answer) => return answer,
+            Err(answer) => return self.report_answer(claim.name, claim.user, answer),
         };
         self.ledger.welcome_back(sale, claim);
         let mut answer = decide(self, sale);
@@ -47,7 +47,7 @@ impl EntryApplier<'_> {
             answer = decide(self, sale);
         }
         self.ledger.lines.find_mut(sale, claim.line_id).room.unfetched_ms.remove(&claim.user);
-        answer
+        self.report_answer(claim.name, claim.user, answer)
     }
 
     fn decide_claim(&mut self, sale: u64, claim: &ClaimCommand, memo: &mut SupplyMemo) -> Answer {

@@ -10,6 +10,7 @@ use sluice_protocol::line::{
     BeaconValueItem, JoinLineItem, JoinOnceItem, LineSettings, PutLineItem,
 };
 use sluice_protocol::sale::{SaleName, SaleSettings};
+use sluice_protocol::staff::VisitStep;
 use sluice_protocol::ticket::{SECRET_LEN, TicketFault};
 use sluice_protocol::{Answer, RefusedField, ReservationId, Status};
 
@@ -18,7 +19,7 @@ use super::line::{LedgerLine, first_out_of_range};
 use crate::LedgerSale;
 use crate::catalogue::sales::LineKey;
 use crate::command::{BindCommand, ClaimCommand, LineCommand};
-use crate::effect::LedgerChange;
+use crate::effect::{LedgerChange, LineVisit};
 use crate::entry_applier::{EntryApplier, TextSource};
 use crate::fault::mutant;
 use crate::settings::SWEEP_RETRY_MS;
@@ -141,7 +142,7 @@ impl EntryApplier<'_> {
         let user = item.user();
         let (sale, key) = match self.find_line_for(item.name, user.0) {
             Ok(found) => found,
-            Err(answer) => return answer,
+            Err(answer) => return self.report_answer(item.name, user.0, answer),
         };
         let Some(slot) = self.ledger.sales.index(sale).slots().next() else {
             return Answer::closed(at, 0);
@@ -197,17 +198,21 @@ impl EntryApplier<'_> {
                 line.move_to_front(index);
             }
             line.state.late_joins += 1;
-            let joined = Answer::joined_line(at, key.line_id, line.state.late_joins, true);
+            let number = line.state.late_joins;
             if line.state.is_drawn && !self.ledger.lines.is_later(sale, line_id) {
                 self.ledger.call_newcomer(sale, item.tier, is_new_tier);
             }
-            return joined;
+            let visit = self.visit(sale, line_id, VisitStep::JoinedLate);
+            self.effects.on_visit(user, LineVisit { number, tier: item.tier, ..visit });
+            return Answer::joined_line(at, key.line_id, number, true);
         }
         line.state.tiers[index].early_joins += 1;
         line.state.early_list.push(user, self.ledger.sequence + 1, &key.secret.0);
         let number = line.state.early_list.len;
         let change = LedgerChange::Joined { line_id: key.line_id };
         self.emit(change, slot, (user, 0, ReservationId(0)), TextSource::Command);
+        let visit = self.visit(sale, line_id, VisitStep::JoinedEarly);
+        self.effects.on_visit(user, LineVisit { number: user.0, tier: item.tier, ..visit });
         Answer::joined_line(at, key.line_id, number, false)
     }
 
@@ -233,13 +238,15 @@ impl EntryApplier<'_> {
                 line.admissions.hand_over(owner, user);
             });
             self.announce_ticket_move(sale, owner, user);
+            self.report_step(sale, owner, VisitStep::GaveAway, 0);
         }
         let line = &self.ledger.lines.lines[&sale];
         let Some(ticket) = line.admissions.ticket(user) else {
             return Answer::bad_ticket(self.at, TicketFault::NotAdmitted);
         };
         let latest_ms = line.to_ledger_ms(ticket.expires_ms);
-        Answer::admitted(self.at, line_id, ticket.tier, ticket.units, latest_ms)
+        let admitted = Answer::admitted(self.at, line_id, ticket.tier, ticket.units, latest_ms);
+        self.report_answer(name, user, admitted)
     }
 
     /// Ends what the line keeps for one place. So a late copy cannot end the ticket of a newer one.
@@ -272,6 +279,7 @@ impl EntryApplier<'_> {
         }
         if has_changed {
             self.ledger.change_line(sale, |line, _| line.withdraw(claim.user));
+            self.report_step(sale, user, VisitStep::Left, 0);
         }
         Answer::done_without_event(self.at, has_changed)
     }

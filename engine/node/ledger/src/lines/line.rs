@@ -303,10 +303,13 @@ impl LedgerLine {
         index
     }
 
-    /// A basket calls this for each of its products, and uses one ticket.
-    pub(super) fn use_ticket(&mut self, user: u64) {
-        self.state.used += u64::from(self.admissions.ticket(user).is_some());
+    /// A basket calls this for each of its products, and uses one ticket. Returns whether the user
+    /// had it.
+    pub(super) fn use_ticket(&mut self, user: u64) -> bool {
+        let had_ticket = self.admissions.ticket(user).is_some();
+        self.state.used += u64::from(had_ticket);
         self.admissions.remove(user);
+        had_ticket
     }
 
     pub(super) fn view(&self, name: SaleName) -> LineView {

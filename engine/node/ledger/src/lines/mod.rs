@@ -19,6 +19,7 @@
 //! - `later`: the lines of the later draws of a drop
 //! - `late_confirm`: keeps late confirms and buyers without tickets away from promised units
 //! - `commands`: put, remove, beacon value, join, bind and leave; `claims`: answers claims
+//! - `visits`: tells support what a user has done, and where the user stands
 //!
 //! Deliberately not here: signatures, which the net threads compute and check (`frontend`).
 
@@ -37,6 +38,7 @@ mod short_line;
 mod standstill;
 mod supply;
 mod turns;
+mod visits;
 mod waves;
 mod wish_rules;
 mod wishes;
@@ -158,12 +160,10 @@ impl LineTable {
         Some(self.lines.get(&sale)?.admissions.ticket(user)?.tier)
     }
 
-    /// Deletes the ticket with which a user has reserved units, if the sale has a line.
+    /// Deletes the ticket with which a user has reserved units. Returns whether a line had it.
     #[inline]
-    pub(super) fn use_ticket(&mut self, sale: u64, user: u64) {
-        if let Some(line) = self.lines.get_mut(&sale) {
-            line.use_ticket(user);
-        }
+    pub(super) fn use_ticket(&mut self, sale: u64, user: u64) -> bool {
+        self.lines.get_mut(&sale).is_some_and(|line| line.use_ticket(user))
     }
 
     /// Repeats that a user has used a ticket, or given it to another `receiver`. In the backup, the

@@ -4,14 +4,16 @@
 //! therefore remembers the giver, and refuses all places that this user had at the move.
 
 use rkyv::rancor;
-use sluice_protocol::Answer;
 use sluice_protocol::limits::LINE_TICKETS_MAX;
+use sluice_protocol::staff::VisitStep;
 use sluice_protocol::ticket::TicketFault;
+use sluice_protocol::{Answer, UserId};
 
 use super::givers::{MovedPlace, PlaceGivers};
 use super::line::LedgerLine;
 use super::wishes::LineWish;
 use crate::command::{ClaimCommand, MovePlaceCommand};
+use crate::effect::LineVisit;
 use crate::entry_applier::EntryApplier;
 use crate::tables::image_parts::{ArchivedRowSection, ImageError, check_section_position};
 use crate::{Ledger, LedgerSale};
@@ -71,7 +73,20 @@ impl EntryApplier<'_> {
         } else {
             self.ledger.change_line(sale, |line, _| line.hand_over(&claim, receiver));
         }
+        self.report_move(sale, command);
         Ok(done)
+    }
+
+    fn report_move(&mut self, sale: u64, command: &MovePlaceCommand) {
+        let place = command.place.claims();
+        let given = self.visit(sale, command.claim.line_id, VisitStep::GaveAway);
+        let (step, number) = match place.is_late {
+            true => (VisitStep::GotLatePlace, place.number),
+            false => (VisitStep::GotEarlyPlace, place.user.0),
+        };
+        let received = LineVisit { step, number, tier: place.tier, ..given };
+        self.effects.on_visit(UserId(command.claim.user), given);
+        self.effects.on_visit(command.place.holder(), received);
     }
 }
 

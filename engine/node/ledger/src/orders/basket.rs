@@ -241,7 +241,10 @@ impl<'a> EntryApplier<'a> {
                 {
                     self.announce_ticket_move(sale, holder, holder);
                 }
-                self.ledger.lines.use_ticket(sale, holder);
+                if self.ledger.lines.use_ticket(sale, holder) {
+                    self.report_used_ticket(sale, holder);
+                    self.report_used_ticket(sale, first.reserve.user);
+                }
             }
         }
         let sequence = self.ledger.records.get(head).sequence;

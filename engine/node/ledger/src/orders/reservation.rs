@@ -91,17 +91,30 @@ impl EntryApplier<'_> {
             && self.can_be_sold(slot)
             && let Err(refusal) = self.settle_keys(slot)
         {
-            return refusal;
+            return self.report_payment(&record, refusal);
         }
         match record.state() {
             ReservationState::Held if record.is_portion() => self.confirm_held_order(slot),
             ReservationState::Held => self.confirm_hold(slot, &record),
             ReservationState::Expired if record.is_final == 0 => {
-                self.confirm_expired(slot, &record)
+                let answer = self.confirm_expired(slot, &record);
+                self.report_payment(&record, answer)
             }
-            ReservationState::Expired => Answer::expired(self.at, record.sequence),
+            ReservationState::Expired => {
+                self.report_payment(&record, Answer::expired(self.at, record.sequence))
+            }
             _ => self.ledger.outcome_answer(&record),
         }
+    }
+
+    /// Returns the answer to a confirm, and reports it unless the order is sold.
+    #[cold]
+    fn report_payment(&mut self, head: &OutcomeRecord, answer: Answer) -> Answer {
+        if answer.status() != Some(Status::Confirmed) {
+            let product = self.ledger.products.get(head.product).id;
+            self.effects.on_refused_payment(UserId(head.user), product.into(), &answer);
+        }
+        answer
     }
 
     /// Whether the reservation with this head is held, or has expired and may be paid late.
@@ -212,9 +225,14 @@ impl EntryApplier<'_> {
         let fields = (UserId(payload.user), payload.quantity.into(), id);
         let sequence = self.emit(change, product_slot, fields, TextSource::Command);
 
+        if self.ledger.has_lines() {
+            let sale = self.ledger.products.get(product_slot).sale;
+            if self.ledger.lines.use_ticket(sale, payload.user) {
+                self.report_used_ticket(sale, payload.user);
+            }
+        }
         let product = self.ledger.products.get_mut(product_slot);
         product.hold(payload.quantity);
-        self.ledger.lines.use_ticket(product.sale, payload.user);
         let set_aside_units = product.tiers.take(tier, self.at.time_ms, payload.quantity);
         let mut record = OutcomeRecord::new(
             payload,

@@ -1,4 +1,5 @@
-//! Lists the reservations of a user, a key or a product, in the order of their slots.
+//! Lists the reservations of a user, a key or a product, in the order of their slots. It also lists
+//! the returns of a user.
 //!
 //! All replicas have the same slots, so any node can continue with the cursor of another. A
 //! reservation keeps its slot, so it is listed once if it matches from the first page to the last.
@@ -13,6 +14,7 @@ use sluice_protocol::{Answer, InvalidCause, RefusedField, ReservationState, Stat
 use crate::Ledger;
 use crate::fault::mutant;
 use crate::records::lookup_index::{BLOCK_ROWS, FilterProbe, LookupIndex};
+use crate::records::row::IdUse;
 
 /// The most blocks that one page reads. They have 4 MiB.
 const BLOCKS_PER_PAGE_MAX: u32 = 64;
@@ -34,6 +36,9 @@ struct ReservationFilter<'a> {
 impl ReservationFilter<'_> {
     /// The keys of which a block must have one, each with whether it stands for holds.
     fn probes(&self) -> Vec<(FilterProbe, bool)> {
+        if let (Some(user), Some(ReservationState::Applied)) = (self.user, self.state) {
+            return vec![(FilterProbe::user(user), false)];
+        }
         // A hold that is due counts as expired.
         let is_selected = |state: &ReservationState| match self.state {
             Some(ReservationState::Expired) if *state == ReservationState::Held => true,
@@ -142,7 +147,9 @@ impl Ledger {
         if !(1..=high).contains(&limit) {
             return Err(Answer::invalid(at, RefusedField::Limit, limit, 1, high));
         }
-        let state = LISTED_STATES.into_iter().find(|state| *state as u8 == item.state());
+        let of_returns = user.map(|_| ReservationState::Applied);
+        let state =
+            LISTED_STATES.into_iter().chain(of_returns).find(|state| *state as u8 == item.state());
         if state.is_none() && item.state() != 0 {
             return Err(InvalidCause::StateFilter.answer(at, item.state().into()));
         }
@@ -173,9 +180,10 @@ impl Ledger {
             self.uses_keys()
                 && self.records.keys_of(with_texts()).iter().any(|key| key.number().0 == number)
         };
+        let is_wanted_return = || filter.state.is_some() && record.kind() == IdUse::Return;
         filter.user.is_none_or(|user| (user == record.user && is_same_text()) || has_key(user))
             && filter.product_slot.is_none_or(|product| product == record.product)
-            && (record.has_taken_units() || is_folded)
+            && (record.has_taken_units() || is_folded || is_wanted_return())
             && filter.state.is_none_or(|wanted| wanted == state())
     }
 }

@@ -61,7 +61,7 @@ pub(super) fn refuse_mistakes(
         RemoveLine(_) | PutBeaconValue(_) | JoinLine(_) | JoinLineOnce(_) | MovePlaceToTier(_)
         | ReportOutage(_) | ClaimTicket(_) | ClaimItems(_) | BindTicket(_) | LeaveLine(_)
         | QueryLine(_) | ExchangeBulletins(_) => None,
-        QueryPurchase(_) | ListRefusals(_) | LockSale(_) => None,
+        QueryPurchase(_) | ListRefusals(_) | ListVisits(_) | LockSale(_) => None,
         Fetch(_) | QueryStream(_) | QueryQueuePosition(_) => None,
         RemoveGroup(_) | SeekGroup(_) | BindGroup(_) | Join(_) | Leave(_) | Ack(_) | Nak(_)
         | Redrive(_) | DropDeadLetter(_) | ListGroups(_) | ListMembers(_) | QueryBinding(_)

@@ -82,7 +82,7 @@ pub(super) fn fit_to_memory(config: &Config) -> Config {
         ("limits.replica_items_max", &mut limits.replica_items_max, 16384 * threads),
         ("peers.queue_bytes_max", &mut config.peers.queue_bytes_max, 16),
         ("console.index_memory", &mut config.console.index_memory, 16),
-        ("console.refusals_kept", &mut config.console.refusals_kept, 128 * REFUSAL_BYTES),
+        ("console.refusals_kept", &mut config.console.refusals_kept, 48 * REFUSAL_BYTES),
         ("log.snapshot_every_bytes", &mut snapshot_every, 32),
     ] {
         let share = (limit.max(BASE_BYTES) as usize / divisor).max(1024);

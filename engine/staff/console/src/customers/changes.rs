@@ -1,14 +1,17 @@
 //! The changes of support. Each is safe to repeat.
 
-use serde::Deserialize;
-use serde_json::json;
+use schemars::JsonSchema;
+use serde::{Deserialize, Serialize};
 use sluice_client::outcome::Outcome;
 use sluice_client::{
-    BanTerms, CancelOutcome, Client, Error, ExtendOutcome, ForgetOutcome, ReplaceOutcome,
-    Replacement, ReservationKey, Return, UserKey,
+    BanTerms, CancelOutcome, Client, ExtendOutcome, ForgetOutcome, ReplaceOutcome, Replacement,
+    ReservationKey, ReservationState, Return, UserKey,
 };
-use sluice_support::REASON_SUPPORT;
+use sluice_protocol::limits::HOLD_AGE_MS_MAX;
+use sluice_protocol::report::ReportStatus;
+use sluice_support::{REASON_SUPPORT, find_order};
 
+use super::reads::OrderName;
 use crate::desk::{StaffDesk, parsed};
 use crate::error::{ConsoleError, ConsoleResult};
 
@@ -93,8 +96,31 @@ impl std::fmt::Debug for ForgottenCustomer {
     }
 }
 
-pub(crate) async fn make(desk: &StaffDesk<'_>, change: SupportChange) -> ConsoleResult {
-    desk.audited(&change, send(desk, &change)).await.map(|()| json!({}))
+#[derive(Serialize, JsonSchema)]
+pub(crate) struct HelpDone {}
+
+/// How long a cart can be kept.
+#[derive(Serialize, JsonSchema)]
+pub(crate) struct HoldLimit {
+    deadline_ms: u64,
+    /// The latest deadline that it can get.
+    latest_ms: u64,
+}
+
+pub(crate) async fn make(desk: &StaffDesk<'_>, change: SupportChange) -> ConsoleResult<HelpDone> {
+    desk.audited(&change, send(desk, &change)).await.map(|()| HelpDone {})
+}
+
+/// Only the ledger knows when a hold began, and under which terms. So this asks for a deadline that
+/// no hold can get. The refusal changes nothing, and names the latest one.
+pub(crate) async fn hold_limit(desk: &StaffDesk<'_>, name: OrderName) -> ConsoleResult<HoldLimit> {
+    let ended = || ConsoleError::refused("This order is no longer in the cart.");
+    let found = find_order(desk.client, &name.order).await?;
+    let hold = found.filter(|it| it.state == ReservationState::Held).ok_or_else(ended)?;
+    let too_late_ms = hold.deadline_ms + u64::from(HOLD_AGE_MS_MAX) + 1;
+    let outcome = desk.client.extend_order(&name.order, too_late_ms).await?;
+    let ExtendOutcome::TooLong { latest_ms, .. } = outcome else { return Err(ended()) };
+    Ok(HoldLimit { deadline_ms: hold.deadline_ms, latest_ms })
 }
 
 async fn send(desk: &StaffDesk<'_>, change: &SupportChange) -> ConsoleResult<()> {
@@ -172,6 +198,18 @@ async fn replace(
              twice. Ask your engineers to let its consumer group accept them.",
         ));
     }
+    if outcome.report().status == ReportStatus::Insufficient {
+        return Err(ConsoleError::refused(
+            "Too few units are free for this order. If a later drop is selling the product, try \
+             again after its end.",
+        ));
+    }
+    if outcome.report().status == ReportStatus::Closed {
+        return Err(ConsoleError::refused(
+            "The new product is not on sale. If its drop has ended, allow the exchange all the same \
+             with \"Also if the drop has ended\".",
+        ));
+    }
     ConsoleError::check(&outcome)
 }
 
@@ -196,10 +234,7 @@ async fn extend(
 
 /// The cancel of an unknown id would block this id for ever, so the order must exist.
 async fn cancel(client: &Client, order: &ReservationKey) -> ConsoleResult<()> {
-    let found = match client.order(order).await {
-        Err(Error::TooOld { .. } | Error::MaybeForgotten { .. }) => None,
-        found => found?,
-    };
+    let found = find_order(client, order).await?;
     found.ok_or_else(|| ConsoleError::not_found("Sluice does not know this order."))?;
     let outcome = client.cancel_order(order, REASON_SUPPORT).await?;
     if matches!(outcome, CancelOutcome::AlreadyConfirmed { .. }) {

@@ -314,8 +314,11 @@ public final class Answer extends View {
     /** The number that the ledger has given to a product with a name. */
     public Long productNumber() { return number("product_number"); }
 
-    /** Whether a reserve would succeed. */
+    /** Whether a reserve without keys would succeed. */
     public Boolean canBuy() { return flag("can_buy"); }
+
+    /** The kinds of keys, such as {@code card}, whose limit or ban can still refuse it. */
+    public List<String> uncheckedKeys() { return texts("unchecked_keys"); }
 
     /**
      * The status that this reserve would get, such as {@code reserved} or {@code limit_reached}.
@@ -328,7 +331,7 @@ public final class Answer extends View {
     /** The orders that count towards a limit which refuses. */
     public List<String> orders() { return texts("orders"); }
 
-    /** Sentences about what the answer assumes. */
+    /** Sentences about what the answer assumes, and about the time in the waiting room. */
     public List<String> remarks() { return texts("remarks"); }
 
     /** Sentences about the last refusals of the customer that the leader still knows. */
@@ -491,6 +494,7 @@ public final class Answer extends View {
             return set("product_number", Long.toUnsignedString(value));
         }
         public Builder canBuy(boolean value) { return set("can_buy", value); }
+        public Builder uncheckedKeys(List<String> value) { return set("unchecked_keys", value); }
         public Builder answer(String value) { return set("answer", value); }
         public Builder obstacles(List<String> value) { return set("obstacles", value); }
         public Builder orders(List<String> value) { return set("orders", value); }
