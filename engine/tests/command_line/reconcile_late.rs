@@ -38,7 +38,7 @@ fn a_late_sink_is_compared_before_and_after_the_return_period(store: &OrderStore
     sell(&shop, "CAP", &["a", "b"]);
     sell(&shop, "CAKE", &["c"]);
     run(async {
-        store.start_groups_at_end(&Client::connect(&shop.server.url).await.unwrap()).await
+        store.start_groups_at_end(&Client::connect(&shop.server.url).await.unwrap()).await;
     });
     let _sink = store.start_sink(&shop.server.url);
     sell(&shop, "CAP", &["d", "e"]);

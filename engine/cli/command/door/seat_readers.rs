@@ -18,7 +18,7 @@ pub(super) async fn warn_about_readers(client: &Client) -> Vec<String> {
         printer::report(&format!(
             "warning: each visitor is a hold that is never confirmed, and these groups get its \
              events: {}. Sluice's sinks skip them. Let your own programs skip the note \
-             `{SEAT_NOTE}`, also behind a relay",
+             `{SEAT_NOTE}` of products that end in `.seats` or `.extra`, also behind a relay",
             names.join(", ")
         ));
     }

@@ -136,6 +136,14 @@ impl Access {
         Ok(())
     }
 
+    /// Refuses the tokens in this file at once, without writing it. It ignores errors, because
+    /// [`Self::keep_revocations_in`] reports them when the data directory has been checked.
+    pub fn read_revocations(&self, path: &Path) {
+        if let Ok((_, hashes)) = RevocationFile::open(path) {
+            self.accounts.revoke(&hashes);
+        }
+    }
+
     /// Starts the thread that reloads changed files, if there are files. If the errors in the
     /// files change, the thread logs them, and calls `report` with their number.
     ///

@@ -17,7 +17,7 @@
 //! - `purchases`: the return terms, and the orders that stay known after their folding.
 //!   `folded_orders` has their answers, `recall` counts them for a late limit, and `doubts` says
 //!   whether an id may have had one. `purchase_history` has them at each index.
-//! - `carts`: the commands of `docs/reference/carts.md`. `cart_plan` decides what a request must
+//! - `carts`: the commands of `docs/reference/checkout.md`. `cart_plan` decides what a request must
 //!   do, and `cart_rows` how long a revision is remembered.
 //! - `access`: sales, bans, and what a product offers to a tier. `sale_commands`, `ban_commands`
 //!   and `tier_commands` change them. `ticket` verifies tickets, with `signature`.

@@ -154,7 +154,11 @@ impl<'a> BackupFollower<'a> {
                 printer::report(
                     "sluice: a waiting room or a ticket key has changed, so a backup follows",
                 );
-                self.secrets_pause *= 2;
+                // A node without a key, or of an older release, would leave them out each time.
+                self.secrets_pause = match self.heartbeat.secrets {
+                    Some(_) => self.secrets_pause * 2,
+                    None => Duration::MAX,
+                };
                 Ok(self.start_backup())
             }
             BackupPhase::Taking(result) => match result.try_recv() {
@@ -168,6 +172,9 @@ impl<'a> BackupFollower<'a> {
                 let tail = self.client.tail(Start::After(backup.header.sequence)).await?;
                 self.copy = Some(EventCopy { file, tail });
                 self.has_gap = self.needs_backup;
+                if self.heartbeat.secrets.is_none() && backup.secrets.is_some() {
+                    self.secrets_pause = SECRETS_PAUSE_MIN;
+                }
                 self.heartbeat.secrets = backup.secrets;
                 Ok(BackupPhase::Switched(backup, copied.unwrap_or(0)))
             }

@@ -83,12 +83,36 @@ pub(super) fn stored_hashes(groups: &BTreeMap<String, ClusterId>) -> BTreeSet<u1
     groups.iter().filter(|(name, _)| name.starts_with(ROW_PREFIX)).map(|(_, id)| id.0).collect()
 }
 
-/// `None` if the sums are equal, or if the table has more orders or units than were sold.
+/// `None` unless missing orders can explain the difference. Wrong rows are never accepted.
 fn hash_of_orders(product: ProductId, sums: FoldedComparison) -> Option<u128> {
     let FoldedComparison { server, table } = sums;
     let orders = server.reservations.checked_sub(table.reservations)?;
     let units = server.units.checked_sub(table.units)?;
     let hash = server.hash.wrapping_sub(table.hash);
     let words = [product.0, orders, units, hash as u64, (hash >> 64) as u64];
-    (!sums.is_equal()).then(|| hash_words(&words))
+    (orders > 0 && units >= orders).then(|| hash_words(&words))
+}
+
+#[cfg(test)]
+mod tests {
+    use sluice_protocol::folded::FoldedSales;
+
+    use super::*;
+
+    #[test]
+    fn only_missing_orders_can_be_accepted() {
+        let sums = |orders: &[(u32, u128)]| {
+            let mut sums = FoldedSales::default();
+            for &(units, hash) in orders {
+                sums.add(units, hash, 1);
+            }
+            sums
+        };
+        let server = sums(&[(1, 10), (2, 20)]);
+        let hash = |table| hash_of_orders(ProductId(1), FoldedComparison { server, table });
+        assert!(hash(sums(&[(1, 10)])).is_some());
+        assert_eq!(hash(sums(&[(1, 10), (2, 21)])), None);
+        assert_eq!(hash(sums(&[(1, 10), (1, 20)])), None);
+        assert_eq!(hash(sums(&[(3, 10)])), None);
+    }
 }

@@ -88,8 +88,8 @@ pub(super) struct CheckoutComparison {
     retired_at: BTreeMap<ProductId, u64>,
     pub(super) report: ReturnsReport,
     pub(super) buyers: BuyerComparison,
-    /// The products in which a door counts visitors.
-    pub(super) seats: BTreeSet<ProductId>,
+    /// The holds with which a door counts visitors.
+    pub(super) seats: BTreeSet<ReservationId>,
 }
 
 /// The name itself needs no memory, because it must have the id of the order as its hash.
@@ -101,9 +101,9 @@ enum NameForm {
 }
 
 impl CheckoutComparison {
-    pub(super) fn add_reservation(&mut self, id: ReservationId, product: ProductId, texts: &Texts) {
+    pub(super) fn add_reservation(&mut self, id: ReservationId, texts: &Texts) {
         if is_seat(texts.fields()) {
-            self.seats.insert(product);
+            self.seats.insert(id);
         }
         let form = match order_name(texts) {
             None => NameForm::Absent,
@@ -132,7 +132,7 @@ impl CheckoutComparison {
     pub(super) fn apply(&mut self, event: &Event, texts: &Texts) {
         self.buyers.apply(event, texts);
         if event.kind == EventType::Reserved {
-            self.add_reservation(event.id, event.product, texts);
+            self.add_reservation(event.id, texts);
         }
         self.returns.extend(StatementReturn::from_event(event, texts).map(|it| (it.sequence, it)));
     }

@@ -6,7 +6,7 @@ use std::iter::Peekable;
 use std::vec::IntoIter;
 
 use sluice_client::statement::StatementEntry;
-use sluice_client::{ProductId, ReservationState};
+use sluice_client::{ProductId, ReservationId, ReservationState};
 use sluice_protocol::event::{PARTITIONS, partition_of};
 use sluice_protocol::folded::{FoldedSales, reservation_hash};
 
@@ -30,8 +30,8 @@ pub(super) struct OrderComparison<F> {
     pub(super) earliest_start: Cursors,
     latest_start: Cursors,
     shard: Shard,
-    /// The products in which a door counts visitors. Only a sale of these needs a row.
-    pub(super) seats: BTreeSet<ProductId>,
+    /// The holds with which a door counts visitors. Only a sale of these needs a row.
+    pub(super) seats: BTreeSet<ReservationId>,
     on_finding: F,
     pub(super) report: ReconcileReport,
 }
@@ -159,7 +159,7 @@ impl<F: FnMut(Shard, &Finding)> OrderComparison<F> {
     /// Counts an order that the table does not have. Reports it as missing, unless its last event
     /// was before the start of the sink.
     fn add_missing(&mut self, entry: StatementEntry) {
-        if entry.state != ReservationState::Confirmed && self.seats.contains(&entry.product) {
+        if entry.state != ReservationState::Confirmed && self.seats.contains(&entry.id) {
             return;
         }
         if self.is_before_start(&entry) {

@@ -71,7 +71,7 @@ impl DetailedStatement {
         let mut anonymous = Vec::new();
         let mut has_rounds = false;
         let (header, totals, details) = read_detailed_statement(source, |entry, texts| {
-            checkout.add_reservation(entry.id, entry.product, &texts);
+            checkout.add_reservation(entry.id, &texts);
             checkout.buyers.add_reservation(entry.id, &texts);
             if !has_person(&texts) && entry.sequence > through {
                 anonymous.push(entry.sequence);

@@ -23,7 +23,7 @@ const REGISTERS: usize = 4096;
 const SKETCHES_MAX: usize = 256;
 
 /// A net thread remembers the round of this many products.
-const CACHED_PRODUCTS: usize = 64;
+const CACHED_PRODUCTS: usize = 1024;
 
 const CAUSES: [Status; 7] = [
     Status::SoldOut,

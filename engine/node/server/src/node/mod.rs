@@ -160,7 +160,7 @@ impl Node {
         let peer_listener = config.peers.listen.map(listen_for_peers).transpose()?;
         adapters::check_addresses(config)?;
         let opened = recovery::open(config)?;
-        access.keep_revocations_in(&config.node.data.join("REVOKED"))?;
+        access.keep_revocations_in(&config.node.data.join(services::REVOKED_FILE))?;
         check_recovered(&opened, peer_listener.is_some())?;
         let identity = (opened.identity.cluster, opened.identity.node);
         // `set` fails only if the cell has a value. The metrics are new, so it is empty.

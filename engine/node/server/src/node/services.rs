@@ -14,6 +14,9 @@ use crate::metrics::health::NodeHealth;
 use crate::ops::server::{OpsScope, OpsServer};
 use crate::ops::staff_proxy::StaffProxy;
 
+/// The file of a data directory with the tokens that were revoked.
+pub(super) const REVOKED_FILE: &str = "REVOKED";
+
 /// The parts that all threads of a node use.
 pub(super) struct NodeServices {
     pub(super) access: Arc<Access>,
@@ -34,6 +37,9 @@ impl NodeServices {
         let clock = NodeClock::start();
         metrics.started.set(Duration::from_millis(clock.now().system_ms).as_secs_f64());
         let access = Arc::new(Access::load(config.access_settings())?);
+        if matches!(scope, OpsScope::Member) {
+            access.read_revocations(&config.node.data.join(REVOKED_FILE));
+        }
         let reload_errors = metrics.reload_errors.clone();
         let watcher = access.watch_files(move |errors| {
             reload_errors.set(errors as u64);

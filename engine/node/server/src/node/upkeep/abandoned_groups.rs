@@ -15,9 +15,9 @@ use crate::config::Config;
 use crate::metrics::Metrics;
 use crate::shared::NodeShared;
 
-/// With this limit, only the retention keeps the events. It also tells a later leader which groups
-/// were limited here.
-const ABANDONED_BACKLOG: u64 = 1;
+/// So few that only the retention keeps the events. It also tells a later leader which groups were
+/// limited here, so it is no number that an operator would choose.
+const ABANDONED_BACKLOG: u64 = 13;
 
 /// How long a leader must have seen no reader. A consumer that catches up may just be restarting.
 const SILENCE_MIN: Duration = Duration::from_mins(1);
@@ -31,6 +31,31 @@ pub(super) struct AbandonedGroups {
     retention_bytes: u64,
     /// For the id of each group, since when all checks have found no reader.
     silent_since: HashMap<u32, Instant>,
+    cursors: CursorMoves,
+}
+
+/// For the id of each group, its cursor, and when this node last saw it move. An old backlog alone
+/// does not show that a group is abandoned: its consumer may be catching up.
+#[derive(Default)]
+struct CursorMoves(HashMap<u32, (u64, Option<Instant>)>);
+
+impl CursorMoves {
+    fn observe(&mut self, cursors: impl IntoIterator<Item = (u32, u64)>, now: Instant) {
+        let earlier = std::mem::take(&mut self.0);
+        for (group, cursor) in cursors {
+            let moved = match earlier.get(&group) {
+                Some(&(last, moved)) if last == cursor => moved,
+                Some(_) => Some(now),
+                None => None,
+            };
+            self.0.insert(group, (cursor, moved));
+        }
+    }
+
+    fn has_moved_within(&self, group: u32, period: Duration, now: Instant) -> bool {
+        let moved = self.0.get(&group).and_then(|(_, moved)| *moved);
+        moved.is_some_and(|moved| now.duration_since(moved) < period)
+    }
 }
 
 impl AbandonedGroups {
@@ -39,6 +64,7 @@ impl AbandonedGroups {
             abandoned_after: config.stream.abandoned_after,
             retention_bytes: config.stream.retention_bytes,
             silent_since: HashMap::new(),
+            cursors: CursorMoves::default(),
         })
     }
 
@@ -47,6 +73,9 @@ impl AbandonedGroups {
         shared: &NodeShared,
         adapter: &AdapterHandle,
     ) -> Result<(), Error> {
+        let now = Instant::now();
+        let groups = shared.published.stream.groups();
+        self.cursors.observe(groups.iter().map(|group| (group.id(), group.min_cursor())), now);
         let earlier = std::mem::take(&mut self.silent_since);
         let is_short = self.is_space_short(&shared.metrics);
         if shared.published.gate().is_none() || !(is_short || has_abandoned_group(shared)) {
@@ -56,17 +85,18 @@ impl AbandonedGroups {
         let now_ms = shared.published.ledger_clock_ms(shared.clock.now());
         for group in client.groups().await? {
             let backlog_max = group.settings.backlog_max;
-            if Self::is_read(client, &group).await? {
+            if self.is_read(client, &group).await? {
                 if backlog_max == ABANDONED_BACKLOG && set_backlog(client, &group, 0).await? {
                     tracing::info!(target: AUDIT_TARGET, group = %group.name, "a group is read again");
                 }
                 continue;
             }
-            let since = earlier.get(&group.id).copied().unwrap_or_else(Instant::now);
+            let since = earlier.get(&group.id).copied().unwrap_or(now);
             self.silent_since.insert(group.id, since);
             if is_short
                 && backlog_max == 0
                 && since.elapsed() >= self.silence()
+                && !self.cursors.has_moved_within(group.id, self.abandoned_after, now)
                 && age_of_backlog(client, &group, now_ms).await? >= self.abandoned_after
                 && set_backlog(client, &group, ABANDONED_BACKLOG).await?
             {
@@ -92,13 +122,14 @@ impl AbandonedGroups {
             || metrics.memory_fill_ratio.get() >= SHORT_RATIO
     }
 
-    async fn is_read(client: &Client, group: &Group) -> Result<bool, Error> {
+    async fn is_read(&self, client: &Client, group: &Group) -> Result<bool, Error> {
         if !group.is_pool {
             return Ok(group.members > 0);
         }
         let info = client.pool(group.name.as_str())?.info().await;
         let workers = info.map_err(|_| Error::Unanswered)?.workers;
-        Ok(workers.iter().any(|worker| Duration::from_millis(worker.idle_ms) < SILENCE_MIN))
+        let idle_max = self.abandoned_after.max(SILENCE_MIN);
+        Ok(workers.iter().any(|worker| Duration::from_millis(worker.idle_ms) < idle_max))
     }
 }
 
@@ -123,4 +154,22 @@ async fn age_of_backlog(client: &Client, group: &Group, now_ms: u64) -> Result<D
 async fn set_backlog(client: &Client, group: &Group, events: u64) -> Result<bool, Error> {
     let change = GroupSettingsChange { backlog_max: Some(events), ..Default::default() };
     Ok(client.change_group(group.name.as_str(), &change).await?.is_done())
+}
+
+#[cfg(test)]
+mod tests {
+    use super::*;
+
+    #[test]
+    fn a_group_that_catches_up_counts_as_read_for_the_whole_period() {
+        let start = Instant::now();
+        let day = Duration::from_hours(24);
+        let mut cursors = CursorMoves::default();
+        cursors.observe([(1, 10), (2, 10)], start);
+        cursors.observe([(1, 10), (2, 11)], start + day);
+        cursors.observe([(1, 10), (2, 11)], start + 2 * day);
+        assert!(!cursors.has_moved_within(1, 7 * day, start + 2 * day));
+        assert!(cursors.has_moved_within(2, 7 * day, start + 7 * day));
+        assert!(!cursors.has_moved_within(2, 7 * day, start + 8 * day));
+    }
 }
