@@ -160,6 +160,10 @@ fn a_rehearsal_sells_what_earlier_drops_have_left_and_touches_nothing() {
     assert_eq!(progress()["products"][0]["sold"], 4, "{}", progress());
     assert_eq!(shop.expect("sluice product show SHOE", 0, "product")["free"], 4);
     assert!(call(&shop, "rehearsal", &json!({ "sale": "a" }))["run"].is_null());
+    let is_outdated = || call(&shop, "rehearsal", &json!({ "sale": "b" }))["is_outdated"].take();
+    assert_eq!(is_outdated(), false);
+    shop.run("sluice product restock SHOE 500");
+    assert_eq!(is_outdated(), true);
 
     let shop = shop.restart_with(&["--memory-max", "380MiB"]);
     let (_, refusal) = call_with(&shop.server.ops, &[], "rehearse", &crowd(20));

@@ -68,6 +68,8 @@ fn a_late_or_repeated_change_of_the_stock_invents_no_unit() {
             assert_eq!(product()["free"], free, "{kind}");
         }
     }
+    let newest = json!({ "customer": "write_off", "order": "write_off", "units": 1 });
+    assert_eq!(product()["buyers"]["rows"][0], newest);
     assert!(shop.read("server.log").contains("StockEdit { kind: WriteOff"));
 }
 

@@ -14,7 +14,7 @@ use crate::drops::{
     edits, orders, overview, rehearsal, results, saving, slots, steering, upload, winners,
 };
 use crate::error::{ConsoleError, ConsoleResult};
-use crate::products::{listing, stock, titles};
+use crate::products::{listing, released, stock, titles};
 use crate::{bans, rates, session};
 
 /// The limit for a body with a stock file in Base64, or with the form of the largest drop.
@@ -93,7 +93,8 @@ calls! {
     "bans": support => bans::list,
 
     "products": staff_or_watcher => listing::list,
-    "product": staff_or_watcher => listing::read,
+    "stock": staff_or_watcher => listing::read,
+    "product": staff_or_watcher => released::product,
     "rates": watcher => rates::list,
 
     "prepare-stock": operate => stock::prepare,

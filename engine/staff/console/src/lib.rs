@@ -41,3 +41,4 @@ pub use index::{HistoryKey, IndexWriter, StaffIndex};
 pub use pages::{CONSOLE_FILES, CONSOLE_PAGE};
 pub use service::{Console, ConsoleParts, lower_priority};
 pub use session::StaffSession;
+pub use stage::NodeProbes;

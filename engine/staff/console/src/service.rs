@@ -19,7 +19,7 @@ use crate::calls;
 use crate::desk::StaffDesk;
 use crate::error::{ConsoleError, ConsoleResult};
 use crate::index::StaffIndex;
-use crate::stage::RehearsalStage;
+use crate::stage::{NodeProbes, RehearsalStage};
 use crate::titles::TitleCache;
 
 /// On a core that a sale keeps busy, a thread with this `nice` value gets about 3 % of the time.
@@ -39,8 +39,8 @@ pub struct ConsoleParts {
     pub index: Option<Arc<StaffIndex>>,
     /// The words for the reasons of bans.
     pub ban_reasons: Arc<BanReasons>,
-    /// The bytes that the node could still use.
-    pub spare_memory: Box<dyn Fn() -> u64 + Send + Sync>,
+    /// The load of the node.
+    pub probes: Arc<NodeProbes>,
 }
 
 /// The console of one node. Its thread starts at the first call, and ends when this is dropped.
@@ -120,11 +120,10 @@ pub fn lower_priority() {
 }
 
 async fn serve(parts: Arc<ConsoleParts>, mut calls: mpsc::Receiver<ConsoleCall>) {
-    let node = Arc::clone(&parts);
     let state = Rc::new(ConsoleState {
         client: (parts.start_client)(),
         title_cache: TitleCache::default(),
-        rehearsals: RehearsalStage::new(move || (node.spare_memory)()),
+        rehearsals: RehearsalStage::new(Arc::clone(&parts.probes)),
     });
     let permits = Arc::new(Semaphore::new(CALLS_MAX));
     while let Some(ConsoleCall { account, name, body, reply }) = calls.recv().await {

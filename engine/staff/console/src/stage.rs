@@ -21,13 +21,21 @@ const TIME_MAX: Duration = Duration::from_mins(5);
 
 const CHECK_INTERVAL: Duration = Duration::from_millis(500);
 
-/// More events between two checks are a real sale. A low priority is not enough then, because both
-/// processes can share a quota of processor time.
+/// More events and answers between two checks are a real sale. A low priority is not enough then,
+/// because both processes can share a quota of processor time.
 const QUIET_EVENTS_MAX: u64 = 100;
+
+/// Tells whether the node has room for a rehearsal.
+pub struct NodeProbes {
+    /// The bytes that the node could still use.
+    pub spare_memory: Box<dyn Fn() -> u64 + Send + Sync>,
+    /// How many requests for units it has answered, with the refused ones.
+    pub answers_to_buyers: Box<dyn Fn() -> u64 + Send + Sync>,
+}
 
 /// The last rehearsal of this node.
 pub(crate) struct RehearsalStage {
-    spare_memory: Box<dyn Fn() -> u64>,
+    pub(crate) node: Arc<NodeProbes>,
     last: Mutex<Option<SharedRun>>,
 }
 
@@ -36,14 +44,16 @@ type SharedRun = Arc<Mutex<RehearsalRun>>;
 #[derive(Clone, Serialize, JsonSchema)]
 pub(crate) struct RehearsalRun {
     pub(crate) sale: String,
-    pub(crate) revision: u64,
+    /// What was rehearsed.
+    #[serde(skip)]
+    pub(crate) file: Arc<str>,
     pub(crate) started_ms: u64,
     pub(crate) progress: RehearsalState,
 }
 
 impl RehearsalStage {
-    pub(crate) fn new(spare_memory: impl Fn() -> u64 + 'static) -> Self {
-        Self { spare_memory: Box::new(spare_memory), last: Mutex::default() }
+    pub(crate) fn new(node: Arc<NodeProbes>) -> Self {
+        Self { node, last: Mutex::default() }
     }
 
     pub(crate) fn last(&self) -> Option<SharedRun> {
@@ -63,7 +73,7 @@ impl RehearsalStage {
                 "This server is rehearsing {name}. Wait for its end, or stop it."
             )));
         }
-        if (self.spare_memory)() < MEMORY_BYTES {
+        if (self.node.spare_memory)() < MEMORY_BYTES {
             return Err(ConsoleError::refused(
                 "This server has too little memory to spare. An engineer can rehearse the file of \
                  the drop on another machine.",
@@ -89,7 +99,7 @@ impl RehearsalStage {
 }
 
 impl RehearsalRun {
-    fn is_running(&self) -> bool {
+    pub(crate) fn is_running(&self) -> bool {
         matches!(self.progress, RehearsalState::Running { .. })
     }
 
@@ -118,18 +128,24 @@ fn follow(
     Ok(())
 }
 
-/// `sequence` is that of the last event.
+/// `sequence` is that of the last event. Refusals have no events, so it also counts the answers.
 pub(crate) async fn supervise(
     client: Client,
+    node: Arc<NodeProbes>,
     mut sequence: u64,
     mut worker: Child,
     run: SharedRun,
 ) {
     let started = Instant::now();
+    let mut answers = (node.answers_to_buyers)();
     while run.lock().is_running() {
         tokio::time::sleep(CHECK_INTERVAL).await;
+        let earlier = std::mem::replace(&mut answers, (node.answers_to_buyers)());
+        let new_answers = answers.saturating_sub(earlier);
         match client.stream_bounds().await {
-            Ok(bounds) if bounds.last <= sequence + QUIET_EVENTS_MAX => sequence = bounds.last,
+            Ok(bounds) if bounds.last + new_answers <= sequence + QUIET_EVENTS_MAX => {
+                sequence = bounds.last;
+            }
             _ => run
                 .lock()
                 .stop("The servers are busy, and real customers come first. Try again later."),

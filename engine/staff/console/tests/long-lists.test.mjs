@@ -6,7 +6,7 @@ import { tmpdir } from "node:os";
 import { join } from "node:path";
 import { after } from "node:test";
 import {
-  button, confirm, field, hold, inspect, link, page, sees, sluice, testSteps, visit,
+  button, confirm, field, hold, inspect, link, page, sees, shop, sluice, testSteps, visit,
 } from "./staff.mjs";
 
 const folder = mkdtempSync(join(tmpdir(), "sluice-drops-"));
@@ -72,5 +72,12 @@ testSteps("the long lists of the console", {
     apply("other", 500);
     await sees("real customers come first");
     await inspect("rehearsal-stopped");
+
+    // Refusals have no events.
+    await button("Rehearse the drop").click();
+    await sees("The crowd is buying");
+    const early = (_, n) => ({ call: "reserve", id: `early-${n}`, product: "other-0", user: `u${n}`, quantity: 1 });
+    await shop("POST", "batch", { calls: Array.from({ length: 256 }, early) });
+    await sees("real customers come first");
   },
 });

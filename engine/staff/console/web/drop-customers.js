@@ -48,13 +48,14 @@ export function funnel(results) {
   /** @type {[string, number][]} */
   const units = [
     ["Units put in carts", carted],
-    ["Units paid", paid],
+    ["Units ever sold", paid],
     ["Units kept", drop.sold],
   ];
   return card(
     "Funnel",
     bars("people", people),
     bars("sold", units),
+    drop.returned > 0 && note("An exchanged or transferred unit is sold twice, and kept once."),
     h("h3", {}, "Customers who were refused"),
     refusals(results),
   );

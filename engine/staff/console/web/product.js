@@ -23,7 +23,7 @@ import {
 
 /** @param {HTMLElement} root @param {import("./api.js").Visit} visit */
 export async function productPage(root, { session, query, left }) {
-  const read = () => call("product", { product: query.get("sku") });
+  const read = () => call("stock", { product: query.get("sku") });
   const top = h("div", { class: "stack" });
   const warning = h("div", { role: "alert" });
   const body = h("div", { class: "stack" });
@@ -69,8 +69,9 @@ function shortfall(product) {
 function units({ free, held, sold, limit, sale_limit, is_bundle }) {
   const most = Math.min(limit || Infinity, sale_limit || Infinity);
   const ofParts = is_bundle ? "its parts can have limits too" : undefined;
+  const uncounted = is_bundle ? "As its parts" : "Unlimited";
   return tiles([
-    free === null ? ["Free", "Unlimited"] : ["Free", count(free), `of ${count(free + held + sold)}`],
+    free === null ? ["Free", uncounted] : ["Free", count(free), `of ${count(free + held + sold)}`],
     ["In carts", count(held), "waiting for payment"],
     ["Sold", count(sold), "in all drops"],
     [

@@ -56,7 +56,7 @@ impl RehearsalReport {
     /// What the rehearsal has assumed, or has left out.
     pub fn notes(&self) -> Vec<String> {
         let stock = self.names_of(|product| product.is_stock_assumed).map(|names| {
-            format!("The file has no stock for {names}. The rehearsal assumes that it is enough.")
+            format!("The drop has no stock for {names}. The rehearsal assumes that it is enough.")
         });
         let slots = self.has_later_slots.then(|| "Later slots were not rehearsed.".to_owned());
         let end = self.stock_end_words().filter(|_| self.is_endless);

@@ -84,6 +84,9 @@ pub fn start_worker() -> io::Result<Child> {
         return Err(io::Error::other("this server is not the program `sluice`"));
     }
     let program = env::current_exe()?;
+    if !program.exists() {
+        return Err(io::Error::other("the program of this server was replaced, so restart it"));
+    }
     Command::new(program).arg(ARGUMENT).stdin(Stdio::piped()).stdout(Stdio::piped()).spawn()
 }
 

@@ -170,7 +170,7 @@ fn read_layout(
     let side = SideColumns::new(names, &shop, taken, count, options);
     Ok(Some(TableLayout {
         shop,
-        titles: TitleColumn::find(names, &keys, options)?,
+        titles: TitleColumn::find(names, &keys, location, options)?,
         title_rows: Vec::new(),
         headers,
         header_width: names.row.width,

@@ -27,11 +27,12 @@ impl TitleColumn {
     pub(crate) fn find(
         names: &HeaderNames<'_>,
         keys: &[usize],
+        location: Option<usize>,
         options: &StockOptions,
     ) -> Result<Option<Self>, String> {
         let column = match &options.title_column {
             _ if !options.reads_titles => None,
-            None => names.find(TITLE_NAMES).filter(|column| keys != [*column]),
+            None => names.find(TITLE_NAMES).filter(|it| keys != [*it] && location != Some(*it)),
             Some(name) => {
                 let missing = || format!("it has no column {} for the titles", quote(name));
                 Some(*names.all_named(name).first().ok_or_else(missing)?)

@@ -15,10 +15,10 @@ use sluice_adapter::{
     AdapterUpstream, KnownLeader, LocalConnect, PortLink, RedisTopology, ReplicaStock,
     SentinelState, StockFigures,
 };
-use sluice_console::{Console, ConsoleParts};
+use sluice_console::{Console, ConsoleParts, NodeProbes};
 use sluice_core::published::PublishedState;
-use sluice_protocol::ProductKey;
 use sluice_protocol::availability::ProductAvailability;
+use sluice_protocol::{ProductKey, Status};
 use sluice_storage::events::EventReader;
 
 use super::redis_topology::own_address;
@@ -203,9 +203,12 @@ fn new_console(
         bytes => bytes.saturating_sub(resident.get()),
     });
     let metrics = Arc::clone(&shared.metrics);
+    let answers_to_buyers =
+        Box::new(move || Status::ALL.iter().map(|it| metrics.answers.of_reserves(*it)).sum());
+    let metrics = Arc::clone(&shared.metrics);
     Ok(Console::new(ConsoleParts {
         busiest_products: Box::new(move || metrics.totals.get().busiest.ids().collect()),
-        spare_memory,
+        probes: Arc::new(NodeProbes { spare_memory, answers_to_buyers }),
         start_client,
         index,
         ban_reasons: Arc::clone(&node.ban_reasons),

@@ -33,7 +33,7 @@ pub(crate) struct RehearsalQuery {
 #[derive(Serialize, JsonSchema)]
 pub(crate) struct LastRehearsal {
     run: Option<RehearsalRun>,
-    /// Whether the drop has changed since.
+    /// Whether the drop or its stock has changed since.
     is_outdated: bool,
     customers_max: u32,
 }
@@ -49,7 +49,7 @@ pub(crate) async fn start(
         )));
     }
     let shown = ShownDrop::read(desk.client, name.read(desk.client).await?, None).await?;
-    let (file, revision) = rehearsed_file(desk, &shown).await?;
+    let file = rehearsed_file(desk, &shown).await?;
     let started_ms = shown.sale.at.time_ms;
     let crowd = CrowdSettings {
         customers,
@@ -58,12 +58,13 @@ pub(crate) async fn start(
         paying_percent,
         seed: 1,
     };
-    let job = RehearsalJob { file, crowd, default_ms: started_ms };
+    let job = RehearsalJob { file: file.clone(), crowd, default_ms: started_ms };
     let sequence = desk.client.stream_bounds().await?.last;
     let progress = RehearsalState::Running { minutes: 0, finished: 0 };
-    let run = RehearsalRun { sale: name.sale, revision, started_ms, progress };
+    let run = RehearsalRun { sale: name.sale, file: file.into(), started_ms, progress };
     let (worker, shared) = desk.rehearsals.start(job, run.clone())?;
-    tokio::task::spawn_local(supervise(desk.client.clone(), sequence, worker, shared));
+    let node = desk.rehearsals.node.clone();
+    tokio::task::spawn_local(supervise(desk.client.clone(), node, sequence, worker, shared));
     Ok(run)
 }
 
@@ -76,14 +77,17 @@ pub(crate) async fn read(
         run.lock().stop("It was stopped in the console.");
     }
     let sale = DropName { sale: query.sale }.read(desk.client).await?;
-    let status = ShownDrop::read(desk.client, sale, None).await?.status;
+    let shown = ShownDrop::read(desk.client, sale, None).await?;
     let run = last.map(|run| run.lock().clone());
-    let is_outdated = run.as_ref().zip(status).is_some_and(|(run, it)| run.revision != it.revision);
+    let is_outdated = match run.as_ref().filter(|run| !run.is_running()) {
+        Some(run) => *run.file != rehearsed_file(desk, &shown).await?,
+        None => false,
+    };
     Ok(LastRehearsal { run, is_outdated, customers_max: CUSTOMERS_MAX })
 }
 
-/// The file with its revision. Its stock lacks what other drops have sold of the same products.
-async fn rehearsed_file(desk: &StaffDesk<'_>, shown: &ShownDrop) -> ConsoleResult<(String, u64)> {
+/// The stock in this file lacks what other drops have sold of the same products.
+async fn rehearsed_file(desk: &StaffDesk<'_>, shown: &ShownDrop) -> ConsoleResult<String> {
     if !shown.is_drop() {
         return Err(ConsoleError::refused("Repeat this sale as a drop, and rehearse that."));
     }
@@ -96,5 +100,5 @@ async fn rehearsed_file(desk: &StaffDesk<'_>, shown: &ShownDrop) -> ConsoleResul
             *stock = (product.free + product.results.held() + product.results.sold()).cast_signed();
         }
     }
-    Ok((file.to_string(), catalogue.revision()))
+    Ok(file.to_string())
 }

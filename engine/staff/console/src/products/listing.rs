@@ -23,7 +23,7 @@ pub(crate) struct ProductListQuery {
 #[derive(Deserialize)]
 pub(crate) struct AskedProduct {
     #[serde(deserialize_with = "parsed")]
-    product: ProductKey,
+    pub(super) product: ProductKey,
 }
 
 #[derive(Default, Serialize, Deserialize, JsonSchema)]
@@ -165,7 +165,7 @@ async fn read_each(desk: &StaffDesk<'_>, keys: &[ProductKey]) -> ConsoleResult<V
     Ok(desk.client.find_products(keys).await?.into_iter().flatten().collect())
 }
 
-async fn describe(
+pub(super) async fn describe(
     desk: &StaffDesk<'_>,
     products: &[Product],
 ) -> ConsoleResult<Vec<StockedProduct>> {

@@ -1,9 +1,11 @@
 //! The calls about products, whichever drop sells them.
 //!
 //! - `listing`: the list of all products, and the page of one
+//! - `released`: a call that only scripts still make
 //! - `stock`: an operator's changes of the stock and of the limit
 //! - `titles`: the titles for the SKUs on a page
 
 pub(crate) mod listing;
+pub(crate) mod released;
 pub(crate) mod stock;
 pub(crate) mod titles;

@@ -131,6 +131,7 @@ impl DropPlan {
         let Some(new) = new.filter(|new| new != old) else { return };
         let subject = PlanSubject::Product(wanted.key.clone());
         let was_said = said.is_some_and(|said| said.title == wanted.title);
+        // Also an unchanged file fills a missing title, because a catch-up restores none.
         if old.is_empty() {
             self.changes.extend(before.stored.map(|_| subject.remark("gets a title")));
         } else if was_said && !is_by_staff && !self.options.overwrites {

@@ -22,3 +22,8 @@ fn any_cell_becomes_one_short_line() {
     assert_eq!(file_notes(&table, "titles=;title=text"), "");
     assert!(try_read(&table, "titles=;title=other").is_err());
 }
+
+#[test]
+fn a_location_is_no_title() {
+    assert_eq!(titles("sku,name,stock\nW,Berlin,3\nW,Paris,4\n", "locations=name"), [""]);
+}
