@@ -340,6 +340,17 @@ export type NewProductLimit = {
   limit: number;
 };
 
+export type NewestBuyer = {
+  customer: string;
+  order: string;
+  units: number;
+};
+
+export type NewestBuyers = {
+  rows: Array<NewestBuyer>;
+  has_more: boolean;
+};
+
 export type NodeFigures = {
   time_ms: number;
   started_seconds: number;
@@ -419,6 +430,30 @@ export type ProductResult = {
   sold_out_after_ms: number | null;
 };
 
+export type ProductWithBuyers = {
+  product: string;
+  title: string | null;
+  number: string;
+  state: SellingState;
+  free: number | null;
+  held: number;
+  sold: number;
+  shortfall: number;
+  sale: string | null;
+  is_in_drop: boolean;
+  opens_ms: number | null;
+  closes_ms: number | null;
+  limit: number;
+  sale_limit: number;
+  own_limit: number;
+  own_hold_ms: number;
+  counted_ms: number | null;
+  is_bundle: boolean;
+  is_sealed: boolean;
+  carts: NewestBuyers;
+  buyers: NewestBuyers;
+};
+
 export type PurchaseExplanation = {
   can_buy: boolean;
   unchecked_keys: Array<string>;
@@ -467,7 +502,6 @@ export type RehearsalDigest = {
 
 export type RehearsalRun = {
   sale: string;
-  revision: number;
   started_ms: number;
   progress: RehearsalState;
 };
@@ -523,7 +557,8 @@ export type Replies = {
   help: HelpDone;
   bans: BanListPage;
   products: ProductListPage;
-  product: StockedProduct;
+  stock: StockedProduct;
+  product: ProductWithBuyers;
   rates: RateListPage;
   "prepare-stock": PreparedStockEdit;
   "change-stock": StockEditResult;
