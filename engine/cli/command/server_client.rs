@@ -227,10 +227,19 @@ impl From<Error> for CommandError {
         };
         let command_error = match error.unresolved_id() {
             Some(id) => Self::new(exit, code, unresolved_advice(id)).field("id", id.to_string()),
-            None => Self::new(exit, code, error.to_string()),
+            None => Self::new(exit, code, message_of(&error)),
         };
         command_error.field("retryable", error.is_retryable())
     }
+}
+
+/// If the client knows why a server is busy, its text names `sluice status` already.
+fn message_of(error: &Error) -> String {
+    let text = error.to_string();
+    if matches!(error, Error::Busy { .. }) && !text.contains("`sluice status`") {
+        return format!("{text}. If this lasts, see `sluice status` for the cause");
+    }
+    text
 }
 
 fn unresolved_advice(id: ReservationId) -> String {
@@ -282,6 +291,14 @@ mod tests {
             let message = json["message"].as_str().unwrap();
             assert!(message.ends_with(end) && !message.contains(&id.id().to_string()), "{json}");
             assert_eq!(json["id"], text);
+        }
+    }
+
+    #[test]
+    fn the_error_of_a_busy_server_points_to_its_status_once() {
+        for retry_after_ms in [50, sluice_protocol::Answer::DISK_FULL_RETRY_MS] {
+            let json = CommandError::from(Error::Busy { retry_after_ms }).json();
+            assert_eq!(json["message"].as_str().unwrap().matches("`sluice status`").count(), 1);
         }
     }
 

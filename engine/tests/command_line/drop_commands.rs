@@ -56,6 +56,35 @@ fn a_drop_is_postponed_started_paused_and_called_off() {
 }
 
 #[test]
+fn two_drops_of_a_product_keep_their_orders_and_exchanges_apart() {
+    let shop = TestShop::start();
+    shop.write("first.toml", "drop = 'first'\nproducts.S42.stock = 9\nproducts.S43.stock = 9");
+    shop.write("second.toml", "drop = 'second'\nproducts.S43.quota = 7");
+    shop.run(
+        "sluice apply first.toml --yes; sluice drop start first
+        sluice basket S42=2 --user ada --id A --confirm; sluice basket S43 --user bob --id B --confirm",
+    );
+    assert!(!shop.run("sluice drop results first").contains("exchanges"));
+    shop.run(
+        "sluice drop end first; sluice exchange A S42 --for S43 --id X --after-closing
+        sluice apply second.toml --yes; sluice drop start second
+        sluice transfer B --to-user cy --id T; sluice basket S43 --user di --id D --confirm",
+    );
+    assert!(shop.run("sluice drop results first").contains("exchanges and transfers"));
+    let refused = shop.run("! sluice exchange A S42 --for S43 --id Y --after-closing");
+    assert!(refused.contains("a later drop") && !refused.contains("restock"), "{refused}");
+    assert!(shop.run("! sluice group accept-exchanges nobody").contains("`sluice group list`"));
+
+    let list = "sluice reservations --product S43 --drop";
+    let rows = |drop| shop.run(&format!("{list} {drop} --csv 2>summary | cut -d, -f14,19"));
+    assert_eq!(rows("first").trim(), "order,came_by\nB,purchase\nX,exchange\nT,transfer");
+    assert_eq!(rows("second").trim(), "order,came_by\nD,purchase");
+    assert!(shop.run(&format!("{list} first")).contains("confirmed (by exchange)"));
+    assert!(shop.run(&format!("{list} first --json")).contains(r#""came_by":"transfer""#));
+    shop.expect(&format!("{list} third"), 1, "unknown_sale");
+}
+
+#[test]
 fn a_trial_names_its_buyers_and_gives_its_units_back() {
     let shop = shop_with_drop(TestShop::start());
     assert_eq!(shop.shell("sluice drop try daily").status.code(), Some(2));

@@ -26,6 +26,8 @@ const ADVICE: &[(Is, &str, &str)] = &[
     ),
     (Is::BadTicket, "too_many_units", "Use a lower --quantity."),
     (Is::Folded, "", "The ledger may have forgotten the order. Name its items, and add --user."),
+    (Is::Insufficient, "exchange", TOO_FEW_TO_REPLACE),
+    (Is::Insufficient, "transfer", TOO_FEW_TO_REPLACE),
     (
         Is::Insufficient,
         "product tier set",
@@ -51,6 +53,7 @@ const ADVICE: &[(Is, &str, &str)] = &[
         "",
         "The product limits the age of a hold: see `sluice product put --max-hold-age`.",
     ),
+    (Is::UnknownGroup, "", "`sluice group list` lists all groups."),
     (
         Is::UnknownLine,
         "",
@@ -72,6 +75,9 @@ const FOR_DROPS: &[(&str, &str)] = &[
     ("sale open", "Use `sluice drop start`, `sluice drop resume` or `sluice drop try`."),
     ("sale put", "To move its start, use `sluice drop postpone` or `sluice drop start`."),
 ];
+
+const TOO_FEW_TO_REPLACE: &str = "Too few units are free for this order. If a later drop sells \
+    the product, it keeps its units until it ends. A new attempt needs a new --id.";
 
 const CANCEL_FIRST: &str = "A late confirm may still sell the units. Cancel the reservation before you refund its payment.";
 

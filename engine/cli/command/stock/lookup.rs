@@ -5,17 +5,21 @@
 use clap::{ArgGroup, Args, ValueEnum};
 use serde_json::json;
 use sluice_client::{
-    Client, Lookup, NamedReservation, ProductKey, ReservationPage, ReservationState, UserKey, Utc,
+    Client, Lookup, NamedReservation, ProductKey, ReplacementKind, ReservationPage,
+    ReservationState, UserKey, Utc,
 };
 use sluice_input::spreadsheet::{BYTE_ORDER_MARK, push_row};
 use sluice_json::lookup::{CSV_COLUMNS, csv_rows, time_cell};
 use sluice_json::views::cause_of;
 use sluice_protocol::limits::RESERVATIONS_PAGE_MAX;
+use sluice_protocol::report::ReportStatus;
 use sluice_support::ItemTrail;
 
 use super::product_output::unknown_product;
 use super::reservation::reservation_output;
-use crate::command::input::arguments::{parse_number, parse_product_key, parse_user_key};
+use crate::command::input::arguments::{
+    parse_number, parse_product_key, parse_sale, parse_user_key,
+};
 use crate::command::output::layout::wrap;
 use crate::command::output::{CommandError, CommandOutput, Exit, count_of, printable, printer};
 use crate::command::server_client::ServerArgs;
@@ -29,7 +33,7 @@ a row, which the text shows under the id of its order.
 
 Examples:
   sluice reservations --user ann@example.com
-  sluice reservations --product SNK-42 --state confirmed --csv > winners.csv";
+  sluice reservations --product SNK-42 --drop friday --state confirmed --csv";
 
 const TABLE_COLUMNS: [&str; 6] = ["id", "state", "product", "user", "quantity", "end of hold"];
 
@@ -47,6 +51,9 @@ pub struct ReservationsArgs {
     /// List those of this product, such as 42 or SNK-42
     #[arg(long, value_name = "PRODUCT", value_parser = parse_product_key)]
     product: Option<ProductKey>,
+    /// List only those of this drop, without its trials, and mark exchanges and transfers
+    #[arg(long, value_name = "DROP", value_parser = parse_sale)]
+    drop: Option<String>,
     /// List only those in this state [default: all]
     #[arg(long, value_name = "STATE", ignore_case = true)]
     state: Option<ListedState>,
@@ -76,12 +83,22 @@ impl ReservationsArgs {
 
     async fn print(&self, client: &Client) -> Result<Exit, CommandError> {
         let Some(lookup) = self.lookup(client).await? else { return Ok(self.print_unknown()) };
+        if let Some(name) = &self.drop {
+            let status = client.drop_calls(name)?.status().await?;
+            if status.is_none_or(|(status, _)| status.terms.is_none()) {
+                return Ok(self.print_unknown_drop(name));
+            }
+        }
         let limit = self.limit.unwrap_or(u64::MAX);
         let mut widths = [0; TABLE_COLUMNS.len()];
         let mut listed = 0;
         let mut cursor = 0;
-        let mut text =
-            if self.csv { [BYTE_ORDER_MARK, CSV_COLUMNS, "\n"].concat() } else { String::new() };
+        let header_end = if self.drop.is_some() { ",came_by\n" } else { "\n" };
+        let mut text = if self.csv {
+            [BYTE_ORDER_MARK, CSV_COLUMNS, header_end].concat()
+        } else {
+            String::new()
+        };
         loop {
             let page_max = (limit - listed).min(RESERVATIONS_PAGE_MAX as u64) as u32;
             let result = client.look_up(&lookup.clone().cursor(cursor).limit(page_max)).await;
@@ -92,12 +109,22 @@ impl ReservationsArgs {
             else {
                 return Ok(self.print_unknown());
             };
+            page.reservations.retain(|found| self.is_listed(found));
             page.reservations.sort_by_key(|found| found.sequence);
             if self.csv {
-                csv_rows(&(&page).into()).for_each(|cells| push_row(&mut text, cells));
+                let mut origins = self.origins(client, &page.reservations).await?.into_iter();
+                for cells in csv_rows(&(&page).into()) {
+                    let came_by = origins.next().map(str::to_owned);
+                    push_row(&mut text, cells.into_iter().chain(came_by));
+                }
             } else if self.remote.is_json() {
+                let mut origins = self.origins(client, &page.reservations).await?.into_iter();
                 for found in &page.reservations {
-                    text += &printer::row_line(reservation_output(found)?.into_json());
+                    let mut output = reservation_output(found)?;
+                    if let Some(came_by) = origins.next() {
+                        output = output.field("came_by", came_by);
+                    }
+                    text += &printer::row_line(output.into_json());
                 }
             } else {
                 let remarks = self.remarks_on_returns(client, &page.reservations).await?;
@@ -114,14 +141,32 @@ impl ReservationsArgs {
         }
     }
 
-    /// Only the list of a user tells returns from exchanges and transfers. That of a product would
-    /// need a lookup for each of its buyers.
+    fn is_listed(&self, found: &NamedReservation) -> bool {
+        let Some(name) = self.drop.as_deref() else { return true };
+        found.texts.round().is_some_and(|round| round.drop.as_str() == name && !round.is_trial)
+    }
+
+    /// The value of `came_by` for each row. There are none without `--drop`.
+    async fn origins(
+        &self,
+        client: &Client,
+        page: &[NamedReservation],
+    ) -> Result<Vec<&'static str>, CommandError> {
+        if self.drop.is_none() {
+            return Ok(Vec::new());
+        }
+        let trails = ItemTrail::read_all(client, page).await?;
+        Ok(trails.iter().map(|it| it.came_by().map_or("purchase", ReplacementKind::name)).collect())
+    }
+
+    /// Only the list of a user or a drop tells returns from exchanges and transfers, because this
+    /// takes further reads for each row.
     async fn remarks_on_returns(
         &self,
         client: &Client,
         page: &[NamedReservation],
     ) -> Result<Vec<Vec<String>>, CommandError> {
-        if self.user.is_some() {
+        if self.user.is_some() || self.drop.is_some() {
             return Ok(ItemTrail::read_all(client, page)
                 .await?
                 .iter()
@@ -164,6 +209,16 @@ impl ReservationsArgs {
         } else {
             printer::print_result(Ok(unknown_product(product)), self.remote.is_json())
         }
+    }
+
+    fn print_unknown_drop(&self, name: &str) -> Exit {
+        let advice = "`sluice drop list` shows which names are those of drops.";
+        if self.csv {
+            let message = format!("the drop {name} does not exist. {advice}");
+            return printer::print_error(&message, Exit::Refused);
+        }
+        let output = CommandOutput::missing(ReportStatus::UnknownSale, json!({ "drop": name }));
+        printer::print_result(Ok(output.note(advice)), self.remote.is_json())
     }
 
     fn print_summary(&self, listed: u64, last: &ReservationPage) -> Exit {

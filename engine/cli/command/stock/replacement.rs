@@ -169,9 +169,6 @@ fn advice_after(status: ReportStatus) -> Option<&'static str> {
     if status == ReportStatus::Closed {
         return Some("If the drop has ended, add --after-closing. A new attempt needs a new --id.");
     }
-    if status == ReportStatus::Insufficient {
-        return Some("A later drop keeps its units until it ends. A new attempt needs a new --id.");
-    }
     (status == ReportStatus::UnknownReservation).then_some(
         "The order of the cart A has an id such as A#1. `sluice reservations --user USER` lists \
          them. A new attempt needs a new --id.",

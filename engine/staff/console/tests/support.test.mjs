@@ -144,6 +144,7 @@ testSteps("the customers of the console", {
     await sees(`Got 1 × ${sku(4)} in an exchange`);
     await dialog().waitFor({ state: "detached" });
     await inspect("exchanged");
+    await link(/^Exchanged .* C-12-exchange-[0-9a-f]{8}-1$/).waitFor();
     await search("noor", "noor");
     await link("Transferred from the order C-11").click();
     await sees(`Transferred 1 × ${sku(2)} to noor`);
@@ -152,6 +153,8 @@ testSteps("the customers of the console", {
     await sees("Got by transfer");
     const { status, user } = await order("M-2");
     assert.deepEqual([status, user], ["confirmed", "noor"]);
+    await fillIn("Transfer", "Make the transfer", { "The new owner": "omar" });
+    await link(/^Transferred into the order M-2-transfer-[0-9a-f]{8}$/).waitFor();
   },
 
   async "support sees who shares a card, and forgets a customer"() {

@@ -17,6 +17,11 @@ import { button, choice, field, h, note, select, textInput, toast } from "./view
 const MINUTE_MS = 60_000;
 const HOUR_MS = 3_600_000;
 
+/** It leaves room for the rest of a new order's number, which can have 128 bytes. */
+const OLD_NUMBER_BYTES_MAX = 90;
+/** Of the 32 digits of an id, the last 8 tell the new orders of one old order apart. */
+const OMITTED_ID_DIGITS = 24;
+
 /** @param {Desk} desk @param {Order} order */
 export function orderButtons(desk, order) {
   const isHeld = order.state === "held";
@@ -128,16 +133,27 @@ function unitFields({ items }, label) {
   };
 }
 
-/** Asks for the number of a new order. @param {Desk["story"]} story */
-function newOrderField(story) {
+/**
+ * A number such as `A-1#1-exchange-3fa9c21b`. Its end is that of the page's id, so it stays for a
+ * repeat, and differs on another page and after a refusal.
+ * @param {Desk["story"]} story @param {Order} old @param {"exchange" | "transfer"} kind
+ */
+function defaultNumber(story, old, kind) {
+  const first = old.order.replace(/-(exchange|transfer)-[0-9a-f]{8}(-\d+)*$/, "");
+  const { read } = new TextEncoder().encodeInto(first, new Uint8Array(OLD_NUMBER_BYTES_MAX));
+  return `${first.slice(0, read)}-${kind}-${story.return_id.slice(OMITTED_ID_DIGITS)}`;
+}
+
+/** Asks for the number of a new order. @param {() => string} byDefault */
+function newOrderField(byDefault) {
   const number = textInput({ maxlength: 128 });
   return {
     field: field(
       "Number of the new order",
       number,
-      "If you leave it empty, Sluice chooses one. After a refusal, enter another.",
+      "If you leave it empty, Sluice derives one from the old number. After a refusal, enter another.",
     ),
-    id: () => number.value.trim() || story.return_id,
+    id: () => number.value.trim() || byDefault(),
   };
 }
 
@@ -160,7 +176,7 @@ function exchange({ customer, story }, old) {
   const quantity = h("input", { type: "number", value: 1, min: 1, required: true });
   const resells = h("input", { type: "checkbox", checked: true });
   const isLate = h("input", { type: "checkbox" });
-  const newOrder = newOrderField(story);
+  const newOrder = newOrderField(() => defaultNumber(story, old, "exchange"));
   return {
     title: `Exchange units of the order ${old.order}?`,
     content: [
@@ -192,7 +208,7 @@ function transfer({ customer, story }, old) {
   const { fields, units } = unitFields(old, "to transfer");
   const to = textInput({ required: true, maxlength: 128 });
   const mayBuy = h("input", { type: "checkbox" });
-  const newOrder = newOrderField(story);
+  const newOrder = newOrderField(() => defaultNumber(story, old, "transfer"));
   return {
     title: `Transfer units of the order ${old.order}?`,
     content: [

@@ -77,6 +77,11 @@ impl ItemTrail {
             && self.returns.iter().all(|back| back.replacement.is_none())
     }
 
+    /// What has created the order, unless it was bought.
+    pub fn came_by(&self) -> Option<ReplacementKind> {
+        self.origin.as_ref().map(|origin| origin.kind)
+    }
+
     /// A few words for each thing that has happened, such as "1 exchanged".
     pub fn remarks(&self) -> Vec<String> {
         let mut units = BTreeMap::new();

@@ -8,6 +8,9 @@ use super::DropNameArgs;
 use crate::command::input::time::{TimeArg, parse_time};
 use crate::command::output::{CommandOutput, Exit};
 
+const ABOUT_RETURNS: &str =
+    "The returned units include those of exchanges and transfers, which need no refund.";
+
 /// Arguments of `sluice drop results`.
 #[derive(Debug, Args)]
 pub struct DropResultsArgs {
@@ -38,6 +41,7 @@ impl DropResultsArgs {
             let view = DropSalesJson::from(&sales);
             let output = CommandOutput::success("results", fields).json_only(json!(view));
             let output = output.show(["held", "sold", "returned"]).at(at);
+            let output = output.note_if(sales.units.returned > 0, ABOUT_RETURNS);
             Ok(if self.rounds {
                 output
                     .table("by_round", view.by_round.iter().map(|row| json!(row)))

@@ -7,7 +7,10 @@
 //! in `sequence - item`. The newest row decides the version, and not the highest version, because
 //! a forgotten id can start again with version 1.
 
+use sluice_client::{Event, Texts};
 use sluice_protocol::basket::REASON_CHANGED;
+use sluice_protocol::cart::split_cart_order_id;
+use sluice_sink::orders::rounds::has_round;
 use tokio_postgres::GenericClient;
 
 use super::returns::returns_table;
@@ -40,6 +43,15 @@ FROM (
   ) o WINDOW w AS (PARTITION BY order_id, order_text ORDER BY sequence DESC)
 ) i WHERE is_current WINDOW w AS (PARTITION BY order_id, order_text);"
     )
+}
+
+/// Whether an order is from a cart or a drop. Other shops get the view only with a basket or a
+/// return, because it keeps them from dropping the table of orders or changing its columns.
+pub(super) fn is_expected(events: &[(Event, &Texts)]) -> bool {
+    events.iter().any(|(event, texts)| {
+        event.kind.has_user()
+            && (has_round(texts) || split_cart_order_id(texts.fields().id).is_some())
+    })
 }
 
 pub(super) async fn exists(

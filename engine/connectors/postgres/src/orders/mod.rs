@@ -64,6 +64,8 @@ pub struct OrdersTable {
     columns: MergedColumns,
     has_seen_keys: bool,
     has_seen_drop: bool,
+    /// Whether the view of items exists, or the sink has found that it cannot create it.
+    is_view_settled: bool,
     /// Whether `prepare` has found a table of changes that the sink can write.
     has_changes: bool,
     /// The first event that the sink has got since `prepare`.
@@ -86,6 +88,7 @@ impl OrdersTable {
             columns: MergedColumns::default(),
             has_seen_keys: false,
             has_seen_drop: false,
+            is_view_settled: false,
             has_changes: false,
             first_sequence: None,
             span: None,
@@ -162,6 +165,10 @@ impl OrdersTable {
         if self.has_seen_drop && !columns.has_rounds {
             columns.has_rounds = rounds::has_round_columns(db, &self.table).await?;
         }
+        if !self.is_view_settled && items::is_expected(events) {
+            upgrade::ensure_text_columns(db, &self.table).await?;
+            self.is_view_settled = upgrade::try_items_and_returns(db, &self.table).await?;
+        }
         let mut writer = OrderWriter::new(self.rows(db), columns, events).await?;
         for run in runs_without_reuse(events) {
             writer.write(&run).await?;
@@ -193,6 +200,7 @@ impl EventHandler for OrdersTable {
         self.columns.has_texts = texts::has_text_columns(client, &self.table).await?;
         self.columns.has_rounds = rounds::has_round_columns(client, &self.table).await?;
         self.has_changes = changes::prepare(client, &self.table).await?;
+        self.is_view_settled = false;
         self.first_sequence = None;
         Ok(())
     }

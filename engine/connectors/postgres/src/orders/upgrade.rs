@@ -96,6 +96,33 @@ pub(crate) async fn ensure_items_and_returns(
     if sql.is_empty() { Ok(()) } else { extend(transaction, orders, sql).await }
 }
 
+/// Like [`ensure_items_and_returns`], for orders that can be stored without them. So a missing
+/// right, or a shop's own table with such a name, is no error.
+///
+/// Returns whether the result is final. A creation is not, because a rollback undoes it.
+pub(super) async fn try_items_and_returns(
+    transaction: &Transaction<'_>,
+    orders: &TableName,
+) -> Result<bool, SchemaError> {
+    match items::exists(transaction, orders).await {
+        Ok(false) => {}
+        Ok(true) | Err(SchemaError::WrongColumn { .. }) => return Ok(true),
+        Err(error) => return Err(error),
+    }
+    let postgres_error = |source| SchemaError::Postgres { table: orders.clone(), source };
+    transaction.batch_execute("SAVEPOINT sluice_view").await.map_err(postgres_error)?;
+    let is_refused = match ensure_items_and_returns(transaction, orders).await {
+        Ok(()) => false,
+        Err(SchemaError::CannotExtend { .. } | SchemaError::WrongColumn { .. }) => true,
+        Err(error) => return Err(error),
+    };
+    if is_refused {
+        transaction.batch_execute("ROLLBACK TO sluice_view").await.map_err(postgres_error)?;
+    }
+    transaction.batch_execute("RELEASE sluice_view").await.map_err(postgres_error)?;
+    Ok(is_refused)
+}
+
 /// Runs statements that can be repeated. `IF NOT EXISTS` does not see what another member has not
 /// committed yet, so a lock makes the members take turns. No failure is the fault of an event.
 async fn extend(

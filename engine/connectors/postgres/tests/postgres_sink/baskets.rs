@@ -2,12 +2,12 @@
 
 use std::time::Duration;
 
-use sluice_client::{Event, EventType, Start, Texts};
+use sluice_client::{Event, EventType, SaleName, Start, Texts};
 use sluice_postgres::orders::OrdersTable;
 use sluice_postgres::{EventHandler, EventHandlerError, PostgresSink, SchemaError};
 use sluice_protocol::basket::{OrderLink, line_id};
 use sluice_protocol::folded::hash_words;
-use sluice_protocol::text::TextFields;
+use sluice_protocol::text::{DropRound, TextFields};
 use sluice_testkit::{PostgresServer, sample_checkout};
 
 use crate::fixture::{GROUP, SinkFixture, start};
@@ -127,5 +127,33 @@ async fn a_forgotten_id_shows_only_its_new_items_and_a_shops_own_table_is_not_us
                 assert_eq!(found, vec![version.to_string(); rows], "after event {sequence}");
             }
         }
+    }
+}
+
+#[tokio::test]
+#[ignore = "needs PostgreSQL"]
+async fn one_item_of_a_cart_or_a_drop_brings_the_view_if_the_sink_can_create_it() {
+    let postgres = PostgresServer::start();
+    let (mut db, mut table) = (connect(&postgres.url()).await, OrdersTable::default());
+    let round = DropRound::new(SaleName::new("friday").unwrap(), 0, false).to_text();
+    let cart = TextFields { id: b"A#1", ..TextFields::NONE };
+    let weak_role = "CREATE ROLE sink; GRANT ALL ON ALL TABLES IN SCHEMA public TO sink; \
+        REVOKE CREATE ON SCHEMA public FROM PUBLIC; SET ROLE sink";
+    for (fields, obstacle, views) in [
+        (TextFields { id: b"A", ..TextFields::NONE }, "", "0"),
+        (TextFields { round: &round, ..TextFields::NONE }, "", "1"),
+        (cart, "", "1"),
+        (cart, "CREATE TABLE sluice_returns (x int)", "0"),
+        (cart, weak_role, "0"),
+    ] {
+        let reset = "DROP TABLE IF EXISTS sluice_orders, sluice_returns CASCADE";
+        db.batch_execute(reset).await.unwrap();
+        table.prepare(&db).await.unwrap();
+        db.batch_execute(obstacle).await.unwrap();
+        let (held, texts) = (event(1, EventType::Reserved, 1, 2), Texts::from(fields));
+        apply(&mut table, &mut db, &[(held, &texts)]).await.unwrap();
+        assert_eq!(column(&db, "SELECT count(*) FROM sluice_orders").await, ["1"]);
+        let select = "SELECT count(*) FROM pg_views WHERE viewname = 'sluice_items'";
+        assert_eq!(column(&db, select).await, [views], "{texts:?} {obstacle}");
     }
 }
