@@ -220,7 +220,7 @@ pub const KINDS_OF_VERSION_3: [KindRow; 18] = [
 ];
 
 /// The kinds that version 4 adds.
-pub const KINDS_OF_VERSION_4: [KindRow; 24] = [
+pub const KINDS_OF_VERSION_4: [KindRow; 26] = [
     row(0x5d, 176, (1, 256), REQUEST_BODY_MAX, &[(52, 56), (169, 176)]),
     row(0xdd, 160, (1, 256), REPLY_BODY_MAX, &[]),
     row(0x5e, 56, (1, 256), REQUEST_BODY_MAX, &[(41, 48)]),
@@ -245,6 +245,8 @@ pub const KINDS_OF_VERSION_4: [KindRow; 24] = [
     row(0xee, 48, (1, 1), REPLY_BODY_MAX, &[]),
     row(0x6f, 56, (1, 1), REQUEST_BODY_MAX, &[(49, 56)]),
     row(0xef, 548, (0, 232), REPLY_BODY_MAX, &[]),
+    row(0x7e, 8, (1, 1), REQUEST_BODY_MAX, &[]),
+    row(0xfe, 112, (0, 64), REPLY_BODY_MAX, &[]),
 ];
 
 /// Returns the specification of a kind in a version of the protocol.
