@@ -7,6 +7,7 @@
 
 use std::fs;
 use std::path::Path;
+use std::process::Command;
 use std::time::{SystemTime, UNIX_EPOCH};
 
 use serde_json::{Value, json};
@@ -61,8 +62,10 @@ fn command(server: &ServerProcess, args: &str) -> Value {
         true => ["--ops", server.ops_address(), "--json"],
         false => ["--server", &url, "--json"],
     };
-    let (code, output) = run_sluice_text(&args.split(' ').chain(target).collect::<Vec<_>>());
-    json!({ "code": code, "lines": json_lines(&output) })
+    let mut sluice = Command::new(env!("CARGO_BIN_EXE_sluice"));
+    let output = sluice.args(args.split(' ')).args(target).output().unwrap();
+    let lines = json_lines(&String::from_utf8(output.stdout).unwrap());
+    json!({ "code": output.status.code(), "lines": lines })
 }
 
 /// The one line that a command prints.
