@@ -263,7 +263,8 @@ impl ObservedLedger {
             CommandBatch::Reserve(_)
             | CommandBatch::ReserveFor(_)
             | CommandBatch::Basket(_)
-            | CommandBatch::Cart(_),
+            | CommandBatch::Cart(_)
+            | CommandBatch::CartWithTicketId(_),
             Status::Busy,
         ) = (batch, status)
         {
@@ -316,7 +317,10 @@ impl ObservedLedger {
 }
 
 fn is_basket(batch: &CommandBatch) -> bool {
-    matches!(batch, CommandBatch::Basket(_) | CommandBatch::Cart(_))
+    matches!(
+        batch,
+        CommandBatch::Basket(_) | CommandBatch::Cart(_) | CommandBatch::CartWithTicketId(_)
+    )
 }
 
 /// Decodes the commands of an entry. Returns `None` if the entry is not valid.

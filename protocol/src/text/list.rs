@@ -325,6 +325,12 @@ impl TextList {
         (0..self.starts.len()).any(|index| !self.get(index).keys.is_empty())
     }
 
+    /// The list for a reader that knows no buyer keys.
+    #[must_use]
+    pub fn without_keys(&self) -> Self {
+        self.in_version(2).into_owned()
+    }
+
     /// The list for a reader of this version of the protocol. Keys need 3, and rounds 4.
     pub fn in_version(&self, version: u8) -> Cow<'_, Self> {
         let known = TextKinds::ALL.in_version(version);

@@ -202,10 +202,9 @@ fn decode_batch(batch: &ArchivedCommandBatch, texts: BatchTexts<'_>) -> Vec<(Mod
         Batch::ReserveFor(all) => texts.each(all, |it| {
             Command::Reserve(ReserveCommand { hold_ms: Some(it.1.into()), ..(&it.0).into() })
         }),
-        Batch::Cart(all) => {
-            let items: Vec<_> = all.iter().map(CartCommand::from).collect();
-            let runs = cart_runs(&items, &texts.decode(all.len()));
-            runs.into_iter().map(Command::Cart).map(without_texts).collect()
+        Batch::Cart(all) => decode_carts(all.iter().map(CartCommand::from), texts),
+        Batch::CartWithTicketId(all) => {
+            decode_carts(all.iter().map(CartCommand::with_ticket_id), texts)
         }
         Batch::Basket(all) => {
             let lines: Vec<_> = all.iter().map(BasketCommand::from).collect();
@@ -358,4 +357,13 @@ fn put_command(kind: CommandKind, put: &PutProductCommand, age_ms: Option<u32>) 
         flags.into(),
     ];
     LogCommand { duration_ms: age_ms, ..LogCommand::new(kind, put.product.into(), payload) }
+}
+
+fn decode_carts(
+    items: impl Iterator<Item = CartCommand>,
+    texts: BatchTexts<'_>,
+) -> Vec<(ModelCommand, Texts)> {
+    let items: Vec<_> = items.collect();
+    let runs = cart_runs(&items, &texts.decode(items.len()));
+    runs.into_iter().map(|run| (ModelCommand::Cart(run), Texts::default())).collect()
 }

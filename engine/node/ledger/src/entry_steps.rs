@@ -8,7 +8,9 @@ use sluice_protocol::text::TextFields;
 use sluice_protocol::{Answer, UserId};
 
 use crate::command::wire_bytes::read_item;
-use crate::command::{ArchivedCommandBatch as Batch, ArchivedEntryPayload, ReserveCommand};
+use crate::command::{
+    ArchivedCommandBatch as Batch, ArchivedEntryPayload, CartCommand, ReserveCommand,
+};
 use crate::entry_applier::EntryApplier;
 use crate::lines::SupplyMemo;
 use crate::settings::TIME_SWEEPS_PER_ENTRY_MAX;
@@ -57,7 +59,12 @@ impl<'a> EntryApplier<'a> {
                 },
             ),
             Batch::Basket(items) => self.apply_baskets(items),
-            Batch::Cart(items) => self.apply_carts(items),
+            Batch::Cart(items) => {
+                self.apply_carts(&items.iter().map(CartCommand::from).collect::<Vec<_>>())
+            }
+            Batch::CartWithTicketId(items) => {
+                self.apply_carts(&items.iter().map(CartCommand::with_ticket_id).collect::<Vec<_>>())
+            }
             Batch::Confirm(ids) => self.apply_prefetched(ids, Self::prefetch_ids, |applier, id| {
                 applier.confirm(id.to_native())
             }),

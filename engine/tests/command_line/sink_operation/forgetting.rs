@@ -43,6 +43,8 @@ fn sell_and_forget(site: &SinkSite<'_>) {
         forget ada; confirm A-1 --key {VISA}; forget ada; confirm A-2 --key {VISA};
         basket CAP --user ada --id A-3 --note new --confirm"
     ));
+    // With these, each database of PostgreSQL has a table of returns.
+    site.ok("cart hold C-0 PIN --user 0; cart hold C-1 PIN --user 1");
 }
 
 #[track_caller]
@@ -69,7 +71,10 @@ fn check_repairs(site: &SinkSite<'_>) {
     let [orders, returns, changes] = ["", "_returns", "_changes"].map(|it| site.table(it));
     site.assert_equal();
     assert_sales(site);
-    assert_eq!(persons(site, "state <> 'sold'"), ["G-0 4000000002", "G-1 4000000002"]);
+    assert_eq!(
+        persons(site, "state <> 'sold'"),
+        ["C-0#1", "C-1#1", "G-0 4000000002", "G-1 4000000002"]
+    );
     for damage in [
         format!("UPDATE {orders} SET buyer_keys = NULL, reason = NULL WHERE state = 'sold'"),
         format!(

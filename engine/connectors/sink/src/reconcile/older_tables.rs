@@ -20,7 +20,10 @@ impl OrderDatabase<'_> {
     /// Whether no sink has used this database, for whichever group.
     pub async fn is_unused(&mut self) -> Result<bool, ComparisonError> {
         let mut sql = within(self.timeout, self.tables.read(self.timeout)).await?;
-        Ok(within(self.timeout, sql.groups()).await?.is_empty())
+        let groups = within(self.timeout, sql.groups()).await?;
+        // In MySQL, an open transaction would keep another connection from creating the tables.
+        within(self.timeout, sql.commit()).await?;
+        Ok(groups.is_empty())
     }
 
     /// Moves the group back, if it has acknowledged events that the tables lack. Tables of another

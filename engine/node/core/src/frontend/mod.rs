@@ -60,6 +60,7 @@ use std::collections::VecDeque;
 use std::sync::Arc;
 
 use slab::Slab;
+use sluice_protocol::InvalidCause;
 use sluice_protocol::consumer_response::GroupReply;
 use sluice_protocol::operation::{Effect, Operation};
 use sluice_protocol::response::LedgerPosition;
@@ -77,6 +78,7 @@ pub use self::pending_frames::{FrameReply, ReplyTarget};
 use self::pending_frames::{NewFrame, PendingFrame};
 use self::reserve_requests::DeferredRequest;
 use crate::gate::{Gate, LentTokens, ProductGate, ProductRules};
+use crate::ledger::command::log_entry::ENTRY_BYTES_MAX;
 use crate::ledger::key_reader::KeyReader;
 use crate::ledger::settings::FULL_RETRY_MS;
 use crate::published::{MemoryLevel, PublishedState, RefusalCounter};
@@ -85,6 +87,9 @@ use crate::request::{
 };
 use crate::session::RequestItems;
 use crate::time::Moment;
+
+/// The commands of one request must fit into an entry, after its head.
+const BATCH_LEN_MAX: usize = ENTRY_BYTES_MAX - 64;
 
 /// How long clients should wait before they try again when the server is busy, in milliseconds.
 pub const BUSY_RETRY_MS: u32 = 5;
@@ -408,6 +413,14 @@ impl Frontend {
         item_indexes: Vec<u16>,
         answered_early: Vec<(u16, Answer)>,
     ) {
+        // The largest frames of takeovers and of exchanges leave no room for the head of an entry.
+        if let ReplicaOperation::Commands(batch) = &operation
+            && batch.encoded_len() > BATCH_LEN_MAX
+        {
+            let items = batch.len() + answered_early.len();
+            let invalid = InvalidCause::Items.answer(self.published.applied(), items as u64);
+            return self.reply_all(frame.target, items, invalid);
+        }
         let mut request = Box::new(ReplicaRequest {
             verified_ms: 0,
             origin: RequestOrigin::default(),

@@ -3,9 +3,13 @@
 
 use sluice_core::published::WriteLevel;
 use sluice_core::session::RequestItems;
+use sluice_protocol::basket::ReturnItem;
+use sluice_protocol::replacement::ReplaceItem;
 use sluice_protocol::request::ProductTerms;
 use sluice_protocol::response::ProductView;
-use sluice_protocol::{ReservationState, Status};
+use sluice_protocol::restore::TakeOverItem;
+use sluice_protocol::{ProductId, ReservationState, Status};
+use zerocopy::FromZeros;
 
 use crate::support::{START_MS, TERMS, TestNode, reserve_item, status};
 
@@ -48,6 +52,20 @@ fn requests_are_batched_while_the_disk_syncs() {
     node.sync();
     node.drive();
     assert_eq!(node.proposed_sizes.iter().map(|(commands, _)| *commands).collect::<Vec<_>>(), [49]);
+}
+
+#[test]
+fn a_frame_that_would_exceed_an_entry_is_invalid() {
+    let mut node = TestNode::new();
+    let line = ReturnItem::new_zeroed().with_line(ProductId(1), 1, 1);
+    let exchanges = vec![ReplaceItem::exchange(line, false); 910];
+    let takeovers = vec![TakeOverItem::new_zeroed(); 1024];
+    for items in [RequestItems::ReplaceOrder(&exchanges), RequestItems::TakeOver(&takeovers)] {
+        let frame = node.send(items);
+        node.run_until_idle();
+        assert_eq!(status(node.answers(frame)[909]), Status::Invalid);
+    }
+    assert!(node.proposed_sizes.iter().all(|(commands, _)| *commands < 910));
 }
 
 #[test]

@@ -12,7 +12,7 @@ use sluice_protocol::{Answer, ReservationState};
 use super::plan::{CartRequest, CartStep};
 use super::search::{CartOrderId, FoundCart};
 use super::single_use::TICKET_RECORDS;
-use crate::command::{ArchivedCartCommand, BasketCommand, CartCommand};
+use crate::command::{BasketCommand, CartCommand};
 use crate::demand::BasketDemand;
 use crate::entry_applier::EntryApplier;
 use crate::fault::mutant;
@@ -28,8 +28,7 @@ struct CartScratch {
 }
 
 impl EntryApplier<'_> {
-    pub(crate) fn apply_carts(&mut self, stored: &[ArchivedCartCommand]) -> u32 {
-        let items: Vec<CartCommand> = stored.iter().map(CartCommand::from).collect();
+    pub(crate) fn apply_carts(&mut self, items: &[CartCommand]) -> u32 {
         let texts = self.take_texts(items.len());
         let mut scratch = CartScratch { basket: Vec::new(), demand: take(&mut self.demand) };
         let mut start = 0;

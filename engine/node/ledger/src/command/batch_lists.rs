@@ -19,7 +19,7 @@ use super::{
     ArchivedHandedRefusals, ArchivedLineCommand, ArchivedMovePlaceCommand, ArchivedPoolAckCommand,
     ArchivedPutGroupCommand, ArchivedPutProductCommand, ArchivedRaiseLimitsCommand,
     ArchivedReserveCommand, ArchivedSaleCommand, ArchivedStockChangeCommand, ArchivedWishCommand,
-    CommandBatch, PutProductCommand, ReserveCommand,
+    CartCommand, CommandBatch, PutProductCommand, ReserveCommand,
 };
 
 /// Generates the methods that treat all lists of commands alike. A row names a variant of
@@ -106,6 +106,7 @@ command_lists! {
     ForgetUser: u64,
     MovePlace: ArchivedMovePlaceCommand,
     Cart: ArchivedCartCommand,
+    CartWithTicketId: Archived<(CartCommand, u128)>,
     ReuseName: Archived<(PutProductCommand, u32)>,
 }
 
@@ -119,10 +120,21 @@ impl CommandBatch {
         matches!(self, Self::Reserve(items) if items.first().is_some_and(|it| it.hold_ms.is_some()))
     }
 
+    /// Whether an entry stores the batch as another variant, which has room for a rare field.
+    pub(super) fn has_longer_form(&self) -> bool {
+        match self {
+            Self::Cart(items) => items.iter().any(|it| it.terms.ticket_id != 0),
+            _ => self.has_hold_times(),
+        }
+    }
+
     pub(super) fn to_stored(&self) -> Self {
         match self {
             Self::Reserve(items) if self.has_hold_times() => {
                 Self::ReserveFor(items.iter().map(|it| (*it, it.hold_ms.unwrap_or(0))).collect())
+            }
+            Self::Cart(items) if self.has_longer_form() => {
+                Self::CartWithTicketId(items.iter().map(|it| (*it, it.terms.ticket_id)).collect())
             }
             other => other.clone(),
         }
@@ -133,6 +145,9 @@ impl CommandBatch {
         let commands_len = match self {
             Self::Reserve(items) if self.has_hold_times() => {
                 items.len() * size_of::<Archived<(ReserveCommand, u32)>>()
+            }
+            Self::Cart(items) if self.has_longer_form() => {
+                items.len() * size_of::<Archived<(CartCommand, u128)>>()
             }
             Self::ConsumerGroups(items) => items.iter().map(|item| item.encoded_len()).sum(),
             Self::HandOver(refusals) => {
@@ -146,6 +161,6 @@ impl CommandBatch {
     /// Appends the commands of `other` if they are of the same kind. Returns whether it has
     /// appended them.
     pub fn try_append(&mut self, other: &Self) -> bool {
-        self.has_hold_times() == other.has_hold_times() && self.try_append_list(other)
+        self.has_longer_form() == other.has_longer_form() && self.try_append_list(other)
     }
 }

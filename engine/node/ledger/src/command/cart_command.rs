@@ -1,6 +1,7 @@
 //! The command for one item of a cart.
 
-use rkyv::{Archive, Deserialize, Serialize};
+use rkyv::with::Skip;
+use rkyv::{Archive, Archived, Deserialize, Serialize};
 use sluice_protocol::cart::CartStamp;
 
 use super::BasketCommand;
@@ -25,6 +26,7 @@ pub struct CartTerms {
     /// The user to whom a line has given the request's ticket, or else the user of the request.
     pub ticket_holder: u64,
     /// The id in the request's ticket, if this is single-use. Otherwise 0.
+    #[rkyv(with = Skip)]
     pub ticket_id: u128,
 }
 
@@ -41,6 +43,13 @@ impl CartTerms {
 }
 
 impl CartCommand {
+    /// Reads a command that was stored together with the id of its ticket.
+    pub fn with_ticket_id(stored: &Archived<(Self, u128)>) -> Self {
+        let mut command = Self::from(&stored.0);
+        command.terms.ticket_id = stored.1.to_native();
+        command
+    }
+
     /// What all items of a cart have in common.
     #[inline]
     pub fn shared(&self) -> (u8, impl PartialEq + use<>) {
@@ -56,7 +65,7 @@ impl From<&ArchivedCartCommand> for CartCommand {
             stamp: command.terms.stamp.to_native(),
             is_time: command.terms.is_time,
             ticket_holder: command.terms.ticket_holder.to_native(),
-            ticket_id: command.terms.ticket_id.to_native(),
+            ticket_id: 0,
         };
         Self { item: (&command.item).into(), terms }
     }

@@ -84,7 +84,9 @@ impl CommandBatch {
                 Formats::REPLACEMENTS_FROM
             }
             Self::SetKeyLimit(_) | Self::ForgetUser(_) | Self::MovePlace(_) => Formats::KEYS_FROM,
-            Self::Cart(_) | Self::SetStock(_) => Formats::LASTING_ORDERS_FROM,
+            Self::Cart(_) | Self::CartWithTicketId(_) | Self::SetStock(_) => {
+                Formats::LASTING_ORDERS_FROM
+            }
             Self::StageDrop(_) | Self::CommitDrop(_) | Self::SteerSale(_) => Formats::DROPS_FROM,
             Self::JoinLineOnce(_) => Formats::ABSENCES_FROM,
             Self::RecordCatalogue(_) => Formats::DEFINITIONS_FROM,

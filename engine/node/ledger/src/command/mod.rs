@@ -202,6 +202,9 @@ pub enum CommandBatch {
     SteerSale(#[rkyv(with = Map<WireBytes<440>>)] Vec<SteerSaleItem>),
     /// Add users to lines, unless they have had their turns.
     JoinLineOnce(#[rkyv(with = Map<WireBytes<56>>)] Vec<JoinOnceItem>),
+    /// How an entry stores `Cart` with single-use tickets. If each cart had room for such an id,
+    /// a full frame without tickets would not fit into an entry.
+    CartWithTicketId(Vec<(CartCommand, u128)>),
 }
 
 /// Refusals of unmarked requests that one process has given without the log.
@@ -344,7 +347,7 @@ impl EntryPayload {
 
     /// Encodes the payload in a format that this build reads.
     pub fn encode_as(&self, format: u8) -> Vec<u8> {
-        if self.batches.iter().any(CommandBatch::has_hold_times) {
+        if self.batches.iter().any(CommandBatch::has_longer_form) {
             let batches = self.batches.iter().map(CommandBatch::to_stored).collect();
             return Self { batches, ..*self }.encode_as(format);
         }

@@ -150,6 +150,7 @@ impl EntryApplier<'_> {
             Batch::ReserveFor(items) => items.len(),
             Batch::Basket(items) => items.len(),
             Batch::Cart(items) => items.len(),
+            Batch::CartWithTicketId(items) => items.len(),
             Batch::Confirm(ids) | Batch::Resolve(ids) => ids.len(),
             Batch::ConfirmVersion(items) => items.len(),
             Batch::Cancel(items) => items.len(),

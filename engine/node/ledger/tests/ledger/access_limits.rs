@@ -2,20 +2,23 @@
 
 use sluice_ledger::command::log_entry::ENTRY_BYTES_MAX;
 use sluice_ledger::command::{
-    ClaimCommand, CommandBatch, PutProductCommand, ReserveCommand, SaleCommand, TicketVerdict,
+    CartCommand, CartTerms, ClaimCommand, CommandBatch, PutProductCommand, ReserveCommand,
+    SaleCommand, TicketVerdict,
 };
 use sluice_ledger::hash_key::HashKey;
 use sluice_ledger::image::reader::LedgerImageReader;
 use sluice_ledger::settings::{BAN_SWEEP_ROWS_PER_ENTRY, LedgerSettings};
 use sluice_ledger::{Ledger, effect::DiscardEffects};
 use sluice_protocol::ban::{AddBanItem, BanTerms};
+use sluice_protocol::cart::CartStamp;
 use sluice_protocol::limits::{PRODUCT_TIERS_MAX, SALE_PRODUCTS_MAX, SALES_MAX};
 use sluice_protocol::line::JoinLineItem;
+use sluice_protocol::operation::Operation;
 use sluice_protocol::sale::{PutSaleItem, SaleChange, SaleKeyItem, SaleName, SaleProductItem};
 use sluice_protocol::ticket::{KeySecret, TicketKey};
 use sluice_protocol::tier::{PutTierItem, TierTerms};
 use sluice_protocol::{
-    Answer, FrameKind, ProductId, RefusedField, ReservationState, Status, UserId,
+    Answer, FrameKind, FrameType, ProductId, RefusedField, ReservationState, Status, UserId,
 };
 
 use crate::ledger_support::commands::{entry_at, put_command, reserve_command};
@@ -86,8 +89,16 @@ fn the_largest_frames_fit_into_an_entry() {
     let tier = PutTierItem::new(ProductId(1), 1, TierTerms::default());
     let claim =
         ClaimCommand { name: name("a"), line_id: 1, user: 1, position: 1, quantity: 1, tier: 0 };
+    let items_max = |operation| FrameType::Request(operation).item_count_range().1;
+    let cart = |ticket_id| {
+        let terms = CartTerms { ticket_id, ..CartTerms::new(CartStamp::Revision(1), 1) };
+        CartCommand { item: reserve(1, 1).into(), terms }
+    };
     let empty = entry_at(1000, Vec::new()).encode().len();
     for batch in [
+        CommandBatch::Cart(vec![cart(0); items_max(Operation::HoldCart)]),
+        CommandBatch::Cart(vec![cart(1); items_max(Operation::HoldCartWithTicket)]),
+        CommandBatch::Basket(vec![cart(0).item; items_max(Operation::ReserveBasket)]),
         CommandBatch::Reserve(vec![reserve(1, 1); most(FrameKind::Reserve)]),
         CommandBatch::Sales(vec![add_product(1); most(FrameKind::AddSaleProduct)]),
         CommandBatch::PutTier(vec![tier; most(FrameKind::PutTier)]),
