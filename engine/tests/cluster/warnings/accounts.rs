@@ -1,13 +1,33 @@
 //! A changed accounts file reaches only one of three nodes.
 
 use std::fs;
+use std::process::Command;
 
 use sluice_access::role::Role;
+use sluice_launcher::{ServerLaunch, ServerProcess, free_address};
 use sluice_testkit::until;
 
 use super::{OnCall, process, set_flag};
 use crate::harness::command::run_sluice;
 use crate::harness::{ClusterHarness, TIMEOUT, run, seed};
+
+/// The first answer of the ops port of a node that waits for its disk.
+async fn status_during_recovery(launch: &ServerLaunch, caller: &OnCall) -> u16 {
+    let identity = launch.data.join("IDENTITY");
+    let bytes = fs::read(&identity).unwrap();
+    fs::remove_file(&identity).unwrap();
+    assert!(Command::new("mkfifo").arg(&identity).status().unwrap().success());
+    let (mut launch, ops) = (launch.clone(), free_address().unwrap().to_string());
+    launch.flags.extend(["--ops-listen".to_owned(), ops.clone()]);
+    let node = ServerProcess::start(&launch).unwrap();
+    let ask = || caller.credentials.get(&ops, "/metrics", TIMEOUT);
+    until("the ops port", async || ask().is_ok()).await;
+    let (status, _) = ask().unwrap();
+    node.kill().unwrap();
+    fs::remove_file(&identity).unwrap();
+    fs::write(&identity, bytes).unwrap();
+    status
+}
 
 #[test]
 fn nodes_with_an_old_file_refuse_a_revoked_token_and_are_named() {
@@ -39,6 +59,7 @@ fn nodes_with_an_old_file_refuse_a_revoked_token_and_are_named() {
         until("the stored list", async || stored.exists()).await;
         harness.kill(2);
         harness.kill(1);
+        assert_eq!(status_during_recovery(harness.cluster.node(1).launch(), &thief).await, 401);
         harness.start_without_waiting(1);
         harness.restart(3).await;
         until("the refusal by the absent node", async || is_refused(&harness, 3)).await;

@@ -31,7 +31,7 @@ fn is_leader(node: &ServingProcess) -> bool {
     has_metric(node, r#"sluice_raft_role{role="leader"} 1"#)
 }
 
-fn start_three(folder: &Path) -> Vec<ServingProcess> {
+fn start_three(folder: &Path, flags_of_last: &[&str]) -> Vec<ServingProcess> {
     let (secret, peers) =
         (folder.join("secret"), [(); 3].map(|()| free_address().unwrap().to_string()));
     fs::write(&secret, "c2".repeat(32)).unwrap();
@@ -39,7 +39,8 @@ fn start_three(folder: &Path) -> Vec<ServingProcess> {
     let spawn = |nth: usize| {
         let own = ["--peer-listen", &peers[nth], "--peer-list", &list];
         let flags = [FREE_PORTS, &own, &["--peer-secret-file", secret.to_str().unwrap()]].concat();
-        spawn_server(&folder.join(nth.to_string()), &flags)
+        let more = if nth == 2 { flags_of_last } else { &[] };
+        spawn_server(&folder.join(nth.to_string()), &[&flags[..], more].concat())
     };
     [0, 1, 2].map(spawn).map(ServingProcess::wait_until_ready).into()
 }
@@ -48,7 +49,7 @@ fn start_three(folder: &Path) -> Vec<ServingProcess> {
 #[ignore = "needs setpriv: apt-get install util-linux"]
 fn no_event_is_missing_or_repeated_after_the_leader_is_killed() {
     let folder = tempfile::tempdir().unwrap();
-    let mut nodes = start_three(folder.path());
+    let mut nodes = start_three(folder.path(), &[]);
     let backups = folder.path().to_str().unwrap();
     let servers = nodes.iter().map(|it| it.url.trim_start_matches("sluice://")).collect::<Vec<_>>();
     let (servers, ops) = (servers.join(","), nodes[0].ops.clone());
@@ -105,6 +106,26 @@ mod thorough {
 
     /// The sales of one request.
     const BATCH: u64 = 100;
+
+    #[test]
+    #[ignore = "waits for backups that must not come"]
+    fn a_node_without_a_key_is_asked_for_only_one_extra_backup() {
+        let folder = tempfile::tempdir().unwrap();
+        let path = folder.path().to_str().unwrap();
+        let (key, file) = (format!("{path}/key"), format!("{path}/shoes.toml"));
+        fs::write(&key, "ab".repeat(32)).unwrap();
+        fs::write(&file, "drop = 'shoes'\nwaiting_room.rate = '5/s'\nproducts.A.stock = 5")
+            .unwrap();
+        let nodes = start_three(folder.path(), &["--backup-key-file", &key]);
+        wait_for(|| nodes[0].run_command(&format!("apply {file}")).0 == 0);
+        let (url, ops) = (&nodes[0].url, format!("{},{}", nodes[0].ops, nodes[2].ops));
+        let words = ["backup", path, "--follow", "--json", "--server", url, "--ops", &ops];
+        let follower = CommandProcess::start(&words, &folder.path().join("log"));
+        let extra_backups = || follower.log_output().matches("so a backup follows").count();
+        wait_for(|| extra_backups() > 0);
+        std::thread::sleep(Duration::from_secs(6));
+        assert_eq!(extra_backups(), 1, "{}", follower.log_output());
+    }
 
     /// Prints the time from the answer to a batch of sales until the file has its last event.
     #[test]

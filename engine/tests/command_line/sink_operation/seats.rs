@@ -22,6 +22,7 @@ fn a_seat_gets_no_row_and_is_not_missed(store: &OrderStore) {
     });
     site.ok(&format!(
         "extend {held} --until +2h; cancel {gone};
+        reserve hall.seats --user eve --note {SEAT_NOTE};
         cart hold B hall.seats --user bob --note {SEAT_NOTE}"
     ));
     site.assert_equal();

@@ -164,6 +164,10 @@ impl Record {
             row.detail = earlier.detail.saturating_add(narrow(added_ms));
             *earlier = SavedRow { sequence: earlier.sequence, ..row };
         } else {
+            if (earlier.state, row.state) == (ReservationState::Held, ReservationState::Expired) {
+                // A hold ends at its deadline, however late the ledger notices that.
+                row.time_ms = row.time_ms.min(earlier.time_ms);
+            }
             *earlier = row;
             *time_ms = event.time_ms;
         }
@@ -217,5 +221,41 @@ pub(super) fn saved_return(line: &StatementReturn) -> SavedRow {
         time_ms: line.time_ms,
         detail: u32::from(line.is_written_off) | u32::from(line.keeps_limit) << 1,
         texts: line.texts.fields().without_trace().into(),
+    }
+}
+
+#[cfg(test)]
+mod tests {
+    use sluice_client::{EventKind, EventView, ProductId, UserId};
+
+    use super::*;
+
+    fn event(sequence: u64, kind: EventKind, time_ms: u64, detail: u64) -> Event {
+        Event::from(EventView {
+            sequence,
+            index: sequence,
+            time_ms,
+            kind,
+            product: ProductId(1),
+            user: UserId(2),
+            quantity: 1,
+            id: ReservationId(3),
+            detail,
+        })
+    }
+
+    #[test]
+    fn a_hold_has_ended_at_its_last_deadline() {
+        let events = [
+            event(1, EventKind::Reserved, 100, 500),
+            event(2, EventKind::Reserved, 200, 600).with_kind(EventType::Extended),
+            event(3, EventKind::Expired, 700, 0),
+        ];
+        let (mut record, mut orders) = (Record::default(), HashMap::new());
+        for event in &events {
+            record.add_event(event, &Texts::default(), &mut orders);
+        }
+        let (row, event_ms) = &record.rows[0];
+        assert_eq!((row.state, row.time_ms, *event_ms), (ReservationState::Expired, 600, 700));
     }
 }

@@ -218,7 +218,11 @@ fn saved_order(order: &Order, texts: Texts) -> SavedRow {
         OrderState::Cancelled => {
             (ReservationState::Cancelled, order.updated_ms, order.reason.unwrap_or(0))
         }
-        OrderState::Expired => (ReservationState::Expired, order.updated_ms, 0),
+        // A hold ends at its deadline. Its event has the time at which the ledger noticed that.
+        OrderState::Expired => {
+            let deadline_ms = order.deadline_ms.unwrap_or(u64::MAX);
+            (ReservationState::Expired, deadline_ms.min(order.updated_ms), 0)
+        }
     };
     let Order { reservation: id, product, user, sequence, .. } = *order;
     let [quantity, detail] = [order.quantity, detail].map(|it| it.try_into().unwrap_or(u32::MAX));
@@ -239,5 +243,31 @@ fn saved_count(count: &RecordedCount) -> SavedRow {
         time_ms: count.applied_ms,
         detail: 0,
         texts: TextFields { product, id, ..TextFields::NONE }.into(),
+    }
+}
+
+#[cfg(test)]
+mod tests {
+    use super::*;
+
+    #[test]
+    fn a_hold_has_ended_at_its_deadline_if_the_table_has_that() {
+        let ended_ms = |deadline_ms| {
+            let order = Order {
+                reservation: 1.into(),
+                product: 2.into(),
+                user: 3.into(),
+                quantity: 1,
+                state: OrderState::Expired,
+                reason: None,
+                deadline_ms,
+                sequence: 4,
+                reserved_ms: None,
+                updated_ms: 700,
+            };
+            saved_order(&order, TextFields::NONE.into()).time_ms
+        };
+        // A repair can have ended a row before its deadline.
+        assert_eq!([Some(600), None, Some(800)].map(ended_ms), [600, 700, 700]);
     }
 }

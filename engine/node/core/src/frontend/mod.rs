@@ -78,18 +78,15 @@ pub use self::pending_frames::{FrameReply, ReplyTarget};
 use self::pending_frames::{NewFrame, PendingFrame};
 use self::reserve_requests::DeferredRequest;
 use crate::gate::{Gate, LentTokens, ProductGate, ProductRules};
-use crate::ledger::command::log_entry::ENTRY_BYTES_MAX;
 use crate::ledger::key_reader::KeyReader;
 use crate::ledger::settings::FULL_RETRY_MS;
 use crate::published::{MemoryLevel, PublishedState, RefusalCounter};
+use crate::replica::BATCH_LEN_MAX;
 use crate::request::{
     FrameTexts, ReplicaOperation, ReplicaRequest, ReplyItems, RequestOrigin, rows_mut,
 };
 use crate::session::RequestItems;
 use crate::time::Moment;
-
-/// The commands of one request must fit into an entry, after its head.
-const BATCH_LEN_MAX: usize = ENTRY_BYTES_MAX - 64;
 
 /// How long clients should wait before they try again when the server is busy, in milliseconds.
 pub const BUSY_RETRY_MS: u32 = 5;

@@ -19,6 +19,9 @@ use crate::request::{FrameTexts, ReplicaOperation, ReplicaRequest};
 /// The size of an entry without its command batches, rounded up.
 const ENTRY_OVERHEAD_BYTES: usize = 64;
 
+/// The commands of one request must fit into one entry.
+pub(crate) const BATCH_LEN_MAX: usize = ENTRY_BYTES_MAX - ENTRY_OVERHEAD_BYTES;
+
 /// The queue of requests that must be written to the log. The replica adds requests with
 /// [`Self::push`]. When the log can accept an entry, the replica builds it with
 /// [`Self::next_entry`].
