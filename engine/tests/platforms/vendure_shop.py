@@ -24,7 +24,8 @@ class VendureBuyer(Buyer):
         answer = json.loads(text)
         if "errors" in answer:
             [error, *_] = answer["errors"]
-            is_refusal = error["extensions"]["code"] in ("ILLEGAL_OPERATION", "USER_INPUT_ERROR")
+            # An error of the database has no code.
+            is_refusal = error.get("extensions", {}).get("code") in ("ILLEGAL_OPERATION", "USER_INPUT_ERROR")
             raise (Refused if is_refusal else Failed)(error["message"])
         [result] = answer["data"].values()
         return result

@@ -5,6 +5,7 @@
 use std::path::Path;
 
 use sluice_client::{Client, ProductTerms};
+use sluice_core::formats::Formats;
 use sluice_launcher::cluster::{ClusterLaunch, LocalCluster};
 use sluice_server::http_client;
 use sluice_server::peers::operator::OperatorRequest;
@@ -56,16 +57,17 @@ async fn the_leader_writes_only_what_all_members_read() {
     sell().await;
     replace_binary(&mut cluster, 1, older).await;
 
-    // The leader starts to write entries in format 4 only after the last member is upgraded.
+    // The leader starts to write the next format only after the last member is upgraded.
+    let format = Formats::NEWEST.entries;
     for node in [1, 2] {
         replace_binary(&mut cluster, node, newer).await;
     }
     make_leader(&cluster, 1).await;
     sell().await;
     wait_for_page(&cluster, 3, "/stats", "\"held\":2").await;
-    wait_for_page(&cluster, 1, "/metrics", "sluice_entry_format 3").await;
+    wait_for_page(&cluster, 1, "/metrics", &format!("sluice_entry_format {format}")).await;
     replace_binary(&mut cluster, 3, newer).await;
-    wait_for_page(&cluster, 1, "/metrics", "sluice_entry_format 4").await;
+    wait_for_page(&cluster, 1, "/metrics", &format!("sluice_entry_format {}", format + 1)).await;
     sell().await;
     wait_for_page(&cluster, 3, "/stats", "\"held\":3").await;
 
