@@ -51,13 +51,13 @@ mod sink;
 mod stock;
 mod stream;
 
+use admission::sale::rehearse::RehearseArgs;
 use clap::{CommandFactory, FromArgMatches, Parser, Subcommand};
 use help::{overview, usage};
 use output::{EXIT_HELP, layout};
 
 #[cfg(feature = "full")]
 use self::{
-    admission::sale::rehearse::RehearseArgs,
     door::DoorArgs,
     help::completions::CompletionsArgs,
     help::manual::ManualArgs,

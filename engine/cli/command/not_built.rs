@@ -9,10 +9,10 @@ use super::output::{CommandError, Exit, printer};
 
 pub(super) use {
     MissingCommand as DrillArgs, MissingCommand as ReconcileArgs, MissingCommand as ResumeArgs,
-    MissingCommand as DeadLetterCommand, MissingCommand as RehearseArgs,
-    MissingCommand as DoorArgs, MissingCommand as MysqlSinkArgs,
-    MissingCommand as PostgresSinkArgs, MissingCommand as RelayArgs,
-    MissingCommand as CompletionsArgs, MissingCommand as ManualArgs, MissingCommand as PrepareArgs,
+    MissingCommand as DeadLetterCommand, MissingCommand as DoorArgs,
+    MissingCommand as MysqlSinkArgs, MissingCommand as PostgresSinkArgs,
+    MissingCommand as RelayArgs, MissingCommand as CompletionsArgs, MissingCommand as ManualArgs,
+    MissingCommand as PrepareArgs,
 };
 
 const ADVICE: &str = "this small build is for a first look, and lacks this command. In the source \

@@ -19,7 +19,6 @@ mod plan_text;
 mod products;
 mod put;
 pub(crate) mod readiness;
-#[cfg(feature = "full")]
 pub(crate) mod rehearse;
 
 use clap::{Args, Subcommand};
