@@ -32,7 +32,7 @@ const fn row(
 const REQUEST_BODY_MAX: usize = 65_536;
 const REPLY_BODY_MAX: usize = 1024 * 128;
 
-/// All kinds, requests first. docs/internals/protocol.md has the name of each number.
+/// All kinds, requests first. docs/internals/frames.md has the name of each number.
 pub const KINDS: [KindRow; 105] = [
     row(HELLO, 0, (0, 0), 4168, &[]),
     row(PING, 0, (0, 0), 0, &[]),

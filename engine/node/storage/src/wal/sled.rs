@@ -10,9 +10,9 @@
 //! - It may panic or hang on a damaged file.
 //! - Its flush may hang after a failed write.
 //!
-//! Each rule in this module handles one of these problems. docs/internals/storage.md explains them,
-//! and how they were found. The caller must hold the lock of the data directory. Deliberately not
-//! here: the contents of a batch (`append_steps`) and the checks (`scan`).
+//! Each rule in this module handles one of these problems. docs/internals/storage.md explains them.
+//! The caller must hold the lock of the data directory. Deliberately not here: the contents of a
+//! batch (`append_steps`) and the checks (`scan`).
 
 use std::fs::{self, File, OpenOptions};
 use std::io;
