@@ -116,6 +116,8 @@ lint() {
     clippy --all-targets --features sluice-engine/failpoints
     # `--all-targets` leaves out the long programs.
     clippy "${long_programs[@]}" --features sluice-engine/failpoints
+    # No other check of the gate compiles the program of the README's first command.
+    cargo clippy --package sluice-engine --no-default-features -- -D warnings
 }
 
 # clippy OPTION…: lints with all connectors. It links nothing, so the setting replaces the script

@@ -109,7 +109,6 @@ first_run() {
     python3 -B engine/tests/manual/examples.py "$target"/debug "$clients_folder" README.md
     refusal=$("$target"/debug/sluice door --sale drop --json) && return 1
     grep 'not_built.*cargo install' <<<"$refusal"
-    cargo clippy --package sluice-engine --no-default-features -- -D warnings
 }
 
 # The README's commands with the parts for macOS, and in the surroundings of a Mac: a process may

@@ -24,6 +24,8 @@ fn config(subjects: &[&str]) -> Config {
 async fn a_stream_with_unsuitable_settings_is_refused_and_not_changed() {
     let (shop, nats) = (RelayFixture::open().await, NatsServer::start());
     let jetstream = jetstream(&nats).await;
+    // After its last stream, NATS removes a folder in the background, which the next one needs.
+    jetstream.create_stream(Config { name: "KEPT".to_owned(), ..config(&["kept"]) }).await.unwrap();
     let rows = [
         (config(&["shop.>"]), "its subjects are \"shop.>\", expected \"sluice.>\""),
         (config(&["sluice.>", "shop.>"]), "its subjects are"),
