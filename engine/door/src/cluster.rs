@@ -45,6 +45,10 @@ async fn read_room(door: &Door, room: &Room) {
     let sale = &room.sale;
     let read = RoomFacts::read(&door.client, sale).await;
     note_cluster(door, read.as_ref().err());
+    // With a line and without its keys, the door would be unhealthy until the next exchange.
+    if matches!(read, Ok(RoomFacts::Line(_) | RoomFacts::Off(_))) && room.keys.load().is_none() {
+        _ = fetch_keys(door, room).await;
+    }
     let report = match &read {
         Ok(facts) => describe(facts, sale),
         Err(error) => format!("cannot read the sale {sale}, so nobody new is admitted: {error}"),
@@ -80,13 +84,17 @@ fn keep_seats_in_standstill(door: &Door, room: &Room, view: &RoomView, now_ms: u
 pub(crate) async fn prepare_room(door: &Door, room: &Room) -> Result<(), String> {
     let sale = &room.sale;
     let unread = || format!("the cluster has not answered about the sale {sale}");
-    let exchanged = BulletinReader::new(door.client.clone(), room.name).exchange(&[]).await;
-    let Some(exchanged) = exchanged.map_err(|_| unread())? else {
+    if !fetch_keys(door, room).await.map_err(|_| unread())? {
         return Err(format!("the sale {sale} does not exist: check its name, or apply its file"));
-    };
-    room.take_keys(&exchanged.reply);
+    }
     read_room(door, room).await;
     if room.is_informed() { Ok(()) } else { Err(unread()) }
+}
+
+/// Returns whether the sale exists.
+async fn fetch_keys(door: &Door, room: &Room) -> Result<bool, Error> {
+    let exchanged = BulletinReader::new(door.client.clone(), room.name).exchange(&[]).await?;
+    Ok(exchanged.inspect(|it| room.take_keys(&it.reply)).is_some())
 }
 
 fn note_cluster(door: &Door, error: Option<&Error>) {

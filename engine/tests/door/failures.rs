@@ -72,6 +72,21 @@ fn a_door_stays_closed_without_its_sale_and_after_its_line_is_removed() {
 }
 
 #[test]
+fn doors_stay_healthy_while_their_room_is_created() {
+    let site = Site::without_sale();
+    let doors = [(); 4].map(|()| site.door(&[]));
+    let get = |path: &str| doors.each_ref().map(|door| door.visitor("").get(path));
+    let are_healthy = || get("/_sluice/health").iter().all(|it| it.status == 200);
+    wait_until("the first news", are_healthy);
+    site.done("door capacity drop --visitors 1 --rate 1/s");
+    wait_until("the room", || {
+        let is_known = get("/_sluice/state").iter().all(|it| it.json()["phase"] == "admitting");
+        assert!(are_healthy());
+        is_known
+    });
+}
+
+#[test]
 fn a_stopping_door_finishes_its_requests() {
     let site = Site::selling(1);
     let mut door = site.door(&["--stop-timeout", "1h"]);
