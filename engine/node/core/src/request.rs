@@ -18,7 +18,14 @@ use zerocopy::{FromBytes, Immutable, IntoBytes, Unaligned};
 
 use crate::gate::{Gate, LentTokens};
 use crate::ledger::command::CommandBatch;
+use crate::ledger::command::log_entry::ENTRY_BYTES_MAX;
 use crate::refusal_memory::CopyKey;
+
+/// The size of an entry without its command batches, rounded up.
+pub(crate) const ENTRY_OVERHEAD_BYTES: usize = 64;
+
+/// The commands of one request must fit into one entry.
+pub(crate) const BATCH_LEN_MAX: usize = ENTRY_BYTES_MAX - ENTRY_OVERHEAD_BYTES;
 
 /// Identifies the frame that a request came from. The replica returns it unchanged.
 #[derive(Clone, Copy, Debug, PartialEq, Eq, Default)]

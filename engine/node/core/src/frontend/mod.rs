@@ -81,9 +81,9 @@ use crate::gate::{Gate, LentTokens, ProductGate, ProductRules};
 use crate::ledger::key_reader::KeyReader;
 use crate::ledger::settings::FULL_RETRY_MS;
 use crate::published::{MemoryLevel, PublishedState, RefusalCounter};
-use crate::replica::BATCH_LEN_MAX;
 use crate::request::{
-    FrameTexts, ReplicaOperation, ReplicaRequest, ReplyItems, RequestOrigin, rows_mut,
+    BATCH_LEN_MAX, FrameTexts, ReplicaOperation, ReplicaRequest, ReplyItems, RequestOrigin,
+    rows_mut,
 };
 use crate::session::RequestItems;
 use crate::time::Moment;

@@ -142,7 +142,6 @@ use self::peer::peer_identity::PeerIdentities;
 use self::peer::{PeerIdentity, PeerMessage};
 pub use self::peer_progress::{MemberRole, PeerProgress, PeerStatus, ReplicationState};
 use self::pending_entries::PendingEntries;
-pub(crate) use self::proposal_queue::BATCH_LEN_MAX;
 use self::proposal_queue::ProposalQueue;
 use self::read_index::LeaderReadIndexes;
 use self::read_queue::ReadQueue;

@@ -14,13 +14,7 @@ use sluice_protocol::text::TextFields;
 use crate::formats::Formats;
 use crate::ledger::command::CommandBatch;
 use crate::ledger::command::log_entry::ENTRY_BYTES_MAX;
-use crate::request::{FrameTexts, ReplicaOperation, ReplicaRequest};
-
-/// The size of an entry without its command batches, rounded up.
-const ENTRY_OVERHEAD_BYTES: usize = 64;
-
-/// The commands of one request must fit into one entry.
-pub(crate) const BATCH_LEN_MAX: usize = ENTRY_BYTES_MAX - ENTRY_OVERHEAD_BYTES;
+use crate::request::{ENTRY_OVERHEAD_BYTES, FrameTexts, ReplicaOperation, ReplicaRequest};
 
 /// The queue of requests that must be written to the log. The replica adds requests with
 /// [`Self::push`]. When the log can accept an entry, the replica builds it with
