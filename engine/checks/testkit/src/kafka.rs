@@ -100,6 +100,21 @@ impl KafkaCluster {
         self.nodes[id].process = None;
     }
 
+    /// Removes the last batch of a short partition, such as `sluice-0`, from a killed node.
+    pub fn cut_last_batch(&self, id: usize, partition: &str) {
+        let path = self.folder.path().join(format!("data-{id}/{partition}/{:020}.log", 0));
+        let log = fs::read(&path).expect("the node has the partition");
+        let mut last = None;
+        let mut next = 0;
+        // A batch begins with its offset in 8 bytes, and the length of its rest in 4.
+        while let Some(length) = log.get(next + 8..).and_then(<[u8]>::first_chunk) {
+            last = Some(next);
+            next += 12 + u32::from_be_bytes(*length) as usize;
+        }
+        let kept = &log[..last.expect("the partition has a batch")];
+        fs::write(path, kept).expect("the folder is writable");
+    }
+
     /// Starts a node again, and waits until it serves.
     pub fn restart(&mut self, id: usize) {
         self.spawn(id);

@@ -195,6 +195,25 @@ fn three_brokers_lose_the_leader_the_coordinator_and_relays() {
 
 #[test]
 #[ignore = "needs Kafka: .ci/run only kafka_broker"]
+fn a_transaction_whose_end_is_lost_needs_no_operator() {
+    let (mut trial, mut kafka) = open_trial(Setup::Single);
+    trial.begin();
+    for partition in ["sluice-1", "sluice.position-0"] {
+        trial.take_connector().stop();
+        kafka.kill();
+        kafka.cluster.borrow().cut_last_batch(0, partition);
+        kafka.restart();
+        trial.start_connector();
+        trial.connectors[0].wait_until("the cause", &|relay| {
+            relay.process.log_text().contains("an open transaction blocks")
+        });
+        trial.shop.let_in(HABITS);
+        trial.check(partition);
+    }
+}
+
+#[test]
+#[ignore = "needs Kafka: .ci/run only kafka_broker"]
 fn retention_causes_no_copies() {
     let (mut trial, mut kafka) = open_trial(Setup::Single);
     trial.begin();

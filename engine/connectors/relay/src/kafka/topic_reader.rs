@@ -17,6 +17,13 @@ use super::topics::{TopicNames, create_topic};
 /// The pause before the reader asks again for a new topic, or for the end of a transaction.
 const ASK_AGAIN: Duration = Duration::from_millis(50);
 
+pub(super) enum TopicStability {
+    /// The end of each partition.
+    Stable(Vec<i64>),
+    /// The partitions in which a transaction stays open.
+    Blocked(Vec<usize>),
+}
+
 pub(super) struct TopicReader {
     pub(super) config: ClientConfig,
     committed: BaseConsumer<ClientReports>,
@@ -97,25 +104,24 @@ impl TopicReader {
     }
 
     /// Waits until the transactions have ended that are open now. They hide all later messages.
-    /// Returns the end of each partition.
     pub(super) fn wait_stable(
         &self,
         topic: &str,
         partitions: usize,
-    ) -> Result<Vec<i64>, KafkaError> {
+    ) -> Result<TopicStability, KafkaError> {
         let deadline = Instant::now() + ANSWER_TIMEOUT;
         let ends = offsets(&self.uncommitted, topic, partitions, Offset::End)?;
-        while Instant::now() < deadline {
+        loop {
             let stable = offsets(&self.committed, topic, partitions, Offset::End)?;
-            if stable.iter().zip(&ends).all(|(stable, end)| stable >= end) {
-                return Ok(stable);
+            let blocked: Vec<usize> = (0..partitions).filter(|&at| stable[at] < ends[at]).collect();
+            if blocked.is_empty() {
+                return Ok(TopicStability::Stable(stable));
+            }
+            if Instant::now() >= deadline {
+                return Ok(TopicStability::Blocked(blocked));
             }
             sleep(ASK_AGAIN);
         }
-        Err(KafkaError::Interrupted(format!(
-            "an open transaction blocks the topic {topic}. If this lasts, look for it with \
-            `kafka-transactions.sh find-hanging`, and abort it"
-        )))
     }
 
     /// Fails if the topic has other partitions than at the claim, or has lost messages.

@@ -97,6 +97,22 @@ impl TransactionWriter {
         })
     }
 
+    /// Ends a transaction of an earlier relay that the coordinator takes for ended, but these
+    /// partitions do not. The next marker of the same producer does this, and a partition gets one
+    /// only after a message. It must be an abort, because the lost marker may have been one.
+    ///
+    /// The writer must not be used afterwards.
+    pub(super) fn abort_in(&self, topic: &str, partitions: &[usize]) -> Result<(), KafkaError> {
+        self.producer.begin_transaction()?;
+        for &at in partitions {
+            let record = BaseRecord::with_opaque_to(topic, 0).partition(at as i32);
+            let record = record.key("sluice-abort").payload("{}");
+            self.producer.send(record).map_err(|(error, _)| self.first_cause(error.into()))?;
+        }
+        self.producer.flush(ANSWER_TIMEOUT)?;
+        Ok(self.producer.abort_transaction(ANSWER_TIMEOUT)?)
+    }
+
     pub(super) fn was_throttled(&self) -> bool {
         self.producer.context().lock().was_throttled
     }

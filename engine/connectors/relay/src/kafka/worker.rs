@@ -13,7 +13,7 @@ use super::error::KafkaError;
 use super::position::{PartitionEnd, TopicPosition};
 use super::records::{KafkaRecords, RecordQueue};
 use super::target::KafkaTarget;
-use super::topic_reader::TopicReader;
+use super::topic_reader::{TopicReader, TopicStability};
 use super::topics::{TopicFitness, TopicNames, check_settings};
 use super::transactions::TransactionWriter;
 use super::window::SendWindow;
@@ -177,8 +177,8 @@ impl KafkaWorker {
         reader.open_topic(&names.position(), true)?;
         let fitness = self.check_topics(reader)?;
         let mut writer = TransactionWriter::claim(&reader.config, names, self.batch_messages_max)?;
-        reader.wait_stable(&names.position(), 1)?;
-        writer.claimed_ends = reader.wait_stable(&names.events, partitions)?;
+        stable_ends(reader, &writer, &names.position(), 1)?;
+        writer.claimed_ends = stable_ends(reader, &writer, &names.events, partitions)?;
         let recorded = reader.position(names)?;
         let found = reader.ends(names, partitions)?;
         let is_known = recorded.is_some() || self.after.is_some();
@@ -290,6 +290,26 @@ impl KafkaWorker {
                 Err(KafkaError::EventRefused { sequence, cause })
             }
             result => result.map(|()| records),
+        }
+    }
+}
+
+/// Returns the end of each partition. If a transaction of a relay hangs, this aborts it and fails.
+/// The next claim then takes its events for lost, and sends them again.
+fn stable_ends(
+    reader: &TopicReader,
+    writer: &TransactionWriter,
+    topic: &str,
+    partitions: usize,
+) -> Result<Vec<i64>, KafkaError> {
+    match reader.wait_stable(topic, partitions)? {
+        TopicStability::Stable(ends) => Ok(ends),
+        TopicStability::Blocked(blocked) => {
+            writer.abort_in(topic, &blocked)?;
+            Err(KafkaError::Interrupted(format!(
+                "an open transaction blocks the topic {topic}. If this lasts, look for it with \
+                `kafka-transactions.sh find-hanging`, and abort it"
+            )))
         }
     }
 }
