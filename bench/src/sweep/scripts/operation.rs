@@ -112,7 +112,10 @@ pub(super) fn ban_users(shop: &mut SweepShop) -> SweepResult {
     let order = shop.new_order(HOT);
     let user = order.user();
     shop.time_done(R::AddBan(&[AddBanItem::new(user, BAN)]))?;
-    shop.time("banned", R::Reserve(&[order]), Status::Banned)?;
+    // The last ban's search for holds has filled the processor's caches, so the first one is slow.
+    for order in [order, shop.order(HOT, user)] {
+        shop.time("banned", R::Reserve(&[order]), Status::Banned)?;
+    }
     shop.time_done(R::ListBans(&ListBansItem::new(user, 1)))?;
     shop.time_done(R::RemoveBan(&[UserIdItem::new(user)]))?;
     let order = shop.order(HOT, user);
