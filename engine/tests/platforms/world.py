@@ -19,11 +19,17 @@ sys.path.append(str(Path(__file__).parents[1] / "clients"))
 import servers
 
 DROP, ORDINARY = "SNK-42", "SOCKS"
+kept_ports: list[socket.socket] = []
 
 
 def free_port():
-    with socket.create_server(("127.0.0.1", 0)) as free:
-        return free.getsockname()[1]
+    """A shop starts slowly, and another test could take its port meanwhile. Linux gives a bound
+    port to nobody by chance, but lets a server have it that asks for its number."""
+    kept = socket.socket()
+    kept.setsockopt(socket.SOL_SOCKET, socket.SO_REUSEADDR, 1)
+    kept.bind(("127.0.0.1", 0))
+    kept_ports.append(kept)
+    return kept.getsockname()[1]
 
 
 def children_of(pid):
