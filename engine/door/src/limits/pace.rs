@@ -8,8 +8,12 @@ use sluice_client::RateLimit;
 use tokio::sync::Mutex;
 use tokio::time::{Instant, sleep_until};
 
-/// A timer can be this late. The requests after it catch up by at most this time.
-const TIMER_DELAY: Duration = Duration::from_millis(4);
+/// A request may take an unused slot that has passed this long before its arrival.
+const SLACK: Duration = Duration::from_millis(4);
+
+/// A flooded thread checks its timers only between two batches. The requests that have waited
+/// meanwhile catch up by at most this time. A longer one would send the shop larger bursts.
+const CATCH_UP_MAX: Duration = Duration::from_millis(80);
 
 pub(crate) struct ShopPace {
     /// The time between two requests of all doors. `None` without a limit.
@@ -38,7 +42,8 @@ impl ShopPace {
         self.doors.store(doors, Ordering::Relaxed);
     }
 
-    /// Waits until a request may pass. Returns `false` at once if the queue is longer than this.
+    /// Waits until a request may pass. Returns `false` at once if the queue is longer than this,
+    /// and later if the queue has moved too slowly.
     pub(crate) async fn await_slot(&self, patience: Duration) -> bool {
         let Some(gap) = self.gap else { return true };
         let ahead = self.waiting.fetch_add(1, Ordering::Relaxed);
@@ -46,16 +51,18 @@ impl ShopPace {
         if gap.saturating_mul(self.doors()).saturating_mul(ahead) > patience {
             return false;
         }
+        let arrived = Instant::now();
         let mut next = self.next.lock().await;
         // Even one gap can be too long, if the rate is low or has many doors.
-        if *next > Instant::now() + patience {
+        if *next > arrived + patience {
             return false;
         }
         if *next > Instant::now() {
             sleep_until(*next).await;
         }
-        let now = Instant::now();
-        *next = (*next).max(now.checked_sub(TIMER_DELAY).unwrap_or(now)) + gap * self.doors();
+        let before = |time: Instant, span| time.checked_sub(span).unwrap_or(time);
+        let slot = (*next).max(before(arrived, SLACK)).max(before(Instant::now(), CATCH_UP_MAX));
+        *next = slot + gap * self.doors();
         true
     }
 }
@@ -66,5 +73,47 @@ struct QueuedRequest<'a>(&'a AtomicU32);
 impl Drop for QueuedRequest<'_> {
     fn drop(&mut self) {
         self.0.fetch_sub(1, Ordering::Relaxed);
+    }
+}
+
+#[cfg(test)]
+mod tests {
+    use std::sync::Arc;
+
+    use tokio::task::yield_now;
+    use tokio::time::advance;
+
+    use super::*;
+
+    /// 100 requests come at once, for slots 10 ms apart. Returns the answers of the first two
+    /// seconds of virtual time, in which the thread checks its timers only at this interval.
+    async fn answers_with_timers_each(interval_ms: u64) -> Vec<bool> {
+        let pace = Arc::new(ShopPace::new(RateLimit::per_second(100)));
+        let ask =
+            |pace: Arc<ShopPace>| async move { pace.await_slot(Duration::from_secs(1)).await };
+        let requests: Vec<_> = (0..100).map(|_| tokio::spawn(ask(Arc::clone(&pace)))).collect();
+        for _ in 0..2000 / interval_ms {
+            for _ in &requests {
+                yield_now().await;
+            }
+            advance(Duration::from_millis(interval_ms)).await;
+        }
+        let mut answers = Vec::new();
+        for request in requests.into_iter().filter(|it| it.is_finished()) {
+            answers.push(request.await.unwrap());
+        }
+        answers
+    }
+
+    #[tokio::test(start_paused = true)]
+    async fn late_timers_do_not_lower_the_rate() {
+        assert_eq!(answers_with_timers_each(50).await, [true; 100]);
+    }
+
+    #[tokio::test(start_paused = true)]
+    async fn a_queue_that_moves_too_slowly_refuses_the_rest() {
+        let answers = answers_with_timers_each(400).await;
+        assert_eq!(answers.len(), 100);
+        assert_eq!(answers.into_iter().filter(|has_passed| *has_passed).count(), 20);
     }
 }
