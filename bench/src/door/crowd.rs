@@ -9,7 +9,7 @@ use std::thread::{self, sleep};
 use std::time::{Duration, Instant};
 
 use clap::{Args, ValueEnum};
-use indicatif::ProgressBar;
+use indicatif::{MultiProgress, ProgressBar};
 use sluice_door::LoginClaims;
 
 use super::crowd_report::{CrowdCaseReport, DoorCrowdReport};
@@ -103,7 +103,8 @@ impl DoorCrowdArgs {
         if self.units > self.visitors {
             return Err(BenchError::Usage("send at least as many visitors as there are units"));
         }
-        let run = |case: &CrowdCase| self.run_case(*case);
+        let bars = MultiProgress::new();
+        let run = |case: &CrowdCase| self.run_case(*case, &bars.add(ProgressBar::new_spinner()));
         let cases = match self.side_by_side {
             true => run_side_by_side(&self.cases, run)?,
             false => self.cases.iter().map(run).collect::<Result<_, _>>()?,
@@ -120,7 +121,7 @@ impl DoorCrowdArgs {
         self.shop_rate / 3
     }
 
-    fn run_case(&self, case: CrowdCase) -> Result<CrowdCaseReport, BenchError> {
+    fn run_case(&self, case: CrowdCase, bar: &ProgressBar) -> Result<CrowdCaseReport, BenchError> {
         let wave = if case == CrowdCase::ShortWaves { SHORT_WAVE_SECONDS } else { self.wave };
         let rate = self.admissions_per_second();
         let line = format!("--rate {rate}/s --wave {wave}s --ticket-time 1m");
@@ -129,7 +130,7 @@ impl DoorCrowdArgs {
         let doors = self.start_doors(case, &site, &shop)?;
         let sale = CrowdSale { doors, shop, site, progress: CrowdProgress::default() };
         let began = Instant::now();
-        let door_resident_bytes = self.send_crowd(&sale, &self.members(case, wave))?;
+        let door_resident_bytes = self.send_crowd(&sale, &self.members(case, wave), bar)?;
         let log = sale.shop.log();
         let sold = log.buyers.len() as u64;
         let selling = sale.progress.opened.get().zip(log.last_purchase);
@@ -148,7 +149,12 @@ impl DoorCrowdArgs {
     }
 
     /// Returns the memory of a door.
-    fn send_crowd(&self, sale: &CrowdSale, members: &[LineMember]) -> Result<[u64; 2], BenchError> {
+    fn send_crowd(
+        &self,
+        sale: &CrowdSale,
+        members: &[LineMember],
+        bar: &ProgressBar,
+    ) -> Result<[u64; 2], BenchError> {
         let CrowdSale { doors, progress, .. } = sale;
         let locks = members.iter().filter(|it| it.lock.is_some()).count();
         progress.locks_left.store(locks as u64, Relaxed);
@@ -162,8 +168,6 @@ impl DoorCrowdArgs {
                 let own = members.iter().skip(nth).step_by(LINE_THREADS).cloned().collect();
                 threads.push(scope.spawn(move || wait_in_line(own, door(nth), progress)));
             }
-            let bar =
-                if self.side_by_side { ProgressBar::hidden() } else { ProgressBar::new_spinner() };
             let show_status = |status: String| {
                 bar.set_message(status);
                 match threads.iter().any(thread::ScopedJoinHandle::is_finished) {
