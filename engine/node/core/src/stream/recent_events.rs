@@ -73,6 +73,15 @@ impl Default for RecentEvents {
     }
 }
 
+impl Drop for RecentEvents {
+    /// Skips the slots that were never used. They own nothing, but dropping a slot has to visit all
+    /// threads.
+    fn drop(&mut self) {
+        let used = usize::try_from(self.back.load(Ordering::Relaxed)).unwrap_or(usize::MAX);
+        std::mem::take(&mut self.ring).into_iter().skip(used).for_each(std::mem::forget);
+    }
+}
+
 impl RecentEvents {
     /// Creates the default ring, but with at most this much memory.
     pub fn within(bytes_max: usize) -> Self {

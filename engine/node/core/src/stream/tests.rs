@@ -30,6 +30,18 @@ fn sequences(blocks: &[Arc<EventBlock>], from: u64) -> Vec<u64> {
 }
 
 #[test]
+fn a_dropped_ring_frees_all_its_blocks() {
+    for count in 1..10 {
+        let recent_events = RecentEvents::new(usize::MAX, 4);
+        recent_events.set_stored_upto(count);
+        let blocks: Vec<_> = (1..=count).map(|first| block(first, 1)).collect();
+        blocks.iter().for_each(|block| recent_events.push(Arc::clone(block)));
+        drop(recent_events);
+        assert!(blocks.iter().all(|block| Arc::strong_count(block) == 1), "after {count} blocks");
+    }
+}
+
+#[test]
 fn events_not_yet_stored_stay_in_memory() {
     let recent_events = RecentEvents::new(4 * EVENT_LEN, 8);
     for first in [1, 4, 7] {
