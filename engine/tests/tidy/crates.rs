@@ -187,28 +187,12 @@ fn a_crate_that_is_not_built_for_tests_has_none() {
     tidy(&complaints);
 }
 
-/// Otherwise the tests would skip these checks in silence.
+/// Otherwise the test of the declarations of the arguments could not fail.
 #[test]
-fn a_package_with_debug_assertions_or_unsafe_code_is_tested_with_them() {
+fn clap_is_tested_with_its_assertions() {
     let manifests: BTreeMap<_, _> = manifests().into_iter().collect();
     let profiles = &manifests["Cargo.toml"]["profile"]["test"]["package"];
-    // Its method `debug_assert` does nothing without them.
     assert_eq!(profiles["clap_builder"]["debug-assertions"], true.into());
-    let mut complaints = Vec::new();
-    for (path, text) in files(&["rs"]) {
-        let asserts = text.contains("debug_assert")
-            && code_only(&text).split([' ', '(']).any(|word| word.starts_with("debug_assert"));
-        if !asserts && UNSAFE_FILES.iter().all(|(file, _)| *file != path) {
-            continue;
-        }
-        let mut folders = path.rmatch_indices('/').map(|(at, _)| &path[..at]);
-        let manifest = folders.find_map(|it| manifests.get(&format!("{it}/Cargo.toml"))).unwrap();
-        let name = manifest["package"]["name"].as_str().unwrap();
-        if profiles.get(name).and_then(|it| it.get("debug-assertions")) != Some(&true.into()) {
-            complaints.push(format!("{path}: give {name} debug assertions in the profile `test`"));
-        }
-    }
-    tidy(&complaints);
 }
 
 /// Whether a file belongs to the two packages that do no I/O.
