@@ -5,7 +5,7 @@ from typing import Literal
 
 from ._record import Record
 
-__version__ = "0.1.1"
+__version__ = "0.1.2"
 
 Status = Literal[
     "reserved", "confirmed", "cancelled", "expired", "done", "insufficient", "sold_out",

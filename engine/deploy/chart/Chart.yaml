@@ -2,6 +2,6 @@ apiVersion: v2
 name: sluice
 description: The stock engine of flash sales
 # `package chart` replaces both versions by that of the binary.
-version: 0.1.1
-appVersion: 0.1.1
+version: 0.1.2
+appVersion: 0.1.2
 kubeVersion: ">=1.27.0-0"
