@@ -35,6 +35,7 @@ declare -A parts=(
     [upgrade-71fa258f]="upgrade_from_71fa258f"
     [upgrade-856d6e24]="upgrade_from_856d6e24"
     [upgrade-eeea3107]="upgrade_from_eeea3107 install_clients clients_with_eeea3107"
+    [upgrade-93e47def]="upgrade_from_93e47def"
     [install-packages]="install_from_packages"
     [install-git]="install_from_git"
 )
@@ -335,11 +336,13 @@ two_builds() {
 
 # The releases whose nodes can run beside those of this build: see docs/operate/upgrade.md. A test
 # that is only for some releases has the first of them in its name.
-upgrade_from_71fa258f() { upgrade_from 71fa258f third_release --skip fourth_release; }
+upgrade_from_71fa258f() { upgrade_from 71fa258f third_release --skip fourth_release --skip fifth_release; }
 
-upgrade_from_856d6e24() { upgrade_from 856d6e24 second_release --skip fourth_release; }
+upgrade_from_856d6e24() { upgrade_from 856d6e24 second_release --skip fourth_release --skip fifth_release; }
 
-upgrade_from_eeea3107() { upgrade_from eeea3107 second_release; }
+upgrade_from_eeea3107() { upgrade_from eeea3107 second_release --skip fifth_release; }
+
+upgrade_from_93e47def() { upgrade_from 93e47def second_release --skip fourth_release; }
 
 # Today's packages use a node of this release.
 clients_with_eeea3107() {

@@ -94,6 +94,7 @@ jobs:
           - upgrade-71fa258f
           - upgrade-856d6e24
           - upgrade-eeea3107
+          - upgrade-93e47def
           - install-packages
           - install-git
     steps:
