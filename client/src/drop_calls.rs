@@ -2,7 +2,7 @@
 
 use sluice_protocol::drops::{
     CHANGE_BYTES_MAX, CommitDropItem, DropChange, DropDraws, DropFault, DropHistory, DropPartItem,
-    DropPieceReply, DropProduct, DropRefusal, DropStatus, DropSubject, MemoPage,
+    DropPieceReply, DropProduct, DropRefusal, DropStatus, DropSubject, EndedDrop, MemoPage,
     PARTS_PER_FRAME_MAX, Packed, ProductPage, ReadDropItem, RefusedBuyers, RoundPage, RoundView,
     SteerAction, SteerSaleItem, TitlePage,
 };
@@ -86,6 +86,14 @@ impl DropCalls<'_> {
         match self.read(DropSubject::Draws, 0).await {
             Err(Error::NeedsUpgrade) => Ok(DropDraws::default()),
             read => Ok(read?.map(|(draws, _)| draws).unwrap_or_default()),
+        }
+    }
+
+    /// `None` unless the ledger has removed a drop with this name, and still knows the name.
+    pub async fn ended(self) -> Result<Option<EndedDrop>, Error> {
+        match self.read(DropSubject::Ended, 0).await {
+            Err(Error::NeedsUpgrade) => Ok(None),
+            read => Ok(read?.map(|(ended, _)| ended)),
         }
     }
 

@@ -61,7 +61,10 @@ layouts! {
         cursor: U64 => u64,
         /// The number of bulletins, up to 128.
         count: U32,
-        reserved: [u8; 4] as WireForm::Reserved,
+        flags: U32 {
+            /// The sender has read that this is an ended drop, so no sale needs to have the name.
+            const HAS_ENDED: u32 = 1;
+        },
         /// 128 bulletins of 40 bytes. Unused ones are ignored.
         bulletins: [BulletinBytes; BULLETINS_MAX],
     }
@@ -103,6 +106,15 @@ impl ExchangeItem {
         item.count.set(bulletins.len() as u32);
         item.bulletins[..bulletins.len()].copy_from_slice(bulletins);
         item
+    }
+
+    /// Only a server that has answered with an `EndedDrop` accepts `true`.
+    pub fn set_ended(&mut self, has_ended: bool) {
+        self.flags.set(if has_ended { HAS_ENDED } else { 0 });
+    }
+
+    pub fn has_ended(&self) -> bool {
+        self.flags.get() & HAS_ENDED != 0
     }
 
     /// The bulletins to post.

@@ -22,7 +22,9 @@ mod terms;
 mod views;
 
 pub use self::calendar::{DropCalendar, NEVER, RoundTimes, SlotSeries};
-pub use self::draws::{DrawView, DropDraws, LISTED_OFFERS_MAX, OfferStock};
+pub use self::draws::{
+    DrawView, DropDraws, ENDED_DROPS_MAX, EndedDrop, LISTED_OFFERS_MAX, OfferStock,
+};
 pub use self::fault::{DropFault, DropRefusal};
 pub use self::history::{DropEdit, DropHistory, EditKind, SUMMARY_MAX};
 pub use self::items::{

@@ -64,6 +64,8 @@ pub(crate) struct BulletinReader {
     sender: u32,
     board: u64,
     cursor: u64,
+    /// Whether the ledger has only the name of the drop.
+    pub(crate) has_ended: bool,
 }
 
 /// The result of one exchange.
@@ -82,7 +84,7 @@ impl BulletinReader {
 
     /// A door is the same sender in all its rooms.
     pub(crate) fn of_sender(client: Client, sale: SaleName, sender: u32) -> Self {
-        Self { client, sale, sender, board: 0, cursor: 0 }
+        Self { client, sale, sender, board: 0, cursor: 0, has_ended: false }
     }
 
     /// `None` if the sale does not exist.
@@ -91,7 +93,8 @@ impl BulletinReader {
             zerocopy::transmute!(Bulletin { sender: self.sender.into(), ..*bulletin })
         };
         let own: Vec<_> = own.iter().map(encode).collect();
-        let item = Box::new(ExchangeItem::new(self.sale, self.board, self.cursor, &own));
+        let mut item = Box::new(ExchangeItem::new(self.sale, self.board, self.cursor, &own));
+        item.set_ended(self.has_ended);
         let Some(reply) = self.client.exchange_bulletins(&item).await? else { return Ok(None) };
         let is_new_board = reply.board.get() != self.board;
         self.board = reply.board.get();

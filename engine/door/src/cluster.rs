@@ -7,6 +7,7 @@ use std::sync::atomic::Ordering;
 use std::time::Duration;
 
 use futures_util::future::join_all;
+use sluice_client::drop_calls::DropCalls;
 use sluice_client::{Error, ReservationId, SaleName, ServerAttempt, ServerFailure};
 use sluice_protocol::door::BULLETINS_MAX;
 use tokio::time::sleep;
@@ -43,7 +44,12 @@ pub(crate) async fn follow_rooms(door: Arc<Door>) {
 
 async fn read_room(door: &Door, room: &Room) {
     let sale = &room.sale;
-    let read = RoomFacts::read(&door.client, sale).await;
+    let mut read = RoomFacts::read(&door.client, sale).await;
+    // A new drop can take the name between the requests of a read, which must not close its paths.
+    let has_ended = room.view.load().facts.has_ended();
+    if has_ended && read.as_ref().is_ok_and(|facts| facts.phase() == RoomPhase::NotReady) {
+        read = RoomFacts::read(&door.client, sale).await;
+    }
     note_cluster(door, read.as_ref().err());
     // With a line and without its keys, the door would be unhealthy until the next exchange.
     if matches!(read, Ok(RoomFacts::Line(_) | RoomFacts::Off(_))) && room.keys.load().is_none() {
@@ -58,7 +64,7 @@ async fn read_room(door: &Door, room: &Room) {
     let mut last_report = room.last_report.lock();
     if report != *last_report && !(is_away && was_away) {
         match &read {
-            Ok(RoomFacts::Line(_)) => tracing::info!("{report}"),
+            Ok(RoomFacts::Line(_) | RoomFacts::Ended(_)) => tracing::info!("{report}"),
             _ => tracing::warn!("{report}"),
         }
     }
@@ -84,7 +90,9 @@ fn keep_seats_in_standstill(door: &Door, room: &Room, view: &RoomView, now_ms: u
 pub(crate) async fn prepare_room(door: &Door, room: &Room) -> Result<(), String> {
     let sale = &room.sale;
     let unread = || format!("the cluster has not answered about the sale {sale}");
-    if !fetch_keys(door, room).await.map_err(|_| unread())? {
+    let ended = DropCalls { client: &door.client, name: room.name }.ended().await;
+    let has_ended = ended.map_err(|_| unread())?.is_some();
+    if !has_ended && !fetch_keys(door, room).await.map_err(|_| unread())? {
         return Err(format!("the sale {sale} does not exist: check its name, or apply its file"));
     }
     read_room(door, room).await;
@@ -116,6 +124,7 @@ fn describe(facts: &RoomFacts, sale: &str) -> String {
             "the sale {sale} does not exist, so protected paths are closed: check its name, or run \
              `sluice line put` or `sluice door capacity`"
         ),
+        (RoomFacts::Ended(_), _) => format!("the drop {sale} is over: you can remove its rules"),
         (RoomFacts::Off(_), _) | (_, RoomPhase::Off) => {
             format!("the room is off, so everybody passes: `sluice door on {sale}` changes this")
         }
@@ -141,6 +150,10 @@ pub(crate) async fn exchange_bulletins(door: Arc<Door>) {
                 reader: BulletinReader::of_sender(door.client.clone(), room.name, sender),
                 is_connected: false,
             });
+        }
+        if boards.is_empty() {
+            // Doors meet only in rooms, so this one would never learn that another has stopped.
+            door.pace.set_doors(1);
         }
         let now_ms = door.clock.now().ms;
         let mut own = Vec::new();
@@ -181,6 +194,7 @@ impl RoomBoard {
     /// The other task reports why one fails. The board then counts as new, so bans are sent again.
     async fn exchange(&mut self, shared: &[Bulletin]) -> Option<(Arc<Room>, Exchanged)> {
         let own = [shared, &self.room.take_posted(BULLETINS_MAX - shared.len())].concat();
+        self.reader.has_ended = self.room.view.load().facts.has_ended();
         let exchanged = self.reader.exchange(&own).await.ok().flatten();
         let was_connected = std::mem::replace(&mut self.is_connected, exchanged.is_some());
         let mut exchanged = exchanged?;

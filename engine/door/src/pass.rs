@@ -28,7 +28,7 @@ pub async fn issue(client: &Client, sale: &str, time: Duration) -> Result<Issued
     if time.is_zero() || time > Duration::from_millis(DoorKeys::LIFE_MS) {
         return Err(DoorError::Setting("give --length a time of up to 24h".to_owned()));
     }
-    let exchanged = reader_of(client, sale)?.exchange(&[]).await?;
+    let exchanged = reader_of(client, sale).await?.exchange(&[]).await?;
     let reply = exchanged.ok_or_else(|| unknown_sale(sale))?.reply;
     let keys = DoorKeys::from_reply(&reply)
         .ok_or_else(|| DoorError::Refused(format!("the sale {sale} has no waiting room")))?;

@@ -43,7 +43,11 @@ async fn reload(door: &Door, path: &Path) -> Result<(), String> {
         prepare_room(door, room).await?;
     }
     let names: Vec<&str> = new.rooms.iter().map(|room| &*room.sale).collect();
-    tracing::info!("loaded new rules, with the rooms {}", names.join(", "));
+    if names.is_empty() {
+        tracing::info!("loaded new rules, without rooms");
+    } else {
+        tracing::info!("loaded new rules, with the rooms {}", names.join(", "));
+    }
     new.apply_options();
     door.rules.store(Arc::new(new));
     Ok(())

@@ -87,6 +87,12 @@ impl Room {
         Self { base: "/_sluice/".to_owned(), label: None, ..Self::named(name, options) }
     }
 
+    /// It answers the door's own paths while no rule names a room, and is always off.
+    pub(crate) fn stand_in(options: RoomOptions) -> Self {
+        let view = RoomView::new(RoomFacts::NoLine { requires_ticket: false }, false, false, 0);
+        Self { view: ArcSwap::from_pointee(view), ..Self::only(SaleName::NONE, options) }
+    }
+
     pub(crate) fn options(&self) -> RoomOptions {
         **self.options.load()
     }
@@ -100,7 +106,7 @@ impl Room {
         let view = self.view.load();
         match view.facts {
             RoomFacts::Unknown => false,
-            RoomFacts::NoSale | RoomFacts::NoLine { .. } => true,
+            RoomFacts::NoSale | RoomFacts::Ended(_) | RoomFacts::NoLine { .. } => true,
             RoomFacts::Off(_) | RoomFacts::Line(_) => self.keys.load().is_some(),
         }
     }
@@ -113,7 +119,8 @@ impl Room {
 
     /// Whether its sale is far off or over, so that the shop sells as usual.
     pub(crate) fn is_dormant(&self, view: &RoomView, now_ms: u64) -> bool {
-        let Some((lead_ms, front)) = self.options().lead_ms.zip(view.line()) else { return false };
+        let Some(lead_ms) = self.options().lead_ms else { return false };
+        let Some(front) = view.line() else { return view.facts.has_ended() };
         let state = &front.line.state;
         let list_closes_ms = match state.settings.announcement.early_until_ms {
             0 => state.start_ms,

@@ -7,7 +7,7 @@ use sluice_client::{
     Client, Error, Line, LinePhase, PlaceClaims, ProductId, ReservationId, SaleName, Standstill,
     UserId,
 };
-use sluice_protocol::drops::DropDraws;
+use sluice_protocol::drops::{DropDraws, EndedDrop};
 
 use crate::room_line::{PRODUCTS_MAX, RoomLine, RoomPhase};
 use crate::seats::SeatNames;
@@ -17,6 +17,8 @@ use crate::seats::SeatNames;
 pub(crate) enum RoomFacts {
     Unknown,
     NoSale,
+    /// The ledger has removed the drop. Its paths stay as they were after its end.
+    Ended(EndedDrop),
     NoLine {
         requires_ticket: bool,
     },
@@ -57,9 +59,10 @@ impl RoomFacts {
         // Staff can switch the room between these reads.
         let line = line.or_else(|| Line::from_reply(&drop.room.as_ref()?.line));
         let Some((line, products)) = line.zip(products) else {
-            let requires_ticket = client.sale(sale).await?.map(|it| it.settings.requires_ticket);
-            return Ok(requires_ticket
-                .map_or(Self::NoSale, |requires_ticket| Self::NoLine { requires_ticket }));
+            return Ok(match client.sale(sale).await? {
+                Some(sale) => Self::NoLine { requires_ticket: sale.settings.requires_ticket },
+                None => DropCalls { client, name }.ended().await?.map_or(Self::NoSale, Self::Ended),
+            });
         };
         let mut all = Vec::new();
         for draw in &drop.draws {
@@ -81,8 +84,14 @@ impl RoomFacts {
             Self::Unknown | Self::NoSale => RoomPhase::NotReady,
             Self::NoLine { requires_ticket: true } => RoomPhase::NotReady,
             Self::NoLine { requires_ticket: false } | Self::Off(_) => RoomPhase::Off,
+            Self::Ended(EndedDrop { was_room_on: true }) => RoomPhase::Closed,
+            Self::Ended(EndedDrop { was_room_on: false }) => RoomPhase::Off,
             Self::Line(lines) => lines.joined_by(None, 0).phase(),
         }
+    }
+
+    pub(crate) fn has_ended(&self) -> bool {
+        matches!(self, Self::Ended(_))
     }
 
     pub(crate) fn lines(&self) -> Option<&RoomLines> {

@@ -2,6 +2,7 @@
 
 use std::time::Duration;
 
+use sluice_client::drop_calls::DropCalls;
 use sluice_client::outcome::Outcome;
 use sluice_client::{
     Client, Count, Error, LineChange, LineOutcome, Product, ProductPut, RateLimit, SaleChange,
@@ -178,7 +179,7 @@ async fn drain_and_remove_line(
     sale: &str,
     mut progress: impl FnMut(u64),
 ) -> Result<(), DoorError> {
-    let mut reader = reader_of(client, sale)?;
+    let mut reader = reader_of(client, sale).await?;
     let began = Instant::now();
     while let Some(line) = client.line(sale).await? {
         let now_ms = read_clock(&mut reader, sale).await?;
@@ -216,7 +217,7 @@ pub async fn switch_on(client: &Client, sale: &str) -> Result<(), DoorError> {
 /// # Errors
 /// No trial with a waiting room runs, the user is not its tester, or the cluster refuses the join.
 pub async fn trial_path(client: &Client, sale: &str, user: &UserKey) -> Result<String, DoorError> {
-    let exchanged = reader_of(client, sale)?.exchange(&[]).await?;
+    let exchanged = reader_of(client, sale).await?.exchange(&[]).await?;
     let keys = DoorKeys::from_reply(&exchanged.ok_or_else(|| unknown_sale(sale))?.reply);
     let facts = RoomFacts::read(client, sale).await?;
     let trial =
@@ -263,8 +264,8 @@ pub struct DoorSurvey {
 /// # Errors
 /// The sale does not exist, or the cluster does not answer.
 pub async fn survey(client: &Client, sale: &str) -> Result<DoorSurvey, DoorError> {
-    let mut reader = reader_of(client, sale)?;
-    let asked_ms = read_clock(&mut reader_of(client, sale)?, sale).await?;
+    let mut reader = reader_of(client, sale).await?;
+    let asked_ms = read_clock(&mut reader_of(client, sale).await?, sale).await?;
     let mut own = vec![Bulletin::new(BulletinKind::Hello, asked_ms)];
     let bans = BanTable::default();
     let mut doors = std::collections::BTreeSet::new();
@@ -317,7 +318,7 @@ pub async fn lift_ban(client: &Client, sale: &str, address: Subscriber) -> Resul
     let before = survey(client, sale).await?;
     let Some(ban) = find(&before) else { return Ok(false) };
     let lift = AddressBan::lifted(address, before.now_ms.max(ban.since_ms + 1));
-    reader_of(client, sale)?.exchange(&[lift.to_bulletin()]).await?;
+    reader_of(client, sale).await?.exchange(&[lift.to_bulletin()]).await?;
     match find(&survey(client, sale).await?) {
         None => Ok(true),
         Some(_) => Err(DoorError::Refused(format!(
@@ -326,12 +327,22 @@ pub async fn lift_ban(client: &Client, sale: &str, address: Subscriber) -> Resul
     }
 }
 
-pub(crate) fn reader_of(client: &Client, sale: &str) -> Result<BulletinReader, DoorError> {
-    Ok(BulletinReader::new(client.clone(), SaleName::new(sale).ok_or_else(|| unknown_sale(sale))?))
+pub(crate) async fn reader_of(client: &Client, sale: &str) -> Result<BulletinReader, DoorError> {
+    let name = SaleName::new(sale).ok_or_else(|| unknown_sale(sale))?;
+    let mut reader = BulletinReader::new(client.clone(), name);
+    reader.has_ended = DropCalls { client, name }.ended().await?.is_some();
+    Ok(reader)
 }
 
 pub(crate) fn unknown_sale(sale: &str) -> DoorError {
     DoorError::Refused(format!("the sale {sale} does not exist: see `sluice sale list`"))
+}
+
+pub(crate) fn ended_drop(sale: &str) -> DoorError {
+    DoorError::Refused(format!(
+        "the drop {sale} is over, and only its name is left: remove it from the door's rules, or \
+         apply a new drop with this name"
+    ))
 }
 
 async fn read_clock(reader: &mut BulletinReader, sale: &str) -> Result<u64, DoorError> {
@@ -347,6 +358,7 @@ async fn count_visitors(client: &Client, sale: &str, seats: &Product) -> Result<
 async fn seats_of(client: &Client, sale: &str) -> Result<Option<Product>, DoorError> {
     match RoomFacts::read(client, sale).await? {
         RoomFacts::Unknown | RoomFacts::NoSale => Err(unknown_sale(sale)),
+        RoomFacts::Ended(_) => Err(ended_drop(sale)),
         facts => Ok(seats_in(&facts)),
     }
 }

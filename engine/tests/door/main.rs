@@ -20,6 +20,7 @@ mod curl;
 mod draw_commands;
 mod drop_site;
 mod drops;
+mod ended_drops;
 mod failures;
 mod gateway_process;
 mod gateway_rules;

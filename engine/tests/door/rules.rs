@@ -93,7 +93,6 @@ fn a_wrong_file_is_refused_with_its_line() {
     let rule = |lines: &str| format!("[[rule]]\nroom = 'air'\n{lines}\n{OTHERWISE_OPEN}");
     for (text, advice) in [
         (String::new(), "line 1: the file must end with [otherwise]"),
-        (OTHERWISE_OPEN.to_owned(), "line 1: no rule names a room"),
         (rule("path = '/a"), "line 3: "),
         (rule(""), "line 1: a rule needs"),
         (rule("paths = '/a'"), "line 3: unknown key \"paths\""),

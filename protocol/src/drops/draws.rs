@@ -10,6 +10,10 @@ use crate::{UserId, packed};
 /// [`DropDraws`] has the offers of this many products.
 pub const LISTED_OFFERS_MAX: usize = 200;
 
+/// The ledger keeps an [`EndedDrop`] for this many names: those of a drop a day for 11 years. A
+/// read searches all of them.
+pub const ENDED_DROPS_MAX: usize = 4096;
+
 packed! {
     /// The draws of a drop that are not over. Any other sale has only a pause and a room.
     #[derive(Default)]
@@ -30,6 +34,13 @@ packed! {
         /// The tiers of a presale. Empty if it is for all.
         pub tiers: Vec<u8>,
         pub line: LineReply,
+    }
+
+    /// What remains of a drop that the ledger has removed, for the doors whose rules name it.
+    #[derive(Copy)]
+    pub struct EndedDrop {
+        /// Whether it had a waiting room that was on. Otherwise it needed no tickets.
+        pub was_room_on: bool,
     }
 
     /// What is left of a quota.

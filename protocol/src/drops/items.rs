@@ -93,7 +93,7 @@ layouts! {
         /// 1 = status, 2 = memo, 3 = rounds, 4 = products with the results of all rounds, 5 = with
         /// those of one round, 6 = with those of one trial, 7 = the draws that are not over,
         /// 8 = history, 9 = the titles of all products, 10 = the refused buyers of all rounds, 11 =
-        /// those of one round, 12 = those of one trial.
+        /// those of one round, 12 = those of one trial, 13 = what remains after its removal.
         subject: u8,
         reserved: [u8; 7] as WireForm::Reserved,
     }
@@ -136,6 +136,8 @@ pub enum DropSubject {
     Titles,
     /// In one round, or else in all but the trials.
     Refusals(Option<DropRound>),
+    /// What remains of a removed drop, while no sale has its name.
+    Ended,
 }
 
 fn padded(piece: &[u8]) -> (U32, [u8; PIECE_LEN]) {
@@ -271,6 +273,7 @@ impl ReadDropItem {
             DropSubject::Draws => (7, 0),
             DropSubject::History => (8, 0),
             DropSubject::Titles => (9, 0),
+            DropSubject::Ended => (13, 0),
             DropSubject::Refusals(None) => (10, 0),
             DropSubject::Refusals(Some(round)) => (11 + u8::from(round.is_trial), round.slot_ms),
             DropSubject::Products(None) => (4, 0),
@@ -293,6 +296,7 @@ impl ReadDropItem {
             9 => Some(DropSubject::Titles),
             10 => Some(DropSubject::Refusals(None)),
             11 | 12 => Some(DropSubject::Refusals(Some(round))),
+            13 => Some(DropSubject::Ended),
             _ => None,
         }
     }

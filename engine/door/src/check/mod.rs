@@ -24,7 +24,7 @@ use sluice_client::{Client, Ticket, new_reservation_id};
 use crate::error::DoorError;
 use crate::http_client::{site_client, tls_for};
 use crate::room::{RoomFacts, RoomPhase, named_base};
-use crate::staff::{reader_of, unknown_sale};
+use crate::staff::{ended_drop, reader_of, unknown_sale};
 use crate::visitor::{Badge, DoorKeys, cookies};
 pub use plan::{CheckAdvice, CheckFinding, CheckPlan, CheckResult, DoorCheckReport};
 use run::{CheckRun, GENUINE_VISITOR};
@@ -37,9 +37,12 @@ const BADGE_LIFE_MS: u64 = 3_600_000;
 /// # Errors
 /// The sale does not exist, the cluster does not answer, or the file `trust` is wrong.
 pub async fn check(client: &Client, plan: &CheckPlan) -> Result<DoorCheckReport, DoorError> {
-    let exchanged = reader_of(client, &plan.sale)?.exchange(&[]).await?;
+    let exchanged = reader_of(client, &plan.sale).await?.exchange(&[]).await?;
     let reply = exchanged.ok_or_else(|| unknown_sale(&plan.sale))?.reply;
     let facts = RoomFacts::read(client, &plan.sale).await?;
+    if facts.has_ended() {
+        return Err(ended_drop(&plan.sale));
+    }
     let secure = plan.origins.iter().find(|origin| origin.is_https()).unwrap_or(&plan.site);
     let mut run = CheckRun {
         plan,

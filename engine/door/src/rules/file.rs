@@ -105,9 +105,6 @@ impl RulesReader<'_> {
         check_keys(table_of(last)?, &["room", "access"])?;
         let effect = self.read_effect(last)?;
         self.parsed.rules.push(DoorRule { conditions: RuleConditions::default(), effect });
-        if self.parsed.rooms.is_empty() {
-            return Err(mistake(last, "no rule names a room: keep that of your last drop"));
-        }
         for (name, options) in file.get("rooms").map(table_of).transpose()?.into_iter().flatten() {
             check_order(options, last)?;
             let nth = self.parsed.rooms.iter().position(|room| room.sale == *name.get_ref());

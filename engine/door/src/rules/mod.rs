@@ -27,8 +27,10 @@ pub(crate) use file::read_rules_text;
 
 /// The rules of a door at one time.
 pub(crate) struct DoorRules {
-    /// At least one, in the order in which the rules first name them.
+    /// In the order in which the rules first name them.
     pub(crate) rooms: Vec<Arc<Room>>,
+    /// The first of these, or a stand-in if there is none.
+    pub(crate) first_room: Arc<Room>,
     /// The options of each room, which it gets when these rules take effect.
     options: Vec<RoomOptions>,
     /// The file from which they come.
@@ -55,7 +57,9 @@ impl DoorRules {
     ) -> Result<Self, String> {
         let file::ParsedRules { rooms, options, hosts, rules } =
             file::parse(&text, options_of(settings), known)?;
-        Ok(Self { rooms, options, text, hosts, rules })
+        let stand_in = || Arc::new(Room::stand_in(options_of(settings)));
+        let first_room = rooms.first().map_or_else(stand_in, Arc::clone);
+        Ok(Self { rooms, first_room, options, text, hosts, rules })
     }
 
     pub(crate) fn apply_options(&self) {
@@ -86,7 +90,8 @@ impl DoorRules {
         let name = SaleName::new(&settings.sale)
             .ok_or_else(|| DoorError::Setting("the name of the sale is invalid".to_owned()))?;
         let options = options_of(settings);
-        let rooms = vec![Arc::new(Room::only(name, options))];
+        let first_room = Arc::new(Room::only(name, options));
+        let rooms = vec![Arc::clone(&first_room)];
         let mut rules = Vec::new();
         for (paths, effect) in [
             (&settings.protect, RuleEffect::Rooms(rooms.clone())),
@@ -100,7 +105,14 @@ impl DoorRules {
             }
         }
         rules.sort_by_key(|rule| Reverse(rule.conditions.paths[0].depth()));
-        Ok(Self { rooms, options: vec![options], text: String::new(), hosts: Vec::new(), rules })
+        Ok(Self {
+            rooms,
+            first_room,
+            options: vec![options],
+            text: String::new(),
+            hosts: Vec::new(),
+            rules,
+        })
     }
 }
 

@@ -52,7 +52,7 @@ pub(super) async fn answer(
     let visit = Visit {
         door,
         rules: &rules,
-        room: &rules.rooms[0],
+        room: &rules.first_room,
         host: host_of(&head.headers, peer.is_trusted),
         headers: &head.headers,
         method: &head.method,
@@ -132,7 +132,7 @@ impl RequestRemains {
         let visit = Visit {
             door,
             rules,
-            room: &rules.rooms[0],
+            room: &rules.first_room,
             host: "",
             headers: &headers,
             method: if self.is_options { &Method::OPTIONS } else { &Method::POST },

@@ -103,6 +103,7 @@ impl<'a> RoomVisit<'a> {
             Some((lines, keys)) if lines.find(keys.line_id()).is_some() => {
                 Ok(Self { visit, view, lines, room: lines.front(), keys })
             }
+            _ if view.facts.has_ended() => Err(VisitorState::Closed.into()),
             _ => Err(VisitorState::NotReady.into()),
         }
     }

@@ -20,6 +20,7 @@ mod recent_refusals;
 mod recent_visits;
 mod refused_buyers;
 mod sale_locks;
+mod unknown_rooms;
 mod user_slots;
 
 use std::hash::BuildHasher;
@@ -55,6 +56,7 @@ use recent_visits::RecentVisits;
 use refused_buyers::BuyerSketches;
 pub(crate) use refused_buyers::RefusalCounter;
 use sale_locks::SaleLocks;
+use unknown_rooms::UnknownRooms;
 
 /// How long clients wait before they try again while the leader's gate is shut, in milliseconds.
 const GATE_SHUT_RETRY_MS: u32 = 50;
@@ -112,6 +114,7 @@ pub struct PublishedState {
     /// The lines of these sales.
     pub(crate) lines: PublishedLines,
     pub(crate) bulletins: BulletinBoard,
+    pub(crate) unknown_rooms: UnknownRooms,
     pub(crate) recent_refusals: RecentRefusals,
     pub(crate) recent_visits: RecentVisits,
     pub(crate) refused_buyers: BuyerSketches,
@@ -163,6 +166,7 @@ impl PublishedState {
             sales: papaya::HashMap::with_hasher(hash_key),
             lines: papaya::HashMap::with_hasher(hash_key),
             bulletins: BulletinBoard::default(),
+            unknown_rooms: UnknownRooms::default(),
             recent_refusals: RecentRefusals::default(),
             recent_visits: RecentVisits::default(),
             refused_buyers: BuyerSketches::default(),

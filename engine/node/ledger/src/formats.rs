@@ -38,6 +38,8 @@
 //! | 4 | A limit can keep its count when a user is forgotten. The ban of a key checks its secret. |
 //! | 4 | There are drops, pauses and capacities. The refusal of a limit says when it renews. |
 //! | 4 | A line forgives absences, gives tickets at once, and can be off or wait for the shop. |
+//! | 5 | A restore keeps later places, used single-use tickets, and the times of holds. |
+//! | 5 | A drop that is removed leaves its name. |
 //!
 //! Deliberately not here: the formats of files that never leave their node.
 
@@ -66,7 +68,7 @@ impl Formats {
     };
 
     /// The last format of entries and snapshots that has changed a rule or a layout.
-    pub const LATEST_RULES: u8 = 4;
+    pub const LATEST_RULES: u8 = 5;
 
     /// The first format of entries in which an id whose time is not plausible has no time.
     pub const RANDOM_IDS_FROM: u8 = 2;
@@ -160,6 +162,13 @@ impl Formats {
 
     /// The first format of entries and snapshots in which a line forgives absences.
     pub const ABSENCES_FROM: u8 = 4;
+
+    /// The first format of entries in which a restored ledger keeps the places of waiting users,
+    /// the single-use tickets that carts have used, and the start and the end of each hold.
+    pub const RESTORED_BUYERS_FROM: u8 = 5;
+
+    /// The first format of entries and snapshots in which a removed drop leaves its name.
+    pub const ENDED_DROPS_FROM: u8 = 5;
 
     /// The newest formats that two builds both read.
     pub fn shared_with(self, other: Self) -> Self {

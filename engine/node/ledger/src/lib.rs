@@ -136,6 +136,9 @@ pub struct Ledger {
     forgotten: Option<ForgottenSales>,
     /// The oldest format whose rules can continue from this state. An image keeps it as its format.
     format_min: u8,
+    /// The format of the entry that is being applied. Unlike `format_min`, it is the same on all
+    /// replicas. It is not part of an image.
+    entry_format: u8,
     sequence: u64,
     records: OutcomeRecords,
     products: ProductTable,
@@ -192,6 +195,7 @@ impl Ledger {
             horizon: IdHorizon::default(),
             forgotten: None,
             format_min: Formats::OLDEST.entries,
+            entry_format: Formats::OLDEST.entries,
             sequence: 0,
             records: OutcomeRecords::with_capacity(records, hash_key),
             products: ProductTable::new(hash_key),
@@ -250,6 +254,7 @@ impl Ledger {
         self.index = index;
         self.settle_padded_users(data[0]);
         self.require_format(data[0]);
+        self.entry_format = data[0];
         if payload.proposer_term.to_native() != term {
             return Ok(ApplyResult { voided: true, commands: 0 });
         }

@@ -160,7 +160,9 @@ impl ModelApplier<'_> {
         if in_use > 0 {
             return Err(Answer::sale_in_use(self.at, in_use as u64));
         }
-        Arc::make_mut(&mut self.state.access).sales.remove(&sale.name);
+        let access = Arc::make_mut(&mut self.state.access);
+        access.sales.remove(&sale.name);
+        access.drops.removed.insert(sale.name, None);
         self.state.lines.remove(&sale.name);
         Ok(Answer::done_without_event(self.at, true))
     }

@@ -1,4 +1,4 @@
-//! Joins, claims and bindings: checks places, and signs places and tickets. It also serves doors.
+//! Joins, claims and bindings: checks places, and signs places and tickets.
 //!
 //! A claim reaches the log if its place is genuine, and the line has called or passed it. It also
 //! does if this node does not know its line. The other claims are answered here. They need no
@@ -6,9 +6,6 @@
 //!
 //! Deliberately not here: the decision which users get tickets, which the ledger makes.
 
-use std::hash::BuildHasher;
-
-use sluice_protocol::door::{ExchangeItem, ExchangeReply};
 use sluice_protocol::limits::RATE_PERIOD_MS_MAX;
 use sluice_protocol::line::order::late_position;
 use sluice_protocol::line::{
@@ -116,38 +113,6 @@ impl Frontend {
         };
         let decisions = items.iter().map(decide).collect();
         self.send_line_commands(frame, decisions, CommandBatch::MovePlace);
-    }
-
-    /// This needs no ReadIndex, because no final answer depends on a bulletin.
-    pub(super) fn exchange_bulletins(
-        &mut self,
-        target: ReplyTarget,
-        item: &ExchangeItem,
-        now: Moment,
-    ) {
-        let published = &self.published;
-        let at = published.applied();
-        let Some(sale) = published.sales.pin().get(&item.name).map(|sale| sale.id) else {
-            return self.reply_answers(target, vec![Answer::status_only(at, Status::UnknownSale)]);
-        };
-        let board = published.hash_key().hash_one("bulletin board");
-        let cursor = if item.board() == board { item.cursor() } else { 0 };
-        let (bulletins, cursor) = published.bulletins.exchange(sale, item.bulletins(), cursor);
-        let mut reply = ExchangeReply::new(Answer::status_only(at, Status::Done), &bulletins);
-        reply.board.set(board);
-        reply.cursor.set(cursor);
-        reply.clock_ms.set(published.ledger_clock_ms(now));
-        if let Some(line) = published.line(item.name) {
-            // The cookies of a drop must outlast its draws.
-            match line.sale.source.marks.as_ref().and_then(|marks| marks.door_secret) {
-                Some((secret, round)) => {
-                    reply.derive_secrets(line.view.id, &TicketKey::new(0, &secret));
-                    reply.limit_to_round(round);
-                }
-                None => reply.derive_secrets(line.view.id, line.key()),
-            }
-        }
-        self.replies.push(FrameReply { target, items: ReplyItems::from_rows([reply]) });
     }
 
     /// Signs for a node that lacks the key. This needs no ReadIndex, because a ticket is checked

@@ -7,7 +7,7 @@
 //! and its line. The ledger keeps this sale equal to the present round.
 //!
 //! - `table`: drops and rounds, as the ledger stores them; `sections`: as an image has them
-//! - `rounds`: begins, ends and forgets rounds by the calendar
+//! - `rounds`: begins, ends and forgets rounds by the calendar; `ended`: what remains of a drop
 //! - `offers`: gives each product the offer that buyers meet
 //! - `draws`: the lines of a round; `turns`: who joins which
 //! - `demand`: the round of each item of a request; `limits`: whether its buyer may have the units
@@ -24,6 +24,7 @@ mod counting;
 mod demand;
 mod drafts;
 mod draws;
+mod ended;
 mod limits;
 mod notices;
 mod offers;

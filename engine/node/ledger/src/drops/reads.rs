@@ -35,12 +35,21 @@ impl Ledger {
             return Ok((Answer::drop_revision(at, 0), page.to_packed()));
         }
         let sale = if item.name.is_valid() { self.sale_named(item.name) } else { self.sale(from) };
+        if item.subject() == Some(DropSubject::Ended)
+            && sale.is_none()
+            && let Some(ended) = self.drops.ended.get(item.name)
+        {
+            return Ok((Answer::drop_revision(at, 0), ended.to_packed()));
+        }
         let sale = sale.ok_or(Answer::status_only(at, Status::UnknownSale))?;
         let drop = self.drops.drops.get(&sale.id);
         let packed = match (item.subject(), drop) {
             // Only the net threads know the refusals.
             (None | Some(DropSubject::Titles | DropSubject::Refusals(_)), _) => {
                 return Err(DropRefusal::from(DropFault::Malformed).answer(at));
+            }
+            (Some(DropSubject::Ended), _) => {
+                return Err(Answer::status_only(at, Status::SaleInUse));
             }
             (Some(DropSubject::Status), _) => self.drop_status(sale).to_packed(),
             (Some(DropSubject::Draws), _) => self.drop_draws(sale).to_packed(),

@@ -10,6 +10,7 @@ use sluice_protocol::drops::{NEVER, RoundTimes};
 use super::table::{DropOffers, LedgerRound};
 use crate::Ledger;
 use crate::catalogue::offer::NO_ROUND;
+use crate::formats::Formats;
 
 /// How long a round waits that is due to be forgotten, but cannot be yet, in milliseconds.
 const FORGET_RETRY_MS: u64 = 60_000;
@@ -69,6 +70,10 @@ impl Ledger {
     pub(crate) fn remove_drop(&mut self, sale: u64) {
         self.replace_offers(sale, Arc::new(DropOffers::new()));
         let drop = self.drops.drops.remove(&sale).expect("the sale is a drop");
+        if self.entry_format >= Formats::ENDED_DROPS_FROM {
+            let is_room_off = self.is_room_off(sale);
+            self.drops.ended.add(&drop, is_room_off);
+        }
         self.drops.wakes.remove(&(drop.wakes_ms, sale));
         self.drops.rounds.retain(|_, round| round.sale != sale);
         self.drops.rounds_by_name.retain(|name, _| name.drop != drop.name);

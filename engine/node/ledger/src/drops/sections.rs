@@ -1,6 +1,6 @@
 //! The drops in an image. Each section has one packed value: first a summary, and then each drop,
-//! each round, each draft, each later line, what format 3 lacks of each line, and the titles. A
-//! ledger without any of these and without pauses has none.
+//! each round, each draft, each later line, what format 3 lacks of each line, the titles, and the
+//! names of ended drops. A ledger without any of these and without pauses has none.
 
 use std::collections::{BTreeMap, BTreeSet};
 use std::sync::Arc;
@@ -12,6 +12,7 @@ use sluice_protocol::ticket::KeySecret;
 use sluice_protocol::{DropRound, packed};
 
 use super::change_checks::fault_of;
+use super::ended::EndedNames;
 use super::table::{DropDraft, LedgerDrop, LedgerRound, leads_of};
 use super::titles::TitleChunk;
 use crate::Ledger;
@@ -53,6 +54,7 @@ pub(crate) struct FrozenDrops {
     later_lines: Vec<LaterLineRow>,
     rooms: Vec<((u64, u64), RoomState)>,
     titles: Vec<TitleChunk>,
+    ended: EndedNames,
 }
 
 /// The sections of an image that is being loaded.
@@ -71,6 +73,7 @@ impl FrozenDrops {
             .chain(self.later_lines.into_iter().map(archive))
             .chain(self.rooms.into_iter().map(|room| room.to_packed()))
             .chain(self.titles.into_iter().map(|chunk| chunk.to_packed()))
+            .chain(self.ended.to_section())
     }
 
     /// The secret of each drop, and then the ordering key of each later line.
@@ -136,6 +139,7 @@ impl Ledger {
             later_lines: self.lines.freeze_later(),
             rooms,
             titles,
+            ended: table.ended.clone(),
         }
     }
 
@@ -204,6 +208,9 @@ impl Ledger {
             }
         }
         table.titles.version = summary.title_version;
+        if let Some(section) = values.next() {
+            table.ended = EndedNames::from_section(section)?;
+        }
         for (id, pause) in summary.pauses {
             let sale = LedgerSale::clone(self.sales.get(id)?);
             self.sales.put(LedgerSale { pause: Some(pause), ..sale });

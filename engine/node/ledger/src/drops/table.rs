@@ -12,6 +12,7 @@ use sluice_protocol::text::KeyKind;
 use sluice_protocol::ticket::KeySecret;
 use sluice_protocol::{DropRound, UserId, packed};
 
+use super::ended::EndedNames;
 use super::titles::TitleTable;
 use crate::catalogue::offer::NO_ROUND;
 
@@ -120,6 +121,7 @@ pub(crate) struct DropTable {
     /// The one that has waited longest for its next part is first.
     pub(super) drafts: Vec<Arc<DropDraft>>,
     pub(super) titles: TitleTable,
+    pub(crate) ended: EndedNames,
     pub(crate) last_scope: u32,
     pub(crate) rounds_by_name: BTreeMap<DropRound, u32>,
     /// The slot of each offered product, with the id of a drop that offers it.

@@ -50,7 +50,7 @@ impl EntryApplier<'_> {
                 self.store_sale(sale)
             }
             SaleCommand::Close(_) => self.set_settings(sale, closed(settings, now_ms)),
-            SaleCommand::Remove(_) => self.remove_sale(sale.id),
+            SaleCommand::Remove(_) => self.remove_sale(&sale),
             SaleCommand::AddProduct(item) => self.add_product(sale.id, item.product().0),
             SaleCommand::RemoveProduct(item) => self.remove_product(sale.id, item.product().0),
             SaleCommand::SetLimit(item) => self.set_sale_limit(sale, item.limit()),
@@ -139,11 +139,13 @@ impl EntryApplier<'_> {
 
     /// Removes a sale whose products are all retired. A product that is not retired would otherwise
     /// be open to all users, without the schedule and the tickets of the sale.
-    fn remove_sale(&mut self, id: u64) -> Answer {
+    fn remove_sale(&mut self, sale: &LedgerSale) -> Answer {
+        let id = sale.id;
         let in_use = self.ledger.sales.index(id).len();
         if in_use > 0 {
             return Answer::sale_in_use(self.at, in_use as u64);
         }
+        self.ledger.drops.ended.remove(sale.name);
         self.ledger.lines.remove(id);
         for slot in self.ledger.sales.remove(id).into_values() {
             self.ledger.assign_sale(slot, NO_SALE);

@@ -17,6 +17,7 @@ mod colliding_keys;
 mod drop_draws;
 mod drop_orders;
 mod drop_turns;
+mod ended_drops;
 mod extensions;
 mod folded_orders;
 mod formats;

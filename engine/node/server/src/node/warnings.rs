@@ -40,6 +40,7 @@ pub(super) fn own_warnings(
     warnings.extend(memory_warning(node, metrics));
     warnings.extend(connection_warning(node, metrics));
     warnings.extend(certificate_warning(node, shared, expiry_warning));
+    warnings.extend(door_warning(shared));
     warnings.extend(shared.peer_inbox.iter().flat_map(|inbox| inbox.warnings()));
     warnings
 }
@@ -82,6 +83,18 @@ pub(super) fn accounts_warning(shared: &NodeShared, peers: &PeerDriver) -> Optio
         format!(
             "Nodes {node} and {leader} have different accounts. Copy the newest accounts file to \
              all nodes."
+        )
+    })
+}
+
+fn door_warning(shared: &NodeShared) -> Option<String> {
+    let names = shared.published.unknown_room_names(shared.clock.now().mono_ms);
+    let names: Vec<String> = names.iter().map(ToString::to_string).collect();
+    (!names.is_empty()).then(|| {
+        format!(
+            "A door closes the paths of rooms that do not exist: {}. Apply these drops, or remove \
+             them from the door's rules. If they ended long ago, upgrade the door too.",
+            names.join(", ")
         )
     })
 }

@@ -4,8 +4,8 @@ use std::fmt::Debug;
 
 use sluice_ledger::Ledger;
 use sluice_protocol::drops::{
-    DropProduct, DropStatus, DropSubject, MemoPage, Packed, ProductPage, ReadDropItem, RoundPage,
-    RoundView, SalePause, TitlePage,
+    DropProduct, DropStatus, DropSubject, EndedDrop, MemoPage, Packed, ProductPage, ReadDropItem,
+    RoundPage, RoundView, SalePause, TitlePage,
 };
 use sluice_protocol::line::LineReply;
 use sluice_protocol::sale::SaleName;
@@ -30,6 +30,13 @@ impl Timeline {
             self.compare_read(ledger, sale.name, DropSubject::Status, state.drop_status(sale))?;
         }
         self.compare_read(ledger, SaleName::NONE, DropSubject::Titles, state.title_page())?;
+        for (name, was_room_on) in &drops.removed {
+            let reply = ledger.read_drop(&ReadDropItem::new(*name, DropSubject::Ended, 0));
+            let ended = reply.ok().and_then(|(_, bytes)| EndedDrop::from_packed(&bytes));
+            let expected = was_room_on.filter(|_| state.access.sale(*name).is_none());
+            self.check_equal(&ended.map(|it| it.was_room_on), &expected)
+                .map_err(|difference| format!("the ended room {name:?} is {difference}"))?;
+        }
         for (name, drop) in &drops.all {
             let memo = MemoPage { bytes: drop.memo.clone(), next: None };
             self.compare_read(ledger, *name, DropSubject::Memo, memo)?;

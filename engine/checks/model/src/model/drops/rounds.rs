@@ -56,6 +56,16 @@ impl ModelApplier<'_> {
 
     pub(super) fn remove_drop(&mut self, name: SaleName) {
         let access = Arc::make_mut(&mut self.state.access);
+        if self.format >= 5 {
+            let terms = &access.drops.all[&name].terms;
+            let was_room_on = match terms.room {
+                Some(_) => Some(!access.sales[&name].is_room_off()),
+                None => (!terms.needs_ticket).then_some(false),
+            };
+            access.drops.removed.insert(name, was_room_on);
+        } else {
+            access.drops.removed.entry(name).or_default();
+        }
         access.sales.remove(&name);
         access.drops.all.remove(&name);
         access.drops.rounds.retain(|_, round| round.name.drop != name);

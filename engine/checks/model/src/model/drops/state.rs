@@ -20,6 +20,9 @@ pub(in crate::model) struct RoundId(pub(super) u32);
 #[derive(Clone, Debug, Default, PartialEq, Eq)]
 pub(in crate::model) struct ModelDrops {
     pub(in crate::model) all: BTreeMap<SaleName, ModelDrop>,
+    /// Each sale that was removed, and whether its room was on. `None` if doors must treat its
+    /// name as unknown. No test has so many that the ledger forgets one.
+    pub(in crate::model) removed: BTreeMap<SaleName, Option<bool>>,
     /// The rounds that are not forgotten.
     pub(super) rounds: BTreeMap<RoundId, ModelRound>,
     pub(super) rounds_made: u32,
