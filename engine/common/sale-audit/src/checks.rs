@@ -29,7 +29,7 @@ impl AuditLog {
             "the final state contains every id of the audit log"
         );
         // The sort is stable: the answers about one id stay in the order in which they arrived.
-        self.answers.sort_by_key(|answer| answer.request);
+        self.answers.sort_by_key(|answer| (answer.request, answer.is_about_cart));
         let mut findings = Findings {
             ids: self.requests.len(),
             answers: self.answers.len(),
@@ -49,6 +49,9 @@ impl AuditLog {
                 findings.add(request.id, description, || {
                     format!("{request:?}\n    answers {answers:?}\n    state {reservation:?}")
                 });
+            }
+            if request.cart.is_some_and(|link| link.first == index) {
+                self.check_cart(index, split_by_subject(answers).1, final_state, &mut findings);
             }
         }
         let history = EventHistory::new(self, final_state);
@@ -130,6 +133,11 @@ impl AuditLog {
     }
 }
 
+/// Splits the sorted answers of a request into those about its id and those about its cart.
+fn split_by_subject(answers: &[AuditedAnswer]) -> (&[AuditedAnswer], &[AuditedAnswer]) {
+    answers.split_at(answers.partition_point(|answer| !answer.is_about_cart))
+}
+
 /// Describes the first contradiction in the answers about one id and its final state, if there is
 /// one.
 fn first_contradiction(
@@ -138,11 +146,12 @@ fn first_contradiction(
     reservation: Option<&FinalReservation>,
     terms: Option<&InitialTerms>,
 ) -> Option<&'static str> {
-    if let Some(description) = check_answers_agree(answers) {
+    let (outcomes, _) = split_by_subject(answers);
+    if let Some(description) = check_answers_agree(outcomes) {
         return Some(description);
     }
     if let Some(description) =
-        answers.iter().find_map(|answer| check_answer_against_state(answer, reservation))
+        outcomes.iter().find_map(|answer| check_answer_against_state(answer, reservation))
     {
         return Some(description);
     }
@@ -235,7 +244,10 @@ fn check_answer_against_state(
             reservation.state == ReservationState::Tombstone,
             "its answer says tombstone, but it has none",
         ),
-        OutcomeClaim::Refused { .. } | OutcomeClaim::BadTicket(_) | OutcomeClaim::NoEffect => (
+        OutcomeClaim::Refused { .. }
+        | OutcomeClaim::BadTicket(_)
+        | OutcomeClaim::NoEffect
+        | OutcomeClaim::Emptied => (
             matches!(reservation.state, ReservationState::Refused | ReservationState::Tombstone),
             "its answer says no effect, but it took units",
         ),

@@ -3,10 +3,14 @@
 //!
 //! Deliberately not here: the comparison with the answers that clients received (`checks`).
 
+use std::cell::RefCell;
+
 use sluice_client::{
     Client, Error, LedgerPosition, Product, ProductId, Reservation, ReservationId,
     ReservationState, UserId,
 };
+
+use super::{AuditLog, RequestIndex};
 
 /// Most ids are unknown, and need less memory after their conversion. So they are read in parts.
 const IDS_PER_READ: usize = 4096;
@@ -105,9 +109,52 @@ pub async fn read_final_state(
     ids: &[ReservationId],
     products: &[ProductId],
 ) -> Result<FinalState, Error> {
+    read_until_unchanged(client, products, || read_reservations(client, ids)).await
+}
+
+/// Like [`read_final_state`], with its errors, for all ids and products of a log. A cart can have
+/// holds that no answer has named. So the log gets the ids of each cart up to the first unused one.
+pub async fn read_final_state_of(
+    client: &Client,
+    log: &RefCell<AuditLog>,
+) -> Result<FinalState, Error> {
+    let products = log.borrow().products();
+    read_until_unchanged(client, &products, || read_orders(client, log)).await
+}
+
+async fn read_orders(
+    client: &Client,
+    log: &RefCell<AuditLog>,
+) -> Result<Vec<Option<Box<FinalReservation>>>, Error> {
+    let mut reservations = Vec::new();
+    loop {
+        let ids: Vec<_> =
+            log.borrow().requests[reservations.len()..].iter().map(|it| it.id).collect();
+        if ids.is_empty() {
+            return Ok(reservations);
+        }
+        for found in read_reservations(client, &ids).await? {
+            let order = RequestIndex(reservations.len() as u32);
+            let mut log = log.borrow_mut();
+            if let Some(link) = log.request(order).cart.filter(|_| found.is_some()) {
+                log.order_of(order, link.number + 1);
+            }
+            reservations.push(found);
+        }
+    }
+}
+
+async fn read_until_unchanged<Read>(
+    client: &Client,
+    products: &[ProductId],
+    read_ids: impl Fn() -> Read,
+) -> Result<FinalState, Error>
+where
+    Read: Future<Output = Result<Vec<Option<Box<FinalReservation>>>, Error>>,
+{
     let mut before = read_products(client, products).await?;
     loop {
-        let reservations = read_reservations(client, ids).await?;
+        let reservations = read_ids().await?;
         let after = read_products(client, products).await?;
         let is_unchanged = before.len() == after.len()
             && before.iter().zip(&after).all(|(old, new)| old.units() == new.units());

@@ -59,7 +59,8 @@ pub struct Findings {
 }
 
 impl Findings {
-    pub(super) fn add(
+    /// Counts a contradiction. `evidence` is called only for the first ones.
+    pub fn add(
         &mut self,
         id: ReservationId,
         description: &'static str,

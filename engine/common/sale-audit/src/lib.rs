@@ -1,7 +1,7 @@
 //! The audit: it compares every answer that clients received with the final state of the ids.
 //!
 //! An [`AuditLog`] records the requests and the answers while a sale runs and servers crash. After
-//! the sale, [`read_final_state`] reads the engine, and [`AuditLog::check`] looks for
+//! the sale, [`read_final_state_of`] reads the engine, and [`AuditLog::check`] looks for
 //! contradictions: a reservation that is missing, a refusal that took units, a confirmed sale that
 //! expired, or more units taken at one moment than were in stock. The audit uses only the answers
 //! and the final state. It shares no state with the engine, so a bug in the engine cannot corrupt
@@ -9,18 +9,21 @@
 //!
 //! A client that is audited must follow one rule. After a definite refusal, or an error that says
 //! "nothing was done", it must use a new id for its next attempt. After a call without an answer,
-//! it may use the same id again.
+//! it may use the same id again. A cart may always be sent again.
 //!
 //! - [`AuditLog`]: the recorded requests and answers; [`outcome_claim`]: what an answer claims
 //! - [`RecordingClient`]: calls through the client crate, recorded in an audit log
 //! - `checks`: the answers about one id; `history`: all events in the order of their sequences
-//! - `answers`: finds the answers about an id for both; [`Findings`]: what they have found
+//! - `carts`: the orders of each cart; `cart_checks`: the answers about a whole cart
+//! - `answers`: finds the answers about an id; [`Findings`]: what the checks have found
 //!
 //! Deliberately not here: what the clients of a sale do. The demo and the crash test decide that.
 //!
 //! This crate is internal to Sluice. Its Rust API promises nothing, and can change in any release.
 
 mod answers;
+mod cart_checks;
+mod carts;
 mod checks;
 mod final_state;
 mod findings;
@@ -32,9 +35,13 @@ mod tests;
 
 use std::collections::BTreeMap;
 
-use sluice_client::{LedgerPosition, ProductId, ReservationId, UserId};
+use sluice_client::{LedgerPosition, ProductId, ProductKey, ReservationId, UserId};
 
-pub use final_state::{FinalProduct, FinalReservation, FinalState, read_final_state};
+use carts::CartLink;
+pub use carts::buyer_name;
+pub use final_state::{
+    FinalProduct, FinalReservation, FinalState, read_final_state, read_final_state_of,
+};
 pub use findings::{Contradiction, Findings, ProductFinding};
 pub use outcome_claim::OutcomeClaim;
 pub use recording_client::RecordingClient;
@@ -80,12 +87,15 @@ pub struct AuditedRequest {
     was_cancel_sent: bool,
     /// Whether a request was sent that writes a tombstone if the id has no outcome yet.
     was_tombstone_sent: bool,
+    cart: Option<CartLink>,
 }
 
 /// One answer about an id.
 #[derive(Clone, Copy, Debug)]
 pub struct AuditedAnswer {
     request: RequestIndex,
+    /// Whether it says that the cart of this id has no hold, which is no outcome of the id.
+    is_about_cart: bool,
     /// The outcome that the answer claims.
     pub claim: OutcomeClaim,
     /// The log index and ledger time at which the answer is true.
@@ -101,6 +111,7 @@ pub struct RequestIndex(u32);
 #[derive(Debug, Default)]
 pub struct AuditLog {
     products: BTreeMap<ProductId, InitialTerms>,
+    skus: BTreeMap<ProductId, ProductKey>,
     requests: Vec<AuditedRequest>,
     answers: Vec<AuditedAnswer>,
 }
@@ -111,6 +122,7 @@ impl AuditLog {
     pub fn with_capacity(ids: usize) -> Self {
         Self {
             products: BTreeMap::new(),
+            skus: BTreeMap::new(),
             requests: Vec::with_capacity(ids),
             answers: Vec::with_capacity(ids),
         }
@@ -145,6 +157,7 @@ impl AuditLog {
             was_confirm_sent: false,
             was_cancel_sent: false,
             was_tombstone_sent: false,
+            cart: None,
         });
         index
     }
@@ -156,7 +169,7 @@ impl AuditLog {
 
     /// Records an answer.
     pub fn record_answer(&mut self, index: RequestIndex, claim: OutcomeClaim, at: LedgerPosition) {
-        self.answers.push(AuditedAnswer { request: index, claim, at });
+        self.answers.push(AuditedAnswer { request: index, is_about_cart: false, claim, at });
     }
 
     /// Records that a confirmation will be sent.

@@ -7,8 +7,8 @@
 #![deny(clippy::wildcard_enum_match_arm, reason = "a new outcome needs a claim")]
 
 use sluice_client::{
-    CancelOutcome, ConfirmOutcome, HoldOutcome, LedgerPosition, ReserveOutcome, Resolution, Status,
-    StockChangeOutcome, TicketFault,
+    CancelOutcome, CartOutcome, ConfirmOutcome, HoldOutcome, LedgerPosition, ReserveOutcome,
+    Resolution, Status, StockChangeOutcome, TicketFault,
 };
 
 /// What an answer claims about an id.
@@ -36,6 +36,8 @@ pub enum OutcomeClaim {
     BadTicket(TicketFault),
     /// The id has a tombstone: it took nothing and never will.
     Tombstoned,
+    /// The cart had no hold to cancel, and no earlier request can give it one.
+    Emptied,
     /// The call failed, but the client guarantees that the request had no effect.
     NoEffect,
 }
@@ -45,7 +47,11 @@ impl OutcomeClaim {
     pub fn claims_effect(self) -> bool {
         !matches!(
             self,
-            Self::Refused { .. } | Self::BadTicket(_) | Self::Tombstoned | Self::NoEffect
+            Self::Refused { .. }
+                | Self::BadTicket(_)
+                | Self::Tombstoned
+                | Self::Emptied
+                | Self::NoEffect
         )
     }
 
@@ -71,7 +77,7 @@ impl OutcomeClaim {
 /// refusal with [`Status::Invalid`], which the audit always reports as a contradiction.
 const UNEXPECTED_STATUS: Status = Status::Invalid;
 
-fn unexpected() -> (OutcomeClaim, LedgerPosition) {
+pub(super) fn unexpected() -> (OutcomeClaim, LedgerPosition) {
     (OutcomeClaim::refused(UNEXPECTED_STATUS), LedgerPosition::default())
 }
 
@@ -112,6 +118,57 @@ impl From<&ReserveOutcome> for OutcomeClaim {
             | ReserveOutcome::Invalid(_) => Self::refused(UNEXPECTED_STATUS),
             _ => Self::refused(UNEXPECTED_STATUS),
         }
+    }
+}
+
+/// Returns the claim of an answer to a cart with items, and the ledger position of the answer.
+pub(super) fn from_hold(outcome: &CartOutcome) -> (OutcomeClaim, LedgerPosition) {
+    let refused_with = |status, figures| OutcomeClaim::Refused { status, figures: Some(figures) };
+    match *outcome {
+        CartOutcome::Reserved { sequence, deadline_ms, repeated, at } => {
+            (OutcomeClaim::Held { sequence, deadline_ms, first: !repeated }, at)
+        }
+        CartOutcome::Confirmed { sequence, at } => {
+            (OutcomeClaim::Confirmed { sequence, first: false }, at)
+        }
+        CartOutcome::Insufficient { free, held, at, .. } => {
+            (refused_with(Status::Insufficient, (free, held)), at)
+        }
+        CartOutcome::SoldOut { at } => (refused_with(Status::SoldOut, (0, 0)), at),
+        CartOutcome::LimitReached { limit, user_units, at, .. } => {
+            (refused_with(Status::LimitReached, (limit, user_units)), at)
+        }
+        CartOutcome::NotOpen { at, .. } => (OutcomeClaim::refused(Status::NotOpen), at),
+        CartOutcome::Closed { at, .. } => (OutcomeClaim::refused(Status::Closed), at),
+        CartOutcome::Banned { at, .. } => (OutcomeClaim::refused(Status::Banned), at),
+        CartOutcome::BadTicket { fault, at } => (OutcomeClaim::BadTicket(fault), at),
+        CartOutcome::Limited { .. } => {
+            (OutcomeClaim::refused(Status::Limited), LedgerPosition::default())
+        }
+        CartOutcome::Emptied { .. }
+        | CartOutcome::AlreadyConfirmed { .. }
+        | CartOutcome::Changed { .. }
+        | CartOutcome::IdConflict { .. }
+        | CartOutcome::UnknownProduct { .. }
+        | CartOutcome::Queueing { .. }
+        | CartOutcome::SecretChanged { .. }
+        | CartOutcome::Invalid(_) => unexpected(),
+        _ => unexpected(),
+    }
+}
+
+/// Returns the claim of an answer to a cart without items, and the ledger position of the answer.
+#[expect(clippy::wildcard_enum_match_arm, reason = "nothing else may refuse an empty cart")]
+pub(super) fn from_emptying(outcome: &CartOutcome) -> (OutcomeClaim, LedgerPosition) {
+    match *outcome {
+        CartOutcome::Emptied { repeated: true, at, .. } => (OutcomeClaim::Emptied, at),
+        CartOutcome::Emptied { sequence, at, .. } => {
+            (OutcomeClaim::Cancelled { sequence, first: true }, at)
+        }
+        CartOutcome::AlreadyConfirmed { sequence, at } => {
+            (OutcomeClaim::Confirmed { sequence, first: false }, at)
+        }
+        _ => unexpected(),
     }
 }
 

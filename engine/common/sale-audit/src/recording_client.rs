@@ -6,11 +6,12 @@
 //! Deliberately not here: retries. The caller decides on them.
 
 use std::cell::{Ref, RefCell};
+use std::pin::Pin;
 use std::rc::Rc;
 
 use sluice_client::{
-    Client, Error, LedgerPosition, ProductId, ReservationId, Reserve, ReserveOutcome, Status,
-    StockChange, Ticket, UserId, new_reservation_id,
+    Cart, CartOutcome, CartResult, Client, Error, LedgerPosition, ProductId, ReservationId,
+    Reserve, ReserveOutcome, Status, StockChange, Ticket, UserId, new_reservation_id,
 };
 
 use super::outcome_claim::{self, OutcomeClaim};
@@ -38,6 +39,48 @@ impl RecordingClient {
     /// The audit log.
     pub fn log(&self) -> Ref<'_, AuditLog> {
         self.log.borrow()
+    }
+
+    /// Names a new cart with one item, for the user that [`buyer_name`](super::buyer_name) returns.
+    /// Nothing is sent.
+    pub fn new_cart(&self, product: ProductId, buyer: u64, quantity: u32) -> RequestIndex {
+        self.log.borrow_mut().add_cart(product, buyer, quantity)
+    }
+
+    /// Holds a cart, for the first time or again. The caller may drop the future.
+    ///
+    /// The future is boxed, so that it is compiled in this crate, which `cargo demo` optimises.
+    pub fn hold_cart(
+        &self,
+        cart: RequestIndex,
+        ticket: Option<Ticket>,
+    ) -> Pin<Box<dyn Future<Output = Option<OutcomeClaim>> + '_>> {
+        Box::pin(async move {
+            let mut request = self.log.borrow_mut().begin_hold(cart);
+            if let Some(ticket) = ticket {
+                request = request.with_ticket(ticket);
+            }
+            self.send_cart(cart, &request).await
+        })
+    }
+
+    /// Sends a cart without its item. This cancels its hold, and stops its delayed requests.
+    pub async fn empty_cart(&self, cart: RequestIndex) -> Option<OutcomeClaim> {
+        let request = self.log.borrow_mut().begin_emptying(cart);
+        self.send_cart(cart, &request).await
+    }
+
+    /// Confirms the last hold of a cart that an answer has named, with the version in that answer.
+    ///
+    /// # Panics
+    /// Unless [`AuditLog::has_known_hold`] is true.
+    pub async fn confirm_cart(&self, cart: RequestIndex) -> Option<OutcomeClaim> {
+        let order = self.log().last_known_hold(cart).expect("an answer has named a hold");
+        self.log.borrow_mut().record_confirm_sent(order);
+        let id = self.log().order_key(order);
+        let version = self.log().link(order).version;
+        let result = self.client.confirm_version(id, version).await;
+        self.record_follow_up(order, &result.map(|outcome| outcome_claim::from_confirm(&outcome)))
     }
 
     /// Creates and records a new id for a reservation. Nothing is sent.
@@ -137,8 +180,12 @@ impl RecordingClient {
         self.record_follow_up(index, &result.map(|outcome| outcome_claim::from_cancel(&outcome)))
     }
 
-    /// Requests the outcome of an id. If it has none, the engine writes a tombstone.
+    /// Requests the outcome of an id. If it has none, the engine writes a tombstone. A cart is
+    /// emptied instead.
     pub async fn resolve(&self, index: RequestIndex) -> Option<OutcomeClaim> {
+        if self.log().is_cart(index) {
+            return self.empty_cart(index).await;
+        }
         self.log.borrow_mut().record_tombstone_sent(index);
         let id = self.reservation_id(index);
         let result = self.client.resolve(id).await;
@@ -182,16 +229,65 @@ impl RecordingClient {
         )
     }
 
-    /// Sends the reservation or stock change again, under the same id.
+    /// Sends the cart, reservation or stock change again, under the same id.
     pub async fn retry(&self, index: RequestIndex) -> Option<OutcomeClaim> {
         let request = self.log().request(index);
         let change = StockChange::new(request.product, request.quantity).with_id(request.id);
         let result = match request.purpose {
+            _ if request.cart.is_some() => return self.hold_cart(index, None).await,
             RequestPurpose::Reserve => return self.retry_reserve(index).await,
             RequestPurpose::Restock => self.client.restock_with(change).await,
             RequestPurpose::WriteOff => self.client.write_off_with(change).await,
         };
         self.record_retry(index, &result.map(|outcome| outcome_claim::from_stock_change(&outcome)))
+    }
+
+    async fn send_cart(&self, cart: RequestIndex, request: &Cart) -> Option<OutcomeClaim> {
+        let calls = self.log().calls(cart);
+        let is_first_call = calls.holds == 1 && calls.emptyings == 0;
+        let result = match self.client.hold_cart(request).await {
+            Ok(result) => result,
+            Err(error) if is_first_call && !matches!(error, Error::Unanswered) => {
+                let claim = OutcomeClaim::NoEffect;
+                self.log.borrow_mut().record_no_hold(cart, claim, LedgerPosition::default());
+                return Some(claim);
+            }
+            Err(_) => return None,
+        };
+        let (claim, at) = match result.outcome {
+            // These answers say nothing about what another call has done.
+            CartOutcome::Changed { .. } if self.log().calls(cart) != calls => return None,
+            CartOutcome::Limited { .. } if !is_first_call => return None,
+            _ if request.item_count() == 0 => outcome_claim::from_emptying(&result.outcome),
+            _ => outcome_claim::from_hold(&result.outcome),
+        };
+        Some(self.record_cart_answer(cart, &result, claim, at))
+    }
+
+    /// Records an answer for the order that it names, or else for the whole cart.
+    fn record_cart_answer(
+        &self,
+        cart: RequestIndex,
+        result: &CartResult<CartOutcome>,
+        claim: OutcomeClaim,
+        at: LedgerPosition,
+    ) -> OutcomeClaim {
+        let mut log = self.log.borrow_mut();
+        if !claim.claims_effect() {
+            log.record_no_hold(cart, claim, at);
+            return claim;
+        }
+        let Some(number) = order_number(result) else {
+            let (claim, at) = outcome_claim::unexpected();
+            log.record_no_hold(cart, claim, at);
+            return claim;
+        };
+        let order = log.order_of(cart, number);
+        if claim.is_held() {
+            log.link_mut(order).version = result.version;
+        }
+        log.record_answer(order, claim, at);
+        claim
     }
 
     fn new_stock_change(
@@ -270,4 +366,13 @@ impl RecordingClient {
         self.log.borrow_mut().record_answer(index, claim, at);
         Some(claim)
     }
+}
+
+/// The number of the order that an answer is about.
+fn order_number(result: &CartResult<CartOutcome>) -> Option<u16> {
+    let (_, digits) = result.order.as_ref()?.text()?.rsplit_once('#')?;
+    let named: u16 = digits.parse().ok()?;
+    // An emptied cart names its next order.
+    let is_next = matches!(result.outcome, CartOutcome::Emptied { .. });
+    named.checked_sub(is_next.into()).filter(|number| *number > 0)
 }

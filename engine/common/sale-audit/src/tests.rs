@@ -328,3 +328,84 @@ fn oversold_units_are_counted() {
     }
     assert_eq!(sale.log.check(&sale.final_state).oversold(), 2);
 }
+
+impl SaleFixture {
+    /// A sale with carts. Each id of a cart has its own position in the audit log:
+    ///
+    /// | requests | answers | outcome                                                    |
+    /// |----------|---------|------------------------------------------------------------|
+    /// | 0, 1     | 0, 1, 2 | held, expired, refused, then held again and left to expire |
+    /// | 2        | 3       | refused                                                    |
+    /// | 3        | 4       | the answer was lost, and the cart was emptied              |
+    fn with_carts() -> Self {
+        let mut sale = Self { log: AuditLog::default(), final_state: FinalState::default() };
+        let not_open = OutcomeClaim::Refused { status: Status::NotOpen, figures: None };
+        let log = &mut sale.log;
+        log.add_sku(PRODUCT, "SHOE", INITIAL_TERMS);
+        let first = log.add_cart(PRODUCT, 1, 1);
+        let second = log.order_of(first, 2);
+        let refused = log.add_cart(PRODUCT, 2, 1);
+        let emptied = log.add_cart(PRODUCT, 3, 1);
+        for cart in [first, first, first, refused, emptied] {
+            let _ = log.begin_hold(cart);
+        }
+        let _ = log.begin_emptying(emptied);
+        log.record_answer(first, held(3, 10).0, at(10));
+        log.record_no_hold(first, not_open, at(25));
+        log.record_answer(second, held(5, 30).0, at(30));
+        log.record_no_hold(refused, not_open, at(25));
+        log.record_no_hold(emptied, OutcomeClaim::Emptied, at(25));
+        sale.final_state.reservations = vec![None; 4];
+        sale.set_final(first, ReservationState::Expired, 4, 2_000);
+        sale.set_final(second, ReservationState::Expired, 6, 4_000);
+        sale.final_state.products =
+            vec![FinalProduct { product: PRODUCT, stock: 3, free: 3, held: 0, sold: 0, at: END }];
+        sale
+    }
+}
+
+const FALSE_CART_CASES: &[FalseAnswerCase] = &[
+    ("its cart was refused, but it took units", |sale| sale.log.answers[1].at = at(15)),
+    ("its cart was refused, but it took units", |sale| sale.log.answers[1].at = at(35)),
+    ("its cart was refused, but it took units", |sale| {
+        sale.set_final(RequestIndex(2), ReservationState::Expired, 8, 6_000);
+    }),
+    ("its cart was emptied, but it kept or took units", |sale| {
+        sale.set_final(RequestIndex(3), ReservationState::Expired, 8, 3_000);
+    }),
+    ("its cart was emptied, but it kept or took units", |sale| {
+        sale.set_final(RequestIndex(3), ReservationState::Expired, 8, 6_000);
+    }),
+    ("its cart had two holds at one moment", |sale| sale.final_reservation(1).ended_ms = 2_999),
+    ("its cart has a hold after the one that was paid", |sale| {
+        sale.final_reservation(0).state = ReservationState::Confirmed;
+    }),
+    ("its cart has a hold that no call has asked for", |sale| {
+        sale.log.link_mut(RequestIndex(0)).calls.holds = 1;
+        sale.log.answers.remove(1);
+    }),
+    ("its cart has a hold that no call has asked for", |sale| {
+        let _ = sale.log.begin_emptying(RequestIndex(0));
+        sale.final_reservation(0).state = ReservationState::Cancelled;
+    }),
+    ("its answer says that it took units, but it does not exist", |sale| {
+        sale.final_state.reservations[1] = None;
+    }),
+    ("it was refused with figures that were never true at that index", |sale| {
+        *sale.claim(3) = refused(Status::Insufficient, (0, 3), 25).0;
+    }),
+    ("it was refused for a reason that its request does not have", |sale| {
+        *sale.claim(3) = OutcomeClaim::Refused { status: Status::Invalid, figures: None };
+    }),
+];
+
+#[test]
+fn every_false_answer_about_a_cart_is_detected() {
+    assert_eq!(SaleFixture::with_carts().contradictions(), Vec::<&str>::new());
+    for (case, (expected, falsify)) in FALSE_CART_CASES.iter().enumerate() {
+        let mut sale = SaleFixture::with_carts();
+        falsify(&mut sale);
+        let reported = sale.contradictions();
+        assert!(reported.contains(expected), "case {case}, {expected:?}: {reported:?}");
+    }
+}
