@@ -32,7 +32,7 @@ async def the_name_of_a_folded_cart_buys_again(stage: Stage) -> None:
     await hold("cancelled", items=[])
     await stage.stock(sold=sold)
     reads = await shop.together([{"call": "show_order", "id": first["id"]}] * 20)
-    assert {it["status"] for it in reads} == {"folded" if stage.driver.release else "confirmed"}
+    assert {it["status"] for it in reads} == {"folded" if stage.driver.release == "eeea3107" else "confirmed"}
 
 
 @scenario(http_only=True, nodes="forgetful")

@@ -23,7 +23,7 @@ def requests(stage: Stage, count: int) -> Iterator[None]:
     assert len(sent) == count, sent
 
 
-@scenario(http_only=True)
+@scenario(http_only=True, since="93e47def")
 async def each_step_of_a_cart_is_one_request(stage: Stage) -> None:
     shop, cart = await stage.client(), {"cart": stage.name, "user": "ada"}
     with requests(stage, 9):
@@ -38,7 +38,7 @@ async def each_step_of_a_cart_is_one_request(stage: Stage) -> None:
     await stage.stock(sold=2)
 
 
-@scenario(http_only=True)
+@scenario(http_only=True, since="93e47def")
 async def carts_that_wait_share_a_request(stage: Stage) -> None:
     shop, jam = await stage.client(), Jam(stage)
     await jam.fill(shop)
@@ -52,7 +52,7 @@ async def carts_that_wait_share_a_request(stage: Stage) -> None:
     await stage.stock(held=10)
 
 
-@scenario(http_only=True)
+@scenario(http_only=True, since="93e47def")
 async def a_refused_login_leaves_the_hold_untouched(stage: Stage) -> None:
     shop = await stage.client()
     await stage.ask("PATCH", f"products/{stage.name}", per_user_limit=3)
@@ -64,7 +64,7 @@ async def a_refused_login_leaves_the_hold_untouched(stage: Stage) -> None:
     assert await shop.show_order(id=hold["id"]) == before
 
 
-@scenario(http_only=True)
+@scenario(http_only=True, since="93e47def")
 async def a_cart_has_a_revision_and_terms(stage: Stage) -> None:
     shop = await stage.client()
     hold = partial(shop.hold_cart, cart=stage.name, user="ada")
@@ -79,7 +79,7 @@ async def a_cart_has_a_revision_and_terms(stage: Stage) -> None:
     await stage.stock(held=2)
 
 
-@scenario(http_only=True)
+@scenario(http_only=True, since="93e47def")
 async def a_late_copy_does_not_undo_a_newer_cart(stage: Stage) -> None:
     hold = partial((await stage.client()).hold_cart, cart=stage.name, user="ada", ok=True)
     for earlier, later in [(1, 2), (0, 3), (4, 0)]:
@@ -90,7 +90,7 @@ async def a_late_copy_does_not_undo_a_newer_cart(stage: Stage) -> None:
     assert not stage.proxy.seen["resolve"] and not stage.proxy.seen["cancel"]
 
 
-@scenario(http_only=True)
+@scenario(http_only=True, since="93e47def")
 async def an_overtaken_tab_succeeds_only_with_the_same_cart(stage: Stage) -> None:
     slow, fast, may_pass = await stage.client(), await stage.client(), asyncio.Semaphore(0)
     cart = {"cart": stage.name, "user": "ada"}
@@ -109,7 +109,7 @@ async def an_overtaken_tab_succeeds_only_with_the_same_cart(stage: Stage) -> Non
         await stage.stock(held=2)
 
 
-@scenario(http_only=True)
+@scenario(http_only=True, since="93e47def")
 async def a_clock_that_is_ahead_does_not_block_a_cart(stage: Stage) -> None:
     shop, ahead_us = await stage.client(), int(time.time() + 3600) * 10**6
     await stage.ask("PUT", f"carts/{stage.name}", user="ada", items=[], sent_us=ahead_us)
@@ -119,7 +119,7 @@ async def a_clock_that_is_ahead_does_not_block_a_cart(stage: Stage) -> None:
     await stage.stock(held=2)
 
 
-@scenario(http_only=True)
+@scenario(http_only=True, since="93e47def")
 async def each_stock_is_one_request(stage: Stage) -> None:
     shop = await stage.client()
     await shop.reserve("reserved", quantity=2)

@@ -168,8 +168,7 @@ async def each_route_has_a_call(stage: Stage) -> None:
     shop = await stage.client()
     for use in (use_products, use_orders, use_sales, use_groups):
         await use(shop, stage.name)
-    # A released package lacks later calls, so make those after this point.
-    if stage.driver.release:
+    if not stage.driver.has_calls_of("93e47def"):
         return
     await shop.set_stock("done", product="cap", stock=1)
     cart = {"cart": "cart", "user": "ada", "items": stage.items(1, "cap")}
@@ -180,6 +179,9 @@ async def each_route_has_a_call(stage: Stage) -> None:
     await shop.put_line("done", sale="queue", wave_ms=7000)
     [line_id] = numbers(await shop.show_line(sale="queue"), "line_id")
     assert numbers(await shop.show_line_by_id(sale="queue", line_id=line_id), "wave_ms") == [7000]
+    # A released package lacks later calls, so make those after this point.
+    if stage.driver.release:
+        return
     request = wire.message("GET /openapi.json HTTP/1.1\r\nHost: localhost", "")
     description = wire.document(await wire.Http(stage.nodes[0].http).exchange(request))
     sent = [message.split(b" HTTP/")[0].split(b"?")[0].decode() for message in stage.proxy.messages]

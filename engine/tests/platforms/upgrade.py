@@ -44,10 +44,13 @@ async def upgrade(shop: Shop, recorded: Path, sluice: str) -> None:
         await shop.hand_over()
         await drop.has(20, 0, 0)
         await (await drop.buyer_with(4)).pay()
-        await crash_after_the_sale(drop)
+        # Only the shops of this release know the header `Crash`.
+        orphans = int(release == "eeea3107")
+        if orphans:
+            await crash_after_the_sale(drop)
         paying = await drop.buyer_with(2)
         await paying.begin()
-        await drop.has(13, 2, 5)
+        await drop.has(14 - orphans, 2, 4 + orphans)
 
         await shop.stop()
         await servers.output(migrate, shop.environment)
@@ -55,8 +58,8 @@ async def upgrade(shop: Shop, recorded: Path, sluice: str) -> None:
         await shop.start()
 
         await paying.pay()
-        await drop.has(13, 0, 7)
-        assert "sold without an order" in await shop.repair()
+        await drop.has(14 - orphans, 0, 6 + orphans)
+        assert ("sold without an order" in await shop.repair()) == bool(orphans)
         await shop.cancel_first_order()
         await drop.has(18, 0, 2)
         await (await drop.buyer_with(1)).pay()
