@@ -1,5 +1,5 @@
-//! The buyers of the demo: everything that each of them does, from the first attempt to the payment
-//! or cancellation.
+//! The buyers of the demo: all that each of them does, from the first attempt until the cart is
+//! paid or emptied.
 //!
 //! A [`RecordingClient`] records every call.
 
@@ -8,14 +8,14 @@ use std::rc::Rc;
 use std::time::{Duration, Instant};
 
 use sluice_audit::{OutcomeClaim, RecordingClient, RequestIndex};
-use sluice_client::{Error, Product, Ticket, UserId};
+use sluice_client::{Error, Product, Ticket};
 use tokio::sync::Notify;
 use tokio::task::{JoinHandle, spawn_local};
 use tokio::time::{sleep, timeout};
 
 use super::funnel::DemoFunnel;
 use super::measurements::DemoMeasurements;
-use super::sale::{DemoSale, PRODUCT};
+use super::sale::{DemoSale, SKU};
 use super::workload::{BuyerAttempt, BuyerDecision, DemoWorkload, SendPattern};
 
 /// Maximum number of buyers that wait for an answer at the same time.
@@ -28,9 +28,6 @@ const QUEUED_BUYERS_IN_FLIGHT: u64 = 256;
 
 /// Interval at which the waiting queue checks for free units.
 const QUEUE_POLL: Duration = Duration::from_millis(20);
-
-/// The shop's own reason code for "changed my mind".
-const CANCEL_REASON: u32 = 1;
 
 /// The clients through which the buyers call.
 #[derive(Debug)]
@@ -103,7 +100,7 @@ impl DemoBuyers {
     /// Lets buyers from the waiting queue buy the remaining units, including returned ones. Returns
     /// when all units are sold.
     pub(super) async fn sell_remaining(self: &Rc<Self>) -> Result<(), Error> {
-        while let Some(product) = self.clients.waiting.client().product(PRODUCT).await? {
+        while let Some(product) = self.clients.waiting.client().product(SKU).await? {
             if product.sold >= self.workload.units {
                 break;
             }
@@ -131,17 +128,17 @@ impl DemoBuyers {
         }
     }
 
-    /// Lets one new buyer reserve a unit and pay at once. Returns `false` if the call failed
+    /// Lets one new buyer hold a cart and pay at once. Returns `false` if the call failed
     /// without an effect. Then the caller should try again.
     pub(super) async fn buy_and_pay(self: &Rc<Self>, client: &RecordingClient) -> bool {
         let number = self.next_queued_buyer.replace(self.next_queued_buyer.get() + 1);
         let user = self.workload.queued_user(number);
         self.funnel.borrow_mut().asked += 1;
-        let request = client.new_reservation(PRODUCT, UserId(user), 1);
-        let claim = self.reserve_and_wait(client, request, self.sale.ticket(user, None)).await;
+        let cart = client.new_cart(self.sale.product, user, 1);
+        let claim = self.hold_and_wait(client, cart, self.sale.ticket(user, None)).await;
         self.funnel.borrow_mut().record_end(claim, false);
         if claim.is_held() {
-            let payment = Rc::clone(self).pay(client.clone(), request);
+            let payment = Rc::clone(self).pay(client.clone(), cart);
             self.pending_decisions.borrow_mut().push(spawn_local(payment));
         }
         claim != OutcomeClaim::NoEffect
@@ -149,7 +146,7 @@ impl DemoBuyers {
 
     /// Reads the product, if the server answers within `deadline`.
     pub(super) async fn fetch_product(&self, deadline: Duration) -> Option<Product> {
-        self.clients.waiting.client().with_deadline(deadline).product(PRODUCT).await.ok().flatten()
+        self.clients.waiting.client().with_deadline(deadline).product(SKU).await.ok().flatten()
     }
 
     fn take_next_attempt(&self) -> Option<BuyerAttempt> {
@@ -175,49 +172,49 @@ impl DemoBuyers {
     async fn run_attempt(self: &Rc<Self>, attempt: BuyerAttempt) {
         self.funnel.borrow_mut().asked += 1;
         let ticket = self.sale.ticket(attempt.user, attempt.bot);
-        // If a call had no effect, the buyer tries again. It uses a new id, because the audit
-        // checks that the old id never takes units.
-        let (request, claim) = loop {
-            let request = self.clients.waiting.new_reservation(PRODUCT, UserId(attempt.user), 1);
-            let claim = self.send_reservation(request, ticket, attempt.send_pattern).await;
+        // If a call had no effect, the buyer tries again. It uses a new cart, because the audit
+        // checks that the old one never takes units.
+        let (cart, claim) = loop {
+            let cart = self.clients.waiting.new_cart(self.sale.product, attempt.user, 1);
+            let claim = self.send_cart(cart, ticket, attempt.send_pattern).await;
             if claim != OutcomeClaim::NoEffect {
-                break (request, claim);
+                break (cart, claim);
             }
         };
         self.funnel.borrow_mut().record_end(claim, attempt.bot.is_some());
         if attempt.send_pattern == SendPattern::SendTwice && claim.is_held() {
             // The audit compares the two answers.
-            self.clients.waiting.retry_with_ticket(request, ticket).await;
+            self.clients.waiting.hold_cart(cart, ticket).await;
         }
         if claim.is_held() {
-            let decision = Rc::clone(self).carry_out_decision(request, attempt.decision);
+            let decision = Rc::clone(self).carry_out_decision(cart, attempt.decision);
             self.pending_decisions.borrow_mut().push(spawn_local(decision));
         }
     }
 
-    async fn carry_out_decision(self: Rc<Self>, request: RequestIndex, decision: BuyerDecision) {
+    async fn carry_out_decision(self: Rc<Self>, cart: RequestIndex, decision: BuyerDecision) {
         let client = self.clients.waiting.clone();
         match decision {
             BuyerDecision::Pay(after) => {
                 sleep(after).await;
-                self.pay(client, request).await;
+                self.pay(client, cart).await;
             }
             BuyerDecision::Cancel(after) => {
                 sleep(after).await;
-                while client.cancel(request, CANCEL_REASON).await.is_none() {}
+                give_up(&client, cart).await;
             }
             BuyerDecision::PayLate(after) => {
                 sleep(self.workload.hold + after).await;
-                self.pay(client, request).await;
+                self.pay(client, cart).await;
             }
             BuyerDecision::LetExpire => {}
         }
     }
 
     /// Sends a confirm until it is answered.
-    async fn pay(self: Rc<Self>, client: RecordingClient, request: RequestIndex) {
+    async fn pay(self: Rc<Self>, client: RecordingClient, cart: RequestIndex) {
         loop {
-            if let Some(claim) = client.confirm(request).await {
+            if let Some(claim) = client.confirm_cart(cart).await {
                 let is_paid = matches!(claim, OutcomeClaim::Confirmed { .. });
                 self.funnel.borrow_mut().paid += u64::from(is_paid);
                 return;
@@ -225,52 +222,52 @@ impl DemoBuyers {
         }
     }
 
-    async fn send_reservation(
+    async fn send_cart(
         &self,
-        request: RequestIndex,
+        cart: RequestIndex,
         ticket: Option<Ticket>,
         pattern: SendPattern,
     ) -> OutcomeClaim {
         let DemoClients { waiting, abandoning } = &self.clients;
-        let (SendPattern::AbandonThenResolve(wait) | SendPattern::AbandonThenRetry(wait)) = pattern
+        let (SendPattern::AbandonThenEmpty(wait) | SendPattern::AbandonThenRetry(wait)) = pattern
         else {
-            return self.reserve_and_wait(waiting, request, ticket).await;
+            return self.hold_and_wait(waiting, cart, ticket).await;
         };
         let sent_at = Instant::now();
-        let answer = match timeout(wait, abandoning.reserve_with_ticket(request, ticket)).await {
+        let answer = match timeout(wait, abandoning.hold_cart(cart, ticket)).await {
             Ok(answer) => {
                 self.measurements.borrow_mut().record_answer(sent_at, answer);
                 answer
             }
-            Err(_) if pattern == SendPattern::AbandonThenResolve(wait) => None,
-            Err(_) => waiting.retry_with_ticket(request, ticket).await,
+            Err(_) if pattern == SendPattern::AbandonThenEmpty(wait) => None,
+            Err(_) => waiting.hold_cart(cart, ticket).await,
         };
         match answer {
             Some(claim) => claim,
-            None => resolve_until_known(waiting, request).await,
+            None => give_up(waiting, cart).await,
         }
     }
 
-    async fn reserve_and_wait(
+    async fn hold_and_wait(
         &self,
         client: &RecordingClient,
-        request: RequestIndex,
+        cart: RequestIndex,
         ticket: Option<Ticket>,
     ) -> OutcomeClaim {
         let sent_at = Instant::now();
-        let answer = client.reserve_with_ticket(request, ticket).await;
+        let answer = client.hold_cart(cart, ticket).await;
         self.measurements.borrow_mut().record_answer(sent_at, answer);
         match answer {
             Some(claim) => claim,
-            None => resolve_until_known(client, request).await,
+            None => give_up(client, cart).await,
         }
     }
 }
 
-/// Resolves an id until its outcome is known.
-async fn resolve_until_known(client: &RecordingClient, request: RequestIndex) -> OutcomeClaim {
+/// Empties a cart until this is answered.
+async fn give_up(client: &RecordingClient, cart: RequestIndex) -> OutcomeClaim {
     loop {
-        if let Some(claim) = client.resolve(request).await {
+        if let Some(claim) = client.empty_cart(cart).await {
             return claim;
         }
     }

@@ -18,14 +18,13 @@ pub(super) struct DemoFunnel {
     no_ticket: u64,
     forged_ticket: u64,
     copied_ticket: u64,
-    /// Bad tickets with another fault, and those whose answer repeats an earlier refusal. Such an
-    /// answer does not name the fault.
+    /// Bad tickets with another fault.
     other_bad_ticket: u64,
     banned: u64,
     too_many_requests: u64,
     limit_reached: u64,
     sold_out: u64,
-    /// The buyer stopped waiting or the answer was lost, and the id has taken no unit.
+    /// The buyer stopped waiting or the answer was lost, and the emptied cart had no hold.
     gave_up: u64,
     reserved: u64,
     pub(super) paid: u64,
@@ -38,8 +37,7 @@ impl DemoFunnel {
     pub(super) fn record_end(&mut self, claim: OutcomeClaim, is_bot: bool) {
         let is_rejection = matches!(
             claim,
-            OutcomeClaim::BadTicket(_)
-                | OutcomeClaim::Refused { status: Status::BadTicket | Status::Banned, .. }
+            OutcomeClaim::BadTicket(_) | OutcomeClaim::Refused { status: Status::Banned, .. }
         );
         self.people_rejected += u64::from(is_rejection && !is_bot);
         let count = match claim {
@@ -48,14 +46,13 @@ impl DemoFunnel {
             OutcomeClaim::BadTicket(TicketFault::WrongUser) => &mut self.copied_ticket,
             OutcomeClaim::BadTicket(_) => &mut self.other_bad_ticket,
             OutcomeClaim::Refused { status, .. } => match status {
-                Status::BadTicket => &mut self.other_bad_ticket,
                 Status::Banned => &mut self.banned,
                 Status::Limited => &mut self.too_many_requests,
                 Status::LimitReached => &mut self.limit_reached,
                 Status::Insufficient | Status::SoldOut => &mut self.sold_out,
                 _ => return,
             },
-            OutcomeClaim::Tombstoned | OutcomeClaim::NoEffect => &mut self.gave_up,
+            OutcomeClaim::Emptied | OutcomeClaim::NoEffect => &mut self.gave_up,
             _ => &mut self.reserved,
         };
         *count += 1;

@@ -1,16 +1,16 @@
-//! `sluice demo`: a flash sale on this machine. Halfway through, the leader is killed. At the end,
+//! `sluice demo`: a drop on this machine. Halfway through, the leader is killed. At the end,
 //! the audit checks every answer.
 //!
 //! 1. The demo starts a cluster of real servers, each in its own process.
-//! 2. People with tickets reserve units. Some pay, others cancel, let the hold expire, pay too
-//!    late, send a request twice, or stop waiting for the answer. Bots try it without a ticket,
+//! 2. People with tickets hold carts. Some pay, others empty the cart, let the hold expire, pay too
+//!    late, send the cart twice, or stop waiting for the answer. Bots try it without a ticket,
 //!    with a forged or a copied one, or although they are banned.
 //! 3. The leader is killed with SIGKILL. Another node becomes the leader and continues the sale.
 //!    The killed node is restarted with its existing data. If there is only one node, it is
 //!    restarted at once.
 //! 4. The audit looks for answers that the final state contradicts, and for units of bots.
 //!
-//! - `cluster`: the servers; `sale`: the product, the rules and the tickets
+//! - `cluster`: the servers; `sale`: the drop and the tickets
 //! - `workload`: the people and the bots, derived from the seed; `buyers`: runs them
 //! - `measurements`: rates and latencies; `funnel`: how the attempts ended
 //! - `display`: the progress; `report`: the result
@@ -32,8 +32,9 @@ use std::rc::Rc;
 use std::time::{Duration, Instant};
 
 use clap::Args;
-use sluice_audit::{AuditLog, FinalState, RecordingClient, read_final_state};
-use sluice_client::{Client, Error};
+use sluice_audit::{AuditLog, FinalState, Findings, RecordingClient, read_final_state_of};
+use sluice_client::{Client, Error, ReservationId};
+use sluice_drop::DropError;
 use sluice_launcher::LaunchError;
 use sluice_launcher::cluster::LocalCluster;
 use tempfile::TempDir;
@@ -44,7 +45,7 @@ use tokio::time::{sleep, timeout};
 use self::buyers::{DemoBuyers, DemoClients};
 use self::display::DemoDisplay;
 use self::report::{DemoReport, LeaderFailover};
-use self::sale::{DemoSale, PRODUCT};
+use self::sale::{DROP, DemoSale, SKU};
 use self::workload::{DemoWorkload, is_bot};
 use super::input::arguments::{parse_count, parse_number};
 use super::input::signals::stop_signal;
@@ -62,10 +63,10 @@ const RECONNECT_INTERVAL: Duration = Duration::from_millis(2);
 
 /// The timeout of the whole demo: a fixed part, and a part for each attempt and each unit.
 const DEMO_TIMEOUT: Duration = Duration::from_secs(120);
-const TIME_PER_ATTEMPT: Duration = Duration::from_micros(200);
+const TIME_PER_ATTEMPT: Duration = Duration::from_micros(400);
 
 /// Initial capacity of the audit log, in percent of the attempts. The log stores one answer for
-/// each attempt, and the additional answers to confirms, cancels and retries.
+/// each attempt, and the additional answers to confirms, emptied carts and retries.
 const ANSWERS_PER_ATTEMPT_PERCENT: u64 = 110;
 
 /// Connections of the client whose buyers wait for their answers.
@@ -117,7 +118,9 @@ enum DemoError {
     Launch(#[from] LaunchError),
     #[error("the server did not answer: {0}")]
     Client(#[from] Error),
-    #[error("the sale could not be prepared: {0}")]
+    #[error("the drop could not be prepared: {0}")]
+    Drop(#[from] DropError),
+    #[error("the drop could not be prepared: {0}")]
     Preparation(String),
     #[error("the sale did not end within {} s", .0.as_secs())]
     TimedOut(Duration),
@@ -193,7 +196,7 @@ async fn run_sale(args: &DemoArgs, dir: &TempDir) -> Result<DemoReport, DemoErro
     )));
     let clients = connect_clients(&url, &audit_log).await?;
     let sale = DemoSale::open(clients.waiting.client(), args.stock, HOLD).await?;
-    audit_log.borrow_mut().add_product(PRODUCT, sale.terms);
+    audit_log.borrow_mut().add_sku(sale.product, SKU, sale.terms);
 
     let workload =
         DemoWorkload { seed: args.seed, units: args.stock, attempts: args.buyers, hold: HOLD };
@@ -202,7 +205,7 @@ async fn run_sale(args: &DemoArgs, dir: &TempDir) -> Result<DemoReport, DemoErro
     let display_task = spawn_local(update_display(Rc::clone(&buyers), Rc::clone(&display)));
     let phase = |name: &str| display.borrow_mut().phase(name);
 
-    phase("the sale is open");
+    phase("the drop has started");
     let attempts = spawn_local({
         let buyers = Rc::clone(&buyers);
         async move { buyers.run_attempts().await }
@@ -220,13 +223,12 @@ async fn run_sale(args: &DemoArgs, dir: &TempDir) -> Result<DemoReport, DemoErro
     buyers.sell_remaining().await?;
     buyers.wait_for_decisions().await;
 
-    phase("the audit reads every id");
-    let (ids, products) = {
-        let audit_log = audit_log.borrow();
-        (audit_log.ids(), audit_log.products())
-    };
-    let final_state = read_final_state(&connect(&url, CONNECTIONS).await?, &ids, &products).await?;
-    let findings = audit_log.borrow_mut().check(&final_state);
+    phase("the audit reads every cart");
+    let auditor = connect(&url, CONNECTIONS).await?;
+    let final_state = read_final_state_of(&auditor, &audit_log).await?;
+    let mut findings = audit_log.borrow_mut().check(&final_state);
+    check_drop_results(&auditor, &mut findings).await?;
+    let units_of_bots = units_of_bots(&audit_log.borrow(), &final_state);
     let caught_up_replicas = cluster::count_caught_up(&cluster).await?;
     display_task.abort();
     display.borrow_mut().close();
@@ -238,7 +240,7 @@ async fn run_sale(args: &DemoArgs, dir: &TempDir) -> Result<DemoReport, DemoErro
         measurements: buyers.measurements.take(),
         funnel,
         findings,
-        units_of_bots: units_of_bots(&final_state),
+        units_of_bots,
         failover,
         caught_up_replicas,
         duration: began.elapsed(),
@@ -298,10 +300,24 @@ async fn connect_clients(
     })
 }
 
+/// Checks that the drop has counted each paid cart.
+async fn check_drop_results(client: &Client, findings: &mut Findings) -> Result<(), Error> {
+    let paid: u64 = findings.products.iter().map(|product| product.sold).sum();
+    let results = client.drop_results(DROP, None).await?;
+    if results.as_ref().is_none_or(|results| results.units.sold != paid) {
+        findings.add(ReservationId(0), "the drop's results are not the sum of its carts", || {
+            format!("{paid} units were paid; {results:?}")
+        });
+    }
+    Ok(())
+}
+
 /// The units that bots have held at any time, according to the engine's own records.
-fn units_of_bots(final_state: &FinalState) -> u64 {
-    let of_bots = final_state.reservations.iter().flatten().filter(|record| is_bot(record.user.0));
-    let with_units = of_bots.filter(|record| !record.state.took_nothing());
+fn units_of_bots(audit_log: &AuditLog, final_state: &FinalState) -> u64 {
+    let orders = audit_log.buyers().zip(&final_state.reservations);
+    let of_bots = orders.filter(|(buyer, _)| buyer.is_some_and(is_bot));
+    let records = of_bots.filter_map(|(_, record)| record.as_deref());
+    let with_units = records.filter(|record| !record.state.took_nothing());
     with_units.map(|record| u64::from(record.quantity)).sum()
 }
 

@@ -210,7 +210,10 @@ impl DemoReport {
         let seconds = self.duration.as_secs_f64();
         let mut put =
             |line: String| writeln!(page, "{line}").expect("writing to a string does not fail");
-        put(format!("\n  {units} units, {buyers} attempts, seed {}, {seconds:.1} s", self.seed));
+        put(format!(
+            "\n  A drop of {units} units, {buyers} carts, seed {}, {seconds:.1} s",
+            self.seed
+        ));
         put(format!("  {}", "─".repeat(RULE_WIDTH)));
         self.funnel.lines().into_iter().for_each(&mut put);
         put(format!("  {}", "─".repeat(RULE_WIDTH)));

@@ -1,24 +1,22 @@
-//! The sale of the demo: its product, its rules, and the tickets that its visitors present.
+//! The drop of the demo: its file, its bans, and the tickets that its visitors present.
 //!
 //! Deliberately not here: who the visitors are (`workload`), and their calls (`buyers`).
 
 use std::ops::RangeInclusive;
 use std::time::Duration;
 
-use sluice_audit::InitialTerms;
+use sluice_audit::{InitialTerms, buyer_name};
 use sluice_client::outcome::Outcome;
-use sluice_client::{
-    BanTerms, Client, ProductId, ProductTerms, RateLimit, SaleChange, SaleOutcome, Ticket,
-    TicketIssuer, UserId, new_key_secret,
-};
+use sluice_client::{BanTerms, Client, ProductId, Ticket, TicketIssuer, new_key_secret};
+use sluice_drop::{DropPlan, NewStart, PlanOptions, move_start, read_drop_text};
 
 use super::DemoError;
 use super::workload::{BANNED_USERS, BotKind};
 
 /// The product on sale.
-pub(super) const PRODUCT: ProductId = ProductId(1);
+pub(super) const SKU: &str = "SNK-AIR-42";
 
-const SALE: &str = "demo";
+pub(super) const DROP: &str = "demo";
 const KEY_ID: u32 = 1;
 
 /// Each user may send this many requests a second. Some people try more often.
@@ -30,56 +28,48 @@ const TICKET_MS: u64 = 24 * 3600 * 1000;
 /// The user whose ticket the bots have copied.
 const COPIED_USER: u64 = 1;
 
-/// An open sale. It issues tickets as the gateway of a shop would, and forges those of the bots.
+/// A running drop. It issues tickets as a shop would, and forges those of the bots.
 #[derive(Debug)]
 pub(super) struct DemoSale {
+    /// The number that the ledger has given to the SKU.
+    pub(super) product: ProductId,
     pub(super) terms: InitialTerms,
     issuer: TicketIssuer,
-    /// Has the id of the sale's key, and another secret.
+    /// Has the id of the drop's key, and another secret.
     forger: TicketIssuer,
     ticket_period_ms: RangeInclusive<u64>,
 }
 
 impl DemoSale {
-    /// Creates the product and its sale, bans the known bots, and opens the sale.
+    /// Applies the file of the drop, bans the known bots, and starts the drop.
     pub(super) async fn open(
         client: &Client,
         stock: u64,
         hold: Duration,
     ) -> Result<Self, DemoError> {
-        let per_user_limit = 1;
-        let hold_ms = hold.as_millis() as u32;
-        let terms =
-            ProductTerms { opens_ms: 0, closes_ms: 0, per_user_limit, hold_ms, unlimited: false };
-        let put = client.put_product(PRODUCT, stock, terms).await?;
-        require(put.is_done(), &put)?;
-        // A sealed product gets no further units. So "sold out" is final at the end of the sale.
-        let _sealed = client.seal(PRODUCT).await?;
-        let rules = SaleChange {
-            requires_ticket: Some(true),
-            user_rate: Some(RateLimit::per_second(USER_REQUESTS_PER_SECOND)),
-            ..SaleChange::default()
+        let terms = InitialTerms { stock, per_user_limit: 1, hold_ms: hold.as_millis() as u32 };
+        let wanted = read_drop_text(&drop_file(terms))?;
+        let plan = DropPlan::read(client, &wanted, &PlanOptions::default()).await?;
+        if let Some(obstacle) = plan.obstacles.first() {
+            return Err(DemoError::Preparation(obstacle.text.clone()));
+        }
+        plan.apply(client, |_| {}).await?;
+        let Some(product) = client.product(SKU).await? else {
+            return Err(DemoError::Preparation(format!("{SKU} was not created")));
         };
         let secret = new_key_secret();
-        let sale = client.put_sale(SALE, rules).await?;
-        require(sale.is_done(), &sale)?;
-        let key = client.add_sale_key(SALE, KEY_ID, &secret).await?;
-        require(key.is_done(), &key)?;
-        for added in client.add_sale_products(SALE, &[PRODUCT]).await {
-            added.map(|added| require(added.is_done(), &added))??;
+        require_success(&client.add_sale_key(DROP, KEY_ID, &secret).await?)?;
+        let bans: Vec<_> =
+            BANNED_USERS.map(|user| (buyer_name(user), BanTerms::default())).collect();
+        for ban in client.add_named_bans(&bans).await {
+            require_success(&ban?)?;
         }
-        let bans: Vec<_> = BANNED_USERS.map(|user| (UserId(user), BanTerms::default())).collect();
-        for ban in client.add_bans(&bans).await {
-            ban.map(|ban| require(ban.is_done(), &ban))??;
-        }
-        let opened_ms = match client.open_sale(SALE).await? {
-            SaleOutcome::Done { at, .. } => at.time_ms,
-            refusal => return Err(refused(&refusal)),
-        };
+        let opened_ms = move_start(client, wanted.name, NewStart::Now, None, "").await?.opens_ms;
         Ok(Self {
-            terms: InitialTerms { stock, per_user_limit, hold_ms },
-            issuer: TicketIssuer::new(SALE, KEY_ID, &secret)?,
-            forger: TicketIssuer::new(SALE, KEY_ID, &new_key_secret())?,
+            product: product.id,
+            terms,
+            issuer: TicketIssuer::new(DROP, KEY_ID, &secret)?,
+            forger: TicketIssuer::new(DROP, KEY_ID, &new_key_secret())?,
             ticket_period_ms: opened_ms..=opened_ms + TICKET_MS,
         })
     }
@@ -92,14 +82,27 @@ impl DemoSale {
             Some(BotKind::CopiedTicket) => (&self.issuer, COPIED_USER),
             Some(BotKind::NoTicket) => return None,
         };
-        Some(issuer.issue(named_user, 0, self.ticket_period_ms.clone()))
+        Some(issuer.issue(buyer_name(named_user), 0, self.ticket_period_ms.clone()))
     }
 }
 
-fn require(is_done: bool, outcome: &impl Outcome) -> Result<(), DemoError> {
-    if is_done { Ok(()) } else { Err(refused(outcome)) }
+fn drop_file(InitialTerms { stock, per_user_limit, hold_ms }: InitialTerms) -> String {
+    format!(
+        "drop = '{DROP}'
+        needs_ticket = true
+        user_rate = '{USER_REQUESTS_PER_SECOND}/s'
+
+        [products.{SKU}]
+        stock = {stock}
+        limit = {per_user_limit}
+        hold = '{hold_ms}ms'"
+    )
 }
 
-fn refused(outcome: &impl Outcome) -> DemoError {
-    DemoError::Preparation(outcome.report().explanation().to_owned())
+fn require_success(outcome: &impl Outcome) -> Result<(), DemoError> {
+    let report = outcome.report();
+    if report.is_success {
+        return Ok(());
+    }
+    Err(DemoError::Preparation(report.explanation().to_owned()))
 }

@@ -10,7 +10,7 @@ use std::time::Duration;
 use rand_xoshiro::SplitMix64;
 use rand_xoshiro::rand_core::{Rng, SeedableRng};
 
-/// The user ids of bots start here, and those of people are smaller. The engine does not know this.
+/// The numbers of bots start here, and those of people are smaller. The engine does not know this.
 const FIRST_BOT_USER: u64 = 1 << 40;
 
 /// The bots that the shop has banned before the sale.
@@ -31,7 +31,7 @@ const REPEATING_USERS_MIN: u64 = 500;
 
 /// Attempts by users who have tried before, per thousand attempts.
 const REPEATED_PER_MILLE: u64 = 120;
-/// Attempts that are sent again under the same id after their answer, per thousand attempts.
+/// Attempts that are sent again with the same cart after their answer, per thousand attempts.
 const SEND_TWICE_PER_MILLE: u64 = 20;
 /// Attempts that the buyer abandons before the answer, per thousand attempts.
 const IMPATIENT_PER_MILLE: u64 = 20;
@@ -69,8 +69,8 @@ pub(super) enum SendPattern {
     WaitForAnswer,
     /// Waits for the answer, then sends the same request again.
     SendTwice,
-    /// Abandons the request after this time, then resolves the id.
-    AbandonThenResolve(Duration),
+    /// Abandons the request after this time, then empties the cart.
+    AbandonThenEmpty(Duration),
     /// Abandons the request after this time, then sends it again.
     AbandonThenRetry(Duration),
 }
@@ -80,7 +80,7 @@ pub(super) enum SendPattern {
 pub(super) enum BuyerDecision {
     /// Pays this long after the answer.
     Pay(Duration),
-    /// Cancels this long after the answer.
+    /// Empties the cart this long after the answer.
     Cancel(Duration),
     /// Does nothing, so the hold expires.
     LetExpire,
@@ -176,7 +176,7 @@ fn send_pattern(rng: &mut AttemptRng) -> SendPattern {
     match draw {
         draw if draw < SEND_TWICE_PER_MILLE => SendPattern::SendTwice,
         draw if draw < SEND_TWICE_PER_MILLE + IMPATIENT_PER_MILLE / 2 => {
-            SendPattern::AbandonThenResolve(wait)
+            SendPattern::AbandonThenEmpty(wait)
         }
         draw if draw < SEND_TWICE_PER_MILLE + IMPATIENT_PER_MILLE => {
             SendPattern::AbandonThenRetry(wait)
@@ -185,7 +185,7 @@ fn send_pattern(rng: &mut AttemptRng) -> SendPattern {
     }
 }
 
-/// User ids start at 1.
+/// The numbers in the names of users start at 1.
 fn first_time_user(number: u64) -> u64 {
     number + 1
 }
@@ -255,7 +255,7 @@ mod tests {
             SEND_TWICE_PER_MILLE,
         );
         assert_near(
-            share(|attempt| matches!(attempt.send_pattern, SendPattern::AbandonThenResolve(_))),
+            share(|attempt| matches!(attempt.send_pattern, SendPattern::AbandonThenEmpty(_))),
             IMPATIENT_PER_MILLE / 2,
         );
         assert_near(
