@@ -4,7 +4,7 @@ use std::ops::Range;
 
 use serde::Serialize;
 use sluice_client::outcome::Outcome;
-use sluice_client::{ClaimOutcome, Error, NamedReserve, Place, Ticket};
+use sluice_client::{Cart, ClaimOutcome, Error, Place, ReservationKey, Ticket, UserKey};
 use sluice_protocol::report::{Report, ReportStatus};
 
 use crate::shop::RehearsalShop;
@@ -52,7 +52,7 @@ pub(crate) enum CustomerStep {
     Join,
     Claim,
     Order,
-    Pay { order: String, product: usize, units: u32 },
+    Pay { order: ReservationKey, version: u16, product: usize, units: u32 },
 }
 
 /// The steps that follow one step, each with its time.
@@ -81,7 +81,8 @@ pub(crate) struct Customer {
     turn: Option<Ticket>,
     /// The most units in one order, as far as the customer has learnt.
     order_units: u32,
-    orders: u32,
+    /// The carts that were held. A refused cart keeps its name for the next try.
+    carts: u32,
     carted_units: u32,
     misses: u32,
     visits: u32,
@@ -104,7 +105,7 @@ impl Customer {
             random: fastrand::Rng::with_seed(seed),
             turn: None,
             order_units: RESELLER_UNITS,
-            orders: 0,
+            carts: 0,
             carted_units: 0,
             misses: 0,
             visits: 0,
@@ -121,8 +122,8 @@ impl Customer {
             CustomerStep::Join => self.join(shop, now_ms).await?,
             CustomerStep::Claim => self.claim(shop, now_ms).await?,
             CustomerStep::Order => self.order(shop, now_ms).await?,
-            CustomerStep::Pay { order, product, units } => {
-                match shop.client.confirm_order(order).await?.report().is_success {
+            CustomerStep::Pay { order, version, product, units } => {
+                match shop.client.confirm_version(order, version).await?.report().is_success {
                     true => self.purchases.push((product, units, now_ms)),
                     false => self.disappointment = Disappointment::PaidTooLate,
                 }
@@ -142,7 +143,7 @@ impl Customer {
     }
 
     async fn join(&mut self, shop: &RehearsalShop, now_ms: u64) -> Result<NextSteps, Error> {
-        let outcome = shop.client.join_line(shop.sale.as_str(), self.user, self.tier).await?;
+        let outcome = shop.client.join_line(shop.sale.as_str(), self.name(), self.tier).await?;
         self.place = outcome.place();
         self.awaits_call = self.place.is_some();
         let report = outcome.report();
@@ -156,7 +157,7 @@ impl Customer {
         let place = self.place.expect("the line calls only customers who have joined");
         let wanted = self.wanted_units();
         let outcome =
-            shop.client.claim_ticket(shop.sale.as_str(), self.user, &place, wanted).await?;
+            shop.client.claim_ticket(shop.sale.as_str(), self.name(), &place, wanted).await?;
         if let ClaimOutcome::Admitted { ticket, units, .. } = outcome {
             self.turn = Some(ticket);
             self.order_units = units;
@@ -186,21 +187,32 @@ impl Customer {
             });
             return Ok(self.come_back(page.chance_ms, now_ms));
         };
-        self.orders += 1;
-        let order = format!("order-{}-{}-{}", self.round, self.user, self.orders);
-        let request = NamedReserve::new(shop.shelf[product].product.id, self.user, units);
-        let mut request = request.with_new_id(&order).with_keys(shop.keys_of(self.user));
-        if let Some(ticket) = self.turn.or_else(|| shop.own_ticket(self.user, self.tier, now_ms)) {
-            request = request.with_ticket(ticket);
+        let hold = shop.client.hold_cart(&self.cart(shop, product, units, now_ms)).await?;
+        if hold.is_reserved() {
+            let order = hold.order.expect("a cart that is held has an order");
+            let payment = CustomerStep::Pay { order, version: hold.version, product, units };
+            return Ok(self.fill_cart(payment, units, now_ms));
         }
-        let report = shop.client.reserve_with_details(&request).await?.report();
-        if report.is_success {
-            return Ok(self.fill_cart(CustomerStep::Pay { order, product, units }, units, now_ms));
-        }
+        let report = hold.report();
         if disappointment_of(report.status) == Disappointment::NothingLeft {
             shop.doubt_pages();
         }
         Ok(self.follow_refusal(&report, units, now_ms))
+    }
+
+    fn name(&self) -> UserKey {
+        format!("customer-{}", self.user).into()
+    }
+
+    fn cart(&self, shop: &RehearsalShop, product: usize, units: u32, now_ms: u64) -> Cart {
+        let user = self.name();
+        let cart = Cart::new(format!("cart-{}-{}-{}", self.round, self.user, self.carts), &user)
+            .item(shop.shelf[product].product.key(), units)
+            .with_keys(shop.keys_of(&user));
+        match self.turn.or_else(|| shop.own_ticket(&user, self.tier, now_ms)) {
+            Some(ticket) => cart.with_ticket(ticket),
+            None => cart,
+        }
     }
 
     fn follow_refusal(&mut self, report: &Report, units: u32, now_ms: u64) -> NextSteps {
@@ -227,6 +239,7 @@ impl Customer {
 
     fn fill_cart(&mut self, payment: CustomerStep, units: u32, now_ms: u64) -> NextSteps {
         self.first_cart_ms.get_or_insert(now_ms);
+        self.carts += 1;
         self.carted_units += units;
         self.disappointment = Disappointment::DidNotPay;
         let mut steps = self.order_more(now_ms);

@@ -6,7 +6,7 @@ use std::rc::Rc;
 
 use sluice_client::{
     BuyerKey, Bytes32, Client, Error, KeyKind, KeySecret, LineView, SaleName, Ticket, TicketIssuer,
-    new_key_secret,
+    UserKey, new_key_secret,
 };
 use sluice_core::ledger::Ledger;
 use sluice_protocol::drops::{DropCalendar, NEVER};
@@ -99,13 +99,13 @@ impl RehearsalShop {
         Ok(None)
     }
 
-    pub(crate) fn own_ticket(&self, user: u64, tier: u8, now_ms: u64) -> Option<Ticket> {
+    pub(crate) fn own_ticket(&self, user: &UserKey, tier: u8, now_ms: u64) -> Option<Ticket> {
         let period_ms = now_ms.saturating_sub(TICKET_MS)..=now_ms + TICKET_MS;
         (self.requires_ticket || tier > 0).then(|| self.issuer.issue(user, tier, period_ms))
     }
 
     /// Each customer has one card, one address, and so on.
-    pub(crate) fn keys_of(&self, user: u64) -> impl Iterator<Item = BuyerKey> {
+    pub(crate) fn keys_of(&self, user: &UserKey) -> impl Iterator<Item = BuyerKey> {
         self.key_kinds.iter().map(move |kind| {
             let key = BuyerKey::new(&self.secret.0, kind.as_str(), &user.to_string());
             key.expect("the ledger has accepted the kind")
