@@ -43,16 +43,6 @@ impl AuditLog {
         self.skus.insert(product, sku.into());
     }
 
-    /// Whether the request is an order of a cart.
-    pub fn is_cart(&self, index: RequestIndex) -> bool {
-        self.request(index).cart.is_some()
-    }
-
-    /// Whether an answer has named a hold of the cart, so that it can be confirmed.
-    pub fn has_known_hold(&self, cart: RequestIndex) -> bool {
-        self.last_known_hold(cart).is_some()
-    }
-
     /// For each id, the number of its buyer if it is an order of a cart.
     pub fn buyers(&self) -> impl Iterator<Item = Option<u64>> {
         self.requests.iter().map(|request| request.cart.map(|link| link.buyer))

@@ -158,7 +158,6 @@ pub(super) fn from_hold(outcome: &CartOutcome) -> (OutcomeClaim, LedgerPosition)
 }
 
 /// Returns the claim of an answer to a cart without items, and the ledger position of the answer.
-#[expect(clippy::wildcard_enum_match_arm, reason = "nothing else may refuse an empty cart")]
 pub(super) fn from_emptying(outcome: &CartOutcome) -> (OutcomeClaim, LedgerPosition) {
     match *outcome {
         CartOutcome::Emptied { repeated: true, at, .. } => (OutcomeClaim::Emptied, at),
@@ -168,6 +167,22 @@ pub(super) fn from_emptying(outcome: &CartOutcome) -> (OutcomeClaim, LedgerPosit
         CartOutcome::AlreadyConfirmed { sequence, at } => {
             (OutcomeClaim::Confirmed { sequence, first: false }, at)
         }
+        CartOutcome::Reserved { .. }
+        | CartOutcome::Confirmed { .. }
+        | CartOutcome::Changed { .. }
+        | CartOutcome::IdConflict { .. }
+        | CartOutcome::Insufficient { .. }
+        | CartOutcome::SoldOut { .. }
+        | CartOutcome::LimitReached { .. }
+        | CartOutcome::NotOpen { .. }
+        | CartOutcome::Closed { .. }
+        | CartOutcome::UnknownProduct { .. }
+        | CartOutcome::Banned { .. }
+        | CartOutcome::BadTicket { .. }
+        | CartOutcome::Queueing { .. }
+        | CartOutcome::Limited { .. }
+        | CartOutcome::SecretChanged { .. }
+        | CartOutcome::Invalid(_) => unexpected(),
         _ => unexpected(),
     }
 }

@@ -73,7 +73,7 @@ impl RecordingClient {
     /// Confirms the last hold of a cart that an answer has named, with the version in that answer.
     ///
     /// # Panics
-    /// Unless [`AuditLog::has_known_hold`] is true.
+    /// If no answer has named a hold.
     pub async fn confirm_cart(&self, cart: RequestIndex) -> Option<OutcomeClaim> {
         let order = self.log().last_known_hold(cart).expect("an answer has named a hold");
         self.log.borrow_mut().record_confirm_sent(order);
@@ -183,7 +183,7 @@ impl RecordingClient {
     /// Requests the outcome of an id. If it has none, the engine writes a tombstone. A cart is
     /// emptied instead.
     pub async fn resolve(&self, index: RequestIndex) -> Option<OutcomeClaim> {
-        if self.log().is_cart(index) {
+        if self.log().request(index).cart.is_some() {
             return self.empty_cart(index).await;
         }
         self.log.borrow_mut().record_tombstone_sent(index);
@@ -254,11 +254,17 @@ impl RecordingClient {
             }
             Err(_) => return None,
         };
-        let (claim, at) = match result.outcome {
-            // These answers say nothing about what another call has done.
-            CartOutcome::Changed { .. } if self.log().calls(cart) != calls => return None,
-            CartOutcome::Limited { .. } if !is_first_call => return None,
-            _ if request.item_count() == 0 => outcome_claim::from_emptying(&result.outcome),
+        // A later call for the cart has overtaken this one.
+        if matches!(result.outcome, CartOutcome::Changed { .. }) && self.log().calls(cart) != calls
+        {
+            return None;
+        }
+        // A rate limit says nothing about what an earlier call has done.
+        if matches!(result.outcome, CartOutcome::Limited { .. }) && !is_first_call {
+            return None;
+        }
+        let (claim, at) = match request.item_count() {
+            0 => outcome_claim::from_emptying(&result.outcome),
             _ => outcome_claim::from_hold(&result.outcome),
         };
         Some(self.record_cart_answer(cart, &result, claim, at))
