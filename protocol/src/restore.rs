@@ -270,6 +270,12 @@ impl RestoreStatus {
         self.flags.get() & FLAG_IS_CAUGHT_UP != 0
     }
 
+    /// Whether the cluster has all that the previous one has answered, and so needs no count.
+    #[doc(hidden)]
+    pub fn is_lossless(&self) -> bool {
+        self.is_caught_up() && self.counts_from_ms() == 0
+    }
+
     /// Whether the operator has ended the pause.
     pub fn is_selling(&self) -> bool {
         self.flags.get() & FLAG_IS_SELLING != 0

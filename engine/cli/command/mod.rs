@@ -101,7 +101,7 @@ pub enum SluiceCommand {
     Backup(cluster::backup::BackupArgs),
     /// Create a new cluster from a backup, or verify the backup
     Restore(cluster::backup::restore::RestoreArgs),
-    /// Create a new cluster from one surviving data directory
+    /// Create a new cluster from surviving data directories
     Recover(cluster::backup::restore::RecoverArgs),
     /// Rehearse a restore and its catch-up, without changing anything that is live
     Drill(Box<DrillArgs>),

@@ -181,6 +181,10 @@ fn member_problem(stats: &Stats, member: &MemberStatus) -> Option<StatusProblem>
 fn paused_sales(stats: &Stats) -> Option<StatusProblem> {
     let next = match stats.ledger.restore_steps_left {
         0 => return None,
+        1 if stats.ledger.missing_from_seconds == 0 => {
+            let text = "The recovered cluster sells nothing yet. Run `sluice resume`.".to_owned();
+            return Some(StatusProblem { exit: Exit::Unavailable, text });
+        }
         1 => "Count the products and run `sluice resume`, or add --accept-risk.",
         _ => "Run `sluice reconcile --catch-up`, and then `sluice resume`.",
     };

@@ -14,6 +14,7 @@ use sluice_server::config::{Config, ConfigArgs, misspelt_variables};
 use sluice_server::node::{BootstrapError, Node, NodeError, RecoveryError, report_needed_upgrade};
 use sluice_server::ops::server::OpsError;
 use sluice_storage::failpoint::{self, Point};
+use sluice_storage::fatal_entry;
 use tokio::signal::unix::{SignalKind, signal};
 use tokio::sync::oneshot;
 use tracing_subscriber::EnvFilter;
@@ -52,6 +53,7 @@ impl ServeArgs {
                 return printer::print_error(&format!("cannot start: {error}"), Exit::Internal);
             }
         };
+        fatal_entry::watch_node(&config.node.data);
         let node = match Node::start(&config) {
             Ok(node) => node,
             Err(error) => {

@@ -142,7 +142,7 @@ pub(super) async fn refusal(
     accepts_risk: bool,
 ) -> Result<Option<CommandOutput>, Error> {
     let Some(status) = client.restore_status().await? else { return Ok(None) };
-    if status.is_selling() || !status.is_caught_up() {
+    if status.is_selling() || status.is_lossless() || !status.is_caught_up() {
         return Ok(None);
     }
     if !status.has_catalogue() {

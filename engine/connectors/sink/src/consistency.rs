@@ -24,15 +24,15 @@ use std::time::Duration;
 
 use sluice_client::view::DeadLetter;
 use sluice_client::{
-    Client as Sluice, ClusterId, ConsumeError, ConsumerBuilder, Event, Group, GroupSettings, Start,
-    Texts,
+    Client as Sluice, ClusterId, ConsumeError, ConsumerBuilder, Event, Group, GroupSettings,
+    RestoreStatus, Start, Texts,
 };
 
 use crate::cursors::{Cursors, PartitionProgress, greatest, partition_index};
-use crate::database::SinkDatabase;
+use crate::database::{SinkDatabase, StoredRow};
 use crate::error::{SinkError, UnstoredEvents};
 use crate::failure::{SinkFailure, within};
-use crate::shard::Shard;
+use crate::shard::{Shard, origin_row};
 use crate::transaction::{CursorAdvance, stored_cluster};
 
 /// The maximum number of missing events that an error lists. The search stops there, because there
@@ -138,9 +138,34 @@ impl ConsistencyCheck<'_> {
         let Some(stored) = within(self.statement_timeout, read).await? else { return Ok(()) };
         let Err(other_cluster) = self.check_cluster(stored) else { return Ok(()) };
         match self.sluice.restore_status().await {
+            Ok(Some(status)) if status.is_lossless() && status.previous() == stored => {
+                within(self.statement_timeout, self.adopt_tables(db, &status)).await
+            }
             Ok(Some(status)) if !status.is_selling() => Err(other_cluster),
             _ => Ok(()),
         }
+    }
+
+    /// Gives the tables to a cluster that continues the old one without a loss. If they have later
+    /// events, the old cluster was started again, and keeps them.
+    async fn adopt_tables(
+        &self,
+        db: &mut dyn SinkDatabase,
+        status: &RestoreStatus,
+    ) -> Result<(), SinkFailure> {
+        let cluster = self.sluice.cluster_id().expect("the cluster has answered");
+        let partitions: Vec<_> = (0..self.acknowledged.len()).collect();
+        let mut transaction = db.begin().await?;
+        let rows = transaction.lock_cursors(&partitions).await?;
+        let owner = stored_cluster(&mut *transaction, self.group, self.shard).await?;
+        let last = PartitionProgress::from_rows(&rows).map_or(0, |it| it.max_done_through());
+        if owner != Some(status.previous()) || last > status.last_known() {
+            return transaction.rollback().await;
+        }
+        transaction.record_group(self.group, cluster, StoredRow::Replace).await?;
+        let origin = origin_row(self.group);
+        transaction.record_group(&origin, status.origin(), StoredRow::Replace).await?;
+        transaction.commit().await
     }
 
     /// Reads the cursors of the database, or `None` if it does not know the group.

@@ -13,6 +13,11 @@ use crate::orders::forgetting::is_forgetting;
 /// its name. Tables with all orders have no such row, as in the earlier releases.
 pub const SHARD_ROW: &str = "this shard";
 
+/// The row that has the first cluster in a series of restores.
+pub(crate) fn origin_row(group: &str) -> String {
+    format!("origin of {group}")
+}
+
 /// One of several databases. It gets the events whose user id, divided by [`Self::count`], leaves
 /// the remainder [`Self::index`]. Shard 0 also gets the events without a user, and each
 /// shard gets those that forget one.

@@ -13,6 +13,7 @@ use crate::command::{
 };
 use crate::entry_applier::EntryApplier;
 use crate::lines::SupplyMemo;
+use crate::running_entry;
 use crate::settings::TIME_SWEEPS_PER_ENTRY_MAX;
 use crate::tables::prefetch_batch::PREFETCH_BATCH;
 
@@ -21,11 +22,19 @@ impl<'a> EntryApplier<'a> {
     /// forgets old outcomes. Returns the number of commands.
     pub(super) fn apply(mut self, payload: &'a ArchivedEntryPayload) -> u32 {
         self.ledger.step_lines(payload, self.format);
-        let commands = payload.batches.iter().map(|batch| self.apply_batch(batch)).sum();
+        running_entry::reach_fail_point(self.at.time_ms, &[]);
+        let mut commands = 0;
+        for batch in payload.batches.as_slice() {
+            let texts = self.later_texts;
+            running_entry::set_command(Some(batch.kind_name()));
+            commands += self.apply_batch(batch);
+            running_entry::reach_fail_point(self.at.time_ms, texts);
+        }
         while let Some(slot) = self.unfitted_tiers.pop_first() {
             self.fit_tiers(slot);
         }
         self.changed_sales.iter().for_each(|sale| self.ledger.reschedule_line(*sale));
+        running_entry::set_command(None);
         self.expire_due(TIME_SWEEPS_PER_ENTRY_MAX);
         self.sweep_bans();
         self.forget_old_outcomes();

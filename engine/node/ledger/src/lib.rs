@@ -26,6 +26,8 @@
 //! - `drops`: sales with quotas, rounds and draws of their own
 //! - [`groups`]: consumer groups and their cursors
 //! - `restore`: the pause and the takeover after a restore; `lost_rounds`: the stamps of its rows
+//! - `lossless`: the move into a new cluster that lacks nothing
+//! - [`running_entry`]: what a panic hook can learn about the entry
 //! - [`fault`]: crashes and known bugs that a test can switch on
 //!
 //! The state that they change:
@@ -58,12 +60,14 @@ pub mod image;
 mod keys;
 mod lifetime;
 mod lines;
+mod lossless;
 mod lost_rounds;
 mod management;
 mod orders;
 mod reads;
 mod records;
 mod restore;
+pub mod running_entry;
 pub mod settings;
 mod tables;
 #[cfg(test)]

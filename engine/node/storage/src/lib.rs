@@ -7,6 +7,7 @@
 //! - [`recovery`]: creates and opens all of these together
 //! - [`first_release`]: converts a data directory of the first release
 //! - [`rescue`]: backups, and the data directory of a restored cluster
+//! - [`fatal_entry`]: names and marks a log entry that ends the process
 //! - [`file_system`]: the interface to a real or a simulated disk
 //! - [`files`]: file system operations that all of them use; [`names`]: names of files that several
 //!   modules use
@@ -20,6 +21,7 @@
 pub mod data_dir;
 pub mod events;
 pub mod failpoint;
+pub mod fatal_entry;
 pub mod file_system;
 pub mod files;
 pub mod first_release;

@@ -3,6 +3,8 @@
 //! Deliberately not here: the catch-up from an order table.
 
 mod clusters;
+mod doomed_shop;
+mod fatal_entries;
 mod files;
 mod old_nodes;
 mod partitions;

@@ -8,9 +8,13 @@ use std::path::{Path, PathBuf};
 
 use clap::Args;
 use serde_json::{Value as Json, json};
-use sluice_server::backup::restore::{Rescue, RescueError, RescueReport, RescuedSecrets};
+use sluice_server::backup::restore::{
+    Rescue, RescueError, RescueReport, RescuedSecrets, copy_path,
+};
 use sluice_server::config::{Config, ConfigArgs};
 use sluice_storage::names::RESTORE_MARKER;
+use sluice_storage::rescue::member_disks::MemberDisksError;
+use sluice_storage::rescue::survivor::SurvivorError;
 
 use super::event_file::catch_up_command;
 use super::progress::ByteProgress;
@@ -22,6 +26,11 @@ use crate::command::output::{CommandError, CommandOutput, Exit, printer};
 
 const NEXT_STEPS: &str = "The new cluster sells nothing yet. Stop all old nodes, start this one, \
     and run `sluice reconcile --catch-up`. Then count the stock, and run `sluice resume`.";
+
+const LOSSLESS_NOTE: &str = "Each answered order is here, so no catch-up and no count is needed.";
+
+const LOSSLESS_STEPS: &str = "The new cluster sells nothing yet. Start this node, and the others \
+    with empty directories. Then run `sluice resume`, and restart the doors and connectors.";
 
 const EVENTS_NOTE: &str = "The folder also has the events since this backup. The catch-up command \
     above gives them to the restored cluster.";
@@ -52,14 +61,20 @@ pub struct RestoreArgs {
     rescue: RescueArgs,
 }
 
-/// Create the data directory of a new cluster from that of one stopped node.
+/// Create the data directory of a new cluster from those of stopped nodes.
 #[derive(Debug, Args)]
 pub struct RecoverArgs {
     /// The data directory that has survived. It is not changed. --data names the new one
     #[arg(value_name = "OLD_DIR")]
     old: PathBuf,
+    /// With --before-entry, the data directories of all other members
+    #[arg(value_name = "OTHER_DIR", requires = "before_entry")]
+    others: Vec<PathBuf>,
+    /// Stop before this fatal log entry, which the nodes have named
+    #[arg(long, value_name = "INDEX", conflicts_with = "snapshot_only")]
+    before_entry: Option<u64>,
     /// Give up the changes after the newest snapshot, because the log cannot be read
-    #[arg(long)]
+    #[arg(long, conflicts_with = "others")]
     snapshot_only: bool,
     #[command(flatten)]
     rescue: RescueArgs,
@@ -120,8 +135,11 @@ impl RecoverArgs {
 
     fn recover(&self) -> Result<CommandOutput, CommandError> {
         let config = load_config(&self.rescue.config)?;
-        let old = self.old.display().to_string();
-        if !self.rescue.verify && is_within(&config.node.data, &self.old) {
+        let dirs: Vec<PathBuf> = [&self.old].into_iter().chain(&self.others).cloned().collect();
+        if !self.rescue.verify
+            && let Some(old) = dirs.iter().find(|old| is_within(&config.node.data, old))
+        {
+            let old = old.display();
             return Err(usage_error(format!(
                 "{old} stays unchanged, so --data must name a new directory outside of it"
             )));
@@ -132,27 +150,38 @@ impl RecoverArgs {
         let scratch = scratch
             .map_err(|error| usage_error(format!("cannot create a folder in TMPDIR: {error}")))?;
         let scratch = scratch.as_ref().map(|dir| dir.path());
-        let report = self
-            .rescue
-            .run(&config, |rescue| rescue.recover(&self.old, scratch, !self.snapshot_only));
-        let report = report.map_err(|error| {
+        let result = self.rescue.run(&config, |rescue| match self.before_entry {
+            Some(index) => rescue.recover_before(index, &dirs, scratch),
+            None => Ok((rescue.recover(&self.old, scratch, !self.snapshot_only)?, Vec::new())),
+        });
+        let (report, doubts) = result.map_err(|error| {
             // A damaged file is named by its original, because the copy is gone.
-            let copy = scratch.map_or_else(|| config.node.data.join(RESTORE_MARKER), PathBuf::from);
-            to_error(
-                &error,
-                error
-                    .to_string()
-                    .replace(&copy.display().to_string(), &format!("the copy of {old}")),
-            )
+            let copies =
+                scratch.map_or_else(|| config.node.data.join(RESTORE_MARKER), PathBuf::from);
+            let mut message = error.to_string();
+            for (nth, old) in dirs.iter().enumerate() {
+                let copy = copy_path(&copies, nth).display().to_string();
+                message = message.replace(&copy, &format!("the copy of {}", old.display()));
+            }
+            to_error(&error, message)
         })?;
         let fields = json!({
-            "old_data": old,
+            "old_data": self.old.display().to_string(),
             "snapshot_index": report.log.snapshot_index,
             "commit_index": report.log.commit_index,
             "uncommitted_entries": report.uncommitted.0,
             "uncommitted_events": report.uncommitted.1,
         });
-        Ok(self.rescue.output("recovered", fields, &config, &report))
+        let output = self.rescue.output("recovered", fields, &config, &report);
+        let Some(index) = self.before_entry else { return Ok(output) };
+        let doubts: Vec<_> = doubts.iter().map(ToString::to_string).collect();
+        Ok(output
+            .fields(json!({ "before_entry": index, "lossless": report.is_lossless }))
+            .note_if(
+                !doubts.is_empty(),
+                format!("Answered orders may be lost. {}", doubts.join(" ")),
+            )
+            .json_only(json!({ "doubts": doubts })))
     }
 }
 
@@ -192,8 +221,12 @@ impl RescueArgs {
             "secrets": <&str>::from(secrets),
             "missing_from_ms": missing_from_ms,
         }));
+        output = if report.is_lossless {
+            output.hide(&["missing_from_ms"]).note(LOSSLESS_NOTE)
+        } else {
+            output.note(format!("Sales from {} on may be missing.", Utc(missing_from_ms)))
+        };
         output = output
-            .note(format!("Sales from {} on may be missing.", Utc(missing_from_ms)))
             .note_if(report.uncommitted.1 > 0, UNCOMMITTED_NOTE)
             .note_if(secrets == RescuedSecrets::NotChecked, NOT_CHECKED_NOTE);
         if secrets == RescuedSecrets::LeftOut {
@@ -213,7 +246,7 @@ impl RescueArgs {
             .named(outcome)
             .fields(json!({ "cluster": cluster.to_string(), "next_sequence": next_sequence, "data": data }))
             .command("next_command", serve_command(&self.config, config))
-            .note(NEXT_STEPS)
+            .note(if report.is_lossless { LOSSLESS_STEPS } else { NEXT_STEPS })
     }
 }
 
@@ -227,6 +260,13 @@ fn is_within(path: &Path, dir: &Path) -> bool {
 fn to_error(error: &RescueError, message: String) -> CommandError {
     let (exit, code) = match error {
         RescueError::File(_) | RescueError::Image(_) => (Exit::DataRefused, "bad_backup"),
+        RescueError::Survivor(SurvivorError::Fatal(_))
+        | RescueError::Members(MemberDisksError::Survivor(SurvivorError::Fatal(_))) => {
+            (Exit::DataRefused, "fatal_entry")
+        }
+        RescueError::Members(MemberDisksError::Applied { .. }) => {
+            (Exit::DataRefused, "entry_applied")
+        }
         RescueError::Key(_) => (Exit::Usage, "backup_key"),
         RescueError::Clock(..) => (Exit::Usage, "clock"),
         RescueError::Storage(error) if error.is_disk_full() => (Exit::Internal, "disk_full"),

@@ -78,6 +78,11 @@ impl Leadership {
         matches!(self.state, LeadershipState::WaitingForLedgerTime | LeadershipState::Open(_))
     }
 
+    /// Whether this is the last term that this process has led.
+    pub(super) fn has_led(&self, term: u64) -> bool {
+        self.last_led_term == term
+    }
+
     /// Ends the leadership if this node no longer leads its term. Returns whether it has ended now.
     /// It compares terms and not only roles: between two calls, the node can lose the leadership
     /// and win it again in a later term.

@@ -270,6 +270,11 @@ impl RecoveredState {
     /// Whether `node` is the only member at the end of the log. If it is not, the node cannot work
     /// without connections to peers.
     pub fn is_only_member(&self, node: u64) -> bool {
+        self.last_members() == BTreeSet::from([node])
+    }
+
+    /// The voters and learners at the end of the log.
+    pub fn last_members(&self) -> BTreeSet<u64> {
         let mut nodes: BTreeSet<u64> = self.snapshot.membership.nodes().collect();
         for single in changes_after(&self.snapshot, &self.entries) {
             if adds(&single) {
@@ -278,7 +283,7 @@ impl RecoveredState {
                 nodes.remove(&single.node_id);
             }
         }
-        nodes == BTreeSet::from([node])
+        nodes
     }
 }
 

@@ -9,6 +9,7 @@ use super::applied_ledger::EntryChange;
 use super::disk::SnapshotMeta;
 use super::{Replica, ReplicaActions};
 use crate::fault::{self, ApplyStage, mutant};
+use crate::ledger::running_entry::RunningEntry;
 use crate::time::Moment;
 
 /// A snapshot does not contain the refusals that a leader has handed over. So a node starts none
@@ -137,6 +138,8 @@ impl Replica {
     fn apply_entry(&mut self, entry: &Entry, actions: &mut ReplicaActions) {
         let gate = self.leadership.gate();
         let was_paused = self.applied.ledger().is_paused();
+        let is_own = self.leadership.has_led(entry.term);
+        let _scope = RunningEntry { index: entry.index, term: entry.term, is_own }.begin();
         let applied = self.applied.apply(entry, gate);
         if was_paused && !self.applied.ledger().is_paused() {
             // A takeover has no events, so statements of earlier events need a snapshot after it.

@@ -52,6 +52,17 @@ macro_rules! command_lists {
                 true
             }
         }
+
+        impl ArchivedCommandBatch {
+            pub(crate) fn kind_name(&self) -> &'static str {
+                match self {
+                    $(Self::$variant(_) => stringify!($variant),)*
+                    Self::PauseLines => "PauseLines",
+                    Self::HandOver(_) => "HandOver",
+                    Self::Texts(_) => "Texts",
+                }
+            }
+        }
     };
 }
 

@@ -1,4 +1,4 @@
-//! Makes a new cluster from a backup or from one data directory. No node runs meanwhile.
+//! Makes a new cluster from a backup or from data directories. No node runs meanwhile.
 //!
 //! Nobody knows the last sequence of the lost cluster. So the new one continues at the microseconds
 //! since 1970. No earlier cluster has reached this number, unless it has created more than a
@@ -6,7 +6,7 @@
 
 use std::collections::BTreeSet;
 use std::io::Read;
-use std::path::Path;
+use std::path::{Path, PathBuf};
 
 use sluice_client::Utc;
 use sluice_core::hash_key::HashKey;
@@ -15,13 +15,14 @@ use sluice_core::stream::EventBlock;
 use sluice_protocol::sale::SaleName;
 use sluice_protocol::{ClusterId, NodeId};
 use sluice_storage::data_dir::DataDirIdentity;
-use sluice_storage::events::{EventReadError, READ_EVENTS_MAX};
+use sluice_storage::events::EventReadError;
 use sluice_storage::recovery::{StorageError, on_two_threads};
 use sluice_storage::rescue::backup_file::{
     BackupFileError, BackupHeader, BackupMembers, BackupReader, BackupRecord,
 };
+use sluice_storage::rescue::member_disks::{self, MemberDisks, MemberDisksError, RecoveryDoubt};
 use sluice_storage::rescue::new_dir::NewClusterDir;
-use sluice_storage::rescue::survivor::{self, Survivor, SurvivorError, SurvivorLog};
+use sluice_storage::rescue::survivor::{self, ReplayEnd, Survivor, SurvivorError, SurvivorLog};
 use sluice_storage::wal::LogOptions;
 use thiserror::Error;
 
@@ -48,7 +49,10 @@ pub enum RescueError {
     /// The old directory cannot be read.
     #[error(transparent)]
     Survivor(#[from] SurvivorError),
-    /// Its events cannot be read.
+    /// The directories of the members do not allow it.
+    #[error(transparent)]
+    Members(#[from] MemberDisksError),
+    /// The events cannot be read.
     #[error(transparent)]
     Events(#[from] EventReadError),
     /// The new directory cannot be written.
@@ -64,6 +68,12 @@ pub enum RescueError {
     #[error("the clock of this machine says {}, but the data is from {}. The new sequences come from \
         the clock, so correct it. If it is right, add --trust-clock", Utc(*.0), Utc(*.1))]
     Clock(u64, u64),
+    /// All data is in the log, which the operator has given up.
+    #[error(
+        "there is nothing to recover from a snapshot, because all changes are still in the log. \
+        Run the command without --snapshot-only"
+    )]
+    OnlyLog,
     /// There is only the initial snapshot.
     #[error("there is nothing to recover: the ledger has not applied any log entry")]
     Empty,
@@ -106,6 +116,8 @@ pub struct RescueReport {
     pub sales_with_secrets: Vec<SaleName>,
     /// The drops that had a waiting room, and have not ended.
     pub drops_with_draws: Vec<SaleName>,
+    /// Whether it is certain that the ledger has all that the old cluster has answered.
+    pub is_lossless: bool,
     /// The nodes that must be gone before the new cluster sells.
     old_nodes: Vec<OldNode>,
 }
@@ -187,38 +199,63 @@ impl Rescue<'_> {
         uses_log: bool,
     ) -> Result<RescueReport, RescueError> {
         let _lock = survivor::lock(old)?;
-        let mut dir = self.create_dir()?;
-        let copy = dir.as_ref().map(NewClusterDir::scratch).or(scratch.map(Into::into));
-        let copy = copy.expect("a verification has a folder for the copy");
-        survivor::copy(old, copy.as_path(), uses_log, &mut |len| (self.progress)("copying", len))?;
+        let dir = self.create_dir()?;
+        let copy = copy_path(&scratch_of(dir.as_ref(), scratch), 0);
+        survivor::copy(old, &copy, uses_log, &mut |len| (self.progress)("copying", len))?;
         let hash_key = HashKey::new(random());
-        let open_timeout = self.config.log.open_timeout;
-        let options = || LogOptions { open_timeout, ..LogOptions::default() };
+        let options = log_options(self.config);
         let progress = &mut |len| (self.progress)("applying the log", len);
-        let Survivor { identity, mut ledger, log, events } = if uses_log {
-            Survivor::replay(copy.as_path(), hash_key, options, progress)?
+        let survivor = if uses_log {
+            Survivor::replay(&copy, ReplayEnd::WHOLE_LOG, hash_key, options, progress)?
         } else {
-            Survivor::from_snapshot(copy.as_path(), hash_key).map_err(SurvivorError::from)?
+            Survivor::from_snapshot(&copy, hash_key).map_err(SurvivorError::from)?
         };
+        if !uses_log && survivor.ledger.index() == 0 {
+            return Err(RescueError::OnlyLog);
+        }
+        self.continue_from(survivor, old, dir, false)
+    }
+
+    /// Like [`Self::recover`], with the directories of several members, and without the entries
+    /// from `index` on. Also returns why answers may be lost.
+    pub fn recover_before(
+        &mut self,
+        index: u64,
+        members: &[PathBuf],
+        scratch: Option<&Path>,
+    ) -> Result<(RescueReport, Vec<RecoveryDoubt>), RescueError> {
+        let _locks = member_disks::lock_all(members)?;
+        let dir = self.create_dir()?;
+        let scratch = scratch_of(dir.as_ref(), scratch);
+        let options = log_options(self.config);
+        let mut disks = MemberDisks::new(index);
+        for (nth, old) in members.iter().enumerate() {
+            let copy = copy_path(&scratch, nth);
+            survivor::copy(old, &copy, true, &mut |len| (self.progress)("copying", len))?;
+            disks.add(old, &copy, options())?;
+        }
+        let progress = &mut |len| (self.progress)("applying the log", len);
+        let state = disks.replay(HashKey::new(random()), options, progress)?;
+        let report =
+            self.continue_from(state.survivor, &state.dir, dir, state.doubts.is_empty())?;
+        Ok((report, state.doubts))
+    }
+
+    fn continue_from(
+        &mut self,
+        survivor: Survivor,
+        old: &Path,
+        mut dir: Option<NewClusterDir>,
+        is_lossless: bool,
+    ) -> Result<RescueReport, RescueError> {
+        let Survivor { identity, mut ledger, log, mut events, .. } = survivor;
         let source = (identity.cluster, identity.node.0);
         let members = addresses::of_directory(old);
         let mut report = self.describe(&ledger, source, Some(&members), log)?;
-        let mut reader = events.reader();
-        let mut after = reader.first() - 1;
-        dir.iter_mut().try_for_each(|dir| dir.start_events(after))?;
-        loop {
-            after = match reader.read_block(after + 1, READ_EVENTS_MAX) {
-                Ok(Some(block)) => {
-                    self.add_events(&block, &ledger, &mut report, dir.as_mut())?;
-                    block.last()
-                }
-                Ok(None) => break,
-                Err(EventReadError::Missing(gap) | EventReadError::Lost(gap)) => gap.to,
-                Err(
-                    EventReadError::Damaged { sequence: to, .. } | EventReadError::Dropped { to },
-                ) => to,
-                Err(error) => return Err(error.into()),
-            };
+        report.is_lossless = is_lossless;
+        dir.iter_mut().try_for_each(|dir| dir.start_events(events.after()))?;
+        while let Some(block) = events.read()? {
+            self.add_events(&block, &ledger, &mut report, dir.as_mut())?;
         }
         let Some(dir) = dir else { return Ok(report) };
         self.complete(dir, mark_restored(&mut ledger, &report), report)
@@ -297,6 +334,7 @@ impl Rescue<'_> {
             secrets: RescuedSecrets::Complete,
             sales_with_secrets: sales.iter().map(|sale| sale.name).collect(),
             drops_with_draws: drops.map(|sale| sale.name).collect(),
+            is_lossless: false,
             old_nodes: addresses::old_nodes(source.0, members, ledger),
         })
     }
@@ -334,6 +372,23 @@ impl Rescue<'_> {
     }
 }
 
+/// Where a recovery keeps its copy of the old directory with this position.
+pub fn copy_path(scratch: &Path, nth: usize) -> PathBuf {
+    scratch.join(format!("{nth}.copy"))
+}
+
+fn scratch_of(dir: Option<&NewClusterDir>, for_verification: Option<&Path>) -> PathBuf {
+    match dir {
+        Some(dir) => dir.scratch().as_path().into(),
+        None => for_verification.expect("a verification has a folder for the copy").into(),
+    }
+}
+
+fn log_options(config: &Config) -> impl Fn() -> LogOptions + use<> {
+    let open_timeout = config.log.open_timeout;
+    move || LogOptions { open_timeout, ..LogOptions::default() }
+}
+
 fn mark_restored(ledger: &mut Ledger, report: &RescueReport) -> Image {
     let now_ms = system_clock_ms();
     let mut resume_after = now_ms.max(1) * SEQUENCES_PER_MS;
@@ -341,9 +396,13 @@ fn mark_restored(ledger: &mut Ledger, report: &RescueReport) -> Image {
     if resume_after <= ledger.sequence() {
         resume_after += ledger.sequence();
     }
-    ledger.mark_restored(report.source.0, resume_after, now_ms);
+    if report.is_lossless {
+        ledger.mark_lossless(report.source.0, resume_after, now_ms);
+    } else {
+        ledger.mark_restored(report.source.0, resume_after, now_ms);
+        ledger.widen_gap(report.log.commit_sequence, report.log.commit_ms);
+    }
     ledger.set_old_nodes(report.old_nodes.clone());
-    ledger.widen_gap(report.log.commit_sequence, report.log.commit_ms);
     ledger.freeze()
 }
 

@@ -290,7 +290,7 @@ metrics! {
     clock_offset: SecondsGauge = "sluice_clock_offset_seconds",
     /// 2 after a restore, 1 after its catch-up, and 0 while the cluster sells.
     pause_steps_left: UnsignedGauge = "sluice_restore_steps_left",
-    /// The time from which the last restore may lack sales, since 1970. 0 without a restore.
+    /// The time from which the last restore may lack sales, since 1970. 0 if it lacks none.
     missing_from: UnsignedGauge = "sluice_restore_missing_from_seconds",
     /// 1 while this cluster is fenced, or sells although a node of the old cluster answers.
     has_rival: UnsignedGauge = "sluice_rival_cluster",

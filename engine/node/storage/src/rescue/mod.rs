@@ -2,12 +2,16 @@
 //!
 //! - [`backup_file`]: writes and reads a backup, as a stream
 //! - [`survivor`]: reads a data directory without changing it
+//! - [`member_disks`]: compares the directories of all members, after a fatal entry
+//! - [`surviving_events`]: the events that these directories have
 //! - [`new_dir`]: writes the data directory of the new cluster
 //!
 //! Deliberately not here: encryption, and what a restore changes in the ledger.
 
 pub mod backup_file;
+pub mod member_disks;
 pub mod new_dir;
+pub mod surviving_events;
 pub mod survivor;
 
 use std::io;

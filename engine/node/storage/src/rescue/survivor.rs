@@ -1,6 +1,7 @@
 //! Reads everything that one data directory has. The stores repair and truncate their files when
 //! they are opened, so they get a copy. The original is only read, and may be mounted read-only.
 
+use std::collections::BTreeSet;
 use std::path::{Path, PathBuf};
 use std::{fs, io};
 
@@ -15,9 +16,11 @@ use sluice_protocol::text::{TextFields, TextList};
 use sluice_protocol::{Answer, ProductId};
 use thiserror::Error;
 
+use super::surviving_events::SurvivingEvents;
 use super::{KEEP_ALL, STORE_NAMES, io_error};
 use crate::data_dir::{DataDir, DataDirIdentity, read_identity};
 use crate::events::EventStore;
+use crate::fatal_entry::{self, FatalEntry};
 use crate::file_system::{DiskPath, OpenMode};
 use crate::first_release::{self, ConversionError};
 use crate::names::{IDENTITY_FILE, SECRET_FILE};
@@ -44,6 +47,9 @@ pub enum SurvivorError {
     /// The log, or the snapshot that it continues, cannot be used.
     #[error("{0}. To recover without the log, add --snapshot-only")]
     Log(String),
+    /// An entry makes this build panic.
+    #[error("{0}")]
+    Fatal(FatalEntry),
     /// The snapshot of the first release cannot be used.
     #[error(transparent)]
     Conversion(#[from] ConversionError),
@@ -65,6 +71,20 @@ pub struct SurvivorLog {
     pub commit_ms: u64,
 }
 
+/// Where a replay stops.
+#[derive(Clone, Copy, Debug)]
+pub struct ReplayEnd {
+    /// The first entry that is left out.
+    pub before: u64,
+    /// Whether all earlier entries are known to be committed, even if the node has not stored this.
+    pub is_committed: bool,
+}
+
+impl ReplayEnd {
+    /// Leaves nothing out.
+    pub const WHOLE_LOG: Self = Self { before: u64::MAX, is_committed: false };
+}
+
 /// The contents of a data directory.
 #[derive(Debug)]
 pub struct Survivor {
@@ -75,14 +95,14 @@ pub struct Survivor {
     /// Which of them are committed.
     pub log: SurvivorLog,
     /// The events of the committed entries.
-    pub events: EventStore,
+    pub events: SurvivingEvents,
+    /// The voters and learners after these entries.
+    pub members: BTreeSet<u64>,
 }
 
 /// Checks that `dir` has a stopped node. No node starts on it until the result is dropped.
 pub fn lock(dir: &Path) -> Result<impl Sized + use<>, SurvivorError> {
-    if read_identity(&dir.into()).map_err(StorageError::from)?.is_none() {
-        return Err(SurvivorError::NoNode(dir.into()));
-    }
+    identity_of(dir)?;
     let path = DiskPath::from(dir).join("LOCK");
     let failed = io_error(path.clone(), "locking");
     let file = path.exists().then(|| path.open(OpenMode::Read)).transpose().map_err(&failed)?;
@@ -99,6 +119,7 @@ pub fn copy(
     has_log: bool,
     progress: &mut dyn FnMut(u64),
 ) -> Result<(), StorageError> {
+    fs::create_dir_all(target).map_err(io_error(target, "creating"))?;
     let is_wanted = |name: &&str| has_log || !["segments", "wal", "wal.mark"].contains(name);
     let names = STORE_NAMES.into_iter().chain([IDENTITY_FILE, "converted"]).filter(is_wanted);
     for name in names.filter(|name| dir.join(name).symlink_metadata().is_ok()) {
@@ -112,6 +133,7 @@ impl Survivor {
     /// Opens a [`copy`], and applies its log. `progress` gets the size of each entry.
     pub fn replay(
         copy: &Path,
+        end: ReplayEnd,
         hash_key: HashKey,
         log_options: impl Fn() -> LogOptions,
         progress: &mut dyn FnMut(u64),
@@ -129,20 +151,22 @@ impl Survivor {
             records_expected: 0,
             hash_key,
         };
-        let RecoveredStores { mut events, recovered, .. } =
-            open_stores(&dir, options).map_err(|error| match error {
+        let RecoveredStores { mut events, mut recovered, .. } = open_stores(&dir, options)
+            .map_err(|error| match error {
                 StorageError::Log(_) | StorageError::Snapshot(_) if !error.is_disk_full() => {
                     SurvivorError::Log(error.to_string())
                 }
                 error => error.into(),
             })?;
+        recovered.entries.retain(|entry| entry.index < end.before);
+        let members = recovered.last_members();
         // Nobody else can have replaced an entry of the only member.
         let is_alone = recovered.snapshot.membership.is_only_member(identity.node.0)
             && recovered.is_only_member(identity.node.0);
         let RecoveredState { mut ledger, entries, hard_state, snapshot, .. } = recovered;
         let mut log = SurvivorLog::of(snapshot.index, &ledger);
         for entry in entries.into_iter().filter(|entry| entry.index > snapshot.index) {
-            if is_alone || entry.index <= hard_state.commit {
+            if is_alone || end.is_committed || entry.index <= hard_state.commit {
                 let mut new = ReplayedEvents::default();
                 apply(&mut ledger, &entry, &mut new)?;
                 if !new.events.is_empty() {
@@ -155,7 +179,7 @@ impl Survivor {
             }
             progress(entry.data.len() as u64);
         }
-        Ok(Self { identity, ledger, log, events })
+        Ok(Self { identity, ledger, log, events: SurvivingEvents::of(&events), members })
     }
 
     /// Opens the newest intact snapshot of a [`copy`], and ignores the log.
@@ -167,10 +191,13 @@ impl Survivor {
             let snapshot = SnapshotStore::open(copy, identity.cluster)?.load_latest(0)?;
             let missing =
                 || io_error(copy, "looking for a snapshot")(io::ErrorKind::NotFound.into());
-            let ledger = load_ledger(&snapshot.ok_or_else(missing)?, 0, hash_key)?;
+            let snapshot = snapshot.ok_or_else(missing)?;
+            let members = snapshot.meta.membership.nodes().collect();
+            let ledger = load_ledger(&snapshot, 0, hash_key)?;
             let events = EventStore::open(copy, identity.cluster, ledger.sequence(), KEEP_ALL)?;
             let log = SurvivorLog::of(ledger.index(), &ledger);
-            Ok::<_, StorageError>(Self { identity, ledger, log, events })
+            let events = SurvivingEvents::of(&events);
+            Ok::<_, StorageError>(Self { identity, ledger, log, events, members })
         };
         Ok(open()?)
     }
@@ -186,6 +213,11 @@ impl SurvivorLog {
             commit_ms: ledger.now_ms(),
         }
     }
+}
+
+pub(super) fn identity_of(dir: &Path) -> Result<DataDirIdentity, SurvivorError> {
+    let identity = read_identity(&dir.into()).map_err(StorageError::from)?;
+    identity.ok_or_else(|| SurvivorError::NoNode(dir.into()))
 }
 
 #[derive(Default)]
@@ -216,7 +248,9 @@ fn apply(
     let data: &[u8] = if entry.kind == EntryKind::Normal { &entry.data } else { &[] };
     let invalid =
         |error| SurvivorError::Log(StartError::Entry { index: entry.index, error }.to_string());
-    ledger.apply(entry.index, entry.term, data, effects).map(drop).map_err(invalid)
+    let LogEntry { index, term, .. } = *entry;
+    let applied = fatal_entry::catch(index, term, || ledger.apply(index, term, data, effects));
+    applied.map_err(SurvivorError::Fatal)?.map(drop).map_err(invalid)
 }
 
 /// Follows links, so that no path of the copy leads to the original. Copies no permissions.

@@ -17,6 +17,8 @@ use std::sync::mpsc;
 use std::thread;
 use std::time::Duration;
 
+use crate::fatal_entry;
+
 thread_local! {
     /// Whether this thread runs guarded code.
     static GUARDED: Cell<bool> = const { Cell::new(false) };
@@ -41,8 +43,9 @@ pub enum GuardError {
 }
 
 /// Makes every panic end the process, except in *guarded* code, which is code that [`run`]
-/// executes. Call this once, at the start of `main`.
+/// executes, and in the replay of a recovery. Call this once, at the start of `main`.
 pub fn install_abort_hook() {
+    fatal_entry::load_fail_point();
     let previous_hook = panic::take_hook();
     panic::set_hook(Box::new(move |info| {
         if is_guarded() {
@@ -50,6 +53,9 @@ pub fn install_abort_hook() {
                 panic = %info,
                 "panic while the log was opened: the node will not start"
             );
+            return;
+        }
+        if fatal_entry::handle_panic(info) {
             return;
         }
         previous_hook(info);
