@@ -1,4 +1,4 @@
-// Reserves and confirms, with the package or with ioredis.
+// Holds carts and confirms them, with the package or with ioredis.
 import { readFileSync } from "node:fs";
 import { createRequire } from "node:module";
 import { createInterface } from "node:readline";
@@ -12,67 +12,83 @@ const [shop, library, url, ...rest] = process.argv.slice(2);
 const caFile = process.env.SHOP_CA_FILE;
 
 /**
- * @typedef {{ ok: boolean } | number} Result
+ * @template Answer
  * @typedef {object} Stock
- * @property {(product: string, user: string, id: string) => Promise<Result>} reserve
- * @property {(id: string) => Promise<Result>} confirm
+ * @property {(cart: string, user: string, product: string) => Promise<Answer>} hold
+ * @property {(cart: string, hold: Answer) => Promise<Answer>} confirm
+ * @property {(answer: Answer) => boolean} isOk
+ * @property {(answer: Answer) => boolean} isSoldOut
  */
 
-/** @returns {Stock} */
+/** @returns {Stock<Awaited<ReturnType<Client["holdCart"]>>>} */
 function withSluice() {
   const [tokenFile] = rest;
   const client = new Client(url, { caFile, token: tokenFile && readFileSync(tokenFile, "utf8") });
   return {
-    reserve: (product, user, id) => client.reserve(product, user, 1, { id }),
-    confirm: (id) => client.confirm(id),
+    hold: (cart, user, product) => client.holdCart(cart, user, [{ product, quantity: 1 }]),
+    confirm: (_, hold) => client.confirm(`${hold.id}`, { version: hold.version }),
+    isOk: (answer) => answer.ok,
+    isSoldOut: (answer) => answer.status === "insufficient",
   };
 }
 
-/** @returns {Stock} */
+/** @returns {Stock<number>} */
 function withIoredis() {
   const Redis = createRequire(import.meta.url)("ioredis");
   const redis = new Redis(url, { enableAutoPipelining: true, tls: caFile && { ca: readFileSync(caFile) } });
   const [reserve, confirm] = rest;
   return {
-    reserve: (product, user, id) =>
+    hold: (id, user, product) =>
       redis.evalsha(
         reserve, 5, `hold:${id}`, `stock:${product}`, "buyers", "deadlines", "events",
         id, product, user, Date.now() + HOLD_MS,
       ),
     confirm: (id) => redis.evalsha(confirm, 2, "deadlines", "events", id),
+    isOk: (answer) => answer === 1,
+    isSoldOut: (answer) => answer === -1,
   };
 }
 
-/** @param {Result} result */
-function check(result) {
-  if (!(typeof result === "number" ? result === 1 : result.ok)) throw new Error(`refused: ${JSON.stringify(result)}`);
-}
-
-const stock = library === "sluice" ? withSluice() : withIoredis();
 let buyers = 0;
 
-/** @param {{ isRunning: boolean, checkouts: number, timesMs: number[] }} round */
-async function buy(round) {
+/**
+ * @template Answer
+ * @param {Stock<Answer>} stock
+ * @param {{ isRunning: boolean, checkouts: number, sold: number, timesMs: number[] }} round
+ */
+async function buy(stock, round) {
   while (round.isRunning) {
     const buyer = ++buyers;
-    const id = `2026-${shop}-${buyer}`;
+    const cart = `2026-${shop}-${buyer}`;
     const isTimed = round.checkouts++ % TIMED_EVERY === 0;
     const began = isTimed ? performance.now() : 0;
-    check(await stock.reserve(PRODUCTS[buyer % PRODUCTS.length], `buyer-${shop}-${buyer}@example.com`, id));
-    const reserved = isTimed ? performance.now() : 0;
-    check(await stock.confirm(id));
-    if (isTimed) round.timesMs.push(reserved - began, performance.now() - reserved);
+    const hold = await stock.hold(cart, `buyer-${shop}-${buyer}@example.com`, PRODUCTS[buyer % PRODUCTS.length]);
+    const answered = isTimed ? performance.now() : 0;
+    if (isTimed) round.timesMs.push(answered - began);
+    if (stock.isSoldOut(hold)) continue;
+    const sale = stock.isOk(hold) ? await stock.confirm(cart, hold) : hold;
+    if (!stock.isOk(sale)) throw new Error(`refused: ${JSON.stringify(sale)}`);
+    round.sold++;
+    if (isTimed) round.timesMs.push(performance.now() - answered);
   }
 }
 
-for await (const line of createInterface(process.stdin)) {
-  const [callers, seconds] = line.split(" ").map(Number);
-  const round = { isRunning: true, checkouts: 0, timesMs: [] };
-  const began = performance.now();
-  setTimeout(() => (round.isRunning = false), 1000 * seconds);
-  await Promise.all(Array.from({ length: callers }, () => buy(round)));
-  const rate = (1000 * round.checkouts) / (performance.now() - began);
-  const timesMs = Float64Array.from(round.timesMs).sort();
-  console.log(`${round.checkouts} ${rate} ${timesMs[timesMs.length / 2]}`);
+/**
+ * @template Answer
+ * @param {Stock<Answer>} stock
+ */
+async function runRounds(stock) {
+  for await (const line of createInterface(process.stdin)) {
+    const [callers, seconds] = line.split(" ").map(Number);
+    const round = { isRunning: true, checkouts: 0, sold: 0, timesMs: [] };
+    const began = performance.now();
+    setTimeout(() => (round.isRunning = false), 1000 * seconds);
+    await Promise.all(Array.from({ length: callers }, () => buy(stock, round)));
+    const rate = (1000 * round.checkouts) / (performance.now() - began);
+    const timesMs = Float64Array.from(round.timesMs).sort();
+    console.log(`${round.checkouts} ${round.sold} ${rate} ${timesMs[Math.floor(timesMs.length / 2)]}`);
+  }
 }
+
+await (library === "sluice" ? runRounds(withSluice()) : runRounds(withIoredis()));
 process.exit();

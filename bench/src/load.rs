@@ -72,6 +72,8 @@ pub struct LoadArgs {
 /// The values of `--workload`.
 #[derive(Clone, Copy, Debug, ValueEnum)]
 enum LoadWorkload {
+    /// New carts of one SKU, under the quota and the limit of a drop
+    DropCarts,
     /// One product with enough stock for all buyers
     Hot,
     /// A thousand products, with demand that follows Zipf's law
@@ -127,13 +129,17 @@ impl LoadArgs {
             LoadWorkload::Zipf => WorkloadKind::Zipf,
             LoadWorkload::SoldOut => WorkloadKind::SoldOut,
             LoadWorkload::Mixed => WorkloadKind::Mixed,
-            LoadWorkload::Basket | LoadWorkload::Texts | LoadWorkload::Keys
+            LoadWorkload::DropCarts
+            | LoadWorkload::Basket
+            | LoadWorkload::Texts
+            | LoadWorkload::Keys
                 if self.client.is_some() =>
             {
                 return Err(BenchError::Usage(
-                    "--client cannot send the workloads basket, texts and keys",
+                    "--client cannot send the workloads drop-carts, basket, texts and keys",
                 ));
             }
+            LoadWorkload::DropCarts => WorkloadKind::DropCarts,
             LoadWorkload::Basket => WorkloadKind::Basket,
             LoadWorkload::Texts => WorkloadKind::Texts,
             LoadWorkload::Keys => WorkloadKind::Keys,

@@ -59,6 +59,8 @@ pub enum WorkloadKind {
     SaleLimit,
     /// The same under the quota and the limit of a drop.
     Quota,
+    /// The same, as a new cart with one item.
+    DropCarts,
 }
 
 impl WorkloadKind {
@@ -120,7 +122,8 @@ impl Workload {
             | WorkloadKind::Texts
             | WorkloadKind::Keys
             | WorkloadKind::SaleLimit
-            | WorkloadKind::Quota => (1, PLENTY),
+            | WorkloadKind::Quota
+            | WorkloadKind::DropCarts => (1, PLENTY),
             WorkloadKind::Zipf => (ZIPF_PRODUCTS, PLENTY / ZIPF_PRODUCTS),
             WorkloadKind::SoldOut => (1, FEW),
             WorkloadKind::Basket | WorkloadKind::NamedBasket | WorkloadKind::Cart => {

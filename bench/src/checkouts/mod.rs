@@ -1,5 +1,6 @@
 //! `sluice-bench checkouts`: three nodes, against a Valkey with two replicas that syncs once a
-//! second. A checkout is a reserve and then a confirm.
+//! second. A checkout holds a cart in a drop, and confirms it. When the drop is sold out, it ends
+//! with the refusal of the cart.
 //!
 //! - `side`: the processes of a shop, and one round
 //! - `servers`: the servers of each side
@@ -17,7 +18,7 @@ use serde::Serialize;
 use sluice_testkit::cluster_security::ClusterSecurity;
 use tempfile::TempDir;
 
-use self::servers::{SluiceNodes, ValkeyNodes};
+use self::servers::{PRODUCTS, SluiceNodes, ValkeyNodes};
 use self::side::{CheckoutSample, CheckoutSide};
 use crate::args::ServerBenchArgs;
 use crate::error::BenchError;
@@ -25,6 +26,11 @@ use crate::machine::Machine;
 use crate::measure::median;
 use crate::packages::{format_ratio, install};
 use crate::server::{redis, sluice};
+
+/// The units of each product in a drop that never sells out.
+const LARGE_QUOTA: u64 = 100_000_000;
+/// The same in a drop that sells out before the measurement.
+const SMALL_QUOTA: u64 = 10;
 
 /// Compare checkouts on three nodes with those on a Valkey with two replicas
 #[derive(Debug, Args)]
@@ -71,6 +77,18 @@ enum CheckoutRowName {
     /// 50 callers in one Node process, with TLS and accounts
     #[value(name = "node-50-tls")]
     Node50Tls,
+    /// One caller in Node, whose carts are refused
+    #[value(name = "node-1-sold-out")]
+    Node1SoldOut,
+    /// 50 callers in one Node process, whose carts are refused
+    #[value(name = "node-50-sold-out")]
+    Node50SoldOut,
+    /// 500 callers in one Node process, whose carts are refused
+    #[value(name = "node-500-sold-out")]
+    Node500SoldOut,
+    /// 16 Python processes, whose carts are refused
+    #[value(name = "python-16-sold-out")]
+    Python16SoldOut,
 }
 
 #[derive(Clone, Copy, Debug)]
@@ -79,6 +97,7 @@ struct CheckoutShop {
     processes: u16,
     /// In each process.
     callers: u16,
+    is_sold_out: bool,
 }
 
 #[derive(Debug, Serialize)]
@@ -103,14 +122,24 @@ struct CheckoutRow {
 
 impl CheckoutRowName {
     fn shop_and_goal(self) -> (CheckoutShop, Option<f64>) {
-        let node = |callers| CheckoutShop { program: "checkouts-node", processes: 1, callers };
-        let python = CheckoutShop { program: "checkouts-python", processes: 16, callers: 1 };
+        let node = |callers| CheckoutShop {
+            program: "checkouts-node",
+            processes: 1,
+            callers,
+            is_sold_out: false,
+        };
+        let python = CheckoutShop { program: "checkouts-python", processes: 16, ..node(1) };
+        let sold_out = |shop| CheckoutShop { is_sold_out: true, ..shop };
         match self {
             Self::Node1 => (node(1), Some(0.45)),
-            Self::Node50 => (node(50), Some(1.4)),
-            Self::Node500 => (node(500), Some(2.5)),
+            Self::Node50 => (node(50), Some(1.5)),
+            Self::Node500 => (node(500), Some(2.8)),
             Self::Python16 => (python, Some(1.0)),
             Self::Node50Tls => (node(50), None),
+            Self::Node1SoldOut => (sold_out(node(1)), None),
+            Self::Node50SoldOut => (sold_out(node(50)), Some(1.3)),
+            Self::Node500SoldOut => (sold_out(node(500)), Some(2.0)),
+            Self::Python16SoldOut => (sold_out(python), Some(1.0)),
         }
     }
 }
@@ -158,14 +187,18 @@ impl CheckoutsArgs {
         let row = name.to_possible_value().expect("each row has a name").get_name().to_owned();
         eprintln!("measuring {row}");
         let (shop, goal) = name.shop_and_goal();
-        let nodes = SluiceNodes::start(binary, &self.server, security)?;
-        let peers = ValkeyNodes::start(&self.valkey, &self.server.bench.folder, security)?;
+        let quota = if shop.is_sold_out { SMALL_QUOTA } else { LARGE_QUOTA };
+        let nodes = SluiceNodes::start(binary, &self.server, security, quota)?;
+        let peers = ValkeyNodes::start(&self.valkey, &self.server.bench.folder, security, quota)?;
         let ca_file = security.map(|security| security.certificates.ca.as_path());
         let mut sides = [
             CheckoutSide::start(shop, installed, &nodes, ca_file)?,
             CheckoutSide::start(shop, installed, &peers, ca_file)?,
         ];
         for side in &mut sides {
+            if shop.is_sold_out {
+                side.sell_out(PRODUCTS * quota)?;
+            }
             side.measure(self.warm_up)?;
         }
         let mut samples = [Vec::new(), Vec::new()];

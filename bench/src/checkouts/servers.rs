@@ -1,4 +1,6 @@
-//! The three servers of each side, with a sale of ten products and a limit of 2.
+//! The three servers of each side, with a drop of ten products and a limit of 2.
+//!
+//! Valkey has one counter for each product, which starts at the quota.
 
 use std::path::{Path, PathBuf};
 use std::process::Command;
@@ -15,8 +17,7 @@ use crate::protocol::redis::call;
 use crate::server::cluster::SluiceCluster;
 use crate::server::redis::{RedisDurability, RedisServer};
 
-const PRODUCTS: u64 = 10;
-const STOCK: u64 = 100_000_000;
+pub(super) const PRODUCTS: u64 = 10;
 const SCRIPTS: [&str; 2] = [include_str!("reserve.lua"), include_str!("confirm.lua")];
 
 /// How many seconds the replicas of Valkey may need to catch up.
@@ -43,6 +44,7 @@ pub(super) struct ValkeyNodes {
     servers: Vec<RedisServer>,
     /// The URL, and the digests of the scripts.
     arguments: Vec<String>,
+    quota: u64,
 }
 
 impl<'a> SluiceNodes<'a> {
@@ -50,16 +52,18 @@ impl<'a> SluiceNodes<'a> {
         binary: &'a Path,
         args: &ServerBenchArgs,
         security: Option<&'a ClusterSecurity>,
+        quota: u64,
     ) -> Result<Self, BenchError> {
         let cluster =
             SluiceCluster::start_with(binary, &args.bench.folder, 3, &args.settings, security)?;
-        let file = cluster.data_folder(1).with_file_name("sale.toml");
-        let mut lines = vec!["sale = 'checkouts'\nlimit = 2".to_owned()];
-        lines.extend(products().map(|product| format!("products.{product}.stock = {STOCK}")));
-        std::fs::write(&file, lines.join("\n")).map_err(BenchError::io("writing a sale's file"))?;
+        let file = cluster.data_folder(1).with_file_name("drop.toml");
+        let mut lines = vec!["drop = 'checkouts'\nlimit = 2".to_owned()];
+        let terms = format!("{{ stock = {}, quota = {quota} }}", 2 * quota);
+        lines.extend(products().map(|product| format!("products.{product} = {terms}")));
+        std::fs::write(&file, lines.join("\n")).map_err(BenchError::io("writing a drop's file"))?;
         let nodes = Self { cluster, binary, security };
         nodes.operate(&["apply", &file.to_string_lossy()])?;
-        nodes.operate(&["sale", "open", "checkouts"])?;
+        nodes.operate(&["drop", "start", "checkouts"])?;
         Ok(nodes)
     }
 
@@ -112,6 +116,7 @@ impl ValkeyNodes {
         program: &str,
         folder: &Path,
         security: Option<&ClusterSecurity>,
+        quota: u64,
     ) -> Result<Self, BenchError> {
         let start = |more: &[&str]| {
             let mut flags = Vec::from_iter(security.into_iter().flat_map(secure_flags));
@@ -133,11 +138,11 @@ impl ValkeyNodes {
             arguments.push(call(&mut stream, &["SCRIPT", "LOAD", script])?);
         }
         for product in products() {
-            call(&mut stream, &["SET", &format!("stock:{product}"), &STOCK.to_string()])?;
+            call(&mut stream, &["SET", &format!("stock:{product}"), &quota.to_string()])?;
         }
         let as_replica = ["--replicaof", "127.0.0.1", &port];
         let servers = vec![primary, start(&as_replica)?, start(&as_replica)?];
-        let nodes = Self { servers, arguments };
+        let nodes = Self { servers, arguments, quota };
         nodes.wait_for_replicas()?;
         Ok(nodes)
     }
@@ -171,7 +176,7 @@ impl CheckoutServers for ValkeyNodes {
             let mut count = |command, key: &str| parse_count(&call(&mut stream, &[command, key])?);
             let mut taken = 0;
             for product in products() {
-                taken += STOCK - count("GET", &format!("stock:{product}"))?;
+                taken += self.quota - count("GET", &format!("stock:{product}"))?;
             }
             let held = count("ZCARD", "deadlines")?;
             let events = count("XLEN", "events")?;

@@ -2,8 +2,9 @@
 //!
 //! A program gets its own number, and then `sluice URLS [TOKEN_FILE]` or `valkey URL DIGEST
 //! DIGEST`. With TLS, `SHOP_CA_FILE` is set. For each line `CALLERS SECONDS` of its input, it buys
-//! for this long. It prints the number of its checkouts, their rate, and the median time of a call
-//! in milliseconds. It ends with an error if a call is refused.
+//! for this long. It prints the number of its checkouts, how many of them have sold a unit, their
+//! rate, and the median time of a call in milliseconds. It ends with an error if a call is refused
+//! for another reason than the stock.
 
 use std::path::Path;
 use std::process::Command;
@@ -37,8 +38,8 @@ pub(super) struct CheckoutSample {
 pub(super) struct CheckoutSide<'a> {
     programs: Vec<ShopProgram>,
     servers: &'a dyn CheckoutServers,
-    callers: u16,
-    checkouts: u64,
+    shop: CheckoutShop,
+    sold: u64,
 }
 
 impl CheckoutSample {
@@ -68,7 +69,20 @@ impl<'a> CheckoutSide<'a> {
             servers.configure(&mut command);
             programs.push(ShopProgram::start(&mut command)?);
         }
-        Ok(Self { programs, servers, callers: shop.callers, checkouts: 0 })
+        Ok(Self { programs, servers, shop, sold: 0 })
+    }
+
+    /// Lets one caller buy until the drop has sold its `units`.
+    pub(super) fn sell_out(&mut self, units: u64) -> Result<(), BenchError> {
+        while self.sold < units {
+            self.programs[0].send("1 0.1\n")?;
+            let [_, sold, _, _] = self.programs[0].receive()?;
+            if sold == 0.0 {
+                return Err(BenchError::CheckFailed("carts are refused while units are left"));
+            }
+            self.sold += sold as u64;
+        }
+        Ok(())
     }
 
     pub(super) fn measure(&mut self, seconds: f64) -> Result<CheckoutSample, BenchError> {
@@ -77,18 +91,22 @@ impl<'a> CheckoutSide<'a> {
         let shop_before = cpu_seconds(&shop);
         let servers_before = cpu_seconds(&servers);
         for program in &mut self.programs {
-            program.send(&format!("{} {seconds}\n", self.callers))?;
+            program.send(&format!("{} {seconds}\n", self.shop.callers))?;
         }
         let mut checkouts = 0.0;
         let mut rate = 0.0;
         let mut medians_ms = Vec::new();
         for program in &mut self.programs {
-            let [own_checkouts, own_rate, median_ms] = program.receive()?;
+            let [own_checkouts, sold, own_rate, median_ms] = program.receive()?;
+            let expected = if self.shop.is_sold_out { 0.0 } else { own_checkouts };
+            if sold != expected {
+                return Err(BenchError::CheckFailed("a cart was wrongly sold or refused"));
+            }
+            self.sold += sold as u64;
             checkouts += own_checkouts;
             rate += own_rate;
             medians_ms.push(median_ms);
         }
-        self.checkouts += checkouts as u64;
         wait_until_quiet(&servers);
         Ok(CheckoutSample {
             rate,
@@ -99,10 +117,10 @@ impl<'a> CheckoutSide<'a> {
     }
 
     pub(super) fn check_sales(&self) -> Result<(), BenchError> {
-        if self.servers.has_sold(self.checkouts)? {
+        if self.servers.has_sold(self.sold)? {
             return Ok(());
         }
-        Err(BenchError::CheckFailed("the servers have not sold one unit for each checkout"))
+        Err(BenchError::CheckFailed("the servers have not sold what the shop has counted"))
     }
 }
 

@@ -1,7 +1,7 @@
-//! Creates the load of many buyers on a separate thread. The buyers reserve through the client
-//! crate at a constant rate, and record each answer for an audit.
+//! Creates the load of many buyers on a separate thread. The buyers hold carts in a drop through
+//! the client crate at a constant rate, and record each answer for an audit.
 //!
-//! If the outcome of a call is unknown, the buyer resolves it until the server reports an outcome.
+//! If the outcome of a call is unknown, the buyer empties her cart until the server answers.
 //! Deliberately not here: killing nodes.
 
 use std::cell::{Cell, RefCell};
@@ -14,16 +14,14 @@ use std::time::{Duration, Instant};
 
 use serde::Serialize;
 use sluice_audit::{
-    AuditLog, InitialTerms, OutcomeClaim, RecordingClient, RequestIndex, read_final_state,
+    AuditLog, InitialTerms, OutcomeClaim, RecordingClient, RequestIndex, read_final_state_of,
 };
-use sluice_client::{Client, ProductId, ProductTerms, UserId};
+use sluice_client::{Client, ProductId, ProductTerms};
 use tokio::task::{LocalSet, spawn_local};
 
 use crate::error::BenchError;
-use crate::workload::{HOLD, PLENTY};
-
-/// The product that buyers reserve. The probes use other products.
-const PRODUCT: ProductId = ProductId(1);
+use crate::protocol::sluice::SluiceAdapter;
+use crate::workload::{PLENTY, Workload, WorkloadKind};
 
 /// Interval at which due calls are made. This is also the precision of the measured failover time.
 const CALL_INTERVAL: Duration = Duration::from_millis(1);
@@ -134,6 +132,8 @@ impl Buyers {
 /// State that all calls share.
 struct BuyerContext {
     client: RecordingClient,
+    /// The probes use other products.
+    product: ProductId,
     signals: Arc<BuyerSignals>,
     granted_sender: Sender<Instant>,
     /// The number of calls that have not ended.
@@ -156,9 +156,10 @@ fn run_buyers(
         let builder = Client::builder().name("sluice-bench").connections(CONNECTIONS);
         let client = builder.deadline(DEADLINE).resolve_budget(DEADLINE).connect(url).await?;
         let audit_log = Rc::new(RefCell::new(AuditLog::default()));
-        put_on_sale(&client, &audit_log).await?;
+        let product = put_on_sale(&client, &audit_log).await?;
         let context = Rc::new(BuyerContext {
             client: RecordingClient::new(client.clone(), Rc::clone(&audit_log)),
+            product,
             signals,
             granted_sender,
             in_flight: Cell::new(0),
@@ -167,8 +168,7 @@ fn run_buyers(
         // Sending fails only if `start` no longer waits for this message.
         let _ = ready_sender.send(());
         let unsent = make_calls(&context, rate).await;
-        let (ids, products) = (audit_log.borrow().ids(), audit_log.borrow().products());
-        let final_state = read_final_state(&client, &ids, &products).await?;
+        let final_state = read_final_state_of(&client, &audit_log).await?;
         let findings = audit_log.borrow_mut().check(&final_state);
         Ok(AuditSummary {
             ids: findings.ids,
@@ -181,18 +181,22 @@ fn run_buyers(
     })
 }
 
-async fn put_on_sale(client: &Client, audit_log: &Rc<RefCell<AuditLog>>) -> Result<(), BenchError> {
-    let hold_ms = HOLD.as_millis() as u32;
-    let terms =
-        ProductTerms { opens_ms: 0, closes_ms: 0, per_user_limit: 1, hold_ms, unlimited: false };
-    let outcome = client.put_product(PRODUCT, PLENTY, terms).await?;
-    if !outcome.is_done() {
-        return Err(BenchError::Protocol(format!("the product was refused: {outcome:?}")));
-    }
-    audit_log
-        .borrow_mut()
-        .add_product(PRODUCT, InitialTerms { stock: PLENTY, per_user_limit: 1, hold_ms });
-    Ok(())
+async fn put_on_sale(
+    client: &Client,
+    audit_log: &RefCell<AuditLog>,
+) -> Result<ProductId, BenchError> {
+    let workload = Workload::new(WorkloadKind::DropCarts);
+    let sku = workload.sku();
+    let ProductTerms { per_user_limit, hold_ms, .. } = workload.terms();
+    SluiceAdapter::new(workload).offer_sku(client).await?;
+    let product = client.product(sku.as_str()).await?;
+    let product = product.ok_or(BenchError::CheckFailed("the product was not created"))?.id;
+    audit_log.borrow_mut().add_sku(
+        product,
+        &sku,
+        InitialTerms { stock: PLENTY, per_user_limit, hold_ms },
+    );
+    Ok(product)
 }
 
 /// Makes calls when they are due, until the load is stopped and all calls have ended. Returns the
@@ -218,17 +222,17 @@ async fn make_calls(context: &Rc<BuyerContext>, rate: f64) -> u64 {
                 continue;
             }
             context.in_flight.set(context.in_flight.get() + 1);
-            spawn_local(reserve(Rc::clone(context), UserId(user)));
+            spawn_local(hold_cart(Rc::clone(context), user));
         }
     }
     unsent
 }
 
-/// Reserves a unit for this user. If the outcome is unknown, resolves it.
-async fn reserve(context: Rc<BuyerContext>, user: UserId) {
-    let request = context.client.new_reservation(PRODUCT, user, 1);
+/// Holds a cart with one unit for this user. If the outcome is unknown, resolves it.
+async fn hold_cart(context: Rc<BuyerContext>, user: u64) {
+    let request = context.client.new_cart(context.product, user, 1);
     let requested_at = Instant::now();
-    match context.client.reserve(request).await {
+    match context.client.hold_cart(request, None).await {
         Some(claim) if claim.is_held() => {
             context.signals.report_granted(requested_at, &context.granted_sender);
         }

@@ -48,7 +48,7 @@ pub struct FailoverArgs {
     /// Start a cluster of this many nodes
     #[arg(long, default_value_t = 3, value_parser = clap::value_parser!(u8).range(3..=9))]
     nodes: u8,
-    /// Send this many reservations a second, even if the servers are slow
+    /// Send this many carts a second, even if the servers are slow
     #[arg(long, default_value_t = 20_000.0)]
     rate: f64,
     /// Seed for the random pauses between kills
@@ -201,7 +201,7 @@ fn format_report(report: &FailoverReport<'_>) -> String {
         format!("  {name:<44}{p50_ms:>8.0}{p90_ms:>8.0}{p99_ms:>8.0}{max_ms:>8.0}\n")
     };
     format!(
-        "{}\n{} kills of the leader, {} nodes, {} reservations a second requested through the client crate\n\
+        "{}\n{} kills of the leader, {} nodes, {} carts a second requested through the client crate\n\
          \x20 {:<44}{:>8}{:>8}{:>8}{:>8}\n{}{}\
          \x20 {} answers for {} ids compared with the state of the servers: {} were wrong; \
          {} calls had no effect, {} were skipped\n{}",

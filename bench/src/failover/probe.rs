@@ -31,7 +31,7 @@ impl Probe {
     /// If a node does not answer.
     pub fn open(leader: SocketAddr, others: Vec<SocketAddr>) -> Result<Self, BenchError> {
         let open = |address| {
-            let mut adapter = SluiceAdapter::new(Workload::new(WorkloadKind::Hot));
+            let mut adapter = SluiceAdapter::new(Workload::new(WorkloadKind::DropCarts));
             let mut stream: TcpStream = connect(leader)?;
             adapter.prepare(&mut stream)?;
             Ok((LoadConnection::open(address, &mut adapter)?, adapter))

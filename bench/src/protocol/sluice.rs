@@ -124,8 +124,13 @@ impl SluiceAdapter {
     }
 
     fn has_texts(&self) -> bool {
-        use workload::WorkloadKind::{Keys, Quota, SaleLimit, Texts};
-        matches!(self.workload.kind(), Texts | Keys | SaleLimit | Quota)
+        use workload::WorkloadKind::{DropCarts, Keys, Quota, SaleLimit, Texts};
+        matches!(self.workload.kind(), Texts | Keys | SaleLimit | Quota | DropCarts)
+    }
+
+    fn has_carts(&self) -> bool {
+        use workload::WorkloadKind::{Cart, DropCarts};
+        matches!(self.workload.kind(), Cart | DropCarts)
     }
 
     fn has_keys(&self) -> bool {
@@ -139,7 +144,7 @@ impl SluiceAdapter {
         let offer = OfferTerms {
             limit: own.per_user_limit,
             hold_ms: own.hold_ms,
-            ..OfferTerms::new(PLENTY / 2)
+            ..OfferTerms::new(PLENTY)
         };
         let terms = DropTerms { limit: 2, ..DropTerms::new(DropCalendar::once(0, NEVER)) };
         let change = DropChange { offers: vec![(sku.into(), Some(offer))], ..terms.into() };
@@ -170,15 +175,21 @@ impl SluiceAdapter {
         let runtime = tokio::runtime::Builder::new_current_thread().enable_all().build();
         runtime.map_err(BenchError::io("starting a runtime"))?.block_on(async {
             let client = Client::connect(&format!("sluice://{address}")).await?;
-            let put =
-                client.put_product(self.workload.sku(), PLENTY, self.workload.terms()).await?;
-            match self.workload.kind() {
-                _ if !put.is_done() => Err(BenchError::CheckFailed("the product was refused")),
-                workload::WorkloadKind::Texts => Ok(()),
-                workload::WorkloadKind::Quota => self.open_drop(&client).await,
-                _ => self.open_limited_sale(&client).await,
-            }
+            self.offer_sku(&client).await
         })
+    }
+
+    /// Puts the product of a workload with texts on sale.
+    pub(crate) async fn offer_sku(&self, client: &Client) -> Result<(), BenchError> {
+        let put = client.put_product(self.workload.sku(), PLENTY, self.workload.terms()).await?;
+        match self.workload.kind() {
+            _ if !put.is_done() => Err(BenchError::CheckFailed("the product was refused")),
+            workload::WorkloadKind::Texts => Ok(()),
+            workload::WorkloadKind::Quota | workload::WorkloadKind::DropCarts => {
+                self.open_drop(client).await
+            }
+            _ => self.open_limited_sale(client).await,
+        }
     }
 
     /// A server trusts the numbers beside the texts. So scattered numbers stand in for the hashes,
@@ -188,7 +199,11 @@ impl SluiceAdapter {
         self.next += u64::from(items);
         for planned in (tag..self.next).map(|number| self.workload.reservation(number)) {
             let item = ReserveItem::new(planned.id, ProductId(0), planned.user, 1);
-            out.extend_from_slice(item.as_bytes());
+            if self.has_carts() {
+                out.extend_from_slice(CartItem::new(item, 1, CartStamp::Revision(1), 0).as_bytes());
+            } else {
+                out.extend_from_slice(item.as_bytes());
+            }
         }
         let mut keys = if self.has_keys() { first_keys().to_vec() } else { Vec::new() };
         for number in tag..self.next {
@@ -198,11 +213,15 @@ impl SluiceAdapter {
                 key.as_mut_bytes()[..number.len()].copy_from_slice(&number);
             }
             let user = &with_hex_digits(*b"7c9e6679-####-40de-944b-############", user.into());
-            let id = &with_hex_digits(*b"26-########", number.into());
+            let mut order = *b"...........#1";
+            let name = with_hex_digits(*b"26-########", number.into());
+            order[..name.len()].copy_from_slice(&name);
+            let id = if self.has_carts() { &order[..] } else { &name[..] };
             TextFields { product: sku.as_bytes(), user, id, keys: &keys, ..TextFields::NONE }
                 .encode(out);
         }
-        let kind = FrameType::Request(Operation::Reserve);
+        let operation = if self.has_carts() { Operation::HoldCart } else { Operation::Reserve };
+        let kind = FrameType::Request(operation);
         complete_frame(&mut out[start..], kind, self.version(), items as u16, 0, tag);
         SentBurst { tag, items }
     }
@@ -210,7 +229,8 @@ impl SluiceAdapter {
     /// Older servers can be measured too, unless the workload needs a newer one.
     fn version(&self) -> u8 {
         match self.workload.kind() {
-            workload::WorkloadKind::Cart | workload::WorkloadKind::Quota => PROTOCOL_VERSION_MAX,
+            workload::WorkloadKind::Quota => PROTOCOL_VERSION_MAX,
+            _ if self.has_carts() => PROTOCOL_VERSION_MAX,
             _ if self.has_baskets() || self.has_texts() => VERSION_WITH_KEYS,
             _ => PROTOCOL_VERSION,
         }
@@ -221,7 +241,7 @@ impl SluiceAdapter {
     }
 
     fn write_baskets(&mut self, baskets: u32, out: &mut Vec<u8>) -> SentBurst {
-        let is_cart = self.workload.kind() == workload::WorkloadKind::Cart;
+        let is_cart = self.has_carts();
         let is_named = self.workload.kind() != workload::WorkloadKind::Basket;
         let baskets = if is_named { baskets.min(CARTS_MAX) } else { baskets };
         let (tag, start) = (self.next, append_empty_header(out));
@@ -322,7 +342,11 @@ impl ProtocolAdapter for SluiceAdapter {
             return self.write_baskets(items, out);
         }
         if self.has_texts() {
-            let most = if self.has_keys() { KEY_ITEMS_MAX } else { TEXT_ITEMS_MAX };
+            let most = match self.workload.kind() {
+                workload::WorkloadKind::Keys => KEY_ITEMS_MAX,
+                workload::WorkloadKind::DropCarts => CARTS_MAX,
+                _ => TEXT_ITEMS_MAX,
+            };
             return self.write_named_reserves(items.min(most), out);
         }
         if self.reserved.len() >= items as usize {

@@ -1,4 +1,4 @@
-//! Sends the baskets of the comparison to both systems.
+//! Sends the baskets of the comparison to both systems, and carts to a drop.
 
 use std::time::Duration;
 
@@ -11,7 +11,16 @@ use crate::report::report;
 
 #[test]
 fn sluice_accepts_each_basket() {
-    let load = ["load", "--workload", "basket", "--closed", "--connections", "2"];
+    assert_each_is_accepted("basket");
+}
+
+#[test]
+fn a_drop_holds_each_cart() {
+    assert_each_is_accepted("drop-carts");
+}
+
+fn assert_each_is_accepted(workload: &str) {
+    let load = ["load", "--workload", workload, "--closed", "--connections", "2"];
     let report = report(&[&load[..], &["--warm-up", "0", "--seconds", "1"]].concat());
     let answers = &report["measured"]["answers"];
     assert!(answers["accepted"].as_u64() > Some(0), "{report}");

@@ -11,7 +11,7 @@ mod thorough {
         let command = "checkouts --valkey redis-server --rounds 1 --seconds 0.1 --warm-up 0.1";
         let report = report_alone(&command.split(' ').collect::<Vec<_>>());
         let rows = report["rows"].as_array().unwrap();
-        assert_eq!(rows.len(), 5);
+        assert_eq!(rows.len(), 9);
         for row in rows {
             let [own, peer] = ["sluice", "valkey"].map(|side| row[side]["rate"].as_f64().unwrap());
             assert!((row["ratio"].as_f64().unwrap() * peer / own - 1.0).abs() < 1e-9, "{row}");
