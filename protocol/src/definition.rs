@@ -112,6 +112,14 @@ layouts! {
         /// The user who has it now. The giver, if the cart of another user has used it.
         receiver: U64 => UserId,
     }
+
+    /// The order of a cart has used up a single-use ticket.
+    pub struct TicketUse: Debug {
+        /// The id that the ticket names.
+        ticket: U128 => ReservationId,
+        /// The id of the order.
+        order: U128 => ReservationId,
+    }
 }
 
 const _: () = assert!(size_of::<ProductDefinition>() + NAME_MAX < NOTE_MAX);
@@ -156,6 +164,7 @@ pub enum Definition<'a> {
     KeptCount(KeptCount),
     /// A piece of a [notice](crate::drops::DropNotice).
     DropPiece(PieceHead, &'a [u8]),
+    TicketUse(TicketUse),
 }
 
 impl<'a> Definition<'a> {
@@ -190,6 +199,7 @@ impl<'a> Definition<'a> {
             (20, _) => HoldTier::read_from_bytes(fields).ok().map(Self::HoldTier),
             (21, _) => TicketMove::read_from_bytes(fields).ok().map(Self::TicketMove),
             (22, mut rest) => PieceHead::unpack(&mut rest).map(|head| Self::DropPiece(head, rest)),
+            (23, _) => TicketUse::read_from_bytes(fields).ok().map(Self::TicketUse),
             _ => None,
         }
     }
@@ -218,6 +228,7 @@ impl<'a> Definition<'a> {
             Self::HoldTier(hold) => (20, hold.as_bytes()),
             Self::TicketMove(ticket) => (21, ticket.as_bytes()),
             Self::DropPiece(head, piece) => return [&[22], &head.to_packed()[..], piece].concat(),
+            Self::TicketUse(used) => (23, used.as_bytes()),
         };
         [&[kind], fields, self.name()].concat()
     }
@@ -240,6 +251,7 @@ impl<'a> Definition<'a> {
                 | Self::EmptySale(_)
                 | Self::KeyLimit(_)
                 | Self::TicketMove(_)
+                | Self::TicketUse(_)
                 | Self::DropPiece(..)
                 | Self::Forgotten(_)
                 | Self::ForgottenVersions(_)
@@ -302,6 +314,12 @@ impl HoldTier {
 impl TicketMove {
     pub fn new(name: SaleName, giver: UserId, receiver: UserId) -> Self {
         Self { name, giver: giver.0.into(), receiver: receiver.0.into() }
+    }
+}
+
+impl TicketUse {
+    pub fn new(ticket: ReservationId, order: ReservationId) -> Self {
+        Self { ticket: ticket.0.into(), order: order.0.into() }
     }
 }
 

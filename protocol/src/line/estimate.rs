@@ -90,8 +90,10 @@ impl LineView {
         let is_calling = progress.called_below > progress.passed_below;
         let likely_applicants = if is_calling { self.applicants } else { 0 };
         let certain_applicants = if self.tiers.len() == 1 { likely_applicants } else { 0 };
+        // A restored line learns of an early join that its backup lacks only from the claim.
+        let is_lost = self.tier(tier).is_none() && position < EARLY_END;
         WaitEstimate {
-            should_claim: is_called || self.may_have_called_newcomer(position, tier),
+            should_claim: is_called || is_lost || self.may_have_called_newcomer(position, tier),
             ahead: Some(ahead),
             ahead_min,
             ahead_max,

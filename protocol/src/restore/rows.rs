@@ -16,6 +16,10 @@ use crate::{
     ProductId, ProductKey, ReservationId, ReservationKey, ReservationState, Texts, UserId,
 };
 
+/// The detail of an expired row whose record lacks the deadline. Its time is that of the event,
+/// which can be much later. So the ledger ends a hold that it knows at its own deadline.
+pub const UNKNOWN_DEADLINE: u32 = 1;
+
 /// A reservation, a line of a return, or a count, as an order system has stored it.
 /// [`TakeOverItem`] explains the fields, but the id and the sequence are those of the row itself.
 #[derive(Clone, Debug, PartialEq, Eq)]
@@ -101,6 +105,18 @@ impl TakeOverRun {
     /// A run that has no rounds.
     pub fn new(items: Vec<TakeOverItem>, texts: Texts) -> Self {
         Self { items, texts, rounds: BTreeMap::new() }
+    }
+
+    /// The same hold with an earlier start. `None` if this is no hold, or has not begun later.
+    pub fn begun_at(&self, start_ms: u64) -> Option<Self> {
+        let first = &self.items[0];
+        let length_ms = u32::try_from(first.time_ms().checked_sub(start_ms)?).ok()?;
+        if first.state() != ReservationState::Held as u8 || length_ms <= first.detail() {
+            return None;
+        }
+        let mut run = self.clone();
+        run.items[0].detail = length_ms.into();
+        Some(run)
     }
 
     /// The texts with which the item at this position is sent.

@@ -40,6 +40,7 @@
 //! | 4 | A line forgives absences, gives tickets at once, and can be off or wait for the shop. |
 //! | 5 | A restore keeps later places, used single-use tickets, and the times of holds. |
 //! | 5 | A drop that is removed leaves its name. |
+//! | 5 | A command that ends a trial never moves its end to a later time. |
 //!
 //! Deliberately not here: the formats of files that never leave their node.
 
@@ -169,6 +170,9 @@ impl Formats {
 
     /// The first format of entries and snapshots in which a removed drop leaves its name.
     pub const ENDED_DROPS_FROM: u8 = 5;
+
+    /// The first format of entries in which a trial keeps an end that has passed.
+    pub const KEPT_TRIAL_ENDS_FROM: u8 = 5;
 
     /// The newest formats that two builds both read.
     pub fn shared_with(self, other: Self) -> Self {

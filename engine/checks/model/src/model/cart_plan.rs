@@ -45,6 +45,11 @@ pub(super) enum CartAction {
     Hold,
 }
 
+/// The ids of the tombstones which say that an order has used a single-use ticket.
+pub(super) fn ticket_marks(ticket_id: u128, order: u128) -> [u128; 2] {
+    [0, (order % (1 << 62)).max(1)].map(|bits| ticket_id ^ bits)
+}
+
 impl SentCart<'_> {
     /// The name of the cart, and the number in the request.
     pub(super) fn name(&self) -> (&str, u16) {
@@ -55,11 +60,6 @@ impl SentCart<'_> {
     pub(super) fn order_id(&self, number: u16) -> u128 {
         let (name, sent) = self.name();
         if number == sent { self.items[0].reserve.id } else { cart_order_id(name, number).id().0 }
-    }
-
-    /// The ids of the tombstones which say that this order has used the single-use ticket.
-    pub(super) fn ticket_marks(&self, order: u128) -> [u128; 2] {
-        [0, (order % (1 << 62)).max(1)].map(|bits| self.terms.ticket_id ^ bits)
     }
 
     fn is_empty(&self) -> bool {
@@ -186,7 +186,7 @@ impl dyn ShopState + '_ {
             None => 1,
         };
         let mut items = request.items.clone();
-        let [ticket, receipt] = request.ticket_marks(id);
+        let [ticket, receipt] = ticket_marks(request.terms.ticket_id, id);
         let is_own = version > 1 && self.record(receipt).is_some();
         let is_foreign = ticket != 0 && !self.is_unused_ticket(ticket) && !is_own;
         for item in &mut items {

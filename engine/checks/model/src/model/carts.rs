@@ -8,7 +8,7 @@ use sluice_protocol::{Answer, ReservationState, Status, Texts};
 
 use super::applier::ModelApplier;
 use super::baskets::{is_about_hold_time, is_single_use};
-use super::cart_plan::{CartAction, KnownCart, LastOrder, SentCart};
+use super::cart_plan::{CartAction, KnownCart, LastOrder, SentCart, ticket_marks};
 use super::cart_rows::ModelCart;
 use super::checkout_case::CheckoutCase;
 use super::order_plan::OrderPlan;
@@ -108,12 +108,13 @@ impl ModelApplier<'_> {
         let row = self.stamped_row(request, cart, true);
         self.store_cart(cart.key, row, false);
         if uses_ticket {
-            self.store_marks(request.ticket_marks(items[0].reserve.id));
+            self.store_marks(ticket_marks(request.terms.ticket_id, items[0].reserve.id));
+            self.record_ticket_use(request.terms.ticket_id, items[0].reserve.id);
         }
         Ok(vec![reserved.of_cart(cart.number, items[0].version, row.revision); items.len()])
     }
 
-    fn store_marks(&mut self, ids: [u128; 2]) {
+    pub(super) fn store_marks(&mut self, ids: [u128; 2]) {
         let texts = std::mem::take(&mut self.texts);
         for id in ids {
             if self.shop().record(id).is_none() {

@@ -33,14 +33,6 @@ impl ModelLine {
         self.turns.serve(user, below, self.stepped_ms);
     }
 
-    /// A lost cluster has given this user a ticket, which is now used or given away.
-    pub(super) fn end_lost_turn(&mut self, user: u64) {
-        if !self.has_ticket(user) {
-            self.serve(user, self.end());
-            self.turns.settle(|it| it.user == user);
-        }
-    }
-
     /// Ends the tickets and the wishes of absent users, who keep their places.
     pub(super) fn look_for_absent_users(&mut self, stock: &LineStock, was_stopped: bool) {
         let (now_ms, clock_ms) = (self.stepped_ms, self.clock_ms());

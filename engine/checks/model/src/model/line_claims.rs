@@ -21,6 +21,8 @@ impl ModelApplier<'_> {
         let ClaimCommand { name, user, tier, position, .. } = *claim;
         let (_, line) = self.line_for_user(name, user)?;
         self.check_own_place(line, claim)?;
+        self.learn_of_place(claim);
+        let line = &self.state.lines[&name];
         if line.has_passed(tier, position)
             && line.known_position(user).is_none()
             && !self.is_turn_over(line, user, tier, position)

@@ -234,6 +234,7 @@ impl ModelApplier<'_> {
             line.add_tier(tier, protects_buyers);
         }
         if line.public.root.is_some() {
+            line.note_new_place(user, line.end());
             line.public.late_joins += 1;
             let joined = Answer::joined_line(self.at, id, line.public.late_joins, true);
             if line.is_drawn() {

@@ -24,6 +24,7 @@
 //! - `lines`: the commands about lines. `line_state` is one line, `line_waves` chooses its users,
 //!   and `line_supply` counts its units into a `line_stock`. `line_claims` answers claims,
 //!   `line_absences` forgives with `line_turns`, and `line_standstill` stops a line.
+//!   `lost_places` has the users whom the backup of a line lacks.
 //! - `drops`: drops with their rounds, quotas and draws, and the pause of any sale
 //! - `groups`: consumer groups. `group_commands` and `pools` change them.
 //! - `retention`: deletes old records, and retires products
@@ -75,6 +76,7 @@ mod line_waves;
 mod line_wishes;
 mod lines;
 mod lookups;
+mod lost_places;
 mod moved_places;
 mod names;
 mod order_keys;

@@ -70,6 +70,7 @@ impl ModelApplier<'_> {
             self.units_of_claim(sale, line, &ClaimCommand { user: receiver, ..claim })?;
         }
         self.record_ticket_move(name, giver, receiver);
+        self.learn_of_place(&claim);
         self.line_mut(name).hand_over(giver, receiver, position);
         Ok(done)
     }
@@ -97,6 +98,7 @@ impl ModelLine {
             }
         }
         self.withdraw(giver);
+        self.note_new_place(receiver, position);
         if let Some(&(below, _)) = self.turns.served.get(&giver).filter(|it| position < it.0) {
             self.serve(receiver, below);
         }

@@ -134,6 +134,7 @@ impl ModelApplier<'_> {
         restore.added_units.clear();
         restore.repeated.clear();
         self.resume_drops();
+        self.resume_lines();
         self.state.set_grace_end(now_ms.saturating_add(item.grace_ms().into()), self.changed);
         if item.grace_ms() == 0 {
             self.state.cutoff_ms = now_ms;

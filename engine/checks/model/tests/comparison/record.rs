@@ -11,7 +11,9 @@ use sluice_protocol::event::{Event, EventType};
 use sluice_protocol::restore::ResumeItem;
 use sluice_protocol::restore::admissions::SavedTiers;
 use sluice_protocol::restore::listed::ListedHead;
-use sluice_protocol::restore::rows::{SavedChange, SavedRow, TakeOverRun, into_runs};
+use sluice_protocol::restore::rows::{
+    SavedChange, SavedRow, TakeOverRun, UNKNOWN_DEADLINE, into_runs,
+};
 use sluice_protocol::{ProductId, Texts};
 use zerocopy::IntoBytes;
 
@@ -73,6 +75,10 @@ pub(crate) fn draw_record(shop: &mut RandomShop, events: &[(Event, Texts)]) -> V
             );
         }
     }
+    // A catch-up sends a changed hold again, with the start of its first version.
+    let changed = runs.iter().filter(|run| run.items[0].version() > 1);
+    let older = changed.filter_map(|run| run.begun_at(run.items[0].time_ms().saturating_sub(300)));
+    runs.extend(Vec::from_iter(older));
     runs.sort_by_key(|run| run.items[0].sequence());
     runs
 }
@@ -100,12 +106,13 @@ pub(crate) fn order_table(events: &[&(Event, Texts)]) -> Vec<SavedRow> {
             }
             EventType::Confirmed => SavedRow { state: Confirmed, ..row },
             EventType::Cancelled => SavedRow { state: Cancelled, detail: detail as u32, ..row },
-            EventType::Expired => SavedRow { state: Expired, ..row },
+            EventType::Expired => SavedRow { state: Expired, detail: UNKNOWN_DEADLINE, ..row },
             EventType::Returned => SavedRow { state: Applied, detail: detail as u32 & 3, ..row },
             EventType::Counted => SavedRow { state: Applied, user: detail.into(), ..row },
             EventType::Extended if let Some(hold) = reservations.remove(&id) => {
                 SavedRow { time_ms: detail, ..hold }
             }
+            EventType::Extended => SavedRow { sequence: 0, time_ms: detail, ..row },
             _ => continue,
         };
         match row.state {

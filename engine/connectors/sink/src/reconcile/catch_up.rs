@@ -4,6 +4,7 @@
 //! process may be killed at any moment.
 
 use sluice_client::{Client, Error, ProductId, RestoreStatus};
+use sluice_protocol::Status;
 use sluice_protocol::restore::ResumeItem;
 use sluice_protocol::restore::admissions::SavedTiers;
 use sluice_protocol::restore::rows::{TakeOverRun, into_runs};
@@ -88,13 +89,20 @@ pub async fn take_over(
     // The sort is stable, so an implied change stays before the order that implies it.
     runs.sort_by_key(|run| run.items[0].sequence());
     let mut done = 0;
+    let mut older_holds = Vec::new();
     while done < runs.len() {
         for answer in client.take_over(&runs[done..]).await? {
-            report.add(&runs[done], &answer, &products)?;
+            let run = &runs[done];
+            report.add(run, &answer, &products)?;
+            if answer.status() == Some(Status::Done) && run.items[0].version() > 1 {
+                let start_ms = record.starts_ms.get(&run.items[0].id());
+                older_holds.extend(start_ms.and_then(|start_ms| run.begun_at(*start_ms)));
+            }
             done += 1;
         }
         progress(done, runs.len());
     }
+    restore_ages(client, &older_holds).await?;
 
     let FoundProducts { keys, numbers, reused } = products;
     let ids: Vec<ProductId> = keys.keys().copied().collect();
@@ -123,4 +131,13 @@ pub async fn finish(
     }
     client.resume_sales(item).await?;
     client.restore_status().await?.ok_or(CatchUpError::NotRestored)
+}
+
+/// Sends changed holds again, with the start of their first version. Their first run needs the time
+/// of the change instead, from which the ledger may have to guess a round.
+async fn restore_ages(client: &Client, mut holds: &[TakeOverRun]) -> Result<(), Error> {
+    while !holds.is_empty() {
+        holds = &holds[client.take_over(holds).await?.len()..];
+    }
+    Ok(())
 }

@@ -122,9 +122,11 @@ impl CatchUpReport {
             return self.add_outdated_drop(head.name);
         }
         let moves_units = matches!(definition, Some(Definition::Restock | Definition::WriteOff));
+        let is_about_ticket =
+            matches!(definition, Some(Definition::TicketMove(_) | Definition::TicketUse(_)));
         match (status == Status::Done, moves_units) {
             (true, true) => self.stock_changes += u64::from(answer.has_changed()),
-            (true, false) if matches!(definition, Some(Definition::TicketMove(_))) => {}
+            (true, false) if is_about_ticket => {}
             (true, false) => self.catalogue_changes += u64::from(answer.has_changed()),
             (false, true) => self.left_out.push((run.texts.id_key(item.id()), status)),
             (false, false) => {

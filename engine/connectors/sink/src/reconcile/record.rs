@@ -8,7 +8,7 @@ use std::collections::HashMap;
 use sluice_client::statement::StatementReturn;
 use sluice_client::{Event, EventType, ReservationId, ReservationState, RestoreStatus, Texts};
 use sluice_protocol::basket::REASON_CHANGED;
-use sluice_protocol::restore::rows::{SavedChange, SavedRow};
+use sluice_protocol::restore::rows::{SavedChange, SavedRow, UNKNOWN_DEADLINE};
 
 use super::catalogue_doubt::CatalogueDoubt;
 use crate::cursors::Cursors;
@@ -19,6 +19,8 @@ pub struct Record {
     /// Each row has the time of its last event.
     pub(super) rows: Vec<(SavedRow, u64)>,
     pub(super) changes: Vec<SavedChange>,
+    /// When holds began, also before the backup. A changed order has the age of its first version.
+    pub(super) starts_ms: HashMap<ReservationId, u64>,
     /// Whether the source had a place for changes, from the backup on.
     pub(super) has_changes: bool,
     /// Whether a sink without this place may have run since the backup.
@@ -45,9 +47,11 @@ impl Record {
         events.sort_by_key(|(event, _)| event.sequence);
         events.dedup_by_key(|(event, _)| event.sequence);
         let last = events.last().map_or(0, |(event, _)| event.sequence);
+        let holds = events.iter().filter(|(event, _)| event.kind == EventType::Reserved);
+        let starts_ms = holds.map(|(event, _)| (event.id, event.time_ms)).collect();
         events.retain(|(event, _)| event.sequence > status.last_known());
 
-        let mut record = Self { has_changes: true, ..Self::default() };
+        let mut record = Self { starts_ms, has_changes: true, ..Self::default() };
         let mut orders = HashMap::new();
         let mut expected = status.last_known() + 1;
         for (event, texts) in events {
@@ -167,6 +171,7 @@ impl Record {
             if (earlier.state, row.state) == (ReservationState::Held, ReservationState::Expired) {
                 // A hold ends at its deadline, however late the ledger notices that.
                 row.time_ms = row.time_ms.min(earlier.time_ms);
+                row.detail = 0;
             }
             *earlier = row;
             *time_ms = event.time_ms;
@@ -201,7 +206,10 @@ fn order_row(event: &Event, texts: &Texts) -> Option<SavedRow> {
     }
     match event.kind {
         EventType::Confirmed => Some(row_of(event, texts, ReservationState::Confirmed)),
-        EventType::Expired => Some(row_of(event, texts, ReservationState::Expired)),
+        EventType::Expired => {
+            let expired = row_of(event, texts, ReservationState::Expired);
+            Some(SavedRow { detail: UNKNOWN_DEADLINE, ..expired })
+        }
         EventType::Cancelled => {
             let detail = narrow(event.detail);
             Some(SavedRow { detail, ..row_of(event, texts, ReservationState::Cancelled) })

@@ -4,8 +4,9 @@ use futures_util::TryStreamExt;
 use sluice_client::{
     Client, ClusterId, Error, EventType, GroupSettings, ReservationState, RestoreStatus, Texts,
 };
+use sluice_protocol::basket::REASON_CHANGED;
 use sluice_protocol::limits::NAME_MAX;
-use sluice_protocol::restore::rows::{SavedChange, SavedRow};
+use sluice_protocol::restore::rows::{SavedChange, SavedRow, UNKNOWN_DEADLINE};
 use sluice_protocol::text::TextFields;
 
 use super::catch_up_error::CatchUpError;
@@ -105,10 +106,20 @@ impl Record {
         let add = |count: RecordedCount| rows.push((saved_count(&count), count.applied_ms));
         each_row(timeout, sql.counts(&lost), add).await?;
         // An extension does not change the sequence of a hold.
-        let newer_or_held = format!("{newer} OR state = 'held'");
-        let add =
-            |(order, texts): (Order, _)| rows.push((saved_order(&order, texts), order.updated_ms));
-        each_row(timeout, Box::pin(sql.orders(&newer_or_held).map_ok(original_order)), add).await?;
+        let needed = format!("{newer} OR state = 'held' OR reason = {REASON_CHANGED}");
+        let starts_ms = &mut self.starts_ms;
+        let add = |(order, texts): (Order, _)| {
+            let is_replaced = order.reason == Some(REASON_CHANGED.into());
+            if let Some(reserved_ms) = order.reserved_ms.filter(|_| is_replaced) {
+                // Of two uses of an id, only the later one can still be held.
+                let start_ms = starts_ms.entry(order.reservation).or_default();
+                *start_ms = reserved_ms.max(*start_ms);
+            }
+            if !is_replaced || order.sequence > status.last_known() {
+                rows.push((saved_order(&order, texts), order.updated_ms));
+            }
+        };
+        each_row(timeout, Box::pin(sql.orders(&needed).map_ok(original_order)), add).await?;
         each_row(timeout, sql.returns(&newer), |item| {
             rows.push((saved_return(&original_return(item.clone())), item.time_ms));
         })
@@ -219,10 +230,10 @@ fn saved_order(order: &Order, texts: Texts) -> SavedRow {
             (ReservationState::Cancelled, order.updated_ms, order.reason.unwrap_or(0))
         }
         // A hold ends at its deadline. Its event has the time at which the ledger noticed that.
-        OrderState::Expired => {
-            let deadline_ms = order.deadline_ms.unwrap_or(u64::MAX);
-            (ReservationState::Expired, deadline_ms.min(order.updated_ms), 0)
-        }
+        OrderState::Expired => match order.deadline_ms {
+            Some(deadline_ms) => (ReservationState::Expired, deadline_ms.min(order.updated_ms), 0),
+            None => (ReservationState::Expired, order.updated_ms, UNKNOWN_DEADLINE.into()),
+        },
     };
     let Order { reservation: id, product, user, sequence, .. } = *order;
     let [quantity, detail] = [order.quantity, detail].map(|it| it.try_into().unwrap_or(u32::MAX));

@@ -30,13 +30,16 @@ pub(crate) struct PublishedLine {
     pub(crate) earliest_ticket_end_ms: u64,
     /// Those of this line and of the later ones, each with the id of its line.
     givers: Vec<(u64, PlaceGivers)>,
+    /// A place from before this ledger time can be one of a lost cluster. 0 without a restore.
+    restored_ms: u64,
 }
 
 impl PublishedLine {
     pub(crate) fn new(sale: Arc<PublishedSale>, view: LineView, ledger: &Ledger) -> Self {
         let earliest_ticket_end_ms = ledger.earliest_ticket_end_ms(&sale.source);
         let givers = ledger.place_givers(&sale.source);
-        Self { sale, draw: view.draw(), view, earliest_ticket_end_ms, givers }
+        let restored_ms = ledger.restore_status().map_or(0, |status| status.counts_from_ms());
+        Self { sale, draw: view.draw(), view, earliest_ticket_end_ms, givers, restored_ms }
     }
 
     /// Whether the holder of a place has given it away.
@@ -52,13 +55,18 @@ impl PublishedLine {
         self.draw.as_ref().filter(|_| place.line_id == self.view.id)
     }
 
-    /// The position of a place that the line has called or passed. Otherwise its answer.
+    /// The position of a place that the line has called or passed, or that it lacks since a
+    /// restore. Otherwise its answer.
     pub(crate) fn called_position(&self, claims: &PlaceClaims) -> Result<u64, Answer> {
         let poll_ms = line_poll_ms(&self.view.settings);
         let Some(draw) = self.draw_for(claims) else {
             return Err(Answer::waiting_in_line(WaitStage::BeforeDraw, 0, poll_ms));
         };
         let position = claims.position(draw);
+        let is_uncounted = claims.is_late && claims.number > self.view.late_joins;
+        if is_uncounted && claims.joined_ms < self.restored_ms {
+            return Ok(position);
+        }
         match self.view.tier(claims.tier) {
             Some(progress) if position >= progress.called_below => {
                 let ahead = places_between(self.view.front(progress), position, self.view.crowd);

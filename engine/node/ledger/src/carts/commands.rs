@@ -133,6 +133,7 @@ impl EntryApplier<'_> {
         self.ledger.store_cart(cart.row_slot, row);
         if uses_ticket {
             self.use_up_ticket(ticket_id, id.id);
+            self.announce_ticket_use(ticket_id, id.id);
         }
         Ok(reserved.of_cart(id.number, basket[0].version, row.revision))
     }

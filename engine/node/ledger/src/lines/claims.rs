@@ -18,7 +18,7 @@ use crate::entry_applier::EntryApplier;
 use crate::settings::{LINE_REACTION_MS, blocked_poll_ms, line_poll_ms};
 
 /// The supply of the line that the last claim of a batch has named. Claims change no stock, so the
-/// next claim for this line can use it too.
+/// next claim for this line can use it too, unless a lost place has added a tier.
 #[derive(Default)]
 pub(crate) struct SupplyMemo(Option<(u64, SaleSupply)>);
 
@@ -41,6 +41,7 @@ impl EntryApplier<'_> {
             Ok(sale) => sale,
             Err(answer) => return self.report_answer(claim.name, claim.user, answer),
         };
+        self.ledger.count_lost_place(sale, claim);
         self.ledger.welcome_back(sale, claim);
         let mut answer = decide(self, sale);
         if answer.status() == Some(Status::Queueing) && self.ledger.hurry_wave(sale, claim) {
@@ -68,7 +69,9 @@ impl EntryApplier<'_> {
         };
         let applicant = LineAdmission { tier, expires_ms: NO_TICKET_YET, position, user, units };
         self.ledger.change_line(sale, |line, ledger| {
-            memo.0.take_if(|(memo_sale, _)| *memo_sale != sale);
+            memo.0.take_if(|(memo_sale, supply)| {
+                *memo_sale != sale || supply.tiers.len() != line.state.tiers.len()
+            });
             let (_, supply) = memo.0.get_or_insert_with(|| (sale, ledger.supply_for_claims(line)));
             line.wishes.remove(user);
             line.apply(applicant, supply, at.time_ms);

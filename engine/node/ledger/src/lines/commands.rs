@@ -197,6 +197,8 @@ impl EntryApplier<'_> {
             if is_new_tier && protects_buyers {
                 line.move_to_front(index);
             }
+            let position = line.end();
+            line.room.turns.allow_from(user.0, position);
             line.state.late_joins += 1;
             let number = line.state.late_joins;
             if line.state.is_drawn && !self.ledger.lines.is_later(sale, line_id) {

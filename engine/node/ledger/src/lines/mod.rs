@@ -16,6 +16,7 @@
 //! - `turns`: the passed places that can return; `absences`: forgives them
 //! - `standstill`: an outage of the shop, and a room that is off
 //! - `moved_places`: gives places to other users; `givers`: the users who have done so
+//! - `lost_places`: the places that the backup of a restored line lacks
 //! - `later`: the lines of the later draws of a drop
 //! - `late_confirm`: keeps late confirms and buyers without tickets away from promised units
 //! - `commands`: put, remove, beacon value, join, bind and leave; `claims`: answers claims
@@ -33,6 +34,7 @@ mod givers;
 mod late_confirm;
 mod later;
 mod line;
+mod lost_places;
 mod moved_places;
 mod short_line;
 mod standstill;
@@ -94,6 +96,8 @@ struct EntryConditions {
     keeps_places: bool,
     /// Whether those of [`Formats::ABSENCES_FROM`] apply.
     forgives: bool,
+    /// Whether those of [`Formats::RESTORED_BUYERS_FROM`] apply.
+    takes_lost_places: bool,
     /// Whether the proposer refuses claims and reservations because of its disk.
     is_disk_full: bool,
 }
@@ -172,7 +176,8 @@ impl LineTable {
         let Some(mut line) = self.take(sale) else { return false };
         let has_ticket = line.admissions.ticket(user).is_some();
         if !has_ticket {
-            line.serve(user, line.end());
+            let below = if self.entry.takes_lost_places { turns::ALL_PLACES } else { line.end() };
+            line.serve(user, below);
             line.room.turns.close_for(user);
         }
         if has_ticket && receiver != user {
@@ -254,8 +259,14 @@ impl Ledger {
         mutant!(LineIgnoresFullDisk => let is_disk_full = false);
         let keeps_places = format >= Formats::KEPT_PLACES_FROM;
         let forgives = format >= Formats::ABSENCES_FROM;
-        self.lines.entry =
-            EntryConditions { protects_buyers, keeps_places, forgives, is_disk_full };
+        let takes_lost_places = format >= Formats::RESTORED_BUYERS_FROM;
+        self.lines.entry = EntryConditions {
+            protects_buyers,
+            keeps_places,
+            forgives,
+            takes_lost_places,
+            is_disk_full,
+        };
         self.advance_drops();
         let due = self.lines.steps.range(..=(self.now_ms, u64::MAX));
         for sale in due.map(|(_, sale)| *sale).collect::<Vec<_>>() {

@@ -5,6 +5,7 @@
 
 use rkyv::rancor;
 use sluice_protocol::limits::LINE_TICKETS_MAX;
+use sluice_protocol::line::order::EARLY_END;
 use sluice_protocol::staff::VisitStep;
 use sluice_protocol::ticket::TicketFault;
 use sluice_protocol::{Answer, UserId};
@@ -71,6 +72,7 @@ impl EntryApplier<'_> {
             self.ledger.lines.find_mut(sale, claim.line_id).hand_over(&claim, receiver);
             self.ledger.lines.changed.insert(sale);
         } else {
+            self.ledger.count_lost_place(sale, &claim);
             self.ledger.change_line(sale, |line, _| line.hand_over(&claim, receiver));
         }
         self.report_move(sale, command);
@@ -110,6 +112,7 @@ impl LedgerLine {
             self.wishes.put(LineWish { user: receiver, ..wish });
         }
         self.withdraw(giver);
+        self.room.turns.allow_from(receiver, position.max(EARLY_END));
         if let Some(below) = self.room.turns.served_below(giver).filter(|below| position < *below) {
             self.serve(receiver, below);
         }
@@ -132,11 +135,7 @@ impl Ledger {
         let ClaimCommand { user, position, .. } = *claim;
         let sale = self.sales.by_name(claim.name).expect("the place has moved").id;
         let line = self.lines.find_mut(sale, claim.line_id);
-        if line.state.tiers.iter().all(|cursor| cursor.tier != tier) {
-            let front = line.state.tiers.iter().map(|cursor| cursor.passed_below).min();
-            let index = line.add_tier(tier, front.unwrap_or(0));
-            line.move_to_front(index);
-        }
+        line.add_uncalled_tier(tier);
         if !line.state.is_drawn || self.lines.is_later(sale, claim.line_id) {
             return;
         }

@@ -10,6 +10,7 @@ use std::collections::BTreeMap;
 
 use sluice_protocol::drops::Packed;
 use sluice_protocol::limits::{LINE_TICKETS_MAX, LINE_WISHES_MAX};
+use sluice_protocol::line::order::EARLY_END;
 use sluice_protocol::packed;
 
 /// A line keeps one threshold of each tier for each such period, in milliseconds. So an absence can
@@ -21,6 +22,9 @@ const SERVED_MS_MIN: u64 = 10 * 60_000;
 
 /// How many expired tickets a place gets back. With more, a squatter would block units for longer.
 const LAPSES_MAX: u8 = 2;
+
+/// A takeover spends the places below this position, because no event says which one has bought.
+pub(super) const ALL_PLACES: u64 = 2 * EARLY_END;
 
 packed! {
     /// The turns that a line has given or passed.
@@ -85,6 +89,14 @@ impl LineTurns {
         {
             self.served.remove(&first);
             self.floors.values_mut().for_each(|floor| *floor = below.max(*floor));
+        }
+    }
+
+    /// Lets a user have a new place, although a takeover has spent [`ALL_PLACES`].
+    pub(super) fn allow_from(&mut self, user: u64, position: u64) {
+        if let Some(served_ms) = self.served_ms.remove(&(ALL_PLACES, user)) {
+            self.served.remove(&user);
+            self.serve(user, position, served_ms);
         }
     }
 

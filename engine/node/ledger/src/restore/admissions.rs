@@ -1,11 +1,12 @@
-//! The events about tiers and moved tickets, and what a takeover does with them. Without them, a
-//! restored ledger would set sold units aside again, and accept the used ticket of a visitor.
+//! The events about tiers and tickets, and what a takeover does with them. Without them, a
+//! restored ledger would set sold units aside again, and accept a used ticket.
 
-use sluice_protocol::definition::{Definition, HoldTier, TicketMove};
+use sluice_protocol::definition::{Definition, HoldTier, TicketMove, TicketUse};
 use sluice_protocol::restore::TakeOverItem;
 
 use crate::effect::LedgerChange;
 use crate::entry_applier::EntryApplier;
+use crate::formats::Formats;
 
 impl EntryApplier<'_> {
     /// Emits an event for each portion of a new hold that has a tier.
@@ -47,6 +48,18 @@ impl EntryApplier<'_> {
         let name = self.ledger.sales.get(sale).expect("the sale has a product").name;
         let ticket = TicketMove::new(name, giver.into(), receiver.into());
         self.announce(LedgerChange::TermsChanged, slot, &Definition::TicketMove(ticket));
+    }
+
+    /// The event names the first product of the order, which has just got its hold.
+    #[inline(never)]
+    pub(crate) fn announce_ticket_use(&mut self, ticket_id: u128, order: u128) {
+        if self.format < Formats::RESTORED_BUYERS_FROM || !self.ledger.restore.records_admissions {
+            return;
+        }
+        let head = self.ledger.head_of(self.ledger.records.find(order).expect("it is held"));
+        let slot = self.ledger.records.get(head).product;
+        let used = TicketUse::new(ticket_id.into(), order.into());
+        self.announce(LedgerChange::TermsChanged, slot, &Definition::TicketUse(used));
     }
 
     /// Returns whether the backup had the ticket.

@@ -53,6 +53,7 @@ fn subject(definition: &Definition<'_>, product: u64, sequence: u64) -> Option<(
         }
         Definition::Tier(item) => Some((256 + u16::from(item.tier), product)),
         Definition::HoldTier(_)
+        | Definition::TicketUse(_)
         | Definition::Restock
         | Definition::WriteOff
         | Definition::Seal
@@ -76,8 +77,10 @@ impl EntryApplier<'_> {
     pub(super) fn take_over_change(&mut self, item: &TakeOverItem) -> Result<bool, Answer> {
         let sequence = item.sequence();
         let high = self.ledger.restore.gap_end();
-        let is_known = |it: &Definition<'_>| {
-            self.format >= Formats::DROPS_FROM || !matches!(it, Definition::DropPiece(..))
+        let is_known = |it: &Definition<'_>| match it {
+            Definition::DropPiece(..) => self.format >= Formats::DROPS_FROM,
+            Definition::TicketUse(_) => self.format >= Formats::RESTORED_BUYERS_FROM,
+            _ => true,
         };
         let Some(definition) = Definition::decode(self.texts.note).filter(is_known) else {
             return Err(Answer::invalid(self.at, RefusedField::Event, sequence, 0, high));
@@ -169,6 +172,7 @@ impl EntryApplier<'_> {
             Definition::Seal => has_event(self.seal(product.0)),
             Definition::Retire => self.repeat_retirement(self.find_product(product.0)?),
             Definition::TicketMove(ticket) => Ok(self.repeat_ticket_move(ticket)),
+            Definition::TicketUse(used) => self.repeat_ticket_use(used),
             Definition::DropPiece(head, piece) => {
                 self.repeat_piece(head, piece).map_err(|refusal| refusal.answer(self.at))
             }

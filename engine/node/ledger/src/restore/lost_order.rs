@@ -8,6 +8,7 @@ use sluice_protocol::ReservationState::{Cancelled, Confirmed, Expired, Held};
 use sluice_protocol::basket::{OrderLink, REASON_CHANGED, line_id};
 use sluice_protocol::limits::{HOLD_AGE_MS_MAX, QUANTITY_MAX, STOCK_MAX};
 use sluice_protocol::restore::TakeOverItem;
+use sluice_protocol::restore::rows::UNKNOWN_DEADLINE;
 use sluice_protocol::text::TextFields;
 use sluice_protocol::{Answer, RefusedField, ReservationState, Status};
 
@@ -84,7 +85,13 @@ impl EntryApplier<'_> {
             }
             known.iter().for_each(|slot| self.replace_keys(*slot, self.texts.keys));
         }
-        self.go_back_to(first.sequence(), first.time_ms());
+        let mut ended_ms = first.time_ms();
+        if (state, first.detail()) == (Expired, UNKNOWN_DEADLINE)
+            && self.format >= Formats::RESTORED_BUYERS_FROM
+        {
+            ended_ms = ended_ms.min(self.ledger.records.get(known[0]).time_ms);
+        }
+        self.go_back_to(first.sequence(), ended_ms);
         self.end_portions(known, state, first.detail());
         Ok(())
     }
@@ -277,10 +284,20 @@ impl EntryApplier<'_> {
         slot
     }
 
-    /// Repeats an extension. Returns whether there was one.
+    /// Gives a hold the later deadline and the earlier start, because the event of an extension
+    /// or a change does not say when the hold began. Returns whether either has moved.
     fn move_deadline(&mut self, portions: &[u32], first: &TakeOverItem) -> bool {
-        let (deadline_ms, length_ms) = self.hold_time(first);
-        if deadline_ms <= self.ledger.records.get(portions[0]).time_ms {
+        let (deadline_ms, mut length_ms) = self.hold_time(first);
+        let hold = self.ledger.records.get(portions[0]);
+        let Some(added_ms) = deadline_ms.checked_sub(hold.time_ms) else { return false };
+        let mut starts_earlier = false;
+        if self.format >= Formats::RESTORED_BUYERS_FROM {
+            let known_ms = added_ms.saturating_add(self.ledger.length_ms(hold).into());
+            let known_ms = known_ms.min(HOLD_AGE_MS_MAX.into()) as u32;
+            starts_earlier = length_ms > known_ms;
+            length_ms = length_ms.max(known_ms);
+        }
+        if added_ms == 0 && !starts_earlier {
             return false;
         }
         for slot in portions.iter().copied() {

@@ -9,7 +9,7 @@
 //! - `lost_order`: gives one order the state that it had there
 //! - `listed_order`: the same for an order from a shop's own list
 //! - `later_count`: a count that has already covered what the takeover repeats
-//! - `admissions`: the tiers of holds, and tickets that have moved
+//! - `admissions`: the tiers of holds, and tickets that have moved or are used
 //! - `reused_ids`: a second purchase under the id of a folded order
 
 mod admissions;
@@ -229,6 +229,7 @@ impl EntryApplier<'_> {
             }
             ledger.restore.catalogue.repeated.clear();
             ledger.resume_drops();
+            ledger.expect_lost_places();
             ledger.grace.until_ms = self.at.time_ms.saturating_add(item.grace_ms().into());
             ledger.deadlines.products_with_holds().for_each(|it| ledger.products.mark_changed(it));
         }

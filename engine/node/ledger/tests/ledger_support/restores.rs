@@ -12,7 +12,9 @@ use sluice_protocol::definition::Definition;
 use sluice_protocol::event::EventRecord;
 use sluice_protocol::restore::ResumeItem;
 use sluice_protocol::restore::admissions::SavedTiers;
-use sluice_protocol::restore::rows::{SavedChange, SavedRow, TakeOverRun, into_runs};
+use sluice_protocol::restore::rows::{
+    SavedChange, SavedRow, TakeOverRun, UNKNOWN_DEADLINE, into_runs,
+};
 use sluice_protocol::{Answer, ProductId, Status, Texts};
 
 use super::commands::texts_batch;
@@ -82,19 +84,25 @@ pub(crate) fn table_of<'a>(
 ) -> Vec<SavedRow> {
     let mut rows: BTreeMap<(u8, u128), SavedRow> = BTreeMap::new();
     for (event, texts) in events {
-        let LedgerEvent { id, product, mut user, sequence, mut time_ms, .. } = *event;
+        let LedgerEvent { id, product, mut user, mut sequence, mut time_ms, .. } = *event;
+        let hold = rows.get(&(0, id.0)).filter(|row| row.state == Held);
         let (key, state, detail) = match event.change {
             LedgerChange::Reserved { deadline_ms } => {
                 time_ms = deadline_ms;
-                ((0, id.0), Held, 100)
+                ((0, id.0), Held, deadline_ms.saturating_sub(event.time_ms) as u32)
             }
             LedgerChange::Extended { deadline_ms } => {
-                rows.entry((0, id.0)).and_modify(|row| row.time_ms = deadline_ms);
-                continue;
+                let began_ms = hold.map_or(time_ms, |row| row.time_ms - u64::from(row.detail));
+                sequence = hold.map_or(0, |row| row.sequence);
+                time_ms = deadline_ms;
+                ((0, id.0), Held, deadline_ms.saturating_sub(began_ms) as u32)
             }
             LedgerChange::Confirmed | LedgerChange::ConfirmedAs(_) => ((0, id.0), Confirmed, 0),
             LedgerChange::Cancelled { reason } => ((0, id.0), Cancelled, reason),
-            LedgerChange::Expired => ((0, id.0), Expired, 0),
+            LedgerChange::Expired => {
+                time_ms = hold.map_or(time_ms, |row| row.time_ms);
+                ((0, id.0), Expired, hold.map_or(UNKNOWN_DEADLINE, |_| 0))
+            }
             LedgerChange::Returned(units) => {
                 ((1, sequence.into()), Applied, units.detail() as u32 & 3)
             }

@@ -145,7 +145,7 @@ impl ModelApplier<'_> {
         };
         if let Some(sale) = sale.filter(|sale| self.state.lines.contains_key(sale)) {
             if self.forgives() {
-                self.line_mut(sale).end_lost_turn(record.user);
+                self.spend_lost_places(sale, record.user);
             }
             self.use_ticket_of(sale, record.user);
             self.line_mut(sale).end_wish(record.user);

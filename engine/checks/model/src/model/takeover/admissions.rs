@@ -1,13 +1,15 @@
-//! The events about the tiers of holds and about moved tickets, and how a takeover repeats them
+//! The events about the tiers of holds and about tickets, and how a takeover repeats them
 //! (`docs/reference/events.md`).
 
-use sluice_protocol::definition::{Definition, HoldTier, TicketMove};
+use sluice_protocol::Answer;
+use sluice_protocol::definition::{Definition, HoldTier, TicketMove, TicketUse};
 use sluice_protocol::event::EventKind;
 use sluice_protocol::restore::TakeOverItem;
 use sluice_protocol::sale::SaleName;
 
 use super::row::id_of;
 use crate::model::applier::ModelApplier;
+use crate::model::cart_plan::ticket_marks;
 
 impl ModelApplier<'_> {
     /// Call it for each line of a new hold, after the events of all lines.
@@ -37,12 +39,34 @@ impl ModelApplier<'_> {
         }
     }
 
+    /// Call it after all other events of the hold that has used a single-use ticket.
+    pub(in crate::model) fn record_ticket_use(&mut self, ticket_id: u128, order: u128) {
+        if self.state.records_admissions && self.format >= 5 {
+            let product = self.shop().lines(order)[0].1.product;
+            let used = TicketUse::new(ticket_id.into(), order.into());
+            self.record_change(EventKind::TermsChanged, product, &Definition::TicketUse(used));
+        }
+    }
+
+    /// Returns whether the ticket was unused.
+    pub(super) fn repeat_ticket_use(&mut self, used: &TicketUse) -> Result<bool, Answer> {
+        let is_unused = self.shop().is_unused_ticket(used.ticket().0);
+        if is_unused {
+            self.check_space(2).map_or(Ok(()), Err)?;
+            self.store_marks(ticket_marks(used.ticket().0, used.order().0));
+        }
+        Ok(is_unused)
+    }
+
     /// Returns whether the giver had the ticket.
     pub(super) fn repeat_ticket_move(&mut self, ticket: &TicketMove) -> bool {
         let (giver, receiver) = (ticket.giver().0, ticket.receiver().0);
         let had_ticket = self.owns_ticket(ticket.name, giver);
-        let Some(line) = self.state.lines.get_mut(&ticket.name) else { return false };
-        line.end_lost_turn(giver);
+        if !self.state.lines.contains_key(&ticket.name) {
+            return false;
+        }
+        self.spend_lost_places(ticket.name, giver);
+        let line = self.line_mut(ticket.name);
         if giver == receiver {
             line.public.used += u64::from(had_ticket);
         } else if had_ticket {

@@ -20,7 +20,9 @@ impl ModelApplier<'_> {
     pub(super) fn repeat_change(&mut self, item: &TakeOverItem) -> Result<bool, Answer> {
         let (id, sequence) = (item.product().0, item.sequence());
         let (note, restore) = (self.texts.fields().note.to_vec(), &self.state.restore);
-        let Some(definition) = Definition::decode(&note) else {
+        let is_known =
+            |it: &Definition<'_>| self.format >= 5 || !matches!(it, Definition::TicketUse(_));
+        let Some(definition) = Definition::decode(&note).filter(is_known) else {
             let high = restore.gap_end();
             return Err(Answer::invalid(self.at, RefusedField::Event, sequence, 0, high));
         };
@@ -86,6 +88,7 @@ impl ModelApplier<'_> {
             Definition::Seal => has_event(self.seal(id)),
             Definition::Retire => self.repeat_retirement(id),
             Definition::TicketMove(ticket) => Ok(self.repeat_ticket_move(ticket)),
+            Definition::TicketUse(used) => self.repeat_ticket_use(used),
             Definition::DropPiece(head, piece) => {
                 self.repeat_piece(head, piece).map_err(|refusal| refusal.answer(self.at))
             }
@@ -225,6 +228,7 @@ fn changed_part(definition: &Definition<'_>, product: u64, sequence: u64) -> Opt
         Definition::TicketMove(it) => Some(CataloguePart::TicketOf(it.name, it.giver().0)),
         Definition::DropPiece(head, _) => Some(CataloguePart::Drop(head.name, head.topic)),
         Definition::HoldTier(_)
+        | Definition::TicketUse(_)
         | Definition::Restock
         | Definition::WriteOff
         | Definition::Seal

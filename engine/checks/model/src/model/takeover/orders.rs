@@ -9,6 +9,7 @@ use sluice_protocol::ReservationState::{Cancelled, Confirmed, Expired, Held};
 use sluice_protocol::basket::{REASON_CHANGED, line_id};
 use sluice_protocol::limits::{HOLD_AGE_MS_MAX, QUANTITY_MAX, STOCK_MAX};
 use sluice_protocol::restore::TakeOverItem;
+use sluice_protocol::restore::rows::UNKNOWN_DEADLINE;
 use sluice_protocol::text::TextFields;
 use sluice_protocol::{Answer, RefusedField, ReservationState, Status};
 
@@ -65,7 +66,9 @@ impl ModelApplier<'_> {
             self.check_space(lines.len() * keys.len()).map_or(Ok(()), Err)?;
             lines.iter().for_each(|(id, _)| self.replace_keys(*id, &keys));
         }
-        self.rewind(first.sequence(), first.time_ms());
+        let is_undated = self.format >= 5 && state == Expired && first.detail() == UNKNOWN_DEADLINE;
+        let latest_ms = if is_undated { lines[0].1.deadline_ms } else { u64::MAX };
+        self.rewind(first.sequence(), first.time_ms().min(latest_ms));
         self.end_lines(lines, state, first.detail());
         if state == Confirmed {
             self.end_unpaid_holds(lines);
@@ -263,10 +266,17 @@ impl ModelApplier<'_> {
         (id, record)
     }
 
-    /// Gives a hold the deadline of its row, if that is later. Returns whether it is.
+    /// Gives a hold the deadline of its row, if that is later. From format 5 on, its start only
+    /// ever gets earlier. Returns whether the hold has changed.
     fn repeat_extension(&mut self, lines: &[StoredLine], first: &TakeOverItem) -> bool {
-        let (began_ms, deadline_ms) = self.hold_times_ms(first);
-        if deadline_ms <= lines[0].1.deadline_ms {
+        let (mut began_ms, deadline_ms) = self.hold_times_ms(first);
+        let hold = lines[0].1;
+        if self.format >= 5 {
+            let earliest_ms = deadline_ms.saturating_sub(HOLD_AGE_MS_MAX.into());
+            began_ms = began_ms.min(hold.began_ms).max(earliest_ms);
+        }
+        let is_older = self.format >= 5 && began_ms < hold.began_ms;
+        if deadline_ms < hold.deadline_ms || (deadline_ms == hold.deadline_ms && !is_older) {
             return false;
         }
         for (id, old) in lines {

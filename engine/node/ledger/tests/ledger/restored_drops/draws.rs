@@ -13,12 +13,12 @@ fn with_room(calendar: DropCalendar) -> DropChange {
     change
 }
 
-fn line(shop: &DropShop) -> LineView {
+pub(super) fn line(shop: &DropShop) -> LineView {
     shop.observed.ledger.line(name("day")).unwrap()
 }
 
 /// A shop whose draw is in this minute, and the one from its backup.
-fn lost_and_restored(minute: u64) -> (DropShop, DropShop) {
+pub(super) fn lost_and_restored(minute: u64) -> (DropShop, DropShop) {
     let mut lost = DropShop::new();
     lost.change("day", &with_room(once(minute..200)));
     let restored = lost.back_up();

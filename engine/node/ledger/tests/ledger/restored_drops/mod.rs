@@ -3,16 +3,19 @@
 //! - `twin`: a random shop that was lost, against the one that was not
 //! - `records`: records that lack stamps, changes or pieces
 //! - `draws`: which keys a restored drop may use
+//! - `waiting`: users who have joined after the backup
 
 mod draws;
 mod records;
 mod twin;
+mod waiting;
 
+use std::collections::BTreeMap;
 use std::ops::Range;
 use std::time::Duration;
 
 use sluice_ledger::command::CommandBatch as Batch;
-use sluice_ledger::effect::LedgerEvent;
+use sluice_ledger::effect::{LedgerChange, LedgerEvent};
 use sluice_ledger::settings::LedgerSettings;
 use sluice_protocol::drops::{
     CommitDropItem, DropCalendar, DropChange, DropPartItem, DropStatus, DropSubject, DropTerms,
@@ -41,6 +44,8 @@ const SOCKS: u64 = 3;
 struct DropShop {
     observed: ObservedLedger,
     events: Vec<(LedgerEvent, Texts)>,
+    /// When each hold began, also before the backup.
+    starts_ms: BTreeMap<u128, u64>,
 }
 
 fn name(text: &str) -> SaleName {
@@ -86,7 +91,7 @@ impl DropShop {
         puts[..2].iter_mut().for_each(|put| put.opens_ms = NEVER);
         observed
             .apply(START, vec![Batch::PutProduct(puts.into()), Batch::RecordCatalogue(vec![0])]);
-        Self { observed, events: Vec::new() }
+        Self { observed, events: Vec::new(), starts_ms: BTreeMap::new() }
     }
 
     fn now_ms(&self) -> u64 {
@@ -96,6 +101,9 @@ impl DropShop {
     fn apply_at(&mut self, time_ms: u64, batches: Vec<Batch>) -> Vec<Answer> {
         let effects = self.observed.apply(time_ms, batches);
         self.events.extend(effects.events_with_texts());
+        let holds =
+            effects.events.iter().filter(|it| matches!(it.change, LedgerChange::Reserved { .. }));
+        self.starts_ms.extend(holds.map(|event| (event.id.0, event.time_ms)));
         effects.answers
     }
 
@@ -139,12 +147,16 @@ impl DropShop {
     /// Returns the shop that is restored from this backup.
     fn back_up(&mut self) -> Self {
         self.events.clear();
-        Self { observed: self.observed.restored(), events: Vec::new() }
+        Self { observed: self.observed.restored(), events: Vec::new(), starts_ms: BTreeMap::new() }
     }
 
     fn catch_up(&mut self, lost: &Self) -> Vec<Answer> {
         self.apply_at(lost.now_ms(), Vec::new());
-        let answers = take_over(&mut self.observed, &runs_of(&lost.events));
+        let mut runs = runs_of(&lost.events);
+        let changed = runs.iter().filter(|run| run.items[0].version() > 1);
+        let older = changed.filter_map(|run| run.begun_at(lost.starts_ms[&run.items[0].id().0]));
+        runs.extend(Vec::from_iter(older));
+        let answers = take_over(&mut self.observed, &runs);
         self.send(vec![Batch::Resume(vec![ResumeItem::caught_up(0).with_catalogue()])]);
         answers
     }

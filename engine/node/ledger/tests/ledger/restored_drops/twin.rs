@@ -1,10 +1,10 @@
 //! A random shop is lost, restored and caught up. It must then show the same drops as the shop that
-//! was not lost, and give the same answers.
+//! was not lost, and give the same answers with the same deadlines, also to late copies.
 
 use std::collections::BTreeSet;
 
 use sluice_ledger::command::{
-    BasketCommand, CommandBatch as Batch, ReserveCommand, SaleCommand, TicketVerdict,
+    BasketCommand, CancelCommand, CommandBatch as Batch, ReserveCommand, SaleCommand, TicketVerdict,
 };
 use sluice_protocol::basket::ReturnItem;
 use sluice_protocol::drops::{
@@ -15,7 +15,7 @@ use sluice_protocol::key_limit::{KeyLimit, KeyLimitItem};
 use sluice_protocol::replacement::ReplaceItem;
 use sluice_protocol::sale::{PutSaleItem, SaleChange};
 use sluice_protocol::text::{BuyerKey, KeyKind, TextFields};
-use sluice_protocol::{Answer, Status};
+use sluice_protocol::{Answer, ReservationState, Status};
 
 use super::{
     BOOTS, DropShop, HOUR, MINUTE, SHOES, SOCKS, START, every, hourly, name, once, steering,
@@ -34,6 +34,8 @@ struct DropHistory {
     last_id: u128,
     /// The id and the version of the last orders.
     orders: Vec<(u128, u16)>,
+    /// The requests that have made holds.
+    accepted: Vec<Vec<Batch>>,
 }
 
 /// A linear congruential generator.
@@ -54,13 +56,19 @@ fn card(value: &str) -> BuyerKey {
     BuyerKey::new(&[7; 32], "card", value).unwrap()
 }
 
+/// The status. For a hold, also its deadline, and the latest one if an extension was too long.
+fn outcome(answer: &Answer) -> (Status, Option<[u64; 2]>) {
+    let [_, times_ms @ ..] = answer.numbers();
+    (answer.status().unwrap(), (answer.state() == ReservationState::Held).then_some(times_ms))
+}
+
 impl DropHistory {
     fn begin(seed: u64) -> (Self, DropShop) {
         println!("seed {seed}");
         let mut shop = DropShop::new();
         let sale = PutSaleItem::new(name("sale"), SaleChange::default());
         shop.send(vec![Batch::Sales(vec![SaleCommand::Put(sale)])]);
-        (Self { dice: Dice(seed), last_id: 0, orders: Vec::new() }, shop)
+        (Self { dice: Dice(seed), last_id: 0, orders: Vec::new(), accepted: Vec::new() }, shop)
     }
 
     /// Sends the next request to all shops, which must answer alike.
@@ -70,24 +78,24 @@ impl DropHistory {
         let batches = match self.dice.pick(&[0, 1, 2, 3, 4, 5, 6, 7]) {
             0 => self.change(shops[0]),
             1 => self.steer(),
-            _ => self.order(),
+            _ => self.order(time_ms),
         };
         let mut answers = shops.iter_mut().map(|shop| {
             shop.apply_at(time_ms, Vec::new());
-            Vec::from_iter(
-                shop.apply_at(time_ms, batches.clone()).iter().filter_map(Answer::status),
-            )
+            Vec::from_iter(shop.apply_at(time_ms, batches.clone()).iter().map(outcome))
         });
         let first = answers.next().unwrap();
         answers.for_each(|other| assert_eq!(other, first, "{batches:?}"));
-        if let (Some(Batch::Basket(items)), Status::Reserved) = (batches.last(), first[0]) {
+        let (status, _) = first[0];
+        if let (Some(Batch::Basket(items)), Status::Reserved) = (batches.last(), status) {
             self.orders.truncate(3);
             self.orders.insert(0, (items[0].reserve.id, items[0].version));
+            self.accepted.push(batches);
         }
-        first[0]
+        status
     }
 
-    fn order(&mut self) -> Vec<Batch> {
+    fn order(&mut self, time_ms: u64) -> Vec<Batch> {
         self.last_id += 1;
         let id = self.last_id;
         if self.orders.is_empty() {
@@ -95,7 +103,7 @@ impl DropHistory {
         }
         let (order, version) = self.dice.pick(&self.orders);
         let whole = ReturnItem::new(id.into(), order.into(), None);
-        match self.dice.pick(&[0, 0, 0, 1, 2, 3, 4, 4, 4, 4, 4]) {
+        match self.dice.pick(&[0, 0, 0, 1, 2, 3, 4, 4, 5, 6, 6, 6, 6, 6]) {
             0 => vec![Batch::Confirm(vec![order])],
             1 => self.basket(order, version + 1),
             2 => vec![Batch::Return(vec![whole.with_terms(false, self.dice.pick(&[false, true]))])],
@@ -104,6 +112,8 @@ impl DropHistory {
                     .map(|it| ReplaceItem::exchange(whole.with_line(it.into(), 1, 2), true));
                 vec![Batch::ReplaceOrder(vec![old, new.for_new_order()])]
             }
+            4 => vec![Batch::Extend(vec![(order, time_ms + self.dice.pick(&[6, 31]) * MINUTE)])],
+            5 => self.accepted[self.dice.below(self.accepted.len())].clone(),
             _ => self.basket(id, 1),
         }
     }
@@ -227,6 +237,25 @@ fn assert_alike(restored: &DropShop, lost: &DropShop) {
     shown(restored).iter().zip(&shown(lost)).for_each(|(own, other)| assert_eq!(own, other));
 }
 
+/// Compares the times of all holds. An expiry from before the restore is final, so the lost shop
+/// makes it final too.
+fn compare_holds(restored: &mut DropShop, lost: &mut DropShop) {
+    for id in Vec::from_iter(lost.starts_ms.keys().copied()) {
+        let [own, other] = [&mut *restored, &mut *lost].map(|shop| {
+            let refusal = shop.apply_at(0, vec![Batch::Extend(vec![(id, START + 999 * HOUR)])])[0];
+            let (state, hold) = shop.observed.ledger.reservation(id.into()).unwrap();
+            (state, hold.deadline_ms, hold.ended_ms, outcome(&refusal))
+        });
+        assert_eq!(own, other, "{id}");
+        let (state, hold) = restored.observed.ledger.reservation(id.into()).unwrap();
+        let gap_end = restored.observed.ledger.restore_status().unwrap().gap_end();
+        if state == ReservationState::Expired && hold.sequence <= gap_end {
+            assert_eq!(restored.apply_at(0, vec![Batch::Confirm(vec![id])])[0].state(), state);
+            lost.send(vec![Batch::Cancel(vec![CancelCommand { id, reason: 0 }])]);
+        }
+    }
+}
+
 #[test]
 fn a_restored_shop_has_the_drops_and_gives_the_answers_of_its_twin() {
     let mut statuses = BTreeSet::new();
@@ -250,8 +279,7 @@ fn a_restored_shop_has_the_drops_and_gives_the_answers_of_its_twin() {
         restored.resume();
         lost.apply_at(time_ms, Vec::new());
         assert_alike(&restored, &lost);
-        // A hold that has expired before a restore cannot be paid late.
-        history.orders.clear();
+        compare_holds(&mut restored, &mut lost);
         for _ in 0..40 {
             statuses.insert(history.step(&mut [&mut lost, &mut restored]).name());
         }
