@@ -38,13 +38,20 @@ fn the_backup_of_the_fourth_release_opens_whole() {
 }
 
 #[test]
-fn the_followed_events_of_the_fourth_release_are_caught_up() {
+fn the_backup_of_the_fifth_release_opens_whole() {
+    run(restore_whole_backup("93e47def"));
+}
+
+#[test]
+fn the_followed_events_of_each_release_are_caught_up() {
     run(async {
-        let mut site = OperatorSite::within(unpack("eeea3107", "followed.tar.gz"));
-        site.ok("restore backups --data new --backup-key-file backup.key --trust-clock");
-        let _node = site.serve("new", "--clock-sync-wait 0s").await;
-        site.ok("reconcile --catch-up --messages backups");
-        assert_answers(&site, &read("eeea3107", "followed.jsonl"));
+        for release in ["eeea3107", "93e47def"] {
+            let mut site = OperatorSite::within(unpack(release, "followed.tar.gz"));
+            site.ok("restore backups --data new --backup-key-file backup.key --trust-clock");
+            let _node = site.serve("new", "--clock-sync-wait 0s").await;
+            site.ok("reconcile --catch-up --messages backups");
+            assert_answers(&site, &read(release, "followed.jsonl"));
+        }
     });
 }
 
@@ -94,6 +101,11 @@ fn each_directory_of_the_third_release_is_recovered() {
 #[test]
 fn each_directory_of_the_fourth_release_is_recovered() {
     run(recover_each_directory("eeea3107"));
+}
+
+#[test]
+fn each_directory_of_the_fifth_release_is_recovered() {
+    run(recover_each_directory("93e47def"));
 }
 
 async fn recover_each_directory(release: &str) {

@@ -44,6 +44,12 @@ async fn the_sink_continues_the_tables_of_the_fourth_release() {
     assert_postgres_sink_continues("eeea3107", 9).await;
 }
 
+#[tokio::test]
+#[ignore = "needs PostgreSQL: apt-get install --no-install-recommends postgresql"]
+async fn the_sink_continues_the_tables_of_the_fifth_release() {
+    assert_postgres_sink_continues("93e47def", 12).await;
+}
+
 #[cfg(feature = "mysql")]
 #[tokio::test]
 #[ignore = "needs MariaDB: run `.ci/run only connector_servers`"]
@@ -58,6 +64,13 @@ async fn the_sink_continues_the_mysql_tables_of_the_fourth_release() {
     assert_mysql_sink_continues("eeea3107", 9).await;
 }
 
+#[cfg(feature = "mysql")]
+#[tokio::test]
+#[ignore = "needs MariaDB: run `.ci/run only connector_servers`"]
+async fn the_sink_continues_the_mysql_tables_of_the_fifth_release() {
+    assert_mysql_sink_continues("93e47def", 12).await;
+}
+
 #[tokio::test]
 #[ignore = "needs nats-server: apt-get install --no-install-recommends nats-server"]
 async fn the_relay_continues_the_stream_of_the_third_release() {
@@ -68,6 +81,12 @@ async fn the_relay_continues_the_stream_of_the_third_release() {
 #[ignore = "needs nats-server: apt-get install --no-install-recommends nats-server"]
 async fn the_relay_continues_the_stream_of_the_fourth_release() {
     assert_relay_continues("eeea3107", "stopped").await;
+}
+
+#[tokio::test]
+#[ignore = "needs nats-server: apt-get install --no-install-recommends nats-server"]
+async fn the_relay_continues_the_stream_of_the_fifth_release() {
+    assert_relay_continues("93e47def", "stopped").await;
 }
 
 async fn assert_postgres_sink_continues(release: &str, returns: u64) {

@@ -46,6 +46,7 @@ const COPIES: &[(&str, u32)] = &[
     ("856d6e24/examples/consumer.rs", 0xf2a0_465b),
     ("856d6e24/examples/python_client.py", 0xe1ae_8b8b),
     ("eeea3107/examples/loyalty_points.rs", 0x49f1_a0b6),
+    ("93e47def/examples/python_client.py", 0x0851_b106),
 ];
 
 /// Released examples that the test program `command_line` runs in their original place, with the
@@ -225,9 +226,11 @@ fn the_first_python_client_gets_the_answers_of_its_release() {
 
 #[test]
 #[ignore = "needs python3"]
-fn the_third_python_client_gets_the_answers_of_its_release() {
-    let recorded = read("856d6e24", "python-answers.txt");
-    assert_eq!(python_answers("856d6e24"), recorded.lines().collect::<Vec<_>>());
+fn each_later_python_client_gets_the_answers_of_its_release() {
+    for release in ["856d6e24", "93e47def"] {
+        let recorded = read(release, "python-answers.txt");
+        assert_eq!(python_answers(release), recorded.lines().collect::<Vec<_>>(), "{release}");
+    }
 }
 
 /// Runs the client for the native protocol. Returns the status and the state of each answer.

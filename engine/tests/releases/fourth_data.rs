@@ -1,73 +1,114 @@
-//! Opens the data directories of the fourth release (eeea3107), applies its drop files, and shows
-//! the cookies of its door to a door of this build. The ledger has format 3.
+//! Opens the data directories of the releases from the fourth on, applies their drop files, and
+//! shows the cookies of their doors to a door of this build.
 //!
-//! `recorder/customers.sh` and `recorder/drops.sh` list what it has beyond the third release.
+//! | release | format of the ledger | what it adds, in `recorder/` |
+//! |---|---|---|
+//! | eeea3107 | 3 | `customers.sh`, and files with the key `sale` |
+//! | 93e47def | 4 | `rounds.sh`, `drops.sh`, and the prepared folder |
 
 use std::fs;
 use std::io::{BufRead, BufReader};
-use std::process::Stdio;
+use std::path::Path;
+use std::process::{Command, Stdio};
 
-use serde_json::Value;
+use serde_json::{Value, json};
 use sluice_testkit::until;
 
 use crate::destinations::ConsumerProcess;
+use crate::first_data_files::contents;
+use crate::recorded::unpack;
 use crate::recorded_nodes::RecordedNodes;
 use crate::replay::replay;
 use crate::surface::visitor::ReleasedVisitor;
 
-const RELEASE: &str = "eeea3107";
+const RELEASES: [&str; 2] = ["eeea3107", "93e47def"];
 
 #[tokio::test]
 async fn a_node_that_was_stopped_opens_whole() {
-    replay(RELEASE, "stopped").await;
+    replay_each("stopped").await;
 }
 
 #[tokio::test]
 async fn a_node_that_was_killed_opens_whole() {
-    replay(RELEASE, "killed").await;
+    replay_each("killed").await;
 }
 
 #[tokio::test]
 async fn a_node_with_its_log_in_sled_opens_whole() {
-    replay(RELEASE, "sled").await;
+    replay_each("sled").await;
 }
 
 #[tokio::test]
 async fn a_cluster_with_a_replaced_node_opens_whole() {
-    replay(RELEASE, "cluster").await;
+    replay_each("cluster").await;
 }
 
 #[tokio::test]
 async fn the_holds_of_a_node_that_was_down_for_years_expire() {
-    replay(RELEASE, "aged").await;
+    replay_each("aged").await;
 }
 
 #[tokio::test]
 async fn a_node_that_was_restored_and_has_caught_up_opens_whole() {
-    replay(RELEASE, "restored").await;
+    replay_each("restored").await;
 }
 
 #[tokio::test]
 async fn each_drop_file_has_the_same_result() {
-    replay(RELEASE, "drops").await;
+    replay_each("drops").await;
 }
 
 #[tokio::test]
 async fn a_door_accepts_the_released_cookies_template_and_texts() {
-    let nodes = RecordedNodes::open(RELEASE, "drops").await;
+    check_door("eeea3107", "--sale running --protect /checkout", "/_sluice", 3).await;
+    check_door("93e47def", "--rules rules.toml", "/_sluice/rooms/running", 4).await;
+}
+
+#[test]
+#[ignore = "needs faketime"]
+fn a_prepared_folder_keeps_its_secrets_and_gets_another_host() {
+    let dir = unpack("93e47def", "prepared.tar.gz");
+    let root = dir.path().join("production");
+    let prepare = |flags: &[&str]| {
+        // The recorded certificates are valid only in this year.
+        let mut command = Command::new("faketime");
+        command.args(["2200-02-01", env!("CARGO_BIN_EXE_sluice"), "prepare", "--json"]);
+        let output = command.arg(&root).args(flags).output().unwrap();
+        assert!(output.status.success(), "{output:?}");
+        let report: Value = serde_json::from_slice(&output.stdout).unwrap();
+        assert_eq!(report["warnings"], json!([]));
+    };
+    let sources = || ["shared", "tokens", "certificates"].map(|name| contents(&root.join(name)));
+    let recorded = sources();
+    prepare(&[]);
+    assert!(sources() == recorded, "a file of the operator has changed");
+
+    let secret = recorded[0][Path::new("node/cluster.secret")];
+    prepare(&["--host", "db4,db5", "--renew"]);
+    assert!(contents(&root.join("hosts/db5")).values().any(|file| *file == secret));
+}
+
+async fn replay_each(name: &str) {
+    for release in RELEASES {
+        replay(release, name).await;
+    }
+}
+
+/// The door of the release has given the shop `header_count` headers.
+async fn check_door(release: &str, rules: &str, api: &str, header_count: usize) {
+    let nodes = RecordedNodes::open(release, "drops").await;
     let file = |name: &str| fs::read_to_string(nodes.dir.path().join(name)).unwrap();
-    let mut command = nodes.command(
-        "door --sale running --protect /checkout --listen 127.0.0.1:0 --trusted-proxy 127.0.0.1 \
-         --template page.html --language-file de.json",
-    );
+    let mut command = nodes.command(&format!(
+        "door {rules} --listen 127.0.0.1:0 --trusted-proxy 127.0.0.1 \
+         --template page.html --language-file de.json"
+    ));
     let mut door = ConsumerProcess(command.stdout(Stdio::piped()).spawn().unwrap());
     let line = BufReader::new(door.0.stdout.as_mut().unwrap()).lines().next().unwrap().unwrap();
     let started: Value = line.parse().unwrap();
     let url = started["url"].as_str().expect(&line);
     let send = |request: &str| ReleasedVisitor::default().send(url, request);
-    let state = |cookies: &str| {
-        send(&format!("POST /_sluice/me | Cookie: {cookies}")).json()["state"].take()
-    };
+    let state =
+        |cookies: &str| send(&format!("POST {api}/me | Cookie: {cookies}")).json()["state"].take();
     until("the door", async || state("none=1") == "new").await;
 
     assert_eq!(state(&file("waiting.cookies")), "waiting");
@@ -75,9 +116,9 @@ async fn a_door_accepts_the_released_cookies_template_and_texts() {
     let answer = send(&format!("{question} | Cookie: {}", file("admitted.cookies")));
     let recorded = file("admitted.headers");
     let same = recorded.lines().filter(|header| answer.head.contains(header));
-    assert_eq!(same.count(), 3, "{recorded}{answer:?}");
+    assert_eq!(same.count(), header_count, "{recorded}{answer:?}");
 
-    let page = send("GET /_sluice/wait").body;
+    let page = send(&format!("GET {api}/wait")).body;
     assert!(page.contains("Our own page") && page.contains("de: One moment"), "{page}");
     assert!(!page.contains("{{"), "{page}");
 }

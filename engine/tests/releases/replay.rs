@@ -44,7 +44,7 @@ pub async fn replay_on(
             continue;
         }
         let command = &edit(step["command"].as_str().unwrap());
-        let what = format!("{name}.jsonl:{line}: {command}");
+        let what = format!("{release}/{name}.jsonl:{line}: {command}");
         let mut recorded = json!({ "code": step["code"], "lines": step["lines"] });
         correct_unlimited_stock(&mut recorded);
         if step["wait"] == true {

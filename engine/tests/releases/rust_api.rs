@@ -21,6 +21,7 @@ const RELEASED: &[&str] = &[
     include_str!("data/71fa258f/rust-api.txt"),
     include_str!("data/856d6e24/rust-api.txt"),
     include_str!("data/eeea3107/rust-api.txt"),
+    include_str!("data/93e47def/rust-api.txt"),
 ];
 
 /// In the order of their dependencies.

@@ -6,9 +6,9 @@ write_drops() {
     cp "${here:?}"/drops/* .
     iconv -f utf-8 -t windows-1252 "$here"/drops/stock.csv >stock.csv
     change apply running.toml
-    env "${clock[@]:?}" "${binary:?}" sale export running --time-zone Asia/Tokyo >exported.toml
+    env "${clock[@]:?}" "${binary:?}" drop export running --time-zone Asia/Tokyo >exported.toml
     "$binary" door texts | jq 'map_values("de: " + .)' >de.json
-    start door env "${clock[@]}" "$binary" door --json --sale running --protect /checkout --work 1 \
+    start door env "${clock[@]}" "$binary" door --json --rules rules.toml --work 1 \
         --listen 127.0.0.1:0 --trusted-proxy 127.0.0.1
     door=$(ready door url)
     enter admitted
@@ -36,12 +36,14 @@ enter() {
 # apply OUTCOME ARGUMENTS…: the plan is text for people, so the steps after it show the result.
 apply() { only='{ok, outcome, error, line} | del(.[] | nulls)' step "$1" apply "${@:2}"; }
 
-# report_drop SALE PRODUCT…
+# report_drop DROP PRODUCT…
 report_drop() {
     local product
-    # These depend on chance, on the order of the requests, or on the advice of `sale check`.
+    # These depend on chance, on the order of the requests, or on the advice of `drop check`.
     # shellcheck disable=SC2034 # `step` reads it.
     local only='del(.commitment, .line_id, .line_id_str, .product_number, .ready)'
+    step - drop show "$1"
+    step - drop results "$1"
     step - sale show "$1"
     step - sale key-limits "$1"
     step - line show "$1"
@@ -64,8 +66,8 @@ report_drops() {
     apply applied changed.toml --change-stock=SHOE --prune
     report_drop all-keys SHOE
     only='{products: [.products[] | {product}]}' step - sale product list all-keys
-    only='{ok}' step - sale close all-keys
     apply not_possible next.toml
-    apply applied next.toml --move-products
+    only='{ok}' step - drop end all-keys --yes
+    apply applied next.toml
     report_drop next SHOE
 }

@@ -27,8 +27,6 @@ write_old_orders() {
 }
 
 write_orders() {
-    local order
-    for order in OLD-{1..6}; do wait_until shows '.state != "confirmed" and .outcome != "confirmed"' show "$order"; done
     write_names
     write_checkouts
     write_counts
@@ -160,6 +158,7 @@ report_backup() {
     step - product list
     step - sale show sizes
     step - ban list
+    report_results
     for name in packers mail; do only='{cursor, dead_letters}' step - group show "$name"; done
 }
 
@@ -169,6 +168,8 @@ report_restored() {
     step - show LATE-1
     step - group show postgres-sink
     step - ban show zed
+    report_results
+    step confirmed cart confirm late TEE --user oz
     restart TERM
     step limit_reached reserve LIMITED --user oz --id NEW-1
     step 'done' return LATE-1 PLAIN --user oz --id RETURN-3

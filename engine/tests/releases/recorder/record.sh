@@ -1,5 +1,6 @@
 #!/usr/bin/env bash
-# Records the data directories, backups, drop files, the sinks' tables and the NATS stream of a release:
+# Records the data directories, backups, drop files, the prepared folder, the sinks' tables and the
+# NATS stream of a release:
 #
 #     engine/tests/releases/recorder/record.sh BINARY engine/tests/releases/data/COMMIT
 #
@@ -23,6 +24,8 @@ source "$here/orders.sh"
 source "$here/customers.sh"
 # shellcheck source-path=SCRIPTDIR source=drops.sh
 source "$here/drops.sh"
+# shellcheck source-path=SCRIPTDIR source=rounds.sh
+source "$here/rounds.sh"
 
 export SLUICE_TOKEN_FILE=admin.token SLUICE_SERVER SLUICE_OPS SLUICE_CLUSTER
 
@@ -96,11 +99,13 @@ follow_later_sales() {
     wait_until compgen -G "$backups/*.jsonl"
     write_after_backup
     write_catalogue_after_backup
+    write_rounds_after_backup
     wait_until grep -r "\"sequence\":$(last_event)\b" "$backups"
     stop follower TERM
     (cd "$backups"/.. && pack followed)
     kind=followed only='{products: [.products[] | {product, free, held, sold}]}' step - product list
     kind=followed only='{user}' step - ban show zed
+    kind=followed only='{held, sold, returned}' step - drop results daily
 }
 
 # Loses the node after a backup and some more sales. A new one catches up from the order table.
@@ -138,7 +143,7 @@ replace_node() {
 }
 
 # Removes the fields that depend on the moment of a command, and the texts for people.
-steady='if has("kind") then . else del(.index, .time, .time_ms) end
+steady='if has("kind") and has("sequence") then . else del(.index, .time, .time_ms) end
     | if .repeated == false then del(.deadline, .deadline_ms) else . end
     | del(.ledger_time_ms, .server_time_ms, .sales[]?.time_ms, .opens_in_ms, .retry_after_ms)
     | del(.wait_ms_min, .wait_ms_likely, .wait_ms_max, .reservations)
@@ -174,6 +179,7 @@ record() {
     write_history
     write_old_orders
     write_old_customers
+    write_old_round "$3"
     stop_nodes TERM
     set_clock "$3-01-03"
     start_nodes
@@ -226,6 +232,20 @@ record_drops() {
     stop_nodes KILL
 }
 
+# The operator has added a relay and a host for the backups.
+record_prepared_folder() {
+    mkdir "$scratch/prepared"
+    cd "$scratch/prepared"
+    set_clock 2200-01-01
+    change prepare production --host db1,db2,db3 --upstream http://shop:8000 --sale air --protect /checkout \
+        --postgres 'postgres://shop@orders/shop?sslrootcert=system'
+    echo 'backup = ["vault"]' >>production/shared/hosts.toml
+    echo 'ARGUMENTS=relay --nats nats://broker:4222' >production/shared/connector/nats.env
+    change prepare production
+    pack prepared
+}
+
+record_prepared_folder
 record_drops
 record aged segments 2023 TERM
 record stopped segments 2200 TERM

@@ -11,7 +11,8 @@ import json
 import subprocess
 import sys
 import tempfile
-from contextlib import closing, suppress
+from contextlib import chdir, closing, suppress
+from pathlib import Path
 
 COMMANDS = """
 product put SHOE --stock 9 --max-hold-age 2h
@@ -53,8 +54,21 @@ exchange D-1 --for PAD --id D-2
 transfer D-2 --to-user dan --id D-3
 explain SHOE --user cy
 forget cy
+product set-stock PAD 20 --id S-1
+product close OLD
+apply weekly.toml --yes
+drop start weekly --yes
+cart hold first TEE=2 PAD --user eve --revision 1 --note gift
+cart confirm first TEE=2 PAD --user eve
+drop pause weekly --message Soon
+drop show weekly
+drop resume weekly
+drop results weekly
+drop list
+drop call-off weekly --yes
 tail --from beginning --no-follow
 """
+DROP_FILE = 'drop = "weekly"\nproducts.TEE = { stock = 9, quota = 5, limit = 2 }\n'
 
 
 async def read_frame(reader: asyncio.StreamReader) -> bytes:
@@ -82,8 +96,9 @@ async def record(binary: str, address: str) -> None:
 
 def main(binary: str) -> None:
     ports = [f"--{port}listen=127.0.0.1:0" for port in ("", "http-", "redis-", "ops-")]
-    with tempfile.TemporaryDirectory() as data:
-        serve = [binary, "serve", "--json", "--log-filter=error", f"--data={data}", *ports]
+    with tempfile.TemporaryDirectory() as folder, chdir(folder):
+        Path("weekly.toml").write_text(DROP_FILE)
+        serve = [binary, "serve", "--json", "--log-filter=error", "--data=data", *ports]
         with subprocess.Popen(serve, stdout=subprocess.PIPE) as server:
             try:
                 address = json.loads(server.stdout.readline())["url"].removeprefix("sluice://")
@@ -95,4 +110,4 @@ def main(binary: str) -> None:
 
 
 if __name__ == "__main__":
-    main(sys.argv[1])
+    main(str(Path(sys.argv[1]).resolve()))

@@ -30,9 +30,15 @@ write_history() {
     change cancel "${kept[forgotten]}"
 }
 
+# A folded order answers as before, so only the number of purchase records shows it.
+has_folded() {
+    curl -sSf --oauth2-bearer "$(cat admin.token)" "$SLUICE_OPS/metrics" |
+        awk '$1 == "sluice_ledger_purchase_records" { count = $2 } END { exit count < 12 }'
+}
+
 # Each kind of command that a log entry can contain.
 write_state() {
-    wait_until shows '.outcome != "confirmed" and .state != "confirmed"' show "${kept[folded]}"
+    wait_until has_folded
     change limits --records-max 20000000 --outcome-retention 36h
     write_products
     write_reservations
@@ -41,6 +47,7 @@ write_state() {
     write_lines
     write_orders
     write_customers
+    write_rounds
     write_groups
 }
 
@@ -192,6 +199,7 @@ report() {
     report_state
     report_orders
     report_customers
+    report_rounds
     restart TERM
     report_retries
     report_access
@@ -202,6 +210,7 @@ report() {
     step - confirm "$(number 50)" --token-file shop.token
     continue_orders
     continue_customers
+    continue_rounds
     restart KILL
     step - product list
     step - product show 10

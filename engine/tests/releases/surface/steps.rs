@@ -18,8 +18,8 @@
 //! and `untyped` that it adds no types, because the timing decides which fields are null. A step
 //! that ends with `until TEXT` is repeated until its output or one of its items contains the text.
 //!
-//! `$new` is a new id. `$id`, `$place`, `$ticket` and `$token` are the last such field of an
-//! output. `$url`, `$ops` and `$peers` belong to the first node, to which all commands connect.
+//! `$new` is a new id. `$id`, `$path`, `$place`, `$ticket` and `$token` are the last such field of
+//! an output. `$url`, `$ops` and `$peers` belong to the first node, to which all commands connect.
 //! `$postgres`, `$nats` and `$shop` start such a server. `$door` is the URL of the door. Nothing
 //! listens at `$closed`.
 
@@ -255,7 +255,7 @@ impl StepRunner<'_> {
     }
 
     fn remember(&mut self, object: &Value) {
-        for name in ["id", "place", "ticket", "token"] {
+        for name in ["id", "path", "place", "ticket", "token"] {
             self.values
                 .extend(object[name].as_str().map(|text| (name.to_owned(), text.to_owned())));
         }

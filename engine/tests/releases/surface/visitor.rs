@@ -36,10 +36,7 @@ impl ReleasedVisitor {
         let mut lines = vec![format!("{route} HTTP/1.0"), "Host: shop.example".to_owned()];
         lines.extend(parts.map(str::to_owned));
         lines.extend(self.cookies.iter().map(|(name, value)| format!("Cookie: {name}={value}")));
-        let body = match route {
-            "POST /_sluice/join" => self.solution.to_string(),
-            _ => String::new(),
-        };
+        let body = if route.ends_with("/join") { self.solution.to_string() } else { String::new() };
         if route.starts_with("POST ") {
             lines.push("Content-Type: application/json".to_owned());
             lines.push(format!("Content-Length: {}", body.len()));

@@ -1,5 +1,5 @@
-//! Upgrades a cluster of the fourth release in the middle of a drop that its own file has made. Its
-//! released door and sink run all the time, and then serve a drop of the new form.
+//! Upgrades a cluster of a release in the middle of a drop that its own file has made. Its released
+//! door and sink run all the time, and then serve the next drop.
 
 #[path = "../../door/visitor.rs"]
 mod visitor;
@@ -79,6 +79,40 @@ fn a_drop_its_door_and_its_sink_of_the_fourth_release_go_on() {
     });
 }
 
+#[test]
+#[ignore = "needs the binary of a release: run `.ci/run thorough`"]
+fn carts_in_a_drop_its_door_and_its_sink_of_the_fifth_release_go_on() {
+    let (old, new) = binaries();
+    run(async {
+        let harness = ClusterHarness::start_with_binary(old.clone(), seed(), &[], &[]).await;
+        let mut shop = UpgradedShop { harness, postgres: PostgresServer::start() };
+        let mut sink = shop.command(&old, &format!("postgres-sink {}", shop.database()));
+        let sink = ConsumerProcess(sink.stdout(Stdio::null()).spawn().unwrap());
+        shop.apply(&old, &RELEASED_FILE.replace("sale =", "drop ="));
+        let doors = [&old, new].map(|binary| shop.start_door(binary, "first"));
+        let mut waiting = [0, 1, 0, 1].map(|door| doors[door].joined());
+        shop.ok(&old, "drop start first --yes");
+        shop.hold_cart(&old, &mut waiting[0], 0);
+
+        for ((node, leader), visitor) in [(1, 2), (2, 1), (3, 1)].into_iter().zip(&mut waiting[1..])
+        {
+            shop.upgrade(node, new, leader).await;
+            shop.hold_cart(&old, visitor, node);
+            shop.ok(new, &format!("cart confirm cart-{0} SHOE --user {0}", node - 1));
+            shop.compare_nodes_and_table(&old).await;
+        }
+        shop.ok(&old, "drop end first --yes");
+        doors.iter().for_each(|door| door.wait_for("phase", "closed"));
+        shop.expect(&old, "drop results first", &json!({ "held": 1, "sold": 3 }));
+        shop.apply(&old, NEW_FILE);
+        shop.ok(&old, "drop start second --yes");
+        shop.hold_cart(&old, &mut shop.start_door(&old, "second").joined(), 4);
+        shop.compare_nodes_and_table(new).await;
+        drop((sink, doors));
+        shop.harness.stop_and_compare().await;
+    });
+}
+
 struct UpgradedDoor {
     address: SocketAddr,
     _process: ConsumerProcess,
@@ -152,6 +186,13 @@ impl UpgradedShop {
         let ready: Value = ready.unwrap().unwrap().parse().unwrap();
         let address = ready["url"].as_str().unwrap().split('/').nth(2).unwrap().parse().unwrap();
         UpgradedDoor { address, _process: process }
+    }
+
+    fn hold_cart(&self, binary: &Path, visitor: &mut Visitor, user: u64) {
+        visitor.wait_for("admitted");
+        let seen = visitor.get("/checkout");
+        let ticket = seen.seen_by_shop("sluice-ticket").unwrap();
+        self.ok(binary, &format!("cart hold cart-{user} SHOE --user {user} --ticket {ticket}"));
     }
 
     /// Waits for the turn of a visitor, and returns the outcome of the shop's reserve.
