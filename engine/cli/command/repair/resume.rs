@@ -58,10 +58,12 @@ impl ResumeArgs {
             let answer = client.resume_sales(item.with_gone_nodes(old_nodes.fingerprint())).await?;
             let status = client.restore_status().await?.ok_or_else(not_restored)?;
             let fields = missing_from(&status);
+            let hidden: &[&str] = if status.is_lossless() { &["missing_from_ms"] } else { &[] };
             Ok(risks.add_to(match answer.status() {
                 Some(Status::Done) => old_nodes.describe(
                     CommandOutput::success("selling", fields)
-                        .field("changed", answer.has_changed()),
+                        .field("changed", answer.has_changed())
+                        .hide(hidden),
                 ),
                 Some(Status::WrongPhase) => CommandOutput::refusal("not_caught_up", fields).note(
                     "Run `sluice reconcile --catch-up` first. Without any record of the orders, \
