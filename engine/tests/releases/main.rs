@@ -13,6 +13,7 @@
 #[path = "../harness/mod.rs"]
 mod harness;
 
+mod aborted_node;
 mod backups;
 mod destinations;
 mod examples;

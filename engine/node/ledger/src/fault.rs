@@ -117,6 +117,8 @@ mutants! {
     BasketSlipsLimit = "basket_slips_limit", Replaced;
     /// The limit of a drop counts what a user has bought in earlier drops.
     RoundKeepsBuyers = "round_keeps_buyers", Occurred;
+    /// A command goes on to use a drop that it has just removed, so each replica aborts.
+    ForgottenDropUsed = "forgotten_drop_used", Occurred;
     /// Held units do not count towards the quota of a drop.
     QuotaIgnoresHolds = "quota_ignores_holds", Proves("replicas");
     /// The gate has tokens for the free units beyond the quota of a drop.

@@ -68,6 +68,7 @@ impl EntryApplier<'_> {
         })
     }
 
+    /// Afterwards, the drop and its sale may be gone: a change removes a drop that is overdue.
     pub(crate) fn edit_drop(&mut self, sale: u64, edit: impl FnOnce(&mut DropTerms)) -> Answer {
         let drop = &self.ledger.drops.drops[&sale];
         let offers = Arc::clone(&drop.offers);

@@ -11,6 +11,7 @@ use sluice_protocol::{Answer, InvalidCause, Status};
 
 use super::line::LedgerLine;
 use crate::entry_applier::EntryApplier;
+use crate::fault::mutant;
 use crate::formats::Formats;
 use crate::settings::LINE_REACTION_MS;
 use crate::{Ledger, LedgerSale};
@@ -34,6 +35,12 @@ impl EntryApplier<'_> {
 
     /// Switches the room on after a command that asks for a line or for tickets, and has succeeded.
     pub(crate) fn with_room_on(&mut self, sale: &LedgerSale, answer: Answer) -> Answer {
+        // A change of a drop's terms can have removed the drop, and its sale with it.
+        let is_forgotten = self.ledger.sales.get(sale.id).is_none();
+        mutant!(ForgottenDropUsed => let is_forgotten = false);
+        if is_forgotten {
+            return answer;
+        }
         if answer.status() != Some(Status::Done) || !self.ledger.switch_room(sale.id, true) {
             return answer;
         }
