@@ -90,6 +90,10 @@ const BANK: &[(&str, BugCheck)] = &[
     ("lookup_skips_row", Test("ledger", TEXTS)),
     ("time_goes_back", Test("ledger", "product_scripts::time::never_goes_back")),
     ("round_keeps_buyers", Simulator),
+    (
+        "forgotten_drop_used",
+        Test("comparison", "drops::every_command::each_kind_follows_the_model_at_each_age"),
+    ),
     ("quota_ignores_holds", Simulator),
     ("gate_ignores_quota", Simulator),
     ("state_diverges", Simulator),

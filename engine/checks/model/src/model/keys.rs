@@ -37,7 +37,10 @@ impl ModelApplier<'_> {
             let done = self.edit_drop(item.name, |terms| terms.key_limits = sale.key_limits)?;
             if ![0, self.state.secret_id].contains(&item.secret_id()) {
                 self.state.secret_id = item.secret_id();
-                self.record_for_drop(item.name, &Definition::KeyLimit(*item));
+                // No event may name a drop that the change has removed.
+                if self.state.access.sale(item.name).is_some() {
+                    self.record_for_drop(item.name, &Definition::KeyLimit(*item));
+                }
             }
             return Ok(done);
         }

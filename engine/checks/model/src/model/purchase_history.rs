@@ -12,7 +12,7 @@ use super::shop_state::{ShopState, StoredLine};
 use super::timeline::{PastState, Timeline, ValueHistory, at_or_before};
 
 /// Call [`Self::record`] after each entry.
-#[derive(Debug, Default)]
+#[derive(Clone, Debug, Default)]
 pub(super) struct PurchaseHistory {
     latest: Vec<ModelPurchase>,
     /// All purchases that each id finds.

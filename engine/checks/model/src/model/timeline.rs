@@ -56,7 +56,7 @@ pub(super) type ValueHistory<T> = Vec<(u64, T)>;
 
 /// The history of the model's state. Call [`Self::replay`] for each committed entry, in order. Then
 /// the other methods return the state at any index up to the last one.
-#[derive(Debug)]
+#[derive(Clone, Debug)]
 pub struct Timeline {
     state: ModelState,
     /// The results of all entries. The first element belongs to index 1.

@@ -106,7 +106,7 @@ fn imports_pools_bindings_and_definitions_follow_the_model() {
         (Kind::Confirm, &[LimitReached, WrongPhase]),
         (Kind::Basket, &[LimitReached, Banned, InUse]),
     ]);
-    assert_eq!(definitions, (1..=20).collect());
+    assert_eq!(definitions, (1..=20).chain([23]).collect());
     assert_eq!(unreached, BTreeSet::new());
 }
 

@@ -85,15 +85,10 @@ impl Backup {
                 BackupStep::Entry(entry) => {
                     pair.ledger.apply(entry.index, 1, &entry.data, &mut DiscardEffects).unwrap();
                     pair.model.replay(entry).unwrap();
+                    pair.history.steps.push(step);
                 }
-                BackupStep::Restore => {
-                    let now_ms = pair.now_ms() + RESTORE_AFTER_MS;
-                    let previous = ClusterId(now_ms.into());
-                    pair.ledger.mark_restored(previous, 1000 * now_ms, now_ms);
-                    pair.model.restore(previous, 1000 * now_ms, now_ms);
-                }
+                BackupStep::Restore => pair.mark_restored(),
             }
-            pair.history.steps.push(step);
         }
         pair.model.compare_ledger(&pair.ledger).unwrap();
         pair
@@ -103,6 +98,10 @@ impl Backup {
 impl LedgerAndModel {
     /// All entries get this format.
     pub(crate) fn new(settings: LedgerSettings, format: u8) -> Self {
+        let mutants = std::env::var("SLUICE_MUTANTS").unwrap_or_default();
+        for name in mutants.split_terminator(',') {
+            assert!(sluice_ledger::fault::switch_on(name), "there is no mutant {name:?}");
+        }
         Self {
             ledger: Ledger::new(settings, HashKey::new(1)),
             model: Timeline::new(settings),
@@ -126,12 +125,32 @@ impl LedgerAndModel {
 
     /// Replaces the ledger with one that is loaded from its image.
     pub(crate) fn reload(&mut self) {
+        self.ledger = self.load_image();
+    }
+
+    /// A copy whose ledger is loaded from an image.
+    pub(crate) fn fork(&mut self) -> Self {
+        let ledger = self.load_image();
+        Self { ledger, model: self.model.clone(), history: self.backup(), ..*self }
+    }
+
+    /// Goes on as a cluster that is restored from a backup of the present state.
+    pub(crate) fn mark_restored(&mut self) {
+        let now_ms = self.now_ms() + RESTORE_AFTER_MS;
+        let previous = ClusterId(now_ms.into());
+        self.ledger.mark_restored(previous, 1000 * now_ms, now_ms);
+        self.model.restore(previous, 1000 * now_ms, now_ms);
+        self.history.steps.push(BackupStep::Restore);
+    }
+
+    fn load_image(&mut self) -> Ledger {
         let digest = self.ledger.digest();
         let sections: Vec<_> = self.ledger.freeze().sections().collect();
         let key = HashKey::new(self.ledger.index().into());
-        self.ledger = Ledger::from_sections(sections.iter().map(Vec::as_slice), 0, key).unwrap();
-        self.ledger.set_lookup_index(true);
-        assert_eq!(self.ledger.digest(), digest);
+        let mut loaded = Ledger::from_sections(sections.iter().map(Vec::as_slice), 0, key).unwrap();
+        loaded.set_lookup_index(true);
+        assert_eq!(loaded.digest(), digest);
+        loaded
     }
 
     /// Compares the list of a user or a key with the model, and returns its answers.

@@ -3,7 +3,7 @@
 use fastrand::Rng;
 use sluice_ledger::command::{
     BasketCommand, CancelCommand, CommandBatch as Batch, ConsumerGroupCommand as GroupCommand,
-    LineCommand, PoolAckCommand, PutProductCommand, ReserveCommand, SaleCommand,
+    FORMAT, LineCommand, PoolAckCommand, PutProductCommand, ReserveCommand, SaleCommand,
     StockChangeCommand, TicketVerdict,
 };
 use sluice_ledger::settings::LedgerSettings;
@@ -57,7 +57,7 @@ impl RandomShop {
     /// Some shops are often full, and some have an older format with restores.
     pub(crate) fn new(seed: u64) -> Self {
         let records_max = if seed.is_multiple_of(5) { 30 } else { 500 };
-        Self::with_limits(seed, records_max, (2 + seed % 7).min(4) as u8)
+        Self::with_limits(seed, records_max, FORMAT.min(2 + (seed % 7) as u8))
     }
 
     pub(crate) fn with_limits(seed: u64, records_max: u32, format: u8) -> Self {
@@ -82,6 +82,17 @@ impl RandomShop {
             shop.limit_cards();
         }
         shop
+    }
+
+    /// A copy that makes other choices from now on.
+    pub(crate) fn fork(&mut self) -> Self {
+        Self {
+            random: self.random.fork(),
+            pair: self.pair.fork(),
+            orders: self.orders.clone(),
+            sent: self.sent.clone(),
+            ..*self
+        }
     }
 
     /// Applies this many entries.
@@ -273,7 +284,7 @@ impl RandomShop {
         vec![Batch::Confirm(vec![old.id]), accept, texts_batch(texts), replace]
     }
 
-    fn change_stock(&mut self) -> Batch {
+    pub(crate) fn change_stock(&mut self) -> Batch {
         let (id, product, quantity) = (self.new_id(), self.product(), self.random.u32(..9));
         let target = SetStockItem::new(id.into(), product.into(), self.pick(&[2, 12, 40, 40]));
         match self.random.u32(..14) {
@@ -353,7 +364,7 @@ impl RandomShop {
         }])
     }
 
-    fn change_ban(&mut self) -> Vec<Batch> {
+    pub(crate) fn change_ban(&mut self) -> Vec<Batch> {
         let (user, now_ms) = (self.user(), self.pair.now_ms());
         if self.one_in(2) {
             return vec![Batch::RemoveBan(vec![user])];
@@ -365,7 +376,7 @@ impl RandomShop {
     }
 
     /// Only a product without unsold units allows an import, so some count it first.
-    fn import(&mut self) -> Vec<Batch> {
+    pub(crate) fn import(&mut self) -> Vec<Batch> {
         let (product, now_ms) =
             (if self.one_in(4) { self.product() } else { 3 }, self.pair.now_ms());
         let started_ms = self.pick(&[now_ms, now_ms, now_ms - 300, now_ms - 2000, now_ms + 999, 0]);
@@ -379,7 +390,7 @@ impl RandomShop {
         count.into_iter().chain([Batch::ImportBuyers(items)]).collect()
     }
 
-    fn change_group(&mut self) -> Batch {
+    pub(crate) fn change_group(&mut self) -> Batch {
         let name = GroupName::new(self.pick(&["a", "b"])).unwrap();
         let settings = GroupSettings {
             admission_lag_max: self.pick(&[0, 0, 25]),

@@ -12,6 +12,7 @@ use crate::Ledger;
 use crate::catalogue::offer::NO_ROUND;
 use crate::catalogue::sales::LedgerSale;
 use crate::entry_applier::EntryApplier;
+use crate::formats::Formats;
 
 impl EntryApplier<'_> {
     pub(crate) fn steer_sale(&mut self, item: &SteerSaleItem) -> Answer {
@@ -139,7 +140,11 @@ impl Ledger {
     fn end_trial(&mut self, sale: u64) -> bool {
         let trial = self.drops.drops[&sale].trial;
         if trial != NO_ROUND {
-            self.drops.round_mut(trial).closes_ms = self.now_ms;
+            // Its end can have passed during the pause of a restored ledger.
+            let round = self.drops.round_mut(trial);
+            if self.now_ms < round.closes_ms || self.entry_format < Formats::KEPT_TRIAL_ENDS_FROM {
+                round.closes_ms = self.now_ms;
+            }
             self.advance_drop(sale);
         }
         trial != NO_ROUND

@@ -140,7 +140,7 @@ impl DropShop {
         change
     }
 
-    fn terms(&mut self) -> DropTerms {
+    pub(super) fn terms(&mut self) -> DropTerms {
         let mut terms = DropTerms::new(self.calendar());
         terms.limit = self.pick(&[0, 0, 4, 9]);
         terms.unpaid_holds = self.pick(&[0, 0, 1, 3]);

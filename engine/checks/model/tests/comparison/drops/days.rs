@@ -2,7 +2,7 @@
 
 use std::ops::{Deref, DerefMut};
 
-use sluice_ledger::command::{CommandBatch as Batch, PutProductCommand, SaleCommand};
+use sluice_ledger::command::{CommandBatch as Batch, FORMAT, PutProductCommand, SaleCommand};
 use sluice_protocol::UserId;
 use sluice_protocol::drops::{DropStatus, NEVER, SteerAction, SteerSaleItem};
 use sluice_protocol::returns::ReturnTermsItem;
@@ -38,8 +38,9 @@ impl DropShop {
     pub(super) fn new(seed: u64) -> Self {
         println!("drops with seed {seed}");
         let shop_seed = 8 * seed + [1, 1, 1, 2, 3][seed as usize % 5];
-        let mut shop =
-            RandomShop::with_limits(shop_seed, if seed % 11 == 10 { 60 } else { 900 }, 4);
+        let records_max = if seed % 11 == 10 { 60 } else { 900 };
+        let format = if seed % 3 == 2 { 4 } else { FORMAT };
+        let mut shop = RandomShop::with_limits(shop_seed, records_max, format);
         let unlimited = PutProductCommand { stock: Some(0), flags: 1, ..shop.put(5) };
         let mut batches = vec![Batch::PutProduct(vec![unlimited])];
         let period_ms = shop.pick(&[0, 1500, 60_000]);
@@ -53,6 +54,10 @@ impl DropShop {
         }
         shop.pair.apply(0, batches);
         Self { shop, has_rooms: seed % 4 == 3, visitors: Vec::new() }
+    }
+
+    pub(super) fn fork(&mut self) -> Self {
+        Self { shop: self.shop.fork(), visitors: self.visitors.clone(), ..*self }
     }
 
     /// Applies this many entries.
@@ -116,7 +121,7 @@ impl DropShop {
     }
 
     /// Most have one item, because the products are seldom all on sale.
-    fn small_order(&mut self) -> SentOrder {
+    pub(super) fn small_order(&mut self) -> SentOrder {
         let mut order = self.new_order();
         order.items.truncate(self.pick(&[1, 1, 2]));
         *self.orders.last_mut().unwrap() = order.clone();

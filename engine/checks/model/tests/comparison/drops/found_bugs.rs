@@ -2,16 +2,18 @@
 
 use std::time::Duration;
 
-use sluice_ledger::command::{CommandBatch as Batch, PutProductCommand};
+use sluice_ledger::command::{CommandBatch as Batch, LineCommand, PutProductCommand, SaleCommand};
 use sluice_ledger::settings::LedgerSettings;
 use sluice_protocol::basket::ReturnItem;
 use sluice_protocol::drops::{
-    CommitDropItem, DropCalendar, DropChange, DropFault, DropPartItem, DropRefusal, DropTerms,
-    NO_QUOTA, OfferTerms, Packed, SteerAction,
+    CommitDropItem, DropCalendar, DropChange, DropFault, DropPartItem, DropRefusal, DropSubject,
+    DropTerms, NO_QUOTA, OfferTerms, Packed, ReadDropItem, RoomTerms, RoundPage, SteerAction,
 };
-use sluice_protocol::key_limit::{KeyLimit, Renewal};
+use sluice_protocol::key_limit::{KeyLimit, KeyLimitItem, Renewal};
+use sluice_protocol::line::{LineChange, PutLineItem};
 use sluice_protocol::replacement::ReplaceItem;
-use sluice_protocol::sale::SaleName;
+use sluice_protocol::returns::ReturnTermsItem;
+use sluice_protocol::sale::{PutSaleItem, RateLimit, SaleChange, SaleName};
 use sluice_protocol::text::KeyKind;
 use sluice_protocol::ticket::KeySecret;
 use sluice_protocol::{Answer, ProductId, Status};
@@ -118,4 +120,51 @@ fn a_cart_from_another_drop_brings_no_earlier_period_into_a_round() {
     assert_eq!(shop.apply(0, order(2, 1, CAP, false))[0].status(), Some(Status::Reserved));
 
     assert_eq!(shop.apply(0, order(2, 2, SHOE, false))[0].status(), Some(Status::LimitReached));
+}
+
+#[test]
+fn a_command_that_removes_an_overdue_drop_is_done() {
+    const DAY_MS: u64 = 86_400_000;
+    let friday = name("friday");
+    let line = LineChange { rate_per_minute: Some(60), ..LineChange::default() };
+    let line = PutLineItem::new(friday, line, KeySecret([1; 32]), KeySecret([2; 32]));
+    let sale = SaleChange { user_rate: Some(RateLimit::per_second(5)), ..SaleChange::default() };
+    let limit = KeyLimit::new("card".parse().unwrap(), 1);
+    let period = |days: u64| {
+        Batch::SetReturnTerms(vec![ReturnTermsItem::new(SHOE.into(), Some(days * DAY_MS), None)])
+    };
+    for command in [
+        Batch::Lines(vec![LineCommand::Put(line)]),
+        Batch::Sales(vec![SaleCommand::Put(PutSaleItem::new(friday, sale))]),
+        Batch::SetKeyLimit(vec![KeyLimitItem::new(friday, limit, 7)]),
+    ] {
+        let mut shop = shop();
+        shop.apply(0, vec![Batch::RecordCatalogue(vec![0]), period(365)]);
+        let mut change = drop_of(&shop, SHOE, 0);
+        change.terms.room = Some(RoomTerms::default());
+        commit(&mut shop, "friday", 0, &change);
+        shop.apply(120 * DAY_MS, vec![period(30)]);
+
+        assert_eq!(shop.apply(0, vec![command])[0].status(), Some(Status::Done));
+        assert!(shop.ledger.sale_named(friday).is_none());
+    }
+}
+
+#[test]
+fn a_trial_that_has_run_out_in_a_restored_ledger_keeps_its_end_from_format_5_on() {
+    for (format, length_ms) in [(4, 3000), (5, 1000)] {
+        let mut shop = shop();
+        shop.upgrade(format);
+        let change = drop_of(&shop, SHOE, 90_000);
+        commit(&mut shop, "friday", 0, &change);
+        let trial = SteerAction::BeginTrial { testers: Vec::new(), wait_ms: 0, length_ms: 1000 };
+        shop.apply(0, [steer(name("friday"), &trial), order(1, 1, SHOE, true)].concat());
+        shop.mark_restored();
+        shop.apply(0, steer(name("friday"), &SteerAction::EndTrial));
+
+        let read = ReadDropItem::new(name("friday"), DropSubject::Rounds, 0);
+        let page = RoundPage::from_packed(&shop.ledger.read_drop(&read).unwrap().1).unwrap();
+        let trial = page.rounds.iter().find(|it| it.round.is_trial).unwrap();
+        assert_eq!(trial.closes_ms - trial.opens_ms, length_ms);
+    }
 }

@@ -4,11 +4,13 @@
 //! - `changes`: chooses terms, offers and changes of products
 //! - `days`: chooses what buyers and staff do; `visitors`: what the users of a waiting room do
 //! - `restores`: a shop that is lost, and catches up
+//! - `every_command`: each kind of command, for a drop of each age
 //! - `extremes`: values that no shop means, for the ledger alone
 //! - `found_bugs`: the differences that were errors of the ledger
 
 mod changes;
 mod days;
+mod every_command;
 mod extremes;
 mod found_bugs;
 mod restores;

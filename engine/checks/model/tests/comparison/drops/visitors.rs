@@ -40,8 +40,7 @@ impl DropShop {
 
     pub(super) fn visit(&mut self) -> Vec<Batch> {
         let name = self.drop_name();
-        let claims = self.visitors.iter().rev().take(12).filter_map(|it| self.claim_of(it));
-        let mut claims: Vec<_> = claims.collect();
+        let mut claims = self.claims();
         claims.retain(|_| !self.one_in(4));
         let ticket =
             self.pair.model.promises(name).iter().find(|it| it.latest_ms.is_some()).copied();
@@ -76,6 +75,11 @@ impl DropShop {
             }
             _ => Batch::Claim(claims),
         }]
+    }
+
+    /// The claims of the last visitors.
+    pub(super) fn claims(&self) -> Vec<ClaimCommand> {
+        self.visitors.iter().rev().take(12).filter_map(|it| self.claim_of(it)).collect()
     }
 
     /// The ledger reads only the holder and the tier of the new place.
