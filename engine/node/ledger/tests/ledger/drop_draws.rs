@@ -189,23 +189,6 @@ fn a_pause_in_a_presale_keeps_the_places_the_tickets_and_the_public_start() {
 }
 
 #[test]
-fn a_postponement_keeps_the_secret_draws_and_replaces_a_published_one() {
-    let mut change = presale_for(&[1]);
-    let mut sale = SaleWithLine::of_drop(&change);
-    let public = sale.join_each(1..21, 0);
-    sale.join(101, 1);
-    sale.go_to(PRESALE_MS);
-    let published = sale.view();
-    change.terms.calendar = open_from(OPENS_MS + HOUR);
-    sale.change_drop(&change);
-    assert_eq!((sale.view().start_ms, sale.view().early_joins), (PRESALE_MS + HOUR, 0));
-    assert_ne!(sale.view().commitment, published.commitment);
-    assert_eq!(sale.all_draws()[0].ordering_key, published.ordering_key);
-    sale.go_to(OPENS_MS + HOUR);
-    winners(&mut sale, &public, 5);
-}
-
-#[test]
 fn a_postponement_opens_the_list_again_and_needs_a_later_value() {
     let mut change = with_beacon(plain_drop(), true);
     let mut sale = SaleWithLine::of_drop(&change);

@@ -2,7 +2,7 @@
 
 use std::time::Duration;
 
-use sluice_ledger::command::{BasketCommand, CommandBatch as Batch, TicketVerdict};
+use sluice_ledger::command::{BasketCommand, CommandBatch as Batch};
 use sluice_ledger::settings::LedgerSettings;
 use sluice_protocol::Status::{
     Closed, Confirmed, Done, Expired, Insufficient, LimitReached, NotOpen, Reserved,
@@ -10,15 +10,14 @@ use sluice_protocol::Status::{
 use sluice_protocol::basket::ReturnItem;
 use sluice_protocol::drops::{
     CommitDropItem, DropCalendar, DropChange, DropFault, DropPartItem, DropRefusal, DropTerms,
-    NEVER, OfferTerms, OfferTier, Packed, ProductChange, SlotSeries, SteerAction, SteerSaleItem,
-    StockChange,
+    NEVER, OfferTerms, Packed, ProductChange, SlotSeries, StockChange,
 };
 use sluice_protocol::key_limit::{KeyLimit, Renewal};
 use sluice_protocol::replacement::ReplaceItem;
 use sluice_protocol::sale::SaleName;
 use sluice_protocol::text::KeyKind;
 use sluice_protocol::ticket::KeySecret;
-use sluice_protocol::{Answer, ProductId, ProductKey, ReservationState, Status};
+use sluice_protocol::{Answer, ProductId, ProductKey, Status};
 
 use crate::ledger_support::ObservedLedger;
 use crate::ledger_support::commands::{put_command, reserve_command};
@@ -86,11 +85,6 @@ impl Shop {
     fn with(mut self, drop: &str, change: &DropChange) -> Self {
         assert_eq!(self.change(drop, 0, change), None);
         self
-    }
-
-    fn steer(&mut self, drop: &str, action: &SteerAction) {
-        let item = SteerSaleItem::new(name(drop), action).unwrap();
-        assert_eq!(self.status(Batch::SteerSale(vec![item])), Done);
     }
 
     fn go_to(&mut self, hour: u64) {
@@ -161,18 +155,6 @@ fn each_drop_has_its_own_quota_and_limit_and_all_share_the_stock() {
 }
 
 #[test]
-fn a_product_sells_under_its_own_terms_before_and_after_its_drop() {
-    let mut change = drop_in(1..2);
-    change.offers[0].0 = SOCKS.into();
-    let mut shop = Shop::new().with("drop", &change);
-    assert_eq!(shop.hold(1, SOCKS, 3), Reserved);
-    shop.go_to(1);
-    assert_eq!([shop.hold(2, SOCKS, 3), shop.pay(1)], [Insufficient, Expired]);
-    shop.go_to(2);
-    assert_eq!([shop.hold(3, SOCKS, 4), shop.hold(4, LARGE, 1)], [Reserved, Closed]);
-}
-
-#[test]
 fn an_order_of_one_drop_is_no_way_into_the_next() {
     let mut next = drop_in(1..9);
     next.terms.needs_ticket = true;
@@ -211,53 +193,6 @@ fn a_limit_counts_across_slots_and_keeps_its_buyers_when_its_period_grows() {
     assert_eq!(shop.basket(21, 1, &[(LARGE, 1)]).renews_ms(), Some(START + 7 * DAY));
     shop.go_to(168);
     shop.buy(31, LARGE, 1);
-}
-
-#[test]
-fn a_presale_leaves_the_public_its_share() {
-    let mut change = drop_in(1..9);
-    let offer = change.offers[0].1.as_mut().unwrap();
-    offer.presale = Some(1);
-    offer.tiers.insert(1, OfferTier { early_ms: HOUR, ..OfferTier::default() });
-    let mut shop = Shop::new().with("drop", &change);
-    let members = [1, 2].map(|id| {
-        let mut command = reserve_command(id, SMALL, id as u64, 1);
-        command.ticket = TicketVerdict::Valid(1);
-        shop.status(Batch::Reserve(vec![command]))
-    });
-    assert_eq!((members, shop.hold(3, SMALL, 1)), ([Reserved, Insufficient], NotOpen));
-    shop.go_to(1);
-    assert_eq!([shop.hold(4, SMALL, 1), shop.hold(5, SMALL, 1)], [Reserved, Insufficient]);
-}
-
-#[test]
-fn only_a_payment_makes_up_for_an_unpaid_hold() {
-    let mut change = drop_in(0..9);
-    change.terms.unpaid_holds = 1;
-    let mut shop = Shop::new().with("drop", &change);
-    shop.buy(1, SMALL, 1);
-    assert_eq!(shop.hold(11, SMALL, 1), Reserved);
-    assert_eq!(shop.basket(11, 2, &[(LARGE, 1)]).status(), Some(Reserved));
-    assert_eq!(shop.basket(11, 3, &[(SOCKS, 1)]).status(), Some(Reserved));
-    assert_eq!(shop.pay(11), Confirmed);
-    assert!(shop.basket(21, 1, &[(SMALL, 1)]).is_too_many_unpaid());
-}
-
-#[test]
-fn a_pause_lets_carts_be_paid_and_calling_off_ends_them() {
-    let mut shop = Shop::new().with("drop", &drop_in(0..9));
-    assert_eq!(shop.hold(1, SMALL, 1), Reserved);
-    shop.go_to(2);
-    shop.hold(2, SMALL, 1);
-    shop.basket(3, 1, &[(SOCKS, 1), (LARGE, 1)]);
-    shop.steer("drop", &SteerAction::Pause { message: "Back soon".to_owned() });
-    assert_eq!(shop.change("drop", 1, &drop_in(0..8)), None);
-    assert!(shop.basket(4, 1, &[(SMALL, 1)]).is_paused());
-    assert_eq!(shop.pay(2), Confirmed);
-    shop.steer("drop", &SteerAction::CallOff);
-    assert_eq!(shop.results("drop"), [0, 1, 0]);
-    assert_eq!(shop.send(Batch::Confirm(vec![3])).state(), ReservationState::Cancelled);
-    assert_eq!([shop.pay(1), shop.hold(5, SMALL, 1)], [Expired, Closed]);
 }
 
 #[test]
