@@ -2,11 +2,12 @@
 
 use std::time::Duration;
 
-use sluice_client::Client;
+use sluice_client::{Client, SaleName};
 
+use crate::bulletin::BulletinReader;
 use crate::error::DoorError;
 use crate::room::named_base;
-use crate::staff::{reader_of, unknown_sale};
+use crate::staff::unknown_sale;
 use crate::visitor::{DoorKeys, StaffPass, cookies};
 
 /// A pass in its two forms.
@@ -28,7 +29,9 @@ pub async fn issue(client: &Client, sale: &str, time: Duration) -> Result<Issued
     if time.is_zero() || time > Duration::from_millis(DoorKeys::LIFE_MS) {
         return Err(DoorError::Setting("give --length a time of up to 24h".to_owned()));
     }
-    let exchanged = reader_of(client, sale).await?.exchange(&[]).await?;
+    // The role `issue` is enough for a pass, and may not read the drop.
+    let name = SaleName::new(sale).ok_or_else(|| unknown_sale(sale))?;
+    let exchanged = BulletinReader::new(client.clone(), name).exchange(&[]).await?;
     let reply = exchanged.ok_or_else(|| unknown_sale(sale))?.reply;
     let keys = DoorKeys::from_reply(&reply)
         .ok_or_else(|| DoorError::Refused(format!("the sale {sale} has no waiting room")))?;
