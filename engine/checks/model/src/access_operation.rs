@@ -54,7 +54,13 @@ pub enum AccessQuery {
 impl AccessOperation {
     /// The command that this operation writes to the log. Its subject is a hash of the operation.
     pub fn log_command(&self) -> LogCommand {
-        let tag_and_bytes: (u8, &[u8]) = match self {
+        // A node replaces the author with the account of the client.
+        let operation = match *self {
+            Self::CommitDrop(item) => Self::CommitDrop(item.with_author("")),
+            Self::SteerSale(item) => Self::SteerSale(item.with_author("")),
+            other => other,
+        };
+        let tag_and_bytes: (u8, &[u8]) = match &operation {
             Self::Sale(SaleCommand::Put(item)) => (0, item.as_bytes()),
             Self::Sale(SaleCommand::Open(name)) => (1, name.as_bytes()),
             Self::Sale(SaleCommand::Close(name)) => (2, name.as_bytes()),

@@ -1,7 +1,7 @@
 //! Drops, as `docs/concepts/drops.md` describes them. The model keeps each line that a round has
 //! ever had, and recounts quotas, limits and results from these lines whenever it needs them.
 //!
-//! - `state`: drops, rounds and their lines
+//! - `state`: drops, rounds and their lines; `round_lines`: stores and counts these lines
 //! - `calendar`: lists the rounds of a calendar; `rounds`: begins, ends and forgets them
 //! - `offers`: what a round offers of a product
 //! - `orders`: the round of each line of an order, and its limits; `journal`: follows these lines
@@ -25,6 +25,7 @@ mod orders;
 mod products;
 mod reads;
 mod restores;
+mod round_lines;
 mod rounds;
 mod state;
 mod steering;

@@ -32,7 +32,7 @@ impl ModelDrops {
 
     /// The units of its quota that a round has not sold.
     pub(in crate::model) fn unsold(&self, round: RoundId, product: u64) -> u64 {
-        let sold = self.results(|line| (line.round, line.product) == (round, product)).sold();
+        let (_, sold) = self.lines.held_and_sold(round, product);
         self.terms_of(round, product).quota.saturating_sub(sold)
     }
 
@@ -49,9 +49,11 @@ impl ModelDrops {
 
     /// The held and sold units of one tier, or else of all users.
     fn taken(&self, round: RoundId, product: u64, tier: Option<u8>) -> u64 {
-        let results = self.results(|line| {
-            (line.round, line.product) == (round, product) && tier.is_none_or(|it| it == line.tier)
-        });
+        let Some(tier) = tier else {
+            let (held, sold) = self.lines.held_and_sold(round, product);
+            return held + sold;
+        };
+        let results = self.results(|it| (it.round, it.product, it.tier) == (round, product, tier));
         results.held() + results.sold()
     }
 

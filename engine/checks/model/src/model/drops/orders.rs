@@ -91,7 +91,7 @@ impl ModelDrops {
     }
 
     fn user_units(&self, round: RoundId, user: u64, counts: impl Fn(&RoundLine) -> bool) -> u64 {
-        let own = self.lines.iter().filter(|it| (it.round, it.user) == (round, user) && counts(it));
+        let own = self.lines.of_user(user).filter(|it| it.round == round && counts(it));
         own.map(|line| line.units.held + line.units.sold + line.kept).sum()
     }
 

@@ -9,6 +9,7 @@ use sluice_protocol::drops::{DropResults, DropTerms, DropUnits, OfferTerms};
 use sluice_protocol::line::LineReply;
 use sluice_protocol::sale::SaleName;
 
+use super::round_lines::RoundLines;
 use crate::model::applier::ModelApplier;
 use crate::model::record::ModelRecord;
 
@@ -29,7 +30,7 @@ pub(in crate::model) struct ModelDrops {
     /// Each title that a change has set, with its product.
     pub(super) titles: Vec<(u64, String)>,
     /// Each line that a round has ever had. None is removed.
-    pub(super) lines: Vec<Arc<RoundLine>>,
+    pub(super) lines: RoundLines,
     /// For each product, the round whose offer a new order meets.
     pub(in crate::model) present: BTreeMap<u64, RoundId>,
     /// The bytes of each staged change, and the time of its last part.
