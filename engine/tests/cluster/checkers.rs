@@ -1,9 +1,9 @@
 //! Tests the checkers: each must find an error in a manipulated history of a real cluster.
 //!
-//! The test records one sale on three nodes, which must pass all checks. Then it changes one thing
-//! at a time in a copy: an answer, the order of events, the log, or a snapshot. The matching
-//! checker must report a violation. In builds with known bugs, `bug_bank` runs this sale and the
-//! tests of `stale_answers` with some of these bugs.
+//! The test records a sale and a drop on three nodes, which must pass all checks. Then it changes
+//! one thing at a time in a copy: an answer, the order of events, the log, or a snapshot. The
+//! matching checker must report a violation. In builds with known bugs, `bug_bank` runs this test
+//! and those of `stale_answers` with some of these bugs.
 //!
 //! The checker `conservation` is not tested here, because a snapshot with a wrong sum of units
 //! cannot even be loaded.
@@ -20,8 +20,8 @@ use sluice_protocol::{Answer, ReservationState, Status};
 use crate::harness::evidence::check_all_used;
 use crate::harness::{ClusterHarness, run, seed};
 
-/// Number of answers in the sale.
-const ANSWERS: usize = 5_000;
+/// Number of answers in the sale, and in the drop.
+const ANSWERS: usize = 3_000;
 
 /// No snapshots during the sale, because the checkers need the whole log.
 const FLAGS: [&str; 2] = ["--snapshot-every-bytes", "1GiB"];
@@ -47,7 +47,7 @@ const TAMPERINGS: &[Tampering] = &[
     ("a refusal reports one more free unit", "linearizability", report_one_more_free_unit),
     ("a refusal is delayed until it is no longer true", "linearizability", delay_a_refusal),
     ("an acknowledged entry is lost", "finality", drop_an_entry),
-    ("a line of a basket gets another answer", "linearizability", refuse_a_line_of_a_basket),
+    ("a line of a cart gets another answer", "linearizability", refuse_a_line_of_a_cart),
     ("an entry is duplicated", "finality", duplicate_an_entry),
     ("a confirmed reservation is reported as cancelled", "outcome", report_confirmed_as_cancelled),
     ("refused ids are reported as held", "existence", report_refused_as_held),
@@ -66,11 +66,15 @@ const TAMPERINGS: &[Tampering] = &[
 fn each_manipulation_of_a_history_is_found_by_its_checker() {
     run(async {
         let mut harness = ClusterHarness::start_checked(seed(), &FLAGS, &[]).await;
-        let load = harness.start_sale(&PRODUCTS).await;
+        // Several checkers and known bugs need a crowd that sends single reservations.
+        let load = harness.start_sale_without_texts(&PRODUCTS).await;
         harness.wait("answers", load.callers.wait_for_answers(ANSWERS)).await;
         let audit_log = harness.wait("all requests to be answered", load.finish()).await;
         // Only the checkers may detect errors here, so the usual audit is skipped.
         harness.read_final_state(&audit_log).await;
+        let load = harness.start_sale(&PRODUCTS).await;
+        harness.wait("answers in the drop", load.callers.wait_for_answers(ANSWERS)).await;
+        harness.wait("all carts to be answered", load.finish()).await;
         harness.wait_until_caught_up().await;
         let evidence = harness.stop_for_evidence().await;
         check_all_used(&evidence, || harness.log_output());
@@ -271,14 +275,17 @@ fn drop_an_entry(evidence: &mut RunEvidence) {
     replace_logs(evidence, &log);
 }
 
-fn refuse_a_line_of_a_basket(evidence: &mut RunEvidence) {
+fn refuse_a_line_of_a_cart(evidence: &mut RunEvidence) {
+    let calls = calls(evidence);
     let second_line = evidence.events.iter_mut().find_map(|event| match event {
-        ClientEvent::Answered(_, _, RecordedReply::Run(answers)) => {
+        ClientEvent::Answered(id, _, RecordedReply::Run(answers))
+            if matches!(calls[id.0 as usize].request, RecordedRequest::Cart(_)) =>
+        {
             answers.get_mut(1).filter(|answer| answer.status() == Some(Status::Reserved))
         }
         _ => None,
     });
-    let answer = second_line.expect("a basket with several items is held");
+    let answer = second_line.expect("a cart with several items is held");
     *answer = Answer::insufficient(answer.as_of(), 0, 0, 0);
 }
 

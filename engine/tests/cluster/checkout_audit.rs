@@ -1,58 +1,159 @@
-//! The audit of checkouts notices a step that was answered, but that the server does not have.
+//! The audit of checkouts notices lost steps, false refusals, and a drop that sells too much.
 
 use std::cell::RefCell;
-use std::rc::Rc;
 
 use sluice_client::Client;
+use sluice_protocol::cart::CartStamp::Revision;
+use sluice_protocol::drops::{DropChange, DropTerms, OfferTerms};
 use sluice_testkit::TestServer;
 
 use crate::harness::checkout::audit::audit;
-use crate::harness::checkout::customer::{StepAnswer, put_products, send_step};
-use crate::harness::checkout::log::{CheckoutLog, StepResult};
-use crate::harness::checkout::order::OrderStep;
+use crate::harness::checkout::history::{CheckedCarts, check_history};
+use crate::harness::checkout::log::{CheckoutLog, StepAnswer, StepResult};
+use crate::harness::checkout::offers::{CheckoutOffer, HOLD_MS, LIMIT, create_drop};
+use crate::harness::checkout::order::{OrderContents, OrderStep};
+use crate::harness::checkout::request::send_step;
 use crate::harness::run;
 
-const ORDER: &str = "A-1";
+const DROP: &str = "drop";
+const SHOE: &str = "drop/shoe";
+const LACES: &str = "drop/laces";
+
+/// Two users can have their limit of it, but not three.
+const SCARCE: &str = "drop/größe 42";
+
+struct AuditedShop {
+    client: Client,
+    log: RefCell<CheckoutLog>,
+}
+
+impl AuditedShop {
+    fn run(test: impl AsyncFnOnce(Self)) {
+        let server = TestServer::start();
+        run(async {
+            let client = Client::connect(&server.url()).await.unwrap();
+            create_drop(&client, DROP).await.unwrap();
+            test(Self { client, log: CheckoutLog::new(DROP).into() }).await;
+        });
+    }
+
+    async fn send(&self, order: &str, step: OrderStep) -> StepAnswer {
+        send_step(&self.client, &self.log, order, &step).await.unwrap().unwrap()
+    }
+
+    async fn lose_then_send(&self, order: &str, step: OrderStep) -> StepAnswer {
+        let mut with_loss = self.log.borrow().clone();
+        with_loss.record_sent(order, &step);
+        audit(&self.client, &with_loss).await.expect("the step has no answer yet");
+        with_loss.record_result(order, &step, StepResult::Done, None);
+        let error = audit(&self.client, &with_loss).await.unwrap_err();
+        assert!(error.contains(&format!("the order {order} is")), "{step:?}: {error}");
+        let answer = self.send(order, step).await;
+        audit(&self.client, &with_loss).await.unwrap();
+        answer
+    }
+
+    /// Gives the drop other terms than the audit expects.
+    async fn set_terms(&self, quota: u64, limit: u32) {
+        let calls = self.client.drop_calls(DROP).unwrap();
+        let (status, _) = calls.status().await.unwrap().unwrap();
+        let mut change = DropChange::from(DropTerms { limit, ..status.terms.unwrap() });
+        let offer = OfferTerms { hold_ms: HOLD_MS, ..OfferTerms::new(quota) };
+        change.offers.push((SCARCE.into(), Some(offer)));
+        calls.change(status.revision, &change).await.unwrap().unwrap();
+    }
+
+    async fn check(&self) -> Result<(), String> {
+        let log = self.log.borrow().clone();
+        check_history(&log, &audit(&self.client, &log).await?, &mut CheckedCarts::default())
+    }
+
+    async fn assert_finds(&self, words: &str) {
+        let error = self.check().await.unwrap_err();
+        assert!(error.contains(words), "{error}");
+    }
+}
+
+fn contents(user: &str, items: &[(&str, u32)]) -> OrderContents {
+    let items = items.iter().map(|(product, units)| ((*product).to_owned(), *units)).collect();
+    OrderContents { user: user.to_owned(), note: "gift".to_owned(), items }
+}
+
+fn cart(revision: u64, user: &str, items: &[(&str, u32)]) -> OrderStep {
+    OrderStep::Cart { stamp: Revision(revision), contents: contents(user, items) }
+}
+
+fn empty(revision: u64, user: &str) -> OrderStep {
+    OrderStep::Empty { stamp: Revision(revision), user: user.to_owned() }
+}
 
 #[test]
 fn each_lost_step_of_an_order_fails_the_audit() {
-    let server = TestServer::start();
-    run(async {
-        let client = Client::connect(&server.url()).await.unwrap();
-        let products = [("shoe".to_owned(), 9), ("laces".to_owned(), 9)].into();
-        let log = Rc::new(RefCell::new(CheckoutLog { products, ..CheckoutLog::default() }));
-        put_products(&client, &log).await.unwrap();
-        let lose_then_send = async |step: OrderStep| {
-            let mut with_loss = log.borrow().clone();
-            with_loss.record_sent(ORDER, &step);
-            assert_eq!(audit(&client, &with_loss).await, Ok(()), "{step:?} has no answer yet");
-            with_loss.record_result(ORDER, &step, StepResult::Done);
-            let error = audit(&client, &with_loss).await.unwrap_err();
-            assert!(error.contains("the order A-1 is"), "{step:?}: {error}");
-            let answer = send_step(&client, &log, ORDER, &step).await.unwrap();
-            assert_eq!(audit(&client, &with_loss).await, Ok(()), "{step:?}");
-            answer
-        };
-        let basket = |version, items: &[(&str, u32)]| OrderStep::Basket {
-            version,
-            user: "ann".to_owned(),
-            note: b"gift".to_vec(),
-            items: items.iter().map(|(product, units)| ((*product).to_owned(), *units)).collect(),
-        };
+    AuditedShop::run(async |shop| {
+        shop.lose_then_send("a#1", cart(1, "ann", &[(SHOE, 1)])).await;
+        shop.lose_then_send("a#1", empty(2, "ann")).await;
+        shop.lose_then_send("a#2", cart(3, "ann", &[(SHOE, 1)])).await;
+        shop.lose_then_send("a#2", cart(4, "ann", &[(SHOE, 2), (LACES, 1)])).await;
+        shop.lose_then_send("a#2", OrderStep::Confirm { version: 2 }).await;
+        let (id, products) = ("R-1".to_owned(), vec![SHOE.to_owned()]);
+        shop.lose_then_send("a#2", OrderStep::Return { id, products, writes_off: true }).await;
 
-        let StepAnswer::Held(deadline_ms) = lose_then_send(basket(1, &[("shoe", 1)])).await else {
+        let shoes = |units| contents("bob", &[(SHOE, units)]);
+        let abandon = OrderStep::Abandon { stamp: Revision(1), contents: shoes(1) };
+        shop.lose_then_send("b#1", abandon).await;
+        let basket = OrderStep::Basket { version: 1, contents: shoes(1) };
+        let StepAnswer::Held { deadline_ms, .. } = shop.lose_then_send("B-1", basket).await else {
             panic!("the basket is refused")
         };
-        lose_then_send(OrderStep::Extend { deadline_ms: deadline_ms + 1 }).await;
-        lose_then_send(basket(2, &[("shoe", 2), ("laces", 1)])).await;
-        lose_then_send(OrderStep::Confirm { version: 2 }).await;
-        let products = vec!["shoe".to_owned()];
-        lose_then_send(OrderStep::Return { id: "R-1".to_owned(), products, writes_off: true })
-            .await;
+        shop.lose_then_send("B-1", OrderStep::Extend { deadline_ms: deadline_ms + 1 }).await;
+        shop.lose_then_send("B-1", OrderStep::Basket { version: 2, contents: shoes(2) }).await;
+        assert_eq!(shop.check().await, Ok(()));
 
-        assert!(client.restock("laces", 1).await.unwrap().is_done());
-        let log = log.take();
-        let error = audit(&client, &log).await.unwrap_err();
-        assert!(error.contains("the orders add up to"), "{error}");
+        assert!(shop.client.restock(LACES, 1).await.unwrap().is_done());
+        shop.assert_finds("the orders add up to").await;
+    });
+}
+
+#[test]
+fn units_beyond_the_quota_or_the_limit_fail_the_audit_even_after_they_are_gone() {
+    let quota = CheckoutOffer::of_product(SCARCE).quota;
+    for (item, at_the_end, earlier) in [
+        ((SCARCE, 5), "exceeds its quota", "had 21 units at event"),
+        ((SHOE, LIMIT + 1), "exceeds the limit", "had 9 units at event"),
+    ] {
+        AuditedShop::run(async |shop| {
+            shop.set_terms(quota + 1, LIMIT + 1).await;
+            shop.assert_finds("but its results are").await;
+            shop.send("a#1", cart(1, "ann", &[(SCARCE, LIMIT)])).await;
+            shop.send("b#1", cart(1, "bob", &[(SCARCE, LIMIT)])).await;
+            shop.send("c#1", cart(1, "cem", &[item])).await;
+            shop.set_terms(quota, LIMIT).await;
+            shop.assert_finds(at_the_end).await;
+            shop.send("c#1", empty(2, "cem")).await;
+            shop.assert_finds(earlier).await;
+        });
+    }
+}
+
+#[test]
+fn a_false_refusal_fails_the_audit() {
+    AuditedShop::run(async |shop| {
+        shop.send("a#1", cart(1, "ann", &[(SCARCE, LIMIT)])).await;
+        shop.send("b#1", cart(1, "bob", &[(SCARCE, LIMIT)])).await;
+        let refusal = shop.send("c#1", cart(1, "cem", &[(SCARCE, 5)])).await;
+        let StepAnswer::TooFewUnits { index, free: 4, .. } = refusal else { panic!("{refusal:?}") };
+        let emptied = shop.send("a#1", empty(2, "ann")).await.event().unwrap().index.unwrap();
+        assert_eq!(shop.check().await, Ok(()));
+
+        let too_few = |index, free| StepAnswer::TooFewUnits { index, product: SCARCE.into(), free };
+        for (falsified, words) in [
+            (too_few(index, 5), "had room for"),
+            (too_few(index, 3), "and not 17"),
+            (too_few(emptied + 1, 4), "and not 16"),
+            (StepAnswer::LimitReached { index, user_units: 4 }, "and not 4"),
+        ] {
+            shop.log.borrow_mut().orders.get_mut("c#1").unwrap()[0].answer = Some(falsified);
+            shop.assert_finds(words).await;
+        }
     });
 }

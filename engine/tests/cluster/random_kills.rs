@@ -124,6 +124,7 @@ async fn kill_one_cluster(seed: u64, cycles: u64, counts: &mut KillCounts) {
     killer.restart_all();
     let mut harness = killer.harness;
     harness.audit_on_every_node(&audit_logs).await;
+    harness.assert_carts_were_checked();
     counts.compared += harness.stop_and_compare().await;
 }
 

@@ -67,6 +67,7 @@ fn answers_before_a_kill_are_true_after_it() {
             "{cycle} kills, {answers} answers checked, {refusals} refusals checked against the stock"
         );
         assert!(refusals > 0, "no refusal was checked");
+        harness.assert_carts_were_checked();
     });
 }
 

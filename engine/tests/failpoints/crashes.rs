@@ -150,6 +150,7 @@ async fn crash_under_load(points: Vec<&'static PointInfo>) {
         }
         crashes.recover(load).await;
     }
+    crashes.harness.assert_carts_were_checked();
     crashes.finish().await;
 }
 

@@ -224,6 +224,8 @@ pub fn assert_events_match_stock(events: &EventsBySequence, last: u64, stock: &[
     }
     for product in stock {
         let totals = products[&product.id].map(|units| u64::try_from(units).unwrap());
-        assert_eq!(totals, [product.free, product.held, product.sold], "product {}", product.id);
+        // Of a return, these consumers see only the restock.
+        let confirmed = product.sold + product.returned;
+        assert_eq!(totals, [product.free, product.held, confirmed], "product {}", product.id);
     }
 }

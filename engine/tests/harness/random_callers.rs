@@ -1,5 +1,5 @@
 //! Callers that send all kinds of requests at random, until they are stopped or aborted. All
-//! answers are recorded for the audit, except the answers to reads. Some callers are the customers
+//! answers are recorded for the audit, except the answers to reads. Most callers are the customers
 //! of [`super::checkout`].
 
 use std::cell::{Cell, RefCell};
@@ -12,21 +12,20 @@ use tokio::sync::Notify;
 use tokio::task::{JoinHandle, spawn_local};
 use tokio::time::timeout;
 
-use super::checkout::customer::Customer;
 use super::checkout::log::CheckoutLog;
 use super::{SaleLog, TIMEOUT};
 
-/// Number of concurrent callers with single reservations.
+/// Number of concurrent callers.
 const CALLERS: u64 = 48;
 
-/// Number of concurrent customers with baskets.
-const CUSTOMERS: u64 = 8;
+/// So many of them are customers of the drop. The others send single reservations.
+const CUSTOMERS: u64 = 42;
 
 /// Maximum number of reservations in one call.
-const BATCH_MAX: u64 = 64;
+const BATCH_MAX: u64 = 32;
 
 /// Number of users. It is small, so that users reach their limits.
-const USERS: u64 = 400;
+const USERS: u64 = 50;
 
 /// Maximum time until a caller aborts a call, in microseconds.
 const ABORT_US_MAX: u64 = 3_000;
@@ -58,9 +57,7 @@ pub struct RandomCallers {
     rng: SeededRng,
     client: RecordingClient,
     products: Vec<ProductId>,
-    checkouts: Rc<RefCell<CheckoutLog>>,
-    /// Notified when a customer has finished an order.
-    checked_out: Notify,
+    log: SaleLog,
     /// Ids that were used. Callers use them again.
     used: RefCell<Vec<RequestIndex>>,
     stopping: Cell<bool>,
@@ -75,8 +72,7 @@ impl RandomCallers {
             rng: SeededRng::new(seed),
             client: log.recording(client),
             products: log.products(),
-            checkouts: Rc::clone(&log.checkouts),
-            checked_out: Notify::new(),
+            log: log.clone(),
             used: RefCell::default(),
             stopping: Cell::new(false),
             notify_at: Cell::new(usize::MAX),
@@ -84,64 +80,49 @@ impl RandomCallers {
         })
     }
 
-    /// `sale` is a name that no other sale on these servers has.
-    pub fn start(self: &Rc<Self>, sale: &str) -> Vec<JoinHandle<()>> {
-        let call_repeatedly = |_| {
+    pub fn start(self: &Rc<Self>) -> Vec<JoinHandle<()>> {
+        let call_repeatedly = |number| {
+            let mut customer = (self.log.has_drop() && number < CUSTOMERS)
+                .then(|| self.log.customer(number, self.rng.next(), self.client.client().clone()));
             let callers = Rc::clone(self);
             spawn_local(async move {
                 while !callers.stopping.get() {
-                    callers.send_random_request().await;
-                    if callers.client.log().answer_count() >= callers.notify_at.get() {
+                    match &mut customer {
+                        // The audit sends a step without an answer again.
+                        Some(customer) => _ = customer.check_out().await,
+                        None => callers.send_random_request().await,
+                    }
+                    if callers.log.answer_count() >= callers.notify_at.get() {
                         callers.reached.notify_one();
                     }
                 }
             })
         };
-        let mut tasks: Vec<_> = (0..CALLERS).map(call_repeatedly).collect();
-        if self.has_customers() {
-            tasks.extend((0..CUSTOMERS).map(|n| self.start_customer(format!("{sale}-user-{n}"))));
-        }
-        tasks
+        (0..CALLERS).map(call_repeatedly).collect()
     }
 
-    fn has_customers(&self) -> bool {
-        !self.checkouts.borrow().products.is_empty()
-    }
-
-    fn start_customer(self: &Rc<Self>, name: String) -> JoinHandle<()> {
-        let (client, log) = (self.client.client().clone(), Rc::clone(&self.checkouts));
-        let mut customer = Customer::new(name, self.rng.next(), client, log);
-        let callers = Rc::clone(self);
-        spawn_local(async move {
-            while !callers.stopping.get() {
-                // The audit sends a step without an answer again.
-                let _ = customer.check_out().await;
-                callers.checked_out.notify_one();
-            }
-        })
-    }
-
-    /// Waits until the callers have received `more` answers. It also waits until a basket, an
-    /// extension, a change and a return have succeeded, so a fault after it has these to lose.
+    /// Waits until the callers have received `more` answers. It also waits until carts were held,
+    /// changed, paid, emptied, abandoned and refused, and each older kind of step has succeeded.
+    /// So a fault after it has these to lose.
     pub async fn wait_for_answers(&self, more: usize) {
-        let successes = self.checkouts.borrow().successes;
-        let target = self.client.log().answer_count() + more;
+        let earlier = self.log.checkouts.borrow().counts;
+        let target = self.log.answer_count() + more;
         self.notify_at.set(target);
         // A notification for an earlier target may still be pending, so the count is checked again.
-        while self.client.log().answer_count() < target {
+        while self.log.answer_count() < target {
             self.reached.notified().await;
         }
-        if !self.has_customers() {
+        if !self.log.has_drop() {
             return;
         }
         let check_out = async {
-            while !self.checkouts.borrow().successes.has_each_kind_since(successes) {
-                self.checked_out.notified().await;
+            while !self.log.checkouts.borrow().counts.has_each_kind_since(earlier) {
+                self.reached.notified().await;
             }
         };
         if timeout(TIMEOUT, check_out).await.is_err() {
-            let CheckoutLog { successes: now, wrong_answers, .. } = &*self.checkouts.borrow();
-            panic!("checkouts do not succeed: {successes:?}, then {now:?}; {wrong_answers:?}");
+            let CheckoutLog { counts, wrong_answers, .. } = &*self.log.checkouts.borrow();
+            panic!("checkouts do not succeed: {earlier:?}, then {counts:?}; {wrong_answers:?}");
         }
     }
 

@@ -126,7 +126,10 @@ impl ProxyHooks for RecordingHooks {
         let FrameType::Request(operation) = header.kind else { return ProxyAction::Pass };
         let (items, texts) = header.split_body(&frame[HEADER_LEN..]).unwrap();
         let Some(calls) = calls_in(RequestItems::parse(operation, items).unwrap(), &texts) else {
-            record.unknown_requests.insert(operation);
+            // The audit of checkouts reads the results of a drop, and judges them itself.
+            if operation != Operation::ReadDrop {
+                record.unknown_requests.insert(operation);
+            }
             return ProxyAction::Pass;
         };
         if calls.is_empty() {

@@ -16,22 +16,29 @@ use sluice_launcher::cluster::log_tail;
 use tokio::task::JoinHandle;
 use tokio::time::timeout;
 
+use super::checkout::audit;
+use super::checkout::customer::Customer;
+use super::checkout::history::{CheckedCarts, check_history};
 use super::checkout::log::CheckoutLog;
-use super::checkout::{audit, customer};
+use super::checkout::offers::create_drop;
 use super::{RandomCallers, SeededRng, TIMEOUT};
 
 /// Interval between two reads of the stock in `stock_after_short_holds`.
 const POLL: Duration = Duration::from_millis(20);
 
-/// Holds with a shorter duration expire during a test.
-const SHORT_HOLD_MS: u32 = 10_000;
+/// A test waits for the holds that end within this time.
+const SHORT_HOLD_MS: u64 = 10_000;
+
+/// The step of a checkout counts as this many answers. It has several lines with texts, and costs
+/// the servers and the audit about as much as so many single reservations in a batch.
+const STEP_WEIGHT: usize = 4;
 
 /// The requests and answers of one sale.
 #[derive(Clone)]
 pub struct SaleLog {
     /// Single reservations and changes of the stock.
     pub reservations: Rc<RefCell<AuditLog>>,
-    /// Baskets, and all that follows them.
+    /// The carts and the other orders in the drop.
     pub checkouts: Rc<RefCell<CheckoutLog>>,
 }
 
@@ -39,6 +46,21 @@ impl SaleLog {
     /// The products of the single reservations.
     pub fn products(&self) -> Vec<ProductId> {
         self.reservations.borrow().products()
+    }
+
+    /// The answers so far, weighted by [`STEP_WEIGHT`].
+    pub fn answer_count(&self) -> usize {
+        self.reservations.borrow().answer_count() + STEP_WEIGHT * self.checkouts.borrow().counts.all
+    }
+
+    pub fn has_drop(&self) -> bool {
+        !self.checkouts.borrow().drop.is_empty()
+    }
+
+    /// A customer of the drop who records her steps in this log. Each needs her own number.
+    pub fn customer(&self, number: u64, seed: u64, client: Client) -> Customer {
+        let name = format!("{}-user-{number}", self.checkouts.borrow().drop);
+        Customer::new(name, seed, client, Rc::clone(&self.checkouts))
     }
 
     /// A client that records single reservations in this log.
@@ -61,6 +83,7 @@ pub struct SaleHarness {
     lines: usize,
     /// The id of the last product that was created.
     products: Cell<u64>,
+    checked_carts: RefCell<CheckedCarts>,
 }
 
 impl SaleHarness {
@@ -73,6 +96,7 @@ impl SaleHarness {
             logs,
             lines,
             products: Cell::new(0),
+            checked_carts: RefCell::default(),
         }
     }
 
@@ -140,16 +164,22 @@ impl SaleHarness {
         SaleLog { reservations: Rc::new(RefCell::new(audit_log)), checkouts: Rc::default() }
     }
 
-    /// Starts a sale with random callers and customers. They read from any node.
+    /// Adds a drop to the sale that was opened last.
+    pub async fn open_drop(&self, client: &Client, audit_log: &SaleLog) {
+        let name = format!("drop-{}", self.products.get());
+        let created = create_drop(client, &name).await;
+        created.unwrap_or_else(|error| panic!("{error}\n{}", self.log_output()));
+        audit_log.checkouts.replace(CheckoutLog::new(&name));
+    }
+
+    /// Starts a drop with customers, and a few random callers who buy products with these terms.
+    /// All read from any node.
     pub async fn start_sale(&self, initial_terms: &[InitialTerms]) -> RunningSale {
         let client = self.client_reading(ReadFrom::Any).await;
         let audit_log = self.open_sale(&client, initial_terms).await;
-        let name = format!("sale-{}", self.products.get());
-        audit_log.checkouts.borrow_mut().products.extend(customer::products_of(&name));
-        let put = customer::put_products(&client, &audit_log.checkouts).await;
-        put.unwrap_or_else(|error| panic!("{error}\n{}", self.log_output()));
+        self.open_drop(&client, &audit_log).await;
         let callers = RandomCallers::new(self.rng.next(), client, &audit_log);
-        let tasks = callers.start(&name);
+        let tasks = callers.start();
         RunningSale { audit_log, callers, tasks }
     }
 
@@ -158,7 +188,7 @@ impl SaleHarness {
         let client = self.client_reading(ReadFrom::Any).await;
         let audit_log = self.open_sale(&client, initial_terms).await;
         let callers = RandomCallers::new(self.rng.next(), client, &audit_log);
-        let tasks = callers.start("");
+        let tasks = callers.start();
         RunningSale { audit_log, callers, tasks }
     }
 
@@ -191,6 +221,7 @@ impl SaleHarness {
         audit_log: &SaleLog,
     ) -> (Vec<Product>, u64) {
         let products = audit_log.products();
+        let drop = audit_log.checkouts.borrow().drop.clone();
         let settled = async {
             loop {
                 let before = client.stream_bounds().await.unwrap().last;
@@ -198,8 +229,13 @@ impl SaleHarness {
                 for product in &products {
                     stock.extend(client.product(*product).await.unwrap());
                 }
-                let ends_soon =
-                    |product: &Product| product.held > 0 && product.terms.hold_ms < SHORT_HOLD_MS;
+                if audit_log.has_drop() {
+                    stock.extend(audit::read_products(client, &drop).await.unwrap());
+                }
+                let ends_soon = |product: &Product| {
+                    let soon_ms = product.at.time_ms + SHORT_HOLD_MS;
+                    product.held > 0 && product.earliest_return_ms < soon_ms
+                };
                 let last = client.stream_bounds().await.unwrap().last;
                 if last == before && !stock.iter().any(ends_soon) {
                     return (stock, last);
@@ -229,6 +265,15 @@ impl SaleHarness {
         findings
     }
 
+    /// Panics unless the audits have checked carts that have expired, and carts that the quota and
+    /// the limit have refused. [`RandomCallers::wait_for_answers`] makes sure of the other steps.
+    pub fn assert_carts_were_checked(&self) {
+        let checked = self.checked_carts.borrow();
+        eprintln!("{checked:?}");
+        let CheckedCarts { expired, refused_by_quota, refused_by_limit } = *checked;
+        assert!(expired > 0 && refused_by_quota > 0 && refused_by_limit > 0, "{checked:?}");
+    }
+
     async fn audit_checkouts(&self, log: &RefCell<CheckoutLog>) {
         if log.borrow().orders.is_empty() {
             return;
@@ -237,7 +282,8 @@ impl SaleHarness {
         let audited = async {
             audit::repeat_unanswered(&client, log).await?;
             let log = log.borrow().clone();
-            audit::audit(&client, &log).await
+            let orders = audit::audit(&client, &log).await?;
+            check_history(&log, &orders, &mut self.checked_carts.borrow_mut())
         };
         audited.await.unwrap_or_else(|error| panic!("{error}\n{}", self.log_output()));
     }

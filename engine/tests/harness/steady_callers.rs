@@ -12,10 +12,15 @@ use sluice_client::{Client, ProductId, UserId};
 use tokio::sync::Notify;
 use tokio::task::{JoinHandle, spawn_local};
 
+use super::checkout::customer::Customer;
+use super::checkout::log::StepCounts;
 use super::{SaleHarness, SaleLog, SeededRng};
 
 /// Number of concurrent callers.
 const CALLERS: u64 = 24;
+
+/// So many of them are customers of a drop. The others send single reservations.
+const CUSTOMERS: u64 = 18;
 
 /// Deadline of a call. A new leader must be elected and found within this time.
 pub const DEADLINE: Duration = Duration::from_secs(5);
@@ -50,22 +55,35 @@ pub struct RunningCallers {
 
 impl RunningCallers {
     pub async fn start(sale: &SaleHarness) -> Self {
+        Self::start_with_customers(sale, CUSTOMERS).await
+    }
+
+    /// Without customers, the callers send only requests that each release knows.
+    pub async fn start_with_customers(sale: &SaleHarness, customers: u64) -> Self {
         let builder = Client::builder().deadline(DEADLINE).connections(2);
         let client = builder.connect(&sale.url).await.unwrap();
         let audit_log = sale.open_sale(&client, &PRODUCTS).await;
+        if customers > 0 {
+            sale.open_drop(&client, &audit_log).await;
+        }
         let shared = Rc::new(SteadyCallers {
             rng: SeededRng::new(sale.rng.next()),
-            client: audit_log.recording(client),
+            client: audit_log.recording(client.clone()),
             products: audit_log.products(),
             failed: RefCell::default(),
             stopping: Cell::new(false),
             answered: Notify::new(),
         });
-        let call_repeatedly = |_| {
+        let call_repeatedly = |number| {
+            let mut customer = (number < customers)
+                .then(|| audit_log.customer(number, sale.rng.next(), client.clone()));
             let shared = Rc::clone(&shared);
             spawn_local(async move {
                 while !shared.stopping.get() {
-                    shared.call().await;
+                    match &mut customer {
+                        Some(customer) => shared.check_out(customer).await,
+                        None => shared.call().await,
+                    }
                     shared.answered.notify_one();
                 }
             })
@@ -73,10 +91,14 @@ impl RunningCallers {
         Self { tasks: (0..CALLERS).map(call_repeatedly).collect(), shared, audit_log }
     }
 
-    /// Waits until the callers have received `more` answers.
+    /// Waits until the callers have received `more` answers, and the customers have had each kind
+    /// of step at least once.
     pub async fn wait_for_answers(&self, more: usize) {
-        let target = self.audit_log.reservations.borrow().answer_count() + more;
-        while self.audit_log.reservations.borrow().answer_count() < target {
+        let log = &self.audit_log;
+        let target = log.answer_count() + more;
+        let has_each_kind =
+            || log.checkouts.borrow().counts.has_each_kind_since(StepCounts::default());
+        while log.answer_count() < target || (log.has_drop() && !has_each_kind()) {
             self.shared.answered.notified().await;
         }
     }
@@ -99,6 +121,12 @@ impl RunningCallers {
 }
 
 impl SteadyCallers {
+    async fn check_out(&self, customer: &mut Customer) {
+        if customer.check_out().await.is_err() {
+            self.failed.borrow_mut().push("checkout");
+        }
+    }
+
     async fn call(&self) {
         let product = self.products[self.rng.below(self.products.len() as u64) as usize];
         let user = UserId(1 + self.rng.below(USERS));

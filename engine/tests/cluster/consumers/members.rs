@@ -151,7 +151,7 @@ fn changes_of_members_lose_no_event_and_keep_the_order_of_each_product() {
         let audit_log = harness.wait("all requests to be answered", load.finish()).await;
         harness.audit(&audit_log).await;
         let client = harness.client().await;
-        let last = last_sequence(&client).await;
+        let (_, last) = harness.stock_after_short_holds(&client, &audit_log).await;
         let all_acknowledged = async {
             while client.group("orders").await.unwrap().unwrap().cursor < last {
                 tokio::time::sleep(std::time::Duration::from_millis(20)).await;

@@ -5,7 +5,6 @@
 //! Deliberately not here: the recording.
 
 use std::cell::RefCell;
-use std::collections::BTreeMap;
 use std::rc::Rc;
 use std::time::Duration;
 
@@ -15,8 +14,9 @@ use sluice_client::{
 };
 use tokio::task::JoinSet;
 
-use crate::checkout::customer::{Customer, products_of, put_products};
-use crate::checkout::log::{CheckoutLog, CheckoutSuccesses};
+use crate::checkout::customer::Customer;
+use crate::checkout::log::{CheckoutLog, StepCounts};
+use crate::checkout::offers::create_drop;
 
 /// The products: id and stock. The last one has few units, so that it sells out.
 pub const PRODUCTS: [(u64, u64); 3] = [(1, 1_000_000), (2, 50_000), (3, 12)];
@@ -25,13 +25,16 @@ pub const PRODUCTS: [(u64, u64); 3] = [(1, 1_000_000), (2, 50_000), (3, 12)];
 /// product sets a longer hold time than the last change, so that the changes can be distinguished.
 pub const HOLD_MS: u32 = 86_400_000;
 
-const CLIENTS: u64 = 5;
+/// The name of the drop in which the customers buy.
+pub const DROP: &str = "shop";
 
-/// The clients with baskets, in addition to [`CLIENTS`].
-const CUSTOMERS: u64 = 2;
+const CUSTOMERS: u64 = 5;
 
-/// An order with a basket has about this many times the requests of another order.
-const CHECKOUT_WEIGHT: usize = 3;
+/// The clients with single reservations, in addition to the customers.
+const CLIENTS: u64 = 2;
+
+/// The order of a customer has about this many times the requests of another order.
+const CHECKOUT_WEIGHT: usize = 2;
 
 /// What the clients do in one run of the server.
 #[derive(Clone, Debug)]
@@ -85,11 +88,6 @@ fn terms(hold_ms: u32) -> ProductTerms {
     ProductTerms { opens_ms: 0, closes_ms: 0, per_user_limit: 0, hold_ms, unlimited: false }
 }
 
-/// The products of the baskets, with their stock.
-pub fn checkout_products() -> BTreeMap<String, u64> {
-    products_of("shop").into_iter().collect()
-}
-
 /// Runs the clients until they have finished or the server has ended.
 pub async fn run(url: &str, load: &ClientScript, received: &ReceivedOutcomes) {
     let client = Client::builder()
@@ -108,9 +106,8 @@ pub async fn run(url: &str, load: &ClientScript, received: &ReceivedOutcomes) {
     for id in &load.ids_to_read {
         let _ = client.reservation(*id).await;
     }
-    let checkouts = CheckoutLog { products: checkout_products(), ..CheckoutLog::default() };
-    let checkouts = Rc::new(RefCell::new(checkouts));
-    if put_products(&client, &checkouts).await.is_err() {
+    let checkouts = Rc::new(RefCell::new(CheckoutLog::new(DROP)));
+    if create_drop(&client, DROP).await.is_err() {
         return;
     }
     let mut tasks = JoinSet::new();
@@ -145,10 +142,10 @@ pub async fn run(url: &str, load: &ClientScript, received: &ReceivedOutcomes) {
     }
 }
 
-/// Places at least this many orders, and goes on until a step of each kind has succeeded. Returns
+/// Places at least this many orders, and goes on until a step of each kind was answered. Returns
 /// early if the server has ended.
 async fn check_out(mut customer: Customer, orders: usize, log: Rc<RefCell<CheckoutLog>>) {
-    let has_each_kind = || log.borrow().successes.has_each_kind_since(CheckoutSuccesses::default());
+    let has_each_kind = || log.borrow().counts.has_each_kind_since(StepCounts::default());
     let mut placed = 0;
     while placed < orders || !has_each_kind() {
         if customer.check_out().await.is_err() {

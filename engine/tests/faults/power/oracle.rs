@@ -2,7 +2,7 @@
 //!
 //! For each id, the oracle keeps the set of allowed states. An answer reduces the set to one state.
 //! A request without an answer adds the states to which it may lead. The counters of each product
-//! must match the reservations, restocks and write-offs that the server has. Orders with baskets
+//! must match the reservations, restocks and write-offs that the server has. Orders in the drop
 //! have their own log, which follows the same rules. Deliberately not here: reading the state of
 //! the server (see `recovery`).
 
@@ -174,7 +174,7 @@ impl Oracle {
             RequestItem::Query(item) => (item.id(), true),
             RequestItem::Put(item) => return self.record_put_answer(item, answer),
             RequestItem::Checkout(order, step) => {
-                return self.checkouts.record_result(order, step, step_result(answer));
+                return self.checkouts.record_result(order, step, step_result(answer), None);
             }
             RequestItem::Other => return,
         };

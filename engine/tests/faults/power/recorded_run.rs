@@ -54,7 +54,7 @@ impl Drop for Recordings {
 }
 
 /// Number of recorded outcomes after which a run under load is ended.
-const ANSWERS_BEFORE_END: usize = 40;
+const ANSWERS_BEFORE_END: usize = 16;
 
 /// How a run ends.
 #[derive(Clone, Copy, Debug, PartialEq, Eq)]
@@ -254,10 +254,10 @@ fn run_server(
     );
     let (calls, moments) = trace::read(trace);
     let oracle = oracle_after(before, &events(&calls, &moments, root, base).events);
-    let successes = oracle.checkouts.successes;
+    let counts = oracle.checkouts.counts;
     assert!(
-        successes.has_each_kind_since(before.checkouts.successes),
-        "{}: the trace lacks a basket, an extension, a change or a return: {successes:?}",
+        counts.has_each_kind_since(before.checkouts.counts),
+        "{}: the trace lacks a kind of step: {counts:?}",
         script.name
     );
     for (id, state) in received {

@@ -28,7 +28,7 @@ use sluice_protocol::{
 };
 use sluice_storage::wal::Backend;
 
-use super::clients::checkout_products;
+use super::clients::DROP;
 use super::oracle::{FirstUse, Oracle, RecoveredState};
 use super::traffic::take_frame;
 use crate::checkout::audit::audit;
@@ -155,11 +155,11 @@ fn compare(address: &str, oracle: &Oracle) -> Result<(), String> {
     if oracle.checkouts.orders.is_empty() {
         return Ok(());
     }
-    let log = CheckoutLog { products: checkout_products(), ..oracle.checkouts.clone() };
+    let log = CheckoutLog { drop: DROP.to_owned(), ..oracle.checkouts.clone() };
     let runtime = tokio::runtime::Builder::new_current_thread().enable_all().build().unwrap();
     runtime.block_on(async {
         let client = Client::builder().connections(1).deadline(TIMEOUT).connect(address).await;
-        audit(&client.map_err(|error| error.to_string())?, &log).await
+        audit(&client.map_err(|error| error.to_string())?, &log).await.map(drop)
     })
 }
 

@@ -6,16 +6,18 @@
 
 use std::collections::HashMap;
 
+use sluice_model::cart_request::CartRequest;
+use sluice_model::checkout_request::RunItems;
 use sluice_model::history::RecordedRequest;
 use sluice_protocol::header::{HEADER_LEN, Header};
 use sluice_protocol::operation::{Operation, RequestItems};
 use sluice_protocol::request::{PutProductItem, ReservationIdItem, ReserveItem, StockChangeItem};
 use sluice_protocol::{Answer, FrameType, PROTOCOL_VERSION_MAX};
 
-use crate::checkout::order::OrderStep;
+use crate::checkout::order::{OrderContents, OrderStep};
 use crate::frames::{FrameCall, calls_in, replies_in};
 
-/// One item of a request, or a whole basket or return.
+/// One item of a request, or a whole cart, basket or return.
 #[derive(Clone, Debug)]
 pub enum RequestItem {
     Reserve(ReserveItem),
@@ -142,22 +144,39 @@ fn to_item(call: &FrameCall) -> RequestItem {
         RecordedRequest::PutProduct(item) => RequestItem::Put(item),
         RecordedRequest::Restock(item) => RequestItem::Restock(item),
         RecordedRequest::WriteOff(item) => RequestItem::WriteOff(item),
-        RecordedRequest::QueryProduct(_) => RequestItem::Other,
+        RecordedRequest::QueryProduct(_) | RecordedRequest::Access(_) => RequestItem::Other,
         other => panic!("the clients do not send {other:?} without texts"),
     }
 }
 
 fn to_checkout_item(FrameCall { request, texts }: &FrameCall) -> RequestItem {
     let id = || texts.id().expect("the id has a name").to_owned();
+    let user = || texts.user().expect("the user has a name").to_owned();
+    let contents = |items| {
+        let note = texts.note().expect("the order has a note").to_vec();
+        OrderContents { user: user(), note: String::from_utf8(note).unwrap(), items }
+    };
+    let of_run =
+        |run: RunItems| contents(run.iter().map(|it| (it.name.to_owned(), it.quantity)).collect());
     let (order, step) = match *request {
-        RecordedRequest::Basket(basket) => {
-            let step = OrderStep::Basket {
-                version: basket.shared.version(),
-                user: texts.user().expect("the user has a name").to_owned(),
-                note: texts.note().expect("the basket has a note").to_vec(),
-                items: basket.items.iter().map(|it| (it.name.to_owned(), it.quantity)).collect(),
+        RecordedRequest::Cart(CartRequest { basket, stamp, .. }) => {
+            let step = if basket.items.iter().all(|item| item.quantity == 0) {
+                OrderStep::Empty { stamp, user: user() }
+            } else if basket.shared.hold_ms() == 0 {
+                OrderStep::Cart { stamp, contents: of_run(basket.items) }
+            } else {
+                OrderStep::Abandon { stamp, contents: of_run(basket.items) }
             };
             (id(), step)
+        }
+        RecordedRequest::Basket(basket) => {
+            let version = basket.shared.version();
+            (id(), OrderStep::Basket { version, contents: of_run(basket.items) })
+        }
+        RecordedRequest::Reserve(item) => {
+            let product = texts.product().expect("the product has a name").to_owned();
+            let contents = contents(vec![(product, item.quantity())]);
+            (id(), OrderStep::Basket { version: 1, contents })
         }
         RecordedRequest::Extend(item) => {
             (id(), OrderStep::Extend { deadline_ms: item.deadline_ms() })
@@ -165,9 +184,7 @@ fn to_checkout_item(FrameCall { request, texts }: &FrameCall) -> RequestItem {
         RecordedRequest::ConfirmVersion(item) => {
             (id(), OrderStep::Confirm { version: item.version() })
         }
-        RecordedRequest::MoveHold(_) => {
-            (id(), OrderStep::Move { user: texts.user().expect("the user has a name").to_owned() })
-        }
+        RecordedRequest::MoveHold(_) => (id(), OrderStep::Move { user: user() }),
         RecordedRequest::Cancel(_) => (id(), OrderStep::Cancel),
         RecordedRequest::Return(shared, items) => {
             let (_, order) = texts.fields().link().expect("the order has a name");
@@ -175,9 +192,9 @@ fn to_checkout_item(FrameCall { request, texts }: &FrameCall) -> RequestItem {
             let step = OrderStep::Return { id: id(), products, writes_off: shared.writes_off() };
             (String::from_utf8(order.to_vec()).unwrap(), step)
         }
-        RecordedRequest::PutProduct(_)
-        | RecordedRequest::QueryProduct(_)
-        | RecordedRequest::Resolve(_) => return RequestItem::Other,
+        RecordedRequest::QueryProduct(_) | RecordedRequest::Resolve(_) => {
+            return RequestItem::Other;
+        }
         other => panic!("the customers do not send {other:?}"),
     };
     RequestItem::Checkout(order, step)

@@ -1,23 +1,37 @@
 //! Compares a log of checkouts with the state of a server.
 //!
-//! Each order must be whole, and in a state that its answers allow. The counters of each product
-//! must be the sums of these orders. A return that is sent again must not take units back twice.
+//! Each order must be whole, in its drop, and in a state that its answers allow. The counters of
+//! each product and the results of the drop must be the sums of these orders, within the quota and
+//! the limit. A return that is sent again and the late copy of a cart must change nothing.
 
 use std::cell::RefCell;
 use std::collections::BTreeMap;
 
 use futures_util::future::join_all;
-use sluice_client::{Client, ReservationState};
+use sluice_client::{CartOutcome, Client, DropSales, Product, ReservationState, WholeOrder};
+use sluice_protocol::drops::NO_QUOTA;
 
-use super::customer::{StepAnswer, send_step};
-use super::log::{CheckoutLog, StepResult};
-use super::order::{OrderState, OrderStep};
+use super::log::{CheckoutLog, SentStep, StepAnswer, StepEvent, StepResult};
+use super::offers::{CheckoutOffer, LIMIT, OFFERS};
+use super::order::{OrderState, OrderStep, next_order};
+use super::request::{send_step, to_cart};
 
 /// The orders that are read at once.
 const READS_MAX: usize = 500;
 
-/// The returns that are sent again.
+/// The returns that are sent again, and also the carts.
 const REPEATS_MAX: usize = 24;
+
+/// An order that a server has, and that the log allows.
+#[derive(Clone, Debug)]
+pub struct AuditedOrder {
+    /// An expired hold counts as held until the server has freed its units.
+    pub order: OrderState,
+    /// The event that has led to its state.
+    pub sequence: u64,
+    /// Whether it is the hold of an abandoned cart that no answer has named.
+    pub is_unanswered: bool,
+}
 
 /// The counters of a product.
 #[derive(Debug, Default, PartialEq, Eq)]
@@ -30,7 +44,8 @@ struct ProductUnits {
 
 /// Sends all steps again whose result is unknown. Afterwards a delayed request changes nothing.
 pub async fn repeat_unanswered(client: &Client, log: &RefCell<CheckoutLog>) -> Result<(), String> {
-    let unanswered = log.borrow().steps_with(StepResult::Unknown);
+    let owned = |(order, step): (&String, &OrderStep)| (order.clone(), step.clone());
+    let unanswered: Vec<_> = log.borrow().steps_with(StepResult::Unknown).map(owned).collect();
     for (order, step) in unanswered {
         let answer = send_step(client, log, &order, &step).await;
         answer.map_err(|error| format!("{order}: {step:?} gets no answer: {error}"))?;
@@ -39,22 +54,70 @@ pub async fn repeat_unanswered(client: &Client, log: &RefCell<CheckoutLog>) -> R
 }
 
 /// No request of the log may still be on its way. The error describes the first difference.
-pub async fn audit(client: &Client, log: &CheckoutLog) -> Result<(), String> {
+pub async fn audit(client: &Client, log: &CheckoutLog) -> Result<Vec<AuditedOrder>, String> {
     if let Some(answer) = log.wrong_answers.first() {
         return Err(format!("wrong: {answer}"));
     }
-    let names: Vec<&String> = log.orders.keys().collect();
+    let (abandoned, others): (Vec<_>, Vec<_>) = log
+        .orders
+        .keys()
+        .partition(|it| matches!(log.orders[*it][0].step, OrderStep::Abandon { .. }));
+    let mut orders = read_each(&others, async |name| read_order(client, log, name).await).await?;
+    repeat_returns(client, log).await?;
+    send_late_copies(client, log).await?;
+    // Abandoned carts expire meanwhile. Each that does so changes the results.
+    let (results, products) = loop {
+        let results = read_results(client, &log.drop).await?;
+        let holds = read_each(&abandoned, async |it| read_abandoned(client, log, it).await).await?;
+        let products = read_products(client, &log.drop).await?;
+        if results == read_results(client, &log.drop).await? {
+            orders.extend(holds);
+            break (results, products);
+        }
+    };
+    for (offer, product) in OFFERS.iter().zip(&products) {
+        check_product(&offer.product_in(&log.drop), &orders, product, &results)?;
+    }
+    if !results.rounds.iter().map(|round| round.units).eq([results.units]) {
+        return Err(format!("wrong: the only round lacks the sums of its products: {results:?}"));
+    }
+    check_limit(&orders)?;
+    Ok(orders)
+}
+
+/// The products of a drop, in the order of [`OFFERS`].
+pub async fn read_products(client: &Client, drop: &str) -> Result<Vec<Product>, String> {
+    let read = async |offer: &CheckoutOffer| {
+        let name = offer.product_in(drop);
+        let product = client.product(name.as_str()).await;
+        let product =
+            product.map_err(|error| format!("cannot read the product {name}: {error}"))?;
+        product.ok_or(format!("lost: the product {name}"))
+    };
+    join_all(OFFERS.iter().map(read)).await.into_iter().collect()
+}
+
+async fn read_results(client: &Client, drop: &str) -> Result<DropSales, String> {
+    let results = client.drop_results(drop, None).await;
+    let results = results.map_err(|error| format!("cannot read the drop {drop}: {error}"))?;
+    results.ok_or(format!("lost: the drop {drop}"))
+}
+
+async fn read_each<Orders: IntoIterator<Item = AuditedOrder>>(
+    names: &[&String],
+    read: impl AsyncFn(&str) -> Result<Orders, String>,
+) -> Result<Vec<AuditedOrder>, String> {
     let mut orders = Vec::new();
     for names in names.chunks(READS_MAX) {
-        for order in join_all(names.iter().map(|name| read_order(client, log, name))).await {
-            orders.extend(order?);
+        for found in join_all(names.iter().map(|name| read(name))).await {
+            orders.extend(found?);
         }
     }
-    repeat_returns(client, log).await?;
-    for (product, expected) in add_up(log, &orders) {
-        check_product(client, product, &expected).await?;
-    }
-    Ok(())
+    Ok(orders)
+}
+
+async fn find_order(client: &Client, name: &str) -> Result<Option<WholeOrder>, String> {
+    client.whole_order(name).await.map_err(|error| format!("cannot read the order {name}: {error}"))
 }
 
 /// Returns the allowed state that the server has.
@@ -62,13 +125,15 @@ async fn read_order(
     client: &Client,
     log: &CheckoutLog,
     name: &str,
-) -> Result<Option<OrderState>, String> {
-    let found = client.whole_order(name).await;
-    let found = found.map_err(|error| format!("cannot read the order {name}: {error}"))?;
+) -> Result<Option<AuditedOrder>, String> {
+    let found = find_order(client, name).await?;
     for state in log.possible_states(name) {
-        match (&state, &found) {
+        match (state, &found) {
             (None, None) => return Ok(None),
-            (Some(expected), Some(found)) if expected.matches(found) => return Ok(state),
+            (Some(order), Some(found)) if order.matches(&log.drop, found) => {
+                let sequence = found.items[0].sequence;
+                return Ok(Some(AuditedOrder { order, sequence, is_unanswered: false }));
+            }
             _ => {}
         }
     }
@@ -79,28 +144,80 @@ async fn read_order(
     }
 }
 
-async fn repeat_returns(client: &Client, log: &CheckoutLog) -> Result<(), String> {
-    let mut returns = log.steps_with(StepResult::Done);
-    returns.retain(|(_, step)| matches!(step, OrderStep::Return { .. }));
-    let repeats = RefCell::default();
-    let repeat =
-        async |(order, step): &(String, OrderStep)| match send_step(client, &repeats, order, step)
-            .await
-        {
-            Ok(StepAnswer::Repeated) => Ok(()),
-            other => Err(format!("wrong: {step:?} was done, but a repeat gets {other:?}")),
+/// Returns the holds of an abandoned cart. Each attempt whose answer was lost can have left one,
+/// which has expired before the next attempt.
+async fn read_abandoned(
+    client: &Client,
+    log: &CheckoutLog,
+    first: &str,
+) -> Result<Vec<AuditedOrder>, String> {
+    let sent = &log.orders[first][0];
+    let mut holds: Vec<AuditedOrder> = Vec::new();
+    let mut name = first.to_owned();
+    while let Some(found) = find_order(client, &name).await? {
+        let mut order = sent.step.apply(None).expect("it is the first step");
+        let is_answered = match &sent.answer {
+            Some(StepAnswer::Held { order: named, deadline_ms, .. }) if *named == name => {
+                order.deadline_ms = Some(*deadline_ms);
+                true
+            }
+            Some(_) => false,
+            None => sent.result == StepResult::Done,
         };
-    join_all(returns.iter().rev().take(REPEATS_MAX).map(repeat)).await.into_iter().collect()
+        let may_be_held = is_answered || sent.result == StepResult::Unknown;
+        if !may_be_held || found.state == ReservationState::Expired {
+            order.state = ReservationState::Expired;
+        }
+        if !order.matches(&log.drop, &found) {
+            return Err(format!("wrong: the order {name} is {found:?} after {sent:?}"));
+        }
+        let sequence = found.items[0].sequence;
+        if sequence == 0 {
+            order.state = ReservationState::Held;
+        }
+        holds.push(AuditedOrder { order, sequence, is_unanswered: !is_answered });
+        name = next_order(&name);
+    }
+    if sent.result == StepResult::Done && holds.iter().all(|hold| hold.is_unanswered) {
+        return Err(format!("lost: the order {name} is unknown after {sent:?}"));
+    }
+    Ok(holds)
 }
 
-fn add_up<'a>(log: &'a CheckoutLog, orders: &[OrderState]) -> BTreeMap<&'a str, ProductUnits> {
-    let mut products = BTreeMap::new();
-    for (product, stock) in &log.products {
-        products.insert(product.as_str(), ProductUnits { stock: *stock, ..Default::default() });
-    }
-    for order in orders {
-        for line in &order.lines {
-            let units = products.get_mut(line.product.as_str()).expect("the log has the product");
+async fn repeat_returns(client: &Client, log: &CheckoutLog) -> Result<(), String> {
+    let done = log.steps_with(StepResult::Done);
+    let returns = done.filter(|(_, step)| matches!(step, OrderStep::Return { .. }));
+    let repeats = RefCell::default();
+    let repeat = async |(order, step): (&String, &OrderStep)| {
+        let answer = send_step(client, &repeats, order, step).await;
+        match answer {
+            Ok(Some(StepAnswer::Done(StepEvent { index: None, .. }))) => Ok(()),
+            other => Err(format!("wrong: {step:?} was done, but a repeat gets {other:?}")),
+        }
+    };
+    join_all(returns.take(REPEATS_MAX).map(repeat)).await.into_iter().collect()
+}
+
+/// Sends the first request again for carts that have accepted a newer one.
+async fn send_late_copies(client: &Client, log: &CheckoutLog) -> Result<(), String> {
+    use CartOutcome::{AlreadyConfirmed, Changed, Confirmed};
+    let is_edit = |sent: &SentStep| sent.step.names_cart() && sent.result == StepResult::Done;
+    let edited = log.orders.iter().filter(|(_, steps)| steps[1..].iter().any(is_edit));
+    let send = async |(order, steps): (&String, &Vec<SentStep>)| {
+        let result = client.hold_cart(&to_cart(order, &steps[0].step)).await;
+        match result.map(|result| result.outcome) {
+            Ok(Changed { .. } | Confirmed { .. } | AlreadyConfirmed { .. }) => Ok(()),
+            other => Err(format!("wrong: a late copy for {order} gets {other:?} after {steps:?}")),
+        }
+    };
+    join_all(edited.take(REPEATS_MAX).map(send)).await.into_iter().collect()
+}
+
+fn add_up(name: &str, orders: &[AuditedOrder]) -> ProductUnits {
+    let stock = CheckoutOffer::of_product(name).stock;
+    let mut units = ProductUnits { stock, ..ProductUnits::default() };
+    for AuditedOrder { order, .. } in orders {
+        for line in order.lines.iter().filter(|line| line.product == name) {
             match order.state {
                 ReservationState::Held => units.held += u64::from(line.quantity),
                 ReservationState::Confirmed => {
@@ -112,20 +229,44 @@ fn add_up<'a>(log: &'a CheckoutLog, orders: &[OrderState]) -> BTreeMap<&'a str, 
             units.stock -= u64::from(line.written_off);
         }
     }
-    products
+    units
 }
 
-async fn check_product(client: &Client, name: &str, expected: &ProductUnits) -> Result<(), String> {
-    let product = client.product(name).await;
-    let product = product.map_err(|error| format!("cannot read the product {name}: {error}"))?;
-    let Some(product) = product else {
-        // The power can fail before a product is created.
-        let is_unused = expected.held + expected.sold + expected.returned == 0;
-        return if is_unused { Ok(()) } else { Err(format!("lost: the product {name}")) };
-    };
-    let sluice_client::Product { stock, free, held, sold, returned, .. } = product;
-    if (ProductUnits { stock, held, sold, returned }) != *expected || free + held + sold != stock {
+fn check_product(
+    name: &str,
+    orders: &[AuditedOrder],
+    product: &Product,
+    results: &DropSales,
+) -> Result<(), String> {
+    let expected = add_up(name, orders);
+    let Product { stock, free, held, sold, returned, .. } = *product;
+    if (ProductUnits { stock, held, sold, returned }) != expected || free + held + sold != stock {
         return Err(format!("wrong: the orders add up to {expected:?}, but {name} is {product:?}"));
     }
+    let quota = CheckoutOffer::of_product(name).quota;
+    if held + sold > quota {
+        return Err(format!("wrong: {name} exceeds its quota of {quota}: {expected:?}"));
+    }
+    let offer = results.products.iter().find(|offer| offer.product.text() == Some(name));
+    let is_right = offer.is_some_and(|offer| {
+        offer.quota.unwrap_or(NO_QUOTA) == quota
+            && (offer.units.held, offer.units.sold, offer.units.returned) == (held, sold, returned)
+    });
+    if !is_right {
+        return Err(format!("wrong: {name} has {expected:?}, but its results are {offer:?}"));
+    }
     Ok(())
+}
+
+fn check_limit(orders: &[AuditedOrder]) -> Result<(), String> {
+    let mut users: BTreeMap<&str, u32> = BTreeMap::new();
+    for AuditedOrder { order, .. } in orders {
+        if matches!(order.state, ReservationState::Held | ReservationState::Confirmed) {
+            *users.entry(&order.user).or_default() += order.units();
+        }
+    }
+    match users.iter().find(|(_, units)| **units > LIMIT) {
+        Some((user, units)) => Err(format!("wrong: {user} exceeds the limit with {units} units")),
+        None => Ok(()),
+    }
 }

@@ -1,42 +1,21 @@
 //! A customer who takes an order through its steps, one at a time, and records them.
 
 use std::cell::RefCell;
+use std::hash::{BuildHasher, BuildHasherDefault, DefaultHasher};
 use std::rc::Rc;
+use std::time::{SystemTime, UNIX_EPOCH};
 
 use fastrand::Rng;
-use sluice_client::{
-    Basket, CancelOutcome, Client, ConfirmOutcome, Error, ExtendOutcome, MoveOutcome, ProductTerms,
-    ReserveOutcome, Return, ReturnOutcome,
-};
+use sluice_client::{Client, Error};
+use sluice_protocol::cart::CartStamp;
 
-use super::log::{CheckoutLog, StepResult};
-use super::order::OrderStep;
+use super::log::{CheckoutLog, StepAnswer};
+use super::offers::OFFERS;
+use super::order::{OrderContents, OrderStep, next_order};
+use super::request::send_step;
 
-/// The products with their stock. The last one sells out, so that whole baskets are refused.
-const PRODUCTS: [(&str, u64); 4] =
-    [("shoe", 1_000_000), ("laces", 1_000_000), ("größe 42", 1_000_000), ("medal", 9)];
-
-/// No hold expires during a test.
-const HOLD_MS: u32 = 86_400_000;
-
-/// The reason code in cancel requests. Its value does not matter.
-const REASON: u32 = 5;
-
-/// The products of one sale, with their stock.
-pub fn products_of(sale: &str) -> Vec<(String, u64)> {
-    PRODUCTS.map(|(name, stock)| (format!("{sale}/{name}"), stock)).into()
-}
-
-/// Creates the products of a log, unless they exist.
-pub async fn put_products(client: &Client, log: &RefCell<CheckoutLog>) -> Result<(), Error> {
-    let products = log.borrow().products.clone();
-    for (product, stock) in products {
-        let terms = ProductTerms { hold_ms: HOLD_MS, ..ProductTerms::default() };
-        let put = client.put_product(product.as_str(), stock, terms).await?;
-        assert!(put.is_done(), "{product}: {put:?}");
-    }
-    Ok(())
-}
+/// After so many orders a customer takes another name. Otherwise the limit would refuse all.
+const ORDERS_PER_USER: u64 = 4;
 
 pub struct Customer {
     client: Client,
@@ -44,67 +23,100 @@ pub struct Customer {
     rng: Rng,
     name: String,
     orders: u64,
+    /// That of her last request for a cart.
+    stamp: CartStamp,
 }
 
-/// What a server has answered to a step.
-#[derive(Clone, Copy, Debug, PartialEq, Eq)]
-pub enum StepAnswer {
-    /// The order is held until this deadline.
-    Held(u64),
-    /// The step has ended the hold, or has taken units back.
-    Done,
-    /// An earlier request has taken the units back.
-    Repeated,
-    Refused,
-    /// The answer is recorded as wrong.
-    Wrong,
+/// What a customer knows about her hold.
+struct CustomerHold {
+    order: String,
+    version: u16,
+    deadline_ms: u64,
+    contents: OrderContents,
 }
 
 impl Customer {
-    /// No other customer of the server may have this name, because its order numbers contain it.
+    /// No other customer of the server may have this name, because her ids are made from it.
     pub fn new(name: String, seed: u64, client: Client, log: Rc<RefCell<CheckoutLog>>) -> Self {
-        Self { client, log, rng: Rng::with_seed(seed), name, orders: 0 }
+        Self { client, log, rng: Rng::with_seed(seed), name, orders: 0, stamp: CartStamp::None }
     }
 
-    /// Places a new order. Most orders are extended, changed, paid and partly returned, and some
-    /// move to an account. The others
-    /// stop earlier, so that a server has orders in each state.
+    /// Places a new order. She can leave after each step, so a server has orders in each state.
     ///
     /// # Errors
     /// A step has got no answer. Its result stays unknown.
     pub async fn check_out(&mut self) -> Result<(), Error> {
         self.orders += 1;
         let order = format!("{}-{}", self.name, self.orders);
-        let mut items = self.random_items();
-        let mut version = 1;
-        let StepAnswer::Held(deadline_ms) =
-            self.send(&order, self.basket(&self.name, 1, &items)).await?
-        else {
-            return Ok(());
-        };
+        let contents = self.random_contents(self.guest());
+        if self.is_one_in(6) {
+            return self.buy_basket(&order, contents).await;
+        }
+        // The checkers know a cart by the number in its name.
+        let number = BuildHasherDefault::<DefaultHasher>::new().hash_one(order);
+        let order = format!("cart-{number}#1");
+        self.stamp = if self.is_one_in(3) { CartStamp::Revision(0) } else { CartStamp::SentUs(0) };
+        if self.is_one_in(6) {
+            let stamp = self.next_stamp();
+            return self.send(&order, OrderStep::Abandon { stamp, contents }).await;
+        }
+        self.buy_cart(order, contents).await
+    }
+
+    async fn buy_cart(&mut self, mut order: String, contents: OrderContents) -> Result<(), Error> {
+        while let Some(mut hold) = self.hold_cart(&order, contents.clone()).await? {
+            // She clicks twice.
+            if self.is_one_in(6) {
+                hold = self.hold_cart(&order, contents.clone()).await?.unwrap_or(hold);
+            }
+            if self.rng.bool() {
+                let user = if self.is_one_in(3) { self.account() } else { self.guest() };
+                let changed = self.random_contents(user);
+                hold = self.hold_cart(&order, changed).await?.unwrap_or(hold);
+            }
+            if !self.is_one_in(3) {
+                return self.pay(hold).await;
+            }
+            let stamp = self.next_stamp();
+            self.send(&order, OrderStep::Empty { stamp, user: hold.contents.user }).await?;
+            if self.rng.bool() {
+                break;
+            }
+            order = next_order(&order);
+        }
+        Ok(())
+    }
+
+    /// The same with the older requests.
+    async fn buy_basket(&mut self, order: &str, contents: OrderContents) -> Result<(), Error> {
+        let step = OrderStep::Basket { version: 1, contents: contents.clone() };
+        let Some(mut hold) = self.hold(order, step, contents).await? else { return Ok(()) };
         if self.is_leaving() {
             return Ok(());
         }
-        self.send(&order, OrderStep::Extend { deadline_ms: deadline_ms + 1_000 }).await?;
-        let mut user = self.name.clone();
+        self.send(order, OrderStep::Extend { deadline_ms: hold.deadline_ms + 1_000 }).await?;
         if self.rng.bool() {
-            user += "@example.org";
-            self.send(&order, OrderStep::Move { user: user.clone() }).await?;
-            version += 1;
+            let step = OrderStep::Move { user: self.account() };
+            let moved = OrderContents { user: self.account(), ..hold.contents.clone() };
+            hold = self.hold(order, step, moved).await?.unwrap_or(hold);
         }
-        let new_items = self.random_items();
-        let change = self.basket(&user, version + 1, &new_items);
-        if let StepAnswer::Held(_) = self.send(&order, change).await? {
-            (version, items) = (version + 1, new_items);
+        let changed = self.random_contents(hold.contents.user.clone());
+        let step = OrderStep::Basket { version: hold.version + 1, contents: changed.clone() };
+        hold = self.hold(order, step, changed).await?.unwrap_or(hold);
+        if self.is_leaving() {
+            return self.send(order, OrderStep::Cancel).await;
         }
+        self.pay(hold).await
+    }
+
+    /// Pays for the version that the last answer has named, and may return some units.
+    async fn pay(&mut self, hold: CustomerHold) -> Result<(), Error> {
+        let CustomerHold { order, version, contents: OrderContents { mut items, .. }, .. } = hold;
         if self.is_leaving() {
             return Ok(());
-        }
-        if self.is_leaving() {
-            return self.send(&order, OrderStep::Cancel).await.map(drop);
         }
         self.send(&order, OrderStep::Confirm { version }).await?;
-        while !items.is_empty() && !self.is_leaving() {
+        while !items.is_empty() && self.is_one_in(3) {
             let id = format!("{order}-return-{}", items.len());
             let returned = items.split_off(self.rng.usize(..items.len()));
             let products = returned.into_iter().map(|(product, _)| product).collect();
@@ -115,94 +127,72 @@ impl Customer {
     }
 
     fn is_leaving(&mut self) -> bool {
-        self.rng.u8(..8) == 0
+        self.is_one_in(8)
     }
 
-    fn random_items(&mut self) -> Vec<(String, u32)> {
-        let mut products: Vec<String> = self.log.borrow().products.keys().cloned().collect();
-        self.rng.shuffle(&mut products);
-        products.truncate(self.rng.usize(1..=2) + usize::from(self.rng.u8(..4) == 0));
-        products.into_iter().map(|product| (product, self.rng.u32(1..=3))).collect()
+    fn is_one_in(&mut self, cases: u8) -> bool {
+        self.rng.u8(..cases) == 0
     }
 
-    fn basket(&self, user: &str, version: u16, items: &[(String, u32)]) -> OrderStep {
-        let note = format!("gift {} of {version}", self.orders).into_bytes();
-        OrderStep::Basket { version, user: user.to_owned(), note, items: items.to_vec() }
+    fn guest(&self) -> String {
+        format!("{}.{}", self.name, (self.orders - 1) / ORDERS_PER_USER)
     }
 
-    async fn send(&self, order: &str, step: OrderStep) -> Result<StepAnswer, Error> {
-        send_step(&self.client, &self.log, order, &step).await
+    fn account(&self) -> String {
+        self.guest() + "@example.org"
     }
-}
 
-/// Sends a step for the first time or again, and records it with its result.
-pub async fn send_step(
-    client: &Client,
-    log: &RefCell<CheckoutLog>,
-    order: &str,
-    step: &OrderStep,
-) -> Result<StepAnswer, Error> {
-    let is_new = log.borrow_mut().record_sent(order, step);
-    let answer = request(client, order, step, is_new).await?;
-    let mut log = log.borrow_mut();
-    match answer {
-        Ok(StepAnswer::Refused) => log.record_result(order, step, StepResult::Refused),
-        Ok(_) => log.record_result(order, step, StepResult::Done),
-        Err(ref outcome) => log.wrong_answers.push(format!("{order}: {step:?} got {outcome}")),
-    }
-    Ok(answer.unwrap_or(StepAnswer::Wrong))
-}
-
-/// The inner error is an outcome that this step cannot have.
-async fn request(
-    client: &Client,
-    order: &str,
-    step: &OrderStep,
-    is_new: bool,
-) -> Result<Result<StepAnswer, String>, Error> {
-    Ok(match step {
-        OrderStep::Basket { version, user, note, items } => {
-            let items = items.iter().map(|(product, quantity)| (product.as_str(), *quantity));
-            let basket = Basket::new(user.as_str()).version(*version).with_note(note.clone());
-            let basket = if is_new { basket.with_new_id(order) } else { basket.with_id(order) };
-            match client.reserve_basket(&basket.items(items)).await?.outcome {
-                ReserveOutcome::Reserved { deadline_ms, .. } => Ok(StepAnswer::Held(deadline_ms)),
-                ReserveOutcome::Insufficient { .. }
-                | ReserveOutcome::RefusedEarlier { .. }
-                | ReserveOutcome::Tombstone { .. } => Ok(StepAnswer::Refused),
-                other => Err(format!("{other:?}")),
+    fn random_contents(&mut self, user: String) -> OrderContents {
+        let mut items = Vec::new();
+        while items.is_empty() {
+            for offer in &OFFERS {
+                if self.rng.u8(..100) < offer.percent {
+                    items.push((offer.product_in(&self.log.borrow().drop), self.rng.u32(1..=3)));
+                }
             }
         }
-        OrderStep::Extend { deadline_ms } => {
-            match client.extend_order(order, *deadline_ms).await? {
-                ExtendOutcome::Held { deadline_ms, .. } => Ok(StepAnswer::Held(deadline_ms)),
-                other => Err(format!("{other:?}")),
+        self.rng.shuffle(&mut items);
+        // Long notes fill the log, so that a short test has snapshots.
+        let note = format!("gift {:08x} ", self.rng.u32(..)).repeat(self.rng.usize(8..=18));
+        OrderContents { user, note, items }
+    }
+
+    /// The client would add the time itself, but the audit must be able to repeat a request.
+    fn next_stamp(&mut self) -> CartStamp {
+        let now_us = SystemTime::now().duration_since(UNIX_EPOCH).unwrap().as_micros() as u64;
+        self.stamp = match self.stamp {
+            CartStamp::Revision(revision) => CartStamp::Revision(revision + 1),
+            CartStamp::SentUs(last_us) => CartStamp::SentUs(now_us.max(last_us + 1)),
+            _ => unreachable!("each cart begins with a kind of stamp"),
+        };
+        self.stamp
+    }
+
+    async fn hold_cart(
+        &mut self,
+        order: &str,
+        contents: OrderContents,
+    ) -> Result<Option<CustomerHold>, Error> {
+        let step = OrderStep::Cart { stamp: self.next_stamp(), contents: contents.clone() };
+        self.hold(order, step, contents).await
+    }
+
+    /// Sends a step that gives a hold these contents. `None` if it is refused.
+    async fn hold(
+        &self,
+        order: &str,
+        step: OrderStep,
+        contents: OrderContents,
+    ) -> Result<Option<CustomerHold>, Error> {
+        Ok(match send_step(&self.client, &self.log, order, &step).await? {
+            Some(StepAnswer::Held { order, version, deadline_ms, .. }) => {
+                Some(CustomerHold { order, version, deadline_ms, contents })
             }
-        }
-        OrderStep::Move { user } => {
-            let guest = user.split('@').next().unwrap_or_default();
-            match client.move_hold(order, guest, user).await? {
-                MoveOutcome::Moved { deadline_ms, .. } => Ok(StepAnswer::Held(deadline_ms)),
-                other => Err(format!("{other:?}")),
-            }
-        }
-        OrderStep::Confirm { version } => match client.confirm_version(order, *version).await? {
-            ConfirmOutcome::Confirmed { .. } => Ok(StepAnswer::Done),
-            other => Err(format!("{other:?}")),
-        },
-        OrderStep::Cancel => match client.cancel_order(order, REASON).await? {
-            CancelOutcome::Cancelled { .. } => Ok(StepAnswer::Done),
-            other => Err(format!("{other:?}")),
-        },
-        OrderStep::Return { id, products, writes_off } => {
-            let items = products.iter().map(|product| (product.as_str(), 1));
-            let request = Return::new(order).with_id(id.as_str()).items(items);
-            match client.return_units(&request.write_off(*writes_off)).await?.outcome {
-                ReturnOutcome::Done { .. } => Ok(StepAnswer::Done),
-                ReturnOutcome::Repeated { .. } => Ok(StepAnswer::Repeated),
-                ReturnOutcome::Tombstone { .. } => Ok(StepAnswer::Refused),
-                other => Err(format!("{other:?}")),
-            }
-        }
-    })
+            _ => None,
+        })
+    }
+
+    async fn send(&self, order: &str, step: OrderStep) -> Result<(), Error> {
+        send_step(&self.client, &self.log, order, &step).await.map(drop)
+    }
 }

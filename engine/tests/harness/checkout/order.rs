@@ -2,16 +2,37 @@
 //! `docs/reference/checkout.md`, as far as the customers of the tests go.
 
 use sluice_client::{NamedReservation, ReservationState, WholeOrder};
+use sluice_protocol::cart::{CartStamp, split_cart_order_id};
 
-/// One request about an order.
+/// What a cart or a basket should have. Each product occurs once.
+#[derive(Clone, Debug, PartialEq, Eq)]
+pub struct OrderContents {
+    pub user: String,
+    pub note: String,
+    pub items: Vec<(String, u32)>,
+}
+
+/// One request about an order. The order of a cart has an id such as `cart-7#1`.
 #[derive(Clone, Debug, PartialEq, Eq)]
 pub enum OrderStep {
-    /// A basket, or with a version above 1 a change. Each product occurs once.
+    /// Holds a cart, or changes its items or its user.
+    Cart {
+        stamp: CartStamp,
+        contents: OrderContents,
+    },
+    /// Holds a new cart for a short time. No further step follows, so it expires.
+    Abandon {
+        stamp: CartStamp,
+        contents: OrderContents,
+    },
+    Empty {
+        stamp: CartStamp,
+        user: String,
+    },
+    /// A basket or a single reservation, or with a version above 1 a change.
     Basket {
         version: u16,
-        user: String,
-        note: Vec<u8>,
-        items: Vec<(String, u32)>,
+        contents: OrderContents,
     },
     Extend {
         deadline_ms: u64,
@@ -35,16 +56,16 @@ pub enum OrderStep {
 /// An order that has reserved units.
 #[derive(Clone, Debug)]
 pub struct OrderState {
-    user: String,
-    note: Vec<u8>,
+    pub user: String,
+    note: String,
     version: u16,
-    /// The deadline that an extension has set.
-    deadline_ms: Option<u64>,
+    /// The deadline that an answer has named, or that an extension has set.
+    pub deadline_ms: Option<u64>,
     pub state: ReservationState,
     pub lines: Vec<OrderLine>,
 }
 
-#[derive(Clone, Debug)]
+#[derive(Clone, Debug, PartialEq, Eq)]
 pub struct OrderLine {
     pub product: String,
     pub quantity: u32,
@@ -53,24 +74,35 @@ pub struct OrderLine {
     pub written_off: u32,
 }
 
+/// The id of the order that follows this one in its cart.
+pub fn next_order(order: &str) -> String {
+    let (cart, number) = split_cart_order_id(order.as_bytes()).expect("it is the order of a cart");
+    format!("{cart}#{}", number + 1)
+}
+
 impl OrderStep {
+    /// Whether the request names a cart, and not an order.
+    pub fn names_cart(&self) -> bool {
+        matches!(self, Self::Cart { .. } | Self::Abandon { .. } | Self::Empty { .. })
+    }
+
     /// The state after this step. `None` if the step cannot succeed in the state `before`.
     pub fn apply(&self, before: Option<&OrderState>) -> Option<OrderState> {
         let in_state = |state| before.filter(|order| order.state == state).cloned();
         match self {
-            Self::Basket { version, user, note, items } => {
-                let deadline_ms = match version {
-                    1 => None,
-                    _ => in_state(ReservationState::Held)?.deadline_ms,
-                };
-                Some(OrderState {
-                    user: user.clone(),
-                    note: note.clone(),
-                    version: *version,
-                    deadline_ms,
-                    state: ReservationState::Held,
-                    lines: items.iter().map(OrderLine::new).collect(),
-                })
+            Self::Cart { contents, .. } if before.is_some() => {
+                let old = in_state(ReservationState::Held)?;
+                let new = OrderState::held(contents, old.version + 1, old.deadline_ms);
+                let is_same =
+                    new.user == old.user && new.note == old.note && new.lines == old.lines;
+                Some(if is_same { old } else { new })
+            }
+            Self::Cart { contents, .. }
+            | Self::Abandon { contents, .. }
+            | Self::Basket { version: 1, contents } => Some(OrderState::held(contents, 1, None)),
+            Self::Basket { version, contents } => {
+                let deadline_ms = in_state(ReservationState::Held)?.deadline_ms;
+                Some(OrderState::held(contents, *version, deadline_ms))
             }
             Self::Extend { deadline_ms } => {
                 let order = in_state(ReservationState::Held)?;
@@ -85,7 +117,7 @@ impl OrderStep {
                 let order = in_state(ReservationState::Held).filter(|it| it.version == *version)?;
                 Some(OrderState { state: ReservationState::Confirmed, ..order })
             }
-            Self::Cancel => {
+            Self::Cancel | Self::Empty { .. } => {
                 let order = in_state(ReservationState::Held)?;
                 Some(OrderState { state: ReservationState::Cancelled, ..order })
             }
@@ -103,14 +135,23 @@ impl OrderStep {
 }
 
 impl OrderState {
+    /// The units of all lines that have not come back.
+    pub fn units(&self) -> u32 {
+        self.lines.iter().map(|line| line.quantity - line.returned).sum()
+    }
+
     /// Whether a server shows exactly this state, with all its texts.
-    pub fn matches(&self, found: &WholeOrder) -> bool {
-        let has_deadline = self.state != ReservationState::Held
-            || self.deadline_ms.is_none_or(|deadline_ms| deadline_ms == found.deadline_ms);
+    pub fn matches(&self, drop: &str, found: &WholeOrder) -> bool {
+        let has_deadline = self.deadline_ms.is_none_or(|deadline_ms| match self.state {
+            ReservationState::Held => deadline_ms == found.deadline_ms,
+            ReservationState::Expired => deadline_ms == found.items[0].ended_ms,
+            _ => true,
+        });
         let has_line = |(line, item): (&OrderLine, &NamedReservation)| {
             item.texts.product() == Some(&line.product)
                 && item.texts.user() == Some(&self.user)
-                && item.texts.note() == Some(&self.note)
+                && item.texts.note() == Some(self.note.as_bytes())
+                && item.texts.round().is_some_and(|round| round.drop.as_str() == drop)
                 && (item.state, item.quantity) == (self.state, line.quantity)
                 && item.returned == line.returned
         };
@@ -118,6 +159,17 @@ impl OrderState {
             && has_deadline
             && found.items.len() == self.lines.len()
             && self.lines.iter().zip(&found.items).all(has_line)
+    }
+
+    fn held(contents: &OrderContents, version: u16, deadline_ms: Option<u64>) -> Self {
+        Self {
+            user: contents.user.clone(),
+            note: contents.note.clone(),
+            version,
+            deadline_ms,
+            state: ReservationState::Held,
+            lines: contents.items.iter().map(OrderLine::new).collect(),
+        }
     }
 }
 
