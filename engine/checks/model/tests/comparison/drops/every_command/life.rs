@@ -3,8 +3,9 @@
 use std::time::Duration;
 
 use sluice_ledger::command::{
-    CancelCommand, CommandBatch as Batch, FORMAT, RaiseLimitsCommand, ReserveCommand, TicketVerdict,
+    CommandBatch as Batch, FORMAT, RaiseLimitsCommand, ReserveCommand, TicketVerdict,
 };
+use sluice_protocol::ban::{AddBanItem, BanTerms};
 use sluice_protocol::drops::{
     CommitDropItem, DropCalendar, DropChange, DropPartItem, DropStatus, NO_QUOTA, OfferTerms,
     Packed, SlotSeries, SteerAction,
@@ -29,6 +30,7 @@ const RETURN_PERIOD_MS: u64 = 100_000;
 /// The holds of the unlimited product outlast the return period.
 const LONG_HOLD_MS: u32 = 130_000;
 const UNLIMITED: u64 = 5;
+const LAST_USER: u64 = 9;
 
 #[derive(Clone, Copy, Debug, PartialEq, Eq, PartialOrd, Ord)]
 pub(super) enum DropAge {
@@ -92,7 +94,8 @@ pub(super) fn live(seed: u64, visit: &mut dyn FnMut(&mut DropShop, DropAge, u64)
     shop.wait_until(CLOSES_MS);
     let kept_until_ms = CLOSES_MS + shop.keep_ms();
     visit(shop, DropAge::Ended, kept_until_ms);
-    shop.cancel_all(1);
+    shop.cancel_holds();
+    shop.wait_until(kept_until_ms);
     visit(shop, DropAge::KeptForReturns, CLOSES_MS + RETURN_PERIOD_MS);
     shop.wait_until(CLOSES_MS + RETURN_PERIOD_MS);
     visit(shop, DropAge::Forgotten, CLOSES_MS + 2 * RETURN_PERIOD_MS);
@@ -188,22 +191,25 @@ impl DropShop {
     /// Returns the deadline. The user is new, and gets in while the room is off.
     fn hold_long(&mut self) -> u64 {
         let id = self.new_id();
+        let user = LAST_USER;
         let ticket = TicketVerdict::Valid(0);
         let hold =
-            ReserveCommand { id, product: UNLIMITED, user: 9, quantity: 1, ticket, hold_ms: None };
+            ReserveCommand { id, product: UNLIMITED, user, quantity: 1, ticket, hold_ms: None };
         let items = vec![(UNLIMITED, 1)];
         let name = String::new();
-        self.orders.push(SentOrder { id, user: 9, name, version: 0, items, keys: Vec::new() });
+        self.orders.push(SentOrder { id, user, name, version: 0, items, keys: Vec::new() });
         self.pair.apply(0, steer(drop_name(), &SteerAction::RoomOff));
         self.expect(Status::Reserved, vec![Batch::Reserve(vec![hold])]);
         self.pair.apply(0, steer(drop_name(), &SteerAction::RoomOn));
         self.pair.now_ms() + u64::from(LONG_HOLD_MS)
     }
 
-    fn cancel_all(&mut self, later_ms: u64) {
-        let cancels = self.orders.iter().map(|order| CancelCommand { id: order.id, reason: 0 });
-        let batch = Batch::Cancel(cancels.collect());
-        self.pair.apply(later_ms, vec![batch]);
+    /// A ban also finds the later orders of a cart, whose ids the ledger has chosen.
+    fn cancel_holds(&mut self) {
+        let terms = BanTerms { cancels_holds: true, ..BanTerms::default() };
+        let bans = (0..=LAST_USER).map(|user| AddBanItem::new(user.into(), terms));
+        self.expect(Status::Done, vec![Batch::AddBan(bans.collect())]);
+        self.expect(Status::Done, vec![Batch::RemoveBan((0..=LAST_USER).collect())]);
     }
 
     /// How long the drop would stay without a return period.
