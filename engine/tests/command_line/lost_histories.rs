@@ -22,8 +22,6 @@ struct KnownOrder {
     id: String,
     user: &'static str,
     version: u16,
-    /// A restore forbids the late confirm of an expired hold, so the twin would differ.
-    expires_at_once: bool,
 }
 
 struct RandomShop {
@@ -58,18 +56,18 @@ impl RandomShop {
             true => format!("basket {} --user {user} --id {id} {flags}", self.items()),
             false => format!("reserve {} --user {user} --id {id} {flags}", self.pick(&PRODUCTS)),
         };
-        (line, KnownOrder { id, user, version: 1, expires_at_once: flags.contains("hold") })
+        (line, KnownOrder { id, user, version: 1 })
     }
 
-    fn follow_up(&mut self, is_recovered: bool) -> String {
+    fn follow_up(&mut self) -> String {
         let position = self.random.usize(self.orders.len().saturating_sub(5)..self.orders.len());
         let (new_id, items) = (self.new_id(), self.items());
-        let KnownOrder { id, user, version, expires_at_once } = &mut self.orders[position];
+        let KnownOrder { id, user, version } = &mut self.orders[position];
         match self.random.u8(..9) {
-            0..3 if !(*expires_at_once && is_recovered) => format!("confirm {id}"),
-            0..4 => format!("cancel {id} --reason 5"),
-            4 if !is_recovered => format!("extend {id} --until +20m"),
-            4..6 => {
+            0..3 => format!("confirm {id}"),
+            3 => format!("cancel {id} --reason 5"),
+            4 => format!("extend {id} --until +20m"),
+            5 => {
                 *version += 1;
                 format!("change {id} {items} --user {user} --order-version {version}")
             }
@@ -108,7 +106,7 @@ impl RandomShop {
     fn step(&mut self, node: &ServingProcess, is_recovered: bool) -> (String, Value) {
         let (lines, mut order) = match self.random.u8(..10) {
             0..4 if !is_recovered => (self.operator_request(), None),
-            4..7 if !self.orders.is_empty() => (self.follow_up(is_recovered), None),
+            4..7 if !self.orders.is_empty() => (self.follow_up(), None),
             _ => {
                 let (line, order) = self.new_order();
                 (line, Some(order))
@@ -224,6 +222,20 @@ fn stock_of(node: &ServingProcess) -> Vec<Value> {
     products.as_array().unwrap().iter().map(|product| fields(product, &names)).collect()
 }
 
+/// Compares the times of an order. A restore makes an expiry final, so the twin must do that too.
+fn compare_hold(recovered: &ServingProcess, twin: &ServingProcess, id: &str) {
+    // The refusal of the extension shows when the hold began.
+    for line in [format!("show {id}"), format!("extend {id} --until +9h")] {
+        let names = ["outcome", "state", "deadline_ms", "ended_ms", "latest_ms"];
+        let [found, old] = [recovered, twin].map(|node| node.run_command(&line).1);
+        assert_eq!(fields(&found, &names), fields(&old, &names), "{line}: {found} {old}");
+        if old["outcome"] == "expired" {
+            assert_eq!(recovered.run_command(&format!("confirm {id}")).1["outcome"], "expired");
+            twin.run_command(&format!("cancel {id}"));
+        }
+    }
+}
+
 fn run_history(store: &OrderStore, seed: u64) {
     let mut random = Rng::with_seed(seed);
     let points = CopyPoints::new(seed, &mut random);
@@ -237,8 +249,9 @@ fn run_history(store: &OrderStore, seed: u64) {
     let flags = [FREE_PORTS, &["--outage-grace", "1ms"]].concat();
     let twin = ServingProcess::wait_until_ready(spawn_server(&drill.path("twin"), &flags));
     assert_eq!(stock_of(&drill.node), stock_of(&twin));
+    shop.orders.iter().for_each(|order| compare_hold(&drill.node, &twin, &order.id));
     for line in shop.done.clone() {
-        let names = ["outcome", "repeated", "sequence", "version", "returned"];
+        let names = ["outcome", "repeated", "sequence", "version", "returned", "deadline_ms"];
         let [found, old] = [&drill.node, &twin].map(|node| node.run_command(&line).1);
         assert_eq!(fields(&found, &names), fields(&old, &names), "{line}: {found} {old}");
     }

@@ -57,6 +57,18 @@ ALLOWED = [
     ),
     Allowance(
         "restored",
+        r"results: course.curves",
+        "So does the empty curve of a product that was only in carts.",
+        lambda it: it.got is None and not any(it.expected["sold"]),
+    ),
+    Allowance(
+        "restored",
+        r"results: line.(admitted|ordered)",
+        "A waiting room has not counted the tickets that the lost cluster issued after the backup.",
+        lambda it: it.got < it.expected,
+    ),
+    Allowance(
+        "restored",
         r"list: reservations.final|customer page: orders.sentences",
         "A catch-up makes each expiry final, because the shop may have refunded its payment.",
         lambda it: "expired" in (it.row.get("status"), it.row.get("state")),
@@ -68,15 +80,15 @@ ALLOWED = [
         lambda it: it.got.get("code") == "id_conflict",
     ),
     Allowance(
-        "restored",
-        r".*cart.*: revision",
-        "No event has the revision of a cart, so it is that of the backup. An outdated request"
-        " could then change an unpaid cart, and the history sends none after the restore.",
+        "restarted",
+        r"(customer page|explain): refusals.*|customer page: waiting.*",
+        "The last refusals and steps in a waiting room are only in the memory of the leader.",
     ),
     Allowance(
         "restarted",
-        r"(customer page|explain): refusals.*",
-        "The last refusals for support are only in the memory of the leader.",
+        r"explain: (unchecked_keys|remarks)",
+        "So is a refused card.",
+        lambda it: "card was refused recently" in str(it.row["remarks"]),
     ),
     Allowance(
         "restarted",

@@ -1,20 +1,12 @@
-"""What the shop knows: its catalogue, its orders, and the steps that the first twin has answered."""
+"""What the shop knows: its orders, its carts, and the steps that the first twin has answered."""
 
+import time
 from collections import Counter
-from dataclasses import dataclass, field
+from dataclasses import dataclass, field, replace
 
 from programs import Json
-from steps import Action, Call, Step, is_success, path
+from steps import Action, Call, Moment, Step, is_success, path, status_of
 from twin import GROUP, Twin
-
-# The drop has limits from its start, the outlet gets them later, and the club needs tickets.
-SALES = {"drop": ["SNK-42", "SNK-43"], "outlet": ["TEE", "CAP"], "club": ["VINYL"]}
-BUNDLE = "GAME SET"
-PARTS = {"CONSOLE": 1, "PAD": 2}
-STOCKS = {"SNK-42": 6, "SNK-43": 40, "TEE": 60, "CAP": 30, "VINYL": 24, "SOCKS": 90}
-STOCKS |= {"CONSOLE": 60, "PAD": 120, BUNDLE: 90}
-CUSTOMERS = [f"{name}@example.com" for name in ("ada", "Bob", "cy", "dee", "eve", "fay", "Jörg")]
-CARDS = [f"card:0000000a-{number:016x}" for number in range(1, 6)]
 
 
 @dataclass
@@ -25,6 +17,8 @@ class Order:
     state: str = ""
     items: list[Json] = field(default_factory=list)
     version: int = 1
+    # An order that was never shown as a hold has a time in the past.
+    deadline_ms: int = 1_700_000_000_000
     # The last version that a change has asked for.
     asked_version: int = 1
     refused_cards: set[str] = field(default_factory=set)
@@ -45,10 +39,23 @@ class Order:
 class Cart:
     name: str
     user: str
+    # The last one that the shop has given out.
     revision: int = 0
     order: Order | None = None
-    # The last request that has succeeded.
-    accepted: Call | None = None
+    has_ticket: bool = False
+    # The body of the last request that the first twin has applied.
+    accepted: Json = field(default_factory=lambda: {"revision": 0})
+    # No event has a revision. So this is that of the backup, until a request after the restore.
+    restored_revision: int = 0
+
+    def is_new_after_restore(self, body: Json) -> bool:
+        """Whether only the restored twin applies this request, which is late for the others."""
+        is_paid = self.order is not None and self.order.state == "confirmed"
+        if is_paid or body["revision"] >= self.accepted["revision"]:
+            return False
+        if body["revision"] == self.restored_revision:
+            return contents(body) == contents(self.accepted)
+        return bool(body["revision"] > self.restored_revision)
 
 
 @dataclass(frozen=True)
@@ -70,11 +77,16 @@ class Books:
         self.orders: dict[str, Order] = {}
         self.carts: list[Cart] = []
         self.sent: list[SentRequest] = []
+        self.drops: list[str] = []
+        self.is_after_outage = False
         self.night_sequence = 0
         self.lapsed: frozenset[str] = frozenset()
 
     def record(self, kind: str, action: Action) -> Json:
         answer = self.twin.perform(action)
+        if "sequence" in answer:
+            # No two holds may begin in the same millisecond, which tells them apart.
+            time.sleep(0.001)
         self.steps.append(Step(kind, action, answer, self.night_sequence, self.lapsed))
         self.successes[kind] += is_success(answer)
         return answer
@@ -84,9 +96,39 @@ class Books:
         assert is_success(answer), f"the first twin has answered {action} with {answer}"
         return answer
 
+    def expect_of_restored(self, kind: str, call: Call, fields: Json) -> None:
+        self.record(kind, Moment.ASIDE)
+        self.steps[-1] = replace(self.steps[-1], if_restored=(call, fields))
+
+    def note_backup(self) -> None:
+        for cart in self.carts:
+            cart.restored_revision = cart.accepted["revision"]
+
+    def record_request(self, kind: str, call: Call, subject: Order | Cart | None) -> Json:
+        if isinstance(subject, Cart):
+            return self.record_for_cart(kind, call, subject)
+        return self.record(kind, call)
+
+    def record_for_cart(self, kind: str, call: Call, cart: Cart) -> Json:
+        """If the restored twin cannot know that a copy is late, the others get it as a new edit."""
+        sent = call
+        if self.is_after_outage and call.method == "PUT" and cart.is_new_after_restore(call.body):
+            kind = "late copy after the restore"
+            cart.revision += 1
+            sent = replace(call, body=call.body | {"revision": cart.revision})
+        answer = self.record(kind, sent)
+        if call.method == "PUT" and answer.get("status") in ("reserved", "cancelled"):
+            cart.accepted = sent.body
+            if self.is_after_outage:
+                cart.restored_revision = call.body["revision"]
+        if self.is_after_outage:
+            revision = {"revision": str(cart.restored_revision)} if "revision" in answer else {}
+            self.steps[-1] = replace(self.steps[-1], if_restored=(call, answer | revision))
+        return answer
+
     def send(self, kind: str, call: Call, subject: Order | Cart | None = None) -> Json:
         """Sends a request that can be repeated, and reads what has become of its order."""
-        answer = self.record(kind, call)
+        answer = self.record_request(kind, call, subject)
         assert answer.get("code") != "invalid", (call, answer)
         if all(sent.call != call for sent in self.sent):
             has_event = is_success(answer) and answer.get("sequence", "0") != "0"
@@ -95,8 +137,6 @@ class Books:
             new = Order(answer["order"], subject.user, is_of_cart=True)
             subject.order = self.orders.get(new.id, new)
             subject.order.user = call.body["user"]
-        if isinstance(subject, Cart) and is_success(answer) and call.method == "PUT":
-            subject.accepted = call
         order = order_of(subject)
         if order and (order.state or is_success(answer)):
             self.successes[f"{kind} of a folded order"] += order.is_folded and is_success(answer)
@@ -108,9 +148,10 @@ class Books:
 
     def show(self, order: Order) -> None:
         shown = self.record("show", Call("GET", path("reservations", order.id, "items")))
-        order.state = shown.get("code") or shown["status"]
+        order.state = status_of(shown)
         order.items = shown.get("items", [])
         order.version = shown.get("version", 1)
+        order.deadline_ms = int(shown.get("deadline_ms", 0)) or order.deadline_ms
         self.orders[order.id] = order
 
     def last_sequence(self) -> int:
@@ -125,6 +166,11 @@ class Books:
             order.is_folded = order.state == "confirmed"
         self.carts = [it for it in self.carts if is_lasting(it)]
         self.sent = [it for it in self.sent if it.has_event and is_lasting(it.subject)]
+
+
+def contents(body: Json) -> tuple[str, dict[str, int]] | None:
+    units = {it["product"]: it["quantity"] for it in body["items"]}
+    return (body["user"], units) if units else None
 
 
 def order_of(subject: Order | Cart | None) -> Order | None:

@@ -5,16 +5,19 @@ from collections.abc import Iterator
 from dataclasses import dataclass
 from typing import Any
 
+from counterparts import SIGNED, Counterparts
 from programs import Json
-from steps import Step
+from steps import Step, status_of
 
 # Each twin has its own clock and its own log. Such a value may differ, but it must not change.
-OWN_VALUE = re.compile(r"(.*_)?sequence|(deadline|ended)_ms|deadline|.*_at")
+OWN_VALUE = re.compile(r"(.*_)?sequence|ended_ms|.*_at")
 # These values depend on the moment of the call. Only their presence is compared.
 MOMENTARY_VALUE = re.compile(
     r"(now|time|ledger_time|since|earliest_return|latest|retry_after)_ms|index|return_id"
-    r"|(from|step|last_cart|last_payment|sold_out_after)_ms"
+    r"|(from|step|last_cart|last_payment|sold_out_after|opens_in)_ms"
 )
+# Each twin signs its own places and tickets.
+SIGNED_VALUES = [*SIGNED, "id", "joined_ms", "earliest_ms"]
 TIME_IN_TEXT = re.compile(r"\d{4}-\d\d-\d\d[ T]\d\d:\d\d[:.\d]*")
 
 # The rows of a list are in no order. These fields tell them apart.
@@ -45,8 +48,10 @@ class Comparison:
 
     def __init__(self) -> None:
         self.own_values: dict[tuple[str, str, str], str] = {}
+        self.counterparts = Counterparts()
 
     def differences(self, number: int, step: Step, answer: Json) -> list[Difference]:
+        self.counterparts.note_signed(step.answer, answer)
         if step.answer.get("code") != answer.get("code"):
             return [Difference(number, step, "code", {}, step.answer, answer)]
         return [Difference(number, step, *it) for it in self.walk("", {}, step.answer, answer)]
@@ -70,12 +75,21 @@ class Comparison:
             # The curve of a chart has a point for each second.
             return bool(expected[-1] == got[-1])
         are_set = all(it not in (None, 0, "0") for it in (expected, got))
+        if are_set and is_deadline(name, row):
+            return self.counterparts.is_same_deadline(expected, got)
+        if are_set and row.keys() & SIGNED and name in SIGNED_VALUES:
+            return True
         if are_set and OWN_VALUE.fullmatch(name) and row.get("sequence") not in (None, 0, "0"):
             key = (name, str(row["sequence"]), str(expected))
             return self.own_values.setdefault(key, str(got)) == str(got)
         if are_set and (OWN_VALUE.fullmatch(name) or MOMENTARY_VALUE.fullmatch(name)):
             return True
         return TIME_IN_TEXT.sub("", repr(expected)) == TIME_IN_TEXT.sub("", repr(got))
+
+
+def is_deadline(name: str, row: Json) -> bool:
+    by_status = {"too_long": "latest_ms", "expired": "ended_ms"}
+    return name in ("deadline", "deadline_ms", by_status.get(status_of(row)))
 
 
 def are_rows(value: Any) -> bool:

@@ -4,92 +4,125 @@ The history has *days*. A day is shorter than the retention time, and a night is
 asks about refusals and unpaid orders only on their own day, and about paid orders on any day.
 """
 
-import time
 from contextlib import suppress
 from random import Random
 
-from books import BUNDLE, CARDS, CUSTOMERS, PARTS, SALES, STOCKS, Books, Cart, order_of
+from books import Books, Cart
+from catalogue import (
+    BUNDLE,
+    CARDS,
+    CUSTOMERS,
+    EVERYDAY_STOCKS,
+    FIRST_DROPS,
+    LATER_CHANGES,
+    PARTS,
+    SALES,
+    STOCKS,
+)
 from programs import Json
-from shop import HOUR_MS, NoSuchOrder, Shop
-from steps import Call, Command, Indexed, Moment, Page, Step, Table, path
+from shop import NoSuchOrder, Requests, Shop
+from steps import (
+    HOUR_MS,
+    Action,
+    Apply,
+    Call,
+    Command,
+    Indexed,
+    Moment,
+    Page,
+    Step,
+    Table,
+    path,
+)
+from tickets import TicketHolders
 from twin import BYGONE, GROUP, Twin
 
 DAYS_MIN = 6
 DAYS_MAX = 20
 REQUESTS_PER_DAY = 50
+MISSING_WEIGHT = 100
 
 # The history goes on until each of these has succeeded.
 KINDS = ["reserve", "basket", "purchase", "ticket", "change", "move", "extend", "confirm", "cancel"]
 KINDS += ["resolve", "expiry", "late payment", "restock", "write-off", "ban", "unban", "forget"]
 ON_FOLDED = ["confirm", "return", "return of a part", "exchange", "transfer", "support"]
 KINDS += [f"{kind} of a folded order" for kind in [*ON_FOLDED, "repeated purchase"]]
-UNRELEASED_KINDS = ["cart", "cart confirm", "set stock"]
-
-# A period that does not end during the test.
-PERIOD_H = min(range(100, 110), key=lambda hours: time.time() % (hours * 3600))
-
-LATER_LIMITS = [
-    Call("PUT", "sales/outlet/key-limits/user", {"limit": 5, "renews": f"{PERIOD_H}h"}),
-    Call("PATCH", "products/SOCKS", {"per_user_limit": 7}),
-    Call("PATCH", "products/PAD", {"per_user_limit": 10}),
-    Call("PUT", "sales/outlet/limit", {"per_user_limit": 8}),
-    Call("PUT", "sales/outlet/key-limits/card", {"limit": 8}),
-    Call("PUT", "sales/drop/key-limits/card", {"limit": 7, "required": True}),
-]
-UNRELEASED_LIMIT = Call("PUT", "sales/drop/key-limits/card", {"limit": 6, "keep_count": True})
+KINDS += ["cart", "cart confirm", "cart confirm of a folded order", "set stock", "pause"]
+KINDS += ["turn", "single-use ticket", "lost ticket", "late copy after the restore"]
 
 TABLES = {name: f"TABLE sluice_{name}" for name in ("orders", "items", "returns", "skipped")}
-# The row 0 has only the position of the sink. The definition `HoldTier` contains a sequence.
+# The row 0 has only the position of the sink. The definition `HoldTier` contains a sequence,
+# `TicketUse` the id of a ticket, and `DropPiece` has times after its name and its topic.
 TABLES["changes"] = r"""SELECT sequence, kind, product, product_text, id, id_text, quantity,
-    regexp_replace(encode(definition, 'hex'), '^(14.{48}).{16}', '\1') AS definition
+    regexp_replace(encode(definition, 'hex'), '^(14.{48}).{16}|^(17).{32}|^(16.{66}).*', '\1\2\3')
+    AS definition
     FROM sluice_changes WHERE sequence > 0"""
 
 
-def generate(twin: Twin, seed: int, *, is_released: bool) -> list[Step]:
+def generate(twin: Twin, seed: int) -> list[Step]:
     random = Random(seed)
     books = Books(twin)
-    shop = Shop(books, random, is_released=is_released)
-    kinds = KINDS if is_released else KINDS + UNRELEASED_KINDS
+    shop = Shop(books, random)
+    holders = TicketHolders(shop)
+    requests = shop.requests | holders.requests
     outage_day = random.randrange(2, DAYS_MIN - 1)
     backup_at = (random.randrange(outage_day), random.randrange(REQUESTS_PER_DAY))
-    limits = LATER_LIMITS if is_released else [*LATER_LIMITS, UNRELEASED_LIMIT]
-    limit_days = [random.randrange(1, DAYS_MIN - 1) for _ in limits]
+    change_days = [random.randrange(1, DAYS_MIN - 1) for _ in LATER_CHANGES]
     open_shop(books)
     for day in range(DAYS_MAX):
-        for limit, limit_day in zip(limits, limit_days, strict=True):
-            if day == limit_day:
-                books.require("later limit", limit)
+        for change, change_day in zip(LATER_CHANGES, change_days, strict=True):
+            if day == change_day:
+                change_catalogue(books, change)
         books.record("morning", Moment.MORNING)
-        requests = random.sample([*shop.weights], REQUESTS_PER_DAY, counts=shop.weights.values())
-        for nth, request in enumerate(requests):
+        if day == outage_day + 1:
+            send_late_copies(books)
+        for nth in range(REQUESTS_PER_DAY):
             if (day, nth) == backup_at:
-                books.record("backup", Moment.BACKUP)
+                back_up(shop, holders)
             with suppress(NoSuchOrder):
-                request()
-        if day == outage_day and not is_released:
+                send_any(shop, requests, is_near_end=day >= DAYS_MIN - 2)
+        if day == outage_day:
             shop.return_whole_cart()
+            shop.edit_cart_twice()
+            holders.fill_room()
         read_customer(books, random.choice(CUSTOMERS))
         read_customer(books, random.choice(CARDS))
         end_day(books)
         if day == outage_day:
             books.record("outage", Moment.OUTAGE)
-            drop_late_copies_of_open_carts(books)
+            books.is_after_outage = True
+            holders.return_after_outage()
             audit(books, "Audit-1.")
-        missing = [kind for kind in kinds if not books.successes[kind]]
+        missing = missing_kinds(books)
         if day + 1 >= DAYS_MIN and not missing:
             break
     assert not missing, f"these requests have never succeeded: {missing}"
     for sent in books.sent:
-        books.record(f"repeated {sent.kind}", sent.call)
+        books.record_request(f"repeated {sent.kind}", sent.call, sent.subject)
     audit(books, "Audit-2.")
     return books.steps
+
+
+def missing_kinds(books: Books) -> list[str]:
+    return [kind for kind in KINDS if not books.successes[kind]]
+
+
+def send_any(shop: Shop, requests: Requests, *, is_near_end: bool) -> None:
+    """The last days prefer the kinds that are missing, so that rare ones need no further days."""
+    missing = [kind.removesuffix(" of a folded order") for kind in missing_kinds(shop.books)]
+    weights = [
+        MISSING_WEIGHT if is_near_end and kind in missing else weight
+        for kind, (_, weight) in requests.items()
+    ]
+    [(request, _)] = shop.random.choices([*requests.values()], weights)
+    request()
 
 
 def open_shop(books: Books) -> None:
     def put(route: str, **body: object) -> None:
         books.require("catalogue", Call("PUT", route, body))
 
-    for product, stock in STOCKS.items():
+    for product, stock in EVERYDAY_STOCKS.items():
         put(path("products", product), stock=stock, hold_ms=2 * HOUR_MS)
     draws = [{"product": product, "quantity": units} for product, units in PARTS.items()]
     put(path("products", BUNDLE, "draws"), draws=draws)
@@ -97,8 +130,8 @@ def open_shop(books: Books) -> None:
         put(path("sales", sale), requires_ticket=sale == "club", opens_ms=1_700_000_000_000)
         for product in products:
             put(path("sales", sale, "products", product))
-    put("sales/drop/limit", per_user_limit=5)
-    put("sales/drop/key-limits/card", limit=4)
+    for drop in FIRST_DROPS:
+        change_catalogue(books, drop)
     put("sales/club/keys/1", secret=bytes(range(32)).hex())
     books.require("catalogue", Call("PATCH", "products/VINYL", {"per_user_limit": 2}))
     tier = "product tier set VINYL 1 --per-user-limit 4 --set-aside 18"
@@ -124,14 +157,25 @@ def end_day(books: Books) -> None:
     books.close_day()
 
 
-def drop_late_copies_of_open_carts(books: Books) -> None:
-    """A restored cart has the revision of the backup, and no copy is in flight for that long."""
+def change_catalogue(books: Books, change: Action) -> None:
+    books.require("catalogue", change)
+    if isinstance(change, Apply) and change.drop not in books.drops:
+        books.drops.append(change.drop)
+
+
+def back_up(shop: Shop, holders: TicketHolders) -> None:
+    shop.edit_cart_twice()
+    holders.fill_room()
+    shop.books.record("backup", Moment.BACKUP)
+    shop.books.note_backup()
+    holders.note_backup()
+
+
+def send_late_copies(books: Books) -> None:
     for sent in list(books.sent):
-        cart = sent.subject
-        is_late = isinstance(cart, Cart) and sent.call != cart.accepted
-        order = order_of(cart)
-        if is_late and order and order.state == "reserved":
-            books.sent.remove(sent)
+        cart, call = sent.subject, sent.call
+        if isinstance(cart, Cart) and call.method == "PUT" and call.body != cart.accepted:
+            books.send_again(sent)
 
 
 def audit(books: Books, marker: str) -> None:
@@ -141,6 +185,10 @@ def audit(books: Books, marker: str) -> None:
     for order in list(books.orders.values()):
         books.show(order)
         books.record("show", Call("GET", path("reservations", order.id)))
+        if order.state == "reserved":
+            # No read says when a hold began, but the refusal of this extension does.
+            too_late = {"deadline_ms": order.deadline_ms + 24 * HOUR_MS}
+            books.record("age", Call("POST", path("reservations", order.id, "extend"), too_late))
         books.record("order page", Page("order", {"order": order.id}))
         books.record("search", Page("search", {"text": order.id.lower()}))
     for customer in CUSTOMERS + CARDS:
@@ -151,7 +199,7 @@ def audit(books: Books, marker: str) -> None:
             for text in (customer, customer[:6].upper()):
                 books.record("search", Page("search", {"text": text}))
     for customer in CUSTOMERS:
-        for product in ("SNK-43", "TEE", "SOCKS", "VINYL", BUNDLE):
+        for product in ("SNK-44", "TEE", "SOCKS", "VINYL", BUNDLE):
             # So many units exceed each limit, and the answer then says how many count.
             asked = {"customer": customer, "product": product, "quantity": 11, "tier": 1}
             books.require("explain", Page("explain", asked))
@@ -163,12 +211,14 @@ def audit(books: Books, marker: str) -> None:
         books.require("product page", Page("product", {"product": product}))
     books.require("product", Command("product show VINYL"))
     books.require("bans", Call("GET", "bans"))
-    for sale in SALES:
+    for drop in books.drops:
+        books.require("drop", Call("GET", path("drops", drop, "results")))
+    for sale in [*books.drops, *SALES]:
         books.require("key limits", Call("GET", path("sales", sale, "key-limits")))
         books.require("results", Page("results", {"sale": sale}))
         books.require("winners", Page("winners", {"sale": sale}))
     for card in CARDS:
-        for product, units in (("SNK-43", 5), ("TEE", 8)):
+        for product, units in (("SNK-44", 5), ("TEE", 8)):
             probe_card(books, f"{marker}{card[-1]}-{product}", card, product, units)
     for table, query in TABLES.items():
         books.record(f"table of {table}", Table(query))

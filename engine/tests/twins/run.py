@@ -5,10 +5,13 @@
 3. The restored twin is a cluster. It takes a backup at a random step, is lost later, and catches up
    from the tables of its sink. With an even seed, it also folds its orders.
 
-`allowed.py` has the differences that are allowed.
+Most purchases are carts in drops, one of which has a waiting room. Visitors wait there across the
+restore, and late copies of requests arrive after it. Where the restored twin cannot know enough,
+the step has the answer that the manual promises. `allowed.py` has the other differences.
 
 The answers, the reads, the console's pages and the sink's tables must agree, and `sluice reconcile`
 must find nothing. Times and sequences differ between twins, but those of an order must not change.
+Each hold must have the same length and the same age.
 
 The history has days and nights. Each night lasts until all paid orders are folded. The shop repeats
 requests for held and paid orders on any day, and other requests only on their own day. If a day has
@@ -16,9 +19,8 @@ outlasted the retention time, the twin starts again with a longer one. So a slow
 result.
 
 To add a kind of request, give it a method in `shop.py` and a name in `KINDS`. The history goes on
-until each kind has succeeded. It has no waiting room, no end of a limit's period, and no id that is
-used for a second purchase. The cluster is lost at night, because no record has its refusals.
-Afterwards, the shop sends no outdated request for an open cart.
+until each kind has succeeded. It has no end of a limit's period, and no id that is used for a
+second purchase. The cluster is lost at night, because no record has its refusals.
 """
 
 import argparse
@@ -29,6 +31,7 @@ import tempfile
 from collections import defaultdict
 from concurrent.futures import ThreadPoolExecutor
 from contextlib import ExitStack, closing
+from dataclasses import replace
 from pathlib import Path
 
 from allowed import is_allowed
@@ -47,11 +50,16 @@ def replay(twin: Twin, steps: list[Step]) -> list[Difference]:
     causes = {"aged"} if twin.retention_ms < FOR_EVER_MS else set()
     comparison = Comparison()
     found: list[Difference] = []
-    for number, step in enumerate(steps):
+    for number, recorded in enumerate(steps):
+        step = recorded
+        if step.if_restored and "restored" in causes:
+            step = replace(step, action=step.if_restored[0], answer=step.if_restored[1])
         try:
-            answer = twin.perform(step.action)
+            answer = twin.perform(comparison.counterparts.translate(step.action))
         except (AssertionError, OSError) as error:
             return [*found, Difference(number, step, "cannot go on", {}, step.answer, error)]
+        if recorded.action is Moment.ASIDE:
+            answer = {name: answer.get(name) for name in step.answer}
         differences = comparison.differences(number, step, answer)
         found += [it for it in differences if not is_allowed(it, causes)]
         if step.action is Moment.OUTAGE:
@@ -88,10 +96,10 @@ def report(name: str, differences: list[Difference]) -> None:
             print(f"    {difference}")
 
 
-def agree(site: Site, seed: int, *, is_released: bool) -> bool:
+def agree(site: Site, seed: int) -> bool:
     with closing(Twin(site, "first", 1, FOR_EVER_MS)) as first:
         first.open()
-        steps = generate(first, seed, is_released=is_released)
+        steps = generate(first, seed)
         assert first.purchase_records() == 0, "the first twin has folded an order"
     log = "".join(f"{nth} {it.action} {it.answer}\n" for nth, it in enumerate(steps))
     (site.folder / f"history-{seed}.log").write_text(log, encoding="utf-8")
@@ -115,16 +123,13 @@ def main() -> int:
     )
     parser.add_argument("sluice", type=Path, help="the program")
     parser.add_argument("seeds", type=int, nargs="+", help="run one history for each")
-    parser.add_argument(
-        "--released", action="store_true", help="leave out the requests that eeea3107 lacks"
-    )
     options = parser.parse_args()
     signal.signal(signal.SIGTERM, signal.default_int_handler)
     folder = Path(tempfile.mkdtemp(prefix="sluice-twins-"))
     print(f"after a failure, the histories and the logs stay in {folder}")
     with ExitStack() as cleanup:
         site = Site(options.sluice.resolve(), folder, Postgres(folder, cleanup))
-        failed = [it for it in options.seeds if not agree(site, it, is_released=options.released)]
+        failed = [it for it in options.seeds if not agree(site, it)]
     if failed:
         print(f"the twins differ with the seeds {failed}")
         return 1

@@ -1,17 +1,18 @@
 """The random requests of buyers, support and merchandisers. Each method makes one kind."""
 
-import time
 from collections.abc import Callable
 from itertools import count
 from random import Random
 
-from books import BUNDLE, CARDS, CUSTOMERS, SALES, STOCKS, Books, Cart, Order
+from books import Books, Cart, Order
+from catalogue import BUNDLE, CARDS, CUSTOMERS, DEMAND, STOCKS
 from programs import Json
-from steps import Call, Expiry, Page, is_success, path
+from steps import HOUR_MS, Call, Expiry, Page, is_success, path
 
-HOUR_MS = 3_600_000
 SHORT_HOLD_MS = 100
-WITHOUT_TICKET = [*SALES["drop"], *SALES["outlet"], "SOCKS", BUNDLE]
+
+# For each kind of step, the method that makes it, and how often it is chosen.
+Requests = dict[str, tuple[Callable[[], object], int]]
 
 
 class NoSuchOrder(Exception):
@@ -19,37 +20,37 @@ class NoSuchOrder(Exception):
 
 
 class Shop:
-    def __init__(self, books: Books, random: Random, *, is_released: bool) -> None:
+    def __init__(self, books: Books, random: Random) -> None:
         self.books = books
         self.random = random
-        self.is_released = is_released
         self.numbers = count(1)
         self.banned: list[str] = []
-        self.weights: dict[Callable[[], None], int] = {
-            self.reserve: 4,
-            self.basket: 8,
-            self.purchase: 6,
-            self.ticket: 3,
-            self.change: 4,
-            self.move: 3,
-            self.extend: 2,
-            self.confirm: 7,
-            self.cancel: 3,
-            self.resolve: 2,
-            self.late_payment: 2,
-            self.repeat: 16,
-            self.give_back: 4,
-            self.give_back_part: 2,
-            self.exchange: 4,
-            self.transfer: 3,
-            self.support: 3,
-            self.restock: 2,
-            self.write_off: 1,
-            self.ban: 2,
-            self.forget: 1,
+        self.requests: Requests = {
+            "cart": (self.hold_cart, 26),
+            "cart confirm": (self.confirm_cart, 13),
+            "reserve": (self.reserve, 2),
+            "basket": (self.basket, 4),
+            "purchase": (self.purchase, 4),
+            "change": (self.change, 2),
+            "move": (self.move, 2),
+            "extend": (self.extend, 4),
+            "confirm": (self.confirm, 4),
+            "cancel": (self.cancel, 4),
+            "resolve": (self.resolve, 2),
+            "late payment": (self.late_payment, 3),
+            "repeated purchase": (self.repeat, 16),
+            "return": (self.give_back, 4),
+            "return of a part": (self.give_back_part, 2),
+            "exchange": (self.exchange, 4),
+            "transfer": (self.transfer, 3),
+            "support": (self.support, 3),
+            "restock": (self.restock, 2),
+            "write-off": (self.write_off, 1),
+            "ban": (self.ban, 2),
+            "forget": (self.forget, 1),
+            "set stock": (self.set_stock, 1),
+            "pause": (self.pause, 1),
         }
-        if not is_released:
-            self.weights |= {self.hold_cart: 10, self.confirm_cart: 4, self.set_stock: 1}
 
     def reserve(self) -> None:
         order = self.new_order()
@@ -65,15 +66,6 @@ class Shop:
         order = self.new_order()
         body = {"user": order.user, "items": self.items(), "confirm": True} | self.extras()
         self.books.send("purchase", Call("POST", "baskets", body, order.id), order)
-
-    def ticket(self) -> None:
-        order = self.new_order()
-        terms = {"user": order.user, "tier": self.random.randrange(2), "valid_ms": HOUR_MS}
-        # All twins have the same key.
-        ticket = self.books.twin.call(Call("POST", "sales/club/tickets", terms))["ticket"]
-        items = [{"product": "VINYL", "quantity": self.random.randint(1, 2)}]
-        body = {"user": order.user, "items": items, "ticket": ticket, "confirm": self.chance(0.6)}
-        self.books.send("ticket", Call("POST", "baskets", body, order.id), order)
 
     def change(self) -> None:
         order = self.mostly_held(lambda it: not it.is_of_cart)
@@ -94,8 +86,9 @@ class Shop:
             order.user = account
 
     def extend(self) -> None:
-        deadline_ms = int(time.time() * 1000) + 3 * HOUR_MS
-        self.post("extend", self.mostly_held(), {"deadline_ms": deadline_ms})
+        order = self.mostly_held()
+        deadline_ms = order.deadline_ms + self.random.choice([1, 1, 2]) * HOUR_MS
+        self.post("extend", order, {"deadline_ms": deadline_ms})
 
     def confirm(self) -> None:
         order = self.mostly_held()
@@ -125,22 +118,21 @@ class Shop:
                 )
 
     def hold_cart(self) -> None:
-        carts = self.books.carts
-        if not carts or self.chance(0.3):
-            carts.append(self.new_cart())
-        cart = self.random.choice(carts[-3:])
+        carts = [it for it in self.books.carts if not it.has_ticket]
+        if not carts or self.chance(0.4):
+            cart = self.new_cart()
+        else:
+            cart = self.random.choice(carts if self.chance(0.2) else carts[-3:])
         if cart.user not in CUSTOMERS and self.chance(0.5):
             cart.user = self.random.choice(CUSTOMERS)
-        cart.revision += 1
-        items = [] if self.chance(0.15) else self.items()
-        body = {"user": cart.user, "items": items, "revision": cart.revision} | self.extras()
-        self.books.send("cart", Call("PUT", path("carts", cart.name), body), cart)
+        self.edit(cart, [] if self.chance(0.1) else self.items(), self.extras())
 
     def confirm_cart(self) -> None:
         carts = [(it, it.order) for it in self.books.carts if it.order and it.order.left()]
         if not carts:
             raise NoSuchOrder
-        cart, order = self.random.choice(carts)
+        held = [it for it in carts if it[1].state == "reserved"]
+        cart, order = self.random.choice(held if held and self.chance(0.7) else carts)
         body = {"user": order.user, "items": self.items() if self.chance(0.15) else order.left()}
         self.pay("cart confirm", path("carts", cart.name, "confirm"), body, order, cart)
 
@@ -148,7 +140,9 @@ class Shop:
         recent = self.books.sent[-10:]
         if not recent:
             raise NoSuchOrder
-        self.books.send_again(self.random.choice(recent if self.chance(0.3) else self.books.sent))
+        purchases = [it for it in self.books.sent if it.kind == "purchase"] or recent
+        [among] = self.random.choices([self.books.sent, recent, purchases], [6, 3, 1])
+        self.books.send_again(self.random.choice(among))
 
     def give_back(self) -> None:
         order = self.pick(lambda it: it.state == "confirmed")
@@ -164,7 +158,7 @@ class Shop:
     def exchange(self) -> None:
         old = self.returnable()
         body = {"new_items": self.items()[:2], "write_off": self.chance(0.2)}
-        if self.chance(0.5) and not self.is_released:
+        if self.chance(0.5):
             body["keys"] = [self.random.choice(CARDS)]
         self.replace("exchange", old, self.new_order(old.user), body)
 
@@ -199,6 +193,12 @@ class Shop:
         route = path("products", product, "stock")
         self.books.send("set stock", Call("PUT", route, body, self.new_id("S")))
 
+    def pause(self) -> None:
+        route = path("drops", self.random.choice(self.books.drops))
+        self.books.require("pause", Call("POST", f"{route}/pause", {"message": "Back soon"}))
+        self.hold_cart()
+        self.books.require("pause", Call("POST", f"{route}/resume"))
+
     def ban(self) -> None:
         if self.banned:
             self.books.record("unban", Call("DELETE", path("bans", self.banned.pop())))
@@ -225,13 +225,26 @@ class Shop:
             self.books.send("cart confirm", Call("POST", f"{route}/confirm", body), cart)
             self.send_return("return", cart.order, {})
 
+    def edit_cart_twice(self) -> None:
+        """Leaves a changed hold, and a request for it that is outdated."""
+        cart = Cart(self.new_id("C"), self.new_id("guest"))
+        self.books.carts.append(cart)
+        for units in (1, 2):
+            self.edit(cart, [{"product": "SNK-44", "quantity": units}], {})
+
+    def edit(self, cart: Cart, items: list[Json], extras: Json) -> None:
+        cart.revision += 1
+        body = {"user": cart.user, "items": items, "revision": cart.revision} | extras
+        self.books.send("cart", Call("PUT", path("carts", cart.name), body), cart)
+
     def new_cart(self) -> Cart:
         """Some carts begin with a hold that has expired."""
         cart = Cart(self.new_id("C"), self.visitor(), revision=1)
-        if self.chance(0.25):
+        self.books.carts.append(cart)
+        if self.chance(0.1):
             body = {"user": cart.user, "items": self.items(), "revision": 1}
             call = Call("PUT", path("carts", cart.name), body | {"hold_ms": SHORT_HOLD_MS})
-            answer = self.books.record("cart", call)
+            answer = self.books.record_for_cart("cart", call, cart)
             if is_success(answer):
                 cart.order = Order(answer["order"], cart.user, is_of_cart=True)
                 self.expire(cart.order)
@@ -288,7 +301,8 @@ class Shop:
         return self.pick(lambda it: it.state == "confirmed" and bool(it.left()))
 
     def items(self) -> list[Json]:
-        products = self.random.sample(WITHOUT_TICKET, self.random.choice([1, 1, 2, 3]))
+        picks = self.random.choice([1, 1, 2, 3])
+        products = dict.fromkeys(self.random.choices([*DEMAND], [*DEMAND.values()], k=picks))
         return [{"product": it, "quantity": self.random.choice([1, 1, 2])} for it in products]
 
     def extras(self) -> Json:

@@ -6,6 +6,8 @@ from urllib.parse import quote
 
 from programs import Json
 
+HOUR_MS = 3_600_000
+
 
 @dataclass(frozen=True)
 class Call:
@@ -28,6 +30,22 @@ class Page:
 @dataclass(frozen=True)
 class Command:
     words: str
+
+
+@dataclass(frozen=True)
+class Apply:
+    """Applies the file of a drop, which has opened long ago."""
+
+    drop: str
+    text: str
+
+
+@dataclass(frozen=True)
+class Claim:
+    """Presents a place until its user no longer waits."""
+
+    drop: str
+    body: Json
 
 
 @dataclass(frozen=True)
@@ -59,9 +77,11 @@ class Moment(Enum):
     # The cluster is lost and restored, and the aged node restarts.
     OUTAGE = auto()
     RECONCILE = auto()
+    # Only the restored twin does something. Its answer can have more fields than are expected.
+    ASIDE = auto()
 
 
-Action = Call | Page | Command | Table | Expiry | Indexed | Moment
+Action = Call | Page | Command | Apply | Claim | Table | Expiry | Indexed | Moment
 
 
 @dataclass(frozen=True)
@@ -73,10 +93,16 @@ class Step:
     # The last event before the latest night, and the orders that had ended unpaid by then.
     night_sequence: int
     lapsed: frozenset[str]
+    # What the restored twin does and must answer instead, because no event has told it more.
+    if_restored: tuple[Action, Json] | None = None
 
 
 def path(*segments: str) -> str:
     return "/".join(quote(segment, safe="") for segment in segments)
+
+
+def status_of(answer: Json) -> str:
+    return str(answer.get("code") or answer.get("status"))
 
 
 def is_success(answer: Json) -> bool:

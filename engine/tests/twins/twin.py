@@ -24,7 +24,20 @@ from programs import (
     stop,
     until,
 )
-from steps import Action, Call, Command, Expiry, Indexed, Moment, Page, Table, path
+from steps import (
+    Action,
+    Apply,
+    Call,
+    Claim,
+    Command,
+    Expiry,
+    Indexed,
+    Moment,
+    Page,
+    Table,
+    path,
+    status_of,
+)
 
 FOR_EVER_MS = 365 * 86_400_000
 
@@ -99,6 +112,10 @@ class Twin:
                 return self.page(name, body)
             case Command(words):
                 return self.command(*words.split())
+            case Apply(drop, terms):
+                return self.apply(drop, terms)
+            case Claim(drop, body):
+                return self.claim(Call("POST", path("sales", drop, "line", "claim"), body))
             case Table(query):
                 self.wait_for_sink()
                 return {"rows": self.site.postgres.rows(self.database, query)}
@@ -126,6 +143,21 @@ class Twin:
                 report = self.command("reconcile", self.postgres_flag, self.ops_flag, "--wait=2m")
                 return {} if report["ok"] else {"ok": False, "report": json.dumps(report)}
         return {}
+
+    def apply(self, drop: str, text: str) -> Json:
+        file = self.folder / "drop.toml"
+        file.write_text(f'drop = "{drop}"\nopens = "2023-11-14T20:00Z"{text}', encoding="utf-8")
+        return self.command("apply", str(file), "--yes")
+
+    def claim(self, call: Call) -> Json:
+        answers = []
+
+        def is_decided() -> bool:
+            answers.append(self.call(call))
+            return status_of(answers[-1]) not in ("queueing", "limited")
+
+        until(f"the line has called {call.body['user']}", is_decided, 0.05)
+        return answers[-1]
 
     def pass_night(self) -> None:
         evening_ms = self.ledger_ms()
