@@ -67,6 +67,8 @@ pub struct RunScope {
     pub no_operator: bool,
     /// The checkers do not compare ledgers byte by byte. The replicas still compare their digests.
     pub no_digests: bool,
+    /// The shop has no drops, so its buyers keep to sales and ordinary products.
+    pub no_drops: bool,
 }
 
 /// The parameters of one run.
@@ -99,8 +101,8 @@ pub struct RunPlan {
     pub checkout_jobs: usize,
     /// The number of jobs with imports, pools, connectors and raised limits.
     pub upkeep_jobs: usize,
-    /// The number of buyers in drops. If it is 0, the run has none.
-    pub drop_buyers: usize,
+    /// Whether most of the `jobs` buy in drops. A line is then the waiting room of a drop.
+    pub has_drops: bool,
     /// If the cluster starts as a restored one, the last sequence that its restore has skipped.
     pub gap_end: Option<u64>,
     /// How the nodes remember their refusals of unmarked requests.
@@ -151,9 +153,8 @@ const CHECKOUT_JOBS: usize = 150;
 /// The number of jobs of the programs around the shop, in a run that has them.
 const UPKEEP_JOBS: usize = 12;
 
-/// The number of buyers in a run with drops. Calling one off needs a ban sweep, so the run has as
-/// few other jobs as one with sales.
-const DROP_BUYERS: usize = 300;
+/// The largest number of jobs in a run with drops. Calling one off needs a ban sweep too.
+const JOBS_WITH_DROPS_MAX: u64 = 1200;
 
 /// The sequences that a restore skips. A hold from a list of orders needs 1,800.
 const GAP_END: u64 = 2000;
@@ -185,8 +186,8 @@ impl RunPlan {
         let has_line = may_have_line && SimRng::new(seed).fork("line", 0).chance(1, 3);
         let has_checkout = !small && SimRng::new(seed).fork("shop", 0).chance(1, 3);
         let (upkeep_jobs, gap_end) = draw_upkeep(seed, small, fills_up);
-        let may_have_drops = may_have_line && !has_line && gap_end.is_none();
-        let has_drops = may_have_drops && SimRng::new(seed).fork("drops", 7).chance(1, 2);
+        let may_have_drops = !small && !scope.no_drops;
+        let has_drops = may_have_drops && SimRng::new(seed).fork("drops", 7).chance(3, 4);
         Self {
             seed,
             mode,
@@ -194,14 +195,14 @@ impl RunPlan {
             stripes: random.between(1, 2) as usize,
             snapshot_every_bytes: random.log_uniform(4 << 10, 128 << 10),
             span_us,
-            jobs: if has_drops { jobs.min(JOBS_WITH_SALES_MAX) } else { jobs } as usize,
+            jobs: if has_drops { jobs.min(JOBS_WITH_DROPS_MAX) } else { jobs } as usize,
             ticket_buyers: ticket_buyers as usize,
             repeating_buyers,
             line_users: if has_line { LINE_USERS } else { 0 },
             uses_texts: !small && SimRng::new(seed).fork("texts", 0).chance(1, 3),
             checkout_jobs: if has_checkout { CHECKOUT_JOBS } else { 0 },
             upkeep_jobs,
-            drop_buyers: if has_drops { DROP_BUYERS } else { 0 },
+            has_drops,
             gap_end,
             refusal_limits,
             clients: if small { 3 } else { random.between(3, 16) as usize },

@@ -3,10 +3,14 @@
 //! start, and no threshold falls.
 //!
 //! This file computes all hashes itself, so it shares no code with the server.
+//!
+//! Only the model checks the joins and the start of a drop's draw. Such a draw gathers its list
+//! before it becomes the line of the sale, and one join of a member enters several lists.
 
 use hmac::{Hmac, KeyInit, Mac};
 use sha2::Sha256;
 use sluice_model::honest_buyers::threshold;
+use sluice_model::log_command::CommandKind;
 use sluice_model::model::{Timeline, sha256};
 use sluice_protocol::Answer;
 use sluice_protocol::line::{LineView, PlaceClaims};
@@ -16,13 +20,18 @@ use sluice_protocol::sale::NOT_SCHEDULED;
 const POSITION_BITS: u32 = 52;
 
 /// The joins of one line. Report the joins of an entry first, and then the state after the entry.
-#[derive(Debug, Default)]
+#[derive(Debug)]
 pub(super) struct LineOrder {
     early_joins: u64,
     late_joins: u64,
+    is_of_drop: bool,
 }
 
 impl LineOrder {
+    pub(super) fn new(is_of_drop: bool) -> Self {
+        Self { early_joins: 0, late_joins: 0, is_of_drop }
+    }
+
     /// Checks a successful join. `before` is the line before the entry.
     pub(super) fn check_join(
         &mut self,
@@ -30,6 +39,9 @@ impl LineOrder {
         answer: &Answer,
         before: Option<&LineView>,
     ) -> Result<(), String> {
+        if self.is_of_drop {
+            return Ok(());
+        }
         let [number, is_late, _] = answer.numbers();
         let expected = if is_late != 0 {
             self.late_joins += 1;
@@ -53,7 +65,9 @@ impl LineOrder {
         view: &LineView,
         timeline: &Timeline,
     ) -> Result<(), String> {
-        if (view.early_joins, view.late_joins) != (self.early_joins, self.late_joins) {
+        if !self.is_of_drop
+            && (view.early_joins, view.late_joins) != (self.early_joins, self.late_joins)
+        {
             return Err(format!("the line has other joins than the log: {self:?}"));
         }
         if let (None, Some(key)) = (before.and_then(|view| view.ordering_key), view.ordering_key) {
@@ -67,7 +81,14 @@ impl LineOrder {
             }
         }
         check_announced_start(view, timeline)?;
-        before.map_or(Ok(()), |before| check_nothing_withdrawn(before, view))
+        let Some(before) = before else { return Ok(()) };
+        // A lost cluster may have published the key of a draw that is still to come.
+        let may_get_new_key =
+            self.is_of_drop && before.ordering_key.is_none() && has_resumed(timeline);
+        if before.commitment != view.commitment && !may_get_new_key {
+            return Err(format!("the commitment has changed. The line was {before:?}"));
+        }
+        check_nothing_withdrawn(before, view)
     }
 }
 
@@ -84,11 +105,17 @@ pub(super) fn position_of(place: &PlaceClaims, view: &LineView) -> Option<u64> {
     Some(first >> (u64::BITS - POSITION_BITS))
 }
 
+/// Whether the last entry may have ended the pause of a restored cluster.
+fn has_resumed(timeline: &Timeline) -> bool {
+    let entry = timeline.applied_entry(timeline.last_index());
+    let mut answers = entry.into_iter().flat_map(|entry| &entry.answers);
+    answers.any(|(command, answer)| command.kind == CommandKind::Resume && answer.has_changed())
+}
+
 fn check_nothing_withdrawn(before: &LineView, view: &LineView) -> Result<(), String> {
     let list = |view: &LineView| (view.root, view.listed_ms, view.settings.announcement);
     let draw = |view: &LineView| (view.ordering_key, view.beacon_value, view.start_ms);
-    if before.commitment != view.commitment
-        || before.root.is_some() && list(before) != list(view)
+    if before.root.is_some() && list(before) != list(view)
         || before.ordering_key.is_some() && draw(before) != draw(view)
     {
         return Err(format!("a published value has changed. The line was {before:?}"));
@@ -118,6 +145,9 @@ fn start_ms(view: &LineView, index: u64, timeline: &Timeline) -> u64 {
     let Some(sale) = sale.filter(|sale| sale.settings.opens_ms != NOT_SCHEDULED) else {
         return NOT_SCHEDULED;
     };
+    if sale.is_drop {
+        return view.start_ms;
+    }
     let tiers = sale.products.iter().flat_map(|product| timeline.tiers(*product, index));
     sale.settings.opens_ms.saturating_sub(tiers.map(|tier| tier.terms.early_ms).max().unwrap_or(0))
 }

@@ -370,7 +370,7 @@ impl LineEntry<'_> {
     /// Whether a product is closed at the time of the entry, with its terms before the entry.
     fn is_closed(&self, product: u64) -> bool {
         let index = self.timeline.last_index();
-        let offer = self.timeline.offer(product, 0, index - 1);
+        let offer = self.timeline.selling_offer(product, 0, index - 1);
         offer.is_none_or(|offer| offer.closed_answer(self.timeline.at(index)).is_some())
     }
 

@@ -9,9 +9,10 @@
 use std::collections::{BTreeMap, BTreeSet};
 
 use sluice_core::ledger::command::ClaimCommand;
-use sluice_model::history::{RecordedReply, RecordedRequest};
+use sluice_model::checkout_request::RunItems;
+use sluice_model::history::{RecordedCall, RecordedReply, RecordedRequest};
 use sluice_model::line_request::{LineRequest, LoggedLineCommand};
-use sluice_model::log_command::CommandKind;
+use sluice_model::log_command::{CommandKind, LogCommand};
 use sluice_model::model::{AppliedEntry, Timeline, is_line_refusal};
 use sluice_model::violation::Violation;
 use sluice_protocol::line::{ClaimItem, JoinLineItem, LineView, PlaceClaims, SignedReply};
@@ -39,11 +40,17 @@ pub(super) struct LineChecker {
     joins: BTreeMap<u64, u64>,
     /// The users who have asked to move a place.
     givers: BTreeSet<u64>,
+    /// The items of each request to hold a cart, because its command has only their hash.
+    carts: BTreeMap<LogCommand, RunItems>,
     lines: BTreeMap<u64, (LineOrder, LineTickets)>,
 }
 
 impl LineChecker {
-    pub(super) fn on_request(&mut self, request: &RecordedRequest) {
+    pub(super) fn on_request(&mut self, call: &RecordedCall) {
+        let request = &call.request;
+        if let RecordedRequest::Cart(cart) = request {
+            self.carts.extend(call.log_command().map(|command| (command, cart.basket.items)));
+        }
         if let RecordedRequest::Line(request) = request
             && let Some(item) = request.join()
         {
@@ -151,8 +158,9 @@ impl LineChecker {
     ) -> Result<(), String> {
         let index = timeline.last_index();
         let before = timeline.line(after.name, index - 1).filter(|view| view.id == after.id);
-        let (order, tickets) = self.lines.entry(after.id).or_default();
         let sale = timeline.access(index).sale(after.name).ok_or("the line has no sale")?;
+        let new_line = || (LineOrder::new(sale.is_drop), LineTickets::default());
+        let (order, tickets) = self.lines.entry(after.id).or_insert_with(new_line);
         let is_change = |(command, _): &_| matches!(command, &LoggedLineCommand::Change(_));
         let line = LineEntry {
             before: before.unwrap_or(after),
@@ -165,7 +173,7 @@ impl LineChecker {
         tickets.begin_entry(&line)?;
         let mut line_commands = entry.line_commands.iter().map(|(command, _)| command);
         for (command, answer) in &entry.answers {
-            let [product, user, units, ..] = command.payload;
+            let [_, user, ..] = command.payload;
             match command.kind {
                 CommandKind::Line => match line_commands.next() {
                     Some(LoggedLineCommand::Join(item)) if has_joined(answer, after.id) => {
@@ -197,10 +205,9 @@ impl LineChecker {
                     _ => {}
                 },
                 // In the first entry of a line, a reservation can come before the line.
-                CommandKind::Reserve
-                    if answer.status() == Some(Status::Reserved)
-                        && before.is_some()
-                        && sale.products.contains(&product) =>
+                _ if before.is_some()
+                    && let units @ 1.. =
+                        new_units((command, answer), &sale.products, &self.carts) =>
                 {
                     tickets.check_reservation(user, units, index)?;
                 }
@@ -235,6 +242,27 @@ impl LineChecker {
     fn is_genuine(&self, item: &ClaimItem) -> bool {
         (item.place.claims().sale, item.place.holder()) == (item.name, item.user())
             && self.genuine.contains(item.place.as_bytes())
+    }
+}
+
+/// The units of these products in the new hold that a command has made. The model checks changes.
+fn new_units(
+    (command, answer): (&LogCommand, &Answer),
+    products: &BTreeSet<u64>,
+    carts: &BTreeMap<LogCommand, RunItems>,
+) -> u64 {
+    let [product, _, units, ..] = command.payload;
+    match command.kind {
+        _ if answer.status() != Some(Status::Reserved) => 0,
+        CommandKind::Reserve if products.contains(&product) => units,
+        CommandKind::Cart if answer.cart().is_some_and(|cart| cart.version == 1) => {
+            let items = carts.get(command).into_iter().flat_map(RunItems::iter);
+            items
+                .filter(|it| products.contains(&it.product.0))
+                .map(|it| u64::from(it.quantity))
+                .sum()
+        }
+        _ => 0,
     }
 }
 

@@ -162,7 +162,7 @@ impl Checkers {
     /// Reports that a client sends an item.
     pub fn on_request(&mut self, call: RecordedCall) -> CallId {
         self.windows.on_request(self.run_checkers.timeline.last_index());
-        self.lines.on_request(&call.request);
+        self.lines.on_request(&call);
         self.pools.on_request(&call.request);
         let id = self.run_checkers.on_request(call);
         self.tickets.on_request(id, self.run_checkers.history.get(id));

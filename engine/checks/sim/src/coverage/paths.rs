@@ -315,7 +315,33 @@ paths! {
     NewCartUnlogged = "cart: new one refused without the log", true;
     /// A cart that has had a hold was refused without a log entry.
     KnownCartUnlogged = "cart: known one refused without the log", true;
-    /// A round of a drop has given units.
+    /// A cart has got a new hold in a round of a drop.
+    CartHeldInDrop = "drop: cart held", true;
+    /// The cart of a member has got one before the start of a slot.
+    CartHeldInPresale = "drop: cart held in presale", true;
+    /// The cart of a tester has got one.
+    CartHeldInTrial = "drop: cart held in trial", true;
+    /// A cart has got one with the ticket of a drop's waiting room.
+    CartHeldInRoom = "drop: cart held after the waiting room", true;
+    /// The hold of a cart in a drop has got other items or another user.
+    CartChangedInDrop = "drop: cart changed", true;
+    /// A cart in a drop was sold.
+    CartPaidInDrop = "drop: cart paid", true;
+    /// A late copy has arrived after a newer request for its cart.
+    CartCopyOutdated = "drop: cart outdated by a later edit", true;
+    /// A request to hold a cart has found it paid.
+    CartSentAfterPayment = "drop: cart sent after its payment", true;
+    /// A request for a cart has found the order that a catch-up had taken over.
+    CartFromList = "drop: cart known after a restore", true;
+    /// The quota of a round has refused a cart.
+    CartMetQuota = "drop: cart refused by a quota", true;
+    /// A limit of a round or of a period has refused a cart.
+    CartMetLimit = "drop: cart refused by a limit", true;
+    /// The limit of unpaid holds has refused a cart.
+    CartMetUnpaidHolds = "drop: cart refused by unpaid holds", true;
+    /// The pause of a drop has refused a cart.
+    CartMetPause = "drop: cart refused by a pause", true;
+    /// A round of a drop has given units to a reserve or a basket.
     ReservedInRound = "drop: reserved", true;
     /// A member has got units before the start of a slot.
     ReservedInPresale = "drop: reserved in presale", true;

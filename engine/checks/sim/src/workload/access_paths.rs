@@ -15,7 +15,7 @@ use sluice_protocol::tier::TierView;
 use sluice_protocol::{Answer, ReservationState, Status};
 
 use super::sale_jobs::BAN_REASON_FIRST;
-use super::{cart_jobs, checkout_jobs, drop_jobs, text_jobs};
+use super::{cart_jobs, checkout_jobs, drop_paths, text_jobs};
 use crate::coverage::{Coverage, Path};
 
 /// Remembers the rejections of each user, and counts the paths of each answer.
@@ -37,7 +37,7 @@ impl AccessPaths {
     ) {
         let Some(status) = answer.status() else { return };
         text_jobs::path_of(request, answer, timeline).into_iter().for_each(|it| coverage.hit(it));
-        drop_jobs::path_of(request, answer, timeline).into_iter().for_each(|it| coverage.hit(it));
+        drop_paths::path_of(request, answer, timeline).into_iter().for_each(|it| coverage.hit(it));
         let paths = match (request, request.reserve_item()) {
             (RecordedRequest::AccessQuery(query), _) => {
                 vec![(status == Status::Done, query_path(query))]

@@ -5,14 +5,17 @@ use sluice_model::checkout_request::{BasketRequest, RunItem, RunItems};
 use sluice_model::history::RecordedRequest as Request;
 use sluice_model::model::Timeline;
 use sluice_protocol::basket::BasketItem;
-use sluice_protocol::cart::CartStamp;
+use sluice_protocol::cart::{CartStamp, cart_order_id};
 use sluice_protocol::request::{ReservationIdItem, ReserveItem};
-use sluice_protocol::{Answer, ProductId, Status, UserId};
+use sluice_protocol::{Answer, ProductId, ReservationId, Status, UserId};
 
 use super::checkout_jobs::{CheckoutUser, VOUCHER, one};
 use super::choices::{SECOND_US, follow_up_requests};
 use super::client_job::JobSteps;
 use crate::coverage::Path;
+
+/// The longest delay of the copy of a first attempt. It is longer than any hold in a drop.
+const LATE_US_MAX: u64 = 30 * SECOND_US;
 
 /// The rare situations that the first answer to a cart can show.
 pub(super) fn paths_of(
@@ -37,17 +40,22 @@ impl CheckoutUser<'_> {
     /// Edits a cart, and usually pays. Other clients send late copies of the requests.
     pub(super) fn fill_cart(&mut self, cart: u64) {
         let mut user = UserId(self.random.log_uniform(1, 300));
-        let mut items =
-            vec![if self.random.chance(1, 2) { one(VOUCHER) } else { self.draw_item() }];
+        let wants_voucher = !self.is_in_drop && self.random.chance(1, 2);
+        let mut items = vec![if wants_voucher { one(VOUCHER) } else { self.draw_item() }];
+        let ticket = if self.is_in_drop { self.draw_member_ticket(user) } else { None };
+        let edits =
+            if self.is_in_drop { self.random.between(1, 3) } else { self.random.between(2, 7) };
         let mut steps = JobSteps::new();
-        for edit in 1..=self.random.between(2, 7) {
+        for edit in 1..=edits {
             let stamps = [
                 CartStamp::Revision(edit),
                 CartStamp::SentUs(u64::MAX / 2 + edit),
                 CartStamp::None,
             ];
             let mut request = cart_request(cart, user, &items, stamps[cart as usize % 3]);
-            if self.plan.ticket_buyers > 0 && !items.is_empty() && self.random.chance(1, 3) {
+            if self.is_in_drop {
+                request.basket.ticket = ticket;
+            } else if self.plan.ticket_buyers > 0 && !items.is_empty() && self.random.chance(1, 3) {
                 request.basket.items =
                     RunItems::new(&[items[0], one(ProductId(self.plan.main_product()))]);
                 request.basket = self.with_ticket(request.basket);
@@ -65,14 +73,15 @@ impl CheckoutUser<'_> {
                 2 => items = vec![self.draw_item()],
                 3 => items.insert(0, self.draw_item()),
                 4 => {}
-                _ => {
-                    request.basket.shared =
-                        BasketItem::new(request.basket.shared.reserve, 0, 1, 0, true);
-                    steps.push((self.delay_us(8), Request::Cart(request)));
-                }
+                _ => steps.push((self.delay_us(8), payment_of(request))),
             }
         }
         self.add_copies(&steps);
+        if self.is_in_drop && self.random.chance(1, 4) {
+            // The network has kept the first attempt, perhaps until another round.
+            let late_us = steps[0].0 + self.random.log_uniform(SECOND_US / 10, LATE_US_MAX);
+            self.add_job(late_us, vec![(0, steps[0].1)]);
+        }
         self.add_job(0, steps);
     }
 
@@ -103,7 +112,23 @@ impl CheckoutUser<'_> {
     }
 }
 
-fn cart_request(cart: u64, user: UserId, items: &[RunItem], stamp: CartStamp) -> CartRequest {
+/// The id of the order with this number.
+pub(super) fn order_of_cart(cart: u64, number: u16) -> ReservationId {
+    cart_order_id(&format!("cart-{cart}"), number).id()
+}
+
+/// The confirm for the user and the items of this request.
+pub(super) fn payment_of(mut cart: CartRequest) -> Request {
+    cart.basket.shared = BasketItem::new(cart.basket.shared.reserve, 0, 1, 0, true);
+    Request::Cart(cart)
+}
+
+pub(super) fn cart_request(
+    cart: u64,
+    user: UserId,
+    items: &[RunItem],
+    stamp: CartStamp,
+) -> CartRequest {
     let buyer = ReserveItem::new(CartRequest::first_order(cart).id(), ProductId(0), user, 0);
     let items =
         if items.is_empty() { RunItems::new(&[RunItem::default()]) } else { RunItems::new(items) };

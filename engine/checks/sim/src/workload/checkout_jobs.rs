@@ -61,7 +61,7 @@ pub(super) fn add_jobs(
         let mut random = plan.random("checkout job", number);
         let at_us =
             if number == 0 { SECOND_US } else { draw_start(&mut random, plan, fault_times_us) };
-        let mut user = CheckoutUser { plan, random, at_us, jobs };
+        let mut user = CheckoutUser { plan, random, at_us, jobs, is_in_drop: false };
         match if number == 0 { 0 } else { user.random.weighted(&[2, 60, 6, 4, 12, 20, 6, 18]) } {
             0 => user.prepare_shop(),
             1 => user.buy(),
@@ -103,7 +103,9 @@ pub(super) struct CheckoutUser<'a> {
     pub(super) plan: &'a RunPlan,
     pub(super) random: SimRng,
     pub(super) at_us: u64,
-    jobs: &'a mut Vec<ClientJob>,
+    pub(super) jobs: &'a mut Vec<ClientJob>,
+    /// Whether the buyer has come for the products of the drops.
+    pub(super) is_in_drop: bool,
 }
 
 impl CheckoutUser<'_> {
@@ -190,11 +192,13 @@ impl CheckoutUser<'_> {
     }
 
     /// Fills a basket, changes it, pays, and sends units back.
-    fn buy(&mut self) {
+    pub(super) fn buy(&mut self) {
         let mut items: Vec<_> = (0..=self.random.below(3)).map(|_| self.draw_item()).collect();
         let mut basket = self.new_basket(&items);
         let (buyer, mut version) = (basket.shared.reserve, 1);
-        if self.plan.ticket_buyers > 0 && self.random.chance(1, 3) {
+        if self.is_in_drop {
+            basket.ticket = self.draw_member_ticket(buyer.user());
+        } else if self.plan.ticket_buyers > 0 && self.random.chance(1, 3) {
             items.push(one(ProductId(self.plan.main_product())));
             basket = self.with_ticket(BasketRequest { items: RunItems::new(&items), ..basket });
         }
@@ -360,6 +364,9 @@ impl CheckoutUser<'_> {
     }
 
     pub(super) fn draw_item(&mut self) -> RunItem {
+        if self.is_in_drop {
+            return self.draw_drop_item();
+        }
         let other = ProductId(self.random.between(0, self.plan.products + 1));
         let named = if self.plan.uses_texts { BESTSELLER } else { SOCKS };
         let products = [SMALL, LARGE, SOCKS, BUNDLE, RARITY, other, named];

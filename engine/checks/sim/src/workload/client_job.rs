@@ -37,11 +37,17 @@ pub(crate) struct ClientJob {
     pub(super) outcome_is_unknown: bool,
     /// Whether its ids have other texts than those of all other jobs.
     pub(super) is_twin: bool,
+    /// Whether it never gives up, because no buyer of a drop gets a unit without it.
+    pub(super) is_persistent: bool,
 }
 
 impl ClientJob {
     pub(super) fn count_attempt(&mut self) {
         self.attempt += u8::from(self.attempt < ATTEMPT_MAX);
+    }
+
+    pub(super) fn persistent(begins_us: u64, steps: JobSteps) -> Self {
+        Self { is_persistent: true, ..Self::with_steps(0, begins_us, steps) }
     }
 
     pub(super) fn with_steps(client: usize, begins_us: u64, steps: JobSteps) -> Self {
@@ -62,6 +68,7 @@ impl ClientJob {
             pending_frame,
             outcome_is_unknown: false,
             is_twin: false,
+            is_persistent: false,
         }
     }
 }

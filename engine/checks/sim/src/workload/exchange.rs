@@ -267,7 +267,7 @@ impl SimWorkload {
             next.request.is_change() || matches!(next.request, RecordedRequest::Cart(_))
         });
         (job.attempt, job.retries) = (u8::from(!is_change), 0);
-        if gives_up && !goes_on {
+        if gives_up && !goes_on && !job.is_persistent {
             job.requests.clear();
         }
         job.requests.front().map(|next| next.after_us)
@@ -281,7 +281,7 @@ impl SimWorkload {
         let job = &mut self.jobs[job_index];
         job.count_attempt();
         job.retries += 1;
-        if job.retries > self.retries_max && !self.is_healed {
+        if job.retries > self.retries_max && !self.is_healed && !job.is_persistent {
             return self.abandon_job(job_index);
         }
         let extra_us = u64::from(job.retries.min(20)) * 10 * US_PER_MS;
@@ -319,7 +319,7 @@ impl SimWorkload {
         }
         match choice {
             _ if self.is_healed => self.retry_job(job_index, wait_us),
-            0 => self.abandon_job(job_index),
+            0 if !self.jobs[job_index].is_persistent => self.abandon_job(job_index),
             1..4 if matches!(
                 current.request,
                 RecordedRequest::Reserve(_)

@@ -1,4 +1,5 @@
 //! Computes the client jobs of a run from its seed: the ordinary ones, and those of its features.
+//! In a run with drops, their buyers replace five in six ordinary jobs.
 
 use std::collections::VecDeque;
 
@@ -40,7 +41,8 @@ pub(super) fn draw_jobs(plan: &RunPlan, fault_times_us: &[u64]) -> Vec<ClientJob
         .collect();
     let mut reservations: Vec<ReserveItem> = Vec::new();
     let count = plan.scope.jobs.unwrap_or(plan.jobs).min(plan.jobs);
-    for number in 0..count {
+    let ordinary = if plan.has_drops { count / 6 } else { count };
+    for number in 0..ordinary {
         let mut random = plan.random("job", number as u64);
         let begins_us = draw_start(&mut random, plan, fault_times_us);
         let client = random.below(plan.clients as u64) as usize;
@@ -61,6 +63,10 @@ pub(super) fn draw_jobs(plan: &RunPlan, fault_times_us: &[u64]) -> Vec<ClientJob
     }
     if plan.mode == RunMode::Small {
         jobs.extend(fault_times_us.iter().copied().map(read_at));
+    }
+    if plan.has_drops {
+        // Such a buyer causes about twice the work of an ordinary job.
+        drop_jobs::add_jobs(plan, count / 2, fault_times_us, &mut jobs);
     }
     add_feature_jobs(plan, count, fault_times_us, jobs)
 }
@@ -96,13 +102,6 @@ fn add_feature_jobs(
         fault_times_us,
         &mut jobs,
     );
-    if plan.drop_buyers > 0 {
-        jobs.extend(drop_jobs::draw_jobs(
-            plan,
-            plan.drop_buyers * count / plan.jobs,
-            fault_times_us,
-        ));
-    }
     if plan.uses_texts {
         jobs.extend(text_jobs::draw_jobs(plan, count, fault_times_us));
     }

@@ -1,14 +1,18 @@
 //! The jobs in a run with a line: its operator, and the joins of its users.
 //!
-//! The line belongs to a sale and products of its own. Deliberately not here: what users do with
-//! their places and tickets (`line_users`).
+//! The line has products of its own. It is the waiting room of a drop if the run has drops, and
+//! otherwise it belongs to a sale. Deliberately not here: what users do with their places and
+//! tickets (`line_users`).
 
 use sluice_core::ledger::command::{LineCommand, SaleCommand};
 use sluice_model::access_operation::AccessOperation;
 use sluice_model::history::RecordedRequest;
 use sluice_model::line_request::LineRequest;
 use sluice_protocol::ban::{AddBanItem, BanTerms};
-use sluice_protocol::drops::{SteerAction, SteerSaleItem};
+use sluice_protocol::drops::{
+    BeaconTerms, DropCalendar, DropChange, DropTerms, NEVER, OfferTerms, OfferTier, RoomTerms,
+    SteerAction,
+};
 use sluice_protocol::line::order::Bytes32;
 use sluice_protocol::line::{
     Beacon, BeaconSource, BeaconValueItem, JoinLineItem, LineAnnouncement, LineChange, OutageItem,
@@ -22,6 +26,7 @@ use sluice_protocol::{ProductId, UserId};
 
 use super::choices::{SECOND_US, draw_start};
 use super::client_job::{ClientJob, JobSteps};
+use super::drop_jobs::{commit, steer};
 use super::gateway::ledger_ms;
 use super::sale_jobs::{BAN_REASON_FIRST, put_sale, sale_request};
 use crate::plan::RunPlan;
@@ -53,9 +58,14 @@ pub(super) fn line_start_us(plan: &RunPlan) -> u64 {
 /// Returns the jobs of the operator, and the joins of about `users` users.
 pub(super) fn draw_jobs(plan: &RunPlan, users: usize, fault_times_us: &[u64]) -> Vec<ClientJob> {
     let (mut random, start_us) = (plan.random("line setup", 0), line_start_us(plan));
-    let mut jobs = vec![ClientJob::with_steps(0, 0, prepare_line(plan, &mut random))];
+    let mut jobs = vec![match plan.has_drops {
+        true => ClientJob::persistent(0, prepare_room(plan, &mut random)),
+        false => ClientJob::with_steps(0, 0, prepare_line(plan, &mut random)),
+    }];
     // The value of the beacon comes too early, in time, and too late.
-    for at_us in [start_us / 3, start_us - SECOND_US, start_us + 2 * SECOND_US] {
+    let mut times_us = vec![start_us / 3, start_us - SECOND_US, start_us + 2 * SECOND_US];
+    times_us.extend(plan.has_drops.then(|| start_us - presale_us(plan) - SECOND_US));
+    for at_us in times_us {
         let item = BeaconValueItem { name: line_sale(), value: Bytes32(draw_bytes(&mut random)) };
         let steps = vec![(0, change_line(LineCommand::BeaconValue(item)))];
         jobs.push(ClientJob::with_steps(0, at_us, steps));
@@ -79,16 +89,57 @@ pub(super) fn draw_jobs(plan: &RunPlan, users: usize, fault_times_us: &[u64]) ->
     }
     // Absences end within the run, and the shop is down for a moment.
     let absence = SteerAction::SetAbsence { absence_ms: random.log_uniform(500, 60_000) as u32 };
-    let absence = SteerSaleItem::new(line_sale(), &absence).expect("it has no message");
-    let steps = vec![(0, RecordedRequest::Access(AccessOperation::SteerSale(absence)))];
-    jobs.push(ClientJob::with_steps(0, start_us / 2, steps));
+    jobs.push(ClientJob::with_steps(0, start_us / 2, vec![(0, steer(line_sale(), &absence))]));
     let outage = LineCommand::Outage(OutageItem::new(line_sale(), random.below(3000) as u32));
     jobs.push(ClientJob::with_steps(0, random.below(plan.span_us), vec![(0, change_line(outage))]));
     // The operator interrupts the sale when only tier 1 may have access.
     let commands = [SaleCommand::Close(line_sale()), SaleCommand::Open(line_sale())];
-    let steps = commands.map(|command| (0, sale_request(command))).to_vec();
+    let steps = match plan.has_drops {
+        true => pause(0),
+        false => commands.map(|command| (0, sale_request(command))).to_vec(),
+    };
     jobs.push(ClientJob::with_steps(0, start_us - SECOND_US / 4, steps));
     jobs
+}
+
+/// Creates the products and the drop. If tier 1 starts earlier, it has a draw of its own.
+fn prepare_room(plan: &RunPlan, random: &mut SimRng) -> JobSteps {
+    let opens_ms = ledger_ms(line_start_us(plan));
+    let beacon = BeaconTerms {
+        source: BeaconSource::new("beacon").expect("the name is valid"),
+        round: 1,
+        time_ms: ledger_ms(0),
+        period_ms: 500,
+        gap_ms: 1000,
+        is_required: false,
+    };
+    let mut terms = DropTerms::new(DropCalendar::once(opens_ms, NEVER));
+    terms.limit = *random.pick(&[0, 0, 2, 4]);
+    terms.room = Some(RoomTerms {
+        rate_per_minute: random.log_uniform(40, 1200) as u32,
+        wave_ms: random.between(500, 3000) as u32,
+        ticket_ms: random.log_uniform(1000, 15_000) as u32,
+        list_lead_ms: 2500,
+        beacon: random.chance(2, 3).then_some(beacon),
+        ..RoomTerms::default()
+    });
+    let early_ms = random.below(2) * presale_us(plan) / 1000;
+    let mut change = DropChange::from(terms);
+    let mut steps = JobSteps::new();
+    for product in [LINE_PRODUCT].into_iter().chain(line_sizes(plan).into_iter().skip(1)) {
+        let units_max = if product == LINE_PRODUCT { 40 } else { 4 };
+        let closed = ProductTerms { opens_ms: NEVER, ..ProductTerms::default() };
+        let item = PutProductItem::new(product, Some(random.log_uniform(2, units_max)), closed);
+        steps.push((0, RecordedRequest::PutProduct(item)));
+        let mut offer = OfferTerms::new(random.between(2, units_max));
+        offer.hold_ms = random.log_uniform(300, 20_000) as u32;
+        offer
+            .tiers
+            .insert(1, OfferTier { early_ms, set_aside: random.below(2), ..OfferTier::default() });
+        change.offers.push((product.into(), Some(offer)));
+    }
+    steps.extend(commit(line_sale(), 0, &change, random));
+    steps
 }
 
 /// Creates the product, the sale and the line. Tier 1 has units of its own and starts earlier.
@@ -146,6 +197,7 @@ fn draw_change(plan: &RunPlan, random: &mut SimRng, at_us: u64, users: usize) ->
             RecordedRequest::Access(AccessOperation::AddBan(AddBanItem::new(user, terms)))
         }
         4 => RecordedRequest::Line(LineRequest::Query(line_sale())),
+        5 if plan.has_drops => return pause(random.below(4 * SECOND_US)),
         5 => schedule(ledger_ms(at_us.max(line_start_us(plan))) + random.log_uniform(200, 4000)),
         _ => {
             let remove = change_line(LineCommand::Remove(line_sale()));
@@ -153,6 +205,15 @@ fn draw_change(plan: &RunPlan, random: &mut SimRng, at_us: u64, users: usize) ->
         }
     };
     vec![(0, request)]
+}
+
+fn presale_us(plan: &RunPlan) -> u64 {
+    line_start_us(plan) / 4
+}
+
+fn pause(length_us: u64) -> JobSteps {
+    let pause = steer(line_sale(), &SteerAction::Pause { message: String::new() });
+    vec![(0, pause), (length_us, steer(line_sale(), &SteerAction::Resume))]
 }
 
 fn schedule(opens_ms: u64) -> RecordedRequest {

@@ -4,17 +4,20 @@
 //!
 //! Deliberately not here: the operator and the first joins (`line_jobs`).
 
+use sluice_model::checkout_request::RunItem;
 use sluice_model::history::{RecordedReply, RecordedRequest};
 use sluice_model::line_request::LineRequest;
 use sluice_model::model::Timeline;
+use sluice_protocol::cart::CartStamp;
 use sluice_protocol::line::{
     BindTicketItem, ClaimItem, JoinLineItem, JoinOnceItem, LinePhase, MovePlaceItem,
     MoveToTierItem, Place, SignedReply, WaitStage, WantedUnits, WishItem, WishObstacle,
 };
 use sluice_protocol::request::ReserveItem;
-use sluice_protocol::ticket::{KeySecret, TicketKey, TicketReserveItem};
+use sluice_protocol::ticket::{KeySecret, Ticket, TicketKey, TicketReserveItem};
 use sluice_protocol::{ProductId, Status, UserId};
 
+use super::cart_jobs::{cart_request, payment_of};
 use super::choices::{SECOND_US, follow_up_requests};
 use super::client_job::{ClientJob, JobSteps};
 use super::gateway::ledger_ms;
@@ -183,9 +186,12 @@ impl LineUsers {
             let quantity = reply.answer.numbers()[1] as u32 + u32::from(random.chance(1, 10));
             let id = self.plan.new_id(random, now_us);
             let reserve = ReserveItem::new(id, product, user, quantity);
-            let mut steps =
-                vec![(0, RecordedRequest::TicketReserve(TicketReserveItem { reserve, ticket }))];
-            steps.extend(follow_up_requests(id, random, false));
+            let steps = if self.plan.has_drops && random.chance(4, 5) {
+                buy_with_cart(&reserve, ticket, &self.sizes, random)
+            } else {
+                let first = RecordedRequest::TicketReserve(TicketReserveItem { reserve, ticket });
+                [vec![(0, first)], follow_up_requests(id, random, false)].concat()
+            };
             jobs.push((random.log_uniform(10_000, longest_wait_us(reply, now_us)), steps));
         }
         jobs
@@ -244,6 +250,34 @@ pub(super) fn count_paths(
         _ => return,
     };
     coverage.hit(path);
+}
+
+/// Holds a cart, perhaps takes another size, and usually pays. The first request may come again.
+fn buy_with_cart(
+    wanted: &ReserveItem,
+    ticket: Ticket,
+    sizes: &[ProductId],
+    random: &mut SimRng,
+) -> JobSteps {
+    let cart = random.next_u64();
+    let edit = |product, revision| {
+        let item = RunItem { product, name: "", quantity: wanted.quantity() };
+        let mut request = cart_request(cart, wanted.user(), &[item], CartStamp::Revision(revision));
+        request.basket.ticket = Some(ticket);
+        request
+    };
+    let mut last = edit(wanted.product(), 1);
+    let mut steps = vec![(0, RecordedRequest::Cart(last))];
+    if !sizes.is_empty() && random.chance(1, 3) {
+        last = edit(*random.pick(sizes), 2);
+        steps.push((random.log_uniform(1000, 2 * SECOND_US), RecordedRequest::Cart(last)));
+    }
+    for request in [payment_of(last), steps[0].1] {
+        if random.chance(2, 3) {
+            steps.push((random.log_uniform(10_000, 20 * SECOND_US), request));
+        }
+    }
+    steps
 }
 
 /// The longest time until a user acts with the ticket of this reply. It can be too long.

@@ -4,9 +4,9 @@
 //! - `jobs`: the jobs, computed from the seed; `choices`: what all kinds of jobs choose alike
 //! - `sale_jobs`, `ticket_jobs`: the additional jobs in a run with sales; `gateway`: their tickets
 //! - `copy_jobs`: the additional jobs in a run with unmarked requests
-//! - `checkout_jobs`: the additional jobs in a run with baskets, changes and returns;
-//!   `cart_jobs`: those of them with carts and folded orders
-//! - `drop_jobs`: the additional jobs in a run with drops
+//! - `checkout_jobs`: the additional jobs in a run with baskets, changes and returns
+//! - `drop_jobs`: the staff and the buyers of drops; `drop_paths`: the rules that they have reached
+//! - `cart_jobs`: the buyers with carts, in drops and outside them
 //! - `extension_jobs`: the additional jobs in a run in which requests choose deadlines
 //! - `line_jobs`, `line_users`: the additional jobs in a run with a line
 //! - `text_jobs`: the additional jobs in a run with texts; `vocabulary`: the texts of all its jobs
@@ -34,6 +34,7 @@ pub(crate) mod consumers;
 mod copy_jobs;
 mod deliveries;
 mod drop_jobs;
+mod drop_paths;
 mod exchange;
 mod extension_jobs;
 mod gateway;
@@ -63,6 +64,7 @@ use self::consumers::SimConsumers;
 pub(crate) use self::line_jobs::line_sizes;
 use self::line_users::LineUsers;
 pub(crate) use self::outgoing_frame::FrameRequest;
+use self::upkeep_jobs::LOST_CARTS;
 use crate::coverage::Coverage;
 use crate::plan::RunPlan;
 use crate::random::SimRng;
@@ -152,8 +154,12 @@ impl SimWorkload {
             true => vocabulary::texts_of(request, self.jobs[job].is_twin, self.correlation),
             false => Texts::default(),
         };
-        let RecordedRequest::Cart(request) = request else { return texts };
-        let order = CartRequest::first_order(request.cart);
+        let cart = match request {
+            RecordedRequest::Cart(request) => request.cart,
+            RecordedRequest::TakeOver(item) if LOST_CARTS.contains(&item.user().0) => item.user().0,
+            _ => return texts,
+        };
+        let order = CartRequest::first_order(cart);
         TextFields { id: order.text().unwrap_or_default().as_bytes(), ..texts.fields() }.into()
     }
 

@@ -1,9 +1,12 @@
 //! The jobs of the programs around a shop: imports of buyers, workers of a pool, connectors, and
 //! operators who raise limits or catch up after a restore.
 
+use std::ops::Range;
+
 use sluice_model::group_operation::GroupOperation;
 use sluice_model::history::{RecordedReply, RecordedRequest as Request};
 use sluice_protocol::binding::{BindGroupItem, DestinationRecord};
+use sluice_protocol::cart::CartStamp;
 use sluice_protocol::event::EventKind;
 use sluice_protocol::group::{GroupName, GroupSettings};
 use sluice_protocol::limits_request::RaiseLimitsItem;
@@ -16,14 +19,20 @@ use sluice_protocol::restore::listed::ListedHead;
 use sluice_protocol::stock::BuyerItem;
 use sluice_protocol::{ProductId, ReservationState, UserId};
 
+use super::cart_jobs::{cart_request, order_of_cart, payment_of};
+use super::checkout_jobs::one;
 use super::choices::{SECOND_US, draw_start};
 use super::client_job::{ClientJob, JobRequest, JobSteps};
+use super::drop_jobs::{CAP, SHOE};
 use super::gateway::ledger_ms;
 use crate::plan::RunPlan;
 use crate::random::SimRng;
 
 /// Each import has a product of its own, from this number on.
 const IMPORTED_PRODUCT_FIRST: u64 = 401;
+
+/// The carts that a lost cluster has held in a drop. The user of each has the same number.
+pub(super) const LOST_CARTS: Range<u64> = 2000..2008;
 
 /// Returns `count` jobs, and those of the workers of a pool.
 pub(super) fn draw_jobs(plan: &RunPlan, count: usize, fault_times_us: &[u64]) -> Vec<ClientJob> {
@@ -51,15 +60,20 @@ pub(super) fn draw_jobs(plan: &RunPlan, count: usize, fault_times_us: &[u64]) ->
 }
 
 /// A restored cluster catches up soon after its start, around its first fault if that is early.
-fn end_pause(plan: &RunPlan, fault_times_us: &[u64]) -> [ClientJob; 3] {
+fn end_pause(plan: &RunPlan, fault_times_us: &[u64]) -> Vec<ClientJob> {
     let first_fault_us = fault_times_us.iter().copied().min().unwrap_or(0);
     let at_us = first_fault_us.clamp(3 * SECOND_US, 3 * SECOND_US + plan.span_us / 10) - 10_000;
     let mut program = ShopProgram { plan, random: plan.random("catch-up", 0), at_us };
-    [
+    let mut jobs = vec![
         ClientJob::with_steps(0, at_us, program.catch_up()),
         ClientJob::with_steps(1, at_us + SECOND_US / 2, program.resume(false)),
         ClientJob::with_steps(2, at_us + 3 * SECOND_US, program.resume(true)),
-    ]
+    ];
+    if plan.has_drops {
+        jobs.iter_mut().for_each(|job| job.is_persistent = true);
+        jobs.extend(LOST_CARTS.flat_map(|cart| program.recover_cart(cart)));
+    }
+    jobs
 }
 
 /// Lets a worker confirm its receipt, and acknowledge the events that it has got. It starts with
@@ -146,6 +160,24 @@ impl ShopProgram<'_> {
         }
         requests.push(Request::Resume(ResumeItem::caught_up(ledger_ms(*at_us))));
         at_once(requests)
+    }
+
+    /// The list has the second revision of a cart. Late copies of both revisions and the payment
+    /// arrive in any order, during the pause or after it.
+    fn recover_cart(&mut self, cart: u64) -> Vec<ClientJob> {
+        use ReservationState::{Confirmed, Expired, Held};
+        let state = *self.random.pick(&[Held, Held, Confirmed, Expired]);
+        let head = ListedHead::new(order_of_cart(cart, 1), UserId(cart), state);
+        let listed = Request::TakeOver(head.items(&[(CAP, 1, false)])[0]);
+        let mut jobs = vec![ClientJob::with_steps(0, self.at_us, vec![(0, listed)])];
+        let [first, second] = [(SHOE, 1), (CAP, 2)].map(|(product, revision)| {
+            cart_request(cart, UserId(cart), &[one(product)], CartStamp::Revision(revision))
+        });
+        for request in [Request::Cart(first), Request::Cart(second), payment_of(second)] {
+            let at_us = self.at_us + self.random.below(6 * SECOND_US);
+            jobs.push(ClientJob::with_steps(1, at_us, vec![(0, request)]));
+        }
+        jobs
     }
 
     /// The grace period covers that of an outage in the pause.

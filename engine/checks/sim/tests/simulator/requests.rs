@@ -6,8 +6,13 @@ use sluice_sim::plan::{RunMode, RunPlan, RunScope};
 
 const SPAN_US: Option<u64> = Some(20_000_000);
 
-const CALM: RunScope =
-    RunScope { steps: Some(Vec::new()), jobs: None, no_operator: true, no_digests: true };
+const CALM: RunScope = RunScope {
+    steps: Some(Vec::new()),
+    jobs: None,
+    no_operator: true,
+    no_digests: true,
+    no_drops: false,
+};
 
 /// Whether the run has as many kinds of jobs as a run can have. Few such runs are enough.
 fn has_many_kinds_of_jobs(seed: u64) -> bool {
@@ -16,8 +21,13 @@ fn has_many_kinds_of_jobs(seed: u64) -> bool {
     has_sales_or_line && plan.uses_texts && plan.checkout_jobs > 0 && plan.upkeep_jobs > 0
 }
 
+/// Seeds whose runs have drops: in turn one with a waiting room, and one with a restored cluster.
 fn seeds_with_drops() -> impl Iterator<Item = u64> {
-    (1..).filter(|seed| RunPlan::new(*seed, RunMode::Liveness, SPAN_US, CALM).drop_buyers > 0)
+    let plans = (1..).map(|seed| RunPlan::new(seed, RunMode::Liveness, SPAN_US, CALM));
+    let plans = plans.filter(|plan| plan.has_drops);
+    let with_room = plans.clone().filter(|plan| plan.line_users > 0);
+    let restored = plans.filter(|plan| plan.gap_end.is_some());
+    with_room.zip(restored).flat_map(|(first, second)| [first.seed, second.seed])
 }
 
 #[test]
@@ -43,8 +53,7 @@ fn runs_with_faults_reach_each_path_of_drops() {
 #[test]
 fn the_workload_sends_each_write_and_the_model_computes_its_answer() {
     let (mut coverage, mut missing) = (Coverage::default(), Vec::new());
-    let others = (1..).filter(|seed| has_many_kinds_of_jobs(*seed)).take(16);
-    for seed in seeds_with_drops().take(1).chain(others) {
+    for seed in (1..).filter(|seed| has_many_kinds_of_jobs(*seed)).take(16) {
         let outcome = run(seed, RunMode::Liveness, SPAN_US, &CALM, false);
         // The simulator's hook hides the message of a panic.
         println!("seed {seed}: {:?}", outcome.failure);
@@ -62,7 +71,7 @@ fn the_workload_sends_each_write_and_the_model_computes_its_answer() {
 /// In this run, a basket gets `NotOpen` without the log, while the ban of its user is ending.
 #[test]
 fn the_model_accepts_another_true_refusal_for_a_banned_user() {
-    let outcome = run(568, RunMode::Liveness, SPAN_US, &CALM, false);
+    let outcome = run(568, RunMode::Liveness, SPAN_US, &RunScope { no_drops: true, ..CALM }, false);
     println!("{:?}", outcome.failure);
     assert_eq!(outcome.failure, None);
 }

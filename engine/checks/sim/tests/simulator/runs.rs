@@ -72,11 +72,16 @@ fn small_runs_succeed() {
     campaign(RunMode::Small, 40);
 }
 
+/// The bugs below were found in runs without drops. A drop would give their seeds other runs.
+fn without_drops() -> RunScope {
+    RunScope { no_drops: true, ..RunScope::default() }
+}
+
 /// The bug: the simulator compared the tokens with the free units while an abandoned request was
 /// between a frontend and the replica. With this seed, a client sends one just before the end.
 #[test]
 fn a_request_at_the_end_of_a_run_is_no_lost_token() {
-    let outcome = run(253, RunMode::Liveness, None, &RunScope::default(), false);
+    let outcome = run(253, RunMode::Liveness, None, &without_drops(), false);
     assert!(outcome.failure.is_none(), "{:?}", outcome.failure);
 }
 
@@ -84,7 +89,7 @@ fn a_request_at_the_end_of_a_run_is_no_lost_token() {
 /// lost their disks. The leader was right to refuse, so the run never ended.
 #[test]
 fn the_operator_replaces_lost_voters_before_it_removes_a_working_one() {
-    let outcome = run(1_798_306_084_417, RunMode::Liveness, None, &RunScope::default(), false);
+    let outcome = run(1_798_306_084_417, RunMode::Liveness, None, &without_drops(), false);
     assert!(outcome.failure.is_none(), "{:?}", outcome.failure);
 }
 
@@ -92,7 +97,7 @@ fn the_operator_replaces_lost_voters_before_it_removes_a_working_one() {
 /// simulated client did not resolve the id.
 #[test]
 fn a_client_resolves_an_id_that_comes_into_doubt_after_the_faults() {
-    let outcome = run(1_798_306_829_807, RunMode::Liveness, None, &RunScope::default(), false);
+    let outcome = run(1_798_306_829_807, RunMode::Liveness, None, &without_drops(), false);
     assert!(outcome.failure.is_none(), "{:?}", outcome.failure);
 }
 

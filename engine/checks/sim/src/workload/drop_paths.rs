@@ -1,0 +1,87 @@
+//! Finds out which rules of drops an answer shows, for carts and for the older requests.
+
+use sluice_model::cart_request::CartRequest;
+use sluice_model::history::RecordedRequest as Request;
+use sluice_model::model::Timeline;
+use sluice_protocol::stock::REASON_CALLED_OFF;
+use sluice_protocol::{Answer, DropRound, ReservationState, Status};
+
+use super::cart_jobs::order_of_cart;
+use super::line_jobs::line_sale;
+use super::upkeep_jobs::LOST_CARTS;
+use crate::coverage::Path;
+
+/// The path of the first answer to a request, if it has one.
+pub(super) fn path_of(request: &Request, answer: &Answer, timeline: &Timeline) -> Option<Path> {
+    match request {
+        Request::Cart(cart) if answer.cart().is_some() => cart_path(cart, answer, timeline),
+        Request::Cart(cart) => refused_cart_path(cart, answer, timeline),
+        _ => older_path(request, answer, timeline),
+    }
+}
+
+/// The path of an answer that names the order of a cart.
+fn cart_path(cart: &CartRequest, answer: &Answer, timeline: &Timeline) -> Option<Path> {
+    let (position, at) = (answer.cart()?, answer.as_of());
+    let order = order_of_cart(cart.cart, position.number);
+    let round = DropRound::from_text(timeline.record_texts(order.0, at.index).round)?;
+    let record = timeline.record(order.0, at.index)?;
+    let is_lost = LOST_CARTS.contains(&cart.cart) && timeline.event(record.sequence).is_none();
+    Some(match answer.status()? {
+        _ if is_lost => Path::CartFromList,
+        Status::Reserved if position.version > 1 => Path::CartChangedInDrop,
+        Status::Reserved if round.drop == line_sale() => Path::CartHeldInRoom,
+        Status::Reserved if round.is_trial => Path::CartHeldInTrial,
+        Status::Reserved if at.time_ms < round.slot_ms => Path::CartHeldInPresale,
+        Status::Reserved => Path::CartHeldInDrop,
+        Status::Confirmed => Path::CartPaidInDrop,
+        _ if record.reason == REASON_CALLED_OFF => Path::HoldCalledOff,
+        _ if cart.basket.shared.confirms() => return None,
+        Status::IdConflict => Path::CartCopyOutdated,
+        _ if answer.state() == ReservationState::Confirmed => Path::CartSentAfterPayment,
+        _ => return None,
+    })
+}
+
+/// The path of a refusal that the first item has caused.
+fn refused_cart_path(cart: &CartRequest, answer: &Answer, timeline: &Timeline) -> Option<Path> {
+    let index = answer.as_of().index;
+    let product = cart.basket.items.iter().next().filter(|_| answer.is_failed_line())?.product.0;
+    timeline.access(index).selling_sale_of(product).filter(|sale| sale.is_drop)?;
+    match answer.status()? {
+        Status::NotOpen if answer.is_paused() => Some(Path::CartMetPause),
+        Status::LimitReached if answer.is_too_many_unpaid() => Some(Path::CartMetUnpaidHolds),
+        Status::LimitReached => Some(Path::CartMetLimit),
+        // Only a quota can refuse an unlimited product.
+        Status::Insufficient if timeline.product(product, index)?.terms.unlimited => {
+            Some(Path::CartMetQuota)
+        }
+        _ => None,
+    }
+}
+
+fn older_path(request: &Request, answer: &Answer, timeline: &Timeline) -> Option<Path> {
+    let index = answer.as_of().index;
+    if let Some(record) = timeline.record(request.id()?, index) {
+        let round = DropRound::from_text(timeline.state().texts(record.texts).round)?;
+        return match answer.status()? {
+            Status::Reserved if round.is_trial => Some(Path::ReservedInTrial),
+            Status::Reserved if answer.as_of().time_ms < round.slot_ms => {
+                Some(Path::ReservedInPresale)
+            }
+            Status::Reserved => Some(Path::ReservedInRound),
+            _ => (record.reason == REASON_CALLED_OFF).then_some(Path::HoldCalledOff),
+        };
+    }
+    let product = request.reserve_item()?.product().0;
+    timeline.access(index).selling_sale_of(product).filter(|sale| sale.is_drop)?;
+    match answer.status()? {
+        Status::NotOpen if answer.is_paused() => Some(Path::PauseUnlogged),
+        Status::LimitReached if answer.is_too_many_unpaid() => Some(Path::UnpaidHoldsUnlogged),
+        Status::LimitReached => Some(Path::RoundLimitUnlogged),
+        Status::Insufficient if timeline.product(product, index)?.free > 1 => {
+            Some(Path::QuotaUnlogged)
+        }
+        _ => None,
+    }
+}
