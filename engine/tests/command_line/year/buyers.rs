@@ -4,11 +4,12 @@ use std::collections::HashMap;
 
 use sluice_client::outcome::Outcome;
 use sluice_client::{
-    BuyerKey, ClaimOutcome, Client, KeySecret, NamedReserve, Place, Return, Ticket, TicketIssuer,
+    BuyerKey, Cart, ClaimOutcome, Client, KeySecret, NamedReserve, Place, Return, Ticket,
+    TicketIssuer,
 };
 use sluice_protocol::report::Report;
 
-use super::steps::{BuyerAction, MINUTE, StepSide, YearOrder, YearPart, YearStep, sku};
+use super::steps::{BuyerAction, BuyingWay, MINUTE, StepSide, YearOrder, YearPart, YearStep, sku};
 
 pub const KEY_ID: u32 = 1;
 pub const SHOP_SECRET: KeySecret = KeySecret([7; 32]);
@@ -24,10 +25,22 @@ pub enum OrderStage {
 }
 
 pub struct BookedOrder {
-    pub order: YearOrder,
+    order: YearOrder,
     /// `None` for a trial.
     pub part: Option<YearPart>,
     pub stage: OrderStage,
+    /// The requests that have got units: the first one, and perhaps a change.
+    accepted: Vec<OrderEdit>,
+}
+
+/// What one request for units says.
+#[derive(Clone)]
+struct OrderEdit {
+    /// Each product with its units.
+    items: Vec<(usize, u32)>,
+    revision: u64,
+    time_ms: u64,
+    ticket: Option<Ticket>,
 }
 
 #[derive(Default)]
@@ -43,12 +56,25 @@ impl YearBuyers {
         action: BuyerAction,
     ) -> Vec<(&'static str, Report)> {
         let part = Some(step.part).filter(|_| step.side == StepSide::Both);
-        let new = BookedOrder { order, part, stage: OrderStage::New };
-        self.0.entry(order.number).or_insert(new).act(client, step, action).await
+        let new = BookedOrder { order, part, stage: OrderStage::New, accepted: Vec::new() };
+        let booked = self.0.entry(order.number).or_insert(new);
+        booked.order.lacks_revision = order.lacks_revision;
+        booked.act(client, step, action).await
     }
 
-    pub fn units(&self, counts: impl Fn(&BookedOrder) -> bool) -> u64 {
-        self.0.values().filter(|it| counts(it)).map(|it| u64::from(it.order.units)).sum()
+    /// The units of the items for which `counts` is true. It gets their order and their product.
+    pub fn units(&self, counts: impl Fn(&BookedOrder, usize) -> bool) -> u64 {
+        let units_of = |order: &BookedOrder| -> u64 {
+            let items = order.accepted.last().into_iter().flat_map(|edit| &edit.items);
+            items.filter(|it| counts(order, it.0)).map(|it| u64::from(it.1)).sum()
+        };
+        self.0.values().map(units_of).sum()
+    }
+
+    /// The deadline that the node now has for an order which the shop has booked as held.
+    pub async fn read_deadline(&self, client: &Client, order: YearOrder) -> Option<u64> {
+        let held = self.0.get(&order.number).filter(|it| it.stage == OrderStage::Held)?;
+        Some(client.order(held.id()).await.unwrap().unwrap().deadline_ms)
     }
 }
 
@@ -59,7 +85,7 @@ impl BookedOrder {
         step: &YearStep,
         action: BuyerAction,
     ) -> Vec<(&'static str, Report)> {
-        let YearOrder { user, tier, units, .. } = self.order;
+        let YearOrder { user, tier, product, units, .. } = self.order;
         let name = step.part.name();
         match (action, self.stage) {
             (BuyerAction::Join, OrderStage::New | OrderStage::Waiting(_)) => {
@@ -75,25 +101,40 @@ impl BookedOrder {
                 if let ClaimOutcome::Admitted { ticket, units, .. } = outcome {
                     self.order.units = units;
                     let request = if tier == 0 { "turn" } else { "member's turn" };
-                    answers.push((request, self.reserve(client, Some(ticket)).await));
+                    answers.push((request, self.hold(client, step, Some(ticket)).await));
                 }
                 answers
             }
-            (BuyerAction::Reserve, _) if tier > 0 => {
+            (BuyerAction::Hold, _) if tier > 0 => {
                 let issuer = TicketIssuer::new(name.as_str(), KEY_ID, &SHOP_SECRET).unwrap();
                 let ticket = issuer.issue(user, tier, step.time_ms..=step.time_ms + MINUTE);
-                vec![("presale", self.reserve(client, Some(ticket)).await)]
+                vec![("presale", self.hold(client, step, Some(ticket)).await)]
             }
-            (BuyerAction::Reserve, _) => vec![("reserve", self.reserve(client, None).await)],
+            (BuyerAction::Hold, _) => vec![("hold", self.hold(client, step, None).await)],
             (BuyerAction::ComeEarly(opens_ms), _) => {
-                let report = self.reserve(client, None).await;
+                let report = self.hold(client, step, None).await;
                 assert_eq!(report.opens_ms, Some(opens_ms), "{step:?}: {report:?}");
-                vec![("reserve", report)]
+                vec![("hold", report)]
             }
             (BuyerAction::MeetPause, _) => {
-                let report = self.reserve(client, None).await;
+                let report = self.hold(client, step, None).await;
                 assert_eq!(report.paused, Some(true), "{step:?}: {report:?}");
-                vec![("paused reserve", report)]
+                vec![("paused hold", report)]
+            }
+            (BuyerAction::Add(other), OrderStage::Held) => {
+                vec![(
+                    "addition",
+                    self.change(client, step, vec![(product, units), (other, 1)]).await,
+                )]
+            }
+            (BuyerAction::Swap(other), OrderStage::Held) => {
+                vec![("swap", self.change(client, step, vec![(other, units)]).await)]
+            }
+            (BuyerAction::CopyDuringHold, OrderStage::Held)
+            | (BuyerAction::CopyAfterPayment, OrderStage::Paid | OrderStage::Returned) => {
+                // Without the revision, the copy of an outdated request would change the hold back.
+                let nth = if self.order.lacks_revision { self.accepted.len() - 1 } else { 0 };
+                vec![("copy", self.send(client, &self.accepted[nth]).await)]
             }
             (BuyerAction::Pay, OrderStage::Held) if self.part.is_none() => {
                 vec![("trial payment", self.pay(client).await)]
@@ -113,27 +154,73 @@ impl BookedOrder {
         }
     }
 
-    /// Two customers share each card.
-    async fn reserve(&mut self, client: &Client, ticket: Option<Ticket>) -> Report {
-        let YearOrder { user, product, units, .. } = self.order;
-        let card = BuyerKey::new(&SHOP_SECRET.0, "card", &(user / 2).to_string()).unwrap();
-        let mut request =
-            NamedReserve::new(sku(product), user, units).with_new_id(self.id()).with_keys([card]);
-        if let Some(ticket) = ticket {
-            request = request.with_ticket(ticket);
-        }
-        let report = client.reserve_with_details(&request).await.unwrap().report();
+    async fn hold(&mut self, client: &Client, step: &YearStep, ticket: Option<Ticket>) -> Report {
+        let items = vec![(self.order.product, self.order.units)];
+        let edit = OrderEdit { items, revision: 1, time_ms: step.time_ms, ticket };
+        let report = self.send(client, &edit).await;
         self.stage = if report.is_success { OrderStage::Held } else { OrderStage::Refused };
+        self.accepted.extend(report.is_success.then_some(edit));
         report
     }
 
+    async fn change(
+        &mut self,
+        client: &Client,
+        step: &YearStep,
+        items: Vec<(usize, u32)>,
+    ) -> Report {
+        let edit = OrderEdit { items, revision: 2, time_ms: step.time_ms, ..self.accepted[0] };
+        let report = self.send(client, &edit).await;
+        self.accepted.extend(report.is_success.then_some(edit));
+        report
+    }
+
+    async fn send(&self, client: &Client, edit: &OrderEdit) -> Report {
+        let YearOrder { user, product, units, way, .. } = self.order;
+        if way != BuyingWay::Reserve {
+            return client.hold_cart(&self.cart(edit)).await.unwrap().report();
+        }
+        let mut request = NamedReserve::new(sku(product), user, units)
+            .with_new_id(self.id())
+            .with_keys([self.card()]);
+        if let Some(ticket) = edit.ticket {
+            request = request.with_ticket(ticket);
+        }
+        client.reserve_with_details(&request).await.unwrap().report()
+    }
+
     async fn pay(&mut self, client: &Client) -> Report {
-        let report = client.confirm_order(self.id()).await.unwrap().report();
+        let report = if self.order.way == BuyingWay::Reserve {
+            client.confirm_order(self.id()).await.unwrap().report()
+        } else {
+            client.confirm_cart(&self.cart(self.accepted.last().unwrap())).await.unwrap().report()
+        };
         self.stage = if report.is_success { OrderStage::Paid } else { OrderStage::Refused };
         report
     }
 
+    fn cart(&self, edit: &OrderEdit) -> Cart {
+        let mut cart = Cart::new(format!("cart-{}", self.order.number), self.order.user)
+            .items(edit.items.iter().map(|(product, units)| (sku(*product), *units)))
+            .with_keys([self.card()]);
+        if let Some(ticket) = edit.ticket {
+            cart = cart.with_ticket(ticket);
+        }
+        match self.order.way {
+            BuyingWay::CartWithTimes => cart.sent_us(1000 * edit.time_ms),
+            _ => cart.revision(edit.revision),
+        }
+    }
+
+    /// Two customers share each card.
+    fn card(&self) -> BuyerKey {
+        BuyerKey::new(&SHOP_SECRET.0, "card", &(self.order.user / 2).to_string()).unwrap()
+    }
+
     fn id(&self) -> String {
-        format!("order-{}", self.order.number)
+        match self.order.way {
+            BuyingWay::Reserve => format!("order-{}", self.order.number),
+            _ => format!("cart-{}#1", self.order.number),
+        }
     }
 }

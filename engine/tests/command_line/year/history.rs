@@ -3,8 +3,10 @@
 //! The drop `daily` sells all products at 10:00, 14:00 and 20:00. Each Saturday, another drop sells
 //! some of them at 17:00. The same customers and the same products are busy in both.
 
+use std::collections::HashSet;
 use std::ops::Range;
 
+use super::steps::BuyingWay::{CartWithRevisions, CartWithTimes, Reserve};
 use super::steps::StepSide::{Both, Shop, Twin};
 use super::steps::{
     BuyerAction, DAY, HOUR, MINUTE, NodeAction, SCARCE, SECOND, SKUS, STOCK, StaffAction, StepSide,
@@ -70,6 +72,7 @@ pub fn generate(seed: u64, weeks: Range<u64>) -> Vec<YearStep> {
         writer.weekly_drop(week + seed, first_ms);
     }
     writer.steps.sort_by_key(|step| step.time_ms);
+    mark_lost_revisions(&mut writer.steps);
     writer.steps
 }
 
@@ -82,8 +85,8 @@ pub fn disturb(
 ) {
     let mut random = fastrand::Rng::with_seed(seed);
     let is_point = |step: &YearStep| {
-        use BuyerAction::{Claim, Join, Reserve};
-        matches!(step.action, YearAction::Buyer(_, Join | Claim | Reserve))
+        use BuyerAction::{Claim, Hold, Join};
+        matches!(step.action, YearAction::Buyer(_, Join | Claim | Hold))
     };
     let mut points: Vec<_> = (0..steps.len()).filter(|at| is_point(&steps[*at])).collect();
     random.shuffle(&mut points);
@@ -93,6 +96,24 @@ pub fn disturb(
         let YearStep { time_ms, part, .. } = steps[at];
         let step = |action| YearStep { time_ms, part, side: Shop, action };
         steps.splice(at..at, actions(nth).into_iter().map(step));
+    }
+}
+
+/// Marks the steps after the restore whose orders were active between the backup and the loss.
+fn mark_lost_revisions(steps: &mut [YearStep]) {
+    let (mut active, mut is_restored) = (HashSet::new(), false);
+    for step in steps {
+        match &mut step.action {
+            YearAction::Node(NodeAction::BackUp) => active.clear(),
+            YearAction::Node(NodeAction::Restore) => is_restored = true,
+            YearAction::Buyer(order, _) if is_restored => {
+                order.lacks_revision = active.contains(&order.number)
+            }
+            YearAction::Buyer(order, _) => {
+                active.insert(order.number);
+            }
+            _ => {}
+        }
     }
 }
 
@@ -269,7 +290,7 @@ impl HistoryWriter {
                 self.buyer(time_ms, Shop, order, BuyerAction::Join);
                 self.claims(time_ms + MINUTE, Shop, order);
             } else {
-                self.buyer(time_ms + MINUTE, Shop, order, BuyerAction::Reserve);
+                self.buyer(time_ms + MINUTE, Shop, order, BuyerAction::Hold);
             }
             if user == 1 {
                 self.buyer(time_ms + 2 * MINUTE, Shop, order, BuyerAction::Pay);
@@ -288,7 +309,8 @@ impl HistoryWriter {
                 _ => (0, open_ms.start + nth * SECOND),
             };
             let order = self.order(tier);
-            self.buyer(time_ms, Both, order, BuyerAction::Reserve);
+            self.buyer(time_ms, Both, order, BuyerAction::Hold);
+            self.send_again(time_ms, order);
             self.settle(time_ms, order);
         }
     }
@@ -308,6 +330,7 @@ impl HistoryWriter {
                 self.buyer(opens_ms, Both, order, BuyerAction::Join);
             }
             self.claims(opens_ms, Both, order);
+            self.send_again(opens_ms + CLAIMS * SECOND, order);
             self.settle(opens_ms, order);
         }
     }
@@ -315,6 +338,21 @@ impl HistoryWriter {
     fn claims(&mut self, from_ms: u64, side: StepSide, order: YearOrder) {
         (0..CLAIMS)
             .for_each(|it| self.buyer(from_ms + it * SECOND, side, order, BuyerAction::Claim));
+    }
+
+    /// Some buyers change their carts. Some first requests arrive again, soon or days later.
+    fn send_again(&mut self, ordered_ms: u64, order: YearOrder) {
+        let other = self.popular[self.random.usize(..3)];
+        if order.way != Reserve && other != order.product && self.random.bool() {
+            let change = if self.random.bool() { BuyerAction::Add } else { BuyerAction::Swap };
+            self.buyer(ordered_ms + SECOND, Both, order, change(other));
+        }
+        let later_ms = ordered_ms + self.random.u64(1..7) * DAY;
+        match self.random.u32(..6) {
+            0 | 1 => self.buyer(ordered_ms + 4 * SECOND, Both, order, BuyerAction::CopyDuringHold),
+            2 => self.buyer(later_ms, Both, order, BuyerAction::CopyAfterPayment),
+            _ => {}
+        }
     }
 
     /// The buyer pays in time, or during a later round, or never. Some units come back.
@@ -350,6 +388,12 @@ impl HistoryWriter {
             tier,
             product: *self.random.choice(&self.popular).unwrap(),
             units: self.random.choice([1, 1, 2]).unwrap(),
+            lacks_revision: false,
+            way: match self.random.u32(..5) {
+                0 => Reserve,
+                1 | 2 => CartWithTimes,
+                _ => CartWithRevisions,
+            },
         }
     }
 

@@ -1,11 +1,16 @@
 //! A year of a shop, in virtual time. Each drop must give the answers and results of its *twin*:
 //! a new node that has only this drop, with the same units and keys, and that nothing disturbs.
 //!
+//! Four in five buyers have a cart, and the others send a reserve. Each deadline is compared twice:
+//! in the answer, and as the node has it just before the payment.
+//!
 //! Only sequences and signatures may differ. The ledger's tables and its image must level off,
 //! apart from the record of each return, which stays until its product is retired.
 //!
 //! The history has no bundle and no beacon. Nobody waits in a room when the node is lost, and
-//! nobody pays late across the restore, because a catch-up keeps neither.
+//! nobody pays late across the restore, because a restore changes the answers to both. It also
+//! loses the revisions of the newest carts. So these are not compared, and a late copy for such a
+//! cart is one of its last request.
 //!
 //! - `steps`: what can happen; `history`: generates it from a seed
 //! - `buyers`, `staff`, `server`: take the steps of their kind
@@ -28,30 +33,44 @@ use self::steps::{NodeAction, StaffAction, StepSide, YearAction, YearStep};
 /// The clocks change between these two weeks.
 const SPRING: Range<u64> = 11..13;
 
-/// Each of these must occur in a year.
+/// Each of these must occur in a year. A buyer has a cart, unless the request is an "older" one.
 const HAPPENINGS: &[&str] = &[
+    "addition: LimitReached",
+    "addition: Reserved",
     "apply killed after its change",
     "apply killed before its change",
     "call-off",
     "claim: Queueing",
+    "copy: Changed",
+    "copy: Confirmed",
+    "copy: Reserved",
     "count",
+    "hold: Insufficient",
+    "hold: LimitReached card",
+    "hold: LimitReached unpaid",
+    "hold: LimitReached user",
+    "hold: LimitReached",
     "kill",
     "late payment: Confirmed",
     "late payment: Expired",
     "member's turn: Reserved",
-    "paused reserve: NotOpen",
+    "older hold: Insufficient",
+    "older hold: LimitReached",
+    "older late payment: Confirmed",
+    "older payment: Confirmed",
+    "older presale: Reserved",
+    "older return: Done",
+    "older turn: Reserved",
+    "paused hold: NotOpen",
     "payment: Confirmed",
     "postponement",
     "presale: Insufficient",
     "presale: Reserved",
-    "reserve: Insufficient",
-    "reserve: LimitReached",
-    "reserve: LimitReached card",
-    "reserve: LimitReached unpaid",
-    "reserve: LimitReached user",
     "restore",
     "return: Done",
     "save",
+    "swap: Insufficient",
+    "swap: Reserved",
     "trial payment: Confirmed",
     "turn: Reserved",
     "unchanged file after staff",

@@ -12,7 +12,8 @@ use super::buyers::{OrderStage, YearBuyers};
 use super::server::{LedgerSizes, YearServer};
 use super::staff::YearStaff;
 use super::steps::{
-    NodeAction, SCARCE, SKUS, STOCK, StepSide, YearAction, YearPart, YearStep, sku,
+    BuyerAction, BuyingWay, NodeAction, SCARCE, SKUS, STOCK, StepSide, YearAction, YearPart,
+    YearStep, sku,
 };
 
 /// What a history has left.
@@ -40,7 +41,7 @@ pub async fn play_shop(steps: &[YearStep]) -> YearDiary {
     let own = steps.iter().filter(|step| step.side != StepSide::Twin);
     let shop = YearPlayer::play(own.collect(), Vec::new()).await;
     for (nth, product) in shop.read_products().await.into_iter().enumerate() {
-        let sold = shop.buyers.units(|it| it.order.product == nth && it.stage == OrderStage::Paid);
+        let sold = shop.buyers.units(|it, product| product == nth && it.stage == OrderStage::Paid);
         assert_eq!((product.sold, product.held), (sold, 0), "{product:?}");
         assert!(nth == SCARCE || product.free == STOCK - sold, "{product:?}");
     }
@@ -98,10 +99,18 @@ impl YearPlayer {
         let client = &self.server.client;
         match &step.action {
             YearAction::Buyer(order, action) => {
-                for (request, report) in self.buyers.act(client, step, *order, *action).await {
+                if matches!(action, BuyerAction::Pay)
+                    && let Some(deadline_ms) = self.buyers.read_deadline(client, *order).await
+                {
+                    self.diary.note(step, &format!("{order:?} is held until {deadline_ms}"));
+                }
+                let way = if order.way == BuyingWay::Reserve { "older " } else { "" };
+                for (request, mut report) in self.buyers.act(client, step, *order, *action).await {
+                    report.revision = report.revision.filter(|_| !order.lacks_revision);
                     let unpaid = report.unpaid_holds.map(|_| "unpaid");
                     let cause = report.key_name.as_deref().or(unpaid).unwrap_or_default();
-                    self.diary.count(format!("{request}: {:?} {cause}", report.status).trim_end());
+                    self.diary
+                        .count(format!("{way}{request}: {:?} {cause}", report.status).trim_end());
                     self.diary.note(step, &format!("{order:?} {request}: {}", comparable(report)));
                 }
             }
@@ -127,7 +136,9 @@ impl YearPlayer {
                 self.staff.replace_lost_secrets(&self.server.client).await;
             }
             NodeAction::Measure => {
-                let returns = self.diary.happenings.get("return: Done").copied().unwrap_or(0);
+                let happenings = self.diary.happenings.iter();
+                let returns =
+                    happenings.filter(|it| it.0.ends_with("return: Done")).map(|it| it.1).sum();
                 self.diary.sizes.push(self.server.measure(returns));
             }
         }
@@ -151,8 +162,9 @@ impl YearPlayer {
                 self.diary.note(step, &format!("{} {:?}", product.product, product.results));
             }
         }
-        let booked = [OrderStage::Paid, OrderStage::Returned]
-            .map(|stage| self.buyers.units(|it| it.part == Some(step.part) && it.stage == stage));
+        let booked = [OrderStage::Paid, OrderStage::Returned].map(|stage| {
+            self.buyers.units(|it, _| it.part == Some(step.part) && it.stage == stage)
+        });
         assert_eq!([sum.sold(), sum.ordered.returned], booked, "{step:?}");
     }
 

@@ -65,10 +65,18 @@ pub enum BuyerAction {
     Join,
     /// Claims a ticket, and orders with it.
     Claim,
-    Reserve,
-    /// Reserves, and must be told to wait until this time.
+    Hold,
+    /// Adds a unit of this product to a held cart.
+    Add(usize),
+    /// Takes this product instead.
+    Swap(usize),
+    /// The first request arrives again while the units are held.
+    CopyDuringHold,
+    /// The same after the payment, and perhaps after the return.
+    CopyAfterPayment,
+    /// Orders, and must be told to wait until this time.
     ComeEarly(u64),
-    /// Reserves, and must be told of a pause.
+    /// Orders, and must be told of a pause.
     MeetPause,
     Pay,
     PayLate,
@@ -113,6 +121,17 @@ pub struct YearOrder {
     pub tier: u8,
     pub product: usize,
     pub units: u32,
+    pub way: BuyingWay,
+    /// Whether a catch-up has taken the order over before this step. Events have no revisions.
+    pub lacks_revision: bool,
+}
+
+#[derive(Clone, Copy, Debug, PartialEq, Eq)]
+pub enum BuyingWay {
+    CartWithRevisions,
+    /// What the packages send for a shop that counts no revisions.
+    CartWithTimes,
+    Reserve,
 }
 
 /// The file of a drop: its dotted keys, with their values in TOML.
