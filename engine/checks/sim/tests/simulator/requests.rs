@@ -14,11 +14,14 @@ const CALM: RunScope = RunScope {
     no_drops: false,
 };
 
-/// Whether the run has as many kinds of jobs as a run can have. Few such runs are enough.
-fn has_many_kinds_of_jobs(seed: u64) -> bool {
-    let plan = RunPlan::new(seed, RunMode::Liveness, SPAN_US, RunScope::default());
-    let has_sales_or_line = plan.ticket_buyers > 0 || plan.line_users > 0;
-    has_sales_or_line && plan.uses_texts && plan.checkout_jobs > 0 && plan.upkeep_jobs > 0
+/// Seeds whose runs have as many kinds of jobs as a run can have. A run has tickets or a line, and
+/// the rarest requests are those of a line.
+fn seeds_with_many_kinds_of_jobs() -> impl Iterator<Item = u64> {
+    let plans = (1..).map(|seed| RunPlan::new(seed, RunMode::Liveness, SPAN_US, CALM));
+    let plans = plans.filter(|it| it.uses_texts && it.checkout_jobs > 0 && it.upkeep_jobs > 0);
+    let mut with_tickets = plans.clone().filter(|plan| plan.ticket_buyers > 0);
+    let with_line = plans.filter(|plan| plan.line_users > 0).take(12);
+    with_tickets.next().into_iter().chain(with_line).chain(with_tickets).map(|plan| plan.seed)
 }
 
 /// Seeds whose runs have drops: in turn one with a waiting room, and one with a restored cluster.
@@ -53,7 +56,7 @@ fn runs_with_faults_reach_each_path_of_drops() {
 #[test]
 fn the_workload_sends_each_write_and_the_model_computes_its_answer() {
     let (mut coverage, mut missing) = (Coverage::default(), Vec::new());
-    for seed in (1..).filter(|seed| has_many_kinds_of_jobs(*seed)).take(16) {
+    for seed in seeds_with_many_kinds_of_jobs().take(16) {
         let outcome = run(seed, RunMode::Liveness, SPAN_US, &CALM, false);
         // The simulator's hook hides the message of a panic.
         println!("seed {seed}: {:?}", outcome.failure);
