@@ -33,6 +33,7 @@ pub(crate) enum Depth {
 
 pub(crate) fn faults(start: StartSubject, depth: Depth) {
     let mut trial = Trial::new(start, Setup::Single, 3);
+    block_on(trial.shop.begin_drop());
     trial.is_comparing = depth == Depth::Thorough;
     trial.rush();
     kill_a_starting_connector(&mut trial);

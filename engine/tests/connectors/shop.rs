@@ -1,4 +1,5 @@
-//! A Sluice cluster, and customers who buy, change their baskets, pay, cancel and return.
+//! A Sluice cluster, and customers who buy, change their orders, pay, cancel and return. In a
+//! drop, most of them have a cart.
 
 use std::collections::HashSet;
 use std::process::Command;
@@ -6,10 +7,11 @@ use std::sync::LazyLock;
 
 use serde_json::{Value, json};
 use sluice_client::{
-    Basket, BuyerKey, CancelOutcome, Client, ExtendOutcome, GroupSettings, ProductTerms,
-    ReplaceOutcome, Replacement, ReserveOutcome, Return, Start, TraceParent,
+    Basket, BuyerKey, CancelOutcome, Cart, CartOutcome, Client, ExtendOutcome, GroupSettings,
+    ProductTerms, ReplaceOutcome, Replacement, ReserveOutcome, Return, Start, TraceParent,
 };
 use sluice_launcher::cluster::{ClusterLaunch, LocalCluster};
+use sluice_protocol::drops::{DropCalendar, DropChange, DropTerms, NEVER, OfferTerms};
 use sluice_testkit::{TIMEOUT, http_request, memory_dir};
 use tempfile::TempDir;
 use tokio::runtime::{Builder, Runtime};
@@ -29,6 +31,10 @@ const USERS: [&str; 5] =
 /// Its holds expire at once.
 const ABANDONED_SKU: &str = "CAP-RED";
 
+/// The quota of each product in the drop, and the limit of each user. No visit reaches them.
+const QUOTA: u64 = 500_000;
+const LIMIT: u32 = 50_000;
+
 /// The number of different visits. So many customers in a row cause each kind of event.
 pub(crate) const HABITS: u64 = 8;
 
@@ -43,6 +49,7 @@ pub(crate) struct BusyShop {
     pub(crate) client: Client,
     pub(crate) cluster: LocalCluster,
     customers: u64,
+    has_drop: bool,
     visits: JoinSet<()>,
     _folder: TempDir,
 }
@@ -70,21 +77,42 @@ impl BusyShop {
         };
         assert!(client.put_group(GROUP, Start::Beginning, &settings).await.unwrap().is_done());
         assert!(client.accept_replacements(GROUP, true).await.unwrap().is_done());
-        let holds = SKUS.map(|sku| (sku, 3_600_000));
-        for (sku, hold_ms) in holds.into_iter().chain([(ABANDONED_SKU, 100)]) {
+        for (sku, hold_ms) in hold_times() {
             let terms = ProductTerms { hold_ms, ..ProductTerms::default() };
             assert!(client.put_product(sku, 1_000_000, terms).await.unwrap().is_done());
         }
-        Self { client, cluster, customers: 0, visits: JoinSet::new(), _folder: folder }
+        Self {
+            client,
+            cluster,
+            customers: 0,
+            has_drop: false,
+            visits: JoinSet::new(),
+            _folder: folder,
+        }
+    }
+
+    /// Offers all products in a drop. Call it before the first customer comes.
+    pub(crate) async fn begin_drop(&mut self) {
+        let now_ms = self.client.product(ABANDONED_SKU).await.unwrap().unwrap().at.time_ms;
+        let terms = DropTerms { limit: LIMIT, ..DropTerms::new(DropCalendar::once(now_ms, NEVER)) };
+        let mut change = DropChange::from(terms);
+        for (sku, hold_ms) in hold_times() {
+            change
+                .offers
+                .push((sku.into(), Some(OfferTerms { hold_ms, ..OfferTerms::new(QUOTA) })));
+        }
+        self.client.drop_calls("friday").unwrap().change(0, &change).await.unwrap().unwrap();
+        self.has_drop = true;
     }
 
     /// Lets customers in, one after the other. It does not wait for them.
     pub(crate) fn let_in(&mut self, customers: u64) {
         let (client, numbers) = (self.client.clone(), self.customers..self.customers + customers);
         self.customers = numbers.end;
+        let has_drop = self.has_drop;
         let visits = async move {
             for number in numbers {
-                visit(&client, number).await;
+                visit(&client, number, &order_id(number, has_drop)).await;
             }
         };
         self.visits.spawn_on(visits, RUNTIME.handle());
@@ -146,43 +174,72 @@ impl BusyShop {
         let names = events.iter().flat_map(|event| [&event["id"], &event["order"]]);
         let names: HashSet<&str> = names.filter_map(Value::as_str).collect();
         for number in (0..self.customers).filter(|number| number % HABITS != 0) {
-            assert!(names.contains(order_number(number).as_str()), "order {number} has no event");
+            let order = order_id(number, self.has_drop);
+            assert!(names.contains(order.as_str()), "order {order} has no event");
+        }
+        for event in events.iter().filter(|event| event["kind"] == "reserved") {
+            assert_eq!(event["drop"] == "friday", self.has_drop, "{event}");
         }
         events
     }
 }
 
-fn order_number(customer: u64) -> String {
-    format!("2026-{customer:06}")
+fn hold_times() -> impl Iterator<Item = (&'static str, u32)> {
+    SKUS.into_iter().map(|sku| (sku, 3_600_000)).chain([(ABANDONED_SKU, 100)])
 }
 
-async fn visit(client: &Client, number: u64) {
+/// In a drop, six of seven orders are the first hold of a cart.
+fn order_id(customer: u64, has_drop: bool) -> String {
+    let suffix = if has_drop && !customer.is_multiple_of(7) { "#1" } else { "" };
+    format!("2026-{customer:06}{suffix}")
+}
+
+/// Gives this version of an order its items, or cancels the order if there are none.
+async fn hold(
+    client: &Client,
+    order: &str,
+    version: u16,
+    user: &str,
+    items: &[(&str, u32)],
+    note: &str,
+) {
+    if let Some(name) = order.strip_suffix("#1") {
+        let cart = Cart::new(name, user).items(items.to_vec()).with_note(note);
+        let result = client.hold_cart(&cart).await.unwrap();
+        match result.outcome {
+            CartOutcome::Reserved { .. } => assert_eq!(result.version, version),
+            CartOutcome::Emptied { .. } if items.is_empty() => {}
+            other => panic!("{order}: {other:?}"),
+        }
+    } else if items.is_empty() {
+        let outcome = client.cancel_order(order, 7).await.unwrap();
+        assert!(matches!(outcome, CancelOutcome::Cancelled { .. }), "{outcome:?}");
+    } else {
+        let basket = Basket::new(user).with_id(order).version(version).with_note(note);
+        let outcome = client.reserve_basket(&basket.items(items.to_vec())).await.unwrap().outcome;
+        // A short hold can expire before the client has repeated its request to a new leader.
+        let has_expired =
+            items[0].0 == ABANDONED_SKU && matches!(outcome, ReserveOutcome::HoldEnded { .. });
+        assert!(outcome.is_reserved() || has_expired, "{order}: {outcome:?}");
+    }
+}
+
+async fn visit(client: &Client, number: u64, order: &str) {
     let trace: TraceParent = format!("00-{:032x}-00f067aa0ba902b7-01", number + 1).parse().unwrap();
     let client = if number.is_multiple_of(3) { client.traced(trace) } else { client.clone() };
-    let (habit, order) = (number % HABITS, order_number(number));
-    let (order, user) = (order.as_str(), USERS[number as usize % USERS.len()]);
+    let (habit, user) = (number % HABITS, USERS[number as usize % USERS.len()]);
     let sku = |nth: usize| SKUS[((number + number / HABITS) as usize + nth) % SKUS.len()];
-    let empty = || Basket::new(user).with_id(order);
-    let basket = match habit {
+    let (items, note) = match habit {
         0 => return assert!(client.reserve(sku(0), user, 1).await.unwrap().is_reserved()),
-        1 => empty().item(ABANDONED_SKU, 1),
-        2 => empty().item(sku(0), 1).with_note("Don't ring \"twice\"\n🎁"),
-        _ => empty().items([(sku(0), 2), (sku(1), 1)]),
+        1 => (vec![(ABANDONED_SKU, 1)], ""),
+        2 => (vec![(sku(0), 1)], "Don't ring \"twice\"\n🎁"),
+        _ => (vec![(sku(0), 2), (sku(1), 1)], ""),
     };
-    let outcome = client.reserve_basket(&basket).await.unwrap().outcome;
-    // A short hold can expire before the client has repeated its request to a new leader.
-    let has_expired = habit == 1 && matches!(outcome, ReserveOutcome::HoldEnded { .. });
-    assert!(outcome.is_reserved() || has_expired, "{order}: {outcome:?}");
+    hold(&client, order, 1, user, &items, note).await;
     match habit {
         1 => return,
-        3 => {
-            let outcome = client.cancel_order(order, 7).await.unwrap();
-            return assert!(matches!(outcome, CancelOutcome::Cancelled { .. }), "{outcome:?}");
-        }
-        4 => {
-            let changed = empty().version(2).items([(sku(1), 1), (sku(2), 3)]);
-            assert!(client.reserve_basket(&changed).await.unwrap().is_reserved());
-        }
+        3 => return hold(&client, order, 2, user, &[], note).await,
+        4 => hold(&client, order, 2, user, &[(sku(1), 1), (sku(2), 3)], note).await,
         5 => {
             let deadline_ms = client.order(order).await.unwrap().unwrap().deadline_ms + 1_000;
             let extended = client.extend_order(order, deadline_ms).await.unwrap();
@@ -195,7 +252,8 @@ async fn visit(client: &Client, number: u64) {
     // The first key comes after a sink has created its table.
     let card = BuyerKey::new(b"the secret of the shop", "card", user).unwrap();
     let keys = Vec::from_iter((number > HABITS && habit % 2 == 0).then_some(card));
-    assert!(client.confirm_with_keys(order, None, &keys).await.unwrap().is_confirmed());
+    let version = order.ends_with("#1").then_some(if matches!(habit, 4 | 5) { 2 } else { 1 });
+    assert!(client.confirm_with_keys(order, version, &keys).await.unwrap().is_confirmed());
     if habit >= 6 {
         let parcel = Return::new(order).with_id(format!("RMA-{number}").as_str()).item(sku(0), 1);
         let outcome = client.return_units(&parcel.user(user).write_off(habit == 7)).await.unwrap();

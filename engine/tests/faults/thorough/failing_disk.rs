@@ -7,12 +7,13 @@ use std::path::Path;
 use std::process::{Child, Command, Stdio};
 use std::time::{Duration, Instant};
 
+use futures_util::future::join_all;
 use rustix::process::{Pid, Signal, kill_process};
 use serde_json::Value;
 use sluice_client::{
-    Client, ConfirmOutcome, ProductTerms, ReservationId, Reserve, ReserveOutcome,
-    new_reservation_id,
+    Cart, Client, ConfirmOutcome, ProductTerms, ReservationId, Reserve, ReserveOutcome,
 };
+use sluice_protocol::drops::{DropCalendar, DropChange, DropTerms, NEVER, OfferTerms};
 use sluice_server::http_client;
 use sluice_storage::wal::Backend;
 use sluice_testkit::children;
@@ -32,6 +33,12 @@ const TERMS: ProductTerms = ProductTerms {
     unlimited: false,
 };
 
+const DROP: &str = "drop";
+
+/// So many carts and single reservations of one user are sent at once.
+const CARTS: u32 = 400;
+const RESERVES: u32 = 100;
+
 /// The time for a step that must succeed, also on a busy machine.
 const PATIENCE: Duration = Duration::from_secs(60);
 
@@ -45,14 +52,44 @@ struct ReserveCalls {
 /// Number of reservations to confirm after the disk has become too full for new ones.
 const LATE_CONFIRMS: usize = 300;
 
-/// Creates the product. Returns a client that soon gives up if the server does not answer.
+/// Creates the product and its drop. Returns a client that soon gives up without an answer.
 async fn prepare_sale(url: &str) -> Client {
     // An outcome is unknown only after the server has failed. It cannot be resolved then, so the
     // client hardly tries.
     let builder = Client::builder().resolve_budget(Duration::from_millis(1));
     let client = builder.deadline(PATIENCE).connect_deadline(PATIENCE).connect(url).await.unwrap();
     assert!(client.put_product(PRODUCT, STOCK, TERMS).await.unwrap().is_done());
+    let now_ms = client.product(PRODUCT).await.unwrap().unwrap().at.time_ms;
+    let calendar = DropCalendar::once(now_ms, NEVER);
+    let terms = DropTerms { limit: CARTS + RESERVES, ..DropTerms::new(calendar) };
+    let offer = OfferTerms { hold_ms: TERMS.hold_ms, ..OfferTerms::new(STOCK / 2) };
+    let change = DropChange { offers: vec![(PRODUCT.into(), Some(offer))], ..terms.into() };
+    client.drop_calls(DROP).unwrap().change(0, &change).await.unwrap().unwrap();
     client.with_deadline(Duration::from_secs(2))
+}
+
+/// Lets a new user hold all that the limit allows. Returns whether each call was answered.
+async fn hold_many(client: &Client, calls: &mut ReserveCalls) -> bool {
+    let unanswered = calls.unanswered.len();
+    let user = (calls.reserved.len() + unanswered) as u64;
+    let hold_cart = async |number| {
+        let cart = Cart::new(format!("cart-{user}-{number}"), user).item(PRODUCT, 1);
+        (cart.first_id(), client.hold_cart(&cart).await.map(|result| result.is_reserved()))
+    };
+    let reserve = async |_| {
+        let order = Reserve::new(PRODUCT, user, 1);
+        (order.reservation_id(), client.reserve_with(order).await.map(|it| it.is_reserved()))
+    };
+    let (carts, reserves) =
+        tokio::join!(join_all((0..CARTS).map(hold_cart)), join_all((0..RESERVES).map(reserve)));
+    for (id, is_reserved) in carts.into_iter().chain(reserves) {
+        match is_reserved {
+            Ok(true) => calls.reserved.push(id),
+            Ok(false) => panic!("the drop has enough units, but refuses {id}"),
+            Err(_) => calls.unanswered.push(id),
+        }
+    }
+    calls.unanswered.len() == unanswered
 }
 
 /// Reserves units until a call gets no answer and `has_failed` returns true. On a busy machine, a
@@ -60,24 +97,12 @@ async fn prepare_sale(url: &str) -> Client {
 async fn sell_until_it_fails(url: &str, mut has_failed: impl FnMut() -> bool) -> ReserveCalls {
     let (client, started) = (prepare_sale(url).await, Instant::now());
     let mut calls = ReserveCalls::default();
-    for user in 0.. {
-        let unanswered = calls.unanswered.len();
-        let ids: Vec<_> = (0..500).map(|_| new_reservation_id()).collect();
-        let items: Vec<_> =
-            ids.iter().map(|id| Reserve::new(PRODUCT, user, 1).with_new_id(*id)).collect();
-        for (id, outcome) in ids.iter().zip(client.reserve_many(&items).await) {
-            match outcome {
-                Ok(ReserveOutcome::Reserved { .. }) => calls.reserved.push(*id),
-                Ok(other) => panic!("the product has enough stock, but the answer is {other:?}"),
-                Err(_) => calls.unanswered.push(*id),
-            }
-        }
-        if calls.unanswered.len() > unanswered && has_failed() {
+    loop {
+        if !hold_many(&client, &mut calls).await && has_failed() {
             return calls;
         }
         assert!(started.elapsed() < 2 * PATIENCE, "the server does not fail");
     }
-    unreachable!("the server fails at some point")
 }
 
 /// Restarts the server on a working disk, and compares its state with the answers.
@@ -96,6 +121,8 @@ async fn compare(client: &Client, calls: &ReserveCalls) {
     let product = client.product(PRODUCT).await.unwrap().unwrap();
     assert_eq!(product.held + product.sold, expected, "units are held without a request");
     assert_eq!(product.free + product.held + product.sold, product.stock);
+    let results = client.drop_results(DROP, None).await.unwrap().unwrap().units;
+    assert_eq!((results.held, results.sold), (product.held, product.sold));
 }
 
 /// Returns how many of these reservations exist.
@@ -210,14 +237,9 @@ fn a_write_of_sled_that_fails_slowly_ends_the_process() {
     }
 }
 
-/// Sends `frames` frames with 500 reservations each.
-async fn sell(client: &Client, frames: usize, calls: &mut ReserveCalls) {
-    for user in 0..frames as u64 {
-        let items: Vec<_> = (0..500).map(|_| Reserve::new(PRODUCT, user, 1)).collect();
-        for (order, outcome) in items.iter().zip(client.reserve_many(&items).await) {
-            assert!(outcome.unwrap().is_reserved());
-            calls.reserved.push(order.reservation_id());
-        }
+async fn sell(client: &Client, users: usize, calls: &mut ReserveCalls) {
+    for _ in 0..users {
+        assert!(hold_many(client, calls).await, "a call has got no answer");
     }
 }
 
@@ -256,8 +278,7 @@ fn the_server_continues_if_a_snapshot_cannot_be_saved() {
         let runtime = tokio::runtime::Builder::new_current_thread().enable_all().build().unwrap();
         let mut calls = ReserveCalls::default();
         runtime.block_on(async {
-            let client = Client::connect(&server.url).await.unwrap();
-            assert!(client.put_product(PRODUCT, STOCK, TERMS).await.unwrap().is_done());
+            let client = prepare_sale(&server.url).await.with_deadline(PATIENCE);
             sell(&client, 60, &mut calls).await;
         });
         let stderr = stop_traced(server);
