@@ -13,7 +13,7 @@ use crate::orders::forgetting::is_forgetting;
 /// its name. Tables with all orders have no such row, as in the earlier releases.
 pub const SHARD_ROW: &str = "this shard";
 
-/// The row that has the first cluster in a series of restores.
+/// The row that has the first cluster in a series of restores. No group has a space in its name.
 pub(crate) fn origin_row(group: &str) -> String {
     format!("origin of {group}")
 }

@@ -107,7 +107,7 @@ fn mark_lost_revisions(steps: &mut [YearStep]) {
             YearAction::Node(NodeAction::BackUp) => active.clear(),
             YearAction::Node(NodeAction::Restore) => is_restored = true,
             YearAction::Buyer(order, _) if is_restored => {
-                order.lacks_revision = active.contains(&order.number)
+                order.lacks_revision = active.contains(&order.number);
             }
             YearAction::Buyer(order, _) => {
                 active.insert(order.number);

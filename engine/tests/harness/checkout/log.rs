@@ -113,7 +113,7 @@ impl StepCounts {
         self.all += 1;
         match (first, step) {
             _ if result == StepResult::Refused => {
-                self.refused_carts += u64::from(step.names_cart())
+                self.refused_carts += u64::from(step.names_cart());
             }
             (_, Cart { .. }) if first == step => self.held_carts += 1,
             (Cart { contents: old, .. }, Cart { contents, .. }) if contents != old => {

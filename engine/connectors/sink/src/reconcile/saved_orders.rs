@@ -13,11 +13,12 @@ use super::catch_up_error::CatchUpError;
 use super::database::{NewNumbers, RecordedCount};
 use super::error::ComparisonError;
 use super::record::{Record, saved_return};
-use super::session::{OpenTables, OrderDatabase, assert_complete, each_row, origin_row, within};
+use super::session::{OpenTables, OrderDatabase, assert_complete, each_row, within};
 use crate::cursors::{Cursors, PartitionProgress};
 use crate::orders::changes::ChangeSpan;
 use crate::orders::earlier::{original_order, original_return};
 use crate::orders::{Order, OrderState};
+use crate::shard::origin_row;
 
 /// The kinds of events that can have a definition.
 const CHANGE_KINDS: [EventType; 5] = [

@@ -15,7 +15,7 @@ use super::server_side::{StatementTexts, last_event_of};
 use crate::cursors::PartitionProgress;
 use crate::orders::Order;
 use crate::orders::stored::{RowTable, StoredRows};
-use crate::shard::{SHARD_ROW, Shard};
+use crate::shard::{SHARD_ROW, Shard, origin_row};
 
 /// A database with the group whose sink writes to it. Do not use it after an error.
 pub struct OrderDatabase<'a> {
@@ -128,11 +128,6 @@ pub(super) fn assert_complete(databases: &[OrderDatabase<'_>]) {
     let mut numbered = (0..).zip(databases);
     let is_complete = numbered.all(|(index, it)| Shard::new(index, count) == Some(it.shard));
     assert!(count > 0 && is_complete, "each shard has one database");
-}
-
-/// No group has a space in its name.
-pub(super) fn origin_row(group: &str) -> String {
-    format!("origin of {group}")
 }
 
 pub(super) async fn find_order(

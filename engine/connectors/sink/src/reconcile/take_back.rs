@@ -9,10 +9,11 @@ use sluice_client::{Client, ClusterId, Error, RestoreStatus};
 use super::database::SinkTable;
 use super::error::ComparisonError;
 use super::live_sinks::refuse_live_sinks;
-use super::session::{OrderDatabase, assert_complete, each_row, origin_row, within};
+use super::session::{OrderDatabase, assert_complete, each_row, within};
 use crate::cursors::PartitionProgress;
 use crate::database::SinkDatabase;
 use crate::failure::SinkFailure;
+use crate::shard::origin_row;
 
 /// How [`take_back`] has ended.
 #[derive(Clone, Copy, Debug, PartialEq, Eq)]

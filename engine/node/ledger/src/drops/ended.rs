@@ -3,10 +3,8 @@
 
 use std::sync::Arc;
 
-use sluice_protocol::drops::{ENDED_DROPS_MAX, EndedDrop, Packed};
+use sluice_protocol::drops::{DropTerms, ENDED_DROPS_MAX, EndedDrop, Packed};
 use sluice_protocol::sale::SaleName;
-
-use super::table::LedgerDrop;
 
 /// The oldest is first. An image shares the list until it changes.
 #[derive(Clone, Default)]
@@ -19,18 +17,18 @@ impl EndedNames {
     }
 
     /// A full list loses its oldest name.
-    pub(super) fn add(&mut self, drop: &LedgerDrop, is_room_off: bool) {
-        self.remove(drop.name);
-        let has_room = drop.terms.room.is_some();
+    pub(super) fn add(&mut self, name: SaleName, terms: &DropTerms, is_room_off: bool) {
+        self.remove(name);
+        let has_room = terms.room.is_some();
         // Its paths were closed, as those of an unknown name are.
-        if !has_room && drop.terms.needs_ticket {
+        if !has_room && terms.needs_ticket {
             return;
         }
         let names = Arc::make_mut(&mut self.0);
         if names.len() == ENDED_DROPS_MAX {
             names.remove(0);
         }
-        names.push((drop.name, EndedDrop { was_room_on: has_room && !is_room_off }));
+        names.push((name, EndedDrop { was_room_on: has_room && !is_room_off }));
     }
 
     pub(super) fn get(&self, name: SaleName) -> Option<EndedDrop> {

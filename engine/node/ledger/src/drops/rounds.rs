@@ -72,7 +72,7 @@ impl Ledger {
         let drop = self.drops.drops.remove(&sale).expect("the sale is a drop");
         if self.entry_format >= Formats::ENDED_DROPS_FROM {
             let is_room_off = self.is_room_off(sale);
-            self.drops.ended.add(&drop, is_room_off);
+            self.drops.ended.add(drop.name, &drop.terms, is_room_off);
         }
         self.drops.wakes.remove(&(drop.wakes_ms, sale));
         self.drops.rounds.retain(|_, round| round.sale != sale);
