@@ -113,6 +113,8 @@ after_tests_have_begun() {
 
 lint() {
     renice -n 19 -p "$BASHPID" >/dev/null
+    # The same as in .cargo/rustc, which clippy does not call.
+    export MALLOC_CONF=thp:always,metadata_thp:always
     clippy --all-targets --features sluice-engine/failpoints
     # `--all-targets` leaves out the long programs.
     clippy "${long_programs[@]}" --features sluice-engine/failpoints

@@ -14,17 +14,30 @@ install_packages() {
 # need COMMAND PACKAGE: installs the package if the command is missing.
 need() { command -v "$1" >/dev/null || install_packages "$2"; }
 
+# Installs all that `tools` takes from Debian. It calls apt once, because each call reads the lists of
+# packages again, and rebuilds the index of the manual pages.
+debian_tools() {
+    local entry missing=()
+    # Each entry is COMMAND:PACKAGE, or one name for both. Debian's servers are outside the usual PATH.
+    for entry in python3 strace faketime ip:iproute2 valgrind groff:groff-base curl jq openssl sqlite3 \
+        javac:default-jdk-headless mvn:maven npm go:golang-go chromium promtool:prometheus redis-server \
+        shellcheck buildah dpkg-shlibdeps:dpkg-dev systemd-analyze:systemd wrk nats-server \
+        mariadb:mariadb-client-core /usr/sbin/mariadbd:mariadb-server-core \
+        /usr/sbin/pgbouncer:pgbouncer /usr/sbin/haproxy:haproxy; do
+        PATH=$PATH:/usr/sbin command -v "${entry%:*}" >/dev/null || missing+=("${entry#*:}")
+    done
+    for entry in redis-tools python3-venv php-cli php-redis php-predis \
+        golang-github-gomodule-redigo-dev ruby-redis libhiredis-dev; do
+        [ "$(dpkg-query -W -f '${db:Status-Status}' "$entry" 2>/dev/null)" = installed ] || missing+=("$entry")
+    done
+    compgen -G '/usr/lib/postgresql/*/bin/postgres' >/dev/null || command -v postgres >/dev/null ||
+        missing+=(postgresql)
+    [ -e /usr/lib/nginx/modules/ngx_stream_module.so ] || missing+=(nginx libnginx-mod-stream)
+    [ ${#missing[@]} -eq 0 ] || install_packages "${missing[@]}"
+}
+
 # Installs the Redis libraries that run the programs in client/examples/.
 redis_libraries() {
-    local package missing=()
-    for package in redis-tools python3-venv php-cli php-redis php-predis \
-        golang-github-gomodule-redigo-dev ruby-redis libhiredis-dev; do
-        [ "$(dpkg-query -W -f '${db:Status-Status}' "$package" 2>/dev/null)" = installed ] ||
-            missing+=("$package")
-    done
-    command -v npm >/dev/null || missing+=(nodejs npm)
-    command -v go >/dev/null || missing+=(golang-go)
-    [ ${#missing[@]} -eq 0 ] || install_packages "${missing[@]}"
     [ -x "$libraries"/python/bin/pip ] || python3 -m venv "$libraries"/python
     "$libraries"/python/bin/python -m pip install --quiet --disable-pip-version-check redis==8.2.1
     # With --engine-strict, npm fails if Node is too old for a library.
@@ -73,18 +86,21 @@ cargo_tool() {
     fi
 }
 
+# Lets all later checks use sccache. The variable SCCACHE_DIR names its folder.
+use_compiler_cache() {
+    cargo_tool sccache 0.11.0
+    export RUSTC_WRAPPER=$libraries/sccache/bin/sccache
+}
+
 cargo_deny() { cargo_tool cargo-deny 0.19.0; }
 
-# Installs MariaDB, MySQL and RabbitMQ. None of these packages starts a service.
+# Installs MySQL and RabbitMQ. Neither package starts a service.
 connector_servers() {
-    [ -x /usr/sbin/mariadbd ] || install_packages mariadb-server-core
-    need mariadb mariadb-client-core
     [ -x "$libraries"/mysql/bin/mysqld ] || micromamba create --quiet --yes --prefix "$libraries"/mysql \
         --channel conda-forge mysql-{server,client}=9.6.0
     [ -x "$libraries"/rabbitmq/bin/epmd ] || micromamba create --quiet --yes --prefix "$libraries"/rabbitmq \
         --channel conda-forge rabbitmq-server=4.2.5
     # The official library that verifies webhooks.
-    python3 -c 'import ensurepip' 2>/dev/null || install_packages python3-venv
     [ -x "$libraries"/python/bin/pip ] || python3 -m venv "$libraries"/python
     "$libraries"/python/bin/python -m pip install --quiet --disable-pip-version-check standardwebhooks==1.4.2
 }
@@ -190,42 +206,17 @@ compilers() {
 
 # Installs what the other checks need.
 tools() {
-    need python3 python3
-    need strace strace
-    need faketime faketime
-    need ip iproute2
-    need valgrind valgrind
-    need groff groff-base
-    need curl curl
-    need jq jq
-    need openssl openssl
-    need sqlite3 sqlite3
-    need javac default-jdk-headless
-    need mvn maven
+    debian_tools
     redis_libraries
-    need chromium chromium
     browser_library
-    need promtool prometheus
-    need redis-server redis-server
-    need shellcheck shellcheck
-    need buildah buildah
-    need dpkg-shlibdeps dpkg-dev
-    need systemd-analyze systemd
     cargo_deny
     cargo_tool cargo-nextest 0.9.132
     connector_servers
     kafka_broker
     rocketmq_broker
     redis_for_java
-    # Debian installs these servers outside the usual PATH.
-    compgen -G '/usr/lib/postgresql/*/bin/postgres' >/dev/null || need postgres postgresql
-    PATH=$PATH:/usr/sbin need nats-server nats-server
-    [ -x /usr/sbin/pgbouncer ] || install_packages pgbouncer
-    [ -x /usr/sbin/haproxy ] || install_packages haproxy
-    [ -e /usr/lib/nginx/modules/ngx_stream_module.so ] || install_packages nginx libnginx-mod-stream
     [ -x "$libraries"/gateways/bin/caddy ] || micromamba create --quiet --yes --prefix "$libraries"/gateways \
         --channel conda-forge caddy=2.11.2 traefik=3.7.1
-    need wrk wrk
     allow_namespaces
 }
 
