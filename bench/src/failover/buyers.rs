@@ -168,10 +168,12 @@ fn run_buyers(
         // Sending fails only if `start` no longer waits for this message.
         let _ = ready_sender.send(());
         let unsent = make_calls(&context, rate).await;
+        // The read adds an unused id to each cart.
+        let ids = audit_log.borrow().ids().len();
         let final_state = read_final_state_of(&client, &audit_log).await?;
         let findings = audit_log.borrow_mut().check(&final_state);
         Ok(AuditSummary {
-            ids: findings.ids,
+            ids,
             answers: findings.answers,
             contradicted: findings.contradiction_count,
             contradictions: findings.contradictions.iter().map(ToString::to_string).collect(),
