@@ -14,7 +14,6 @@ use crate::command::TicketVerdict;
 use crate::demand::BasketDemand;
 use crate::effect::{EffectSink, LedgerChange, LedgerEvent};
 use crate::fault::mutant;
-use crate::formats::Formats;
 use crate::lost_rounds::LostRounds;
 use crate::records::row::OutcomeRecord;
 use crate::settings::{
@@ -45,9 +44,6 @@ pub(super) struct EntryApplier<'a> {
     busy_sequence: u64,
     /// The ids of the sales whose start the commands of this entry may have moved.
     pub(super) changed_sales: BTreeSet<u64>,
-    /// The format of the entry. An entry is applied under the rules of its format, on every node
-    /// and in every replay.
-    pub(super) format: u8,
     /// The texts of the present command.
     pub(super) texts: TextFields<'a>,
     /// The encoded texts of the later commands in its batch.
@@ -74,7 +70,7 @@ pub(super) struct EntryApplier<'a> {
 }
 
 impl<'a> EntryApplier<'a> {
-    pub(super) fn new(ledger: &'a mut Ledger, effects: &'a mut dyn EffectSink, format: u8) -> Self {
+    pub(super) fn new(ledger: &'a mut Ledger, effects: &'a mut dyn EffectSink) -> Self {
         let at = ledger.position();
 
         Self {
@@ -84,7 +80,6 @@ impl<'a> EntryApplier<'a> {
             at,
             sweeps_left: COMMAND_SWEEPS_PER_ENTRY_MAX,
             changed_sales: BTreeSet::new(),
-            format,
             texts: TextFields::NONE,
             later_texts: &[],
             demand: BasketDemand::default(),
@@ -251,7 +246,7 @@ impl<'a> EntryApplier<'a> {
     /// The creation time in an id, as this entry understands it.
     #[inline]
     pub(super) fn id_time_ms(&self, id: u128) -> Option<u64> {
-        if self.format >= Formats::RANDOM_IDS_FROM {
+        if self.ledger.rules.random_ids {
             ReservationId(id).plausible_created_ms(self.at.time_ms)
         } else {
             ReservationId(id).created_ms()
@@ -309,7 +304,7 @@ impl<'a> EntryApplier<'a> {
     /// Whether the ticket is valid and single-use, as this entry understands it.
     #[inline]
     pub(super) fn is_single_use(&self, ticket: TicketVerdict) -> bool {
-        matches!(ticket, TicketVerdict::SingleUse(_)) && self.format >= Formats::SINGLE_USE_FROM
+        matches!(ticket, TicketVerdict::SingleUse(_)) && self.ledger.rules.single_use_tickets
     }
 
     /// The answer if there is no space for another outcome record. Space becomes free when the

@@ -21,7 +21,7 @@ impl<'a> EntryApplier<'a> {
     /// Advances the lines, executes the commands, expires due holds, cancels revoked holds, and
     /// forgets old outcomes. Returns the number of commands.
     pub(super) fn apply(mut self, payload: &'a ArchivedEntryPayload) -> u32 {
-        self.ledger.step_lines(payload, self.format);
+        self.ledger.step_lines(payload);
         running_entry::reach_fail_point(self.at.time_ms, &[]);
         let mut commands = 0;
         for batch in payload.batches.as_slice() {

@@ -2,7 +2,7 @@
 //!
 //! A build reads all formats from the oldest to its newest. It writes only what the receivers read,
 //! so that nodes can be upgraded one at a time. docs/internals/contributing.md says how to add a
-//! format.
+//! format. `rules` has a name for each difference in how entries are applied.
 //!
 //! | format | entries and snapshots |
 //! |---|---|
@@ -44,6 +44,10 @@
 //!
 //! Deliberately not here: the formats of files that never leave their node.
 
+mod rules;
+
+pub(crate) use rules::{LastingRules, Rules};
+
 /// One format number for each kind of data.
 #[derive(Clone, Copy, Debug, PartialEq, Eq)]
 pub struct Formats {
@@ -70,9 +74,6 @@ impl Formats {
 
     /// The last format of entries and snapshots that has changed a rule or a layout.
     pub const LATEST_RULES: u8 = 5;
-
-    /// The first format of entries in which an id whose time is not plausible has no time.
-    pub const RANDOM_IDS_FROM: u8 = 2;
 
     /// The first format of entries with the rules that protect waiting users and tiers: see
     /// "Honest buyers" in `docs/reference/line.md`.
@@ -115,33 +116,12 @@ impl Formats {
     /// The first format of entries and snapshots with definitions of changes.
     pub const DEFINITIONS_FROM: u8 = 3;
 
-    /// The first format of entries in which a change can make a deadline earlier.
-    pub const SHORTENING_CHANGES_FROM: u8 = 3;
-
-    /// The first format of entries and snapshots in which a pool has its last delivered event.
-    pub const POOL_DELIVERIES_FROM: u8 = 3;
-
     /// The first format of entries and snapshots in which a consumer group has a destination.
     pub const BINDINGS_FROM: u8 = 3;
 
     /// The first format of entries and snapshots in which a line keeps the place of each user who
     /// claims, takes any number of tiers, and counts as closed when all its products are.
     pub const KEPT_PLACES_FROM: u8 = 3;
-
-    /// The first format in which a ledger that is older than names reads a new text with leading
-    /// zeros as a number.
-    pub const PADDED_NUMBERS_FROM: u8 = 3;
-
-    /// The first format of entries in which a reserve and a basket of one item are always decided
-    /// alike.
-    pub const ONE_ADMISSION_FROM: u8 = 3;
-
-    /// The first format of entries in which the old time of a row that was taken over affects
-    /// neither its refusal nor a later count, and in which the end of a pause starts a ban sweep.
-    pub const SETTLED_TAKEOVERS_FROM: u8 = 3;
-
-    /// The first format of entries in which a new buyer total gets the start of the newest import.
-    pub const DATED_TOTALS_FROM: u8 = 3;
 
     /// The first format of entries in which the ticket of a line can move to another user.
     pub const BOUND_TICKETS_FROM: u8 = 3;
@@ -163,16 +143,6 @@ impl Formats {
 
     /// The first format of entries and snapshots in which a line forgives absences.
     pub const ABSENCES_FROM: u8 = 4;
-
-    /// The first format of entries in which a restored ledger keeps the places of waiting users,
-    /// the single-use tickets that carts have used, and the start and the end of each hold.
-    pub const RESTORED_BUYERS_FROM: u8 = 5;
-
-    /// The first format of entries and snapshots in which a removed drop leaves its name.
-    pub const ENDED_DROPS_FROM: u8 = 5;
-
-    /// The first format of entries in which a trial keeps an end that has passed.
-    pub const KEPT_TRIAL_ENDS_FROM: u8 = 5;
 
     /// The newest formats that two builds both read.
     pub fn shared_with(self, other: Self) -> Self {

@@ -27,6 +27,7 @@
 //! - [`groups`]: consumer groups and their cursors
 //! - `restore`: the pause and the takeover after a restore; `lost_rounds`: the stamps of its rows
 //! - `lossless`: the move into a new cluster that lacks nothing
+//! - `old_formats`: what only old entries run, and the step from their state to newer rules
 //! - [`running_entry`]: what a panic hook can learn about the entry
 //! - [`fault`]: crashes and known bugs that a test can switch on
 //!
@@ -63,6 +64,7 @@ mod lines;
 mod lossless;
 mod lost_rounds;
 mod management;
+mod old_formats;
 mod orders;
 mod reads;
 mod records;
@@ -102,7 +104,7 @@ use settings::LedgerSettings;
 use self::buyers::tallies::Tallies;
 use self::drops::DropTable;
 use crate::fault::mutant;
-use crate::formats::Formats;
+use crate::formats::{Formats, Rules};
 use crate::records::forgotten::ForgottenSales;
 use crate::tables::hash_key::HashKey;
 
@@ -136,13 +138,13 @@ pub struct Ledger {
     now_ms: u64,
     grace: GracePeriod,
     horizon: IdHorizon,
-    /// `None` before the first entry of [`Formats::LASTING_ORDERS_FROM`].
+    /// `None` before the first entry with [`Rules::lasting_orders`].
     forgotten: Option<ForgottenSales>,
     /// The oldest format whose rules can continue from this state. An image keeps it as its format.
     format_min: u8,
-    /// The format of the entry that is being applied. Unlike `format_min`, it is the same on all
-    /// replicas. It is not part of an image.
-    entry_format: u8,
+    /// The rules of the present or the last entry, which are the same on all replicas. An image
+    /// lacks them, so a loaded ledger has the oldest ones until its first entry.
+    rules: Rules,
     sequence: u64,
     records: OutcomeRecords,
     products: ProductTable,
@@ -199,7 +201,7 @@ impl Ledger {
             horizon: IdHorizon::default(),
             forgotten: None,
             format_min: Formats::OLDEST.entries,
-            entry_format: Formats::OLDEST.entries,
+            rules: Rules::default(),
             sequence: 0,
             records: OutcomeRecords::with_capacity(records, hash_key),
             products: ProductTable::new(hash_key),
@@ -256,22 +258,15 @@ impl Ledger {
         }
         let payload = EntryPayload::decode(data)?;
         self.index = index;
-        self.settle_padded_users(data[0]);
+        let rules = Rules::of(data[0]);
+        self.settle_padded_users(&rules);
         self.require_format(data[0]);
-        self.entry_format = data[0];
         if payload.proposer_term.to_native() != term {
             return Ok(ApplyResult { voided: true, commands: 0 });
         }
-        if data[0] >= Formats::TEXTS_FROM && !self.sales_history.is_dated {
-            self.date_folded_sales();
-        }
-        if data[0] >= Formats::LASTING_ORDERS_FROM && self.forgotten.is_none() {
-            let has_unlisted = self.purchases.has_forgotten_orders;
-            let unlisted_ms = if has_unlisted { self.remembers_all_from_ms() } else { 0 };
-            self.forgotten = Some(ForgottenSales::new(unlisted_ms));
-        }
+        self.adopt_rules(rules);
         self.advance_time(payload.proposer_time_ms.to_native(), payload.grace_ms.to_native());
-        let commands = EntryApplier::new(self, effects, data[0]).apply(payload);
+        let commands = EntryApplier::new(self, effects).apply(payload);
         Ok(ApplyResult { voided: false, commands })
     }
 

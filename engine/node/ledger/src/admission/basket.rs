@@ -15,7 +15,7 @@ use crate::command::{BasketCommand, TicketVerdict};
 use crate::demand::TierOffer;
 use crate::demand::{BasketDemand, ProductDemand};
 use crate::fault::mutant;
-use crate::formats::Formats;
+use crate::formats::Rules;
 use crate::records::row::OutcomeRecord;
 
 /// A portion that a request replaces: of the hold in a change or a move, or of a paid order.
@@ -99,13 +99,13 @@ impl Ledger {
         }
     }
 
-    /// Decides a basket or a change under the rules of a format. The refusals of its items are in
+    /// Decides a basket or a change under these rules. The refusals of its items are in
     /// `demand`. The error is the answer if it fails as a whole.
     pub(super) fn assess_basket(
         &self,
         (items, keys): (&[BasketCommand], &[BuyerKey]),
         old: &[OldPortion],
-        format: u8,
+        rules: &Rules,
         demand: &mut BasketDemand,
     ) -> Result<(), Answer> {
         let user = items[0].reserve.user;
@@ -132,14 +132,14 @@ impl Ledger {
         }
         let ban = self.ban_answer(user).or_else(|| self.key_ban(&demand.keys));
         // In format 2, a ban precedes `UnknownProduct`.
-        if format < Formats::ONE_ADMISSION_FROM
+        if !rules.one_admission
             && let Some(banned) = ban
         {
             return Err(banned);
         }
         for nth in 0..demand.products.len() {
             if demand.products[nth].slot.is_some() {
-                demand.products[nth].tier = tier_of(demand, nth, old, format);
+                demand.products[nth].tier = tier_of(demand, nth, old, rules);
                 demand.products[nth].ticket_units =
                     ticket_units(demand, old, demand.products[nth].sale);
                 self.add_offer(demand, nth, user, old);
@@ -274,7 +274,7 @@ impl Ledger {
 }
 
 /// The tier in which a basket takes the units of the known product at this position.
-fn tier_of(demand: &BasketDemand, nth: usize, old: &[OldPortion], format: u8) -> u8 {
+fn tier_of(demand: &BasketDemand, nth: usize, old: &[OldPortion], rules: &Rules) -> u8 {
     let wanted = &demand.products[nth];
     // Set-aside units return to the tier of their hold, so only this tier can keep them.
     let mut old = old.iter().filter(|portion| portion.round == wanted.round);
@@ -287,7 +287,7 @@ fn tier_of(demand: &BasketDemand, nth: usize, old: &[OldPortion], format: u8) ->
         return portion.tier;
     }
     // In format 2, a ticket gives no tier if its product has left the sale since it was verified.
-    if wanted.sale == NO_SALE && format < Formats::ONE_ADMISSION_FROM {
+    if wanted.sale == NO_SALE && !rules.one_admission {
         return 0;
     }
     demand.ticket_tier(nth)

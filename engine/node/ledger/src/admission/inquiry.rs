@@ -11,7 +11,7 @@ use crate::Ledger;
 use crate::catalogue::sales::NO_SALE;
 use crate::command::{ReserveCommand, TicketVerdict};
 use crate::demand::{BasketDemand, ItemRefusal, ProductDemand};
-use crate::formats::Formats;
+use crate::formats::Rules;
 use crate::settings::FULL_RETRY_MS;
 
 impl Ledger {
@@ -41,9 +41,7 @@ impl Ledger {
         }
         let mut demand = BasketDemand::default();
         let items = [command.into()];
-        if let Err(whole) =
-            self.assess_basket((&items, &[]), &[], Formats::LATEST_RULES, &mut demand)
-        {
+        if let Err(whole) = self.assess_basket((&items, &[]), &[], &Rules::LATEST, &mut demand) {
             return Some(reply(whole, product));
         }
 

@@ -105,7 +105,7 @@ impl AdmissionView for LedgerView<'_> {
 
 /// Whether a check of a reserve protects the units that a line has promised.
 #[derive(Clone, Copy)]
-pub(super) enum Promises {
+pub(crate) enum Promises {
     Checked,
     /// The caller checks them afterwards, as formats 1 and 2 do.
     Skipped,
@@ -131,7 +131,7 @@ impl Ledger {
 
     /// Decides a reserve of the product in this slot, which is not compound.
     #[inline(always)]
-    pub(super) fn check_reserve(
+    pub(crate) fn check_reserve(
         &self,
         command: &ReserveCommand,
         slot: u32,

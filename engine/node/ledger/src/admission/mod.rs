@@ -29,7 +29,7 @@
 mod basket;
 mod fields;
 mod inquiry;
-mod ledger_view;
+pub(crate) mod ledger_view;
 mod rule;
 mod sweeps;
 mod without_log;

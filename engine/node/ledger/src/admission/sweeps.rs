@@ -15,7 +15,6 @@ use crate::command::{BasketCommand, ReserveCommand};
 use crate::demand::{BasketDemand, ItemRefusal};
 use crate::entry_applier::EntryApplier;
 use crate::fault::mutant;
-use crate::formats::Formats;
 use crate::lifetime::expiry::ExpireOutcome;
 use crate::records::row::OutcomeRecord;
 use crate::settings::SWEEP_RETRY_MS;
@@ -29,7 +28,7 @@ impl EntryApplier<'_> {
         slot: u32,
     ) -> Result<(), Answer> {
         mutant!(QueueingBeforeStock => self.ledger.check_lag(command.product)?);
-        if self.format < Formats::ONE_ADMISSION_FROM && self.ledger.has_lines() {
+        if !self.ledger.rules.one_admission && self.ledger.has_lines() {
             self.admit_with_promises_last(command, slot)?;
         } else {
             self.sweep_product(slot, |it| it.check_reserve(command, slot, Promises::Checked))?;
@@ -57,7 +56,7 @@ impl EntryApplier<'_> {
         demand: &mut BasketDemand,
     ) -> Result<(), Answer> {
         loop {
-            self.ledger.assess_basket(request, old, self.format, demand)?;
+            self.ledger.assess_basket(request, old, &self.ledger.rules, demand)?;
             if !self.sweep_for(demand)? {
                 return Ok(());
             }
@@ -79,21 +78,9 @@ impl EntryApplier<'_> {
         }
     }
 
-    /// In formats 1 and 2, the promises of a line are the last check of a reserve, and no hold
-    /// expires for them.
-    #[inline(never)]
-    fn admit_with_promises_last(
-        &mut self,
-        command: &ReserveCommand,
-        slot: u32,
-    ) -> Result<(), Answer> {
-        self.sweep_product(slot, |it| it.check_reserve(command, slot, Promises::Skipped))?;
-        self.ledger.check_reserve(command, slot, Promises::Checked).map_err(ItemRefusal::answer)
-    }
-
     /// Expires due holds of one product until `check` passes, or until its refusal is certain.
     #[inline(always)]
-    fn sweep_product(
+    pub(crate) fn sweep_product(
         &mut self,
         slot: u32,
         check: impl Fn(&Ledger) -> Result<(), ItemRefusal>,
@@ -125,7 +112,7 @@ impl EntryApplier<'_> {
     fn sweep_for(&mut self, demand: &BasketDemand) -> Result<bool, Answer> {
         let may_pass = |refusal: ItemRefusal| match refusal {
             // In format 2, no hold expires for promised units.
-            ItemRefusal::Promise(_) => self.format >= Formats::ONE_ADMISSION_FROM,
+            ItemRefusal::Promise(_) => self.ledger.rules.one_admission,
             _ => refusal.depends_on_holds(),
         };
         if !demand.refusals().any(may_pass) || !self.ledger.has_due_holds() {

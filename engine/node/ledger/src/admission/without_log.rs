@@ -11,7 +11,7 @@ use super::ledger_view::Promises;
 use crate::Ledger;
 use crate::command::{BasketCommand, ReserveCommand};
 use crate::demand::{BasketDemand, ItemRefusal};
-use crate::formats::Formats;
+use crate::formats::Rules;
 
 impl Ledger {
     /// The certain refusal of a reserve whose lookup is `Unused`. `None` if the log has to decide.
@@ -48,7 +48,7 @@ impl Ledger {
     ) -> Option<Answer> {
         let outlasts_clock = |answer| self.outlasts_clock(answer, items[0].reserve.user, clock_ms);
         let old = self.old_portions(&items[0]);
-        let result = self.assess_basket((items, keys), &old, Formats::LATEST_RULES, demand);
+        let result = self.assess_basket((items, keys), &old, &Rules::LATEST, demand);
         // The log answers this first, and does not store the answer.
         self.check_secret(keys).ok()?;
         if let Err(whole) = result {

@@ -12,7 +12,7 @@ use sluice_protocol::stock::UserSpelling;
 use sluice_protocol::{UserId, UserKey};
 
 use crate::Ledger;
-use crate::formats::Formats;
+use crate::formats::{Formats, Rules};
 use crate::records::row::IdUse;
 use crate::tables::image_parts::{ArchivedRowSection, ImageError, check_section_position};
 
@@ -110,13 +110,10 @@ impl Ledger {
         self.padded_users.as_ref()
     }
 
-    /// Call it before an entry of this format changes anything.
+    /// Call it before an entry with these rules changes anything.
     #[inline]
-    pub(crate) fn settle_padded_users(&mut self, format: u8) {
-        if self.is_older_than_names()
-            && self.padded_users.is_none()
-            && format >= Formats::PADDED_NUMBERS_FROM
-        {
+    pub(crate) fn settle_padded_users(&mut self, rules: &Rules) {
+        if self.is_older_than_names() && self.padded_users.is_none() && rules.padded_numbers {
             self.padded_users = self.padded_users();
         }
     }

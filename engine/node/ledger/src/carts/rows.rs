@@ -42,8 +42,7 @@ impl Ledger {
     /// sale, if it was one.
     pub(crate) fn release_cart(&mut self, order_name: &[u8], sold_ms: Option<u64>) {
         let Some((name, number)) = split_cart_order_id(order_name) else { return };
-        if number == u16::MAX || !self.answers_for_folded_orders() || self.knows_order(name, number)
-        {
+        if number == u16::MAX || !self.lasting_rules().carts || self.knows_order(name, number) {
             return;
         }
         let key = CartOrderId::new(name, 1).id;
@@ -82,10 +81,7 @@ impl Ledger {
     /// have forgotten the cart and begun with 1 again. The cart had the order at `held_ms`.
     pub(crate) fn point_cart_at(&mut self, order_name: &[u8], sequence: u64, held_ms: u64) {
         let Some((name, number)) = split_cart_order_id(order_name) else { return };
-        if number == u16::MAX
-            || !self.answers_for_folded_orders()
-            || !self.knows_order(name, number)
-        {
+        if number == u16::MAX || !self.lasting_rules().carts || !self.knows_order(name, number) {
             return;
         }
         let key = CartOrderId::new(name, 1).id;

@@ -10,7 +10,6 @@ use sluice_protocol::drops::{NEVER, RoundTimes};
 use super::table::{DropOffers, LedgerRound};
 use crate::Ledger;
 use crate::catalogue::offer::NO_ROUND;
-use crate::formats::Formats;
 
 /// How long a round waits that is due to be forgotten, but cannot be yet, in milliseconds.
 const FORGET_RETRY_MS: u64 = 60_000;
@@ -70,7 +69,7 @@ impl Ledger {
     pub(crate) fn remove_drop(&mut self, sale: u64) {
         self.replace_offers(sale, Arc::new(DropOffers::new()));
         let drop = self.drops.drops.remove(&sale).expect("the sale is a drop");
-        if self.entry_format >= Formats::ENDED_DROPS_FROM {
+        if self.rules.ended_drops {
             let is_room_off = self.is_room_off(sale);
             self.drops.ended.add(drop.name, &drop.terms, is_room_off);
         }

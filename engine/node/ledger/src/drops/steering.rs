@@ -12,7 +12,6 @@ use crate::Ledger;
 use crate::catalogue::offer::NO_ROUND;
 use crate::catalogue::sales::LedgerSale;
 use crate::entry_applier::EntryApplier;
-use crate::formats::Formats;
 
 impl EntryApplier<'_> {
     pub(crate) fn steer_sale(&mut self, item: &SteerSaleItem) -> Answer {
@@ -142,7 +141,7 @@ impl Ledger {
         if trial != NO_ROUND {
             // Its end can have passed during the pause of a restored ledger.
             let round = self.drops.round_mut(trial);
-            if self.now_ms < round.closes_ms || self.entry_format < Formats::KEPT_TRIAL_ENDS_FROM {
+            if self.now_ms < round.closes_ms || !self.rules.keeps_trial_ends {
                 round.closes_ms = self.now_ms;
             }
             self.advance_drop(sale);

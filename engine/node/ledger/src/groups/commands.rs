@@ -31,7 +31,6 @@ use crate::command::{
 };
 use crate::entry_applier::EntryApplier;
 use crate::fault::mutant;
-use crate::formats::Formats;
 
 impl EntryApplier<'_> {
     pub(crate) fn apply_group_command(&mut self, command: &ArchivedConsumerGroupCommand) -> Answer {
@@ -66,7 +65,7 @@ impl EntryApplier<'_> {
 
     /// The mask of the kinds of events that every reader of this entry knows.
     fn known_kinds(&self) -> u32 {
-        if self.format >= Formats::OWN_DEADLINES_FROM {
+        if self.ledger.rules.all_event_types {
             EventType::all_bits()
         } else {
             EventKind::all_bits()
@@ -156,7 +155,7 @@ impl EntryApplier<'_> {
     /// Remembers that a pool has delivered this event, and therefore all earlier ones.
     fn record_delivery(&mut self, id: u32, sequence: u64) {
         let known = self.existing_group(id).delivered_upto();
-        if self.format >= Formats::POOL_DELIVERIES_FROM
+        if self.ledger.rules.pool_deliveries
             && known < sequence
             && sequence <= self.ledger.sequence
             && let Some(acked) = &mut self.ledger.groups.get_mut(id).acked
@@ -350,7 +349,7 @@ impl EntryApplier<'_> {
             ..event.event().map_or(TextFields::NONE, |it| self.ledger.reservation_texts(it.id))
         };
         let texts = if self.texts.is_empty() { remembered() } else { self.texts };
-        let is_forgotten = self.format >= Formats::KEYS_FROM
+        let is_forgotten = self.ledger.rules.forgets_in_dead_letters
             && event.event().is_some_and(|event| self.ledger.was_forgotten_since(&event, texts));
         Arc::new(if is_forgotten { texts.without_person() } else { texts }.into())
     }

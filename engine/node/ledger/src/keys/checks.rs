@@ -119,7 +119,7 @@ impl Ledger {
             let had_key = old_keys.iter().any(|key| key.number() == number);
             let growth =
                 self.sale_growth(demand, sale, old, |portion| had_key && portion.frees_keys);
-            let told = period.filter(|_| self.answers_for_folded_orders());
+            let told = period.filter(|_| self.lasting_rules().tells_renewals);
             let renews_ms = told.map_or(0, |(_, end_ms)| end_ms);
             check_limit(self.position(), limit.units(), growth, || self.sale_units(sale, number.0))
                 .map_err(|answer| answer.with_key(limit.kind).with_renewal(renews_ms))?;

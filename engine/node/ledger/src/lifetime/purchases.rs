@@ -23,7 +23,6 @@ use sluice_protocol::{Answer, InvalidCause, ProductId, Status, Texts};
 use crate::Ledger;
 use crate::catalogue::product::LedgerProduct;
 use crate::entry_applier::EntryApplier;
-use crate::formats::Formats;
 use crate::records::purchase_rows::PurchaseExtras;
 use crate::records::row::{OutcomeRecord, PurchasePortion};
 use crate::settings::FORGOTTEN_PER_ENTRY_MAX;
@@ -91,7 +90,7 @@ impl EntryApplier<'_> {
         let sale = *ledger.records.get(slot);
         let link = ledger.link_of(slot);
         if link.line() == 1 {
-            let keeps_records = self.format >= Formats::PURCHASES_FROM;
+            let keeps_records = ledger.rules.purchase_records;
             let queue = ledger.queue_of_sale(slot);
             let has_time_left = ledger.period_end_ms(queue, &sale) > ledger.cutoff_ms();
             ledger.purchases.folding_into = (keeps_records && has_time_left).then_some(queue);
@@ -176,8 +175,7 @@ impl Ledger {
         sums.recorded_units += u64::from(row.quantity);
         sums.recorded_sold += u64::from(row.purchased_units());
         if row.purchase_portion().is_in_total {
-            let format = Formats::PURCHASES_FROM;
-            self.change_buyer_total(row.product, row.user, 0, row.purchased_units(), format);
+            self.change_buyer_total(row.product, row.user, 0, row.purchased_units());
         }
     }
 

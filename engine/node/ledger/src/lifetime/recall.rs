@@ -55,7 +55,7 @@ impl EntryApplier<'_> {
             {
                 return false;
             }
-            self.ledger.change_buyer_total(row.product, row.user, units.into(), units, self.format);
+            self.ledger.change_buyer_total(row.product, row.user, units.into(), units);
             for key in keys.iter().map(|key| key.number().0) {
                 let fits = self.add_user_units(key, row.product, units.into());
                 assert!(fits, "the quotas were checked");

@@ -20,7 +20,6 @@ use sluice_protocol::{Answer, RefusedField, ReservationId, ReservationState};
 use crate::Ledger;
 use crate::command::ArchivedRaiseLimitsCommand;
 use crate::entry_applier::EntryApplier;
-use crate::formats::Formats;
 use crate::records::list::RecordList;
 use crate::records::row::OutcomeRecord;
 use crate::records::table::ListHeads;
@@ -224,7 +223,7 @@ impl EntryApplier<'_> {
         let product = self.ledger.products.rows.get_mut(sale.product);
         product.fold(sale);
         self.ledger.sales_history.forget(sale.product, sale.time_ms);
-        if self.format >= Formats::TEXTS_FROM {
+        if self.ledger.rules.dated_folding {
             product.extras.get_or_insert_default().unfolded_ms = sale.time_ms.saturating_add(1);
         } else {
             self.ledger.sales_history.is_dated = false;
@@ -234,6 +233,6 @@ impl EntryApplier<'_> {
             return self.release_user_units(sale.user, sale.product, sale.user_units());
         }
         let units = sale.sold_units().into();
-        self.ledger.change_buyer_total(sale.product, sale.user, units, 0, self.format);
+        self.ledger.change_buyer_total(sale.product, sale.user, units, 0);
     }
 }

@@ -10,7 +10,6 @@ use crate::Ledger;
 use crate::buyers::sale_sums::sum_key;
 use crate::catalogue::sales::LedgerSale;
 use crate::entry_applier::EntryApplier;
-use crate::formats::Formats;
 use crate::records::row::OutcomeRecord;
 
 impl Ledger {
@@ -87,7 +86,6 @@ impl Ledger {
         user: u64,
         units: i64,
         returned: u32,
-        format: u8,
     ) {
         if (units, returned) == (0, 0) {
             return;
@@ -97,7 +95,7 @@ impl Ledger {
         let mut empty = OutcomeRecord::buyer_total(product, user);
         let slot = records.find_key(empty.id, true).unwrap_or_else(|| {
             // The last total tells an import when the newest one has started.
-            if format >= Formats::DATED_TOTALS_FROM && totals.len > 0 {
+            if self.rules.dated_totals && totals.len > 0 {
                 empty.set_imported(0, records.get(totals.tail).time_ms);
             }
             let slot = records.insert(empty);

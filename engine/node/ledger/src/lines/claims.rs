@@ -78,7 +78,7 @@ impl EntryApplier<'_> {
             let answer = ledger.answer_without_applying(line, claim);
             answer.unwrap_or_else(|| {
                 // The sale was postponed, and the line has not noticed it yet.
-                let is_counted = ledger.lines.entry.protects_buyers;
+                let is_counted = ledger.rules.protects_buyers;
                 let ahead = if is_counted { ledger.places_ahead(line, claim) } else { 0 };
                 Answer::waiting_in_line(WaitStage::NotCalled, ahead, line_poll_ms(&line.settings()))
             })
@@ -109,7 +109,7 @@ impl EntryApplier<'_> {
         let is_overtaken = position < line.cursor(tier).passed_below;
         let wish = LineWish { user, position, seen_ms, wanted, units_min, tier, is_overtaken };
         if let Some(answer) = self.ledger.refusal_of_wish(sale, &wish, blocked_ms) {
-            if ticket.is_none() && self.ledger.lines.entry.keeps_places {
+            if ticket.is_none() && self.ledger.rules.keeps_places {
                 self.ledger.change_line(sale, |it, _| it.keep_place(user, tier, position, seen_ms));
             }
             return answer;
@@ -133,11 +133,11 @@ impl EntryApplier<'_> {
     /// An error is the refusal of the claim.
     fn renew_kept_place(&mut self, sale: u64, claim: &ClaimCommand) -> Result<(), Answer> {
         let line = &self.ledger.lines.lines[&sale];
-        let entry = self.ledger.lines.entry;
+        let rules = self.ledger.rules;
         let Some(&LineWish { tier, position, .. }) = line.wishes.get(claim.user) else {
             return Ok(());
         };
-        if !entry.keeps_places || position >= line.cursor(tier).passed_below {
+        if !rules.keeps_places || position >= line.cursor(tier).passed_below {
             return Ok(());
         }
         let units = self.ledger.units_for_user(line, &ClaimCommand { tier, ..*claim });
@@ -178,7 +178,7 @@ impl Ledger {
     /// The estimated number of places before that of a claim. It counts like `LineView::front`.
     fn places_ahead(&self, line: &LedgerLine, claim: &ClaimCommand) -> u64 {
         let counted = line.state.tiers.iter().filter(|cursor| {
-            cursor.tier == claim.tier || cursor.called_below > 0 && self.lines.entry.protects_buyers
+            cursor.tier == claim.tier || cursor.called_below > 0 && self.rules.protects_buyers
         });
         let front = counted.map(|cursor| cursor.passed_below).min().unwrap_or(0);
         places_between(front, claim.position, line.state.early_list.crowd())

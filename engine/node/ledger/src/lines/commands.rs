@@ -14,7 +14,6 @@ use sluice_protocol::staff::VisitStep;
 use sluice_protocol::ticket::{SECRET_LEN, TicketFault};
 use sluice_protocol::{Answer, RefusedField, ReservationId, Status};
 
-use super::EntryConditions;
 use super::line::{LedgerLine, first_out_of_range};
 use crate::LedgerSale;
 use crate::catalogue::sales::LineKey;
@@ -22,6 +21,7 @@ use crate::command::{BindCommand, ClaimCommand, LineCommand};
 use crate::effect::{LedgerChange, LineVisit};
 use crate::entry_applier::{EntryApplier, TextSource};
 use crate::fault::mutant;
+use crate::formats::Rules;
 use crate::settings::SWEEP_RETRY_MS;
 
 impl EntryApplier<'_> {
@@ -183,7 +183,7 @@ impl EntryApplier<'_> {
         let keys = self.ledger.sales.get(sale).expect("the sale was found").line_keys();
         let key = keys.copied().find(|key| key.line_id == line_id).expect("each line has a key");
         // A join changes no time of the line, and the next step publishes its new length.
-        let EntryConditions { protects_buyers, keeps_places, .. } = self.ledger.lines.entry;
+        let Rules { protects_buyers, keeps_places, .. } = self.ledger.rules;
         let line = self.ledger.lines.find_mut(sale, line_id);
         let is_new_tier = line.state.tiers.iter().all(|cursor| cursor.tier != item.tier);
         if is_new_tier && line.state.tiers.len() == LINE_TIERS_MAX && !keeps_places {
@@ -270,7 +270,7 @@ impl EntryApplier<'_> {
         let sale = line.state.sale;
         let has_changed = line.position_of(user) == Some(position);
         // A user who has left is not absent.
-        if self.ledger.lines.entry.forgives
+        if self.ledger.rules.forgives_absences
             && line.has_passed(tier, position)
             && !line.is_void(claim)
         {

@@ -22,7 +22,7 @@ impl EntryApplier<'_> {
     /// may be enough for all.
     pub(crate) fn ensure_unpromised(&mut self, holds: &[OutcomeRecord]) -> Result<(), Answer> {
         mutant!(LateConfirmTakesPromisedUnits => return Ok(()));
-        if !self.ledger.lines.entry.protects_buyers || !self.ledger.breaks_promise(holds) {
+        if !self.ledger.rules.protects_buyers || !self.ledger.breaks_promise(holds) {
             return Ok(());
         }
         for hold in holds {

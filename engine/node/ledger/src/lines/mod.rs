@@ -55,7 +55,7 @@ use sluice_protocol::ticket::TicketFault;
 use super::Ledger;
 use crate::command::{ArchivedCommandBatch, ArchivedEntryPayload};
 use crate::fault::mutant;
-use crate::formats::Formats;
+use crate::formats::Rules;
 use crate::tables::image_parts::{ArchivedRowSection, ImageError, check_section_position};
 pub(super) use claims::SupplyMemo;
 pub(super) use givers::MovedPlace;
@@ -82,24 +82,10 @@ pub(super) struct LineTable {
     changed: BTreeSet<u64>,
     /// The sales whose lines may have a record of a user. It is not part of an image.
     occupied: BTreeSet<u64>,
-    /// The conditions of the entry that is being applied. They are not part of an image.
-    entry: EntryConditions,
-    products_read: AtomicU64,
-}
-
-/// What a log entry tells all lines.
-#[derive(Clone, Copy, Debug, Default)]
-struct EntryConditions {
-    /// Whether the rules of [`Formats::BUYER_PROTECTION_FROM`] apply.
-    protects_buyers: bool,
-    /// Whether those of [`Formats::KEPT_PLACES_FROM`] apply.
-    keeps_places: bool,
-    /// Whether those of [`Formats::ABSENCES_FROM`] apply.
-    forgives: bool,
-    /// Whether those of [`Formats::RESTORED_BUYERS_FROM`] apply.
-    takes_lost_places: bool,
-    /// Whether the proposer refuses claims and reservations because of its disk.
+    /// Whether the proposer of the entry refuses claims and reservations because of its disk. It is
+    /// not part of an image.
     is_disk_full: bool,
+    products_read: AtomicU64,
 }
 
 impl LineTable {
@@ -172,11 +158,11 @@ impl LineTable {
 
     /// Repeats that a user has used a ticket, or given it to another `receiver`. In the backup, the
     /// user may still wait for it. Returns whether the line had the ticket.
-    pub(super) fn end_turn(&mut self, sale: u64, user: u64, receiver: u64) -> bool {
+    pub(super) fn end_turn(&mut self, sale: u64, user: u64, receiver: u64, rules: &Rules) -> bool {
         let Some(mut line) = self.take(sale) else { return false };
         let has_ticket = line.admissions.ticket(user).is_some();
         if !has_ticket {
-            let below = if self.entry.takes_lost_places { turns::ALL_PLACES } else { line.end() };
+            let below = if rules.takes_lost_places { turns::ALL_PLACES } else { line.end() };
             line.serve(user, below);
             line.room.turns.close_for(user);
         }
@@ -251,22 +237,12 @@ impl Ledger {
 
     /// Advances the drops, and the lines whose step is due. It runs before the commands, so that no
     /// join enters an early list after its end.
-    pub(super) fn step_lines(&mut self, payload: &ArchivedEntryPayload, format: u8) {
-        let protects_buyers = format >= Formats::BUYER_PROTECTION_FROM;
-        let is_disk_full = protects_buyers
+    pub(super) fn step_lines(&mut self, payload: &ArchivedEntryPayload) {
+        let is_disk_full = self.rules.protects_buyers
             && (self.is_paused()
                 || matches!(payload.batches.last(), Some(ArchivedCommandBatch::PauseLines)));
         mutant!(LineIgnoresFullDisk => let is_disk_full = false);
-        let keeps_places = format >= Formats::KEPT_PLACES_FROM;
-        let forgives = format >= Formats::ABSENCES_FROM;
-        let takes_lost_places = format >= Formats::RESTORED_BUYERS_FROM;
-        self.lines.entry = EntryConditions {
-            protects_buyers,
-            keeps_places,
-            forgives,
-            takes_lost_places,
-            is_disk_full,
-        };
+        self.lines.is_disk_full = is_disk_full;
         self.advance_drops();
         let due = self.lines.steps.range(..=(self.now_ms, u64::MAX));
         for sale in due.map(|(_, sale)| *sale).collect::<Vec<_>>() {

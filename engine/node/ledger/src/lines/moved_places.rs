@@ -24,7 +24,7 @@ impl EntryApplier<'_> {
     pub(crate) fn move_place(&mut self, command: &MovePlaceCommand) -> Result<Answer, Answer> {
         let done = self.change_holder(command)?;
         let tier = command.place.claims().tier;
-        if self.ledger.lines.entry.forgives && tier != command.claim.tier {
+        if self.ledger.rules.forgives_absences && tier != command.claim.tier {
             let claim = ClaimCommand { user: command.place.holder().0, ..command.claim };
             self.ledger.change_tier(&claim, tier);
         }

@@ -12,12 +12,12 @@ use std::collections::BTreeMap;
 use sluice_protocol::ProductId;
 use sluice_protocol::sale::SaleSettings;
 
-use super::EntryConditions;
 use super::bounds::{ProductPart, UserAllowance};
 use super::line::{LedgerLine, SaleSurvey, TierSupply};
 use crate::Ledger;
 use crate::catalogue::product::LedgerProduct;
 use crate::command::ClaimCommand;
+use crate::formats::Rules;
 
 /// A claim reads up to this many products. In a larger sale, it relies on the last step.
 const CLAIM_PRODUCTS_MAX: usize = 16;
@@ -25,7 +25,7 @@ const CLAIM_PRODUCTS_MAX: usize = 16;
 /// The parts of the state of a sale on which its line depends.
 #[derive(Debug, Default)]
 pub(super) struct SaleSupply {
-    pub(super) entry: EntryConditions,
+    pub(super) rules: Rules,
     /// The earliest time at which the sale opens for any tier.
     pub(super) start_ms: u64,
     pub(super) is_closed: bool,
@@ -69,14 +69,14 @@ impl Ledger {
             return self.supply_of(line);
         };
         let tiers = tiers.iter().map(|(units, _)| *units).collect();
-        SaleSupply { entry: self.lines.entry, is_shut: *is_shut, tiers, ..SaleSupply::default() }
+        SaleSupply { rules: self.rules, is_shut: *is_shut, tiers, ..SaleSupply::default() }
     }
 
     /// `None` if claims can read all products of the sale.
     pub(super) fn survey(&self, line: &LedgerLine, supply: &SaleSupply) -> Option<SaleSurvey> {
         let sale = line.state.sale;
         let settings = self.settings_of_sale(line.state.sale);
-        if !supply.entry.protects_buyers || self.sales.products(sale).len() <= CLAIM_PRODUCTS_MAX {
+        if !supply.rules.protects_buyers || self.sales.products(sale).len() <= CLAIM_PRODUCTS_MAX {
             return None;
         }
         let best = line.state.tiers.iter().map(|cursor| {
@@ -110,7 +110,6 @@ impl Ledger {
         free_for: impl Fn(&LedgerProduct, u8) -> u64,
     ) -> SaleSupply {
         let sale = line.state.sale;
-        let entry = self.lines.entry;
         let mut supply = self.supply_without_products(line, settings);
         let is_open = |product: &LedgerProduct, tier: u8| {
             counts_unopened || self.is_open_for(product, settings, tier)
@@ -152,7 +151,7 @@ impl Ledger {
         let is_postponed = |tier: u8| {
             line.admissions.last_of(tier).is_some()
                 && (!self.has_opened_for(sale, settings, tier)
-                    || entry.protects_buyers && self.awaits_products(sale, settings, tier))
+                    || self.rules.protects_buyers && self.awaits_products(sale, settings, tier))
         };
         supply.is_shut = supply.is_closed
             || supply.is_paused
@@ -165,10 +164,10 @@ impl Ledger {
 
     fn supply_without_products(&self, line: &LedgerLine, settings: SaleSettings) -> SaleSupply {
         let sale = self.sales.get(line.state.sale).expect("each line has a sale");
-        let entry = self.lines.entry;
         SaleSupply {
-            entry,
-            must_wait: entry.protects_buyers && self.records.len() >= self.settings.records_max,
+            rules: self.rules,
+            must_wait: self.rules.protects_buyers
+                && self.records.len() >= self.settings.records_max,
             start_ms: self.start_ms(sale.id, settings),
             have_products_closed: !self.sales.products(sale.id).is_empty(),
             is_closed: self.has_sale_closed(settings),
@@ -198,8 +197,7 @@ impl Ledger {
             let best = ids.iter().filter_map(|id| self.unclosed_product(sale, ProductId(*id)));
             let units = self.most_units(best, settings, claim);
             // Only all products, or the limit of the sale, can justify a refusal.
-            if units.is_ok() || self.lines.entry.keeps_places && self.is_at_limit(sale, claim.user)
-            {
+            if units.is_ok() || self.rules.keeps_places && self.is_at_limit(sale, claim.user) {
                 return units;
             }
         }

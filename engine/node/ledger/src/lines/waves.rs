@@ -45,7 +45,7 @@ impl LedgerLine {
         self.survey = ledger.survey(self, supply);
         let gap_ms = now_ms.saturating_sub(self.state.stepped_ms);
         // The disk can have filled up at any time since the last step.
-        let is_outage = gap_ms > STEP_GAP_MS_MAX || supply.entry.is_disk_full;
+        let is_outage = gap_ms > STEP_GAP_MS_MAX || ledger.lines.is_disk_full;
         self.state.stepped_ms += gap_ms;
         if is_outage || self.state.is_paused {
             self.state.paused_ms += gap_ms;
@@ -61,11 +61,11 @@ impl LedgerLine {
             let ends_ms = line_ms.saturating_add(self.settings().wave_ms.min(limit_ms).into());
             self.state.wave.ends_ms = self.state.wave.ends_ms.max(ends_ms);
         }
-        if (is_outage || supply.is_shut) && supply.entry.protects_buyers {
+        if (is_outage || supply.is_shut) && supply.rules.protects_buyers {
             self.extend_tickets(line_ms);
         }
         let absence_ms = ledger.absence_ms(self);
-        let forgives = supply.entry.forgives && self.state.is_drawn;
+        let forgives = supply.rules.forgives_absences && self.state.is_drawn;
         let was_stopped = is_outage || supply.is_shut || self.state.is_paused;
         if forgives {
             self.watch_absences(absence_ms, was_stopped);
@@ -78,7 +78,7 @@ impl LedgerLine {
         }
         let must_wait = supply.must_wait && supply.has_stock;
         let is_paused =
-            self.state.is_drawn && (supply.is_shut || must_wait || supply.entry.is_disk_full);
+            self.state.is_drawn && (supply.is_shut || must_wait || ledger.lines.is_disk_full);
         self.state.is_paused = is_paused;
         if !is_paused && (1..=line_ms).contains(&self.state.wave.ends_ms) {
             let tickets = match self.wishes.len() {
@@ -239,7 +239,7 @@ impl LedgerLine {
                 // A later user of another tier must not take common units that return in this wave.
                 self.state.wave.common_below = self.state.wave.common_below.min(last.position);
             }
-            if !last.is_applicant() && supply.entry.keeps_places {
+            if !last.is_applicant() && supply.rules.keeps_places {
                 self.keep_place(last.user, last.tier, last.position, self.line_ms());
             }
         }
@@ -248,7 +248,7 @@ impl LedgerLine {
     /// Finds an admission that must lose units, and the number of these units.
     fn find_excess(&self, supply: &SaleSupply) -> Option<(LineAdmission, u64)> {
         let order = |admission: &LineAdmission| (admission.expires_ms, admission.position);
-        let keeps_set_aside = supply.entry.protects_buyers;
+        let keeps_set_aside = supply.rules.protects_buyers;
         mutant!(LineRateIgnoresSetAside => let keeps_set_aside = false);
         let mut last_for_rate = None;
         let mut last_with_common = None;
@@ -389,7 +389,7 @@ impl LedgerLine {
                 below
                     if below > cursor.passed_below
                         && cursor.turnout_ppm == 1
-                        && supply.entry.protects_buyers =>
+                        && supply.rules.protects_buyers =>
                 {
                     end
                 }
@@ -427,7 +427,7 @@ impl LedgerLine {
             () if supply.is_closed => LinePhase::Closed,
             () if self.state.listed_ms.is_none() => LinePhase::Gathering,
             () if !self.state.is_drawn => LinePhase::AwaitingDraw,
-            () if supply.have_products_closed && supply.entry.keeps_places => LinePhase::Closed,
+            () if supply.have_products_closed && supply.rules.keeps_places => LinePhase::Closed,
             () if supply.is_paused => LinePhase::Paused,
             () if !supply.has_stock => LinePhase::NoStock,
             () if is_paused => LinePhase::Paused,

@@ -129,7 +129,7 @@ impl LedgerLine {
         let unsold = bounds.map(|(_, each, room)| room / each).min().unwrap_or(0);
         match self.wishes.last_of_full_queue(&wish, WISHES_PER_UNIT * unsold + EXTRA_WISHES) {
             Some(last) if last < wish.rank() => {
-                if ledger.lines.entry.keeps_places {
+                if ledger.rules.keeps_places {
                     self.drop_wish(&wish, ledger);
                 }
                 return false;
@@ -155,7 +155,7 @@ impl LedgerLine {
 
     /// Ends a wish that the line cannot store. Its user keeps the place.
     fn drop_wish(&mut self, wish: &LineWish, ledger: &Ledger) {
-        if ledger.lines.entry.keeps_places {
+        if ledger.rules.keeps_places {
             self.keep_place(wish.user, wish.tier, wish.position, wish.seen_ms);
         } else {
             self.wishes.remove(wish.user);

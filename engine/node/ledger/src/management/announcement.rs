@@ -25,7 +25,7 @@ const BAN_EVENTS_PER_ENTRY_MAX: u32 = 100;
 impl EntryApplier<'_> {
     pub(crate) fn record_catalogue(&mut self) -> Answer {
         let was_recorded = std::mem::replace(&mut self.ledger.restore.catalogue.is_recorded, true);
-        self.ledger.restore.records_admissions = self.ledger.answers_for_folded_orders();
+        self.ledger.restore.records_admissions = self.ledger.lasting_rules().records_admissions;
         Answer::done_without_event(self.at, !was_recorded)
     }
 

@@ -9,7 +9,6 @@ use sluice_protocol::{Answer, RefusedField, Texts, UserId};
 use crate::Ledger;
 use crate::buyers::bans::{BanRow, BanSweep};
 use crate::entry_applier::EntryApplier;
-use crate::formats::Formats;
 use crate::settings::{BAN_SWEEP_ROWS_PER_ENTRY, FORGOTTEN_PER_ENTRY_MAX};
 
 /// If at most this many products have holds, a new ban first checks whether its user has units of
@@ -19,7 +18,7 @@ const PRODUCTS_CHECKED_MAX: usize = 64;
 impl EntryApplier<'_> {
     /// The ban of a key of another secret would stop nobody.
     pub(crate) fn request_ban(&mut self, item: &AddBanItem) -> Answer {
-        if self.format >= Formats::LASTING_ORDERS_FROM
+        if self.ledger.rules.bans_check_secret
             && let Ok(Ok(key)) = str::from_utf8(self.texts.user).map(str::parse)
             && let Err(refusal) = self.ledger.check_secret(&[key])
         {

@@ -23,7 +23,6 @@ use crate::Ledger;
 use crate::effect::LedgerChange;
 use crate::entry_applier::{EntryApplier, TextSource};
 use crate::fault::mutant;
-use crate::formats::Formats;
 use crate::records::row::{IdPayload, IdUse, OutcomeRecord};
 use crate::settings::COUNT_LEAD_MS_MAX;
 use crate::tables::chunked_table::NO_ROW;
@@ -83,23 +82,6 @@ impl Ledger {
         }
     }
 
-    /// Gives a time to the sales that an older format has folded without one. None of them is newer
-    /// than a sale that still has a record.
-    #[cold]
-    pub(crate) fn date_folded_sales(&mut self) {
-        let oldest = self.records.list_heads.confirmed.first(&self.records.rows);
-        let unfolded_ms = oldest.map_or(self.now_ms, |sale| sale.time_ms).saturating_add(1);
-        for slot in 0..self.products.len() {
-            let product = self.products.get(slot);
-            let has_time = product.extras.as_ref().is_some_and(|extras| extras.unfolded_ms > 0);
-            if product.folded.units > 0 && !has_time {
-                let product = self.products.rows.get_mut(slot);
-                product.extras.get_or_insert_default().unfolded_ms = unfolded_ms;
-            }
-        }
-        self.sales_history.is_dated = true;
-    }
-
     /// The earliest moment that a count of this product may name.
     fn earliest_count_ms(&self, product_slot: u32) -> u64 {
         let Some(extras) = &self.products.get(product_slot).extras else { return 0 };
@@ -107,7 +89,7 @@ impl Ledger {
     }
 
     /// The unsold units now, if there were `units` at this moment.
-    fn unsold_after(&self, product_slot: u32, units: u32, moment_ms: u64, format: u8) -> u64 {
+    fn unsold_after(&self, product_slot: u32, units: u32, moment_ms: u64) -> u64 {
         let product = self.products.get(product_slot);
         let sold_before = self.sales_history.sold_before(product_slot, moment_ms);
         mutant!(CountIgnoresSales => let sold_before = None);
@@ -116,7 +98,7 @@ impl Ledger {
         let mut slot = product.stock_changes.tail;
         // A takeover appends old changes to those of the pause.
         let may_follow_newer = |change: &OutcomeRecord| {
-            format >= Formats::SETTLED_TAKEOVERS_FROM && self.restore.has_skipped(change.sequence)
+            self.rules.settled_takeovers && self.restore.has_skipped(change.sequence)
         };
         while slot != NO_ROW {
             let change = self.records.get(slot);
@@ -203,7 +185,7 @@ impl EntryApplier<'_> {
             }
             _ => {
                 let moment_ms = taken_ms.min(now_ms);
-                (moment_ms, self.ledger.unsold_after(slot, units, moment_ms, self.format))
+                (moment_ms, self.ledger.unsold_after(slot, units, moment_ms))
             }
         };
         let product = self.ledger.products.get(slot);

@@ -16,7 +16,6 @@ use sluice_protocol::{Answer, ReservationId, Status, Texts, UserId};
 use crate::Ledger;
 use crate::effect::LedgerChange;
 use crate::entry_applier::{EntryApplier, TextSource};
-use crate::formats::Formats;
 use crate::records::lookup_index::FilterProbe;
 use crate::records::row::IdUse;
 use crate::settings::SWEEP_RETRY_MS;
@@ -32,7 +31,7 @@ impl EntryApplier<'_> {
         let Some(first_product) = products.first().copied() else {
             return Answer::status_only(self.at, Status::UnknownProduct);
         };
-        let lasting = if self.format >= Formats::LASTING_ORDERS_FROM { &slots[..] } else { &[] };
+        let lasting = if self.ledger.rules.thorough_forgetting { &slots[..] } else { &[] };
         let kept = self.prepare_kept_counts(lasting);
         let records = self.erase_user(user, &slots);
         let sequence = self.ledger.sequence + 1;
@@ -59,8 +58,7 @@ impl EntryApplier<'_> {
     /// Returns the number of records, bans and dead letters that had something to remove.
     pub(crate) fn erase_user(&mut self, user: u64, slots: &[u32]) -> u64 {
         let rows = slots.iter().map(|slot| self.ledger.records.get(*slot));
-        let moved =
-            rows.filter(|row| row.user != user && self.format >= Formats::LASTING_ORDERS_FROM);
+        let moved = rows.filter(|row| row.user != user && self.ledger.rules.thorough_forgetting);
         let moved: BTreeSet<_> = moved.map(|row| (row.id, row.user)).collect();
         let is_own =
             |event: &Event| event.user.0 == user || moved.contains(&(event.id.0, event.user.0));
@@ -118,7 +116,7 @@ impl Ledger {
         let Some(slot) = self.records.find(event.id.0) else { return false };
         let texts = self.records.texts.get(slot);
         // A confirm can have brought new keys, but no name or note.
-        let has_lost_words = self.answers_for_folded_orders()
+        let has_lost_words = self.lasting_rules().sees_lost_words
             && texts.without_keys() == texts.without_person()
             && earlier.without_keys() != earlier.without_person();
         event.kind.has_user()

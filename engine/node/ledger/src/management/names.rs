@@ -10,7 +10,6 @@ use sluice_protocol::text::TextFields;
 use sluice_protocol::{ProductId, ProductKey, ReservationId, UserId};
 
 use crate::Ledger;
-use crate::formats::Formats;
 use crate::settings::PRODUCTS_MAX;
 
 /// The number of a named product is this plus its slot. It fits into a `bigint` and into a number
@@ -72,8 +71,8 @@ impl Ledger {
     }
 
     /// The number for the next named product.
-    pub(crate) fn unused_number(&self, format: u8) -> u64 {
-        let first = if self.is_paused() && format >= Formats::DEFINITIONS_FROM {
+    pub(crate) fn unused_number(&self) -> u64 {
+        let first = if self.is_paused() && self.rules.repeats_changes {
             numbers_of_pause(self.restore.gap_end()).start
         } else {
             FIRST_NAMED_NUMBER

@@ -24,7 +24,6 @@ use crate::command::{ArchivedPutProductCommand, ArchivedStockChangeCommand};
 use crate::effect::LedgerChange;
 use crate::entry_applier::{EntryApplier, TextSource};
 use crate::fault::mutant;
-use crate::formats::Formats;
 use crate::lifetime::expiry::ExpireOutcome;
 use crate::records::row::{IdPayload, IdUse, OutcomeRecord};
 use crate::settings::{PRODUCTS_MAX, SWEEP_RETRY_MS};
@@ -47,7 +46,7 @@ impl EntryApplier<'_> {
             [] => put.product.to_native(),
             name => self.ledger.find_name(name).unwrap_or_default().0,
         };
-        if self.format >= Formats::PADDED_NUMBERS_FROM
+        if self.ledger.rules.padded_numbers
             && let Some(number) = self.ledger.new_padded_number(self.texts.product)
             && let Some(stock) = put.stock.as_ref().map(|stock| stock.to_native())
         {
@@ -124,7 +123,7 @@ impl EntryApplier<'_> {
     /// Whether a put allows late confirms. `None` if it keeps the setting.
     fn late_confirms_of(&self, put: &ArchivedPutProductCommand) -> Option<bool> {
         let flags = u32::from(put.flags) & (PUT_FORBID_LATE_CONFIRMS | PUT_ALLOW_LATE_CONFIRMS);
-        (flags != 0 && self.format >= Formats::LATE_CONFIRM_SETTING_FROM)
+        (flags != 0 && self.ledger.rules.late_confirm_setting)
             .then_some(flags == PUT_ALLOW_LATE_CONFIRMS)
     }
 
@@ -146,10 +145,10 @@ impl EntryApplier<'_> {
         let id = match padded_number {
             Some(number) => number,
             None if name.is_empty() => put.product.to_native(),
-            None => self.ledger.unused_number(self.format),
+            None => self.ledger.unused_number(),
         };
         let mut product = LedgerProduct::new(id, stock, terms);
-        if padded_number.is_none() && (self.format >= Formats::TEXTS_FROM || !name.is_empty()) {
+        if padded_number.is_none() && (self.ledger.rules.named_products || !name.is_empty()) {
             product.set_name(name);
         }
         product.set_late_confirms(self.late_confirms_of(put).unwrap_or(true));

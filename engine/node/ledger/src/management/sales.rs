@@ -16,7 +16,6 @@ use crate::catalogue::sales::{LedgerSale, NO_SALE, SaleKey, first_out_of_range};
 use crate::command::SaleCommand;
 use crate::entry_applier::EntryApplier;
 use crate::fault::mutant;
-use crate::formats::Formats;
 
 impl EntryApplier<'_> {
     pub(crate) fn apply_sale_command(&mut self, command: &SaleCommand) -> Answer {
@@ -80,7 +79,7 @@ impl EntryApplier<'_> {
         let opens_ms = sale.settings().opens_ms;
         let now_ms = self.at.time_ms;
         let longest = self.ledger.sales.index(sale.id).early_accesses().next();
-        self.format >= Formats::BUYER_PROTECTION_FROM
+        self.ledger.rules.protects_buyers
             && !schedule.is_unscheduled()
             && now_ms <= opens_ms
             && !schedule.has_closed(now_ms)

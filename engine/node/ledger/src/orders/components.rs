@@ -11,7 +11,6 @@ use sluice_protocol::{Answer, ProductId, RefusedField, Status};
 
 use crate::Ledger;
 use crate::entry_applier::EntryApplier;
-use crate::formats::Formats;
 
 impl EntryApplier<'_> {
     pub(crate) fn set_components(&mut self, item: &DrawsItem) -> Result<Answer, Answer> {
@@ -46,7 +45,7 @@ impl EntryApplier<'_> {
         let is_sealed = |(source, _): &(u32, u32)| self.ledger.products.get(*source).sealed;
         // After a restore, the orders can come back before the components with which they were
         // made.
-        let is_repair = self.ledger.is_paused() && self.format >= Formats::DEFINITIONS_FROM;
+        let is_repair = self.ledger.is_paused() && self.ledger.rules.repeats_changes;
         let in_use =
             if is_repair { product.folded_sold() } else { product.held() + product.sold() };
         if in_use > 0 || product.components().iter().any(is_sealed) {

@@ -6,7 +6,6 @@ use crate::catalogue::product::LedgerProduct;
 use crate::command::BasketCommand;
 use crate::demand::{BasketDemand, ProductDemand};
 use crate::entry_applier::EntryApplier;
-use crate::formats::Formats;
 
 /// What all new portions of an order have in common.
 pub(crate) struct HoldTerms {
@@ -65,7 +64,7 @@ impl EntryApplier<'_> {
         let products = growing.map(|wanted| self.product_of(wanted));
         let mut too_short = products.filter(|product| product.hold_age_ms_max() < left_ms);
         let Some(first) = too_short.next() else { return Ok(kept) };
-        if self.format < Formats::SHORTENING_CHANGES_FROM {
+        if !self.ledger.rules.shortening_changes {
             let high = first.hold_age_ms_max().into();
             return Err(InvalidCause::HoldTimeForProduct { high }.answer(self.at, left_ms.into()));
         }

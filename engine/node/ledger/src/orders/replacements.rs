@@ -25,7 +25,6 @@ use crate::command::wire_bytes::read_item;
 use crate::command::{BasketCommand, ReserveCommand, TicketVerdict};
 use crate::demand::{BasketDemand, ProductDemand};
 use crate::entry_applier::EntryApplier;
-use crate::formats::Formats;
 use crate::records::row::{IdPayload, IdUse};
 
 /// An exchange or a transfer whose fields are valid.
@@ -79,7 +78,7 @@ impl<'a> EntryApplier<'a> {
     ) -> Result<Vec<Answer>, Answer> {
         self.check_event_limit()?;
         let request = self.read_replacement(items, texts)?;
-        if let Some(answer) = self.ledger.repeated_replacement_answer(&request, self.format) {
+        if let Some(answer) = self.ledger.repeated_replacement_answer(&request) {
             return Err(answer);
         }
         if let Some(answer) = self.check_id_time(request.id()) {
@@ -143,8 +142,7 @@ impl<'a> EntryApplier<'a> {
         let old_items = items.iter().take_while(|item| !item.is_new_line()).count();
         let has_new_portions = old_items < items.len();
         let is_in_order = old_items > 0 && items[old_items..].iter().all(ReplaceItem::is_new_line);
-        let has_keys =
-            !texts_of(texts, 0).keys.is_empty() && self.format >= Formats::LASTING_ORDERS_FROM;
+        let has_keys = !texts_of(texts, 0).keys.is_empty() && self.ledger.rules.exchanges_need_keys;
         let needs_exchange = has_new_portions || first.line.writes_off() || has_keys;
         if !is_in_order || (first.kind() == ReplacementKind::Transfer && needs_exchange) {
             return Err(InvalidCause::ReplacementItems.answer(self.at, items.len() as u64));
@@ -191,7 +189,7 @@ impl<'a> EntryApplier<'a> {
         basket: &[BasketCommand],
         old: &[OldPortion],
     ) -> Vec<KeyLimit> {
-        if self.format < Formats::LASTING_ORDERS_FROM || request.new_units.is_empty() {
+        if !self.ledger.rules.exchanges_need_keys || request.new_units.is_empty() {
             return Vec::new();
         }
         let mut demand = BasketDemand::default();
@@ -253,11 +251,7 @@ impl<'a> EntryApplier<'a> {
 
 impl Ledger {
     /// The answer if one of the two ids of a request has a record.
-    fn repeated_replacement_answer(
-        &self,
-        request: &ReplaceRequest<'_>,
-        format: u8,
-    ) -> Option<Answer> {
+    fn repeated_replacement_answer(&self, request: &ReplaceRequest<'_>) -> Option<Answer> {
         let conflict = Answer::status_only(self.position(), Status::IdConflict);
         let own = self.records.find(request.id());
         if self.belongs_to_other_text(request.id(), request.texts.id) {
@@ -292,7 +286,7 @@ impl Ledger {
         }
         let texts = TextFields { id: request.return_name(), ..TextFields::NONE };
         let item = request.return_item();
-        Some(self.repeated_return_answer(returned, &item, texts, &request.old_units, format))
+        Some(self.repeated_return_answer(returned, &item, texts, &request.old_units))
     }
 
     /// The portions that come back, as the rule of admission sees them.

@@ -19,7 +19,6 @@ use crate::command::wire_bytes::read_item;
 use crate::demand::BasketDemand;
 use crate::effect::LedgerChange;
 use crate::entry_applier::{EntryApplier, TextSource};
-use crate::formats::Formats;
 use crate::records::row::{IdPayload, IdUse, OutcomeRecord};
 
 impl<'a> EntryApplier<'a> {
@@ -63,7 +62,7 @@ impl<'a> EntryApplier<'a> {
         let id = first.id().0;
         let named = self.named_units(items, texts)?;
         if let Some(slot) = self.ledger.records.find(id) {
-            return Err(self.ledger.repeated_return_answer(slot, first, own, &named, self.format));
+            return Err(self.ledger.repeated_return_answer(slot, first, own, &named));
         }
         if let Some(answer) = self.check_id_time(id) {
             return Err(answer);
@@ -72,7 +71,7 @@ impl<'a> EntryApplier<'a> {
         let refused = IdPayload { kind: IdUse::Return, id, product: 0, user: 0, quantity: 0 };
         // A takeover repeats a transfer as a return, and then as a sale.
         let repeats_transfer = self.ledger.is_paused()
-            && self.format >= Formats::REPLACEMENTS_FROM
+            && self.ledger.rules.repeats_new_owners
             && ReplacementKind::of_return_id(own.id) == Some(ReplacementKind::Transfer);
         let adds_stock = !first.writes_off() && !repeats_transfer;
         let Some(plan) = self.choose_plan(first, own, &named, adds_stock)? else {
@@ -115,12 +114,12 @@ impl<'a> EntryApplier<'a> {
         adds_stock: bool,
     ) -> Result<Option<ReturnPlan>, Answer> {
         let mut refused = Vec::new();
-        for order in self.ledger.find_sold_orders(item, texts, self.format) {
+        for order in self.ledger.find_sold_orders(item, texts) {
             if order.evidence == Evidence::Forgotten && (named.is_empty() || item.user().is_none())
             {
                 return Err(Answer::order_folded(self.at));
             }
-            let plan = self.ledger.plan_return(order, named, adds_stock, self.format);
+            let plan = self.ledger.plan_return(order, named, adds_stock);
             if let Some(answer) = plan.demand.invalid_answer(self.at) {
                 return Err(answer);
             }
@@ -259,7 +258,7 @@ impl<'a> EntryApplier<'a> {
                     && self.ledger.answers_for_folded_orders()
                     && self.add_user_units(user, product, units.into())
                 {
-                    self.ledger.change_buyer_total(product, user, units.into(), units, self.format);
+                    self.ledger.change_buyer_total(product, user, units.into(), units);
                 }
                 if is_in_total { units } else { 0 }
             }
@@ -276,7 +275,7 @@ impl<'a> EntryApplier<'a> {
             (true, true) => (0, counted),
             (true, false) => (-i64::from(counted), 0),
         };
-        self.ledger.change_buyer_total(product, user, added, kept, self.format);
+        self.ledger.change_buyer_total(product, user, added, kept);
         self.release_user_units(user, product, (counted - kept).into());
         match (is_folded, item.keeps_limit()) {
             (false, true) => self.keep_key_units(keys, product, units.into()),
@@ -297,7 +296,6 @@ impl Ledger {
         item: &ReturnItem,
         texts: TextFields<'_>,
         named: &NamedUnits<'_>,
-        format: u8,
     ) -> Answer {
         let record = self.records.get(slot);
         let link = self.link_of(slot);
@@ -309,7 +307,7 @@ impl Ledger {
             let has_all = self.portions_of(slot).len() == usize::from(link.lines());
             // No event says whether a return has named its items.
             let may_be_whole = named.is_empty()
-                && format >= Formats::DEFINITIONS_FROM
+                && self.rules.repeats_changes
                 && self.restore.has_skipped(record.sequence);
             let has_terms = *record == record.with_return(units, named.is_empty())
                 || (may_be_whole && *record == record.with_return(units, false));

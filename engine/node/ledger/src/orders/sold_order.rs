@@ -12,7 +12,6 @@ use crate::Ledger;
 use crate::catalogue::product::LedgerProduct;
 use crate::command::TicketVerdict;
 use crate::demand::{BasketDemand, ProductDemand};
-use crate::formats::Formats;
 use crate::records::row::OutcomeRecord;
 
 /// The product, its name and the quantity of each item. Empty if all units come back.
@@ -110,13 +109,12 @@ impl ReturnPlan {
     }
 
     /// Finds the named parts, and takes only those components of bundles that are left then.
-    fn fit_to_parts(&mut self, format: u8) {
+    fn fit_to_parts(&mut self, may_mix: bool) {
         let Self { order, demand, parts, .. } = self;
         parts.extend(
             demand.ordered().iter().filter(|it| order.has_as_part(it)).map(|it| it.product),
         );
-        // In format 3, parts come back only without other items.
-        if format < Formats::LASTING_ORDERS_FROM && parts.len() < demand.ordered().len() {
+        if !may_mix && parts.len() < demand.ordered().len() {
             parts.clear();
         }
         demand.put_first(parts);
@@ -139,7 +137,6 @@ impl Ledger {
         &self,
         item: &ReturnItem,
         texts: TextFields<'_>,
-        format: u8,
     ) -> Vec<SoldOrder> {
         let id = item.order().0;
         let name = texts.link().map_or(&[][..], |(_, name)| name);
@@ -148,11 +145,7 @@ impl Ledger {
             self.records.find(id).filter(|it| !self.records.get(*it).state().took_nothing());
         let purchases = self.records.find_purchases(id);
         if record.is_none() && purchases.is_empty() {
-            return Vec::from_iter(self.forgotten_order(
-                item,
-                names(texts.without_keys(), name),
-                format,
-            ));
+            return Vec::from_iter(self.forgotten_order(item, names(texts.without_keys(), name)));
         }
         let reserved = record.and_then(|slot| self.reserved_order(slot, name));
         let purchased = purchases.into_iter().map(|first| self.purchased_order(first, name));
@@ -215,11 +208,11 @@ impl Ledger {
     }
 
     /// `None` if the ledger cannot have forgotten a sold order with this id.
-    fn forgotten_order(&self, item: &ReturnItem, names: Texts, format: u8) -> Option<SoldOrder> {
+    fn forgotten_order(&self, item: &ReturnItem, names: Texts) -> Option<SoldOrder> {
         if self.unknown_payment_answer(item.order().0).remembers_from_ms() == 0 {
             return None;
         }
-        if format >= Formats::PURCHASES_FROM && !self.purchases.has_forgotten_orders {
+        if self.rules.purchase_records && !self.purchases.has_forgotten_orders {
             return None;
         }
         let user = item.user().unwrap_or_default().0;
@@ -238,16 +231,15 @@ impl Ledger {
         order: SoldOrder,
         named: &NamedUnits<'_>,
         adds_stock: bool,
-        format: u8,
     ) -> ReturnPlan {
-        let demand = self.returned_demand(&order, named, format);
+        let demand = self.returned_demand(&order, named);
         let mut plan =
             ReturnPlan { order, demand, parts: vec![], lacks_parts: false, failures: vec![] };
-        if format >= Formats::REPLACEMENTS_FROM {
-            plan.fit_to_parts(format);
+        if self.rules.returns_parts {
+            plan.fit_to_parts(self.rules.mixed_returns);
         }
         let ordered = 0..plan.demand.ordered().len();
-        let failure = |nth| self.return_failure(&plan, nth, adds_stock, format);
+        let failure = |nth| self.return_failure(&plan, nth, adds_stock);
         plan.failures = match plan.demand.products.len() {
             0 => vec![Some(Answer::not_sold(self.position(), 0))],
             _ => ordered.map(failure).collect(),
@@ -255,17 +247,12 @@ impl Ledger {
         plan
     }
 
-    fn returned_demand(
-        &self,
-        order: &SoldOrder,
-        named: &NamedUnits<'_>,
-        format: u8,
-    ) -> BasketDemand {
+    fn returned_demand(&self, order: &SoldOrder, named: &NamedUnits<'_>) -> BasketDemand {
         let ordered = order.portions.iter().filter(|portion| !portion.is_component);
         let bought = ordered.map(|portion| (self.products.get(portion.product), portion.units));
         // A name means the product that the order has bought, even if it has a new one since.
         let number_of = |number, name: &[u8]| {
-            if format >= Formats::PURCHASES_FROM
+            if self.rules.purchase_records
                 && !name.is_empty()
                 && let Some((product, _)) = bought.clone().find(|(it, _)| it.name() == name)
             {
@@ -288,13 +275,7 @@ impl Ledger {
     }
 
     /// Why the units of the ordered product at this position cannot come back.
-    fn return_failure(
-        &self,
-        plan: &ReturnPlan,
-        nth: usize,
-        adds_stock: bool,
-        format: u8,
-    ) -> Option<Answer> {
+    fn return_failure(&self, plan: &ReturnPlan, nth: usize, adds_stock: bool) -> Option<Answer> {
         let ReturnPlan { order, demand, .. } = plan;
         let own = &demand.products[nth];
         let at = self.position();
@@ -302,7 +283,7 @@ impl Ledger {
             return Some(Answer::status_only(at, Status::UnknownProduct));
         };
         if order.evidence == Evidence::Forgotten
-            && format >= Formats::PURCHASES_FROM
+            && self.rules.purchase_records
             && !self.products.get(slot).has_forgotten_orders()
         {
             let may_be_older =

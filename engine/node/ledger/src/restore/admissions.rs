@@ -6,7 +6,6 @@ use sluice_protocol::restore::TakeOverItem;
 
 use crate::effect::LedgerChange;
 use crate::entry_applier::EntryApplier;
-use crate::formats::Formats;
 
 impl EntryApplier<'_> {
     /// Emits an event for each portion of a new hold that has a tier.
@@ -53,7 +52,7 @@ impl EntryApplier<'_> {
     /// The event names the first product of the order, which has just got its hold.
     #[inline(never)]
     pub(crate) fn announce_ticket_use(&mut self, ticket_id: u128, order: u128) {
-        if self.format < Formats::RESTORED_BUYERS_FROM || !self.ledger.restore.records_admissions {
+        if !self.ledger.rules.repeats_ticket_uses || !self.ledger.restore.records_admissions {
             return;
         }
         let head = self.ledger.head_of(self.ledger.records.find(order).expect("it is held"));
@@ -65,7 +64,12 @@ impl EntryApplier<'_> {
     /// Returns whether the backup had the ticket.
     pub(super) fn repeat_ticket_move(&mut self, ticket: &TicketMove) -> bool {
         let Some(sale) = self.ledger.sales.by_name(ticket.name) else { return false };
-        self.ledger.lines.end_turn(sale.id, ticket.giver().0, ticket.receiver().0)
+        self.ledger.lines.end_turn(
+            sale.id,
+            ticket.giver().0,
+            ticket.receiver().0,
+            &self.ledger.rules,
+        )
     }
 
     /// Gives the new hold of an item the tier that one of `tiers` names.

@@ -10,7 +10,6 @@ use sluice_protocol::stock::CountItem;
 use sluice_protocol::{Answer, ReservationState};
 
 use crate::entry_applier::EntryApplier;
-use crate::formats::Formats;
 use crate::records::row::{IdPayload, IdUse, OutcomeRecord};
 
 /// The sequences of a restored ledger continue at the microseconds of its restore.
@@ -20,7 +19,7 @@ impl EntryApplier<'_> {
     /// Whether the product in this slot was counted after this time.
     pub(super) fn is_counted_after(&self, slot: u32, time_ms: u64) -> bool {
         let extras = self.ledger.products.get(slot).extras.as_ref();
-        self.format >= Formats::DEFINITIONS_FROM && extras.is_some_and(|it| it.counted_ms > time_ms)
+        self.ledger.rules.repeats_changes && extras.is_some_and(|it| it.counted_ms > time_ms)
     }
 
     /// The slot and the unsold units of each product of this run that was counted after it.

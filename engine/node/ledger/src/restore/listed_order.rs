@@ -20,7 +20,6 @@ use crate::catalogue::product::LedgerProduct;
 use crate::command::TicketVerdict;
 use crate::demand::BasketDemand;
 use crate::entry_applier::EntryApplier;
-use crate::formats::Formats;
 
 /// The product of a portion, its units, and whether it is a component.
 type OrderPortion = (ProductId, u32, bool);
@@ -51,7 +50,7 @@ impl EntryApplier<'_> {
         let ledger = &*self.ledger;
         let Some(slot) = ledger.records.find(order.0) else { return false };
         let head = ledger.records.get(ledger.head_of(slot));
-        self.format >= Formats::LISTED_ORDERS_FROM
+        self.ledger.rules.listed_orders
             && head.has_state(Confirmed)
             && head.sequence > ledger.restore.last_known
             && head.sequence >= ledger.restore.gap_end().saturating_sub(PORTIONS_MAX.into())

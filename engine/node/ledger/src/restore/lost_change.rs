@@ -19,7 +19,6 @@ use crate::catalogue::sales::{LedgerSale, NO_SALE};
 use crate::command::{ArchivedPutProductCommand, ArchivedStockChangeCommand};
 use crate::effect::LedgerChange;
 use crate::entry_applier::EntryApplier;
-use crate::formats::Formats;
 use crate::management::products::invalid_terms_answer;
 use crate::records::row::{IdPayload, IdUse};
 use crate::settings::PRODUCTS_MAX;
@@ -78,8 +77,8 @@ impl EntryApplier<'_> {
         let sequence = item.sequence();
         let high = self.ledger.restore.gap_end();
         let is_known = |it: &Definition<'_>| match it {
-            Definition::DropPiece(..) => self.format >= Formats::DROPS_FROM,
-            Definition::TicketUse(_) => self.format >= Formats::RESTORED_BUYERS_FROM,
+            Definition::DropPiece(..) => self.ledger.rules.repeats_drops,
+            Definition::TicketUse(_) => self.ledger.rules.repeats_ticket_uses,
             _ => true,
         };
         let Some(definition) = Definition::decode(self.texts.note).filter(is_known) else {
@@ -269,7 +268,7 @@ impl EntryApplier<'_> {
         let slot = self.find_product(id)?;
         let has_changed =
             has_event(self.change_terms(slot, None, &put, Some(definition.hold_age_ms())))?;
-        if self.format < Formats::DROPS_FROM
+        if !self.ledger.rules.repeats_drops
             || self.ledger.products.get(slot).is_capacity() == definition.is_capacity()
         {
             return Ok(has_changed);

@@ -14,7 +14,6 @@ use sluice_protocol::{Answer, RefusedField, ReservationState, Status};
 
 use crate::effect::LedgerChange;
 use crate::entry_applier::EntryApplier;
-use crate::formats::Formats;
 use crate::lifetime::expiry;
 use crate::records::row::{IdPayload, IdUse, OutcomeRecord};
 
@@ -87,7 +86,7 @@ impl EntryApplier<'_> {
         }
         let mut ended_ms = first.time_ms();
         if (state, first.detail()) == (Expired, UNKNOWN_DEADLINE)
-            && self.format >= Formats::RESTORED_BUYERS_FROM
+            && self.ledger.rules.repeats_hold_times
         {
             ended_ms = ended_ms.min(self.ledger.records.get(known[0]).time_ms);
         }
@@ -218,8 +217,7 @@ impl EntryApplier<'_> {
         let earlier = *self.ledger.records.get(head);
         let link = self.ledger.link_of(head);
         // A move gives the next version another user.
-        let may_follow =
-            earlier.user == first.user().0 || self.format >= Formats::REPLACEMENTS_FROM;
+        let may_follow = earlier.user == first.user().0 || self.ledger.rules.repeats_new_owners;
         if !may_follow
             || link.order() != first.id()
             || link.version() >= first.version()
@@ -272,8 +270,8 @@ impl EntryApplier<'_> {
         let texts = TextFields { product: &[], id: name, order: &link, round, ..self.texts };
         self.store_texts(slot, texts);
         if let Some(sale) = self.ledger.sale_of_turn(slot) {
-            if self.format >= Formats::LASTING_ORDERS_FROM {
-                self.ledger.lines.end_turn(sale, user, user);
+            if self.ledger.rules.repeats_admissions {
+                self.ledger.lines.end_turn(sale, user, user, &self.ledger.rules);
             } else {
                 self.ledger.lines.use_ticket(sale, user);
             }
@@ -291,7 +289,7 @@ impl EntryApplier<'_> {
         let hold = self.ledger.records.get(portions[0]);
         let Some(added_ms) = deadline_ms.checked_sub(hold.time_ms) else { return false };
         let mut starts_earlier = false;
-        if self.format >= Formats::RESTORED_BUYERS_FROM {
+        if self.ledger.rules.repeats_hold_times {
             let known_ms = added_ms.saturating_add(self.ledger.length_ms(hold).into());
             let known_ms = known_ms.min(HOLD_AGE_MS_MAX.into()) as u32;
             starts_earlier = length_ms > known_ms;

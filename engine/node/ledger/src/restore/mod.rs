@@ -224,7 +224,7 @@ impl EntryApplier<'_> {
             ledger.restore.is_paused = false;
             ledger.restore.added_units.clear();
             // The takeover can have given holds to users who were banned already.
-            if self.format >= Formats::SETTLED_TAKEOVERS_FROM && ledger.bans.rows.len() > 0 {
+            if ledger.rules.resume_sweeps_bans && ledger.bans.rows.len() > 0 {
                 ledger.bans.sweep.restart();
             }
             ledger.restore.catalogue.repeated.clear();

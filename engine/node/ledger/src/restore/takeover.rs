@@ -18,7 +18,6 @@ use sluice_protocol::{
 use crate::command::wire_bytes::read_item;
 use crate::effect::{EffectSink, LedgerChange, LedgerEvent};
 use crate::entry_applier::EntryApplier;
-use crate::formats::Formats;
 use crate::lost_rounds::LostRounds;
 use crate::orders::named_portions;
 
@@ -64,9 +63,9 @@ impl<'a> EntryApplier<'a> {
         let mut silent = WithoutEvents(&mut *self.effects);
         // No change may cause more events than it has caused in the lost cluster.
         let is_recorded = std::mem::take(&mut self.ledger.restore.catalogue.is_recorded);
-        let mut applier = EntryApplier::new(self.ledger, &mut silent, self.format);
+        let mut applier = EntryApplier::new(self.ledger, &mut silent);
         applier.take_over_all(&items, &texts);
-        if self.format >= Formats::DEFINITIONS_FROM {
+        if applier.ledger.rules.repeats_changes {
             self.changed_sales.append(&mut applier.changed_sales);
         }
         self.ledger.restore.catalogue.is_recorded = is_recorded;
@@ -94,14 +93,14 @@ impl<'a> EntryApplier<'a> {
         let sequence = self.ledger.sequence;
         let mut start = 0;
         let mut is_full = false;
-        let has_tiers = self.format >= Formats::LASTING_ORDERS_FROM;
+        let has_tiers = self.ledger.rules.repeats_admissions;
         let is_tier = |item: &TakeOverItem| has_tiers && item.is_tier();
         for row in items.chunk_by(|item, next| item.is_followed_by(next) || is_tier(next)) {
             let (run, tiers) =
                 row.split_at(row.iter().position(is_tier).unwrap_or(row.len()).max(1));
             self.texts = texts.get(start).copied().unwrap_or_default();
             self.texts.round = &[];
-            if self.format >= Formats::DROPS_FROM {
+            if self.ledger.rules.repeats_drops {
                 self.lost_rounds =
                     LostRounds::new(run, texts.get(start..).unwrap_or_default(), at.time_ms);
             }
@@ -122,7 +121,7 @@ impl<'a> EntryApplier<'a> {
             let answer = match result {
                 Ok((has_changed, is_split)) => Answer::taken_over(at, has_changed, is_split)
                     .with_guessed_round(self.lost_rounds.has_guessed),
-                Err(refusal) if self.format < Formats::SETTLED_TAKEOVERS_FROM => refusal,
+                Err(refusal) if !self.ledger.rules.settled_takeovers => refusal,
                 Err(refusal) => refusal.with_position(at),
             };
             is_full = answer.status() == Some(Status::Full);
@@ -143,11 +142,11 @@ impl<'a> EntryApplier<'a> {
         let high = self.ledger.restore.gap_end().saturating_sub(portions.into());
         if !self.ledger.is_paused() {
             return Err(Answer::status_only(self.at, Status::WrongPhase));
-        } else if first.is_change() && self.format >= Formats::DEFINITIONS_FROM {
+        } else if first.is_change() && self.ledger.rules.repeats_changes {
             return self.take_over_change(first).map(|changed| (changed, false));
         } else if first.id().0 == 0 {
             return Err(self.invalid_id_answer());
-        } else if first.is_listed() && self.format >= Formats::LISTED_ORDERS_FROM {
+        } else if first.is_listed() && self.ledger.rules.listed_orders {
             return self.take_over_listed(run);
         } else if first.sequence() > high {
             return Err(Answer::invalid(
@@ -205,8 +204,8 @@ impl<'a> EntryApplier<'a> {
         let whole = ReturnItem::new(first.id(), order, Some(first.user()))
             .with_terms(terms.is_written_off, terms.keeps_limit);
         // A return of parts begins with components.
-        let has_parts = first.is_drawn() && self.format >= Formats::REPLACEMENTS_FROM;
-        let is_mixed = has_parts && self.format >= Formats::LASTING_ORDERS_FROM;
+        let has_parts = first.is_drawn() && self.ledger.rules.returns_parts;
+        let is_mixed = has_parts && self.ledger.rules.mixed_returns;
         let named = if is_mixed { named_portions(run, TakeOverItem::is_drawn) } else { run };
         let ordered = named.iter().filter(|item| is_mixed || item.is_drawn() == has_parts);
         let items: Vec<_> =

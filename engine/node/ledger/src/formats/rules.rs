@@ -1,0 +1,112 @@
+//! The rules that older formats lack, each with the first format that has it.
+//!
+//! Deliberately not here: the format that a command needs (`command::format_min`).
+
+macro_rules! rules {
+    ($(#[$doc:meta])+ $name:ident; $($(#[$meaning:meta])+ $rule:ident: $first:literal,)+) => {
+        $(#[$doc])+
+        #[derive(Clone, Copy, Debug, Default)]
+        pub(crate) struct $name {
+            $($(#[$meaning])+ pub(crate) $rule: bool,)+
+        }
+
+        impl $name {
+            #[inline]
+            pub(crate) const fn of(format: u8) -> Self {
+                Self { $($rule: format >= $first,)+ }
+            }
+        }
+    };
+}
+
+rules! {
+    /// An entry is applied under the rules of its format, on every node and in every replay.
+    Rules;
+    /// An id whose time is not plausible has no time.
+    random_ids: 2,
+    /// Waiting users and tiers are protected: see "Honest buyers" in `docs/reference/line.md`.
+    protects_buyers: 2,
+    /// No eviction or `NotOpen` ends a single-use ticket.
+    single_use_tickets: 2,
+    /// A product can forbid late confirms.
+    late_confirm_setting: 2,
+    /// A consumer group can ask for each `EventType`.
+    all_event_types: 2,
+    /// A new product records that names exist, even if it has none.
+    named_products: 2,
+    /// A product knows the time of its last folded order.
+    dated_folding: 2,
+    /// A folded order leaves a purchase record, and returns rely on it.
+    purchase_records: 3,
+    /// A takeover accepts the orders of a shop's own list.
+    listed_orders: 3,
+    /// A restored ledger repeats the lost changes of the catalogue, in any order with orders.
+    repeats_changes: 3,
+    /// A change shortens a hold that is too long for a new item.
+    shortening_changes: 3,
+    /// A pool remembers how far its events were delivered.
+    pool_deliveries: 3,
+    /// A line keeps the place of each claim, takes all tiers, and closes with its products.
+    keeps_places: 3,
+    /// In a ledger that is older than names, a new text with leading zeros is a number.
+    padded_numbers: 3,
+    /// A reserve and a basket of one item get the same decision.
+    one_admission: 3,
+    /// The end of a pause starts a ban sweep.
+    resume_sweeps_bans: 3,
+    /// The old time of a row that was taken over affects neither its refusal nor a later count.
+    settled_takeovers: 3,
+    /// A new buyer total gets the start of the newest import.
+    dated_totals: 3,
+    /// A part of a bundle can come back alone.
+    returns_parts: 3,
+    /// A takeover follows moved holds and transfers.
+    repeats_new_owners: 3,
+    /// A new dead letter lacks the texts of a forgotten user.
+    forgets_in_dead_letters: 3,
+    /// A return can mix parts and items.
+    mixed_returns: 4,
+    /// An exchange needs the keys of a sale that it adds to.
+    exchanges_need_keys: 4,
+    /// The forgetting of a user follows moved holds, and a limit can keep its count.
+    thorough_forgetting: 4,
+    /// The ban of a key checks its secret.
+    bans_check_secret: 4,
+    /// A takeover repeats tiers, and ends the turns of buyers.
+    repeats_admissions: 4,
+    /// A takeover repeats drops, rounds and capacities.
+    repeats_drops: 4,
+    /// A line forgives absences, and gives tickets at once.
+    forgives_absences: 4,
+    /// A filter has the forgotten orders, and the [`LastingRules`] begin.
+    lasting_orders: 4,
+    /// A restored line accepts the places that were given after its backup.
+    takes_lost_places: 5,
+    /// A takeover keeps the start and the end of each hold.
+    repeats_hold_times: 5,
+    /// The single-use ticket of a cart has an event, which a takeover repeats.
+    repeats_ticket_uses: 5,
+    /// A drop that is removed leaves its name.
+    ended_drops: 5,
+    /// A command that ends a trial never moves its end to a later time.
+    keeps_trial_ends: 5,
+}
+
+impl Rules {
+    /// For a decision without a log entry.
+    pub(crate) const LATEST: Self = Self::of(u8::MAX);
+}
+
+rules! {
+    /// The rules that stay after one entry has had them, also for queries and for older entries.
+    /// The state remembers this only of format 4.
+    LastingRules;
+    /// The id of an order can name a cart.
+    carts: 4,
+    /// The refusal of a limit says when it renews.
+    tells_renewals: 4,
+    /// A recorded catalogue has events for tiers and moved tickets.
+    records_admissions: 4,
+    /// An order without its name and its note counts as forgotten, even if it has new keys.
+    sees_lost_words: 4,
+}
