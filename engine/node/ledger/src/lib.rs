@@ -25,7 +25,7 @@
 //! - `lines`: the waiting rooms of sales
 //! - `drops`: sales with quotas, rounds and draws of their own
 //! - [`groups`]: consumer groups and their cursors
-//! - `restore`: the pause and the takeover after a restore; `lost_rounds`: the stamps of its rows
+//! - `restore`: the pause and the takeover after a restore; `lost_rounds`: the labels of its rows
 //! - `lossless`: the move into a new cluster that lacks nothing
 //! - `old_formats`: what only old entries run, and the step from their state to newer rules
 //! - [`running_entry`]: what a panic hook can learn about the entry
@@ -81,8 +81,8 @@ use std::sync::Arc;
 use sluice_protocol::response::LedgerPosition;
 
 use buyers::bans::BanTable;
-use buyers::quota::Quotas;
 use buyers::sale_sums::SaleSums;
+use buyers::unit_counts::UnitCounts;
 use catalogue::grace::GracePeriod;
 use catalogue::product_table::ProductTable;
 use catalogue::sales::SaleTable;
@@ -94,7 +94,7 @@ use keys::KeyState;
 use lifetime::expiry::DeadlineIndex;
 use lifetime::purchases::PurchaseIndex;
 use lines::LineTable;
-use management::count::SalesHistory;
+use management::count::SoldHistory;
 use orders::extension::EarlierHoldTimes;
 use records::id_horizon::IdHorizon;
 use records::table::OutcomeRecords;
@@ -105,7 +105,7 @@ use self::buyers::tallies::Tallies;
 use self::drops::DropTable;
 use crate::fault::mutant;
 use crate::formats::{Formats, Rules};
-use crate::records::forgotten::ForgottenSales;
+use crate::records::forgotten::ForgottenOrders;
 use crate::tables::hash_key::HashKey;
 
 pub use buyers::padded_users::PaddedUsers;
@@ -139,7 +139,7 @@ pub struct Ledger {
     grace: GracePeriod,
     horizon: IdHorizon,
     /// `None` before the first entry with [`Rules::lasting_orders`].
-    forgotten: Option<ForgottenSales>,
+    forgotten: Option<ForgottenOrders>,
     /// The oldest format whose rules can continue from this state. An image keeps it as its format.
     format_min: u8,
     /// The rules of the present or the last entry, which are the same on all replicas. An image
@@ -148,11 +148,11 @@ pub struct Ledger {
     sequence: u64,
     records: OutcomeRecords,
     products: ProductTable,
-    quotas: Quotas,
+    unit_counts: UnitCounts,
     sale_sums: SaleSums,
     deadlines: DeadlineIndex,
     earlier_hold_times: EarlierHoldTimes,
-    sales_history: SalesHistory,
+    sold_history: SoldHistory,
     purchases: PurchaseIndex,
     groups: ConsumerGroups,
     sales: SaleTable,
@@ -205,11 +205,11 @@ impl Ledger {
             sequence: 0,
             records: OutcomeRecords::with_capacity(records, hash_key),
             products: ProductTable::new(hash_key),
-            quotas: Quotas::with_capacity(records, hash_key),
+            unit_counts: UnitCounts::with_capacity(records, hash_key),
             sale_sums: SaleSums::new(hash_key),
             deadlines: DeadlineIndex::default(),
             earlier_hold_times: EarlierHoldTimes::default(),
-            sales_history: SalesHistory::default(),
+            sold_history: SoldHistory::default(),
             purchases: PurchaseIndex::default(),
             groups: ConsumerGroups::default(),
             sales: SaleTable::default(),

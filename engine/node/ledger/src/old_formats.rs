@@ -10,7 +10,7 @@ use crate::command::ReserveCommand;
 use crate::demand::ItemRefusal;
 use crate::entry_applier::EntryApplier;
 use crate::formats::{Formats, LastingRules, Rules};
-use crate::records::forgotten::ForgottenSales;
+use crate::records::forgotten::ForgottenOrders;
 
 impl EntryApplier<'_> {
     /// In formats 1 and 2, the promises of a line are the last check of a reserve, and no hold
@@ -30,13 +30,13 @@ impl Ledger {
     /// Sets the rules of an entry, and adds the state that they need and older ones have left out.
     pub(crate) fn adopt_rules(&mut self, rules: Rules) {
         self.rules = rules;
-        if rules.dated_folding && !self.sales_history.is_dated {
-            self.date_folded_sales();
+        if rules.dated_folding && !self.sold_history.is_dated {
+            self.date_folded_orders();
         }
         if rules.lasting_orders && self.forgotten.is_none() {
             let has_unlisted = self.purchases.has_forgotten_orders;
             let unlisted_ms = if has_unlisted { self.remembers_all_from_ms() } else { 0 };
-            self.forgotten = Some(ForgottenSales::new(unlisted_ms));
+            self.forgotten = Some(ForgottenOrders::new(unlisted_ms));
         }
     }
 
@@ -45,12 +45,12 @@ impl Ledger {
         LastingRules::of(if self.forgotten.is_some() { Formats::LASTING_ORDERS_FROM } else { 1 })
     }
 
-    /// Gives a time to the sales that an older format has folded without one. None of them is newer
-    /// than a sale that still has a record.
+    /// Gives a time to the paid orders that an older format has folded without one. None of them is
+    /// newer than a paid order that still has a record.
     #[cold]
-    pub(crate) fn date_folded_sales(&mut self) {
+    pub(crate) fn date_folded_orders(&mut self) {
         let oldest = self.records.list_heads.confirmed.first(&self.records.rows);
-        let unfolded_ms = oldest.map_or(self.now_ms, |sale| sale.time_ms).saturating_add(1);
+        let unfolded_ms = oldest.map_or(self.now_ms, |paid| paid.time_ms).saturating_add(1);
         for slot in 0..self.products.len() {
             let product = self.products.get(slot);
             let has_time = product.extras.as_ref().is_some_and(|extras| extras.unfolded_ms > 0);
@@ -59,6 +59,6 @@ impl Ledger {
                 product.extras.get_or_insert_default().unfolded_ms = unfolded_ms;
             }
         }
-        self.sales_history.is_dated = true;
+        self.sold_history.is_dated = true;
     }
 }

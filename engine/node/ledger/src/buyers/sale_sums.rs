@@ -3,7 +3,8 @@
 //!
 //! A product that has buyers can come under a limit or leave it, but its units cannot move to
 //! another sum in one step. Until they have moved, the product is a *stray*, whose units each check
-//! adds or subtracts. A *pass* moves them: after each entry, it reads some shards of the quotas.
+//! adds or subtracts. A *pass* moves them: after each entry, it reads some shards of the unit
+//! counts.
 //!
 //! The sums are not part of an image, and loading one builds them without strays. So nodes can
 //! differ in their strays, but not in their results.
@@ -12,7 +13,7 @@ use std::collections::{BTreeMap, BTreeSet};
 use std::mem::take;
 
 use crate::Ledger;
-use crate::buyers::quota::{QUOTA_SHARDS, Quotas};
+use crate::buyers::unit_counts::{COUNT_SHARDS, UnitCounts};
 use crate::catalogue::product::LedgerProduct;
 use crate::catalogue::sales::NO_SALE;
 use crate::settings::PRODUCTS_MAX;
@@ -22,16 +23,16 @@ use crate::tables::hash_key::HashKey;
 /// the sale in the place of a user. So the net threads see which sums are incomplete.
 pub(crate) const NO_SUM: u32 = 0;
 
-/// A pass reads this many quotas after one entry, and [`QUOTAS_PER_STRAY`] more for each product
-/// that it moves. Many strays make each reserve slow, so a short pass then matters more than a
-/// short entry.
-const QUOTAS_PER_ENTRY: usize = 16_384;
-const QUOTAS_PER_STRAY: usize = 64;
+/// A pass reads this many unit counts after one entry, and [`COUNTS_PER_STRAY`] more for each
+/// product that it moves. Many strays make each reserve slow, so a short pass then matters more
+/// than a short entry.
+const COUNTS_PER_ENTRY: usize = 16_384;
+const COUNTS_PER_STRAY: usize = 64;
 
 /// The sums of all sales, and the state of the pass.
 pub(crate) struct SaleSums {
     /// It has the [`sum_key`] of a sale in the place of a product's slot.
-    pub(crate) table: Quotas,
+    pub(crate) table: UnitCounts,
     /// The part of a sum that does not fit into the table, by user and key.
     excess: BTreeMap<(u64, u32), u64>,
     /// A sale, and the slot of a product that its sums lack or should lack.
@@ -40,14 +41,14 @@ pub(crate) struct SaleSums {
     waiting: BTreeSet<u32>,
     /// The slots of the products that the current pass moves.
     moving: Vec<u32>,
-    /// The first shard of the quotas that the current pass has not read.
+    /// The first shard of the unit counts that the current pass has not read.
     next_shard: usize,
 }
 
 impl SaleSums {
     pub(crate) fn new(hash_key: HashKey) -> Self {
         Self {
-            table: Quotas::with_capacity(0, hash_key),
+            table: UnitCounts::with_capacity(0, hash_key),
             excess: BTreeMap::new(),
             strays: BTreeSet::new(),
             waiting: BTreeSet::new(),
@@ -94,7 +95,7 @@ impl SaleSums {
         for sale in after {
             if sale != NO_SALE && self.strays.insert((sale, slot)) {
                 let fits = self.table.add(sale, NO_SUM, 1).is_ok();
-                assert!(fits, "a sale has fewer strays than a quota can have units");
+                assert!(fits, "a sale has fewer strays than a unit count can have units");
             }
         }
         for sale in before {
@@ -119,9 +120,9 @@ impl Ledger {
             let counts = self.products.get(slot).limiting_sale() == sale;
             let is_summed = u64::from(self.sum_with(user, slot)) == sale;
             if counts && !is_summed {
-                units += self.quotas.units(user, slot);
+                units += self.unit_counts.units(user, slot);
             } else if is_summed && !counts {
-                units -= self.quotas.units(user, slot);
+                units -= self.unit_counts.units(user, slot);
             }
         }
         units
@@ -142,7 +143,7 @@ impl Ledger {
     pub(crate) fn sum_with(&self, user: u64, slot: u32) -> u32 {
         let LedgerProduct { summed_sale, next_summed_sale, .. } = *self.products.get(slot);
         let has_moved = summed_sale != next_summed_sale
-            && self.quotas.shard_of(user, slot) < self.sale_sums.next_shard;
+            && self.unit_counts.shard_of(user, slot) < self.sale_sums.next_shard;
         if has_moved { next_summed_sale } else { summed_sale }
     }
 
@@ -170,11 +171,11 @@ impl Ledger {
                 self.sale_sums.moving.push(slot);
             }
         }
-        let mut quotas_left = QUOTAS_PER_ENTRY + QUOTAS_PER_STRAY * self.sale_sums.moving.len();
-        while quotas_left > 0 && self.sale_sums.next_shard < QUOTA_SHARDS {
-            quotas_left = quotas_left.saturating_sub(self.move_next_shard());
+        let mut counts_left = COUNTS_PER_ENTRY + COUNTS_PER_STRAY * self.sale_sums.moving.len();
+        while counts_left > 0 && self.sale_sums.next_shard < COUNT_SHARDS {
+            counts_left = counts_left.saturating_sub(self.move_next_shard());
         }
-        if self.sale_sums.next_shard == QUOTA_SHARDS {
+        if self.sale_sums.next_shard == COUNT_SHARDS {
             self.sale_sums.next_shard = 0;
             for slot in take(&mut self.sale_sums.moving) {
                 self.change_summed(slot, |it| it.summed_sale = it.next_summed_sale);
@@ -182,24 +183,24 @@ impl Ledger {
         }
     }
 
-    /// Builds the sums from the quotas of a loaded image, whose products have their keys.
+    /// Builds the sums from the unit counts of a loaded image, whose products have their keys.
     pub(crate) fn build_sale_sums(&mut self) {
         if self.products.rows.iter().all(|product| product.summed_sale == NO_SUM) {
             return;
         }
         let summed = |(user, slot, units)| (user, self.products.get(slot).summed_sale, units);
-        let amounts = self.quotas.iter().map(summed).filter(|(_, key, _)| *key != NO_SUM);
+        let amounts = self.unit_counts.iter().map(summed).filter(|(_, key, _)| *key != NO_SUM);
         let too_large = self.sale_sums.table.add_all(amounts).err().unwrap_or_default();
         for (user, key, units) in too_large {
             self.sale_sums.add(user, key, units);
         }
     }
 
-    /// Returns the number of quotas that it has read.
+    /// Returns the number of unit counts that it has read.
     fn move_next_shard(&mut self) -> usize {
         let sums = &mut self.sale_sums;
         let mut read = 0;
-        for (user, slot, units) in self.quotas.iter_shard(sums.next_shard) {
+        for (user, slot, units) in self.unit_counts.iter_shard(sums.next_shard) {
             let product = self.products.get(slot);
             if product.summed_sale != product.next_summed_sale {
                 sums.add(user, product.next_summed_sale, units);

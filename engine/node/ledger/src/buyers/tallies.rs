@@ -1,14 +1,14 @@
 //! Tallies: what each user and each key has in one *scope*, which is a round of a drop, or a period
 //! of one of its limits.
 //!
-//! Unlike quotas, tallies are part of an image. So they do not depend on whether an order is folded
-//! or forgotten, and they end with their scope: a sweep then removes them.
+//! Unlike unit counts, tallies are part of an image. So they do not depend on whether an order is
+//! folded or forgotten, and they end with their scope: a sweep then removes them.
 //!
 //! Deliberately not here: the scopes, and the limits (`drops`).
 
 use rkyv::{Archive, Deserialize, Serialize};
 
-use super::quota::Quotas;
+use super::unit_counts::UnitCounts;
 use crate::settings::{FORGOTTEN_PER_ENTRY_MAX, PRODUCTS_MAX};
 use crate::tables::chunked_table::ChunkedTable;
 use crate::tables::hash_key::HashKey;
@@ -40,7 +40,7 @@ pub(crate) fn alias(user: u64, subject: u64) -> u64 {
     user ^ subject.wrapping_add(1).wrapping_mul(SPREAD)
 }
 
-/// The key of a tally in a table of quotas, which has 20 bits for the scope.
+/// The key of a tally in a table of unit counts, which has 20 bits for the scope.
 #[inline]
 pub(crate) fn tally_key(scope: u32, holder: u64) -> (u64, u32) {
     let cycle = u64::from(scope) / PRODUCTS_MAX as u64;
@@ -51,7 +51,7 @@ pub(crate) fn tally_key(scope: u32, holder: u64) -> (u64, u32) {
 pub(crate) struct Tallies {
     pub(crate) rows: ChunkedTable<Tally, TALLIES_PER_CHUNK>,
     /// It has the slot of each row plus 1 in the place of units. Net threads read it too.
-    pub(crate) slots: Quotas,
+    pub(crate) slots: UnitCounts,
     /// The sweep has yet to read the rows before this one.
     pub(crate) unswept: u32,
 }
@@ -64,7 +64,11 @@ impl Tally {
 
 impl Tallies {
     pub(crate) fn new(hash_key: HashKey) -> Self {
-        Self { rows: ChunkedTable::new(), slots: Quotas::with_capacity(0, hash_key), unswept: 0 }
+        Self {
+            rows: ChunkedTable::new(),
+            slots: UnitCounts::with_capacity(0, hash_key),
+            unswept: 0,
+        }
     }
 
     pub(crate) fn memory_bytes(&self) -> u64 {
@@ -179,7 +183,7 @@ impl Tallies {
         let (key, part) = tally_key(tally.scope, tally.holder);
         let slot = self.rows.push(tally);
         let fits = self.slots.add(key, part, u64::from(slot) + 1).is_ok();
-        assert!(fits, "a quota can have more units than a table has rows");
+        assert!(fits, "a unit count can have more units than a table has rows");
     }
 
     /// The last row takes the place of the removed one.

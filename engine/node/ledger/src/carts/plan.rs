@@ -158,11 +158,11 @@ impl Ledger {
     #[inline]
     fn closed_answer(&self, request: CartRequest<'_>, cart: &FoundCart<'_>) -> Option<Answer> {
         let order = cart.last.as_ref().filter(|order| order.state == Confirmed)?;
-        let sale = self.records.get(order.head);
+        let paid = self.records.get(order.head);
         let CartTerms { stamp, is_time, .. } = request.terms();
-        // Before the folding, the caller's clock can be further behind than the sale is old.
-        let precedes_sale = sale.is_purchase() && stamp / 1000 <= sale.time_ms;
-        if is_time && !precedes_sale {
+        // Before the folding, the caller's clock can be further behind than the paid order is old.
+        let precedes_payment = paid.is_purchase() && stamp / 1000 <= paid.time_ms;
+        if is_time && !precedes_payment {
             return None;
         }
         let answer = match self.is_order_of(order, request) {

@@ -39,7 +39,7 @@ impl Ledger {
     }
 
     /// Call it after a record with this text as its id was freed. `sold_ms` is the time of its
-    /// sale, if it was one.
+    /// payment, if it was paid.
     pub(crate) fn release_cart(&mut self, order_name: &[u8], sold_ms: Option<u64>) {
         let Some((name, number)) = split_cart_order_id(order_name) else { return };
         if number == u16::MAX || !self.lasting_rules().carts || self.knows_order(name, number) {

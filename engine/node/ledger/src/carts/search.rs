@@ -88,8 +88,8 @@ impl Ledger {
         Err(InvalidCause::CartOrders.answer(self.position(), u16::MAX.into()))
     }
 
-    /// Whether the cart has had a hold after this sale. The hold can be forgotten long before the
-    /// sale, which must not pass for its payment.
+    /// Whether the cart has had a hold after this paid order. The hold can be forgotten long before
+    /// the paid order, which must not pass for its payment.
     fn has_moved_on(&self, cart: &FoundCart<'_>, number: u16, sold_ms: u64) -> bool {
         if cart.row_slot.is_none() {
             return self.forgotten.as_ref().is_some_and(|it| it.may_contain(cart.row.key));

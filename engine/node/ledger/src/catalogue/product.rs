@@ -4,7 +4,7 @@
 //! `free + held + sold = stock`. This assertion guards the main promise of Sluice, so it is active
 //! in all builds.
 //!
-//! Deliberately not here: the rules for changes, and the units of each user (`quota`).
+//! Deliberately not here: the rules for changes, and the units of each user (`unit_counts`).
 
 use rkyv::with::Skip;
 use rkyv::{Archive, Deserialize, Serialize};
@@ -39,7 +39,7 @@ pub(crate) struct ProductExtras {
     pub(crate) shortfall: u64,
     /// The moment of the last count. 0 if there was none.
     pub(crate) counted_ms: u64,
-    /// No sale from this time on is folded. Format 1 folds sales without setting it.
+    /// No paid order from this time on is folded. Format 1 folds paid orders without setting it.
     pub(crate) unfolded_ms: u64,
     /// The sold units that have come back, and those among them whose orders are folded.
     pub(crate) returned: u64,
@@ -83,7 +83,7 @@ pub(crate) struct LedgerProduct {
     /// Whether units were folded without a buyer total. If so, the ledger no longer knows how many
     /// units each user has, and refuses to set a per-user limit.
     pub(crate) has_forgotten_buyers: bool,
-    #[rkyv(with = StoredFoldedSales)]
+    #[rkyv(with = StoredFoldedOrders)]
     pub(crate) folded: FoldedSales,
     /// The id of its sale, or [`NO_SALE`](crate::catalogue::sales::NO_SALE).
     pub(crate) sale: u64,
@@ -113,7 +113,7 @@ pub(crate) struct LedgerProduct {
 /// The layout of [`FoldedSales`] in an image.
 #[derive(Archive, Serialize, Deserialize)]
 #[rkyv(remote = FoldedSales)]
-pub(crate) struct StoredFoldedSales {
+pub(crate) struct StoredFoldedOrders {
     reservations: u64,
     units: u64,
     hash: u128,
@@ -121,9 +121,10 @@ pub(crate) struct StoredFoldedSales {
     last_sequence: u64,
 }
 
-impl From<StoredFoldedSales> for FoldedSales {
-    fn from(stored: StoredFoldedSales) -> Self {
-        let StoredFoldedSales { reservations, units, hash, first_sequence, last_sequence } = stored;
+impl From<StoredFoldedOrders> for FoldedSales {
+    fn from(stored: StoredFoldedOrders) -> Self {
+        let StoredFoldedOrders { reservations, units, hash, first_sequence, last_sequence } =
+            stored;
         Self { reservations, units, hash, first_sequence, last_sequence }
     }
 }
@@ -377,17 +378,17 @@ impl LedgerProduct {
     }
 
     /// Adds a confirmed reservation to the folded sums. Its units stay sold.
-    pub(crate) fn fold(&mut self, sale: &OutcomeRecord) {
+    pub(crate) fn fold(&mut self, paid: &OutcomeRecord) {
         let hash = reservation_hash(
-            sale.id.into(),
+            paid.id.into(),
             self.id.into(),
-            sale.user.into(),
-            sale.quantity,
-            sale.state(),
+            paid.user.into(),
+            paid.quantity,
+            paid.state(),
         );
-        self.folded.add(sale.quantity, hash, sale.sequence);
-        if sale.returned_units() > 0 {
-            self.extras.get_or_insert_default().returned_folded += u64::from(sale.returned_units());
+        self.folded.add(paid.quantity, hash, paid.sequence);
+        if paid.returned_units() > 0 {
+            self.extras.get_or_insert_default().returned_folded += u64::from(paid.returned_units());
         }
     }
 

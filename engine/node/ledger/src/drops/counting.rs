@@ -68,7 +68,7 @@ impl EntryApplier<'_> {
 
     /// Counts the confirm of the portion in this slot, which is held or has expired.
     #[inline]
-    pub(crate) fn count_sale(&mut self, slot: u32, has_expired: bool) {
+    pub(crate) fn count_payment(&mut self, slot: u32, has_expired: bool) {
         let round = self.ledger.round_of(slot);
         let Some(portion) = self.ledger.round_portion(slot, round) else { return };
         if has_expired {

@@ -3,7 +3,7 @@
 //!
 //! A drop adds to the ledger, and replaces nothing. Its orders are ordinary orders of ordinary
 //! products, so the counters of a product alone guard its stock. Each portion has its round among
-//! its texts, which is its *stamp*. A drop also has an ordinary sale, for its tickets, its rates
+//! its texts, which is its *label*. A drop also has an ordinary sale, for its tickets, its rates
 //! and its line. The ledger keeps this sale equal to the present round.
 //!
 //! - `table`: drops and rounds, as the ledger stores them; `sections`: as an image has them

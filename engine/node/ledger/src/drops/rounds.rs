@@ -65,7 +65,7 @@ impl Ledger {
         self.drops.wakes.insert((wakes_ms, sale));
     }
 
-    /// Removes a drop with its results. Its orders keep their stamps.
+    /// Removes a drop with its results. Its orders keep their labels.
     pub(crate) fn remove_drop(&mut self, sale: u64) {
         self.replace_offers(sale, Arc::new(DropOffers::new()));
         let drop = self.drops.drops.remove(&sale).expect("the sale is a drop");
@@ -125,7 +125,7 @@ impl Ledger {
             if !present.has_begun {
                 self.drops.rounds_by_name.remove(&earlier_name);
                 self.drops.rounds_by_name.insert(name, number);
-                self.drops.round_mut(number).stamp = name.to_text();
+                self.drops.round_mut(number).label = name.to_text();
             } else if times.opens_ms < present.closes_ms || times.opens_ms == NEVER {
                 return number;
             }

@@ -185,7 +185,7 @@ impl Ledger {
         }
         for _ in 0..summary.rounds {
             let round = Arc::<LedgerRound>::from_packed(values.next()?)?;
-            table.rounds_by_name.insert(DropRound::from_text(&round.stamp)?, round.number);
+            table.rounds_by_name.insert(DropRound::from_text(&round.label)?, round.number);
             table.rounds.insert(round.number, round);
         }
         for _ in 0..summary.drafts {

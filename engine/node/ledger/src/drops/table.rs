@@ -82,7 +82,7 @@ packed! {
         pub(crate) number: u32,
         pub(crate) sale: u64,
         /// Its name as the text that its portions have.
-        pub(crate) stamp: Vec<u8>,
+        pub(crate) label: Vec<u8>,
         /// The start of its presale.
         pub(crate) begins_ms: u64,
         pub(crate) opens_ms: u64,
@@ -166,7 +166,7 @@ impl LedgerDrop {
 
 impl LedgerRound {
     pub(crate) fn name(&self) -> DropRound {
-        DropRound::from_text(&self.stamp).expect("the stamp was checked when the round was loaded")
+        DropRound::from_text(&self.label).expect("the label was checked when the round was loaded")
     }
 
     pub(super) fn times(&self) -> RoundTimes {
@@ -223,7 +223,7 @@ impl DropTable {
         let round = LedgerRound {
             number,
             sale,
-            stamp: name.to_text(),
+            label: name.to_text(),
             begins_ms: NEVER,
             opens_ms: NEVER,
             closes_ms: NEVER,

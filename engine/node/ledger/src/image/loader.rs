@@ -149,10 +149,10 @@ impl Ledger {
         self.check_lists()?;
         self.check_counters()?;
         self.finish_products()?;
-        self.load_sales_history();
+        self.load_sold_history();
         self.load_purchases();
         self.finish_access_rules(header)?;
-        self.load_sale_quotas();
+        self.load_sale_sums();
         Ok(())
     }
 
@@ -327,15 +327,15 @@ impl Ledger {
         Ok(())
     }
 
-    /// Builds the id table and the quotas from the loaded rows.
+    /// Builds the id table and the unit counts from the loaded rows.
     fn build_tables(&mut self, join: Join) -> Result<(), ImageError> {
-        let quotas = &mut self.quotas;
+        let unit_counts = &mut self.unit_counts;
         let (rows, mut index_ids) = self.records.rows_and_index_job();
         let mut are_ids_unique = false;
         let mut has_overflow = false;
         join(&mut || are_ids_unique = index_ids(), &mut || {
             let amounts = rows.iter().map(|row| (row.user, row.product, row.user_units()));
-            has_overflow = quotas.add_all(amounts.filter(|(.., units)| *units > 0)).is_err();
+            has_overflow = unit_counts.add_all(amounts.filter(|(.., units)| *units > 0)).is_err();
         });
         match (are_ids_unique, has_overflow) {
             (false, _) => Err(Damaged("two records have the same id")),

@@ -5,7 +5,7 @@
 //! 1 1 kind       1 header (exactly one, first), 2 products, 3 records, 4 consumer groups,
 //!                5 sales, 6 bans, 7 lines, 8 maximum ages of holds, 9 return terms,
 //!                10 names with leading zeros, 11 limits for keys, 12 moved places,
-//!                13 forgotten sales, 14 drops, 15 their tallies
+//!                13 forgotten orders, 14 drops, 15 their tallies
 //! 2 1 appendix   1 if the archive is followed by an appendix and its length (4 bytes), else 0
 //! 3 1 reserved   zero
 //! 4 4 length     bytes after these twelve
@@ -14,7 +14,7 @@
 //! ```
 //!
 //! The order of the sections is: header, sales, limits for keys, lines, moved places, products,
-//! records, forgotten sales, bans, drops, tallies, consumer groups.
+//! records, forgotten orders, bans, drops, tallies, consumer groups.
 //! If a product has a maximum age of holds, its section is followed by the ages of all its rows.
 //! Their return terms and queues of purchases follow in the same way.
 //!
@@ -72,7 +72,7 @@ use crate::groups::ConsumerGroups;
 use crate::image::digest::fold_digest;
 use crate::keys::KeySection;
 use crate::lines::{LineRow, MovedPlace};
-use crate::records::forgotten::{ForgottenSales, ForgottenSection};
+use crate::records::forgotten::{ForgottenOrders, ForgottenSection};
 use crate::records::id_horizon::IdHorizon;
 use crate::records::list::RECORDS_PER_CHUNK;
 use crate::records::row::OutcomeRecord;
@@ -154,7 +154,7 @@ pub struct Image {
     ban_texts: TextTable<BANS_PER_CHUNK>,
     lines: Vec<LineRow>,
     keys: Option<KeySection>,
-    forgotten: Option<ForgottenSales>,
+    forgotten: Option<ForgottenOrders>,
     moved_places: Vec<MovedPlace>,
     drops: FrozenDrops,
     tallies: Vec<FrozenChunk<Tally>>,
@@ -361,7 +361,7 @@ fn no_texts() -> TextTable<1> {
 fn forgotten_sections(
     format: u8,
     index: u64,
-    forgotten: Option<ForgottenSales>,
+    forgotten: Option<ForgottenOrders>,
 ) -> impl Iterator<Item = Vec<u8>> {
     let lacks_filter = forgotten.is_none() && format >= Formats::LASTING_ORDERS_FROM;
     let sections = forgotten.into_iter().flat_map(move |it| it.sections(index));

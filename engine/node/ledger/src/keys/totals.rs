@@ -1,5 +1,5 @@
-//! The units of keys. Those of holds and sales follow from the texts of their records. Those of
-//! folded orders are in *key totals*, which are buyer totals with ids of their own.
+//! The units of keys. Those of holds and paid orders follow from the texts of their records. Those
+//! of folded orders are in *key totals*, which are buyer totals with ids of their own.
 //!
 //! Folding must never lack space. So each key of a reservation counts as one record from the start.
 //! The total of a period is freed at its end, so a daily limit needs no more memory each day.
@@ -29,7 +29,7 @@ impl EntryApplier<'_> {
         if self.ledger.records.key_rows > 0 && units > 0 {
             self.for_keys(slot, |applier, key, product| {
                 let fits = applier.add_user_units(key, product, units);
-                assert!(fits, "the quotas were checked");
+                assert!(fits, "the unit counts were checked");
             });
         }
     }
@@ -141,16 +141,16 @@ impl Ledger {
         self.keys.total_ends.retain(|(_, slot)| self.records.get(*slot).product != product);
     }
 
-    /// Whether the quotas of these keys can count further units of a product.
+    /// Whether the unit counts of these keys can count further units of a product.
     pub(crate) fn can_add_key_units(&self, keys: &[BuyerKey], product: u32, units: u64) -> bool {
         // A user can have the number of a key.
         let most = units * (keys.len() as u64 + 1);
-        keys.iter().all(|key| self.quotas.can_add(key.number().0, product, most))
+        keys.iter().all(|key| self.unit_counts.can_add(key.number().0, product, most))
     }
 
     /// Counts the keys of a loaded image. Returns `false` if one has too many units.
     pub(crate) fn load_keys(&mut self) -> bool {
-        let Self { records, products, quotas, keys, .. } = self;
+        let Self { records, products, unit_counts, keys, .. } = self;
         let rows = || (0..).zip(records.rows.iter());
         let ends = rows().filter(|(_, row)| row.is_key_total() && row.quantity != 0);
         let ends = ends.filter(|(_, row)| !products.get(row.product).retired);
@@ -159,6 +159,6 @@ impl Ledger {
         let amounts = counted.flat_map(|(slot, row)| {
             records.keys_of(slot).iter().map(|key| (key.number().0, row.product, row.user_units()))
         });
-        quotas.add_all(amounts).is_ok()
+        unit_counts.add_all(amounts).is_ok()
     }
 }

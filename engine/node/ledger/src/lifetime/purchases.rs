@@ -87,12 +87,12 @@ impl EntryApplier<'_> {
     /// turn, each before its row is freed.
     pub(crate) fn purchase_of(&mut self, slot: u32) -> Option<NewPurchase> {
         let ledger = &mut *self.ledger;
-        let sale = *ledger.records.get(slot);
+        let paid = *ledger.records.get(slot);
         let link = ledger.link_of(slot);
         if link.line() == 1 {
             let keeps_records = ledger.rules.purchase_records;
-            let queue = ledger.queue_of_sale(slot);
-            let has_time_left = ledger.period_end_ms(queue, &sale) > ledger.cutoff_ms();
+            let queue = ledger.queue_of_sold(slot);
+            let has_time_left = ledger.period_end_ms(queue, &paid) > ledger.cutoff_ms();
             ledger.purchases.folding_into = (keeps_records && has_time_left).then_some(queue);
         }
         let Some(queue) = ledger.purchases.folding_into else {
@@ -102,21 +102,21 @@ impl EntryApplier<'_> {
         let portion = PurchasePortion {
             is_first: link.line() == 1,
             is_component: link.is_drawn(),
-            is_in_total: ledger.products.get(sale.product).keeps_buyers(),
+            is_in_total: ledger.products.get(paid.product).keeps_buyers(),
             is_superseded: false,
             version: link.version().try_into().unwrap_or(0),
         };
         let stored =
             if portion.is_first { ledger.records.texts.get(slot) } else { TextFields::NONE };
         let mut texts = TextFields { user: stored.user, keys: stored.keys, ..TextFields::NONE };
-        let extras = ledger.extras_of_sale(slot, link.version());
+        let extras = ledger.extras_of_sold(slot, link.version());
         if ledger.answers_for_folded_orders() {
             texts.id = if portion.is_first { ledger.order_name(slot) } else { &[] };
             texts.note = stored.note;
             texts.round = ledger.records.texts.get(slot).round;
             texts.order = extras.as_text();
         }
-        let row = sale.to_purchase(link.order().0, portion);
+        let row = paid.to_purchase(link.order().0, portion);
         Some(NewPurchase { number: link.line(), row, texts: texts.into(), queue })
     }
 }
@@ -140,7 +140,7 @@ impl Ledger {
         self.records.purchases > 0
     }
 
-    fn extras_of_sale(&self, slot: u32, version: u16) -> PurchaseExtras {
+    fn extras_of_sold(&self, slot: u32, version: u16) -> PurchaseExtras {
         let mut extras = PurchaseExtras::default();
         extras.tier = self.records.get(slot).tier();
         if u8::try_from(version).is_err() {
@@ -285,7 +285,7 @@ impl Ledger {
         let sold_ms = self.records.get(portions[0]).time_ms;
         for (slot, number) in portions.iter().copied().zip(1..=u16::MAX) {
             for id in self.records.purchase_ids(slot, number) {
-                self.forget_sale(id, sold_ms);
+                self.forget_sold(id, sold_ms);
                 self.records.remove_from_index(id, slot);
             }
             self.forget_purchase(slot);
@@ -301,7 +301,7 @@ impl Ledger {
     }
 
     /// Notes that an id was sold, and that no record says so any more.
-    pub(crate) fn forget_sale(&mut self, id: u128, sold_ms: u64) {
+    pub(crate) fn forget_sold(&mut self, id: u128, sold_ms: u64) {
         if let Some(forgotten) = &mut self.forgotten {
             forgotten.add(id, sold_ms);
         }
@@ -339,12 +339,12 @@ impl Ledger {
         Some((self.period_end_ms(queue, first), queue))
     }
 
-    fn period_end_ms(&self, product: u32, sale: &OutcomeRecord) -> u64 {
-        sale.time_ms.saturating_add(self.products.get(product).returns().period_ms)
+    fn period_end_ms(&self, product: u32, paid: &OutcomeRecord) -> u64 {
+        paid.time_ms.saturating_add(self.products.get(product).returns().period_ms)
     }
 
     /// The product in whose queue the confirmed order with this head belongs.
-    fn queue_of_sale(&self, head: u32) -> u32 {
+    fn queue_of_sold(&self, head: u32) -> u32 {
         if !self.records.get(head).is_portion() {
             return self.records.get(head).product;
         }

@@ -58,7 +58,7 @@ impl EntryApplier<'_> {
             self.ledger.change_buyer_total(row.product, row.user, units.into(), units);
             for key in keys.iter().map(|key| key.number().0) {
                 let fits = self.add_user_units(key, row.product, units.into());
-                assert!(fits, "the quotas were checked");
+                assert!(fits, "the unit counts were checked");
                 self.ledger.add_to_key_total(key, row.product, units.into(), 0);
             }
         }

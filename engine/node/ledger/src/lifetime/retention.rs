@@ -106,8 +106,8 @@ impl EntryApplier<'_> {
     }
 
     /// Folds the confirmed portion in this slot at once. Counts rely on the order of the folding,
-    /// so all earlier sales are folded too.
-    pub(crate) fn fold_sales_through(&mut self, last: u32) {
+    /// so all earlier paid orders are folded too.
+    pub(crate) fn fold_sold_through(&mut self, last: u32) {
         loop {
             let records = &mut self.ledger.records;
             let first = records.list_heads.confirmed.head;
@@ -154,7 +154,7 @@ impl EntryApplier<'_> {
             return;
         }
         if record.has_state(ReservationState::Confirmed) {
-            return self.fold_sale(slot, &record);
+            return self.fold_sold(slot, &record);
         }
         if record.has_state(ReservationState::Applied) {
             self.ledger.hide_effect(record.id, record.time_ms);
@@ -170,30 +170,30 @@ impl EntryApplier<'_> {
 
     /// From format 4 on, the purchase takes the row of its reservation. So its ids never leave the
     /// id table, and it keeps its position in lookups.
-    fn fold_sale(&mut self, slot: u32, sale: &OutcomeRecord) {
+    fn fold_sold(&mut self, slot: u32, paid: &OutcomeRecord) {
         let purchase = self.purchase_of(slot);
         let keeps_row = purchase.is_some() && self.ledger.answers_for_folded_orders();
         let order = self.ledger.link_of(slot).order().0;
         let cart_order = if keeps_row { Vec::new() } else { self.ledger.cart_order_name(slot) };
         let keys = self.ledger.records.keys_of(slot).to_vec();
-        if keeps_row && self.ledger.link_of(slot).line() == 1 && sale.id != order {
+        if keeps_row && self.ledger.link_of(slot).line() == 1 && paid.id != order {
             self.ledger.records.add_to_index(order, slot);
         }
-        if sale.is_portion() {
+        if paid.is_portion() {
             self.forget_anchor(slot);
         }
-        self.report_forgotten(sale);
+        self.report_forgotten(paid);
         if !keeps_row {
             self.ledger.records.free(slot);
         }
-        self.fold(sale);
-        self.keep_key_units(&keys, sale.product, sale.sold_units().into());
+        self.fold(paid);
+        self.keep_key_units(&keys, paid.product, paid.sold_units().into());
         match purchase {
             Some(purchase) => self.ledger.keep_purchase(purchase, keeps_row.then_some(slot)),
             None => {
-                self.ledger.forget_sale(order, sale.time_ms);
-                self.ledger.forget_sale(sale.id, sale.time_ms);
-                self.ledger.release_cart(&cart_order, Some(sale.time_ms));
+                self.ledger.forget_sold(order, paid.time_ms);
+                self.ledger.forget_sold(paid.id, paid.time_ms);
+                self.ledger.release_cart(&cart_order, Some(paid.time_ms));
             }
         }
     }
@@ -219,20 +219,20 @@ impl EntryApplier<'_> {
     }
 
     /// Adds a confirmed reservation to the sums of its product.
-    fn fold(&mut self, sale: &OutcomeRecord) {
-        let product = self.ledger.products.rows.get_mut(sale.product);
-        product.fold(sale);
-        self.ledger.sales_history.forget(sale.product, sale.time_ms);
+    fn fold(&mut self, paid: &OutcomeRecord) {
+        let product = self.ledger.products.rows.get_mut(paid.product);
+        product.fold(paid);
+        self.ledger.sold_history.forget(paid.product, paid.time_ms);
         if self.ledger.rules.dated_folding {
-            product.extras.get_or_insert_default().unfolded_ms = sale.time_ms.saturating_add(1);
+            product.extras.get_or_insert_default().unfolded_ms = paid.time_ms.saturating_add(1);
         } else {
-            self.ledger.sales_history.is_dated = false;
+            self.ledger.sold_history.is_dated = false;
         }
         if !product.keeps_buyers() {
             product.has_forgotten_buyers = true;
-            return self.release_user_units(sale.user, sale.product, sale.user_units());
+            return self.release_user_units(paid.user, paid.product, paid.user_units());
         }
-        let units = sale.sold_units().into();
-        self.ledger.change_buyer_total(sale.product, sale.user, units, 0);
+        let units = paid.sold_units().into();
+        self.ledger.change_buyer_total(paid.product, paid.user, units, 0);
     }
 }

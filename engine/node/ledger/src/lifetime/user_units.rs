@@ -1,6 +1,6 @@
 //! The units of each user: of a product, of a sale with a limit, and in buyer totals.
 //!
-//! Deliberately not here: the tables (`quota`, `sale_sums`).
+//! Deliberately not here: the tables (`unit_counts`, `sale_sums`).
 
 use sluice_protocol::limits::SALE_USER_LIMIT_MAX;
 use sluice_protocol::sale::SaleName;
@@ -41,7 +41,7 @@ impl Ledger {
     }
 
     /// Builds the indexes and the sums of the sales of a loaded image.
-    pub(crate) fn load_sale_quotas(&mut self) {
+    pub(crate) fn load_sale_sums(&mut self) {
         for slot in 0..self.products.len() {
             self.assign_product(slot, self.products.get(slot).sale, true);
         }
@@ -116,7 +116,9 @@ impl EntryApplier<'_> {
     /// Returns `false`, and changes nothing, if the user would have too many units to count.
     #[inline(always)]
     pub(crate) fn add_user_units(&mut self, user: u64, product_slot: u32, units: u64) -> bool {
-        let Ok(is_first) = self.ledger.quotas.add(user, product_slot, units) else { return false };
+        let Ok(is_first) = self.ledger.unit_counts.add(user, product_slot, units) else {
+            return false;
+        };
         let product = self.ledger.products.get(product_slot);
         if is_first {
             self.effects.on_buyer(product.id.into(), UserId(user), true);
@@ -133,7 +135,7 @@ impl EntryApplier<'_> {
             return;
         }
         let product = self.ledger.products.get(product_slot);
-        if self.ledger.quotas.release(user, product_slot, units) {
+        if self.ledger.unit_counts.release(user, product_slot, units) {
             self.effects.on_buyer(product.id.into(), UserId(user), false);
         }
         if product.is_summed() {

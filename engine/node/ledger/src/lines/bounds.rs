@@ -136,7 +136,7 @@ impl Ledger {
             let slot = self.products.find(key)?;
             let used = match &part.product.offer {
                 Some(offer) => self.tallies.product_units(offer.round, user, slot),
-                None => self.quotas.units(user, slot),
+                None => self.unit_counts.units(user, slot),
             };
             Some(UserAllowance { key, each: part.each, limit, used })
         });

@@ -94,7 +94,7 @@ impl EntryApplier<'_> {
             return;
         }
         let may_have_holds = |(number, product): (usize, u32)| {
-            number == PRODUCTS_CHECKED_MAX || self.ledger.quotas.units(user.0, product) > 0
+            number == PRODUCTS_CHECKED_MAX || self.ledger.unit_counts.units(user.0, product) > 0
         };
         if self.ledger.deadlines.products_with_holds().enumerate().any(may_have_holds) {
             self.ledger.bans.sweep.restart();

@@ -1,12 +1,12 @@
-//! Counts: a warehouse says how many unsold units exist, while holds exist and sales go on.
+//! Counts: a warehouse says how many unsold units exist, while holds exist and buyers pay.
 //!
 //! A count ends no hold. If it finds fewer units than are held, the difference is the product's
 //! *shortfall*, and nothing is free. Each unit that would become free is then written off until the
 //! shortfall is paid, so `stock = free + held + sold` always holds. A confirm succeeds while the
 //! units that exist are enough for it.
 //!
-//! A count has a moment. Sales, restocks and write-offs since then still apply. For the millisecond
-//! of the moment itself, the ledger assumes the order that leaves fewer units.
+//! A count has a moment. Payments, restocks and write-offs since then still apply. For the
+//! millisecond of the moment itself, the ledger assumes the order that leaves fewer units.
 //!
 //! A *preview* passes the same checks as its count. It changes nothing, and is not remembered.
 
@@ -30,13 +30,13 @@ use crate::tables::chunked_table::NO_ROW;
 /// For each product, the milliseconds in which it has sold, each with its sold units before them.
 /// It covers the confirmed records, and is rebuilt from them when an image is loaded.
 #[derive(Default)]
-pub(crate) struct SalesHistory {
+pub(crate) struct SoldHistory {
     products: Vec<VecDeque<(u64, u64)>>,
-    /// Whether [`Ledger::date_folded_sales`] would change nothing.
+    /// Whether [`Ledger::date_folded_orders`] would change nothing.
     pub(crate) is_dated: bool,
 }
 
-impl SalesHistory {
+impl SoldHistory {
     #[inline]
     pub(crate) fn add(&mut self, product_slot: u32, time_ms: u64, sold_before: u64) {
         let slot = product_slot as usize;
@@ -48,7 +48,7 @@ impl SalesHistory {
         }
     }
 
-    /// Forgets the sales up to this time.
+    /// Forgets the paid orders up to this time.
     pub(crate) fn forget(&mut self, product_slot: u32, time_ms: u64) {
         let Some(times) = self.products.get_mut(product_slot as usize) else { return };
         while times.pop_front_if(|(first_ms, _)| *first_ms <= time_ms).is_some() {}
@@ -60,7 +60,7 @@ impl SalesHistory {
     /// The sold units before this time. `None` if nothing was sold since.
     fn sold_before(&self, product_slot: u32, time_ms: u64) -> Option<u64> {
         let times = self.products.get(product_slot as usize)?;
-        times.get(times.partition_point(|(sale_ms, _)| *sale_ms < time_ms)).map(|(_, sold)| *sold)
+        times.get(times.partition_point(|(sold_ms, _)| *sold_ms < time_ms)).map(|(_, sold)| *sold)
     }
 
     pub(crate) fn memory_bytes(&self) -> u64 {
@@ -71,14 +71,14 @@ impl SalesHistory {
 
 impl Ledger {
     /// Rebuilds the history from the confirmed records. Their list must be valid.
-    pub(crate) fn load_sales_history(&mut self) {
+    pub(crate) fn load_sold_history(&mut self) {
         let mut sold: Vec<u64> = self.products.rows.iter().map(|it| it.folded.units).collect();
         let mut slot = self.records.list_heads.confirmed.head;
         while slot != NO_ROW {
-            let sale = self.records.get(slot);
-            self.sales_history.add(sale.product, sale.time_ms, sold[sale.product as usize]);
-            sold[sale.product as usize] += u64::from(sale.quantity);
-            slot = sale.next;
+            let paid = self.records.get(slot);
+            self.sold_history.add(paid.product, paid.time_ms, sold[paid.product as usize]);
+            sold[paid.product as usize] += u64::from(paid.quantity);
+            slot = paid.next;
         }
     }
 
@@ -91,7 +91,7 @@ impl Ledger {
     /// The unsold units now, if there were `units` at this moment.
     fn unsold_after(&self, product_slot: u32, units: u32, moment_ms: u64) -> u64 {
         let product = self.products.get(product_slot);
-        let sold_before = self.sales_history.sold_before(product_slot, moment_ms);
+        let sold_before = self.sold_history.sold_before(product_slot, moment_ms);
         mutant!(CountIgnoresSales => let sold_before = None);
         let mut removed = product.ever_sold() - sold_before.unwrap_or(product.ever_sold());
         let mut added = u64::from(units);

@@ -303,7 +303,7 @@ impl<'a> EntryApplier<'a> {
         {
             return Err(answer.into());
         }
-        // Only the units of an unlimited product can exceed what a quota counts.
+        // Only the units of an unlimited product can exceed what a unit count can have.
         let has_keys = !demand.keys.is_empty();
         let growing = demand.products.iter().filter(|wanted| wanted.user_growth() > 0 || has_keys);
         for wanted in growing.filter(|wanted| self.is_unlimited(wanted)) {

@@ -89,7 +89,7 @@ impl EntryApplier<'_> {
         for (slot, portion) in slots.into_iter().zip(&portions) {
             let is_counted =
                 self.add_user_units(portion.user, portion.product, portion.quantity.into());
-            assert!(is_counted, "the quotas were checked");
+            assert!(is_counted, "the unit counts were checked");
             self.sell_expired(slot, portion);
         }
         answer

@@ -30,7 +30,7 @@ impl Ledger {
     }
 
     /// The head of the folded order that a request without items means. `None` if a later
-    /// reservation has or had the id: the old sale must not pass for the payment of that one.
+    /// reservation has or had the id: the old paid order must not pass for the payment of that one.
     #[inline]
     pub(crate) fn folded_order(&self, id: u128) -> Option<u32> {
         let head = self.head_of(self.newest_purchase(id)?);
@@ -120,7 +120,7 @@ impl Ledger {
     ) -> (ReservationReply, Texts) {
         let link = self.link_of(slot);
         let id = self.records.purchase_id(slot, link.line());
-        let sale = self.records.get(slot).to_sale(id);
+        let paid = self.records.get(slot).to_sold(id);
         let stored = self.records.texts.get(self.head_of(slot));
         let name = if stored.id.is_empty() { name } else { stored.id };
         let mut order = Vec::new();
@@ -128,13 +128,13 @@ impl Ledger {
             link.write(name, &mut order);
         }
         let texts = TextFields {
-            product: self.products.get(sale.product).name(),
+            product: self.products.get(paid.product).name(),
             id: if id == link.order().0 { name } else { &[] },
             order: &order,
             round: self.records.texts.get(slot).round,
             ..stored
         };
-        let reply = self.record_reply(&sale);
+        let reply = self.record_reply(&paid);
         (ReservationReply { answer: reply.answer.with_folded(), ..reply }, texts.into())
     }
 }

@@ -66,9 +66,9 @@ pub(crate) fn named_items<'a>(
 }
 
 impl Ledger {
-    /// Whether the quotas of a user and of the keys of a demand can count one of its products.
+    /// Whether the unit counts of a user and of the keys of a demand can count one of its products.
     fn can_count(&self, user: u64, demand: &BasketDemand, wanted: &ProductDemand) -> bool {
-        self.quotas.can_add(user, wanted.known_slot(), wanted.units())
+        self.unit_counts.can_add(user, wanted.known_slot(), wanted.units())
             && self.can_add_key_units(&demand.keys, wanted.known_slot(), wanted.units())
     }
 
@@ -137,7 +137,7 @@ impl Ledger {
         let mut sold = 0;
         for slot in self.portions_of(head).into_iter().filter(|it| !self.is_component(*it)) {
             let row = *self.records.get(slot);
-            let portion = if row.is_purchase() { row.to_sale(0) } else { row };
+            let portion = if row.is_purchase() { row.to_sold(0) } else { row };
             returned += u64::from(portion.returned_units());
             sold += u64::from(portion.sold_units());
         }

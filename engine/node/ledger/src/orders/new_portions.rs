@@ -62,7 +62,7 @@ impl EntryApplier<'_> {
             let id = line_id(order, version, portion);
             let product_slot = wanted.known_slot();
             let is_counted = self.add_user_units(user, product_slot, quantity.into());
-            assert!(is_counted, "the quotas were checked");
+            assert!(is_counted, "the unit counts were checked");
             let product = self.ledger.products.get_mut(product_slot);
             product.hold(quantity);
             let own_tier = if wanted.round == NO_ROUND { wanted.tier } else { 0 };
@@ -89,7 +89,7 @@ impl EntryApplier<'_> {
             let name = if id == order { texts.id } else { &[] };
             let link_len = link.len();
             if let Some(round) = self.ledger.drops.rounds.get(&wanted.round) {
-                link.extend_from_slice(&round.stamp);
+                link.extend_from_slice(&round.label);
             }
             let (order, round) = link.split_at(link_len);
             let stored =

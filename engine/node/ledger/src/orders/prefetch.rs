@@ -26,9 +26,9 @@ use crate::tables::prefetch_batch::{PREFETCH_BATCH, prefetch_all};
 
 impl Ledger {
     /// Prefetches the memory for reserve commands: the entries of their ids in the id table, and
-    /// the bans and quotas of their users.
+    /// the bans and unit counts of their users.
     pub fn prefetch_reserves(&self, commands: impl Iterator<Item = ReserveCommand> + Clone) {
-        let Self { records, quotas, products, .. } = self;
+        let Self { records, unit_counts, products, .. } = self;
         prefetch_all(commands.clone().map(|command| records.hash(command.id)), |hash| {
             records.prefetch(hash);
         });
@@ -42,9 +42,9 @@ impl Ledger {
                 product = command.product;
                 slot = products.find(command.product).unwrap_or(NO_ROW);
             }
-            quotas.hash(command.user, slot)
+            unit_counts.hash(command.user, slot)
         });
-        prefetch_all(hashes, |hash| quotas.prefetch(hash));
+        prefetch_all(hashes, |hash| unit_counts.prefetch(hash));
         // Most products of a rush are in one sale or round, so the last stands for all.
         if slot != NO_ROW {
             self.prefetch_sums(slot, commands.map(|command| command.user));
@@ -74,12 +74,12 @@ impl Ledger {
         black_box(ids.fold(0, |sum, id| sum ^ self.records.find(id).unwrap_or(0)));
     }
 
-    /// Prefetches the quotas of the users of these records.
-    fn prefetch_quotas(&self, slots: impl Iterator<Item = u32>) {
+    /// Prefetches the unit counts of the users of these records.
+    fn prefetch_unit_counts(&self, slots: impl Iterator<Item = u32>) {
         let hashes = slots
             .map(|slot| self.records.get(slot))
-            .map(|record| self.quotas.hash(record.user, record.product));
-        prefetch_all(hashes, |hash| self.quotas.prefetch(hash));
+            .map(|record| self.unit_counts.hash(record.user, record.product));
+        prefetch_all(hashes, |hash| self.unit_counts.prefetch(hash));
     }
 
     /// Iterates over a linked list of records, starting at `first`.
@@ -90,10 +90,10 @@ impl Ledger {
         })
     }
 
-    /// Prefetches the quotas that change when the next holds of a product expire. `first` is the
-    /// product's oldest hold.
+    /// Prefetches the unit counts that change when the next holds of a product expire. `first` is
+    /// the product's oldest hold.
     pub(crate) fn prefetch_holds(&self, first: u32) {
-        self.prefetch_quotas(self.iter_list(first).take(PREFETCH_BATCH));
+        self.prefetch_unit_counts(self.iter_list(first).take(PREFETCH_BATCH));
     }
 }
 
@@ -119,8 +119,8 @@ impl EntryApplier<'_> {
                 keys.extend(texts.keys.iter().map(|key| (key.number().0, slot)));
             }
         }
-        let hashes = keys.iter().map(|(key, slot)| ledger.quotas.hash(*key, *slot));
-        prefetch_all(hashes, |hash| ledger.quotas.prefetch(hash));
+        let hashes = keys.iter().map(|(key, slot)| ledger.unit_counts.hash(*key, *slot));
+        prefetch_all(hashes, |hash| ledger.unit_counts.prefetch(hash));
         if let Some((_, slot)) = keys.last() {
             ledger.prefetch_sums(*slot, keys.iter().map(|(key, _)| *key));
         }
@@ -156,10 +156,10 @@ impl EntryApplier<'_> {
         self.ledger.prefetch_records(ids.iter().map(|id| id.to_native()));
     }
 
-    /// Prefetches what cancel commands need: the records, and the quotas of their users.
+    /// Prefetches what cancel commands need: the records, and the unit counts of their users.
     pub(crate) fn prefetch_cancels(&mut self, commands: &[ArchivedCancelCommand]) {
         let ids = commands.iter().map(|command| command.id.to_native());
         self.ledger.prefetch_records(ids.clone());
-        self.ledger.prefetch_quotas(ids.filter_map(|id| self.ledger.records.find(id)));
+        self.ledger.prefetch_unit_counts(ids.filter_map(|id| self.ledger.records.find(id)));
     }
 }

@@ -267,16 +267,16 @@ impl Ledger {
             return Some(conflict);
         }
         // A forgotten order can no longer be compared, and its id can have a late tombstone.
-        let sale = own.filter(|slot| self.records.get(*slot).has_taken_units());
-        let sale = sale.or_else(|| self.newest_purchase(request.id()));
+        let paid = own.filter(|slot| self.records.get(*slot).has_taken_units());
+        let paid = paid.or_else(|| self.newest_purchase(request.id()));
         // A catch-up can have had the return without the new order.
-        if sale.is_none()
+        if paid.is_none()
             && self.restore.has_skipped(self.records.get(returned).sequence)
             && self.records.find_purchases(request.id()).is_empty()
         {
             return Some(Answer::order_folded(self.position()));
         }
-        if let Some(head) = sale {
+        if let Some(head) = paid {
             let new = &request.new_units;
             let owner = request.owner(self.records.get(returned).user);
             let has_portions = new.is_empty() || self.has_portions_for(head, &new.iter().copied());

@@ -346,12 +346,12 @@ impl EntryApplier<'_> {
     }
 
     pub(crate) fn record_confirmation(&mut self, slot: u32, record: &OutcomeRecord) -> Answer {
-        self.count_sale(slot, record.has_state(ReservationState::Expired));
+        self.count_payment(slot, record.has_state(ReservationState::Expired));
         let change = self.replacement.map_or(LedgerChange::Confirmed, LedgerChange::ConfirmedAs);
         let sequence = self.emit_about(change, slot);
         let sold_before =
             self.ledger.products.get(record.product).ever_sold() - u64::from(record.quantity);
-        self.ledger.sales_history.add(record.product, self.at.time_ms, sold_before);
+        self.ledger.sold_history.add(record.product, self.at.time_ms, sold_before);
         let records = &mut self.ledger.records;
         records.set_state(slot, (ReservationState::Confirmed, 0), sequence, self.at.time_ms);
         records.list_heads.confirmed.push(&mut records.rows, slot);

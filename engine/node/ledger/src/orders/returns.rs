@@ -69,7 +69,7 @@ impl<'a> EntryApplier<'a> {
         }
         self.texts = TextFields { id: own.id, trace: own.trace, ..TextFields::NONE };
         let refused = IdPayload { kind: IdUse::Return, id, product: 0, user: 0, quantity: 0 };
-        // A takeover repeats a transfer as a return, and then as a sale.
+        // A takeover repeats a transfer as a return, and then as a paid order.
         let repeats_transfer = self.ledger.is_paused()
             && self.ledger.rules.repeats_new_owners
             && ReplacementKind::of_return_id(own.id) == Some(ReplacementKind::Transfer);

@@ -1,7 +1,7 @@
 //! Whether an id without an order can have had one that the ledger has forgotten.
 //!
-//! From format 4 on, only a forgotten sale or change of stock is a reason for doubt. A forgotten
-//! hold or refusal has left no units, so the shop can treat its id like an unused one.
+//! From format 4 on, only a forgotten paid order or change of stock is a reason for doubt. A
+//! forgotten hold or refusal has left no units, so the shop can treat its id like an unused one.
 
 use sluice_protocol::{Answer, ReservationId, ReservationState, Status};
 
@@ -44,7 +44,7 @@ impl Ledger {
     }
 
     /// The outcome for a request that would have taken or returned units. The tombstone has stopped
-    /// it, so the sales that an older format has forgotten are no reason for doubt.
+    /// it, so the paid orders that an older format has forgotten are no reason for doubt.
     pub(crate) fn repeated_outcome(&self, record: &OutcomeRecord) -> Answer {
         if record.has_state(ReservationState::Tombstone)
             && self.forgotten.as_ref().is_some_and(|it| !it.may_contain(record.id))
@@ -58,7 +58,7 @@ impl Ledger {
     #[inline]
     pub(crate) fn with_early_warning(&self, answer: Answer, id: u128) -> Answer {
         match &self.forgotten {
-            Some(forgotten) if self.lacks_recent_sales() && forgotten.may_contain(id) => {
+            Some(forgotten) if self.lacks_recent_orders() && forgotten.may_contain(id) => {
                 answer.with_forgotten_early()
             }
             _ => answer,
@@ -67,7 +67,7 @@ impl Ledger {
 
     /// Whether an order has given way whose return period still lasts.
     #[inline]
-    pub(crate) fn lacks_recent_sales(&self) -> bool {
+    pub(crate) fn lacks_recent_orders(&self) -> bool {
         self.forgotten.as_ref().is_some_and(|it| self.now_ms < it.early_until_ms)
     }
 

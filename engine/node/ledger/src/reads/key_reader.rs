@@ -9,9 +9,9 @@ use std::fmt;
 use sluice_protocol::ProductId;
 
 use crate::Ledger;
-use crate::buyers::quota::{Quota, hash_buyer};
 use crate::buyers::sale_sums::{NO_SUM, sum_key};
 use crate::buyers::tallies::tally_key;
+use crate::buyers::unit_counts::{UnitCount, hash_buyer};
 use crate::records::table::{RecordSlot, hash_id};
 use crate::tables::hash_key::{HashKey, HashMemo};
 use crate::tables::prefetch_batch::prefetch_all;
@@ -21,9 +21,9 @@ use crate::tables::sharded_table::{TableReader, position_hash};
 #[derive(Clone)]
 pub struct LedgerKeys {
     ids: TableReader<RecordSlot, 8>,
-    buyers: TableReader<Quota, 4>,
-    sale_buyers: TableReader<Quota, 4>,
-    tallies: TableReader<Quota, 4>,
+    buyers: TableReader<UnitCount, 4>,
+    sale_buyers: TableReader<UnitCount, 4>,
+    tallies: TableReader<UnitCount, 4>,
     hash_key: HashKey,
 }
 
@@ -41,10 +41,10 @@ impl Ledger {
     pub fn keys(&self) -> LedgerKeys {
         LedgerKeys {
             ids: self.records.ids.reader(),
-            buyers: self.quotas.table.reader(),
+            buyers: self.unit_counts.table.reader(),
             sale_buyers: self.sale_sums.table.table.reader(),
             tallies: self.tallies.slots.table.reader(),
-            hash_key: self.quotas.hash_key(),
+            hash_key: self.unit_counts.hash_key(),
         }
     }
 
@@ -81,7 +81,7 @@ impl KeyReader {
     #[inline]
     pub fn may_contain_buyer(&self, slot: u32, user: u64) -> bool {
         let hash = hash_buyer(&self.buyers, user, slot);
-        self.keys.buyers.may_contain(hash, |quota| quota.matches(user, slot))
+        self.keys.buyers.may_contain(hash, |count| count.matches(user, slot))
     }
 
     /// Whether the user may have units that count towards the limit of a sale. Each user may, while
@@ -95,7 +95,7 @@ impl KeyReader {
     pub fn may_contain_sale_buyers(&self, sale: u64, mut users: impl Iterator<Item = u64>) -> bool {
         let may_contain = |user: u64, key: u32| {
             let hash = hash_buyer(&self.buyers, user, key);
-            self.keys.sale_buyers.may_contain(hash, |quota| quota.matches(user, key))
+            self.keys.sale_buyers.may_contain(hash, |count| count.matches(user, key))
         };
         // In the other order, a pass could add the user and end between the two reads.
         may_contain(sale, NO_SUM) || users.any(|user| may_contain(user, sum_key(sale)))
@@ -134,7 +134,7 @@ impl KeyReader {
     }
 
     #[inline]
-    fn prefetch(&self, table: &TableReader<Quota, 4>, keys: impl Iterator<Item = (u64, u32)>) {
+    fn prefetch(&self, table: &TableReader<UnitCount, 4>, keys: impl Iterator<Item = (u64, u32)>) {
         let hashes = keys.map(|(user, part)| hash_buyer(&self.buyers, user, part));
         prefetch_all(hashes, |hash| table.prefetch(hash));
     }

@@ -95,7 +95,7 @@ impl Ledger {
         };
         let head = |cursor| {
             let mut answer = Answer::reservation_page(self.position(), cursor, from_ms);
-            if self.lacks_recent_sales() {
+            if self.lacks_recent_orders() {
                 answer = answer.with_forgotten_early();
             }
             ReservationReply::from((spelling.add_to_page(answer), None))

@@ -65,11 +65,11 @@ pub struct LedgerTotals {
     pub memory: LedgerMemory,
 }
 
-/// The approximate memory of the ledger's tables, in bytes. The filter of forgotten sales does not
+/// The approximate memory of the ledger's tables, in bytes. The filter of forgotten orders does not
 /// count: it has a fixed maximum, and no freed record could make room for it.
 #[derive(Clone, Copy, Debug, PartialEq, Eq, Default)]
 pub struct LedgerMemory {
-    /// The outcome records, with their texts, own deadlines and times of sale.
+    /// The outcome records, with their texts, own deadlines and times of payment.
     pub records: u64,
     /// The index from ids to records, and that of lookups.
     pub ids: u64,
@@ -142,7 +142,7 @@ impl Ledger {
 
     /// The held and confirmed units of the product that the user has.
     pub fn user_units(&self, product: ProductId, user: UserId) -> u64 {
-        self.products.find(product.0).map_or(0, |slot| self.quotas.units(user.0, slot))
+        self.products.find(product.0).map_or(0, |slot| self.unit_counts.units(user.0, slot))
     }
 
     /// The published state of a product.
@@ -287,9 +287,9 @@ impl Ledger {
                 records: self.records.rows.memory_bytes()
                     + self.records.texts.memory_bytes()
                     + self.deadlines.own_deadlines_bytes()
-                    + self.sales_history.memory_bytes(),
+                    + self.sold_history.memory_bytes(),
                 ids: self.records.table_bytes(),
-                quotas: self.quotas.table_bytes()
+                quotas: self.unit_counts.table_bytes()
                     + self.sale_sums.table_bytes()
                     + self.tallies.memory_bytes(),
                 products: self.products.memory_bytes() + self.drops.memory_bytes(),
@@ -317,13 +317,15 @@ impl Ledger {
     /// The number of entries that the hash tables have moved while growing, since this ledger was
     /// created. Tests use it to check that one log entry moves only a limited number of them.
     pub fn moved_entries(&self) -> u64 {
-        self.records.moved_entries() + self.quotas.moved_entries() + self.products.moved_entries()
+        self.records.moved_entries()
+            + self.unit_counts.moved_entries()
+            + self.products.moved_entries()
     }
 
     /// Each user who has units of a product, with the number of units. The order is undefined.
     pub fn buyers(&self) -> impl Iterator<Item = (ProductId, UserId, u64)> + Send {
         let products = &self.products.rows;
-        self.quotas.iter().map(|(user, product, units)| {
+        self.unit_counts.iter().map(|(user, product, units)| {
             (ProductId(products.get(product).id), UserId(user), units)
         })
     }

@@ -1,9 +1,9 @@
 //! The ids that have sold or changed stock, and whose records are gone.
 //!
 //! A payment can come long after its hold was forgotten. The shop can act on it only if the ledger
-//! is certain that the id has sold nothing. So each forgotten sale sets a few bits in a Bloom
+//! is certain that the id has sold nothing. So each forgotten paid order sets a few bits in a Bloom
 //! filter. An id whose bits are not all set was never sold. It needs up to 10 MiB. The fuller
-//! it is, the more often it doubts an id that was never sold, but it never misses a sale.
+//! it is, the more often it doubts an id that was never sold, but it never misses a paid order.
 
 use std::collections::BTreeMap;
 use std::sync::Arc;
@@ -21,12 +21,14 @@ const BITS_PER_ID: u32 = 6;
 /// A section has at most 768 KiB.
 const CHUNKS_PER_SECTION: usize = 256;
 
-/// What the ledger knows about the sales that it has forgotten. Times are ledger milliseconds.
+/// What the ledger knows about the paid orders that it has forgotten. Times are ledger
+/// milliseconds.
 #[derive(Clone, Debug, Default)]
-pub(crate) struct ForgottenSales {
-    /// An older format has forgotten sales before this time, and the filter lacks them. 0 = none.
+pub(crate) struct ForgottenOrders {
+    /// An older format has forgotten paid orders before this time, and the filter lacks them. 0 =
+    /// none.
     pub(crate) unlisted_ms: u64,
-    /// All sales in the filter are older than this.
+    /// All paid orders in the filter are older than this.
     pub(crate) listed_ms: u64,
     /// All sold orders that have lost their records since are older than this.
     pub(crate) orders_ms: u64,
@@ -67,7 +69,7 @@ impl ForgottenSection {
 /// Reads the filter from the sections of one image.
 #[derive(Debug)]
 pub(crate) struct ForgottenLoader {
-    sales: Option<ForgottenSales>,
+    orders: Option<ForgottenOrders>,
     is_required: bool,
     is_complete: bool,
 }
@@ -75,7 +77,7 @@ pub(crate) struct ForgottenLoader {
 impl ForgottenLoader {
     pub(crate) fn new(format: u8) -> Self {
         Self {
-            sales: None,
+            orders: None,
             is_required: format >= Formats::LASTING_ORDERS_FROM,
             is_complete: false,
         }
@@ -97,14 +99,14 @@ impl ForgottenLoader {
             section.first.to_native(),
         )?;
         if let Some(times_ms) = section.times_ms.as_ref() {
-            let sales = self.sales.get_or_insert_default();
-            [sales.unlisted_ms, sales.listed_ms, sales.orders_ms, sales.early_until_ms] =
+            let orders = self.orders.get_or_insert_default();
+            [orders.unlisted_ms, orders.listed_ms, orders.orders_ms, orders.early_until_ms] =
                 times_ms.map(u64::from);
             for word in section.words.iter() {
                 if word.0 >= WORDS || word.1 == 0 {
                     return Err(invalid);
                 }
-                sales.set(word.0.to_native(), word.1.to_native());
+                orders.set(word.0.to_native(), word.1.to_native());
             }
         }
         self.is_required = true;
@@ -112,19 +114,19 @@ impl ForgottenLoader {
         Ok(())
     }
 
-    pub(crate) fn finish(self) -> Result<Option<ForgottenSales>, ImageError> {
+    pub(crate) fn finish(self) -> Result<Option<ForgottenOrders>, ImageError> {
         if self.is_required && !self.is_complete {
             return Err(ImageError::Damaged("the filter of forgotten sales is incomplete"));
         }
-        Ok(self.sales)
+        Ok(self.orders)
     }
 
     fn chunks_len(&self) -> u32 {
-        self.sales.as_ref().map_or(0, |sales| sales.chunks.len() as u32)
+        self.orders.as_ref().map_or(0, |orders| orders.chunks.len() as u32)
     }
 }
 
-impl ForgottenSales {
+impl ForgottenOrders {
     pub(crate) fn new(unlisted_ms: u64) -> Self {
         Self { unlisted_ms, ..Self::default() }
     }
@@ -134,8 +136,8 @@ impl ForgottenSales {
         self.orders_ms = self.orders_ms.max(sold_ms.saturating_add(1));
     }
 
-    /// Adds an id whose effect no list of orders misses: a change of stock, or a sale that still
-    /// has its record, but that the id no longer finds.
+    /// Adds an id whose effect no list of orders misses: a change of stock, or a paid order that
+    /// still has its record, but that the id no longer finds.
     pub(crate) fn add_hidden(&mut self, id: u128, time_ms: u64) {
         let (position, bits) = bits_of(id);
         self.set(position, bits);

@@ -115,8 +115,8 @@ pub(crate) struct OutcomeRecord {
     /// A hold with its own deadline is in no list, and stores [`NO_ROW`] minus its length here.
     pub(crate) prev: u32,
     /// For a cancellation, its reason code, which the shop defines. For a hold, how many of its
-    /// units were set aside for its tier. For a sale or a purchase, how many have come back. For a
-    /// return, the detail of its event. For a buyer total, its imported units. Otherwise 0.
+    /// units were set aside for its tier. For a paid order or a purchase, how many have come back.
+    /// For a return, the detail of its event. For a buyer total, its imported units. Otherwise 0.
     detail: u32,
     state: u8,
     /// For a refusal, its status. For a reservation, the tier of its ticket. For a purchase, the

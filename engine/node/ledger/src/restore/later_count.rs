@@ -1,5 +1,5 @@
 //! A count that is newer than what a takeover repeats. An operator may count before the catch-up,
-//! and one record may have a count of which another has the sales.
+//! and one record may have a count of which another has the paid orders.
 //!
 //! Such a count has already found or missed the units. So the takeover stores the order or the
 //! change with its id, and leaves the unsold units of the product as they are.

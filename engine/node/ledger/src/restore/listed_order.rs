@@ -45,8 +45,8 @@ impl EntryApplier<'_> {
         }
     }
 
-    /// Whether a list has given the ledger the sale of this order.
-    pub(super) fn is_listed_sale(&self, order: ReservationId) -> bool {
+    /// Whether a list has given the ledger the payment of this order.
+    pub(super) fn is_sold_by_list(&self, order: ReservationId) -> bool {
         let ledger = &*self.ledger;
         let Some(slot) = ledger.records.find(order.0) else { return false };
         let head = ledger.records.get(ledger.head_of(slot));
@@ -67,7 +67,7 @@ impl EntryApplier<'_> {
             let state = first.state().into();
             return Err(InvalidCause::OrderState.answer(self.at, state));
         };
-        // A hold comes before the sales, because a later list may replace it.
+        // A hold comes before the paid orders, because a later list may replace it.
         let room = u64::from(PORTIONS_MAX) * if state == Held { 2 } else { 1 };
         let Some(sequence) = self.ledger.restore.gap_end().checked_sub(room) else {
             return Err(Answer::status_only(self.at, Status::Gap));
@@ -127,7 +127,7 @@ impl EntryApplier<'_> {
         }
         Ok(match (ledger.records.get(head).state(), order.state) {
             (Confirmed, Held) => OrderStanding::Known,
-            (Confirmed, Confirmed) => self.standing_of_sale(head, order, portions),
+            (Confirmed, Confirmed) => self.standing_of_sold(head, order, portions),
             (Confirmed, _) => OrderStanding::Different,
             (Held, Confirmed | Cancelled | Expired) | (Expired, Confirmed) => {
                 OrderStanding::Outdated
@@ -143,7 +143,7 @@ impl EntryApplier<'_> {
         owners.contains(&order.user.0)
     }
 
-    fn standing_of_sale(
+    fn standing_of_sold(
         &self,
         head: u32,
         order: &ListedHead,
@@ -233,7 +233,7 @@ impl EntryApplier<'_> {
 }
 
 impl Ledger {
-    /// The time before which the ledger may have forgotten a sale of these portions, or 0.
+    /// The time before which the ledger may have forgotten a paid order of these portions, or 0.
     fn forgotten_before_ms(&self, portions: &[OrderPortion]) -> u64 {
         let folded_until_ms = |product: &LedgerProduct| {
             product.extras.as_ref().map_or(0, |extras| extras.unfolded_ms).max(1)

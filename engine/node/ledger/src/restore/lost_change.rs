@@ -360,7 +360,7 @@ impl EntryApplier<'_> {
         if self.has_seen(id, item.sequence()) {
             return Ok(false);
         }
-        self.fold_earlier_sale(item);
+        self.fold_earlier_order(item);
         self.free_id(id)?;
         self.texts = TextFields { id: self.texts.id, ..TextFields::NONE };
         let answer = match kind {

@@ -34,14 +34,14 @@ impl EntryApplier<'_> {
         state: ReservationState,
     ) -> Result<(bool, bool), Answer> {
         let first = &run[0];
-        // A list has no versions, so its sale can have other ids than these portions.
-        if self.is_listed_sale(first.id()) || self.has_folded(first) {
+        // A list has no versions, so its paid order can have other ids than these portions.
+        if self.is_sold_by_list(first.id()) || self.has_folded(first) {
             return Ok((false, false));
         }
-        self.fold_earlier_sale(first);
+        self.fold_earlier_order(first);
         let known = self.known_portions(run);
         let known_state = known.first().map(|slot| self.ledger.records.get(*slot).state());
-        // A recovered ledger can have entries that were never committed. They hide no sale.
+        // A recovered ledger can have entries that were never committed. They hide no paid order.
         let is_unsold = |id| {
             let slot = self.ledger.records.find(id);
             slot.is_some_and(|slot| !self.ledger.records.get(slot).has_state(Confirmed))
@@ -200,7 +200,7 @@ impl EntryApplier<'_> {
             }
             if same.iter().any(|portion| !(1..=QUANTITY_MAX).contains(&portion.1))
                 || product.stock() + units.saturating_sub(product.free()) > STOCK_MAX
-                || !self.ledger.quotas.can_add(first.user().0, slot, units)
+                || !self.ledger.unit_counts.can_add(first.user().0, slot, units)
                 || !self.ledger.can_add_key_units(self.texts.keys, slot, units)
             {
                 let high = QUANTITY_MAX.into();
@@ -248,9 +248,12 @@ impl EntryApplier<'_> {
         let quantity = item.quantity();
         let product_slot = self.ledger.products.find(item.product().0).expect("it was checked");
         let (deadline_ms, length_ms) = self.hold_time(first);
-        let round = &self.stamp_for(item);
+        let round = &self.label_for(item);
         self.provide(product_slot, quantity);
-        assert!(self.add_user_units(user, product_slot, quantity.into()), "quotas were checked");
+        assert!(
+            self.add_user_units(user, product_slot, quantity.into()),
+            "unit counts were checked"
+        );
         let product = self.ledger.products.get_mut(product_slot);
         product.hold(quantity);
         if !product.is_unlimited() {
@@ -335,10 +338,10 @@ impl EntryApplier<'_> {
     }
 
     fn sell_portion(&mut self, slot: u32, portion: &OutcomeRecord) {
-        // Counts rely on sales in the order of their times.
-        let sales = self.ledger.records.list_heads.confirmed;
-        if sales.len > 0 {
-            self.at.time_ms = self.at.time_ms.max(self.ledger.records.get(sales.tail).time_ms);
+        // Counts rely on paid orders in the order of their times.
+        let orders = self.ledger.records.list_heads.confirmed;
+        if orders.len > 0 {
+            self.at.time_ms = self.at.time_ms.max(self.ledger.records.get(orders.tail).time_ms);
         }
         if portion.has_state(Held) {
             self.unschedule(slot);
@@ -348,7 +351,7 @@ impl EntryApplier<'_> {
             self.provide(portion.product, portion.quantity);
             let is_counted =
                 self.add_user_units(portion.user, portion.product, portion.quantity.into());
-            assert!(is_counted, "quotas were checked");
+            assert!(is_counted, "unit counts were checked");
             self.sell_expired(slot, portion);
         }
     }

@@ -1,6 +1,6 @@
-//! A ledger that was restored from a backup. It can lack acknowledged sales, so it is *paused*: it
-//! answers buyers with `Busy`, and no reservation changes or is forgotten, until the operator
-//! resumes the sale.
+//! A ledger that was restored from a backup. It can lack acknowledged paid orders, so it is
+//! *paused*: it answers buyers with `Busy`, and no reservation changes or is forgotten, until the
+//! operator resumes the sale.
 //!
 //! - `state`: what the ledger stores about its restores
 //! - `widen`: a longer gap, if the end of the log may not be committed
@@ -129,7 +129,7 @@ impl Ledger {
         self.deadlines.products_with_holds().for_each(|slot| self.products.mark_changed(slot));
     }
 
-    /// Whether a product could sell units that a missing sale has taken.
+    /// Whether a product could sell units that a missing paid order has taken.
     fn lacks_counts(&self) -> bool {
         self.products.rows.iter().any(|product| {
             let counted_ms = product.extras.as_ref().map_or(0, |extras| extras.counted_ms);

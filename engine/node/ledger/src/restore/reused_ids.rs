@@ -1,5 +1,6 @@
-//! The lost cluster has folded a sale, and the shop has then used its id again. A paused ledger
-//! folds nothing by itself, so the takeover does it. Its rows must still count as known afterwards.
+//! The lost cluster has folded a paid order, and the shop has then used its id again. A paused
+//! ledger folds nothing by itself, so the takeover does it. Its rows must still count as known
+//! afterwards.
 
 use sluice_protocol::ReservationState::Confirmed;
 use sluice_protocol::restore::TakeOverItem;
@@ -7,23 +8,24 @@ use sluice_protocol::restore::TakeOverItem;
 use crate::entry_applier::EntryApplier;
 
 impl EntryApplier<'_> {
-    /// Folds the sale under the id of a row, if the row is at least a retention time newer.
-    pub(super) fn fold_earlier_sale(&mut self, row: &TakeOverItem) {
+    /// Folds the paid order under the id of a row, if the row is at least a retention time newer.
+    pub(super) fn fold_earlier_order(&mut self, row: &TakeOverItem) {
         let ledger = &*self.ledger;
         let Some(slot) = ledger.records.find(row.id().0) else { return };
         let head = ledger.head_of(slot);
-        let sale = ledger.records.get(head);
+        let paid = ledger.records.get(head);
         if ledger.answers_for_folded_orders()
-            && sale.has_state(Confirmed)
-            && row.sequence() > sale.sequence.max(ledger.restore.last_known)
-            && row.time_ms().saturating_sub(sale.time_ms) >= ledger.settings.retention_ms
+            && paid.has_state(Confirmed)
+            && row.sequence() > paid.sequence.max(ledger.restore.last_known)
+            && row.time_ms().saturating_sub(paid.time_ms) >= ledger.settings.retention_ms
         {
             let last = *ledger.portions_of(head).last().expect("an order has a portion");
-            self.fold_sales_through(last);
+            self.fold_sold_through(last);
         }
     }
 
-    /// Whether a row belongs to a sale that the takeover has folded, or is older than this sale.
+    /// Whether a row belongs to a paid order that the takeover has folded, or is older than this
+    /// paid order.
     pub(super) fn has_folded(&self, row: &TakeOverItem) -> bool {
         let Some(forgotten) = &self.ledger.forgotten else { return false };
         if row.sequence() <= self.ledger.restore.last_known {

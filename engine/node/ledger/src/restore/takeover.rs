@@ -179,7 +179,7 @@ impl<'a> EntryApplier<'a> {
         if run.len() < first.lines().into() {
             return Err(Answer::status_only(at, Status::Gap));
         }
-        self.fold_earlier_sale(first);
+        self.fold_earlier_order(first);
         self.free_id(id)?;
         self.go_back_to(first.sequence(), first.time_ms());
         let answer = match self.texts.link() {
@@ -220,7 +220,8 @@ impl<'a> EntryApplier<'a> {
     }
 
     fn repeat_count(&mut self, item: &TakeOverItem) -> Answer {
-        // Within one millisecond, only the order of the takeover tells which sales came before.
+        // Within one millisecond, only the order of the takeover tells which paid orders came
+        // before.
         let product = self.ledger.products.find(item.product().0);
         let is_last =
             product.is_some_and(|it| self.ledger.products.get(it).last_sequence < item.sequence());
@@ -307,7 +308,7 @@ impl<'a> EntryApplier<'a> {
         self.at = at;
         let product = self.ledger.products.get_mut(slot);
         product.last_sequence = last_sequence;
-        // Only a restock can have allowed the sale of units that a count had not found.
+        // Only a restock can have allowed the selling of units that a count had not found.
         let found = product.shortfall().saturating_sub(product.held());
         if found > 0 {
             product.extras.get_or_insert_default().shortfall -= found;

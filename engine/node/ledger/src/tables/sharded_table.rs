@@ -94,7 +94,7 @@ impl<E: TableEntry, const N: usize> TableReader<E, N> {
 }
 
 /// A hash table that grows shard by shard, with `N` entries in each cache line. The ledger uses it
-/// for ids, products, bans and quotas.
+/// for ids, products, bans and unit counts.
 pub(crate) struct ShardedTable<E, const N: usize> {
     reader: TableReader<E, N>,
     /// How many more entries each shard takes before it grows.

@@ -6,7 +6,7 @@
 
 use sluice_protocol::request::ProductTerms;
 
-use crate::buyers::quota::Quotas;
+use crate::buyers::unit_counts::UnitCounts;
 use crate::catalogue::product::LedgerProduct;
 use crate::catalogue::product_table::ProductTable;
 use crate::records::row::OutcomeRecord;
@@ -59,9 +59,9 @@ fn chosen_ids_do_not_make_lookups_long() {
 #[test]
 fn chosen_users_do_not_make_lookups_long() {
     for (name, user) in NUMBERS {
-        let mut quotas = Quotas::with_capacity(0, HashKey::new(HASH_KEY));
-        (1..=KEYS).for_each(|n| assert!(quotas.add(user(n), 7, 1).is_ok()));
-        let longest = quotas.longest_search();
+        let mut unit_counts = UnitCounts::with_capacity(0, HashKey::new(HASH_KEY));
+        (1..=KEYS).for_each(|n| assert!(unit_counts.add(user(n), 7, 1).is_ok()));
+        let longest = unit_counts.longest_search();
         assert!(longest <= LONGEST_MAX, "{name}: a lookup reads {longest} bins");
     }
 }

@@ -1,5 +1,5 @@
-//! The round of each portion that a takeover stores. It is that of its stamp. If the record has no
-//! stamps, it is the one that offered the product at the time, so that no quota is sold twice.
+//! The round of each portion that a takeover stores. It is that of its label. If the record has no
+//! labels, it is the one that offered the product at the time, so that no quota is sold twice.
 
 use sluice_protocol::basket::line_id;
 use sluice_protocol::drops::{DropCalendar, DropTerms, NEVER};
@@ -13,8 +13,8 @@ use crate::drops::table::LedgerDrop;
 use crate::entry_applier::EntryApplier;
 
 impl EntryApplier<'_> {
-    /// The stamp of a new portion of the present run, or nothing. Adds its round if it is new.
-    pub(crate) fn stamp_for(&mut self, item: &TakeOverItem) -> Vec<u8> {
+    /// The label of a new portion of the present run, or nothing. Adds its round if it is new.
+    pub(crate) fn label_for(&mut self, item: &TakeOverItem) -> Vec<u8> {
         let given = self.lost_rounds.of_lines.get(&item.line()).copied();
         let Some(name) = given.or_else(|| self.guess_round(item)) else { return Vec::new() };
         if self.ledger.drop_named(name.drop).is_none() {
@@ -108,7 +108,7 @@ impl Ledger {
         round.is_called_off = is_called_off;
     }
 
-    /// The round of an item without a stamp. If its product sold nothing by itself, it had one, and
+    /// The round of an item without a label. If its product sold nothing by itself, it had one, and
     /// its hold can have begun in a round that has ended or was postponed since.
     fn likely_round(&self, item: &TakeOverItem, time_ms: u64) -> Option<DropRound> {
         let slot = self.products.find(item.product().0)?;

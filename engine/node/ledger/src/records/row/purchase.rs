@@ -27,7 +27,7 @@ impl OutcomeRecord {
     }
 
     /// The confirmed reservation that this purchase was, for a reply.
-    pub(crate) fn to_sale(self, id: u128) -> Self {
+    pub(crate) fn to_sold(self, id: u128) -> Self {
         self.with_sale_only(id, ReservationState::Confirmed, IdUse::Reserve)
     }
 

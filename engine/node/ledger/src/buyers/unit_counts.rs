@@ -1,7 +1,7 @@
-//! Quotas: how many units of a product each user has, held and confirmed together.
+//! Unit counts: how many units of a product each user has, held and confirmed together.
 //!
-//! A quota is the number of units in use, and not a limit. The units of all products are counted,
-//! even of those without a per-user limit, because a limit can be set later. Quotas are not part of
+//! The units of all products are counted,
+//! even of those without a per-user limit, because a limit can be set later. Counts are not part of
 //! an image: they are rebuilt from the records.
 //!
 //! Deliberately not here: the limits, which belong to the products.
@@ -16,7 +16,7 @@ use crate::tables::sharded_table::{ShardedTable, TableEntry, position_hash, regi
 /// The table has 2 to the power of `SHARD_BITS` shards, and only one shard grows at a time. With
 /// ten million entries, a shard has about 5,000 of them.
 const SHARD_BITS: u32 = 11;
-pub(crate) const QUOTA_SHARDS: usize = 1 << SHARD_BITS;
+pub(crate) const COUNT_SHARDS: usize = 1 << SHARD_BITS;
 
 /// Bits of the packed field that contain the number of units. The other bits contain the product's
 /// slot. So an entry has 16 bytes instead of 24.
@@ -28,17 +28,17 @@ const UNITS_MAX: u64 = (1 << UNITS_BITS) - 1;
 
 const _: () = assert!(PRODUCTS_MAX as u64 <= 1 << (u64::BITS - UNITS_BITS));
 const _: () = assert!(sluice_protocol::limits::STOCK_MAX <= UNITS_MAX);
-const _: () = assert!(size_of::<Quota>() == 16);
+const _: () = assert!(size_of::<UnitCount>() == 16);
 
 /// The units of one product that one user has. Users without units have no entry, so a value with 0
 /// units means that this place in the table is empty.
 #[derive(Clone, Copy)]
-pub(crate) struct Quota {
+pub(crate) struct UnitCount {
     user: u64,
     packed: u64,
 }
 
-impl Quota {
+impl UnitCount {
     fn new(user: u64, product: u32, units: u64) -> Self {
         Self { user, packed: u64::from(product) << UNITS_BITS | units }
     }
@@ -57,7 +57,7 @@ impl Quota {
     }
 }
 
-impl TableEntry for Quota {
+impl TableEntry for UnitCount {
     #[inline]
     fn to_words(self) -> [u64; 2] {
         [self.packed, self.user]
@@ -80,15 +80,15 @@ pub(crate) fn hash_buyer(hashes: &HashMemo<(u64, u32)>, user: u64, product: u32)
 }
 
 /// The user would have more units than an entry can store. Nothing was changed.
-pub(crate) struct QuotaOverflow;
+pub(crate) struct CountOverflow;
 
-/// The quotas of all users. All methods identify a product by its slot.
-pub(crate) struct Quotas {
-    pub(crate) table: ShardedTable<Quota, 4>,
+/// The unit counts of all users. All methods identify a product by its slot.
+pub(crate) struct UnitCounts {
+    pub(crate) table: ShardedTable<UnitCount, 4>,
     hashes: HashMemo<(u64, u32)>,
 }
 
-impl Quotas {
+impl UnitCounts {
     pub(crate) fn with_capacity(capacity: usize, hash_key: HashKey) -> Self {
         Self {
             table: ShardedTable::with_capacity(SHARD_BITS, capacity, hash_key),
@@ -134,10 +134,10 @@ impl Quotas {
     pub(crate) fn units(&self, user: u64, product: u32) -> u64 {
         let found = self.table.find(
             self.hash(user, product),
-            |quota| quota.matches(user, product),
+            |count| count.matches(user, product),
             |_| true,
         );
-        found.map_or(0, |quota| quota.units())
+        found.map_or(0, |count| count.units())
     }
 
     /// Adds units to a user's count. `units` must not be 0. Returns whether these are the user's
@@ -148,7 +148,7 @@ impl Quotas {
         user: u64,
         product: u32,
         units: u64,
-    ) -> Result<bool, QuotaOverflow> {
+    ) -> Result<bool, CountOverflow> {
         self.add_with_hash(self.hash(user, product), user, product, units)
     }
 
@@ -185,53 +185,53 @@ impl Quotas {
         user: u64,
         product: u32,
         units: u64,
-    ) -> Result<bool, QuotaOverflow> {
-        assert!(units > 0, "units of a quota must not be 0");
+    ) -> Result<bool, CountOverflow> {
+        assert!(units > 0, "units of a unit count must not be 0");
         if units > UNITS_MAX {
-            return Err(QuotaOverflow);
+            return Err(CountOverflow);
         }
-        let matches = |quota: &Quota| quota.matches(user, product);
-        if self.table.insert_new(hash, matches, Quota::new(user, product, units)) {
+        let matches = |count: &UnitCount| count.matches(user, product);
+        if self.table.insert_new(hash, matches, UnitCount::new(user, product, units)) {
             return Ok(true);
         }
-        let add = |quota: &mut Quota| {
-            if quota.units() + units > UNITS_MAX {
-                return Err(QuotaOverflow);
+        let add = |count: &mut UnitCount| {
+            if count.units() + units > UNITS_MAX {
+                return Err(CountOverflow);
             }
-            quota.packed += units;
+            count.packed += units;
             Ok(false)
         };
-        self.table.update(hash, matches, add).expect("the user has a quota")
+        self.table.update(hash, matches, add).expect("the user has a unit count")
     }
 
     /// Subtracts units from a user's count. Returns whether the user has none left.
     #[inline]
     pub(crate) fn release(&mut self, user: u64, product: u32, units: u64) -> bool {
         let hash = self.hash(user, product);
-        let matches = |quota: &Quota| quota.matches(user, product);
-        let quota = self
+        let matches = |count: &UnitCount| count.matches(user, product);
+        let count = self
             .table
             .find(hash, matches, |_| true)
-            .expect("the user has no quota for this product");
+            .expect("the user has no unit count for this product");
         let remaining =
-            quota.units().checked_sub(units).expect("the user has fewer units than are released");
+            count.units().checked_sub(units).expect("the user has fewer units than are released");
         if remaining == 0 {
             self.table.remove(hash, matches);
         } else {
-            self.table.update(hash, matches, |quota| quota.packed -= units);
+            self.table.update(hash, matches, |count| count.packed -= units);
         }
         remaining == 0
     }
 
-    /// All quotas: the user, the slot of the product, and the number of units. Their order is
+    /// All unit counts: the user, the slot of the product, and the number of units. Their order is
     /// undefined.
     pub(crate) fn iter(&self) -> impl Iterator<Item = (u64, u32, u64)> {
-        self.table.iter().map(|quota| (quota.user, quota.product(), quota.units()))
+        self.table.iter().map(|count| (count.user, count.product(), count.units()))
     }
 
-    /// The same for one shard. A quota never changes its shard.
+    /// The same for one shard. A unit count never changes its shard.
     pub(crate) fn iter_shard(&self, shard: usize) -> impl Iterator<Item = (u64, u32, u64)> {
-        self.table.iter_shard(shard).map(|quota| (quota.user, quota.product(), quota.units()))
+        self.table.iter_shard(shard).map(|count| (count.user, count.product(), count.units()))
     }
 
     pub(crate) fn shard_of(&self, user: u64, product: u32) -> usize {
