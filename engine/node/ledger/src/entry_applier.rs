@@ -4,7 +4,6 @@
 
 use std::collections::BTreeSet;
 
-use sluice_protocol::replacement::ReplacementKind;
 use sluice_protocol::response::LedgerPosition;
 use sluice_protocol::text::TextFields;
 use sluice_protocol::{Answer, ProductId, RefusedField, ReservationId, Status, Texts, UserId};
@@ -14,7 +13,6 @@ use crate::command::TicketVerdict;
 use crate::demand::BasketDemand;
 use crate::effect::{EffectSink, LedgerChange, LedgerEvent};
 use crate::fault::mutant;
-use crate::lost_rounds::LostRounds;
 use crate::records::row::OutcomeRecord;
 use crate::settings::{
     COMMAND_SWEEPS_PER_ENTRY_MAX, FULL_RETRY_MS, ORDER_EVENTS_PER_ENTRY_MAX, SWEEP_RETRY_MS,
@@ -22,12 +20,12 @@ use crate::settings::{
 
 /// Where the texts of an event come from, besides the name of its product.
 #[derive(Clone, Copy)]
-pub(super) enum TextSource {
+pub(super) enum TextSource<'a> {
     None,
     Command,
     Record(u32),
-    /// See [`EntryApplier::add_definition`].
-    Definition,
+    /// Their note is a definition.
+    Definition(&'a Texts),
 }
 
 /// The state while one entry is applied. Create it with [`Self::new`] and call [`Self::apply`].
@@ -51,22 +49,14 @@ pub(super) struct EntryApplier<'a> {
     /// Memory that all baskets of the entry reuse.
     pub(super) demand: BasketDemand,
     pub(super) link_buffer: Vec<u8>,
-    /// The texts of the next event that has a definition.
-    pub(super) defined_texts: Texts,
     /// The number of events that bans have caused.
     pub(super) ban_events: u32,
-    /// The exchange or the transfer that the present command is.
-    pub(super) replacement: Option<ReplacementKind>,
     /// Whether a command of this entry has forgotten a user.
     pub(super) has_forgotten_user: bool,
     /// Whether one has tried to change a drop.
     pub(super) has_changed_drop: bool,
-    /// The last order that was paid, with each of its rounds that has counted the payment.
-    pub(super) paid_rounds: Vec<(u128, u32)>,
     /// The slots of the products from whose set-aside units a round may have taken some.
     pub(super) unfitted_tiers: BTreeSet<u32>,
-    /// Of the present run of a takeover.
-    pub(super) lost_rounds: LostRounds,
 }
 
 impl<'a> EntryApplier<'a> {
@@ -84,14 +74,10 @@ impl<'a> EntryApplier<'a> {
             later_texts: &[],
             demand: BasketDemand::default(),
             link_buffer: Vec::new(),
-            defined_texts: Texts::default(),
             ban_events: 0,
-            replacement: None,
             has_forgotten_user: false,
             has_changed_drop: false,
-            paid_rounds: Vec::new(),
             unfitted_tiers: BTreeSet::new(),
-            lost_rounds: LostRounds::default(),
         }
     }
 
@@ -130,7 +116,7 @@ impl<'a> EntryApplier<'a> {
         change: LedgerChange,
         product_slot: u32,
         (user, quantity, id): (UserId, u64, ReservationId),
-        source: TextSource,
+        source: TextSource<'_>,
     ) -> u64 {
         let sequence =
             self.ledger.sequence.checked_add(1).expect("the log cannot contain that many events");
@@ -151,7 +137,7 @@ impl<'a> EntryApplier<'a> {
         let may_have_texts = match source {
             TextSource::None => false,
             TextSource::Command => !self.texts.is_empty(),
-            TextSource::Definition => true,
+            TextSource::Definition(_) => true,
             TextSource::Record(_) => {
                 !self.ledger.records.texts.is_unused() || self.texts.trace.is_some()
             }
@@ -165,11 +151,11 @@ impl<'a> EntryApplier<'a> {
     }
 
     #[inline(never)]
-    fn emit_texts(&mut self, product_slot: u32, source: TextSource, is_traced: bool) {
+    fn emit_texts(&mut self, product_slot: u32, source: TextSource<'_>, is_traced: bool) {
         let others = match source {
             TextSource::None => TextFields::NONE,
             TextSource::Command => self.texts,
-            TextSource::Definition => self.defined_texts.fields(),
+            TextSource::Definition(texts) => texts.fields(),
             TextSource::Record(slot) => {
                 TextFields { trace: self.texts.trace, ..self.ledger.records.texts.get(slot) }
             }

@@ -30,8 +30,8 @@
 //! | 3 | The ticket of a line can move to another user. |
 //! | 3 | A hold can move to another user, a paid order can be replaced, and a part can come back. |
 //! | 3 | Orders have buyer keys, limits can renew, a place can move, and a user can be forgotten. |
-//! | 4 | A folded order keeps its texts and answers as before. A filter has the forgotten paid
-//! orders. | | 4 | One command makes the hold of a cart equal to its items. |
+//! | 4 | A folded order keeps its texts and answers as before. A filter has the forgotten orders. |
+//! | 4 | One command makes the hold of a cart equal to its items. |
 //! | 4 | Events can have tiers and moved tickets. A takeover follows these, carts and reused ids. |
 //! | 4 | One command sets the stock. A later limit counts the buyers of folded orders. |
 //! | 4 | An exchange needs the keys of a sale that it adds to. A return can mix parts and items. |

@@ -17,7 +17,7 @@
 //! - `entry_steps`: applies one entry: commands in order, then sweeps
 //! - `entry_applier`: the state, checks and events that all commands of an entry share
 //! - [`admission`]: whether a user may have units; [`demand`]: what a request wants of each product
-//! - `orders`: the requests of buyers, from a reserve to a return
+//! - `orders`: the requests of buyers, from a reserve to a return; `payment`: a confirm under way
 //! - `carts`: makes the hold of a cart equal to its items
 //! - `lifetime`: how long holds and records last, and count towards limits
 //! - `management`: the commands of the staff
@@ -66,6 +66,7 @@ mod lost_rounds;
 mod management;
 mod old_formats;
 mod orders;
+mod payment;
 mod reads;
 mod records;
 mod restore;

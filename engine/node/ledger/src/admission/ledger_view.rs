@@ -79,7 +79,8 @@ impl AdmissionView for LedgerView<'_> {
 
     #[inline]
     fn product_units(&self, part: &ProductDemand) -> u64 {
-        mutant!(RoundKeepsBuyers => return self.ledger.unit_counts.units(self.user, part.known_slot()));
+        mutant!(RoundKeepsBuyers =>
+            return self.ledger.unit_counts.units(self.user, part.known_slot()));
         match part.round {
             NO_ROUND => self.ledger.unit_counts.units(self.user, part.known_slot()),
             round => self.ledger.tallies.product_units(round, self.user, part.known_slot()),

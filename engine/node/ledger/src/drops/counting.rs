@@ -11,6 +11,7 @@ use crate::Ledger;
 use crate::catalogue::offer::NO_ROUND;
 use crate::entry_applier::EntryApplier;
 use crate::keys::key_holder;
+use crate::payment::OrderPayment;
 
 /// A drop remembers this many periods of each limit, in case the limit gets longer ones.
 const PERIODS_MAX: usize = 64;
@@ -68,7 +69,12 @@ impl EntryApplier<'_> {
 
     /// Counts the confirm of the portion in this slot, which is held or has expired.
     #[inline]
-    pub(crate) fn count_payment(&mut self, slot: u32, has_expired: bool) {
+    pub(crate) fn count_payment(
+        &mut self,
+        slot: u32,
+        has_expired: bool,
+        payment: &mut OrderPayment,
+    ) {
         let round = self.ledger.round_of(slot);
         let Some(portion) = self.ledger.round_portion(slot, round) else { return };
         if has_expired {
@@ -76,10 +82,8 @@ impl EntryApplier<'_> {
         }
         let delta = UnitsDelta { held: -portion.quantity, sold: portion.quantity, returned: 0 };
         self.ledger.count_results(portion, delta);
-        let paid = (self.ledger.link_of(slot).order().0, round);
-        self.paid_rounds.retain(|(order, _)| *order == paid.0);
-        if !self.paid_rounds.contains(&paid) && self.replacement.is_none() {
-            self.paid_rounds.push(paid);
+        let order = self.ledger.link_of(slot).order().0;
+        if payment.part_of.is_none() && payment.add_round(order, round) {
             self.ledger.tallies.change(round, portion.user, |tally| {
                 tally.unpaid_holds = tally.unpaid_holds.saturating_sub(1);
             });

@@ -39,8 +39,6 @@ pub(crate) struct PurchaseIndex {
     pub(crate) has_forgotten_orders: bool,
     /// The portions that this process has forgotten before the end of their period.
     pub(crate) forgotten_early: u64,
-    /// The queue of the order whose portions are being folded. `None` if it leaves no record.
-    folding_into: Option<u32>,
 }
 
 /// A portion of a purchase record, while its reservation is being folded.
@@ -84,8 +82,13 @@ impl EntryApplier<'_> {
     }
 
     /// What remains of the confirmed portion in this slot. Call it for all portions of an order in
-    /// turn, each before its row is freed.
-    pub(crate) fn purchase_of(&mut self, slot: u32) -> Option<NewPurchase> {
+    /// turn, each before its row is freed. The first sets `folding_into` to the queue of the order,
+    /// or to `None` if it leaves no record.
+    pub(crate) fn purchase_of(
+        &mut self,
+        slot: u32,
+        folding_into: &mut Option<u32>,
+    ) -> Option<NewPurchase> {
         let ledger = &mut *self.ledger;
         let paid = *ledger.records.get(slot);
         let link = ledger.link_of(slot);
@@ -93,9 +96,9 @@ impl EntryApplier<'_> {
             let keeps_records = ledger.rules.purchase_records;
             let queue = ledger.queue_of_sold(slot);
             let has_time_left = ledger.period_end_ms(queue, &paid) > ledger.cutoff_ms();
-            ledger.purchases.folding_into = (keeps_records && has_time_left).then_some(queue);
+            *folding_into = (keeps_records && has_time_left).then_some(queue);
         }
-        let Some(queue) = ledger.purchases.folding_into else {
+        let Some(queue) = *folding_into else {
             ledger.purchases.has_forgotten_orders = true;
             return None;
         };

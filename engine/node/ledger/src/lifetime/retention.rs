@@ -108,11 +108,12 @@ impl EntryApplier<'_> {
     /// Folds the confirmed portion in this slot at once. Counts rely on the order of the folding,
     /// so all earlier paid orders are folded too.
     pub(crate) fn fold_sold_through(&mut self, last: u32) {
+        let mut folding_into = None;
         loop {
             let records = &mut self.ledger.records;
             let first = records.list_heads.confirmed.head;
             records.list_heads.confirmed.remove(&mut records.rows, first);
-            self.forget_record(first);
+            self.forget_record(first, &mut folding_into);
             if first == last {
                 break;
             }
@@ -121,6 +122,7 @@ impl EntryApplier<'_> {
 
     /// Forgets the due records at the start of a list, or folds them.
     fn forget_due(&mut self, list: impl Fn(&mut ListHeads) -> &mut RecordList, last_sequence: u64) {
+        let mut folding_into = None;
         for number in 0.. {
             let remaining = *list(&mut self.ledger.records.list_heads);
             if !self.ledger.is_first_due(remaining, last_sequence) {
@@ -142,19 +144,19 @@ impl EntryApplier<'_> {
             }
             let records = &mut self.ledger.records;
             list(&mut records.list_heads).remove(&mut records.rows, remaining.head);
-            self.forget_record(remaining.head);
+            self.forget_record(remaining.head, &mut folding_into);
         }
     }
 
     /// Forgets or folds a record that has left its list.
-    fn forget_record(&mut self, slot: u32) {
+    fn forget_record(&mut self, slot: u32, folding_into: &mut Option<u32>) {
         let record = *self.ledger.records.get(slot);
         if record.is_cart() {
             self.ledger.records.free(slot);
             return;
         }
         if record.has_state(ReservationState::Confirmed) {
-            return self.fold_sold(slot, &record);
+            return self.fold_sold(slot, &record, folding_into);
         }
         if record.has_state(ReservationState::Applied) {
             self.ledger.hide_effect(record.id, record.time_ms);
@@ -170,8 +172,8 @@ impl EntryApplier<'_> {
 
     /// From format 4 on, the purchase takes the row of its reservation. So its ids never leave the
     /// id table, and it keeps its position in lookups.
-    fn fold_sold(&mut self, slot: u32, paid: &OutcomeRecord) {
-        let purchase = self.purchase_of(slot);
+    fn fold_sold(&mut self, slot: u32, paid: &OutcomeRecord, folding_into: &mut Option<u32>) {
+        let purchase = self.purchase_of(slot, folding_into);
         let keeps_row = purchase.is_some() && self.ledger.answers_for_folded_orders();
         let order = self.ledger.link_of(slot).order().0;
         let cart_order = if keeps_row { Vec::new() } else { self.ledger.cart_order_name(slot) };

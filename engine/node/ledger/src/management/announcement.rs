@@ -10,7 +10,7 @@ use std::sync::Arc;
 use sluice_protocol::definition::{Definition, ProductDefinition, SaleDefinition};
 use sluice_protocol::key_limit::KeyLimitItem;
 use sluice_protocol::text::TextFields;
-use sluice_protocol::{Answer, ReservationId, UserId};
+use sluice_protocol::{Answer, ReservationId, Texts, UserId};
 
 use crate::Ledger;
 use crate::catalogue::product::LedgerProduct;
@@ -40,7 +40,8 @@ impl EntryApplier<'_> {
         slot: u32,
         definition: &Definition<'_>,
     ) -> u64 {
-        let source = self.add_definition(TextSource::None, definition);
+        let texts = self.add_definition(TextFields::NONE, definition);
+        let source = texts.as_ref().map_or(TextSource::None, TextSource::Definition);
         self.emit(change, slot, (UserId(0), 0, ReservationId(0)), source)
     }
 
@@ -144,21 +145,13 @@ impl EntryApplier<'_> {
         }
     }
 
-    /// Returns where the next event finds the texts of `source` together with the definition.
+    /// These texts together with the definition. `None` if no event needs definitions.
     pub(crate) fn add_definition(
-        &mut self,
-        source: TextSource,
+        &self,
+        texts: TextFields<'_>,
         definition: &Definition<'_>,
-    ) -> TextSource {
-        if !self.is_recording() {
-            return source;
-        }
-        let others = match source {
-            TextSource::Command => self.texts,
-            _ => TextFields::NONE,
-        };
-        self.defined_texts = TextFields { note: &definition.encode(), ..others }.into();
-        TextSource::Definition
+    ) -> Option<Texts> {
+        self.is_recording().then(|| TextFields { note: &definition.encode(), ..texts }.into())
     }
 }
 

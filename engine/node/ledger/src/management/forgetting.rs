@@ -49,10 +49,9 @@ impl EntryApplier<'_> {
 
     /// It has its definition even before a connector asks for them, because one may come later.
     fn emit_forgetting(&mut self, product: u32, definition: &Definition<'_>, user: &[u8]) {
-        self.defined_texts =
-            TextFields { user, note: &definition.encode(), ..TextFields::NONE }.into();
+        let texts = TextFields { user, note: &definition.encode(), ..TextFields::NONE }.into();
         let fields = (UserId(0), 0, ReservationId(0));
-        self.emit(LedgerChange::TermsChanged, product, fields, TextSource::Definition);
+        self.emit(LedgerChange::TermsChanged, product, fields, TextSource::Definition(&texts));
     }
 
     /// Returns the number of records, bans and dead letters that had something to remove.

@@ -352,7 +352,8 @@ impl EntryApplier<'_> {
         let fields = (NO_USER, payload.quantity.into(), id);
         let is_restock = change == LedgerChange::Restocked;
         let definition = if is_restock { Definition::Restock } else { Definition::WriteOff };
-        let source = self.add_definition(TextSource::Command, &definition);
+        let texts = self.add_definition(self.texts, &definition);
+        let source = texts.as_ref().map_or(TextSource::Command, TextSource::Definition);
         let sequence = self.emit(change, slot, fields, source);
         mutant!(RestockForgotten => return Answer::done(self.at, sequence));
         let record_slot = self.insert_record(OutcomeRecord::new(

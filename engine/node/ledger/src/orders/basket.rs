@@ -168,7 +168,7 @@ impl<'a> EntryApplier<'a> {
         let (head, reserved) = self.hold_basket(items, texts, demand)?;
         self.report_taken(demand, 0);
         if items[0].confirms {
-            let sold = self.confirm_held_order(head);
+            let sold = self.confirm_held_order(head, None);
             return Ok(self.ledger.with_early_warning(sold, items[0].reserve.id));
         }
         Ok(reserved)
@@ -229,7 +229,7 @@ impl<'a> EntryApplier<'a> {
         old: &[OldPortion],
     ) -> (u32, Answer) {
         let head = if old.is_empty() {
-            self.insert_portions(first, texts, demand, terms)
+            self.insert_portions(first, texts, demand, terms, None)
         } else {
             self.replace_portions(first, texts, demand, terms, old)
         };

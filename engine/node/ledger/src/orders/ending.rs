@@ -2,6 +2,7 @@
 
 use std::mem::take;
 
+use sluice_protocol::replacement::ReplacementKind;
 use sluice_protocol::stock::REASON_SHORTFALL;
 use sluice_protocol::{Answer, ReservationState, Status};
 
@@ -9,6 +10,7 @@ use crate::Ledger;
 use crate::demand::BasketDemand;
 use crate::effect::LedgerChange;
 use crate::entry_applier::EntryApplier;
+use crate::payment::OrderPayment;
 use crate::records::row::OutcomeRecord;
 
 impl EntryApplier<'_> {
@@ -54,7 +56,11 @@ impl EntryApplier<'_> {
 
     /// Confirms all portions, or cancels them if a count has not found the units of one.
     #[inline(never)]
-    pub(crate) fn confirm_held_order(&mut self, head: u32) -> Answer {
+    pub(crate) fn confirm_held_order(
+        &mut self,
+        head: u32,
+        part_of: Option<ReplacementKind>,
+    ) -> Answer {
         let portions = self.ledger.portion_records(head);
         let lacks_units = |(_, portion): &(u32, OutcomeRecord)| {
             let product = self.ledger.products.get(portion.product);
@@ -68,8 +74,9 @@ impl EntryApplier<'_> {
             return self.ledger.outcome_answer(self.ledger.records.get(head));
         }
         let answer = Answer::confirmed(self.at, self.ledger.sequence + 1);
+        let mut payment = OrderPayment::new(part_of);
         for (slot, portion) in &portions {
-            self.confirm_hold(*slot, portion);
+            self.confirm_hold(*slot, portion, &mut payment);
         }
         answer
     }
@@ -86,11 +93,12 @@ impl EntryApplier<'_> {
             return self.fail_late_confirm(head, reason);
         }
         let answer = Answer::confirmed(self.at, self.ledger.sequence + 1);
+        let mut payment = OrderPayment::default();
         for (slot, portion) in slots.into_iter().zip(&portions) {
             let is_counted =
                 self.add_user_units(portion.user, portion.product, portion.quantity.into());
             assert!(is_counted, "the unit counts were checked");
-            self.sell_expired(slot, portion);
+            self.sell_expired(slot, portion, &mut payment);
         }
         answer
     }

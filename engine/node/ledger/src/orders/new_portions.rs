@@ -3,6 +3,7 @@
 use std::mem::take;
 
 use sluice_protocol::basket::{OrderLink, REASON_CHANGED, line_id};
+use sluice_protocol::replacement::ReplacementKind;
 use sluice_protocol::text::TextFields;
 use sluice_protocol::{ReservationState, Texts};
 
@@ -32,7 +33,7 @@ impl EntryApplier<'_> {
         for portion in old {
             self.end_portion(portion.slot, ReservationState::Cancelled, change, self.at.time_ms);
         }
-        let head = self.insert_portions(first, TextFields { note, ..texts }, demand, terms);
+        let head = self.insert_portions(first, TextFields { note, ..texts }, demand, terms, None);
         let records = &mut self.ledger.records;
         let anchor = records.find(first.reserve.id).expect("a change has found its hold");
         if records.get(anchor).anchored_head().is_none() {
@@ -50,6 +51,7 @@ impl EntryApplier<'_> {
         texts: TextFields<'_>,
         demand: &BasketDemand,
         terms: &HoldTerms,
+        part_of: Option<ReplacementKind>,
     ) -> u32 {
         let order = first.reserve.id.into();
         let user = first.reserve.user;
@@ -96,7 +98,7 @@ impl EntryApplier<'_> {
                 TextFields { product: &[], id: name, order, keys: &demand.keys, round, ..texts };
             self.store_texts(slot, stored);
             self.add_key_units(slot, quantity.into());
-            let is_first = !is_component && self.replacement.is_none();
+            let is_first = !is_component && part_of.is_none();
             self.count_hold(slot, wanted.round, wanted.begins_hold && is_first);
             self.schedule_hold(product_slot, slot, terms.length_ms, is_queued);
             self.emit_about(LedgerChange::Reserved { deadline_ms }, slot);

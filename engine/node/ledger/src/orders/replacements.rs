@@ -234,17 +234,21 @@ impl<'a> EntryApplier<'a> {
             ReplacementKind::Transfer => TextFields { note: &[], ..request.texts },
             _ => old_texts.fields(),
         };
-        self.replacement = Some(kind);
-        self.record_return(&item, request.return_name(), plan, request.old_units.is_empty());
+        self.record_return(
+            &item,
+            request.return_name(),
+            plan,
+            request.old_units.is_empty(),
+            Some(kind),
+        );
         if !item.writes_off() {
-            self.sell_again(&item, &plan.demand);
+            self.sell_again(&item, &plan.demand, Some(kind));
         }
         let texts = TextFields { id: request.texts.id, user, note, ..TextFields::NONE };
-        let head = self.insert_portions(&new.first, texts, &new.demand, &new.terms);
+        let head = self.insert_portions(&new.first, texts, &new.demand, &new.terms, Some(kind));
         self.report_taken(&new.demand, 0);
-        let sold = self.confirm_held_order(head);
+        let sold = self.confirm_held_order(head, Some(kind));
         assert_eq!(sold.status(), Some(Status::Confirmed), "a shortfall lacks no new unit");
-        self.replacement = None;
         plan.portions().for_each(|(wanted, _, _)| self.pay_shortfall(wanted.known_slot()));
     }
 }

@@ -36,6 +36,7 @@ use crate::effect::LedgerChange;
 use crate::entry_applier::{EntryApplier, TextSource};
 use crate::fault::mutant;
 use crate::lifetime::expiry;
+use crate::payment::OrderPayment;
 use crate::records::row::{IdPayload, IdUse, OutcomeRecord};
 
 impl EntryApplier<'_> {
@@ -94,8 +95,10 @@ impl EntryApplier<'_> {
             return self.report_payment(&record, refusal);
         }
         match record.state() {
-            ReservationState::Held if record.is_portion() => self.confirm_held_order(slot),
-            ReservationState::Held => self.confirm_hold(slot, &record),
+            ReservationState::Held if record.is_portion() => self.confirm_held_order(slot, None),
+            ReservationState::Held => {
+                self.confirm_hold(slot, &record, &mut OrderPayment::default())
+            }
             ReservationState::Expired if record.is_final == 0 => {
                 let answer = self.confirm_expired(slot, &record);
                 self.report_payment(&record, answer)
@@ -273,7 +276,12 @@ impl EntryApplier<'_> {
 
     /// Confirms a hold (held → confirmed), or cancels it if a count has not found its units.
     #[inline]
-    pub(crate) fn confirm_hold(&mut self, slot: u32, record: &OutcomeRecord) -> Answer {
+    pub(crate) fn confirm_hold(
+        &mut self,
+        slot: u32,
+        record: &OutcomeRecord,
+        payment: &mut OrderPayment,
+    ) -> Answer {
         let product = self.ledger.products.get_mut(record.product);
         if u64::from(record.quantity) + product.shortfall() > product.held()
             && product.shortfall() > 0
@@ -283,7 +291,7 @@ impl EntryApplier<'_> {
         }
         expiry::remove_hold(&mut self.ledger.records, &mut self.ledger.deadlines, product, slot);
         product.sell_held(record.quantity);
-        self.record_confirmation(slot, record)
+        self.record_confirmation(slot, record, payment)
     }
 
     /// Confirms an expired hold (expired → confirmed), if the units are still available for this
@@ -313,7 +321,7 @@ impl EntryApplier<'_> {
         if !self.add_user_units(record.user, record.product, record.quantity.into()) {
             return self.end_late_confirms(slot);
         }
-        self.sell_expired(slot, record)
+        self.sell_expired(slot, record, &mut OrderPayment::default())
     }
 
     /// The answer to a late confirm that fails for this reason. After `Busy`, a later one may
@@ -332,7 +340,12 @@ impl EntryApplier<'_> {
     }
 
     /// Sells free units to an expired hold. They already count towards the limits of its user.
-    pub(crate) fn sell_expired(&mut self, slot: u32, record: &OutcomeRecord) -> Answer {
+    pub(crate) fn sell_expired(
+        &mut self,
+        slot: u32,
+        record: &OutcomeRecord,
+        payment: &mut OrderPayment,
+    ) -> Answer {
         let own_tier = if self.ledger.round_of(slot) == NO_ROUND { record.tier() } else { 0 };
         let product = self.ledger.products.get_mut(record.product);
         product.sell_free(record.quantity);
@@ -342,12 +355,17 @@ impl EntryApplier<'_> {
         }
         self.add_key_units(slot, record.quantity.into());
         self.ledger.records.remove_ended(slot);
-        self.record_confirmation(slot, record)
+        self.record_confirmation(slot, record, payment)
     }
 
-    pub(crate) fn record_confirmation(&mut self, slot: u32, record: &OutcomeRecord) -> Answer {
-        self.count_payment(slot, record.has_state(ReservationState::Expired));
-        let change = self.replacement.map_or(LedgerChange::Confirmed, LedgerChange::ConfirmedAs);
+    pub(crate) fn record_confirmation(
+        &mut self,
+        slot: u32,
+        record: &OutcomeRecord,
+        payment: &mut OrderPayment,
+    ) -> Answer {
+        self.count_payment(slot, record.has_state(ReservationState::Expired), payment);
+        let change = payment.part_of.map_or(LedgerChange::Confirmed, LedgerChange::ConfirmedAs);
         let sequence = self.emit_about(change, slot);
         let sold_before =
             self.ledger.products.get(record.product).ever_sold() - u64::from(record.quantity);

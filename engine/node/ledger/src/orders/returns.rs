@@ -97,9 +97,9 @@ impl<'a> EntryApplier<'a> {
         let units = demand.products.iter().map(|product| product.ordered).sum();
         let is_unverified = order.evidence == Evidence::Forgotten;
         let done = Answer::returned(self.at, self.ledger.sequence + 1, units, is_unverified);
-        self.record_return(first, self.texts.id, &plan, named.is_empty());
+        self.record_return(first, self.texts.id, &plan, named.is_empty(), None);
         if !first.writes_off() {
-            self.sell_again(first, demand);
+            self.sell_again(first, demand, None);
         }
         Ok(vec![done; items.len()])
     }
@@ -177,6 +177,7 @@ impl<'a> EntryApplier<'a> {
         name: &[u8],
         plan: &ReturnPlan,
         is_whole: bool,
+        part_of: Option<ReplacementKind>,
     ) {
         let order = &plan.order;
         let names = order.names.fields();
@@ -206,7 +207,7 @@ impl<'a> EntryApplier<'a> {
             records.texts.insert(slot, texts);
             let product = self.ledger.products.get_mut(product_slot);
             product.stock_changes.push(&mut records.rows, slot);
-            units.part_of = self.replacement;
+            units.part_of = part_of;
             self.emit_about(LedgerChange::Returned(units), slot);
             self.effects.on_known_id(id, true);
         }
@@ -214,17 +215,22 @@ impl<'a> EntryApplier<'a> {
 
     /// Makes the returned units free. An exchange or a transfer pays a shortfall later, so that its
     /// new order can have them.
-    pub(super) fn sell_again(&mut self, item: &ReturnItem, demand: &BasketDemand) {
+    pub(super) fn sell_again(
+        &mut self,
+        item: &ReturnItem,
+        demand: &BasketDemand,
+        part_of: Option<ReplacementKind>,
+    ) {
         for ((wanted, quantity, _), portion) in demand.portions().zip(1..) {
             let product = self.ledger.products.get_mut(wanted.known_slot());
             if !product.is_unlimited() {
                 product.change_stock(quantity.into());
                 self.effects.on_available_change(wanted.product.into(), quantity.into());
                 let fields = (UserId(0), quantity.into(), line_id(item.id(), 1, portion));
-                let has_name = portion == 1 && self.replacement.is_none();
+                let has_name = portion == 1 && part_of.is_none();
                 let texts = if has_name { TextSource::Command } else { TextSource::None };
                 self.emit(LedgerChange::Restocked, wanted.known_slot(), fields, texts);
-                if self.replacement.is_none() {
+                if part_of.is_none() {
                     self.pay_shortfall(wanted.known_slot());
                 }
             }

@@ -20,6 +20,7 @@ use crate::catalogue::product::LedgerProduct;
 use crate::command::TicketVerdict;
 use crate::demand::BasketDemand;
 use crate::entry_applier::EntryApplier;
+use crate::lost_rounds::LostRounds;
 
 /// The product of a portion, its units, and whether it is a component.
 type OrderPortion = (ProductId, u32, bool);
@@ -30,6 +31,7 @@ impl EntryApplier<'_> {
     pub(super) fn take_over_listed(
         &mut self,
         run: &[TakeOverItem],
+        rounds: &mut LostRounds,
     ) -> Result<(bool, bool), Answer> {
         let order = self.listed_head(run)?;
         let portions = self.with_components(run)?;
@@ -40,8 +42,10 @@ impl EntryApplier<'_> {
         }
         match standing {
             OrderStanding::Known | OrderStanding::Different => Ok((false, false)),
-            OrderStanding::Outdated => self.end_listed_hold(order, &portions),
-            OrderStanding::Unknown | OrderStanding::Unsold => self.insert_listed(order, &portions),
+            OrderStanding::Outdated => self.end_listed_hold(order, &portions, rounds),
+            OrderStanding::Unknown | OrderStanding::Unsold => {
+                self.insert_listed(order, &portions, rounds)
+            }
         }
     }
 
@@ -195,6 +199,7 @@ impl EntryApplier<'_> {
         &mut self,
         order: ListedHead,
         portions: &[OrderPortion],
+        rounds: &mut LostRounds,
     ) -> Result<(bool, bool), Answer> {
         let slot = self.ledger.records.find(order.id.0).expect("the ledger has the hold");
         let head = self.ledger.head_of(slot);
@@ -206,11 +211,11 @@ impl EntryApplier<'_> {
                 Held => self.ledger.link_of(head).version().saturating_add(1),
                 _ => order.version,
             };
-            return self.insert_listed(ListedHead { version, ..order }, portions);
+            return self.insert_listed(ListedHead { version, ..order }, portions, rounds);
         }
         let first = order.items(portions)[0];
         let known = self.ledger.portions_of(head);
-        self.end_known_portions(&first, &known, order.state)?;
+        self.end_known_portions(&first, &known, order.state, rounds)?;
         Ok((true, false))
     }
 
@@ -218,6 +223,7 @@ impl EntryApplier<'_> {
         &mut self,
         mut order: ListedHead,
         portions: &[OrderPortion],
+        rounds: &mut LostRounds,
     ) -> Result<(bool, bool), Answer> {
         if order.state == Held {
             let ordered = portions.iter().filter(|(.., is_component)| !is_component);
@@ -228,7 +234,7 @@ impl EntryApplier<'_> {
         }
         let items = self.unsold_items(&order, portions)?;
         let Some(first) = items.first() else { return Ok((false, false)) };
-        self.insert_new_portions(first, &items, &[], order.state)
+        self.insert_new_portions(first, &items, &[], order.state, rounds)
     }
 }
 

@@ -15,6 +15,8 @@ use sluice_protocol::{Answer, RefusedField, ReservationState, Status};
 use crate::effect::LedgerChange;
 use crate::entry_applier::EntryApplier;
 use crate::lifetime::expiry;
+use crate::lost_rounds::LostRounds;
+use crate::payment::OrderPayment;
 use crate::records::row::{IdPayload, IdUse, OutcomeRecord};
 
 fn id_of(item: &TakeOverItem) -> u128 {
@@ -32,6 +34,7 @@ impl EntryApplier<'_> {
         run: &[TakeOverItem],
         tiers: &[TakeOverItem],
         state: ReservationState,
+        rounds: &mut LostRounds,
     ) -> Result<(bool, bool), Answer> {
         let first = &run[0];
         // A list has no versions, so its paid order can have other ids than these portions.
@@ -60,10 +63,10 @@ impl EntryApplier<'_> {
         if let (Some(Held), Confirmed | Cancelled | Expired) | (Some(Expired), Confirmed) =
             (known_state, state)
         {
-            self.end_known_portions(first, &known, state)?;
+            self.end_known_portions(first, &known, state, rounds)?;
             return Ok((true, false));
         }
-        self.insert_new_portions(first, &new, tiers, state)
+        self.insert_new_portions(first, &new, tiers, state, rounds)
     }
 
     /// Gives the portions of a hold their last state, or sells those of an expired one.
@@ -72,6 +75,7 @@ impl EntryApplier<'_> {
         first: &TakeOverItem,
         known: &[u32],
         state: ReservationState,
+        rounds: &mut LostRounds,
     ) -> Result<(), Answer> {
         if self.ledger.records.get(known[0]).has_state(Expired) {
             let portions = known.iter().map(|slot| self.ledger.records.get(*slot));
@@ -91,7 +95,7 @@ impl EntryApplier<'_> {
             ended_ms = ended_ms.min(self.ledger.records.get(known[0]).time_ms);
         }
         self.go_back_to(first.sequence(), ended_ms);
-        self.end_portions(known, state, first.detail());
+        self.settle_portions(known, state, first.detail(), &mut rounds.payment);
         Ok(())
     }
 
@@ -102,6 +106,7 @@ impl EntryApplier<'_> {
         new: &[TakeOverItem],
         tiers: &[TakeOverItem],
         state: ReservationState,
+        rounds: &mut LostRounds,
     ) -> Result<(bool, bool), Answer> {
         let units = new.iter().map(|it| Ok((self.find_product(it.product().0)?, it.quantity())));
         self.check_units(first, units.collect::<Result<_, Answer>>()?)?;
@@ -109,7 +114,7 @@ impl EntryApplier<'_> {
             return Err(self.full_answer());
         }
         new.iter().try_for_each(|item| self.free_id(id_of(item)))?;
-        let is_whole = self.insert_order(first, new, tiers, state);
+        let is_whole = self.insert_order(first, new, tiers, state, rounds);
         if state == Confirmed && !is_whole {
             // The id of the order may lead to none of its sold portions.
             self.ledger.hide_effect(first.id().0, self.at.time_ms);
@@ -130,12 +135,13 @@ impl EntryApplier<'_> {
         items: &[TakeOverItem],
         tiers: &[TakeOverItem],
         state: ReservationState,
+        rounds: &mut LostRounds,
     ) -> bool {
         let anchor = self.end_earlier_version(first);
         let is_whole =
             items.len() == usize::from(first.lines()) && (first.version() == 1 || anchor.is_some());
         let portions: Vec<u32> =
-            items.iter().map(|it| self.insert_hold(first, it, is_whole)).collect();
+            items.iter().map(|it| self.insert_hold(first, it, is_whole, rounds)).collect();
         items.iter().zip(&portions).for_each(|(item, slot)| self.repeat_tier(*slot, item, tiers));
         self.count_lost_holds(first, &portions, is_whole);
         let mut ordered = items.iter().zip(&portions).filter(|(item, _)| !item.is_drawn());
@@ -160,7 +166,7 @@ impl EntryApplier<'_> {
                 }
                 _ => {
                     self.go_back_to(sequence_of(item), first.time_ms());
-                    self.end_portions(&[portion], state, first.detail());
+                    self.settle_portions(&[portion], state, first.detail(), &mut rounds.payment);
                 }
             }
         }
@@ -242,13 +248,19 @@ impl EntryApplier<'_> {
         (deadline_ms, length_ms.clamp(1, age_ms_max.min(deadline_ms)) as u32)
     }
 
-    fn insert_hold(&mut self, first: &TakeOverItem, item: &TakeOverItem, is_whole: bool) -> u32 {
+    fn insert_hold(
+        &mut self,
+        first: &TakeOverItem,
+        item: &TakeOverItem,
+        is_whole: bool,
+        rounds: &mut LostRounds,
+    ) -> u32 {
         let id = id_of(item);
         let user = first.user().0;
         let quantity = item.quantity();
         let product_slot = self.ledger.products.find(item.product().0).expect("it was checked");
         let (deadline_ms, length_ms) = self.hold_time(first);
-        let round = &self.label_for(item);
+        let round = &self.label_for(item, rounds);
         self.provide(product_slot, quantity);
         assert!(
             self.add_user_units(user, product_slot, quantity.into()),
@@ -318,12 +330,23 @@ impl EntryApplier<'_> {
         product_slot
     }
 
-    /// Gives held portions their last state, or sells expired ones.
+    /// Ends held portions that nobody has paid.
     pub(super) fn end_portions(&mut self, portions: &[u32], state: ReservationState, reason: u32) {
+        self.settle_portions(portions, state, reason, &mut OrderPayment::default());
+    }
+
+    /// Gives held portions their last state, or sells expired ones.
+    fn settle_portions(
+        &mut self,
+        portions: &[u32],
+        state: ReservationState,
+        reason: u32,
+        payment: &mut OrderPayment,
+    ) {
         for slot in portions.iter().copied() {
             let portion = *self.ledger.records.get(slot);
             if state == Confirmed {
-                self.sell_portion(slot, &portion);
+                self.sell_portion(slot, &portion, payment);
             } else {
                 let change = match state {
                     Cancelled => LedgerChange::Cancelled { reason },
@@ -337,7 +360,7 @@ impl EntryApplier<'_> {
         }
     }
 
-    fn sell_portion(&mut self, slot: u32, portion: &OutcomeRecord) {
+    fn sell_portion(&mut self, slot: u32, portion: &OutcomeRecord, payment: &mut OrderPayment) {
         // Counts rely on paid orders in the order of their times.
         let orders = self.ledger.records.list_heads.confirmed;
         if orders.len > 0 {
@@ -346,13 +369,13 @@ impl EntryApplier<'_> {
         if portion.has_state(Held) {
             self.unschedule(slot);
             self.ledger.products.get_mut(portion.product).sell_held(portion.quantity);
-            self.record_confirmation(slot, portion);
+            self.record_confirmation(slot, portion, payment);
         } else {
             self.provide(portion.product, portion.quantity);
             let is_counted =
                 self.add_user_units(portion.user, portion.product, portion.quantity.into());
             assert!(is_counted, "unit counts were checked");
-            self.sell_expired(slot, portion);
+            self.sell_expired(slot, portion, payment);
         }
     }
 }

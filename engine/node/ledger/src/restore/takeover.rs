@@ -93,6 +93,7 @@ impl<'a> EntryApplier<'a> {
         let sequence = self.ledger.sequence;
         let mut start = 0;
         let mut is_full = false;
+        let rounds = &mut LostRounds::default();
         let has_tiers = self.ledger.rules.repeats_admissions;
         let is_tier = |item: &TakeOverItem| has_tiers && item.is_tier();
         for row in items.chunk_by(|item, next| item.is_followed_by(next) || is_tier(next)) {
@@ -101,12 +102,12 @@ impl<'a> EntryApplier<'a> {
             self.texts = texts.get(start).copied().unwrap_or_default();
             self.texts.round = &[];
             if self.ledger.rules.repeats_drops {
-                self.lost_rounds =
-                    LostRounds::new(run, texts.get(start..).unwrap_or_default(), at.time_ms);
+                rounds.begin_run(run, texts.get(start..).unwrap_or_default(), at.time_ms);
             }
             let counted = self.counted_units(run);
             // Later rows can depend on one that has found no space.
-            let result = if is_full { Err(self.full_answer()) } else { self.take_over(run, tiers) };
+            let result =
+                if is_full { Err(self.full_answer()) } else { self.take_over(run, tiers, rounds) };
             self.at = at;
             self.ledger.sequence = sequence;
             if let Ok((true, _)) = result {
@@ -120,7 +121,7 @@ impl<'a> EntryApplier<'a> {
             }
             let answer = match result {
                 Ok((has_changed, is_split)) => Answer::taken_over(at, has_changed, is_split)
-                    .with_guessed_round(self.lost_rounds.has_guessed),
+                    .with_guessed_round(rounds.has_guessed),
                 Err(refusal) if !self.ledger.rules.settled_takeovers => refusal,
                 Err(refusal) => refusal.with_position(at),
             };
@@ -135,6 +136,7 @@ impl<'a> EntryApplier<'a> {
         &mut self,
         run: &[TakeOverItem],
         tiers: &[TakeOverItem],
+        rounds: &mut LostRounds,
     ) -> Result<(bool, bool), Answer> {
         use ReservationState::{Applied, Cancelled, Confirmed, Expired, Held};
         let first = &run[0];
@@ -147,7 +149,7 @@ impl<'a> EntryApplier<'a> {
         } else if first.id().0 == 0 {
             return Err(self.invalid_id_answer());
         } else if first.is_listed() && self.ledger.rules.listed_orders {
-            return self.take_over_listed(run);
+            return self.take_over_listed(run, rounds);
         } else if first.sequence() > high {
             return Err(Answer::invalid(
                 self.at,
@@ -162,7 +164,7 @@ impl<'a> EntryApplier<'a> {
         match ReservationState::from_byte(first.state()).filter(|_| has_portions) {
             Some(Applied) => self.take_over_stock_change(run).map(|changed| (changed, false)),
             Some(state @ (Held | Confirmed | Cancelled | Expired)) if first.version() > 0 => {
-                self.take_over_order(run, tiers, state)
+                self.take_over_order(run, tiers, state, rounds)
             }
             _ => Err(Answer::invalid(self.at, RefusedField::Event, first.sequence(), 0, high)),
         }

@@ -11,16 +11,19 @@ use crate::Ledger;
 use crate::catalogue::offer::NO_ROUND;
 use crate::drops::table::LedgerDrop;
 use crate::entry_applier::EntryApplier;
+use crate::lost_rounds::LostRounds;
 
 impl EntryApplier<'_> {
     /// The label of a new portion of the present run, or nothing. Adds its round if it is new.
-    pub(crate) fn label_for(&mut self, item: &TakeOverItem) -> Vec<u8> {
-        let given = self.lost_rounds.of_lines.get(&item.line()).copied();
-        let Some(name) = given.or_else(|| self.guess_round(item)) else { return Vec::new() };
+    pub(crate) fn label_for(&mut self, item: &TakeOverItem, rounds: &mut LostRounds) -> Vec<u8> {
+        let given = rounds.of_lines.get(&item.line()).copied();
+        let Some(name) = given.or_else(|| self.guess_round(item, rounds)) else {
+            return Vec::new();
+        };
         if self.ledger.drop_named(name.drop).is_none() {
             self.add_stand_in(name.drop, item.sequence());
         }
-        self.ledger.begin_lost_round(name, self.lost_rounds.time_ms);
+        self.ledger.begin_lost_round(name, rounds.time_ms);
         name.to_text()
     }
 
@@ -45,10 +48,10 @@ impl EntryApplier<'_> {
         }
     }
 
-    fn guess_round(&mut self, item: &TakeOverItem) -> Option<DropRound> {
-        let name = self.ledger.likely_round(item, self.lost_rounds.time_ms)?;
+    fn guess_round(&self, item: &TakeOverItem, rounds: &mut LostRounds) -> Option<DropRound> {
+        let name = self.ledger.likely_round(item, rounds.time_ms)?;
         let states = [ReservationState::Held, ReservationState::Confirmed];
-        self.lost_rounds.has_guessed |= states.iter().any(|state| *state as u8 == item.state());
+        rounds.has_guessed |= states.iter().any(|state| *state as u8 == item.state());
         Some(name)
     }
 
