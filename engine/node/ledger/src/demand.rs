@@ -9,6 +9,7 @@ use sluice_protocol::response::LedgerPosition;
 use sluice_protocol::text::BuyerKey;
 use sluice_protocol::{Answer, RefusedField, Status};
 
+use crate::admission::LimitScope;
 use crate::catalogue::offer::NO_ROUND;
 use crate::catalogue::sales::LedgerSale;
 use crate::catalogue::sales::NO_SALE;
@@ -46,9 +47,6 @@ impl TierOffer {
         }
     }
 }
-
-/// The sale and the round whose limits apply to a product of a demand.
-pub(crate) type LimitScope = (u64, u32);
 
 /// The refusal of one item. Its kind tells the caller what could still change it.
 #[derive(Clone, Copy, Debug)]
@@ -180,7 +178,7 @@ impl ProductDemand {
 
     #[inline]
     pub(crate) fn scope(&self) -> LimitScope {
-        (self.sale, self.round)
+        LimitScope { sale: self.sale, round: self.round }
     }
 
     /// Whether too few units are free. Panics if the product is unknown.

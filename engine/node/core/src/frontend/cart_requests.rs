@@ -73,7 +73,8 @@ impl RunItem for CartItem {
             terms.ticket_holder = claims.user.0;
             attempt.borrows_ticket = true;
         }
-        let may_be_new = item.reserve.quantity > 0 && run.texts.get(run.start).id.ends_with(b"#1");
+        let may_be_new =
+            item.reserve.quantity > 0 && CartCommand::names_first_order(run.texts.get(run.start));
         basket.items.extend(run.commands.iter().map(|command| command.item));
         basket.cart = Some(CartAttempt { terms, may_be_new });
         attempt

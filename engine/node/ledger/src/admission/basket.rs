@@ -6,16 +6,16 @@ use std::collections::BTreeSet;
 use sluice_protocol::Answer;
 use sluice_protocol::text::BuyerKey;
 
+use super::LimitScope;
 use super::ledger_view::LedgerView;
 use super::rule::{NO_COMPONENTS, check_basket, check_units};
 use crate::Ledger;
-use crate::catalogue::offer::NO_ROUND;
 use crate::catalogue::sales::NO_SALE;
 use crate::command::{BasketCommand, TicketVerdict};
-use crate::demand::TierOffer;
 use crate::demand::{BasketDemand, ProductDemand};
 use crate::fault::mutant;
 use crate::formats::Rules;
+use crate::records::order::Portion;
 use crate::records::row::OutcomeRecord;
 
 /// A portion that a request replaces: of the hold in a change or a move, or of a paid order.
@@ -56,31 +56,31 @@ impl Ledger {
             return Vec::new();
         }
         let slot = self.records.find(first.reserve.id).expect("a change has found its hold");
-        self.held_portions(self.head_of(slot), first.reserve.user)
+        self.held_portions(self.records.head_of(slot), first.reserve.user)
     }
 
     /// The portions of a hold that a request of this user replaces.
     pub(crate) fn held_portions(&self, head: u32, user: u64) -> Vec<OldPortion> {
-        let old_portion = |slot| {
-            let portion = self.records.get(slot);
+        let old_portion = |portion: Portion<'_>| {
+            let Portion { slot, row, .. } = portion;
             let round = self.round_of(slot);
             OldPortion {
                 slot,
-                product: portion.product,
-                sale: self.sale_for(round, portion.product),
+                product: row.product,
+                sale: self.sale_for(round, row.product),
                 round,
                 is_paid: false,
-                units: portion.quantity.into(),
-                is_component: self.link_of(slot).is_drawn(),
+                units: row.quantity.into(),
+                is_component: portion.is_component(),
                 tier: portion.tier(),
                 frees_units: true,
-                frees_limits: portion.user == user,
+                frees_limits: row.user == user,
                 keys_slot: head,
                 frees_keys: true,
                 passes_keys: true,
             }
         };
-        self.portions_of(head).into_iter().map(old_portion).collect()
+        self.records.order(head).portions().map(old_portion).collect()
     }
 
     /// Sets the slot and the sale of each product, and may add its components.
@@ -192,44 +192,22 @@ impl Ledger {
     fn add_offer(&self, demand: &mut BasketDemand, nth: usize, user: u64, old: &[OldPortion]) {
         let wanted = &mut demand.products[nth];
         let slot = wanted.known_slot();
-        let sale = wanted.sale;
-        let round = wanted.round;
-        let is_same = |portion: &OldPortion| portion.product == slot && portion.round == round;
+        let scope = wanted.scope();
+        let is_same =
+            |portion: &OldPortion| portion.product == slot && portion.round == scope.round;
         wanted.replaced = units_where(old, |it| it.product == slot && it.frees_units);
         wanted.released = units_where(old, |it| is_same(it) && it.frees_limits);
         wanted.ordered_before = units_where(old, |it| is_same(it) && !it.is_component);
-        let mut offer = match round {
-            NO_ROUND => self.own_offer(wanted),
-            _ => self.round_offer(wanted, user, old),
-        };
+        let mut offer = self.offer_for(wanted, user, old);
         if offer.sale_limit != 0 {
-            let growth = match round {
-                NO_ROUND => self.sale_growth(demand, sale, old, |portion| portion.frees_limits),
-                _ => round_growth(demand, round, old, |portion| portion.frees_limits),
-            };
+            let growth = self.growth_in(scope, demand, old, |portion| portion.frees_limits);
             mutant!(BasketSlipsLimit => let growth = demand.products[nth].units());
             demand.products[nth].sale_growth = growth;
         }
-        // A round that has closed stays so for the orders of other rounds.
-        if demand.ignores_closing
-            && !offer.is_retired
-            && (round == NO_ROUND || old.iter().any(|portion| portion.round == round))
-        {
+        if demand.ignores_closing && !offer.is_retired && scope.reopens_for(old) {
             offer.state.closes_ms = 0;
         }
         demand.products[nth].offer = Some(offer);
-    }
-
-    /// What its own terms offer to a product of a demand, with the units that the request replaces.
-    #[inline]
-    fn own_offer(&self, wanted: &ProductDemand) -> TierOffer {
-        let product = self.products.get(wanted.known_slot());
-        let mut offer = self.offer_of(product, wanted.tier);
-        // What a round keeps can become free again, so it counts as held.
-        let kept = offer.state.free.saturating_sub(product.free_stock_for(NO_ROUND));
-        offer.state.held += kept;
-        offer.state.free = offer.state.free - kept + wanted.replaced;
-        offer
     }
 
     /// The further units that would count towards a limit of a sale. `leaves` says which old
@@ -281,7 +259,7 @@ fn tier_of(demand: &BasketDemand, nth: usize, old: &[OldPortion], rules: &Rules)
     if let Some(portion) = old.clone().find(|portion| portion.product == wanted.known_slot()) {
         return portion.tier;
     }
-    if wanted.scope() != (NO_SALE, NO_ROUND)
+    if wanted.scope() != LimitScope::NONE
         && let Some(portion) = old.find(|portion| portion.sale == wanted.sale)
     {
         return portion.tier;

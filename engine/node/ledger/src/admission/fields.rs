@@ -1,12 +1,12 @@
 //! The values of a request that no state of the ledger allows. Their answer is `Invalid`.
 
-use sluice_protocol::cart::split_cart_order_id;
 use sluice_protocol::limits::{BASKET_VERSION_MAX, QUANTITY_MAX};
 use sluice_protocol::response::LedgerPosition;
 use sluice_protocol::text::TextFields;
 use sluice_protocol::{Answer, InvalidCause, RefusedField};
 
 use crate::command::{BasketCommand, CartCommand, ReserveCommand};
+use crate::records::cart_row::CartPlace;
 use crate::records::row::{IdPayload, IdUse};
 
 impl ReserveCommand {
@@ -52,22 +52,37 @@ impl CartCommand {
         texts: impl Fn(usize) -> TextFields<'a>,
         at: LedgerPosition,
     ) -> Result<(), Answer> {
+        Self::checked_place(items, texts, at).map(drop)
+    }
+
+    /// Whether the id of a checked cart is that of its first order. Only then can the cart be new.
+    #[inline]
+    pub fn names_first_order(texts: TextFields<'_>) -> bool {
+        texts.id.ends_with(b"#1")
+    }
+
+    /// Like [`Self::check_fields`], and returns the order that the cart names.
+    #[inline]
+    pub(crate) fn checked_place<'a>(
+        items: &[Self],
+        texts: impl Fn(usize) -> TextFields<'a>,
+        at: LedgerPosition,
+    ) -> Result<CartPlace<&'a str>, Answer> {
         let first = &items[0].item;
         let own = texts(0);
-        if first.reserve.id == 0 || split_cart_order_id(own.id).is_none() {
-            return Err(InvalidCause::CartName.answer(at, own.id.len() as u64));
-        }
+        let place = CartPlace::parse(own.id).filter(|_| first.reserve.id != 0);
+        let place = place.ok_or_else(|| InvalidCause::CartName.answer(at, own.id.len() as u64))?;
         let has_product = first.reserve.product != 0 || !own.product.is_empty();
         let is_empty_cart = items.len() == 1 && !has_product && first.reserve.quantity == 0;
         if is_empty_cart && !first.confirms {
-            return Ok(());
+            return Ok(place);
         }
         for (nth, command) in items.iter().enumerate() {
             if let Some(invalid) = command.item.invalid_answer(!texts(nth).product.is_empty(), at) {
                 return Err(invalid);
             }
         }
-        Ok(())
+        Ok(place)
     }
 }
 

@@ -4,12 +4,11 @@ use sluice_protocol::response::LedgerPosition;
 use sluice_protocol::ticket::TicketFault;
 use sluice_protocol::{Answer, ProductId};
 
+use super::LimitScope;
 use super::rule::{AdmissionView, NO_COMPONENTS, check_item, check_units};
 use crate::Ledger;
-use crate::catalogue::offer::NO_ROUND;
 use crate::catalogue::product::LedgerProduct;
 use crate::command::{ReserveCommand, TicketVerdict};
-use crate::demand::LimitScope;
 use crate::demand::{ItemRefusal, LentTicket, ProductDemand, TierOffer};
 use crate::fault::mutant;
 use crate::records::row::OutcomeRecord;
@@ -81,18 +80,12 @@ impl AdmissionView for LedgerView<'_> {
     fn product_units(&self, part: &ProductDemand) -> u64 {
         mutant!(RoundKeepsBuyers =>
             return self.ledger.unit_counts.units(self.user, part.known_slot()));
-        match part.round {
-            NO_ROUND => self.ledger.unit_counts.units(self.user, part.known_slot()),
-            round => self.ledger.tallies.product_units(round, self.user, part.known_slot()),
-        }
+        self.ledger.product_units_in(part.round, self.user, part.known_slot())
     }
 
     #[inline]
     fn sale_units(&self, part: &ProductDemand) -> u64 {
-        match part.round {
-            NO_ROUND => self.ledger.sale_units(part.sale, self.user),
-            round => self.ledger.tallies.get(round, self.user).units,
-        }
+        self.ledger.units_in(part.scope(), self.user)
     }
 
     #[inline]

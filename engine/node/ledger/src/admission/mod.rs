@@ -17,6 +17,7 @@
 //! - `fields`: the values that no state allows
 //! - `ledger_view`: the ledger as a view, and the demand of a reserve
 //! - `basket`: the demand of a basket, a change or an expired order
+//! - `scope`: whose terms apply, and where units count
 //! - `sweeps`: expires due holds before a log entry refuses
 //! - `without_log`: the refusals that need no log entry
 //! - `inquiry`: the answer that a reserve would get, for staff
@@ -31,6 +32,7 @@ mod fields;
 mod inquiry;
 pub(crate) mod ledger_view;
 mod rule;
+mod scope;
 mod sweeps;
 mod without_log;
 
@@ -38,3 +40,4 @@ pub(crate) use basket::{OldPortion, round_growth, ticket_units, units_where};
 pub(crate) use fields::invalid_field_answer;
 pub(crate) use rule::check_limit;
 pub use rule::{AdmissionView, NO_COMPONENTS, check_basket, check_item};
+pub(crate) use scope::LimitScope;

@@ -10,7 +10,6 @@ use sluice_protocol::schedule::NOT_SCHEDULED;
 use sluice_protocol::ticket::TicketFault;
 use sluice_protocol::{Answer, Status};
 
-use crate::catalogue::offer::NO_ROUND;
 use crate::demand::ItemRefusal::{self, Access, Limit, Promise, Stock, Window};
 use crate::demand::{BasketDemand, ProductDemand, WantedComponent, free_units};
 use crate::reads::product_state::ProductState;
@@ -106,7 +105,7 @@ pub fn check_item<'a>(
 /// Whether a bundle would take further units from a round to which it does not belong.
 #[inline(always)]
 fn is_foreign(source: &ProductDemand, bundle: &ProductDemand) -> bool {
-    ![NO_ROUND, bundle.round].contains(&source.round) && bundle.orders_more()
+    source.scope().excludes(bundle.scope()) && bundle.orders_more()
 }
 
 /// Decides each ordered product of a basket, and stores the refusals in the demand.

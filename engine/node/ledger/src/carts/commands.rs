@@ -66,12 +66,13 @@ impl EntryApplier<'_> {
         scratch: &mut CartScratch,
     ) -> Result<Answer, BasketFailure> {
         self.check_event_limit()?;
-        CartCommand::check_fields(request.items, |nth| texts_of(request.texts, nth), self.at)?;
+        let place =
+            CartCommand::checked_place(request.items, |nth| texts_of(request.texts, nth), self.at)?;
         let named_id = request.first().reserve.id;
-        let mut cart = self.ledger.find_cart(named_id, request.own_texts().id)?;
+        let mut cart = self.ledger.find_cart(named_id, request.own_texts().id, place)?;
         while let Some(order) = cart.last.as_ref().filter(|it| self.ledger.is_ending(it.head)) {
             self.find_current(order.id.id);
-            cart = self.ledger.find_cart(named_id, request.own_texts().id)?;
+            cart = self.ledger.find_cart(named_id, request.own_texts().id, place)?;
         }
         if request.first().confirms {
             return Ok(self.confirm_cart(request, &cart));
@@ -85,7 +86,7 @@ impl EntryApplier<'_> {
                 let row = self.stamped(request, &cart, order.id.number, cart.row_slot.is_none());
                 self.ledger.store_cart(cart.row_slot, row);
                 let held = self.ledger.outcome_answer(self.ledger.records.get(order.head));
-                let version = self.ledger.link_of(order.head).version();
+                let version = self.ledger.records.order(order.head).version();
                 Ok(held.of_cart(row.number, version, row.revision))
             }
             CartStep::Empty => Ok(self.empty_cart(request, &cart)),
@@ -141,7 +142,7 @@ impl EntryApplier<'_> {
     fn empty_cart(&mut self, request: CartRequest<'_>, cart: &FoundCart<'_>) -> Answer {
         let last = cart.last.as_ref();
         // An order that an older format has folded lacks its name, so it could not free the row.
-        let owner = last.filter(|order| !self.ledger.order_name(order.head).is_empty());
+        let owner = last.filter(|order| !self.ledger.records.order_name(order.head).is_empty());
         let is_stored = cart.row_slot.is_some() || request.terms().stamp != 0;
         let has_space =
             if owner.is_some() { self.has_capacity() } else { self.has_tombstone_capacity() };

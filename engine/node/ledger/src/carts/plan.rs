@@ -13,6 +13,7 @@ use crate::command::{BasketCommand, CartCommand, CartTerms, TicketVerdict};
 use crate::demand::{BasketDemand, LentTicket};
 use crate::fault::mutant;
 use crate::orders::{named_items, texts_of};
+use crate::records::cart_row::CartPlace;
 use crate::records::row::OutcomeRecord;
 
 /// The valid items of one request, with their texts.
@@ -83,7 +84,9 @@ impl Ledger {
     ) -> CartCheck {
         let request = CartRequest { items, texts };
         demand.begin(std::iter::empty());
-        let cart = match self.find_cart(request.first().reserve.id, request.own_texts().id) {
+        let text = request.own_texts().id;
+        let place = CartPlace::parse(text).expect("the request was checked");
+        let cart = match self.find_cart(request.first().reserve.id, text, place) {
             Ok(cart) => cart,
             Err(answer) => return CartCheck::Answer(answer),
         };
@@ -158,11 +161,8 @@ impl Ledger {
     #[inline]
     fn closed_answer(&self, request: CartRequest<'_>, cart: &FoundCart<'_>) -> Option<Answer> {
         let order = cart.last.as_ref().filter(|order| order.state == Confirmed)?;
-        let paid = self.records.get(order.head);
         let CartTerms { stamp, is_time, .. } = request.terms();
-        // Before the folding, the caller's clock can be further behind than the paid order is old.
-        let precedes_payment = paid.is_purchase() && stamp / 1000 <= paid.time_ms;
-        if is_time && !precedes_payment {
+        if is_time && !self.records.order(order.head).is_sold_after(stamp / 1000) {
             return None;
         }
         let answer = match self.is_order_of(order, request) {
@@ -186,7 +186,7 @@ impl Ledger {
         order: &CartOrder<'_>,
         answer: Answer,
     ) -> Answer {
-        answer.of_cart(order.id.number, self.link_of(order.head).version(), cart.row.revision)
+        answer.of_cart(order.id.number, self.records.order(order.head).version(), cart.row.revision)
     }
 
     /// The ticket that a line has given to another user, such as the visitor before the login.

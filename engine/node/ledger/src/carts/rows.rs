@@ -4,12 +4,9 @@
 //! The row of a cart with an order is in no list, and the order frees it. A row that is *alone* is
 //! among the ended records, like a tombstone.
 
-use sluice_protocol::ReservationState;
-use sluice_protocol::cart::split_cart_order_id;
-
 use super::search::CartOrderId;
 use crate::Ledger;
-use crate::records::cart_row::CartRow;
+use crate::records::cart_row::{CartPlace, CartRow};
 
 impl Ledger {
     /// Adds the row of a cart, or replaces the one in a slot.
@@ -31,17 +28,11 @@ impl Ledger {
         }
     }
 
-    /// The text of a record's id, if it has the form of a cart's. Otherwise it is empty.
-    #[inline]
-    pub(crate) fn cart_order_name(&self, slot: u32) -> Vec<u8> {
-        let name = self.order_name(slot);
-        split_cart_order_id(name).map_or(Vec::new(), |_| name.to_vec())
-    }
-
-    /// Call it after a record with this text as its id was freed. `sold_ms` is the time of its
+    /// Call it after the record with this place in a cart was freed. `sold_ms` is the time of its
     /// payment, if it was paid.
-    pub(crate) fn release_cart(&mut self, order_name: &[u8], sold_ms: Option<u64>) {
-        let Some((name, number)) = split_cart_order_id(order_name) else { return };
+    pub(crate) fn release_cart(&mut self, place: Option<CartPlace<String>>, sold_ms: Option<u64>) {
+        let Some(CartPlace { cart, number }) = place else { return };
+        let name = cart.as_str();
         if number == u16::MAX || !self.lasting_rules().carts || self.knows_order(name, number) {
             return;
         }
@@ -79,8 +70,8 @@ impl Ledger {
     /// Makes an order that was taken over the last one of its cart, unless that one is newer. A
     /// search might not reach it: no record has the refused ids before it, and the lost cluster may
     /// have forgotten the cart and begun with 1 again. The cart had the order at `held_ms`.
-    pub(crate) fn point_cart_at(&mut self, order_name: &[u8], sequence: u64, held_ms: u64) {
-        let Some((name, number)) = split_cart_order_id(order_name) else { return };
+    pub(crate) fn point_cart_at(&mut self, place: CartPlace<&str>, sequence: u64, held_ms: u64) {
+        let CartPlace { cart: name, number } = place;
         if number == u16::MAX || !self.lasting_rules().carts || !self.knows_order(name, number) {
             return;
         }
@@ -91,12 +82,12 @@ impl Ledger {
         if row.number != number
             && let Some(last) = self.find_cart_order(name, row.number)
         {
-            let last = *self.records.get(self.head_of(last));
-            if last.has_taken_units() && last.sequence > sequence {
+            let last = self.records.order(self.records.head_of(last));
+            if last.outranks(sequence) {
                 return;
             }
-            if last.is_purchase() || last.has_state(ReservationState::Confirmed) {
-                self.hide_effect(key, last.time_ms);
+            if last.head.is_paid() {
+                self.hide_effect(key, last.head.row.time_ms);
             }
         }
         if slot.is_some() || self.records.len() < self.settings.records_max {
@@ -107,12 +98,11 @@ impl Ledger {
 
     /// Whether this id of a cart has a record that will call [`Self::release_cart`].
     fn knows_order(&self, name: &str, number: u16) -> bool {
-        self.find_cart_order(name, number).is_some_and(|slot| !self.order_name(slot).is_empty())
+        self.find_cart_order(name, number)
+            .is_some_and(|slot| !self.records.order_name(slot).is_empty())
     }
 
     fn find_cart_order(&self, name: &str, number: u16) -> Option<u32> {
-        let id = CartOrderId::new(name, number).id;
-        let record = self.records.find(id).filter(|slot| !self.records.get(*slot).is_evictable());
-        record.or_else(|| self.newest_purchase(id))
+        self.find_lasting(CartOrderId::new(name, number).id, |record| !record.is_evictable())
     }
 }

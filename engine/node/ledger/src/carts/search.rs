@@ -2,11 +2,11 @@
 
 use std::borrow::Cow;
 
-use sluice_protocol::cart::{cart_order_id, split_cart_order_id};
+use sluice_protocol::cart::cart_order_id;
 use sluice_protocol::{Answer, InvalidCause, ReservationState};
 
 use crate::Ledger;
-use crate::records::cart_row::CartRow;
+use crate::records::cart_row::{CartPlace, CartRow};
 
 /// One of the ids of a cart.
 #[derive(Clone)]
@@ -47,8 +47,13 @@ impl Ledger {
     /// Finds the cart of which a request names one id. This id says where to look only if the cart
     /// has no row, because a client has made its holds.
     #[inline]
-    pub(super) fn find_cart<'a>(&self, id: u128, text: &'a [u8]) -> Result<FoundCart<'a>, Answer> {
-        let (name, named_number) = split_cart_order_id(text).expect("the request was checked");
+    pub(super) fn find_cart<'a>(
+        &self,
+        id: u128,
+        text: &'a [u8],
+        named: CartPlace<&str>,
+    ) -> Result<FoundCart<'a>, Answer> {
+        let CartPlace { cart: name, number: named_number } = named;
         let id_of = |number| match number == named_number {
             true => CartOrderId { number, id, text: text.into() },
             false => CartOrderId::new(name, number),
@@ -62,25 +67,21 @@ impl Ledger {
         let mut cart = FoundCart { row, row_slot, last: None, next: None };
         // The highest number stays unused, so that each order has a next one.
         for id in (row.number..u16::MAX).map(id_of) {
-            let Some(slot) = self.records.find(id.id).or_else(|| self.newest_purchase(id.id))
-            else {
+            let Some(slot) = self.find_lasting(id.id, |_| true) else {
                 return Ok(FoundCart { next: Some(id), ..cart });
             };
-            let head = self.head_of(slot);
-            let order = self.records.get(head);
-            let state =
-                if order.is_purchase() { ReservationState::Confirmed } else { order.state() };
-            let has_units = order.is_purchase() || order.has_taken_units();
+            let head = self.records.head_of(slot);
+            let order = self.records.order(head);
+            let state = order.head.state();
             // The number in a request can be that of another order's portion, whatever its text is.
-            if !has_units || self.link_of(head).order().0 != id.id {
+            if !order.head.has_taken_units() || order.id() != id.id {
                 continue;
             }
-            let is_paid = !order.is_purchase() && self.returned_and_sold(order).1 > 0;
-            if state == ReservationState::Held || is_paid {
+            if order.keeps_its_cart() {
                 return Ok(FoundCart { last: Some(CartOrder { id, head, state }), ..cart });
             }
             if state != ReservationState::Confirmed
-                || !self.has_moved_on(&cart, id.number, order.time_ms)
+                || !self.has_moved_on(&cart, id.number, order.head.row.time_ms)
             {
                 cart.last = Some(CartOrder { id, head, state });
             }

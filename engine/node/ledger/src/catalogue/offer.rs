@@ -11,6 +11,17 @@ use crate::fault::mutant;
 /// The round of an order that belongs to no drop.
 pub(crate) const NO_ROUND: u32 = 0;
 
+#[inline]
+pub(crate) fn is_of_drop(round: u32) -> bool {
+    round != NO_ROUND
+}
+
+/// The tier among a product's own in which units of this round and tier count. 0 = none.
+#[inline]
+pub(crate) fn own_tier(round: u32, tier: u8) -> u8 {
+    if is_of_drop(round) { 0 } else { tier }
+}
+
 /// What one round offers of one product now. It follows from the drop, and is not part of an image.
 #[derive(Clone, Debug, PartialEq)]
 pub(crate) struct ProductOffer {

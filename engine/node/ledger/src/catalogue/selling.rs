@@ -3,6 +3,7 @@
 use sluice_protocol::sale::SaleSettings;
 use sluice_protocol::schedule::{NOT_SCHEDULED, Schedule};
 
+use super::offer::NO_ROUND;
 use super::product::LedgerProduct;
 use super::tiers::ProductTiers;
 
@@ -10,6 +11,28 @@ use super::tiers::ProductTiers;
 pub(crate) const UNLIMITED_UNITS: u64 = 1 << 48;
 
 impl LedgerProduct {
+    #[inline]
+    pub(crate) fn selling_round(&self) -> u32 {
+        self.offer.as_ref().map_or(NO_ROUND, |offer| offer.round)
+    }
+
+    /// Whether an order of this round competes with new orders for the same units.
+    pub(crate) fn sells_in(&self, round: u32) -> bool {
+        self.offer.as_ref().is_none_or(|offer| offer.round == round && offer.is_running)
+    }
+
+    /// Whether a new hold of this length can wait in the product's queue.
+    #[inline]
+    pub(crate) fn queues_holds_of(&self, length_ms: u32) -> bool {
+        length_ms == self.selling_hold_ms()
+            && (self.offer.is_none() || self.holds.can_lend(length_ms))
+    }
+
+    /// What one unit with so many parts adds to its sale's limit. A drop counts only ordered units.
+    pub(crate) fn units_in_sale(&self, parts: u64) -> u64 {
+        if self.offer.is_some() { 1 } else { parts }
+    }
+
     #[inline]
     pub(crate) fn selling_sale(&self) -> u64 {
         self.offer.as_ref().map_or(self.sale, |offer| offer.sale)

@@ -8,7 +8,7 @@ use sluice_protocol::text::{BuyerKey, KeyKind};
 
 use super::table::UsedPeriod;
 use crate::Ledger;
-use crate::catalogue::offer::NO_ROUND;
+use crate::catalogue::offer::is_of_drop;
 use crate::entry_applier::EntryApplier;
 use crate::keys::key_holder;
 use crate::payment::OrderPayment;
@@ -82,7 +82,7 @@ impl EntryApplier<'_> {
         }
         let delta = UnitsDelta { held: -portion.quantity, sold: portion.quantity, returned: 0 };
         self.ledger.count_results(portion, delta);
-        let order = self.ledger.link_of(slot).order().0;
+        let order = self.ledger.records.link_of(slot).order().0;
         if payment.part_of.is_none() && payment.add_round(order, round) {
             self.ledger.tallies.change(round, portion.user, |tally| {
                 tally.unpaid_holds = tally.unpaid_holds.saturating_sub(1);
@@ -125,19 +125,15 @@ impl Ledger {
 
     #[inline]
     fn round_portion(&self, slot: u32, round: u32) -> Option<RoundPortion> {
-        let row = (round != NO_ROUND).then(|| self.records.get(slot))?;
-        let (tier, is_component) = match row.is_purchase() {
-            true => (self.records.purchase_extras(slot).tier, row.purchase_portion().is_component),
-            false => (row.tier(), row.is_portion() && self.link_of(slot).is_drawn()),
-        };
+        let portion = is_of_drop(round).then(|| self.records.portion(slot))?;
         Some(RoundPortion {
             slot,
             round,
-            product: row.product,
-            user: row.user,
-            tier,
-            quantity: row.quantity.into(),
-            is_component,
+            product: portion.row.product,
+            user: portion.row.user,
+            tier: portion.tier(),
+            quantity: portion.row.quantity.into(),
+            is_component: !portion.is_plain() && portion.is_component(),
         })
     }
 
@@ -167,7 +163,7 @@ impl Ledger {
             tally.units = tally.units.saturating_add_signed(ordered);
             tally.unpaid_holds += u64::from(begins_hold);
         });
-        if self.records.key_rows > 0 || self.records.get(portion.slot).is_purchase() {
+        if self.records.may_have_keys(portion.slot) {
             self.count_keys(portion, units, |_, _, _| true);
         }
     }
@@ -182,9 +178,7 @@ impl Ledger {
         if portion.is_component || units == 0 {
             return;
         }
-        let with_keys =
-            if self.records.get(slot).is_purchase() { self.head_of(slot) } else { slot };
-        let keys = self.records.keys_of(with_keys).to_vec();
+        let keys = self.records.portion(slot).keys().to_vec();
         for key in &keys {
             let scope = match key.period_start_ms() {
                 _ if !counts(self, round, key) => None,

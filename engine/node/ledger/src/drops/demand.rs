@@ -71,14 +71,14 @@ impl Ledger {
         if self.drops.is_empty() {
             return;
         }
-        for slot in self.portions_of(head) {
+        for slot in self.records.portions_of(head) {
             let round = self.round_of(slot);
             let portion = self.records.get(slot);
             let own = demand.products.iter_mut().find(|it| it.slot == Some(portion.product));
             let Some(wanted) = own.filter(|_| round != NO_ROUND) else { continue };
             wanted.round = round;
             wanted.sale = self.sale_for(round, portion.product);
-            if self.link_of(slot).is_drawn() {
+            if self.records.portion(slot).is_component() {
                 wanted.ordered -= u64::from(portion.quantity);
                 wanted.as_component += u64::from(portion.quantity);
             }
@@ -118,35 +118,17 @@ impl Ledger {
         result
     }
 
-    /// The longest time from the start of the held portion in this slot to its deadline.
-    pub(crate) fn hold_age_of(&self, slot: u32) -> u32 {
-        let product_slot = self.records.get(slot).product;
-        let product = self.products.get(product_slot);
-        product.hold_age_ms_for(match self.round_of(slot) {
-            NO_ROUND => product.terms().hold_ms,
-            round => self.offer_of_round(round, product_slot).hold_ms,
-        })
-    }
-
-    #[inline]
-    pub(crate) fn allows_late_confirm_of(&self, wanted: &ProductDemand) -> bool {
-        match wanted.round {
-            NO_ROUND => self.products.get(wanted.known_slot()).allows_late_confirms(),
-            round => self.offer_of_round(round, wanted.known_slot()).allows_late_confirms,
-        }
-    }
-
     /// Whether the order with this portion has units of a round that was called off or forgotten.
     pub(crate) fn has_lost_round(&self, slot: u32) -> bool {
         let is_lost = |portion| match self.round_of(portion) {
             NO_ROUND => !self.records.texts.get(portion).round.is_empty(),
             round => self.drops.rounds[&round].is_called_off,
         };
-        self.drops.last_scope > 0 && self.portions_of(slot).into_iter().any(is_lost)
+        self.drops.last_scope > 0 && self.records.portions_of(slot).into_iter().any(is_lost)
     }
 
     #[inline]
-    fn offer_of_round(&self, round: u32, slot: u32) -> Cow<'_, ProductOffer> {
+    pub(crate) fn offer_of_round(&self, round: u32, slot: u32) -> Cow<'_, ProductOffer> {
         match self.products.get(slot).offer.as_deref() {
             Some(offer) if offer.round == round => Cow::Borrowed(offer),
             _ => Cow::Owned(self.offer_in(round, slot)),

@@ -272,7 +272,7 @@ impl Ledger {
         if !self.products.rows.iter().all(LedgerProduct::has_valid_flags) {
             return Err(Damaged("the flags of a product are invalid"));
         }
-        if !self.has_valid_components() || !self.has_whole_orders() {
+        if !self.has_valid_components() || !self.records.has_whole_orders() {
             return Err(Damaged(
                 "an order lacks a portion, or the components of a product are invalid",
             ));

@@ -5,11 +5,8 @@ use sluice_protocol::limits::ORDER_KEYS_MAX;
 use sluice_protocol::text::{BuyerKey, KeyKind, STORED_KEYS_MAX};
 use sluice_protocol::{Answer, InvalidCause, UserId};
 
-use crate::demand::LimitScope;
-
 use crate::Ledger;
-use crate::admission::{OldPortion, check_limit};
-use crate::catalogue::offer::NO_ROUND;
+use crate::admission::{LimitScope, OldPortion, check_limit};
 use crate::demand::BasketDemand;
 
 impl Ledger {
@@ -88,17 +85,16 @@ impl Ledger {
     ) -> Vec<(LimitScope, Answer)> {
         let mut refusals = Vec::new();
         for (nth, wanted) in demand.products.iter().enumerate() {
-            let result = match wanted.round {
-                _ if demand.products[..nth].iter().any(|it| it.scope() == wanted.scope()) => Ok(()),
-                NO_ROUND => self.check_keys(demand, wanted.sale, user, old),
-                round => self.check_keys_in_round(demand, round, user, old),
-            };
-            refusals.extend(result.err().map(|answer| (wanted.scope(), answer)));
+            let scope = wanted.scope();
+            if demand.products[..nth].iter().all(|it| it.scope() != scope) {
+                let result = self.check_keys_in(scope, demand, user, old);
+                refusals.extend(result.err().map(|answer| (scope, answer)));
+            }
         }
         refusals
     }
 
-    fn check_keys(
+    pub(crate) fn check_keys(
         &self,
         demand: &BasketDemand,
         sale: u64,

@@ -32,7 +32,7 @@ impl EntryApplier<'_> {
         let given = self.texts.keys;
         let ledger = &*self.ledger;
         let user = ledger.records.get(head).user;
-        let portions = ledger.portions_of(head);
+        let portions = ledger.records.portions_of(head);
         ledger.check_secret(given)?;
         demand.begin(portions.iter().map(|slot| {
             let portion = ledger.records.get(*slot);

@@ -25,17 +25,18 @@ impl EntryApplier<'_> {
         let mut kept = KeptUnits::new();
         for slot in slots.iter().copied() {
             let record = *self.ledger.records.get(slot);
+            let portion = self.ledger.records.portion(slot);
+            let units = if portion.counts_towards_limits() { portion.units() } else { 0 };
             let has_expired = record.state_at(self.ledger.cutoff_ms()) == ReservationState::Expired;
             let is_kept = |key| self.ledger.keeps_in_round(self.ledger.round_of(slot), key, false);
             if has_expired && self.ledger.records.keys_of(slot).iter().any(is_kept) {
-                self.forbid_confirm(self.ledger.head_of(slot));
+                self.forbid_confirm(self.ledger.records.head_of(slot));
             }
             for (key, end_s) in self.ledger.kept_keys(slot) {
                 if has_expired {
-                    self.forbid_confirm(self.ledger.head_of(slot));
-                } else if counted_units(&record) > 0 {
-                    *kept.entry((record.product, key, end_s)).or_default() +=
-                        counted_units(&record);
+                    self.forbid_confirm(self.ledger.records.head_of(slot));
+                } else if units > 0 {
+                    *kept.entry((record.product, key, end_s)).or_default() += units;
                 }
             }
         }
@@ -75,14 +76,9 @@ impl EntryApplier<'_> {
 impl Ledger {
     /// Takes the units of a portion from the tallies of its keys, unless its drop keeps the count.
     pub(crate) fn forget_keys_in_round(&mut self, slot: u32) {
-        let record = self.records.get(slot);
-        let is_paid = record.is_purchase() || record.has_state(ReservationState::Confirmed);
-        let units = if record.is_purchase() {
-            record.purchased_units().into()
-        } else {
-            record.user_units()
-        };
-        self.count_for_keys(slot, -units.cast_signed(), |ledger, round, key| {
+        let portion = self.records.portion(slot);
+        let is_paid = portion.is_paid();
+        self.count_for_keys(slot, -portion.units().cast_signed(), |ledger, round, key| {
             !ledger.keeps_in_round(round, key, is_paid)
         });
     }
@@ -94,12 +90,11 @@ impl Ledger {
 
     /// The number of each key for which a portion goes on counting, and the end of its total.
     fn kept_keys(&self, slot: u32) -> Vec<(u64, u32)> {
-        let record = self.records.get(slot);
-        let Some(product) = record.product_slot() else { return Vec::new() };
-        let is_paid = record.is_purchase() || record.has_state(ReservationState::Confirmed);
+        let portion = self.records.portion(slot);
+        let Some(product) = portion.row.product_slot() else { return Vec::new() };
+        let is_paid = portion.is_paid();
         let limits = self.key_limits(self.products.get(product).sale);
-        let with_keys = if record.is_purchase() { self.head_of(slot) } else { slot };
-        let keys = self.records.keys_of(with_keys).iter();
+        let keys = portion.keys().iter();
         let kept = keys.filter(|key| limits.iter().any(|limit| keeps(limit, key, is_paid)));
         kept.filter_map(|key| Some((key.number().0, self.end_of_total(key, product)?))).collect()
     }
@@ -110,11 +105,4 @@ fn keeps(limit: &KeyLimit, key: &BuyerKey, is_paid: bool) -> bool {
     // The payment must bring a required key again, and the units count from then on.
     let counts_later = !is_paid && limit.is_required() && limit.kind != KeyKind::USER;
     limit.keeps_count() && counts_key && !counts_later
-}
-
-fn counted_units(record: &OutcomeRecord) -> u64 {
-    if record.is_purchase() && record.purchase_portion().is_in_total {
-        return record.purchased_units().into();
-    }
-    record.user_units()
 }

@@ -91,7 +91,7 @@ impl EntryApplier<'_> {
     ) -> Option<NewPurchase> {
         let ledger = &mut *self.ledger;
         let paid = *ledger.records.get(slot);
-        let link = ledger.link_of(slot);
+        let link = ledger.records.link_of(slot);
         if link.line() == 1 {
             let keeps_records = ledger.rules.purchase_records;
             let queue = ledger.queue_of_sold(slot);
@@ -114,7 +114,7 @@ impl EntryApplier<'_> {
         let mut texts = TextFields { user: stored.user, keys: stored.keys, ..TextFields::NONE };
         let extras = ledger.extras_of_sold(slot, link.version());
         if ledger.answers_for_folded_orders() {
-            texts.id = if portion.is_first { ledger.order_name(slot) } else { &[] };
+            texts.id = if portion.is_first { ledger.records.order_name(slot) } else { &[] };
             texts.note = stored.note;
             texts.round = ledger.records.texts.get(slot).round;
             texts.order = extras.as_text();
@@ -149,12 +149,12 @@ impl Ledger {
         if u8::try_from(version).is_err() {
             extras.version.set(version);
         }
-        if let Some(anchor) = self.anchor_of(slot) {
+        if let Some(anchor) = self.records.anchor_of(slot) {
             let first = self.records.get(anchor);
             extras.first_user.set(first.user);
             extras.first_product.set(first.product);
             extras.first_quantity.set(first.quantity);
-            extras.first_portions.set(self.link_of(anchor).lines());
+            extras.first_portions.set(self.records.link_of(anchor).lines());
         }
         extras
     }
@@ -274,7 +274,7 @@ impl Ledger {
     /// Removes the order whose period ends first from its queue, and returns its portions.
     fn take_first_order(&mut self) -> Vec<u32> {
         let (_, queue) = *self.purchases.queue_ends.first().expect("there is a purchase");
-        let portions = self.portions_of(self.products.get(queue).returns().queue.head);
+        let portions = self.records.portions_of(self.products.get(queue).returns().queue.head);
         self.change_queue(queue, |ledger| {
             let list = &mut ledger.products.rows.get_mut(queue).returns_mut().queue;
             portions.iter().for_each(|slot| list.remove(&mut ledger.records.rows, *slot));
@@ -284,7 +284,7 @@ impl Ledger {
 
     /// Frees all portions of an order that is in no queue.
     fn forget_order(&mut self, portions: &[u32]) {
-        let cart_order = self.cart_order_name(portions[0]);
+        let cart_order = self.records.order(portions[0]).cart_place();
         let sold_ms = self.records.get(portions[0]).time_ms;
         for (slot, number) in portions.iter().copied().zip(1..=u16::MAX) {
             for id in self.records.purchase_ids(slot, number) {
@@ -293,7 +293,7 @@ impl Ledger {
             }
             self.forget_purchase(slot);
         }
-        self.release_cart(&cart_order, Some(sold_ms));
+        self.release_cart(cart_order, Some(sold_ms));
     }
 
     /// Notes that an id has changed stock or named a sold cart, and no longer leads to that record.
@@ -351,8 +351,8 @@ impl Ledger {
         if !self.records.get(head).is_portion() {
             return self.records.get(head).product;
         }
-        let is_ordered = |slot: &u32| *slot == head || !self.link_of(*slot).is_drawn();
-        let ordered = self.portions_of(head).into_iter().filter(is_ordered);
+        let is_ordered = |slot: &u32| *slot == head || !self.records.portion(*slot).is_component();
+        let ordered = self.records.portions_of(head).into_iter().filter(is_ordered);
         self.with_longest_period(ordered.map(|slot| self.records.get(slot).product))
     }
 

@@ -30,12 +30,12 @@ impl EntryApplier<'_> {
         }
         let records = &self.ledger.records;
         let is_uncounted = |portion: &u32| {
-            let row = records.get(*portion);
-            row.is_purchase() && row.product == slot && !row.purchase_portion().is_in_total
+            records.get(*portion).product == slot
+                && !records.portion(*portion).counts_towards_limits()
         };
         let candidates = records.slots_for(FilterProbe::product(slot, ReservationState::Confirmed));
         let portions: Vec<u32> = candidates.filter(is_uncounted).collect();
-        let totals = portions.iter().map(|it| 1 + records.keys_of(self.ledger.head_of(*it)).len());
+        let totals = portions.iter().map(|it| 1 + records.portion(*it).keys().len());
         if !self.has_capacity_for(totals.sum()) || !portions.iter().all(|it| self.recall(*it)) {
             return Some(self.full_answer());
         }
@@ -47,7 +47,7 @@ impl EntryApplier<'_> {
     fn recall(&mut self, slot: u32) -> bool {
         let row = *self.ledger.records.get(slot);
         let units = row.purchased_units();
-        let mut keys = self.ledger.records.keys_of(self.ledger.head_of(slot)).to_vec();
+        let mut keys = self.ledger.records.portion(slot).keys().to_vec();
         keys.retain(|key| key.period_start_ms().is_none());
         if units > 0 {
             if !self.ledger.can_add_key_units(&keys, row.product, units.into())

@@ -47,7 +47,7 @@ impl Ledger {
     fn is_first_due(&self, list: RecordList, last_sequence: u64) -> bool {
         list.first(&self.records.rows).is_some_and(|record| {
             let age_ms = self.cutoff_ms().checked_sub(record.time_ms);
-            let link = record.is_portion().then(|| self.link_of(list.head));
+            let link = record.is_portion().then(|| self.records.link_of(list.head));
             let later_portions = link.map_or(0, |link| u64::from(link.lines() - link.line()));
             age_ms >= Some(self.settings.retention_ms)
                 && record.sequence + later_portions <= last_sequence
@@ -133,7 +133,7 @@ impl EntryApplier<'_> {
             let must_follow = || {
                 let is_replaced =
                     self.ledger.records.get(remaining.head).reason() == REASON_CHANGED;
-                is_portion && !is_replaced && self.ledger.link_of(remaining.head).line() > 1
+                is_portion && !is_replaced && self.ledger.records.link_of(remaining.head).line() > 1
             };
             if number >= FORGOTTEN_PER_ENTRY_MAX && !must_follow() {
                 break;
@@ -161,13 +161,13 @@ impl EntryApplier<'_> {
         if record.has_state(ReservationState::Applied) {
             self.ledger.hide_effect(record.id, record.time_ms);
         }
-        let cart_order = self.ledger.cart_order_name(slot);
+        let cart_order = self.ledger.records.order(slot).cart_place();
         if record.is_portion() {
             self.forget_anchor(slot);
         }
         self.report_forgotten(&record);
         self.ledger.records.free(slot);
-        self.ledger.release_cart(&cart_order, None);
+        self.ledger.release_cart(cart_order, None);
     }
 
     /// From format 4 on, the purchase takes the row of its reservation. So its ids never leave the
@@ -175,10 +175,11 @@ impl EntryApplier<'_> {
     fn fold_sold(&mut self, slot: u32, paid: &OutcomeRecord, folding_into: &mut Option<u32>) {
         let purchase = self.purchase_of(slot, folding_into);
         let keeps_row = purchase.is_some() && self.ledger.answers_for_folded_orders();
-        let order = self.ledger.link_of(slot).order().0;
-        let cart_order = if keeps_row { Vec::new() } else { self.ledger.cart_order_name(slot) };
+        let order = self.ledger.records.link_of(slot).order().0;
+        let cart_order =
+            if keeps_row { None } else { self.ledger.records.order(slot).cart_place() };
         let keys = self.ledger.records.keys_of(slot).to_vec();
-        if keeps_row && self.ledger.link_of(slot).line() == 1 && paid.id != order {
+        if keeps_row && self.ledger.records.link_of(slot).line() == 1 && paid.id != order {
             self.ledger.records.add_to_index(order, slot);
         }
         if paid.is_portion() {
@@ -195,7 +196,7 @@ impl EntryApplier<'_> {
             None => {
                 self.ledger.forget_sold(order, paid.time_ms);
                 self.ledger.forget_sold(paid.id, paid.time_ms);
-                self.ledger.release_cart(&cart_order, Some(paid.time_ms));
+                self.ledger.release_cart(cart_order, Some(paid.time_ms));
             }
         }
     }

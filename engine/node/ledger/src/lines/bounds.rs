@@ -134,10 +134,7 @@ impl Ledger {
                 return None;
             }
             let slot = self.products.find(key)?;
-            let used = match &part.product.offer {
-                Some(offer) => self.tallies.product_units(offer.round, user, slot),
-                None => self.unit_counts.units(user, slot),
-            };
+            let used = self.product_units_in(part.product.selling_round(), user, slot);
             Some(UserAllowance { key, each: part.each, limit, used })
         });
         let limit = self.sale_limit(product.selling_sale());
@@ -146,8 +143,7 @@ impl Ledger {
                 .parts_of(product, tier)
                 .filter(|it| it.product.selling_sale() == product.selling_sale());
             let each = parts.filter(|it| !it.product.counts_by_components).map(|it| it.each).sum();
-            // A drop counts only the ordered units.
-            let each = if product.offer.is_some() { 1 } else { each };
+            let each = product.units_in_sale(each);
             UserAllowance {
                 key: WHOLE_SALE,
                 each,

@@ -73,13 +73,13 @@ impl EntryApplier<'_> {
                 continue;
             }
             let record = *self.ledger.records.get(slot);
-            if record.is_purchase() {
-                for portion in self.ledger.portions_of(slot) {
+            if self.ledger.records.portion(slot).is_folded() {
+                for portion in self.ledger.records.portions_of(slot) {
                     self.ledger.forget_keys_in_round(portion);
-                    let portion = *self.ledger.records.get(portion);
-                    if portion.purchase_portion().is_in_total {
-                        let units = portion.purchased_units().into();
-                        self.release_from_key_totals(texts.keys, portion.product, units);
+                    let portion = self.ledger.records.portion(portion);
+                    if portion.counts_towards_limits() {
+                        let units = portion.units();
+                        self.release_from_key_totals(texts.keys, portion.row.product, units);
                     }
                 }
             } else {
@@ -103,7 +103,7 @@ impl Ledger {
         for slot in rows.filter(|it| records.get(*it).user == user && records.get(*it).has_buyer())
         {
             slots.insert(slot);
-            if records.get(slot).is_portion() && self.head_of(slot) == slot {
+            if records.get(slot).is_portion() && self.records.head_of(slot) == slot {
                 slots.extend(self.earlier_versions(slot));
             }
         }
@@ -126,15 +126,9 @@ impl Ledger {
     /// The id and the version of each order among these records that another user has begun. A sink
     /// with several databases has its first versions in that user's database.
     fn orders_moved_to(&self, user: u64, slots: &[u32]) -> BTreeSet<(ReservationId, u16)> {
-        let first_user = |slot: u32| {
-            if self.records.get(slot).is_purchase() {
-                let extras = self.records.purchase_extras(slot);
-                return (extras.first_portions > 0).then(|| extras.first_user.get());
-            }
-            self.anchor_of(slot).map(|anchor| self.records.get(anchor).user)
-        };
-        let moved = slots.iter().filter(|slot| first_user(**slot).is_some_and(|it| it != user));
-        moved.map(|slot| self.link_of(*slot)).map(|link| (link.order(), link.version())).collect()
+        let orders = slots.iter().map(|slot| self.records.order(*slot));
+        let moved = orders.filter(|order| order.first_user().is_some_and(|first| first != user));
+        moved.map(|order| (order.id().into(), order.version())).collect()
     }
 
     /// Erases the versions of an order before this one, and returns whether they had anything. A
@@ -154,7 +148,7 @@ impl Ledger {
     }
 
     fn earlier_versions(&self, head: u32) -> Vec<u32> {
-        let link = self.link_of(head);
+        let link = self.records.link_of(head);
         let is_current = self.records.get(head).reason() != REASON_CHANGED;
         self.versions_before(link.order(), if is_current { link.version() } else { 1 })
     }

@@ -23,7 +23,7 @@ impl EntryApplier<'_> {
         change: LedgerChange,
         ended_ms: u64,
     ) -> u64 {
-        let portions = self.ledger.portions_of(portion);
+        let portions = self.ledger.records.portions_of(portion);
         let sequence = self.ledger.sequence + 1;
         for slot in &portions {
             self.end_portion(*slot, state, change, ended_ms);
@@ -36,20 +36,12 @@ impl EntryApplier<'_> {
         if let Some(answer) = self.check_id(id) {
             return answer;
         }
-        if let Some(head) = self.ledger.folded_order(id) {
-            // Format 3 has lost a version above 255.
-            let sold = self.ledger.link_of(head).version();
-            if sold != version && (sold != 0 || u8::try_from(version).is_ok()) {
-                return Answer::changed(self.at, ReservationState::Confirmed, sold);
-            }
-        }
-        if let Some((head, order)) = self.find_current(id)
-            && order.has_taken_units()
+        if let Some((head, _)) = self.find_order(id)
+            && let order = self.ledger.records.order(head)
+            && order.head.has_taken_units()
+            && !order.may_have_version(version)
         {
-            let current = self.ledger.link_of(head).version();
-            if current != version {
-                return Answer::changed(self.at, order.state(), current);
-            }
+            return Answer::changed(self.at, order.head.state(), order.version());
         }
         self.confirm(id)
     }
@@ -127,9 +119,8 @@ impl EntryApplier<'_> {
         }
         // No line has promised the units that a running round leaves to other orders.
         let is_contested = |portion: &&OutcomeRecord| {
-            let offer = self.ledger.products.get(portion.product).offer.as_ref();
             let own = demand.products.iter().find(|it| it.slot == Some(portion.product));
-            offer.zip(own).is_none_or(|(offer, own)| offer.round == own.round && offer.is_running)
+            own.is_none_or(|own| self.ledger.products.get(portion.product).sells_in(own.round))
         };
         let contested: Vec<_> = portions.iter().filter(is_contested).copied().collect();
         self.ensure_unpromised(&contested)
@@ -137,7 +128,7 @@ impl EntryApplier<'_> {
 
     /// Forgets the anchor of a portion that is about to be forgotten, if it has one.
     pub(crate) fn forget_anchor(&mut self, portion: u32) {
-        if let Some(slot) = self.ledger.anchor_of(portion) {
+        if let Some(slot) = self.ledger.records.anchor_of(portion) {
             let mut anchor = *self.ledger.records.get(slot);
             anchor.time_ms = anchor.time_ms.max(self.ledger.records.get(portion).time_ms);
             self.report_forgotten(&anchor);
@@ -148,6 +139,6 @@ impl EntryApplier<'_> {
 
 impl Ledger {
     fn portion_records(&self, head: u32) -> Vec<(u32, OutcomeRecord)> {
-        self.portions_of(head).into_iter().map(|slot| (slot, *self.records.get(slot))).collect()
+        self.records.order(head).portions().map(|it| (it.slot, *it.row)).collect()
     }
 }

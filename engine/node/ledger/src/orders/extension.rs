@@ -25,10 +25,7 @@ impl EntryApplier<'_> {
         if let Some(answer) = self.check_id(id) {
             return answer;
         }
-        if let Some(head) = self.ledger.folded_order(id) {
-            return self.ledger.sold_answer(head);
-        }
-        let Some((slot, hold)) = self.find_current(id) else {
+        let Some((slot, hold)) = self.find_order(id) else {
             return self.ledger.unknown_answer(id);
         };
         if is_stock_change(&hold) {
@@ -38,14 +35,15 @@ impl EntryApplier<'_> {
             ReservationState::Held => {
                 hold.time_ms.saturating_sub(self.ledger.length_ms(&hold).into())
             }
+            ReservationState::Confirmed => return self.ledger.sold_answer(slot),
             _ => return self.ledger.outcome_answer(&hold),
         };
         if deadline_ms <= hold.time_ms {
             return self.ledger.outcome_answer(&hold);
         }
         let ledger = &*self.ledger;
-        let portions = self.ledger.portions_of(slot);
-        let ordered = portions.iter().filter(|portion| !ledger.link_of(**portion).is_drawn());
+        let portions = self.ledger.records.portions_of(slot);
+        let ordered = portions.iter().filter(|it| !ledger.records.portion(**it).is_component());
         let age_ms_max = ordered.map(|portion| ledger.hold_age_of(*portion)).min().unwrap_or(0);
         let latest_ms = began_ms.saturating_add(age_ms_max.into()).max(hold.time_ms);
         if deadline_ms > latest_ms {

@@ -10,8 +10,20 @@ use sluice_protocol::{Answer, ReservationState, Status, Texts};
 use super::named_items;
 use crate::Ledger;
 use crate::command::BasketCommand;
+use crate::entry_applier::EntryApplier;
 use crate::fault::mutant;
-use crate::records::row::IdUse;
+use crate::records::row::{IdUse, OutcomeRecord};
+
+impl EntryApplier<'_> {
+    /// Like [`Self::find_current`], and finds a folded order as the paid one that it was.
+    #[inline]
+    pub(crate) fn find_order(&mut self, id: u128) -> Option<(u32, OutcomeRecord)> {
+        match self.ledger.folded_order(id) {
+            Some(head) => Some((head, self.ledger.records.get(head).to_sold(id))),
+            None => self.find_current(id),
+        }
+    }
+}
 
 impl Ledger {
     /// Whether an entry of format 4 or later was applied. Before, only returns find a folded order.
@@ -29,11 +41,22 @@ impl Ledger {
         self.records.find_purchased_portions(id).first().copied()
     }
 
+    /// The record of an id if it `counts`, and else the newest folded portion with this id.
+    #[inline]
+    pub(crate) fn find_lasting(
+        &self,
+        id: u128,
+        counts: impl Fn(&OutcomeRecord) -> bool,
+    ) -> Option<u32> {
+        let record = self.records.find(id).filter(|slot| counts(self.records.get(*slot)));
+        record.or_else(|| self.newest_purchase(id))
+    }
+
     /// The head of the folded order that a request without items means. `None` if a later
     /// reservation has or had the id: the old paid order must not pass for the payment of that one.
     #[inline]
     pub(crate) fn folded_order(&self, id: u128) -> Option<u32> {
-        let head = self.head_of(self.newest_purchase(id)?);
+        let head = self.records.head_of(self.newest_purchase(id)?);
         let later = self.records.find(id).map(|slot| self.records.get(slot).kind());
         let is_superseded = self.records.get(head).purchase_portion().is_superseded;
         (later != Some(IdUse::Reserve) && !is_superseded).then_some(head)
@@ -41,7 +64,7 @@ impl Ledger {
 
     /// The answer to a repeated request for the sold order with this head, which may be folded.
     pub(crate) fn sold_answer(&self, head: u32) -> Answer {
-        let (returned, still_sold) = self.returned_and_sold_of(head);
+        let (returned, still_sold) = self.records.order(head).returned_and_sold();
         let sequence = self.records.get(head).sequence;
         Answer::already(self.position(), ReservationState::Confirmed, sequence, 0)
             .with_order_returns(returned, still_sold)
@@ -70,7 +93,7 @@ impl Ledger {
         {
             return None;
         }
-        let version = self.link_of(head).version();
+        let version = self.records.order(head).version();
         let is_owner = order.user == first.reserve.user;
         let is_same = is_owner && self.has_portions_for(head, &named_items(items.iter(), texts));
         let extras = self.records.purchase_extras(head);
@@ -118,10 +141,10 @@ impl Ledger {
         slot: u32,
         name: &[u8],
     ) -> (ReservationReply, Texts) {
-        let link = self.link_of(slot);
+        let link = self.records.link_of(slot);
         let id = self.records.purchase_id(slot, link.line());
         let paid = self.records.get(slot).to_sold(id);
-        let stored = self.records.texts.get(self.head_of(slot));
+        let stored = self.records.texts.get(self.records.head_of(slot));
         let name = if stored.id.is_empty() { name } else { stored.id };
         let mut order = Vec::new();
         if (link.version(), link.lines()) != (1, 1) {

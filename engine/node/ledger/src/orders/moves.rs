@@ -27,14 +27,7 @@ impl EntryApplier<'_> {
         if let Some(answer) = self.check_id(id) {
             return Err(answer);
         }
-        if let Some(head) = self.ledger.folded_order(id) {
-            return Err(match self.ledger.records.get(head).user {
-                owner if owner == user => self.ledger.sold_answer(head),
-                owner if owner == item.from().0 => self.ledger.too_late_answer(head),
-                _ => Answer::status_only(self.at, Status::UnknownReservation),
-            });
-        }
-        let Some((head, hold)) = self.find_current(id) else {
+        let Some((head, hold)) = self.find_order(id) else {
             return Err(self.ledger.unknown_answer(id));
         };
         if is_stock_change(&hold) {
@@ -46,14 +39,15 @@ impl EntryApplier<'_> {
         if hold.user != user && hold.user != item.from().0 {
             return Err(Answer::status_only(self.at, Status::UnknownReservation));
         }
-        if hold.user != user && hold.has_state(ReservationState::Confirmed) {
-            return Err(Answer::already_confirmed(self.at, hold.sequence));
+        if hold.has_state(ReservationState::Confirmed) {
+            let too_late = self.ledger.too_late_answer(head);
+            return Err(if hold.user == user { self.ledger.sold_answer(head) } else { too_late });
         }
         if !hold.has_state(ReservationState::Held) {
             return Err(self.ledger.outcome_answer(&hold));
         }
         if hold.user == user {
-            let version = self.ledger.link_of(head).version();
+            let version = self.ledger.records.order(head).version();
             return Ok(self.ledger.outcome_answer(&hold).with_version(version));
         }
         let items = self.ledger.next_version(head, user)?;
@@ -89,7 +83,7 @@ impl EntryApplier<'_> {
 impl Ledger {
     /// The next version for the hold with this head. It skips the versions that have a refusal.
     pub(crate) fn unused_version(&self, head: u32) -> Result<u16, Answer> {
-        let link = self.link_of(head);
+        let link = self.records.link_of(head);
         let is_unused =
             |version: &u16| self.records.find(line_id(link.order(), *version, 1).0).is_none();
         let version = (link.version()..=u16::MAX).skip(1).find(is_unused);
@@ -100,9 +94,9 @@ impl Ledger {
 
     /// The items of a change that gives the portions of this head to a user.
     fn next_version(&self, head: u32, user: u64) -> Result<Vec<BasketCommand>, Answer> {
-        let id = self.link_of(head).order();
+        let id = self.records.link_of(head).order();
         let version = self.unused_version(head)?;
-        let ordered = self.portions_of(head).into_iter().filter(|it| !self.link_of(*it).is_drawn());
+        let ordered = self.records.order(head).ordered_portions().map(|portion| portion.slot);
         let item = |slot| {
             let portion = self.records.get(slot);
             let reserve = ReserveCommand {

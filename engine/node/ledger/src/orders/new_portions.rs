@@ -9,7 +9,7 @@ use sluice_protocol::{ReservationState, Texts};
 
 use super::hold_terms::HoldTerms;
 use crate::admission::OldPortion;
-use crate::catalogue::offer::NO_ROUND;
+use crate::catalogue::offer::own_tier;
 use crate::command::BasketCommand;
 use crate::demand::BasketDemand;
 use crate::effect::LedgerChange;
@@ -67,11 +67,9 @@ impl EntryApplier<'_> {
             assert!(is_counted, "the unit counts were checked");
             let product = self.ledger.products.get_mut(product_slot);
             product.hold(quantity);
-            let own_tier = if wanted.round == NO_ROUND { wanted.tier } else { 0 };
+            let own_tier = own_tier(wanted.round, wanted.tier);
             let set_aside_units = product.tiers.take(own_tier, self.at.time_ms, quantity);
-            let is_queued = version == 1
-                && terms.length_ms == product.selling_hold_ms()
-                && (product.offer.is_none() || product.holds.can_lend(terms.length_ms));
+            let is_queued = version == 1 && product.queues_holds_of(terms.length_ms);
 
             let payload =
                 IdPayload { id: id.0, product: product.id, quantity, ..first.reserve.payload() };

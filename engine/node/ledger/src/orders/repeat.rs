@@ -19,7 +19,9 @@ impl Ledger {
         }
         let id = items[0].reserve.id;
         let answer = match self.records.find(id) {
-            Some(slot) if self.is_ending(self.head_of(slot)) => return IdLookup::EndingHold,
+            Some(slot) if self.is_ending(self.records.head_of(slot)) => {
+                return IdLookup::EndingHold;
+            }
             Some(slot) => self.order_answer(slot, items, texts),
             None if items[0].version == 1 => self.too_old_answer(id.into()),
             None => Some(self.unknown_answer(id)),
@@ -43,12 +45,12 @@ impl Ledger {
         if !self.is_same_order(slot, first, texts_of(texts, 0)) {
             return Some(conflict);
         }
-        let head = self.head_of(slot);
+        let head = self.records.head_of(slot);
         let order = self.records.get(head);
         if !order.has_taken_units() {
             return Some(self.repeated_outcome(order));
         }
-        let version = self.link_of(head).version();
+        let version = self.records.order(head).version();
         if first.version < version {
             return Some(Answer::changed(at, order.state(), version));
         }
@@ -87,8 +89,10 @@ impl Ledger {
         units_of: fn(&OutcomeRecord) -> u32,
     ) -> bool {
         let mut matched = 0;
-        let portions = self.portions_of(head);
-        for &slot in super::named_portions(&portions, |slot| self.is_component(*slot)) {
+        let portions = self.records.portions_of(head);
+        for &slot in
+            super::named_portions(&portions, |slot| self.records.portion(*slot).is_component())
+        {
             let portion = self.records.get(slot);
             let product = self.products.get(portion.product);
             let mut units = 0;
@@ -116,11 +120,11 @@ impl Ledger {
                 && is_same_name(self.records.texts.get(slot).user, texts.user)
         };
         // After a move, the first owner can only learn that the hold has changed.
-        let head = self.head_of(slot);
-        let is_outdated = || first.version < self.link_of(head).version();
+        let head = self.records.head_of(slot);
+        let is_outdated = || first.version < self.records.order(head).version();
         record.kind() == IdUse::Reserve
             && (is_of_user(head) || (is_of_user(slot) && is_outdated()))
             && self.records.texts.get(slot).id == texts.id
-            && self.link_of(slot).order().0 == record.id
+            && self.records.link_of(slot).order().0 == record.id
     }
 }

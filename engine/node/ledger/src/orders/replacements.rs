@@ -19,8 +19,7 @@ use super::sold_order::{Evidence, NamedUnits, ReturnPlan};
 use super::texts_of;
 use crate::Ledger;
 use crate::admission::OldPortion;
-use crate::admission::round_growth;
-use crate::catalogue::offer::NO_ROUND;
+use crate::catalogue::offer::is_of_drop;
 use crate::command::wire_bytes::read_item;
 use crate::command::{BasketCommand, ReserveCommand, TicketVerdict};
 use crate::demand::{BasketDemand, ProductDemand};
@@ -201,11 +200,8 @@ impl<'a> EntryApplier<'a> {
         let mut limits = Vec::new();
         for wanted in &demand.products {
             let own = self.ledger.key_limits_for(wanted);
-            let growth = || match wanted.round {
-                NO_ROUND => self.ledger.sale_growth(&demand, wanted.sale, old, |_| true),
-                round => round_growth(&demand, round, old, |_| true),
-            };
-            if !own.is_empty() && growth() > 0 {
+            if !own.is_empty() && self.ledger.growth_in(wanted.scope(), &demand, old, |_| true) > 0
+            {
                 limits.extend_from_slice(own);
             }
         }
@@ -271,8 +267,7 @@ impl Ledger {
             return Some(conflict);
         }
         // A forgotten order can no longer be compared, and its id can have a late tombstone.
-        let paid = own.filter(|slot| self.records.get(*slot).has_taken_units());
-        let paid = paid.or_else(|| self.newest_purchase(request.id()));
+        let paid = self.find_lasting(request.id(), |record| record.has_taken_units());
         // A catch-up can have had the return without the new order.
         if paid.is_none()
             && self.restore.has_skipped(self.records.get(returned).sequence)
@@ -307,14 +302,9 @@ impl Ledger {
                 .order
                 .portion(product, is_component || plan.is_part(wanted))
                 .expect("the order has the units");
-            let record = self.records.get(sold.slot);
+            let portion = self.records.portion(sold.slot);
             let round = self.round_of(sold.slot);
-            let is_counted =
-                round != NO_ROUND || !record.is_purchase() || record.purchase_portion().is_in_total;
-            let tier = match record.is_purchase() {
-                true => self.records.purchase_extras(sold.slot).tier,
-                false => record.tier(),
-            };
+            let is_counted = is_of_drop(round) || portion.counts_towards_limits();
             OldPortion {
                 slot: sold.slot,
                 product,
@@ -324,7 +314,7 @@ impl Ledger {
                 units: units.into(),
                 is_component,
                 // A tier belongs to its user.
-                tier: if keeps_owner { tier } else { 0 },
+                tier: if keeps_owner { portion.tier() } else { 0 },
                 frees_units: !item.writes_off(),
                 frees_limits: keeps_owner && is_counted && !item.keeps_limit(),
                 keys_slot: plan.order.first_slot(),

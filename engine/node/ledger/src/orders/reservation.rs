@@ -30,7 +30,7 @@ use sluice_protocol::stock::REASON_SHORTFALL;
 use sluice_protocol::{Answer, ProductId, ReservationId, ReservationState, Status, UserId};
 
 use crate::admission::invalid_field_answer;
-use crate::catalogue::offer::NO_ROUND;
+use crate::catalogue::offer::{is_of_drop, own_tier};
 use crate::command::{ReserveCommand, TicketVerdict};
 use crate::effect::LedgerChange;
 use crate::entry_applier::{EntryApplier, TextSource};
@@ -79,10 +79,7 @@ impl EntryApplier<'_> {
         if let Some(answer) = self.check_id(id) {
             return answer;
         }
-        if let Some(head) = self.ledger.folded_order(id) {
-            return self.ledger.sold_answer(head);
-        }
-        let Some((slot, record)) = self.find_current(id) else {
+        let Some((slot, record)) = self.find_order(id) else {
             return self.ledger.unknown_payment_answer(id);
         };
         if is_stock_change(&record) {
@@ -106,6 +103,7 @@ impl EntryApplier<'_> {
             ReservationState::Expired => {
                 self.report_payment(&record, Answer::expired(self.at, record.sequence))
             }
+            ReservationState::Confirmed => self.ledger.sold_answer(slot),
             _ => self.ledger.outcome_answer(&record),
         }
     }
@@ -138,10 +136,7 @@ impl EntryApplier<'_> {
         if let Some(answer) = self.check_id(id) {
             return answer;
         }
-        if let Some(head) = self.ledger.folded_order(id) {
-            return self.ledger.too_late_answer(head);
-        }
-        let Some((slot, record)) = self.find_current(id) else {
+        let Some((slot, record)) = self.find_order(id) else {
             return self.insert_tombstone(id);
         };
         if is_stock_change(&record) {
@@ -171,13 +166,11 @@ impl EntryApplier<'_> {
         if let Some(answer) = self.check_id(id) {
             return answer;
         }
-        let found = self.find_current(id);
-        if let Some(head) = self.ledger.folded_order(id)
-            && found.is_none_or(|(_, record)| !is_stock_change(&record))
-        {
-            return self.ledger.sold_answer(head);
-        }
-        match found {
+        let stock_change = self.find_current(id).filter(|(_, record)| is_stock_change(record));
+        match stock_change.or_else(|| self.find_order(id)) {
+            Some((slot, paid)) if paid.has_state(ReservationState::Confirmed) => {
+                self.ledger.sold_answer(slot)
+            }
             Some((slot, record)) => self.pin_outcome(slot, &record),
             None => self.insert_tombstone(id),
         }
@@ -301,10 +294,9 @@ impl EntryApplier<'_> {
             return self.end_late_confirms(slot);
         }
         let has_keys = !self.ledger.records.keys_of(slot).is_empty();
-        let is_of_drop = self.ledger.round_of(slot) != NO_ROUND;
         if record.is_portion()
             || has_keys
-            || is_of_drop
+            || is_of_drop(self.ledger.round_of(slot))
             || self.ledger.products.get(record.product).is_compound()
         {
             return self.confirm_expired_order(slot);
@@ -346,7 +338,7 @@ impl EntryApplier<'_> {
         record: &OutcomeRecord,
         payment: &mut OrderPayment,
     ) -> Answer {
-        let own_tier = if self.ledger.round_of(slot) == NO_ROUND { record.tier() } else { 0 };
+        let own_tier = own_tier(self.ledger.round_of(slot), record.tier());
         let product = self.ledger.products.get_mut(record.product);
         product.sell_free(record.quantity);
         product.tiers.take(own_tier, self.at.time_ms, record.quantity);
@@ -380,7 +372,7 @@ impl EntryApplier<'_> {
     pub(crate) fn forbid_confirm(&mut self, slot: u32) {
         mutant!(ExpiredHoldConfirmed => return);
         if self.ledger.records.get(slot).is_final == 0 {
-            for portion in self.ledger.portions_of(slot) {
+            for portion in self.ledger.records.portions_of(slot) {
                 self.ledger.records.get_mut(portion).is_final = 1;
             }
         }
@@ -422,7 +414,7 @@ impl EntryApplier<'_> {
     /// Finds the record of an id, or the head of its order. If it is a hold whose deadline has
     /// passed, this method expires it first. If a ban has revoked it, this method cancels it first.
     pub(crate) fn find_current(&mut self, id: u128) -> Option<(u32, OutcomeRecord)> {
-        let slot = self.ledger.head_of(self.ledger.records.find(id)?);
+        let slot = self.ledger.records.head_of(self.ledger.records.find(id)?);
         let record = *self.ledger.records.get(slot);
         if !record.has_state(ReservationState::Held) {
             return Some((slot, record));

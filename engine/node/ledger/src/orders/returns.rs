@@ -247,7 +247,7 @@ impl<'a> EntryApplier<'a> {
         portion: Option<SoldPortion>,
     ) {
         let is_folded =
-            portion.is_none_or(|portion| self.ledger.records.get(portion.slot).is_purchase());
+            portion.is_none_or(|portion| self.ledger.records.portion(portion.slot).is_folded());
         self.ledger.products.get_mut(product).take_back(units, is_folded);
         if let Some(portion) = portion {
             self.ledger.count_return(portion.slot, units, item.keeps_limit());
@@ -256,8 +256,7 @@ impl<'a> EntryApplier<'a> {
         let counted = match portion {
             Some(portion) if is_folded => {
                 self.ledger.take_from_purchase(portion.slot, units);
-                let is_in_total =
-                    self.ledger.records.get(portion.slot).purchase_portion().is_in_total;
+                let is_in_total = self.ledger.records.portion(portion.slot).counts_towards_limits();
                 // A later limit finds only the sold units of a purchase record.
                 if !is_in_total
                     && item.keeps_limit()
@@ -304,13 +303,13 @@ impl Ledger {
         named: &NamedUnits<'_>,
     ) -> Answer {
         let record = self.records.get(slot);
-        let link = self.link_of(slot);
+        let link = self.records.link_of(slot);
         let is_same_return = || {
             let stored = ReturnedUnits::from_detail(record.return_detail());
             let mut units = ReturnedUnits::new(item, stored.order_line);
             units.is_unverified = stored.is_unverified;
             // The portion of a retired product may be forgotten, and then cannot be compared.
-            let has_all = self.portions_of(slot).len() == usize::from(link.lines());
+            let has_all = self.records.portions_of(slot).len() == usize::from(link.lines());
             // No event says whether a return has named its items.
             let may_be_whole = named.is_empty()
                 && self.rules.repeats_changes

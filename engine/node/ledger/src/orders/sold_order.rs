@@ -6,12 +6,13 @@
 
 use sluice_protocol::basket::ReturnItem;
 use sluice_protocol::text::TextFields;
-use sluice_protocol::{Answer, ReservationState, Status, Texts};
+use sluice_protocol::{Answer, Status, Texts};
 
 use crate::Ledger;
 use crate::catalogue::product::LedgerProduct;
 use crate::command::TicketVerdict;
 use crate::demand::{BasketDemand, ProductDemand};
+use crate::records::order::Portion;
 use crate::records::row::OutcomeRecord;
 
 /// The product, its name and the quantity of each item. Empty if all units come back.
@@ -22,8 +23,7 @@ pub(super) type NamedUnits<'a> = [(u64, &'a [u8], u32)];
 pub(super) enum Evidence {
     /// Its reservations are in a state other than confirmed.
     Unpaid,
-    Reservations,
-    PurchaseRecord,
+    Paid,
     /// Nothing, so the return is unverified.
     Forgotten,
 }
@@ -147,63 +147,40 @@ impl Ledger {
         if record.is_none() && purchases.is_empty() {
             return Vec::from_iter(self.forgotten_order(item, names(texts.without_keys(), name)));
         }
-        let reserved = record.and_then(|slot| self.reserved_order(slot, name));
-        let purchased = purchases.into_iter().map(|first| self.purchased_order(first, name));
+        let is_order = |slot: &u32| {
+            self.records.get(*slot).has_taken_units()
+                && self.records.link_of(*slot).order().0 == id
+                && !self.belongs_to_other_text(id, name)
+        };
+        let slots = record.filter(is_order).into_iter().chain(purchases);
         let is_own = |order: &SoldOrder| item.user().is_none_or(|user| user.0 == order.user);
-        reserved.into_iter().chain(purchased).filter(is_own).collect()
+        slots.map(|slot| self.sold_order(slot, name)).filter(is_own).collect()
     }
 
-    fn reserved_order(&self, slot: u32, name: &[u8]) -> Option<SoldOrder> {
-        let record = self.records.get(slot);
-        let stored = self.records.texts.get(slot);
-        let is_order = record.has_taken_units() && self.link_of(slot).order().0 == record.id;
-        if !is_order || self.belongs_to_other_text(record.id, name) {
-            return None;
-        }
-        let head = self.head_of(slot);
-        let portion = |slot| {
-            let portion = self.records.get(slot);
-            let link = self.link_of(slot);
-            SoldPortion {
-                slot,
-                number: link.line(),
-                product: portion.product,
-                is_component: link.is_drawn(),
-                units: portion.sold_units(),
-            }
-        };
-        let is_paid = self.records.get(head).has_state(ReservationState::Confirmed);
-        Some(SoldOrder {
-            evidence: if is_paid { Evidence::Reservations } else { Evidence::Unpaid },
-            // A move has given the head another user.
-            user: self.records.get(head).user,
-            names: names(self.records.texts.get(head), stored.id),
-            version: self.link_of(head).version(),
-            portions: self.portions_of(head).into_iter().map(portion).collect(),
-        })
-    }
-
-    fn purchased_order(&self, first: u32, name: &[u8]) -> SoldOrder {
+    /// The order whose id finds this slot. `name` is the text of the id in the request.
+    fn sold_order(&self, slot: u32, name: &[u8]) -> SoldOrder {
+        let order = self.records.order(self.records.head_of(slot));
+        let head = order.head;
         // With the version and the line, an order system would find a later order with this id.
-        let has_id = self.folded_order(self.records.get(first).purchased_order()) == Some(first);
-        let version = if has_id { self.link_of(first).version() } else { 0 };
-        let portion = |(slot, number)| {
-            let portion = self.records.get(slot);
-            SoldPortion {
-                slot,
-                number: if version == 0 { 0 } else { number },
-                product: portion.product,
-                is_component: portion.purchase_portion().is_component,
-                units: portion.purchased_units(),
-            }
+        let has_id = order.keeps_its_id() || self.folded_order(order.id()) == Some(slot);
+        let version = if has_id { order.version() } else { 0 };
+        let portion = |(portion, number): (Portion<'_>, u16)| SoldPortion {
+            slot: portion.slot,
+            number: if version == 0 { 0 } else { number },
+            product: portion.row.product,
+            is_component: portion.is_component(),
+            units: portion.sold_units(),
         };
-        let stored = self.records.texts.get(first);
         SoldOrder {
-            evidence: Evidence::PurchaseRecord,
-            user: self.records.get(first).user,
-            names: names(stored, if stored.id.is_empty() { name } else { stored.id }),
+            evidence: if head.is_paid() { Evidence::Paid } else { Evidence::Unpaid },
+            // A move has given the head another user.
+            user: order.user(),
+            names: names(
+                self.records.texts.get(head.slot),
+                self.records.portion(slot).id_text(name),
+            ),
             version,
-            portions: self.records.purchase_portions(first).zip(1..).map(portion).collect(),
+            portions: order.portions().zip(1..).map(portion).collect(),
         }
     }
 

@@ -115,14 +115,7 @@ impl Ledger {
                     rows[0] = head(slot);
                     return Ok((rows, texts));
                 }
-                if self.records.get(slot).is_purchase() {
-                    let (reply, own) = self.purchase_reply_with_texts(slot, &[]);
-                    texts.set(rows.len(), own.fields());
-                    rows.push(reply);
-                } else {
-                    texts.set(rows.len(), self.record_texts(slot));
-                    rows.push(self.record_reply(self.records.get(slot)));
-                }
+                rows.push(self.listed_reply(slot, |own| texts.set(rows.len(), own)));
             }
         }
         Ok((rows, texts))
@@ -165,25 +158,21 @@ impl Ledger {
 
     #[inline]
     fn is_listed(&self, slot: u32, filter: &ReservationFilter<'_>) -> bool {
-        let record = self.records.get(slot);
-        let is_folded = record.is_purchase() && self.answers_for_folded_orders();
-        let with_texts = || if is_folded { self.head_of(slot) } else { slot };
-        let state = || {
-            if is_folded { ReservationState::Confirmed } else { record.state_at(self.cutoff_ms()) }
-        };
+        let portion = self.records.portion(slot);
+        let record = portion.row;
+        let is_order =
+            || portion.has_taken_units() && (record.has_id() || self.answers_for_folded_orders());
         // A reservation under the bare number counts towards the same limit, so it is listed too.
         let is_same_text = || {
-            let stored = self.records.texts.get(with_texts()).user;
+            let stored = portion.user_text();
             stored == filter.user_text || stored.is_empty() || filter.user_text.is_empty()
         };
-        let has_key = |number| {
-            self.uses_keys()
-                && self.records.keys_of(with_texts()).iter().any(|key| key.number().0 == number)
-        };
+        let has_key =
+            |number| self.uses_keys() && portion.keys().iter().any(|key| key.number().0 == number);
         let is_wanted_return = || filter.state.is_some() && record.kind() == IdUse::Return;
         filter.user.is_none_or(|user| (user == record.user && is_same_text()) || has_key(user))
             && filter.product_slot.is_none_or(|product| product == record.product)
-            && (record.has_taken_units() || is_folded || is_wanted_return())
-            && filter.state.is_none_or(|wanted| wanted == state())
+            && (is_order() || is_wanted_return())
+            && filter.state.is_none_or(|wanted| wanted == portion.state_at(self.cutoff_ms()))
     }
 }

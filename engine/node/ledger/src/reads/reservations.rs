@@ -61,6 +61,21 @@ impl Ledger {
         (reply, texts)
     }
 
+    /// The reply for one row of a lookup. `keep` gets its texts.
+    pub(super) fn listed_reply(
+        &self,
+        slot: u32,
+        keep: impl FnOnce(TextFields<'_>),
+    ) -> ReservationReply {
+        if self.records.portion(slot).is_folded() {
+            let (reply, texts) = self.purchase_reply_with_texts(slot, &[]);
+            keep(texts.fields());
+            return reply;
+        }
+        keep(self.record_texts(slot));
+        self.record_reply(self.records.get(slot))
+    }
+
     pub(crate) fn record_reply(&self, record: &OutcomeRecord) -> ReservationReply {
         let (state, view) = self.state_and_view(record);
         let is_final = state == ReservationState::Expired && self.forbids_late_confirm(record);

@@ -36,7 +36,7 @@ impl Ledger {
         let Some(slot) = self.records.find(id) else {
             return self.too_old_answer(id.into()).map_or(IdLookup::Unused, IdLookup::Outcome);
         };
-        if self.is_ending(self.head_of(slot)) {
+        if self.is_ending(self.records.head_of(slot)) {
             return IdLookup::EndingHold;
         }
         let payload = IdPayload { kind: IdUse::Reserve, id, product, user, quantity };
@@ -103,10 +103,13 @@ impl Ledger {
                 record.sequence,
                 record.time_ms,
             ),
-            state @ ReservationState::Confirmed => {
-                let (returned, still_sold) = self.returned_and_sold(record);
-                Answer::already(self.position(), state, record.sequence, 0)
-                    .with_order_returns(returned, still_sold)
+            ReservationState::Confirmed => {
+                let head = self.records.find(record.id).filter(|_| record.is_portion());
+                let own = (record.returned_units().into(), record.sold_units().into());
+                let (returned, sold) =
+                    head.map_or(own, |it| self.records.order(it).returned_and_sold());
+                Answer::already(self.position(), ReservationState::Confirmed, record.sequence, 0)
+                    .with_order_returns(returned, sold)
             }
             state @ ReservationState::Applied if record.kind() == IdUse::Return => {
                 let units = ReturnedUnits::from_detail(record.return_detail());

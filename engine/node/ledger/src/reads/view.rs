@@ -178,7 +178,7 @@ impl Ledger {
     /// The tiers that a new order meets, and the number of its round. That is 0 outside drops.
     pub fn selling_tiers(&self, product: ProductId) -> Option<(&ProductTiers, u32)> {
         let product = self.products.get(self.products.find(product.0)?);
-        Some((product.selling_tiers(), product.offer.as_ref().map_or(0, |offer| offer.round)))
+        Some((product.selling_tiers(), product.selling_round()))
     }
 
     /// The free stock of a product, and the units that the quota of its drop allows. Each is `None`

@@ -1,12 +1,28 @@
 //! The row of a cart, in the fields of a record.
 
 use sluice_protocol::ReservationState;
+use sluice_protocol::cart::split_cart_order_id;
 
 use crate::records::row::{IdPayload, IdUse, OutcomeRecord};
 use crate::tables::chunked_table::NO_ROW;
 
 /// The bit above the number in the field `quantity`.
 const IS_EMPTIED: u32 = 1 << u16::BITS;
+
+/// The name of a cart, and the number of one of its orders.
+#[derive(Clone, Copy)]
+pub(crate) struct CartPlace<Name> {
+    pub(crate) cart: Name,
+    pub(crate) number: u16,
+}
+
+impl<'a, Name: From<&'a str>> CartPlace<Name> {
+    /// `None` if the text of an id does not have the form of a cart's.
+    #[inline]
+    pub(crate) fn parse(id: &'a [u8]) -> Option<Self> {
+        split_cart_order_id(id).map(|(cart, number)| Self { cart: cart.into(), number })
+    }
+}
 
 /// What the ledger knows about a cart, besides its orders.
 #[derive(Clone, Copy, Debug, Default)]

@@ -1,6 +1,7 @@
 //! Ids and their outcomes.
 //!
 //! - `row`: one record; `list`: the lists that link them; `table`: all records, found by id
+//! - `order`: what rules see of an order, folded or not; `links`: finds its rows
 //! - `lookup_index`: where the records of a user or a product may be
 //! - `id_horizon`: recognises forgotten ids; `forgotten`: those among them that were sold
 //! - `purchase_rows`: the rows of folded orders; `cart_row`: that of a cart
@@ -8,8 +9,10 @@
 pub(crate) mod cart_row;
 pub(crate) mod forgotten;
 pub(crate) mod id_horizon;
+mod links;
 pub(crate) mod list;
 pub(crate) mod lookup_index;
+pub(crate) mod order;
 pub(crate) mod purchase_rows;
 pub(crate) mod row;
 pub(crate) mod table;

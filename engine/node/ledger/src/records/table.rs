@@ -132,6 +132,12 @@ impl OutcomeRecords {
         if self.texts.is_unused() { &[] } else { self.texts.get(slot).keys }
     }
 
+    /// `false` if the order of this portion certainly has no keys. It reads no texts.
+    #[inline]
+    pub(crate) fn may_have_keys(&self, slot: u32) -> bool {
+        self.key_rows > 0 || self.get(slot).is_purchase()
+    }
+
     /// Replaces the texts of a record.
     #[inline]
     pub(crate) fn set_texts(&mut self, slot: u32, texts: TextFields<'_>) {

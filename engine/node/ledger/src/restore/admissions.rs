@@ -14,7 +14,7 @@ impl EntryApplier<'_> {
         if !self.ledger.restore.records_admissions {
             return;
         }
-        for slot in self.ledger.portions_of(head) {
+        for slot in self.ledger.records.portions_of(head) {
             let hold = *self.ledger.records.get(slot);
             if hold.tier() != 0 {
                 let units = hold.set_aside_units();
@@ -55,7 +55,8 @@ impl EntryApplier<'_> {
         if !self.ledger.rules.repeats_ticket_uses || !self.ledger.restore.records_admissions {
             return;
         }
-        let head = self.ledger.head_of(self.ledger.records.find(order).expect("it is held"));
+        let head =
+            self.ledger.records.head_of(self.ledger.records.find(order).expect("it is held"));
         let slot = self.ledger.records.get(head).product;
         let used = TicketUse::new(ticket_id.into(), order.into());
         self.announce(LedgerChange::TermsChanged, slot, &Definition::TicketUse(used));

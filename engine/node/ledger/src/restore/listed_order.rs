@@ -53,7 +53,7 @@ impl EntryApplier<'_> {
     pub(super) fn is_sold_by_list(&self, order: ReservationId) -> bool {
         let ledger = &*self.ledger;
         let Some(slot) = ledger.records.find(order.0) else { return false };
-        let head = ledger.records.get(ledger.head_of(slot));
+        let head = ledger.records.get(ledger.records.head_of(slot));
         self.ledger.rules.listed_orders
             && head.has_state(Confirmed)
             && head.sequence > ledger.restore.last_known
@@ -122,8 +122,8 @@ impl EntryApplier<'_> {
         if record.state().took_nothing() {
             return Ok(if is_sold { OrderStanding::Unsold } else { OrderStanding::Known });
         }
-        let is_order = record.has_taken_units() && ledger.link_of(slot).order() == order.id;
-        let head = ledger.head_of(slot);
+        let is_order = record.has_taken_units() && ledger.records.link_of(slot).order() == order.id;
+        let head = ledger.records.head_of(slot);
         // The lost cluster can have moved a hold to another user.
         let may_have_moved = ledger.records.get(head).has_state(Held);
         if !is_order || !(self.has_had_user(slot, order) || may_have_moved) {
@@ -143,7 +143,8 @@ impl EntryApplier<'_> {
 
     /// Whether the listed user is the first or the present owner of the order in this slot.
     fn has_had_user(&self, slot: u32, order: &ListedHead) -> bool {
-        let owners = [slot, self.ledger.head_of(slot)].map(|it| self.ledger.records.get(it).user);
+        let owners =
+            [slot, self.ledger.records.head_of(slot)].map(|it| self.ledger.records.get(it).user);
         owners.contains(&order.user.0)
     }
 
@@ -202,19 +203,19 @@ impl EntryApplier<'_> {
         rounds: &mut LostRounds,
     ) -> Result<(bool, bool), Answer> {
         let slot = self.ledger.records.find(order.id.0).expect("the ledger has the hold");
-        let head = self.ledger.head_of(slot);
+        let head = self.ledger.records.head_of(slot);
         let is_same = self.has_had_user(slot, &order) && self.has_ordered_portions(head, portions);
         if order.state == Confirmed && !is_same {
             // The buyer has changed or moved the order before paying. Only a hold can get a next
             // version.
             let version = match self.ledger.records.get(head).state() {
-                Held => self.ledger.link_of(head).version().saturating_add(1),
+                Held => self.ledger.records.order(head).version().saturating_add(1),
                 _ => order.version,
             };
             return self.insert_listed(ListedHead { version, ..order }, portions, rounds);
         }
         let first = order.items(portions)[0];
-        let known = self.ledger.portions_of(head);
+        let known = self.ledger.records.portions_of(head);
         self.end_known_portions(&first, &known, order.state, rounds)?;
         Ok((true, false))
     }

@@ -231,8 +231,8 @@ impl EntryApplier<'_> {
             return;
         }
         while self.ledger.products.get(slot).held() > 0 {
-            let head = self.ledger.head_of(self.first_hold_of(slot));
-            self.end_portions(&self.ledger.portions_of(head), ReservationState::Expired, 0);
+            let head = self.ledger.records.head_of(self.first_hold_of(slot));
+            self.end_portions(&self.ledger.records.portions_of(head), ReservationState::Expired, 0);
         }
         for other in 0..self.ledger.products.len() {
             if self.ledger.products.get(slot).bundle_count() == 0 {

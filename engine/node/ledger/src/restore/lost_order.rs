@@ -17,6 +17,7 @@ use crate::entry_applier::EntryApplier;
 use crate::lifetime::expiry;
 use crate::lost_rounds::LostRounds;
 use crate::payment::OrderPayment;
+use crate::records::cart_row::CartPlace;
 use crate::records::row::{IdPayload, IdUse, OutcomeRecord};
 
 fn id_of(item: &TakeOverItem) -> u128 {
@@ -124,7 +125,9 @@ impl EntryApplier<'_> {
             Held => first.time_ms().saturating_sub(first.detail().into()),
             _ => first.time_ms(),
         };
-        self.ledger.point_cart_at(self.texts.id, first.sequence(), held_ms.min(self.ledger.now_ms));
+        if let Some(place) = CartPlace::parse(self.texts.id) {
+            self.ledger.point_cart_at(place, first.sequence(), held_ms.min(self.ledger.now_ms));
+        }
         Ok((true, !is_whole))
     }
 
@@ -178,7 +181,7 @@ impl EntryApplier<'_> {
         let ledger = &*self.ledger;
         let first = &run[0];
         let head = ledger.records.find(line_id(first.id(), first.version(), 1).0);
-        let portions = head.map(|head| ledger.portions_of(head)).unwrap_or_default();
+        let portions = head.map(|head| ledger.records.portions_of(head)).unwrap_or_default();
         let is_same = |item: &TakeOverItem| {
             let portion = ledger.records.get(portions[usize::from(item.line()) - 1]);
             portion.has_taken_units()
@@ -219,9 +222,9 @@ impl EntryApplier<'_> {
     /// Returns the record that can point to this version, if it replaces another one.
     fn end_earlier_version(&mut self, first: &TakeOverItem) -> Option<u32> {
         let anchor = self.ledger.records.find(first.id().0)?;
-        let head = self.ledger.head_of(anchor);
+        let head = self.ledger.records.head_of(anchor);
         let earlier = *self.ledger.records.get(head);
-        let link = self.ledger.link_of(head);
+        let link = self.ledger.records.link_of(head);
         // A move gives the next version another user.
         let may_follow = earlier.user == first.user().0 || self.ledger.rules.repeats_new_owners;
         if !may_follow
@@ -234,7 +237,7 @@ impl EntryApplier<'_> {
         if earlier.has_state(Held) {
             let sequence = first.sequence().saturating_sub(link.lines().into());
             self.go_back_to(sequence.max(earlier.sequence), first.time_ms());
-            self.end_portions(&self.ledger.portions_of(head), Cancelled, REASON_CHANGED);
+            self.end_portions(&self.ledger.records.portions_of(head), Cancelled, REASON_CHANGED);
         }
         (self.ledger.records.get(head).reason() == REASON_CHANGED).then_some(anchor)
     }

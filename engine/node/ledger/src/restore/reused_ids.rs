@@ -12,14 +12,14 @@ impl EntryApplier<'_> {
     pub(super) fn fold_earlier_order(&mut self, row: &TakeOverItem) {
         let ledger = &*self.ledger;
         let Some(slot) = ledger.records.find(row.id().0) else { return };
-        let head = ledger.head_of(slot);
+        let head = ledger.records.head_of(slot);
         let paid = ledger.records.get(head);
         if ledger.answers_for_folded_orders()
             && paid.has_state(Confirmed)
             && row.sequence() > paid.sequence.max(ledger.restore.last_known)
             && row.time_ms().saturating_sub(paid.time_ms) >= ledger.settings.retention_ms
         {
-            let last = *ledger.portions_of(head).last().expect("an order has a portion");
+            let last = *ledger.records.portions_of(head).last().expect("an order has a portion");
             self.fold_sold_through(last);
         }
     }

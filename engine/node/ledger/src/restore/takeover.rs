@@ -194,7 +194,7 @@ impl<'a> EntryApplier<'a> {
             return Err(answer);
         }
         let head = self.ledger.records.find(id).expect("the change has a record");
-        for portion in self.ledger.portions_of(head) {
+        for portion in self.ledger.records.portions_of(head) {
             self.balance(self.ledger.records.get(portion).product);
         }
         Ok(true)
@@ -253,9 +253,9 @@ impl<'a> EntryApplier<'a> {
     /// Forgets an earlier use of an id, as the lost cluster has done before it was used again.
     pub(super) fn free_id(&mut self, id: u128) -> Result<(), Answer> {
         while let Some(slot) = self.ledger.records.find(id) {
-            let head = self.ledger.head_of(slot);
+            let head = self.ledger.records.head_of(slot);
             let record = *self.ledger.records.get(head);
-            let portions = self.ledger.portions_of(head);
+            let portions = self.ledger.records.portions_of(head);
             match record.state() {
                 ReservationState::Applied if record.kind().is_short_lived() => {}
                 ReservationState::Applied | ReservationState::Confirmed => {

@@ -42,7 +42,8 @@ impl EntryApplier<'_> {
         let mut begun: Vec<u32> = earlier.map(|slot| self.ledger.round_of(slot)).collect();
         for slot in portions.iter().copied() {
             let round = self.ledger.round_of(slot);
-            let is_first = !begun.contains(&round) && !self.ledger.link_of(slot).is_drawn();
+            let is_first =
+                !begun.contains(&round) && !self.ledger.records.portion(slot).is_component();
             self.count_hold(slot, round, is_first || !is_whole);
             begun.push(round);
         }
