@@ -4,16 +4,17 @@
 //!
 //! Deliberately not here: the checks (`admission`).
 
+use sluice_protocol::Answer;
 use sluice_protocol::limits::QUANTITY_MAX;
 use sluice_protocol::response::LedgerPosition;
 use sluice_protocol::text::BuyerKey;
-use sluice_protocol::{Answer, RefusedField, Status};
 
 use crate::admission::LimitScope;
 use crate::catalogue::offer::NO_ROUND;
 use crate::catalogue::sales::LedgerSale;
 use crate::catalogue::sales::NO_SALE;
 use crate::command::TicketVerdict;
+use crate::outcome::{Refusal, RefusedItem, ToAnswer, check_quantity};
 use crate::reads::product_state::ProductState;
 
 /// What a product offers to the users of one tier.
@@ -44,44 +45,6 @@ impl TierOffer {
             && !marks.testers.contains(&user.into())
         {
             self.state.opens_ms = self.state.opens_ms.max(marks.real_opens_ms);
-        }
-    }
-}
-
-/// The refusal of one item. Its kind tells the caller what could still change it.
-#[derive(Clone, Copy, Debug)]
-pub enum ItemRefusal {
-    /// The product is unknown, the user is banned, or the ticket is bad.
-    Access(Answer),
-    /// The product has closed, or is not open yet.
-    Window(Answer),
-    /// A line has promised the free units to other users.
-    Promise(Answer),
-    /// The user would exceed a limit.
-    Limit(Answer),
-    /// Too few units are free.
-    Stock(Answer),
-}
-
-impl ItemRefusal {
-    /// The answer that a reserve gets.
-    #[inline]
-    pub fn answer(self) -> Answer {
-        let (Self::Access(answer)
-        | Self::Window(answer)
-        | Self::Promise(answer)
-        | Self::Limit(answer)
-        | Self::Stock(answer)) = self;
-        answer
-    }
-
-    /// Whether the item may pass after due holds have expired.
-    #[inline]
-    pub fn depends_on_holds(self) -> bool {
-        match self {
-            Self::Access(_) | Self::Window(_) => false,
-            Self::Promise(_) | Self::Limit(_) => true,
-            Self::Stock(answer) => answer.status() != Some(Status::SoldOut),
         }
     }
 }
@@ -122,7 +85,7 @@ pub struct ProductDemand {
     /// `None` if the product is unknown.
     pub offer: Option<TierOffer>,
     /// The result of the checks, for an ordered product of a basket.
-    pub refusal: Option<ItemRefusal>,
+    pub refusal: Option<Refusal>,
 }
 
 /// A component of an item, and the units for each of the item's own.
@@ -368,17 +331,16 @@ impl BasketDemand {
         first.ticket.tier()
     }
 
-    /// The answer if the units of one product add up to too many.
+    /// Refuses if the units of one product add up to too many.
     #[inline]
-    pub fn invalid_answer(&self, at: LedgerPosition) -> Option<Answer> {
-        let high = QUANTITY_MAX.into();
-        let units = self.products.iter().map(ProductDemand::units).find(|units| *units > high)?;
-        Some(Answer::invalid(at, RefusedField::Quantity, units, 1, high))
+    pub fn check_quantities(&self) -> Result<(), Refusal> {
+        let mut units = self.products.iter().map(ProductDemand::units);
+        units.find(|it| *it > QUANTITY_MAX.into()).map_or(Ok(()), |it| check_quantity(it, 1))
     }
 
     /// The refusal of each ordered product that fails.
     #[inline]
-    pub fn refusals(&self) -> impl Iterator<Item = ItemRefusal> {
+    pub fn refusals(&self) -> impl Iterator<Item = Refusal> {
         self.ordered().iter().filter_map(|wanted| wanted.refusal)
     }
 
@@ -390,32 +352,35 @@ impl BasketDemand {
 
     /// The position of the first item that fails, and the answer that a reserve would get.
     #[inline]
-    pub fn first_failure(&self) -> Option<(usize, Answer)> {
+    pub fn first_failure(&self) -> Option<(usize, Refusal)> {
         let mut items = self.items.iter().enumerate();
-        items.find_map(|(item, nth)| Some((item, self.products[*nth].refusal?.answer())))
+        items.find_map(|(item, nth)| Some((item, self.products[*nth].refusal?)))
     }
 
     /// The answers to all items. Empty if none fails.
-    pub fn refusal_answers(&self) -> Vec<Answer> {
+    pub fn refusal_answers(&self, at: LedgerPosition) -> Vec<Answer> {
+        self.refused_items().map(|item| item.to_answer(at)).collect()
+    }
+
+    pub(crate) fn refused_items(&self) -> impl Iterator<Item = RefusedItem> {
         self.answers(|nth| {
             let wanted = &self.products[nth];
-            Some(
-                wanted
-                    .refusal?
-                    .answer()
-                    .with_free_units(free_units(wanted, self.components_of(nth))),
-            )
+            let item = RefusedItem::from(wanted.refusal?);
+            Some(RefusedItem { free: free_units(wanted, self.components_of(nth)), ..item })
         })
     }
 
     /// Like [`Self::refusal_answers`], with the reason for the product at each position.
-    pub(crate) fn answers(&self, failure: impl Fn(usize) -> Option<Answer>) -> Vec<Answer> {
-        let Some(first) = self.items.iter().find_map(|nth| failure(*nth)) else { return vec![] };
-        let answer = |nth: &usize| match failure(*nth) {
-            Some(own) => own.for_failed_line(),
-            None => first,
-        };
-        self.items.iter().map(answer).collect()
+    pub(crate) fn answers<T: Into<RefusedItem>>(
+        &self,
+        failure: impl Fn(usize) -> Option<T>,
+    ) -> impl Iterator<Item = RefusedItem> {
+        let first = self.items.iter().find_map(|nth| failure(*nth)).map(T::into);
+        let items = if first.is_some() { &self.items[..] } else { &[] };
+        items.iter().map(move |nth| match failure(*nth) {
+            Some(own) => RefusedItem { is_cause: true, ..own.into() },
+            None => first.expect("an item has failed"),
+        })
     }
 
     /// The products that the basket needs of one sale.

@@ -6,17 +6,16 @@ use std::collections::BTreeSet;
 
 use sluice_protocol::response::LedgerPosition;
 use sluice_protocol::text::TextFields;
-use sluice_protocol::{Answer, ProductId, RefusedField, ReservationId, Status, Texts, UserId};
+use sluice_protocol::{ProductId, RefusedField, ReservationId, Texts, UserId};
 
 use super::Ledger;
 use crate::command::TicketVerdict;
 use crate::demand::BasketDemand;
 use crate::effect::{EffectSink, LedgerChange, LedgerEvent};
 use crate::fault::mutant;
+use crate::outcome::{Refusal, check_range, ensure};
 use crate::records::row::OutcomeRecord;
-use crate::settings::{
-    COMMAND_SWEEPS_PER_ENTRY_MAX, FULL_RETRY_MS, ORDER_EVENTS_PER_ENTRY_MAX, SWEEP_RETRY_MS,
-};
+use crate::settings::{COMMAND_SWEEPS_PER_ENTRY_MAX, ORDER_EVENTS_PER_ENTRY_MAX};
 
 /// Where the texts of an event come from, besides the name of its product.
 #[derive(Clone, Copy)]
@@ -183,41 +182,29 @@ impl<'a> EntryApplier<'a> {
         slot
     }
 
-    /// Returns the answer if a command cannot be about this id.
+    /// Refuses if a command cannot be about this id.
     #[inline]
-    pub(super) fn check_id(&self, id: u128) -> Option<Answer> {
-        if id == 0 {
-            return Some(self.invalid_id_answer());
-        }
+    pub(super) fn check_id(&self, id: u128) -> Result<(), Refusal> {
+        ensure(id != 0, Refusal::missing(RefusedField::Reservation))?;
         let records = &self.ledger.records;
         if let Err(busy) = self.check_event_limit()
             && records.find(id).is_some_and(|slot| records.get(slot).is_in_order())
         {
-            return Some(busy);
+            return Err(busy);
         }
-        if self.ledger.belongs_to_other_text(id, self.texts.id) {
-            return Some(Answer::status_only(self.at, Status::IdConflict));
-        }
-        None
+        ensure(!self.ledger.belongs_to_other_text(id, self.texts.id), Refusal::IdConflict)
     }
 
     /// Returns `Busy` if the entry has too many events for a further order.
     #[inline]
-    pub(super) fn check_event_limit(&self) -> Result<(), Answer> {
-        if self.ledger.sequence < self.busy_sequence {
-            Ok(())
-        } else {
-            Err(Answer::busy(SWEEP_RETRY_MS))
-        }
+    pub(super) fn check_event_limit(&self) -> Result<(), Refusal> {
+        ensure(self.ledger.sequence < self.busy_sequence, Refusal::EntryExhausted)
     }
 
-    /// Returns the slot of a product, or an error with the answer if there is no such product.
-    pub(super) fn find_product(&self, id: u64) -> Result<u32, Answer> {
-        if id == 0 {
-            return Err(self.invalid_product_answer());
-        }
-        let slot = self.ledger.products.find(id);
-        slot.ok_or_else(|| Answer::status_only(self.at, Status::UnknownProduct))
+    /// Returns the slot of a product.
+    pub(super) fn find_product(&self, id: u64) -> Result<u32, Refusal> {
+        ensure(id != 0, Refusal::missing(RefusedField::Product))?;
+        self.ledger.products.find(id).ok_or(Refusal::UnknownProduct)
     }
 
     /// Whether the ledger has space for another outcome record.
@@ -239,71 +226,40 @@ impl<'a> EntryApplier<'a> {
         }
     }
 
-    /// Checks the creation time that an id may contain, for an id that has no record yet. Returns
-    /// the answer if this time is too far in the future, or before the id horizon.
+    /// Refuses an id without a record whose time is too far in the future, or before the horizon.
     #[inline]
-    pub(super) fn check_id_time(&self, id: u128) -> Option<Answer> {
-        let created_ms = self.id_time_ms(id)?;
+    pub(super) fn check_id_time(&self, id: u128) -> Result<(), Refusal> {
+        let Some(created_ms) = self.id_time_ms(id) else { return Ok(()) };
         let latest_ms = self.at.time_ms.saturating_add(self.ledger.settings.id_lead_ms_max());
-        if created_ms > latest_ms {
-            return Some(Answer::invalid(
-                self.at,
-                RefusedField::IdTimeMs,
-                created_ms,
-                0,
-                latest_ms,
-            ));
-        }
-        self.ledger.horizon.too_old_answer(self.at, created_ms)
+        check_range(RefusedField::IdTimeMs, created_ms, 0, latest_ms)?;
+        self.ledger.horizon.check_age(created_ms)
     }
 
-    /// Returns the answer if this id cannot get a record. It is `TooOld` if the ledger may have
+    /// Refuses if this id cannot get a record. It is `TooOld` if the ledger may have
     /// refused the id earlier and then evicted the refusal to make space, and `Full` if the ledger
     /// is full. A request that would change the stock makes this check after all others, so that a
     /// full ledger still answers "sold out".
     #[inline]
-    pub(super) fn check_new_record(&self, id: u128) -> Option<Answer> {
-        if let Some(created_ms) = self.id_time_ms(id)
-            && let Some(too_old) = self.ledger.horizon.evicted_answer(self.at, created_ms)
-        {
-            return Some(too_old);
+    pub(super) fn check_new_record(&self, id: u128) -> Result<(), Refusal> {
+        if let Some(created_ms) = self.id_time_ms(id) {
+            self.ledger.horizon.check_evicted(created_ms)?;
         }
-        if !self.has_capacity() {
-            return Some(self.full_answer());
-        }
-        None
+        ensure(self.has_capacity(), Refusal::Full)
     }
 
     /// Like [`Self::check_new_record`], for a reservation. The buyer with a single-use ticket
     /// cannot choose another id, so the refusals of other buyers must not make this id too old.
     #[inline]
-    pub(super) fn check_new_hold(&self, id: u128, is_single_use: bool) -> Option<Answer> {
+    pub(super) fn check_new_hold(&self, id: u128, is_single_use: bool) -> Result<(), Refusal> {
         if !is_single_use {
             return self.check_new_record(id);
         }
-        if !self.has_capacity() {
-            return Some(self.full_answer());
-        }
-        None
+        ensure(self.has_capacity(), Refusal::Full)
     }
 
     /// Whether the ticket is valid and single-use, as this entry understands it.
     #[inline]
     pub(super) fn is_single_use(&self, ticket: TicketVerdict) -> bool {
         matches!(ticket, TicketVerdict::SingleUse(_)) && self.ledger.rules.single_use_tickets
-    }
-
-    /// The answer if there is no space for another outcome record. Space becomes free when the
-    /// ledger forgets older outcomes.
-    pub(super) fn full_answer(&self) -> Answer {
-        Answer::full(self.at, FULL_RETRY_MS)
-    }
-
-    pub(super) fn invalid_id_answer(&self) -> Answer {
-        Answer::invalid(self.at, RefusedField::Reservation, 0, 1, u64::MAX)
-    }
-
-    pub(super) fn invalid_product_answer(&self) -> Answer {
-        Answer::invalid(self.at, RefusedField::Product, 0, 1, u64::MAX)
     }
 }

@@ -4,8 +4,8 @@
 //! Deliberately not here: how each command is executed (`reservation`, `management::products`,
 //! `management::sales`, `management::tiers`, `management::bans`, `lines` and `groups`).
 
+use sluice_protocol::UserId;
 use sluice_protocol::text::TextFields;
-use sluice_protocol::{Answer, UserId};
 
 use crate::command::wire_bytes::read_item;
 use crate::command::{
@@ -13,6 +13,7 @@ use crate::command::{
 };
 use crate::entry_applier::EntryApplier;
 use crate::lines::SupplyMemo;
+use crate::outcome::{Decision, ToAnswer};
 use crate::running_entry;
 use crate::settings::TIME_SWEEPS_PER_ENTRY_MAX;
 use crate::tables::prefetch_batch::PREFETCH_BATCH;
@@ -92,9 +93,9 @@ impl<'a> EntryApplier<'a> {
                 applier.extend(item.0.to_native(), item.1.to_native())
             }),
             Batch::Return(items) => self.apply_returns(items),
-            Batch::MoveHold(items) => self.apply_each(items, |applier, item| {
-                applier.move_hold(&read_item(item)).unwrap_or_else(|refusal| refusal)
-            }),
+            Batch::MoveHold(items) => {
+                self.apply_each(items, |applier, item| applier.move_hold(&read_item(item)))
+            }
             Batch::ReplaceOrder(items) => self.apply_replacements(items),
 
             // Products and their stock.
@@ -106,9 +107,9 @@ impl<'a> EntryApplier<'a> {
             }),
             Batch::ReuseName(items) => self
                 .apply_each(items, |applier, item| applier.reuse_name(&item.0, item.1.to_native())),
-            Batch::SetDraws(items) => self.apply_each(items, |applier, item| {
-                applier.set_components(&read_item(item)).unwrap_or_else(|refusal| refusal)
-            }),
+            Batch::SetDraws(items) => {
+                self.apply_each(items, |applier, item| applier.set_components(&read_item(item)))
+            }
             Batch::SetReturnTerms(items) => {
                 self.apply_each(items, |applier, item| applier.set_return_terms(&read_item(item)))
             }
@@ -117,9 +118,9 @@ impl<'a> EntryApplier<'a> {
             Batch::SetCount(items) => {
                 self.apply_each(items, |applier, item| applier.set_count(&read_item(item)))
             }
-            Batch::SetStock(items) => self.apply_each(items, |applier, item| {
-                applier.set_stock(&read_item(item)).unwrap_or_else(|refusal| refusal)
-            }),
+            Batch::SetStock(items) => {
+                self.apply_each(items, |applier, item| applier.set_stock(&read_item(item)))
+            }
             Batch::Seal(ids) => self.apply_each(ids, |applier, id| applier.seal(id.to_native())),
             Batch::Retire(ids) => {
                 self.apply_each(ids, |applier, id| applier.retire(id.to_native()))
@@ -129,9 +130,9 @@ impl<'a> EntryApplier<'a> {
             Batch::Sales(items) => {
                 self.apply_each(items, |applier, item| applier.apply_sale_command(&item.into()))
             }
-            Batch::SetKeyLimit(items) => self.apply_each(items, |applier, item| {
-                applier.set_key_limit(&read_item(item)).unwrap_or_else(|refusal| refusal)
-            }),
+            Batch::SetKeyLimit(items) => {
+                self.apply_each(items, |applier, item| applier.set_key_limit(&read_item(item)))
+            }
             Batch::ForgetUser(users) => {
                 self.apply_each(users, |applier, user| applier.forget_user(user.to_native()))
             }
@@ -142,11 +143,11 @@ impl<'a> EntryApplier<'a> {
                 self.apply_each(items, |applier, item| applier.request_ban(&read_item(item)))
             }
             Batch::RemoveBan(users) => {
-                self.apply_each(users, |applier, user| applier.remove_ban(UserId(user.into())))
+                self.apply_each(users, |applier, user| Ok(applier.remove_ban(UserId(user.into()))))
             }
-            Batch::ImportBuyers(items) => self.apply_each(items, |applier, item| {
-                applier.import_buyer(&read_item(item)).unwrap_or_else(|refusal| refusal)
-            }),
+            Batch::ImportBuyers(items) => {
+                self.apply_each(items, |applier, item| applier.import_buyer(&read_item(item)))
+            }
 
             // Drops.
             Batch::StageDrop(items) => {
@@ -179,9 +180,9 @@ impl<'a> EntryApplier<'a> {
             Batch::LeaveLine(items) => {
                 self.apply_each(items, |applier, item| applier.leave_line(&item.into()))
             }
-            Batch::MovePlace(items) => self.apply_each(items, |applier, item| {
-                applier.move_place(&item.into()).unwrap_or_else(|refusal| refusal)
-            }),
+            Batch::MovePlace(items) => {
+                self.apply_each(items, |applier, item| applier.move_place(&item.into()))
+            }
             Batch::BindTicket(items) => {
                 self.apply_each(items, |applier, item| applier.bind_ticket(&item.into()))
             }
@@ -226,7 +227,11 @@ impl<'a> EntryApplier<'a> {
     /// Executes the items in order, and reports one answer for each. It is not inlined, so that
     /// `apply_batch` contains only the loops of the most frequent commands.
     #[inline(never)]
-    fn apply_each<T>(&mut self, items: &[T], execute: impl FnMut(&mut Self, &T) -> Answer) -> u32 {
+    fn apply_each<T>(
+        &mut self,
+        items: &[T],
+        execute: impl FnMut(&mut Self, &T) -> Decision,
+    ) -> u32 {
         self.apply_prefetched(items, |_, _| (), execute)
     }
 
@@ -237,7 +242,7 @@ impl<'a> EntryApplier<'a> {
         &mut self,
         items: &[T],
         mut prefetch: impl FnMut(&mut Self, &[T]),
-        mut execute: impl FnMut(&mut Self, &T) -> Answer,
+        mut execute: impl FnMut(&mut Self, &T) -> Decision,
     ) -> u32 {
         let has_texts = !self.later_texts.is_empty();
         for chunk in items.chunks(PREFETCH_BATCH) {
@@ -247,7 +252,7 @@ impl<'a> EntryApplier<'a> {
                     (self.texts, self.later_texts) =
                         TextFields::decode(self.later_texts).unwrap_or_default();
                 }
-                let answer = execute(self, item);
+                let answer = execute(self, item).to_answer(self.at);
                 self.effects.on_answer(answer);
             }
         }

@@ -8,6 +8,7 @@
 //! What goes in and comes out:
 //!
 //! - [`command`]: the entries of the log; [`formats`]: their versions
+//! - [`outcome`]: what a rule decides, and the answer that this becomes
 //! - [`effect`]: what an entry reports to the replica
 //! - `reads`: the answers to queries
 //! - [`image`]: the state as bytes
@@ -66,6 +67,7 @@ mod lost_rounds;
 mod management;
 mod old_formats;
 mod orders;
+pub mod outcome;
 mod payment;
 mod reads;
 mod records;

@@ -2,14 +2,12 @@
 //!
 //! Deliberately not here: which format has which rule (`formats::rules`).
 
-use sluice_protocol::Answer;
-
 use crate::Ledger;
 use crate::admission::ledger_view::Promises;
 use crate::command::ReserveCommand;
-use crate::demand::ItemRefusal;
 use crate::entry_applier::EntryApplier;
 use crate::formats::{Formats, LastingRules, Rules};
+use crate::outcome::Refusal;
 use crate::records::forgotten::ForgottenOrders;
 
 impl EntryApplier<'_> {
@@ -20,9 +18,9 @@ impl EntryApplier<'_> {
         &mut self,
         command: &ReserveCommand,
         slot: u32,
-    ) -> Result<(), Answer> {
+    ) -> Result<(), Refusal> {
         self.sweep_product(slot, |it| it.check_reserve(command, slot, Promises::Skipped))?;
-        self.ledger.check_reserve(command, slot, Promises::Checked).map_err(ItemRefusal::answer)
+        self.ledger.check_reserve(command, slot, Promises::Checked)
     }
 }
 

@@ -16,6 +16,7 @@ use sluice_protocol::{Answer, ReservationId};
 use crate::fault::mutant;
 use crate::gate::{BucketEmpty, PublishedSale, UserBucket};
 use crate::ledger::command::{ReserveCommand, TicketVerdict};
+use crate::ledger::outcome::Refusal;
 use crate::published::PublishedState;
 use crate::refusal_memory::CopyKey;
 
@@ -80,7 +81,7 @@ pub(super) enum AccessRejection {
 /// What the rule of admission must know about the user of a request.
 pub(super) struct UserCredentials {
     /// The answer `Banned`. The ban is not looked up if the claims of the ticket are wrong.
-    pub(super) ban: Option<Answer>,
+    pub(super) ban: Option<Refusal>,
     /// The ticket of a banned user is not verified, and counts as absent.
     pub(super) ticket: TicketVerdict,
 }
@@ -140,12 +141,12 @@ impl AccessCheck<'_> {
 
     /// The answer `Banned`, if the user or a key certainly has a ban.
     #[inline]
-    pub(super) fn ban(&self, attempt: &ReserveAttempt) -> Option<Answer> {
+    pub(super) fn ban(&self, attempt: &ReserveAttempt) -> Option<Refusal> {
         let ban_of = |user| self.published.bans.refusal(user, self.applied, self.clock_ms);
         if let Some(banned) = ban_of(attempt.command.user.into()) {
             return Some(banned);
         }
-        self.buyer_keys.iter().find_map(|key| Some(ban_of(key.number())?.with_key(key.kind)))
+        self.buyer_keys.iter().find_map(|key| Some(ban_of(key.number())?.of_key(key.kind, 0)))
     }
 
     /// Takes a token of the user for a request that may need no ticket.

@@ -16,7 +16,8 @@ use super::reserve_decision::{DecisionContext, ReserveDecision, leaves_set_aside
 use crate::gate::{Gate, LentTokens, ProductGate, ProductRules, PublishedProductState};
 use crate::ledger::admission::check_basket;
 use crate::ledger::command::{BasketCommand, CartTerms, TicketVerdict};
-use crate::ledger::demand::{BasketDemand, ItemRefusal, ProductDemand};
+use crate::ledger::demand::{BasketDemand, ProductDemand};
+use crate::ledger::outcome::{Refusal, ToAnswer};
 
 /// The number of product gates that a net thread finds without a hash.
 const CACHED_GATES: usize = 256;
@@ -141,14 +142,15 @@ impl BasketDecision<'_> {
         if self.is_change()
             || self.may_be_known_cart()
             || self.has_foreign_component()
-            || self.scratch.demand.invalid_answer(at).is_some()
+            || self.scratch.demand.check_quantities().is_err()
         {
             return self.leave_to_replica();
         }
         let ban = self.read_credentials()?;
         self.add_offers();
         let view = PublishedView { at, clock_ms: self.context.clock_ms(), ban };
-        check_basket(&view, &mut self.scratch.demand).map_err(AccessRejection::Refusal)?;
+        check_basket(&view, &mut self.scratch.demand)
+            .map_err(|banned| AccessRejection::Refusal(banned.to_answer(at)))?;
         if !self.scratch.demand.is_met() {
             return Ok(self.decide_refused());
         }
@@ -259,7 +261,7 @@ impl BasketDecision<'_> {
     }
 
     /// Sets the verdict on the ticket of each ordered product. Returns the ban of the user.
-    fn read_credentials(&mut self) -> Result<Option<Answer>, AccessRejection> {
+    fn read_credentials(&mut self) -> Result<Option<Refusal>, AccessRejection> {
         let mut ban = None;
         self.for_ordered(|access, attempt, wanted| {
             let credentials = access.read_credentials(attempt)?;
@@ -317,7 +319,10 @@ impl BasketDecision<'_> {
     /// Only the ledger knows.
     fn needs_ledger(&self) -> bool {
         let reaches_limits = |wanted: &ProductDemand| match wanted.refusal {
-            Some(ItemRefusal::Access(_) | ItemRefusal::Window(_)) => wanted.as_component > 0,
+            Some(Refusal::Closed { .. } | Refusal::Paused | Refusal::NotOpen { .. }) => {
+                wanted.as_component > 0
+            }
+            Some(refusal) if refusal.denies_access() => wanted.as_component > 0,
             _ => true,
         };
         let all = self.scratch.demand.products.iter().zip(&self.scratch.seen);
@@ -347,15 +352,15 @@ impl BasketDecision<'_> {
         }
         // The item may pass after the sweep of a due hold.
         let mut offers = demand.products.iter().filter_map(|wanted| wanted.offer.as_ref());
-        if demand.refusals().any(ItemRefusal::depends_on_holds)
+        if demand.refusals().any(Refusal::depends_on_holds)
             && offers.any(|offer| !offer.state.has_no_due_holds(at.time_ms))
         {
             return ReserveDecision::Defer;
         }
         let (_, first) = demand.first_failure().expect("an item fails");
-        let decision = self.context.refuse(first, self.whole);
+        let decision = self.context.refuse(first.to_answer(at), self.whole);
         if let ReserveDecision::Refuse(_) = decision {
-            *refusals = demand.refusal_answers();
+            *refusals = demand.refusal_answers(at);
         }
         decision
     }

@@ -4,22 +4,23 @@
 //! each user in it has no units. If the user may have some, the replica checks the limits.
 
 use sluice_ledger::DropMarks;
+use sluice_protocol::ProductId;
 use sluice_protocol::response::LedgerPosition;
 use sluice_protocol::text::BuyerKey;
 use sluice_protocol::ticket::TicketFault;
-use sluice_protocol::{Answer, ProductId};
 
 use crate::gate::{ProductRules, PublishedProductState};
 use crate::ledger::admission::AdmissionView;
 use crate::ledger::demand::{ProductDemand, TierOffer};
 use crate::ledger::key_reader::KeyReader;
+use crate::ledger::outcome::Refusal;
 
 /// The published state as the request of one user meets it.
 pub(super) struct PublishedView {
     pub(super) at: LedgerPosition,
     /// The ledger clock. It is at least the ledger time of `at`.
     pub(super) clock_ms: u64,
-    pub(super) ban: Option<Answer>,
+    pub(super) ban: Option<Refusal>,
 }
 
 impl AdmissionView for PublishedView {
@@ -34,7 +35,7 @@ impl AdmissionView for PublishedView {
     }
 
     #[inline]
-    fn ban(&self) -> Option<Answer> {
+    fn ban(&self) -> Option<Refusal> {
         self.ban
     }
 
@@ -59,7 +60,7 @@ impl AdmissionView for PublishedView {
     }
 
     #[inline]
-    fn key_refusal(&self, _: &ProductDemand) -> Option<Answer> {
+    fn key_refusal(&self, _: &ProductDemand) -> Option<Refusal> {
         None
     }
 }

@@ -30,8 +30,9 @@ use crate::fault::mutant;
 use crate::gate::{ProductGate, ProductRules, Tokens};
 use crate::ledger::admission::{NO_COMPONENTS, check_item};
 use crate::ledger::command::{ReserveCommand, TicketVerdict};
-use crate::ledger::demand::{ItemRefusal, ProductDemand};
+use crate::ledger::demand::ProductDemand;
 use crate::ledger::key_reader::KeyReader;
+use crate::ledger::outcome::{Refusal, ToAnswer};
 use crate::published::PublishedState;
 use crate::refusal_memory::{FlightObstacle, RefusalObstacle};
 use crate::time::Moment;
@@ -172,7 +173,8 @@ impl DecisionContext<'_> {
         item.round = rules.map_or(0, |rules| rules.round);
         let view = PublishedView { at, clock_ms: access.clock_ms, ban: credentials.ban };
         match check_item(&view, &item, NO_COMPONENTS) {
-            Err(ItemRefusal::Access(answer)) => {
+            Err(refusal) if refusal.denies_access() => {
+                let answer = refusal.to_answer(at);
                 return self.reject(AccessRejection::Refusal(answer), &access, attempt);
             }
             // The log decides a retry.
@@ -221,13 +223,13 @@ impl DecisionContext<'_> {
     #[inline(always)]
     fn decide_refused(
         &self,
-        refusal: ItemRefusal,
+        refusal: Refusal,
         (item, rules): (&ProductDemand, Option<&ProductRules>),
         at: LedgerPosition,
         attempt: &ReserveAttempt,
     ) -> ReserveDecision {
         // The answer has the units of the user, which only the ledger knows.
-        if matches!(refusal, ItemRefusal::Limit(_))
+        if refusal.is_limit()
             && may_have_units(self.keys, (item, rules), attempt.command.user, self.buyer_keys)
         {
             return ReserveDecision::CheckLedger;
@@ -237,7 +239,7 @@ impl DecisionContext<'_> {
         if refusal.depends_on_holds() && !item.known_offer().state.has_no_due_holds(at.time_ms) {
             return ReserveDecision::Defer;
         }
-        self.refuse(refusal.answer(), attempt)
+        self.refuse(refusal.to_answer(at), attempt)
     }
 
     /// Whether the replica must check a first attempt that the published view allows.

@@ -16,12 +16,13 @@ use std::sync::atomic::{AtomicUsize, Ordering};
 
 use arc_swap::ArcSwap;
 use prefetch_index::prefetch_index;
+use sluice_protocol::UserId;
 use sluice_protocol::ban::BanTerms;
 use sluice_protocol::response::LedgerPosition;
-use sluice_protocol::{Answer, UserId};
 
 use super::ban_place::{BanPlace, PublishedBan};
 use crate::hash_key::HashKey;
+use crate::ledger::outcome::Refusal;
 
 /// The table has 2 to the power of `SHARD_BITS` shards, and only one shard grows at a time. With a
 /// million bans, a shard has about 4,000 of them.
@@ -55,13 +56,13 @@ impl BannedUsers {
     /// kinds of bans are left to the ledger: one that is newer than `applied`, and one that has
     /// ended by the ledger clock (`clock_ms`).
     #[inline]
-    pub fn refusal(&self, user: UserId, applied: LedgerPosition, clock_ms: u64) -> Option<Answer> {
+    pub fn refusal(&self, user: UserId, applied: LedgerPosition, clock_ms: u64) -> Option<Refusal> {
         let (shard, hash) = self.shard_if_any(user)?;
         let (_, ban) = find(&shard.places.load(), hash, user).ok()?;
         let terms = BanTerms { until_ms: ban.until_ms, reason: ban.reason, cancels_holds: false };
         let is_certain =
             ban.index <= applied.index && terms.is_in_force(applied.time_ms.max(clock_ms));
-        is_certain.then(|| Answer::banned(applied, &terms))
+        is_certain.then_some(Refusal::Banned { terms, key: None })
     }
 
     /// Starts to load the memory that [`Self::refusal`] will read.
@@ -214,7 +215,7 @@ mod tests {
         bans.set(user, Some(terms), 6);
         assert_eq!(bans.refusal(user, APPLIED, 100), None);
         bans.set(user, Some(terms), 5);
-        assert_eq!(bans.refusal(user, APPLIED, 199), Some(Answer::banned(APPLIED, &terms)));
+        assert_eq!(bans.refusal(user, APPLIED, 199), Some(Refusal::Banned { terms, key: None }));
         assert_eq!(bans.refusal(user, APPLIED, 200), None);
         bans.clear();
         bans.set(UserId(1), Some(terms), 5);
@@ -235,7 +236,7 @@ mod tests {
                 map.insert(users[number], ban);
                 for (user, ban) in &map {
                     bans.prefetch(*user);
-                    let expected = ban.map(|terms| Answer::banned(APPLIED, &terms));
+                    let expected = ban.map(|terms| Refusal::Banned { terms, key: None });
                     prop_assert_eq!(bans.refusal(*user, APPLIED, 0), expected);
                 }
             }

@@ -133,7 +133,7 @@ impl LedgerCheck<'_> {
         {
             return match answer.status() {
                 Some(Status::Banned | Status::Invalid | Status::Busy) => Err(answer),
-                _ => Ok(demand.refusal_answers()),
+                _ => Ok(demand.refusal_answers(self.ledger.position())),
             };
         }
         // A net thread has already taken the tokens of a change.
@@ -164,7 +164,7 @@ impl LedgerCheck<'_> {
             (start..).take(items.len()).map(|nth| request.texts.get(nth)).collect();
         match self.ledger.check_cart(items, &texts, self.clock_ms, demand) {
             CartCheck::Answer(answer) => return Err(answer),
-            CartCheck::ItemsRefused => return Ok(demand.refusal_answers()),
+            CartCheck::ItemsRefused => return Ok(demand.refusal_answers(self.ledger.position())),
             CartCheck::NeedsLog => {}
         }
         self.take_sale_tokens(demand, items[0].item.reserve.user)?;

@@ -3,7 +3,6 @@
 
 use std::collections::BTreeSet;
 
-use sluice_protocol::Answer;
 use sluice_protocol::text::BuyerKey;
 
 use super::LimitScope;
@@ -15,6 +14,7 @@ use crate::command::{BasketCommand, TicketVerdict};
 use crate::demand::{BasketDemand, ProductDemand};
 use crate::fault::mutant;
 use crate::formats::Rules;
+use crate::outcome::Refusal;
 use crate::records::order::Portion;
 use crate::records::row::OutcomeRecord;
 
@@ -107,15 +107,13 @@ impl Ledger {
         old: &[OldPortion],
         rules: &Rules,
         demand: &mut BasketDemand,
-    ) -> Result<(), Answer> {
+    ) -> Result<(), Refusal> {
         let user = items[0].reserve.user;
         let reserves = items.iter().map(|item| &item.reserve);
         demand.begin(reserves.map(|reserve| (reserve.product, reserve.quantity, reserve.ticket)));
         self.find_products(demand, true);
         self.choose_rounds(demand, old);
-        if let Some(invalid) = demand.invalid_answer(self.position()) {
-            return Err(invalid);
-        }
+        demand.check_quantities()?;
         let mut key_refusals = Vec::new();
         if !keys.is_empty() || self.uses_keys() {
             let passed = old.first().filter(|portion| portion.passes_keys);

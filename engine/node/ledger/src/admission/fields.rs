@@ -1,11 +1,12 @@
 //! The values of a request that no state of the ledger allows. Their answer is `Invalid`.
 
-use sluice_protocol::limits::{BASKET_VERSION_MAX, QUANTITY_MAX};
+use sluice_protocol::limits::BASKET_VERSION_MAX;
 use sluice_protocol::response::LedgerPosition;
 use sluice_protocol::text::TextFields;
 use sluice_protocol::{Answer, InvalidCause, RefusedField};
 
 use crate::command::{BasketCommand, CartCommand, ReserveCommand};
+use crate::outcome::{Refusal, ToAnswer, check_quantity, ensure};
 use crate::records::cart_row::CartPlace;
 use crate::records::row::{IdPayload, IdUse};
 
@@ -13,7 +14,12 @@ impl ReserveCommand {
     /// The answer if no state allows this reserve. `has_name`: a name stands for its product.
     #[inline]
     pub fn invalid_answer(&self, has_name: bool, at: LedgerPosition) -> Option<Answer> {
-        invalid_field_answer(&self.payload(), has_name, at)
+        Some(self.check_fields(has_name).err()?.to_answer(at))
+    }
+
+    #[inline]
+    pub(crate) fn check_fields(&self, has_name: bool) -> Result<(), Refusal> {
+        check_payload(&self.payload(), has_name)
     }
 
     /// The contents that a repeated request must have.
@@ -28,16 +34,19 @@ impl BasketCommand {
     /// The answer to its basket, if no state allows this item.
     #[inline]
     pub fn invalid_answer(&self, has_name: bool, at: LedgerPosition) -> Option<Answer> {
-        if self.reserve.id == 0 {
-            return Some(Answer::invalid(at, RefusedField::Reservation, 0, 1, u64::MAX));
-        }
+        Some(self.check_fields(has_name).err()?.to_answer(at))
+    }
+
+    #[inline]
+    pub(crate) fn check_fields(&self, has_name: bool) -> Result<(), Refusal> {
+        ensure(self.reserve.id != 0, Refusal::missing(RefusedField::Reservation))?;
         if !(1..=BASKET_VERSION_MAX).contains(&self.version) {
-            return Some(InvalidCause::Version.answer(at, self.version.into()));
+            return Err(Refusal::invalid(InvalidCause::Version, self.version.into()));
         }
         if self.version > 1 && self.hold_ms != 0 {
-            return Some(InvalidCause::HoldTimeOfChange.answer(at, self.hold_ms.into()));
+            return Err(Refusal::invalid(InvalidCause::HoldTimeOfChange, self.hold_ms.into()));
         }
-        self.reserve.invalid_answer(has_name, at)
+        self.reserve.check_fields(has_name)
     }
 }
 
@@ -45,14 +54,14 @@ impl CartCommand {
     /// Checks the items of one cart. `texts` gives those of the item at a position.
     ///
     /// # Errors
-    /// The answer, if no state allows the cart.
+    /// No state allows the cart.
     #[inline]
     pub fn check_fields<'a>(
         items: &[Self],
         texts: impl Fn(usize) -> TextFields<'a>,
         at: LedgerPosition,
     ) -> Result<(), Answer> {
-        Self::checked_place(items, texts, at).map(drop)
+        Self::checked_place(items, texts).map(drop).map_err(|invalid| invalid.to_answer(at))
     }
 
     /// Whether the id of a checked cart is that of its first order. Only then can the cart be new.
@@ -66,44 +75,30 @@ impl CartCommand {
     pub(crate) fn checked_place<'a>(
         items: &[Self],
         texts: impl Fn(usize) -> TextFields<'a>,
-        at: LedgerPosition,
-    ) -> Result<CartPlace<&'a str>, Answer> {
+    ) -> Result<CartPlace<&'a str>, Refusal> {
         let first = &items[0].item;
         let own = texts(0);
         let place = CartPlace::parse(own.id).filter(|_| first.reserve.id != 0);
-        let place = place.ok_or_else(|| InvalidCause::CartName.answer(at, own.id.len() as u64))?;
+        let place =
+            place.ok_or_else(|| Refusal::invalid(InvalidCause::CartName, own.id.len() as u64))?;
         let has_product = first.reserve.product != 0 || !own.product.is_empty();
         let is_empty_cart = items.len() == 1 && !has_product && first.reserve.quantity == 0;
         if is_empty_cart && !first.confirms {
             return Ok(place);
         }
         for (nth, command) in items.iter().enumerate() {
-            if let Some(invalid) = command.item.invalid_answer(!texts(nth).product.is_empty(), at) {
-                return Err(invalid);
-            }
+            command.item.check_fields(!texts(nth).product.is_empty())?;
         }
         Ok(place)
     }
 }
 
-/// The answer if the id, the product or the quantity of a reserve or a change of stock is invalid.
+/// Refuses if the id, the product or the quantity of a reserve or a change of stock is invalid.
 #[inline]
-pub(crate) fn invalid_field_answer(
-    payload: &IdPayload,
-    has_name: bool,
-    at: LedgerPosition,
-) -> Option<Answer> {
-    if payload.id == 0 {
-        return Some(Answer::invalid(at, RefusedField::Reservation, 0, 1, u64::MAX));
-    }
+pub(crate) fn check_payload(payload: &IdPayload, has_name: bool) -> Result<(), Refusal> {
+    ensure(payload.id != 0, Refusal::missing(RefusedField::Reservation))?;
     if payload.product == 0 && !has_name {
-        return Some(Answer::invalid(at, RefusedField::Product, 0, 1, u64::MAX));
+        return Err(Refusal::missing(RefusedField::Product));
     }
-    let low = payload.kind.quantity_min();
-    if !(low..=QUANTITY_MAX).contains(&payload.quantity) {
-        let value = payload.quantity.into();
-        let high = QUANTITY_MAX.into();
-        return Some(Answer::invalid(at, RefusedField::Quantity, value, low.into(), high));
-    }
-    None
+    check_quantity(payload.quantity.into(), payload.kind.quantity_min().into())
 }

@@ -1,18 +1,19 @@
 //! Tells staff which answer a reserve would get. It passes a basket of one item to the rule, and
 //! changes nothing.
 
+use sluice_protocol::ProductId;
 use sluice_protocol::sale::SaleName;
 use sluice_protocol::staff::{PurchaseItem, PurchaseReply};
-use sluice_protocol::{Answer, ProductId, Status};
+use sluice_protocol::ticket::TicketFault;
 
 use super::ledger_view::LedgerView;
 use super::rule::{AdmissionView, check_units};
 use crate::Ledger;
 use crate::catalogue::sales::NO_SALE;
 use crate::command::{ReserveCommand, TicketVerdict};
-use crate::demand::{BasketDemand, ItemRefusal, ProductDemand};
+use crate::demand::{BasketDemand, ProductDemand};
 use crate::formats::Rules;
-use crate::settings::FULL_RETRY_MS;
+use crate::outcome::{Decision, Outcome, Refusal, ToAnswer};
 
 impl Ledger {
     /// Judges a purchase as if the user had a valid ticket. `None` if holds must expire first.
@@ -28,58 +29,57 @@ impl Ledger {
             NO_SALE => TicketVerdict::Absent,
             _ => TicketVerdict::Valid(self.lines.ticket_tier(sale, user).unwrap_or(item.tier())),
         };
-        let reply = |verdict: Answer, part: ProductId| {
-            let mut reply = PurchaseReply::new(at, verdict, part, ticket.tier());
+        let reply = |verdict: Decision, part: ProductId| {
+            let mut reply = PurchaseReply::new(at, verdict.to_answer(at), part, ticket.tier());
             reply.sale = self.name_of_sale(sale);
             reply
         };
         let quantity = item.quantity();
         let command =
             ReserveCommand { id: 1, product: product.0, user, quantity, ticket, hold_ms: None };
-        if let Some(invalid) = command.invalid_answer(false, at) {
-            return Some(reply(invalid, product));
+        if let Err(invalid) = command.check_fields(false) {
+            return Some(reply(Err(invalid), product));
         }
         let mut demand = BasketDemand::default();
         let items = [command.into()];
         if let Err(whole) = self.assess_basket((&items, &[]), &[], &Rules::LATEST, &mut demand) {
-            return Some(reply(whole, product));
+            return Some(reply(Err(whole), product));
         }
 
         let view = LedgerView::of_late_confirm(self, user);
         let first = demand.products[0].refusal;
-        let of_line = first.map(ItemRefusal::answer);
-        let of_line = of_line.filter(|answer| answer.status() == Some(Status::BadTicket));
+        let line_fault = match first {
+            Some(Refusal::BadTicket { fault }) => Some(fault),
+            Some(Refusal::UnitsPromised) => Some(TicketFault::TooManyUnits),
+            _ => None,
+        };
         // Staff also want to know whether a turn in the line would help.
-        let refusal = match of_line {
+        let refusal = match line_fault {
             Some(_) => check_units(&view, &demand.products[0], demand.components_of(0)).err(),
             None => first,
         };
-        if first.into_iter().chain(refusal).any(ItemRefusal::depends_on_holds)
-            && self.has_due_holds()
-        {
+        if first.into_iter().chain(refusal).any(Refusal::depends_on_holds) && self.has_due_holds() {
             return None;
         }
-        let verdict = refusal.map_or_else(|| self.verdict_after_rule(&demand), ItemRefusal::answer);
-        let part = demand.parts(0).nth(verdict.refusing_draw().unwrap_or(0));
+        let verdict = refusal.map_or_else(|| self.verdict_after_rule(&demand), Err);
+        let part = demand.parts(0).nth(refusal.and_then(Refusal::component).unwrap_or(0));
         let (part, _) = part.expect("a refusal names one of the components");
         let mut reply = reply(verdict, ProductId(part.product));
-        if verdict.status() == Some(Status::LimitReached) && !exceeds_own_limit(&view, part) {
+        if refusal.is_some_and(Refusal::is_limit) && !exceeds_own_limit(&view, part) {
             reply.limiting_sale = self.name_of_sale(part.sale);
         }
-        Some(reply.with_line_fault(of_line.and_then(|answer| answer.ticket_fault())))
+        Some(reply.with_line_fault(line_fault))
     }
 
     /// The checks that a basket meets after it has passed the rule.
-    fn verdict_after_rule(&self, demand: &BasketDemand) -> Answer {
-        if let Some(lag) = demand.products.iter().find_map(|it| self.check_lag(it.product).err()) {
-            return lag;
-        }
+    fn verdict_after_rule(&self, demand: &BasketDemand) -> Decision {
+        demand.products.iter().try_for_each(|it| self.check_lag(it.product))?;
         if self.records.len() as usize + demand.portions().len()
             > self.settings.records_max as usize
         {
-            return Answer::full(self.position(), FULL_RETRY_MS);
+            return Err(Refusal::Full);
         }
-        Answer::done(self.position(), 0)
+        Ok(Outcome::Done { sequence: 0 })
     }
 
     fn name_of_sale(&self, sale: u64) -> SaleName {

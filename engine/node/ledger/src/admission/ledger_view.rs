@@ -1,16 +1,17 @@
 //! The ledger as a view for the rule, and what its products offer.
 
+use sluice_protocol::ProductId;
 use sluice_protocol::response::LedgerPosition;
 use sluice_protocol::ticket::TicketFault;
-use sluice_protocol::{Answer, ProductId};
 
 use super::LimitScope;
 use super::rule::{AdmissionView, NO_COMPONENTS, check_item, check_units};
 use crate::Ledger;
 use crate::catalogue::product::LedgerProduct;
 use crate::command::{ReserveCommand, TicketVerdict};
-use crate::demand::{ItemRefusal, LentTicket, ProductDemand, TierOffer};
+use crate::demand::{LentTicket, ProductDemand, TierOffer};
 use crate::fault::mutant;
+use crate::outcome::Refusal;
 use crate::records::row::OutcomeRecord;
 
 /// The ledger as the request of one user meets it. It knows all facts.
@@ -19,11 +20,11 @@ pub(super) struct LedgerView<'a> {
     pub(super) user: u64,
     pub(super) lent_ticket: Option<LentTicket>,
     /// It is looked up once for all items.
-    pub(super) ban: Option<Answer>,
+    pub(super) ban: Option<Refusal>,
     /// The sales in which the request uses a ticket, and so must respect the promises of a line.
     pub(super) ticket_sales: &'a [u64],
     /// The sales in which a key of the request is at its limit. They are looked up once too.
-    pub(super) key_refusals: &'a [(LimitScope, Answer)],
+    pub(super) key_refusals: &'a [(LimitScope, Refusal)],
 }
 
 impl<'a> LedgerView<'a> {
@@ -45,7 +46,7 @@ impl AdmissionView for LedgerView<'_> {
     }
 
     #[inline]
-    fn ban(&self) -> Option<Answer> {
+    fn ban(&self) -> Option<Refusal> {
         self.ban
     }
 
@@ -89,11 +90,11 @@ impl AdmissionView for LedgerView<'_> {
     }
 
     #[inline]
-    fn key_refusal(&self, part: &ProductDemand) -> Option<Answer> {
+    fn key_refusal(&self, part: &ProductDemand) -> Option<Refusal> {
         self.key_refusals
             .iter()
             .find(|(scope, _)| *scope == part.scope())
-            .map(|(_, answer)| *answer)
+            .map(|(_, refusal)| *refusal)
     }
 }
 
@@ -106,19 +107,19 @@ pub(crate) enum Promises {
 }
 
 impl Ledger {
-    /// The answer `Banned`, if the user has a ban.
+    /// The refusal `Banned`, if the user has a ban.
     #[inline]
-    pub(crate) fn ban_answer(&self, user: u64) -> Option<Answer> {
+    pub(crate) fn ban_answer(&self, user: u64) -> Option<Refusal> {
         let ban = self.bans.in_force(user, self.now_ms)?;
-        Some(Answer::banned(self.position(), &ban.terms))
+        Some(Refusal::Banned { terms: ban.terms, key: None })
     }
 
     /// Returns `Queueing` while a consumer group of the product lags too much. It tells a buyer to
     /// try again, which is useless if any item is refused. So this check follows the rule.
     #[inline]
-    pub(crate) fn check_lag(&self, product: u64) -> Result<(), Answer> {
+    pub(crate) fn check_lag(&self, product: u64) -> Result<(), Refusal> {
         if self.groups.any_exceeds_lag_limit(ProductId(product), self.sequence) {
-            return Err(Answer::queueing());
+            return Err(Refusal::GroupLags);
         }
         Ok(())
     }
@@ -130,7 +131,7 @@ impl Ledger {
         command: &ReserveCommand,
         slot: u32,
         promises: Promises,
-    ) -> Result<(), ItemRefusal> {
+    ) -> Result<(), Refusal> {
         let ReserveCommand { user, quantity, ticket, .. } = *command;
         let item = self.single_demand(slot, quantity, ticket);
         let own_sale = [item.sale];
@@ -151,7 +152,7 @@ impl Ledger {
     }
 
     /// Decides whether an expired hold of one portion can have its units again.
-    pub(super) fn check_expired_hold(&self, hold: &OutcomeRecord) -> Result<(), ItemRefusal> {
+    pub(super) fn check_expired_hold(&self, hold: &OutcomeRecord) -> Result<(), Refusal> {
         let ticket = TicketVerdict::Valid(hold.tier());
         let item = self.single_demand(hold.product, hold.quantity, ticket);
         check_units(&LedgerView::of_late_confirm(self, hold.user), &item, NO_COMPONENTS)

@@ -37,7 +37,7 @@ mod sweeps;
 mod without_log;
 
 pub(crate) use basket::{OldPortion, round_growth, ticket_units, units_where};
-pub(crate) use fields::invalid_field_answer;
+pub(crate) use fields::check_payload;
 pub(crate) use rule::check_limit;
 pub use rule::{AdmissionView, NO_COMPONENTS, check_basket, check_item};
 pub(crate) use scope::LimitScope;

@@ -8,10 +8,9 @@ use std::iter::{self, Empty};
 use sluice_protocol::response::LedgerPosition;
 use sluice_protocol::schedule::NOT_SCHEDULED;
 use sluice_protocol::ticket::TicketFault;
-use sluice_protocol::{Answer, Status};
 
-use crate::demand::ItemRefusal::{self, Access, Limit, Promise, Stock, Window};
 use crate::demand::{BasketDemand, ProductDemand, WantedComponent, free_units};
+use crate::outcome::Refusal;
 use crate::reads::product_state::ProductState;
 
 /// The components of a product that is no bundle.
@@ -29,8 +28,8 @@ pub trait AdmissionView {
     /// the request would move ledger time forward.
     fn clock_ms(&self) -> u64;
 
-    /// The answer `Banned`, if the user or a key has a ban.
-    fn ban(&self) -> Option<Answer>;
+    /// The refusal `Banned`, if the user or a key has a ban.
+    fn ban(&self) -> Option<Refusal>;
 
     /// Why the line of the item's sale has no ticket of the user for its `ticket_units`.
     fn line_fault(&self, item: &ProductDemand) -> Option<TicketFault>;
@@ -46,7 +45,7 @@ pub trait AdmissionView {
 
     /// The answer if a key of the request would have too many units of this product's sale, or the
     /// user too many unpaid holds.
-    fn key_refusal(&self, part: &ProductDemand) -> Option<Answer>;
+    fn key_refusal(&self, part: &ProductDemand) -> Option<Refusal>;
 }
 
 /// Decides one ordered product.
@@ -58,46 +57,44 @@ pub fn check_item<'a>(
     view: &impl AdmissionView,
     item: &ProductDemand,
     components: impl Iterator<Item = WantedComponent<'a>> + Clone,
-) -> Result<(), ItemRefusal> {
+) -> Result<(), Refusal> {
     let at = view.position();
-    let Some(offer) = &item.offer else {
-        return Err(Access(Answer::status_only(at, Status::UnknownProduct)));
-    };
+    let offer = item.offer.as_ref().ok_or(Refusal::UnknownProduct)?;
     if components.clone().any(|(source, _)| source.offer.is_none()) {
-        return Err(Access(Answer::status_only(at, Status::UnknownProduct)));
+        return Err(Refusal::UnknownProduct);
     }
     if let Some(banned) = view.ban() {
-        return Err(Access(banned));
+        return Err(banned);
     }
     if item.needs_ticket()
         && let Some(fault) = item.ticket.fault(offer.requires_ticket)
     {
-        return Err(Access(Answer::bad_ticket(at, fault)));
+        return Err(Refusal::BadTicket { fault });
     }
     let schedule = offer.state.schedule();
     if item.orders_more() && (offer.is_retired || schedule.has_closed(at.time_ms)) {
-        return Err(Window(Answer::closed(at, offer.state.closes_ms)));
+        return Err(Refusal::Closed { closes_ms: offer.state.closes_ms });
     }
     if item.orders_more() && offer.is_paused {
-        return Err(Window(Answer::paused(at)));
+        return Err(Refusal::Paused);
     }
     if item.orders_more() && !schedule.has_opened(view.clock_ms()) {
-        return Err(Window(Answer::not_open(at, offer.state.opens_ms)));
+        return Err(Refusal::NotOpen { opens_ms: offer.state.opens_ms });
     }
     if let Some((source, _)) = components.clone().find(|(source, _)| is_foreign(source, item)) {
         let ends_ms = source.known_offer().state.schedule().closing_ms();
         let ends_ms = ends_ms.filter(|ends_ms| *ends_ms > at.time_ms).unwrap_or(NOT_SCHEDULED);
-        return Err(Window(Answer::not_open(at, ends_ms)));
+        return Err(Refusal::NotOpen { opens_ms: ends_ms });
     }
     if item.needs_ticket()
         && let Some(fault) = view.line_fault(item)
     {
-        return Err(Access(Answer::bad_ticket(at, fault)));
+        return Err(Refusal::BadTicket { fault });
     }
     if view.takes_promised_units(item)
         || components.clone().any(|(source, _)| view.takes_promised_units(source))
     {
-        return Err(Promise(Answer::bad_ticket(at, TicketFault::TooManyUnits)));
+        return Err(Refusal::UnitsPromised);
     }
     check_units(view, item, components)
 }
@@ -111,15 +108,13 @@ fn is_foreign(source: &ProductDemand, bundle: &ProductDemand) -> bool {
 /// Decides each ordered product of a basket, and stores the refusals in the demand.
 ///
 /// # Errors
-/// The answer `Banned`, which concerns the whole basket.
+/// The refusal `Banned`, which concerns the whole basket.
 #[inline]
-pub fn check_basket(view: &impl AdmissionView, demand: &mut BasketDemand) -> Result<(), Answer> {
+pub fn check_basket(view: &impl AdmissionView, demand: &mut BasketDemand) -> Result<(), Refusal> {
     for nth in 0..demand.ordered().len() {
         let refusal = check_item(view, &demand.products[nth], demand.components_of(nth)).err();
-        if let Some(Access(answer)) = refusal
-            && answer.status() == Some(Status::Banned)
-        {
-            return Err(answer);
+        if let Some(banned @ Refusal::Banned { .. }) = refusal {
+            return Err(banned);
         }
         demand.products[nth].refusal = refusal;
     }
@@ -133,22 +128,17 @@ pub(super) fn check_units<'a>(
     view: &impl AdmissionView,
     item: &ProductDemand,
     components: impl Iterator<Item = WantedComponent<'a>> + Clone,
-) -> Result<(), ItemRefusal> {
-    if let Err(answer) = check_limits(view, item) {
-        return Err(Limit(answer));
-    }
+) -> Result<(), Refusal> {
+    check_limits(view, item)?;
     for (nth, (source, _)) in components.clone().enumerate() {
-        if let Err(answer) = check_limits(view, source) {
-            return Err(Limit(answer.with_refusing_draw(nth + 1)));
-        }
+        check_limits(view, source).map_err(|refusal| refusal.of_component(nth))?;
     }
     if item.lacks_units() {
-        return Err(Stock(shortage_answer(view, item, free_units(item, components))));
+        return Err(shortage(item, free_units(item, components)));
     }
     for (nth, (source, _)) in components.clone().enumerate() {
         if source.lacks_units() {
-            let answer = shortage_answer(view, source, free_units(item, components));
-            return Err(Stock(answer.with_refusing_draw(nth + 1)));
+            return Err(shortage(source, free_units(item, components)).of_component(nth));
         }
     }
     Ok(())
@@ -156,12 +146,11 @@ pub(super) fn check_units<'a>(
 
 /// Checks each limit that covers an ordered product or a component.
 #[inline(always)]
-fn check_limits(view: &impl AdmissionView, part: &ProductDemand) -> Result<(), Answer> {
-    let at = view.position();
+fn check_limits(view: &impl AdmissionView, part: &ProductDemand) -> Result<(), Refusal> {
     let offer = part.known_offer();
     let growth = part.user_growth();
-    check_limit(at, offer.state.per_user_limit, growth, || view.product_units(part))?;
-    check_limit(at, offer.sale_limit, part.sale_growth, || view.sale_units(part))?;
+    check_limit(offer.state.per_user_limit, growth, || view.product_units(part))?;
+    check_limit(offer.sale_limit, part.sale_growth, || view.sale_units(part))?;
     view.key_refusal(part).map_or(Ok(()), Err)
 }
 
@@ -169,27 +158,26 @@ fn check_limits(view: &impl AdmissionView, part: &ProductDemand) -> Result<(), A
 /// is checked.
 #[inline(always)]
 pub(crate) fn check_limit(
-    at: LedgerPosition,
     limit: u32,
     growth: u64,
     look_up_units: impl FnOnce() -> u64,
-) -> Result<(), Answer> {
+) -> Result<(), Refusal> {
     if limit == 0 || growth == 0 {
         return Ok(());
     }
     let units = look_up_units();
     if units + growth > u64::from(limit) {
-        return Err(Answer::limit_reached(at, limit, units));
+        return Err(Refusal::limit_reached(limit, units));
     }
     Ok(())
 }
 
 /// The answer for an item of which `part` lacks units. `free` is the most that it could have.
 #[inline(always)]
-fn shortage_answer(view: &impl AdmissionView, part: &ProductDemand, free: Option<u64>) -> Answer {
+fn shortage(part: &ProductDemand, free: Option<u64>) -> Refusal {
     let state = part.known_offer().state;
     let free = free.expect("a product that lacks units is not unlimited");
     // Units that are too few for one item can still be sold otherwise, so they are not sold out.
     let sealed = state.sealed && state.free == 0;
-    ProductState { free, sealed, ..state }.shortage_answer(view.position())
+    ProductState { free, sealed, ..state }.shortage()
 }

@@ -1,13 +1,12 @@
 //! Whose terms apply to a product, and where its units count: in a round of a drop, or else in the
 //! product and its sale. The rules ask here, and so need not tell the two apart.
 
-use sluice_protocol::Answer;
-
 use super::{OldPortion, round_growth};
 use crate::Ledger;
 use crate::catalogue::offer::NO_ROUND;
 use crate::catalogue::sales::NO_SALE;
 use crate::demand::{BasketDemand, ProductDemand, TierOffer};
+use crate::outcome::Refusal;
 
 /// The sale and the round whose limits apply to a product of a demand.
 #[derive(Clone, Copy, PartialEq, Eq)]
@@ -110,7 +109,7 @@ impl Ledger {
         }
     }
 
-    /// Returns the answer if a key of the demand would have too many units.
+    /// Refuses if a key of the demand would have too many units.
     #[inline]
     pub(crate) fn check_keys_in(
         &self,
@@ -118,7 +117,7 @@ impl Ledger {
         demand: &BasketDemand,
         user: u64,
         old: &[OldPortion],
-    ) -> Result<(), Answer> {
+    ) -> Result<(), Refusal> {
         match scope.round {
             NO_ROUND => self.check_keys(demand, scope.sale, user, old),
             round => self.check_keys_in_round(demand, round, user, old),

@@ -5,19 +5,18 @@
 //! expires those of all products, because each of them can count towards the limit of a sale. If
 //! too many are due for one entry, the answer is `Busy`.
 
-use sluice_protocol::Answer;
 use sluice_protocol::text::BuyerKey;
 
 use super::basket::OldPortion;
 use super::ledger_view::Promises;
 use crate::Ledger;
 use crate::command::{BasketCommand, ReserveCommand};
-use crate::demand::{BasketDemand, ItemRefusal};
+use crate::demand::BasketDemand;
 use crate::entry_applier::EntryApplier;
 use crate::fault::mutant;
 use crate::lifetime::expiry::ExpireOutcome;
+use crate::outcome::{Refusal, ensure};
 use crate::records::row::OutcomeRecord;
-use crate::settings::SWEEP_RETRY_MS;
 
 impl EntryApplier<'_> {
     /// Admits a reserve of the product in this slot, which is not compound.
@@ -26,7 +25,7 @@ impl EntryApplier<'_> {
         &mut self,
         command: &ReserveCommand,
         slot: u32,
-    ) -> Result<(), Answer> {
+    ) -> Result<(), Refusal> {
         mutant!(QueueingBeforeStock => self.ledger.check_lag(command.product)?);
         if !self.ledger.rules.one_admission && self.ledger.has_lines() {
             self.admit_with_promises_last(command, slot)?;
@@ -42,7 +41,7 @@ impl EntryApplier<'_> {
     }
 
     /// Admits the late confirm of a hold with one portion, whose product is not compound.
-    pub(crate) fn admit_expired_hold(&mut self, hold: &OutcomeRecord) -> Result<(), Answer> {
+    pub(crate) fn admit_expired_hold(&mut self, hold: &OutcomeRecord) -> Result<(), Refusal> {
         self.sweep_product(hold.product, |ledger| ledger.check_expired_hold(hold))
     }
 
@@ -54,7 +53,7 @@ impl EntryApplier<'_> {
         request: (&[BasketCommand], &[BuyerKey]),
         old: &[OldPortion],
         demand: &mut BasketDemand,
-    ) -> Result<(), Answer> {
+    ) -> Result<(), Refusal> {
         loop {
             self.ledger.assess_basket(request, old, &self.ledger.rules, demand)?;
             if !self.sweep_for(demand)? {
@@ -63,13 +62,13 @@ impl EntryApplier<'_> {
         }
     }
 
-    /// Decides the late confirm of an order. The refusals are in `demand`. The error is `Busy`.
+    /// Decides the late confirm of an order. The refusals are in `demand`.
     pub(crate) fn admit_expired_order(
         &mut self,
         head: u32,
         portions: &[OutcomeRecord],
         demand: &mut BasketDemand,
-    ) -> Result<(), Answer> {
+    ) -> Result<(), Refusal> {
         loop {
             self.ledger.assess_expired_order(head, portions, demand);
             if !self.sweep_for(demand)? {
@@ -83,44 +82,40 @@ impl EntryApplier<'_> {
     pub(crate) fn sweep_product(
         &mut self,
         slot: u32,
-        check: impl Fn(&Ledger) -> Result<(), ItemRefusal>,
-    ) -> Result<(), Answer> {
+        check: impl Fn(&Ledger) -> Result<(), Refusal>,
+    ) -> Result<(), Refusal> {
         let mut swept = 0;
         while let Err(refusal) = check(self.ledger) {
-            mutant!(RefuseBeforeSweep => return Err(refusal.answer()));
+            mutant!(RefuseBeforeSweep => return Err(refusal));
             if !refusal.depends_on_holds() {
-                return Err(refusal.answer());
+                return Err(refusal);
             }
             // The quantity alone exceeds the limit, so no expiry can help.
-            if let ItemRefusal::Limit(answer) = refusal
-                && answer.user_units() == 0
-            {
-                return Err(answer);
+            if let Refusal::LimitReached { units: 0, .. } = refusal {
+                return Err(refusal);
             }
             match self.expire_first_due_of(slot, &mut swept) {
                 ExpireOutcome::Expired => {}
-                ExpireOutcome::NothingDue => return Err(refusal.answer()),
-                ExpireOutcome::SweepLimitReached => return Err(Answer::busy(SWEEP_RETRY_MS)),
+                ExpireOutcome::NothingDue => return Err(refusal),
+                ExpireOutcome::SweepLimitReached => return Err(Refusal::EntryExhausted),
             }
         }
         Ok(())
     }
 
     /// Expires the due holds of all products, if they may have caused a refusal in the demand.
-    /// Returns whether it has expired any. The error is `Busy`.
+    /// Returns whether it has expired any.
     #[inline]
-    fn sweep_for(&mut self, demand: &BasketDemand) -> Result<bool, Answer> {
-        let may_pass = |refusal: ItemRefusal| match refusal {
+    fn sweep_for(&mut self, demand: &BasketDemand) -> Result<bool, Refusal> {
+        let may_pass = |refusal: Refusal| match refusal {
             // In format 2, no hold expires for promised units.
-            ItemRefusal::Promise(_) => self.ledger.rules.one_admission,
+            Refusal::UnitsPromised => self.ledger.rules.one_admission,
             _ => refusal.depends_on_holds(),
         };
         if !demand.refusals().any(may_pass) || !self.ledger.has_due_holds() {
             return Ok(false);
         }
-        if self.sweeps_left == 0 {
-            return Err(Answer::busy(SWEEP_RETRY_MS));
-        }
+        ensure(self.sweeps_left != 0, Refusal::EntryExhausted)?;
         self.sweeps_left = self.expire_due(self.sweeps_left);
         Ok(true)
     }

@@ -3,15 +3,16 @@
 //! A log entry would first move ledger time to the ledger clock, and expire due holds. A refusal is
 //! *certain* if neither can change it. The log decides all other requests.
 
+use sluice_protocol::Answer;
 use sluice_protocol::text::BuyerKey;
 use sluice_protocol::ticket::TicketFault;
-use sluice_protocol::{Answer, Status};
 
 use super::ledger_view::Promises;
 use crate::Ledger;
 use crate::command::{BasketCommand, ReserveCommand};
-use crate::demand::{BasketDemand, ItemRefusal};
+use crate::demand::BasketDemand;
 use crate::formats::Rules;
+use crate::outcome::{Refusal, ToAnswer};
 
 impl Ledger {
     /// The certain refusal of a reserve whose lookup is `Unused`. `None` if the log has to decide.
@@ -24,7 +25,7 @@ impl Ledger {
         demand: &mut BasketDemand,
     ) -> Option<Answer> {
         let Some(slot) = self.products.find(command.product) else {
-            return Some(Answer::status_only(self.position(), Status::UnknownProduct));
+            return Some(Refusal::UnknownProduct.to_answer(self.position()));
         };
         let product = self.products.get(slot);
         if product.is_compound() || !keys.is_empty() {
@@ -34,7 +35,8 @@ impl Ledger {
         if refusal.depends_on_holds() && !self.state_of(product).has_no_due_holds(self.now_ms) {
             return None;
         }
-        self.outlasts_clock(refusal.answer(), command.user, clock_ms).then_some(refusal.answer())
+        self.outlasts_clock(refusal, command.user, clock_ms)
+            .then(|| refusal.to_answer(self.position()))
     }
 
     /// Like [`Self::refusal_of_reserve`], for a basket or a change, whose `demand` it fills. The
@@ -52,30 +54,28 @@ impl Ledger {
         // The log answers this first, and does not store the answer.
         self.check_secret(keys).ok()?;
         if let Err(whole) = result {
-            return outlasts_clock(whole).then_some(whole);
+            return outlasts_clock(whole).then(|| whole.to_answer(self.position()));
         }
         if !demand.keys.is_empty() && self.renews_until(demand, clock_ms) {
             return None;
         }
-        if demand.refusals().any(ItemRefusal::depends_on_holds) && self.has_due_holds() {
+        if demand.refusals().any(Refusal::depends_on_holds) && self.has_due_holds() {
             return None;
         }
-        if !demand.refusals().all(|refusal| outlasts_clock(refusal.answer())) {
+        if !demand.refusals().all(outlasts_clock) {
             return None;
         }
-        demand.first_failure().map(|(_, answer)| answer)
+        demand.first_failure().map(|(_, refusal)| refusal.to_answer(self.position()))
     }
 
     /// Whether a refusal that is true at ledger time is still true at the ledger clock.
-    fn outlasts_clock(&self, refusal: Answer, user: u64, clock_ms: u64) -> bool {
-        match refusal.status() {
-            Some(Status::Banned) if refusal.key_kind().is_some() => {
-                !(1..=clock_ms).contains(&refusal.banned_until_ms())
-            }
-            Some(Status::Banned) => self.bans.in_force(user, clock_ms).is_some(),
-            Some(Status::NotOpen) => clock_ms < refusal.opens_ms(),
+    fn outlasts_clock(&self, refusal: Refusal, user: u64, clock_ms: u64) -> bool {
+        match refusal {
+            Refusal::Banned { terms, key: Some(_) } => !(1..=clock_ms).contains(&terms.until_ms),
+            Refusal::Banned { key: None, .. } => self.bans.in_force(user, clock_ms).is_some(),
+            Refusal::NotOpen { opens_ms } => clock_ms < opens_ms,
             // The ticket may have expired only by the ledger clock, and not yet by ledger time.
-            Some(Status::BadTicket) => refusal.ticket_fault() != Some(TicketFault::Expired),
+            Refusal::BadTicket { fault } => fault != TicketFault::Expired,
             _ => true,
         }
     }

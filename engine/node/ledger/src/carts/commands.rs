@@ -1,13 +1,11 @@
 //! Executes the commands for carts. Every check comes before the first change, and no refusal is
 //! stored. So a refused request leaves the cart, its hold and its ticket as they were.
 
-use std::iter::repeat_n;
 use std::mem::take;
 
 use sluice_protocol::ReservationState::{Confirmed, Expired, Held};
 use sluice_protocol::basket::split_run;
 use sluice_protocol::text::TextFields;
-use sluice_protocol::{Answer, ReservationState};
 
 use super::plan::{CartRequest, CartStep};
 use super::search::{CartOrderId, FoundCart};
@@ -18,6 +16,7 @@ use crate::entry_applier::EntryApplier;
 use crate::fault::mutant;
 use crate::orders::basket::BasketFailure;
 use crate::orders::texts_of;
+use crate::outcome::{CartOutcome, Outcome, Refusal};
 use crate::records::cart_row::CartRow;
 use crate::tables::prefetch_batch::PREFETCH_BATCH;
 
@@ -37,7 +36,7 @@ impl EntryApplier<'_> {
             let run = match split_run(&items[start..], self.at, CartCommand::shared) {
                 Ok((run, _)) => run,
                 Err(invalid) => {
-                    self.answer_items(repeat_n(invalid, items.len() - start));
+                    (start..items.len()).for_each(|_| self.effects.on_answer(invalid));
                     break;
                 }
             };
@@ -64,10 +63,9 @@ impl EntryApplier<'_> {
         &mut self,
         request: CartRequest<'_>,
         scratch: &mut CartScratch,
-    ) -> Result<Answer, BasketFailure> {
+    ) -> Result<CartOutcome, BasketFailure> {
         self.check_event_limit()?;
-        let place =
-            CartCommand::checked_place(request.items, |nth| texts_of(request.texts, nth), self.at)?;
+        let place = CartCommand::checked_place(request.items, |nth| texts_of(request.texts, nth))?;
         let named_id = request.first().reserve.id;
         let mut cart = self.ledger.find_cart(named_id, request.own_texts().id, place)?;
         while let Some(order) = cart.last.as_ref().filter(|it| self.ledger.is_ending(it.head)) {
@@ -75,21 +73,21 @@ impl EntryApplier<'_> {
             cart = self.ledger.find_cart(named_id, request.own_texts().id, place)?;
         }
         if request.first().confirms {
-            return Ok(self.confirm_cart(request, &cart));
+            return Ok(self.confirm_cart(request, &cart)?);
         }
-        match self.ledger.plan_cart(request, &cart) {
-            CartStep::Answer(answer) => Ok(answer),
+        match self.ledger.plan_cart(request, &cart)? {
+            CartStep::Unchanged(outcome) => Ok(outcome),
             CartStep::Keep(_) if cart.row_slot.is_none() && !self.has_capacity() => {
-                Ok(self.full_answer())
+                Err(Refusal::Full.into())
             }
             CartStep::Keep(order) => {
                 let row = self.stamped(request, &cart, order.id.number, cart.row_slot.is_none());
                 self.ledger.store_cart(cart.row_slot, row);
-                let held = self.ledger.outcome_answer(self.ledger.records.get(order.head));
+                let decision = Err(self.ledger.outcome_answer(self.ledger.records.get(order.head)));
                 let version = self.ledger.records.order(order.head).version();
-                Ok(held.of_cart(row.number, version, row.revision))
+                Ok(CartOutcome { decision, number: row.number, version, revision: row.revision })
             }
-            CartStep::Empty => Ok(self.empty_cart(request, &cart)),
+            CartStep::Empty => Ok(self.empty_cart(request, &cart)?),
             CartStep::Hold { id, version } => {
                 request.write_basket(id.id, version, &mut scratch.basket);
                 self.hold_cart(request, &cart, id, scratch)
@@ -103,7 +101,7 @@ impl EntryApplier<'_> {
         cart: &FoundCart<'_>,
         id: &CartOrderId<'_>,
         CartScratch { basket, demand }: &mut CartScratch,
-    ) -> Result<Answer, BasketFailure> {
+    ) -> Result<CartOutcome, BasketFailure> {
         let texts = TextFields { id: &id.text, ..request.own_texts() };
         let old = self.ledger.old_portions(&basket[0]);
         self.ledger.check_secret(texts.keys)?;
@@ -118,7 +116,7 @@ impl EntryApplier<'_> {
         let terms = self.check_new_portions(basket, &old, demand)?;
         let records = demand.records() + usize::from(cart.row_slot.is_none());
         if !self.has_capacity_for(records + if uses_ticket { TICKET_RECORDS } else { 0 }) {
-            return Err(self.full_answer().into());
+            return Err(Refusal::Full.into());
         }
         match &cart.last {
             // A late payment would otherwise sell it beside the new hold.
@@ -136,10 +134,16 @@ impl EntryApplier<'_> {
             self.use_up_ticket(ticket_id, id.id);
             self.announce_ticket_use(ticket_id, id.id);
         }
-        Ok(reserved.of_cart(id.number, basket[0].version, row.revision))
+        let decision = Ok(reserved);
+        let version = basket[0].version;
+        Ok(CartOutcome { decision, number: id.number, version, revision: row.revision })
     }
 
-    fn empty_cart(&mut self, request: CartRequest<'_>, cart: &FoundCart<'_>) -> Answer {
+    fn empty_cart(
+        &mut self,
+        request: CartRequest<'_>,
+        cart: &FoundCart<'_>,
+    ) -> Result<CartOutcome, Refusal> {
         let last = cart.last.as_ref();
         // An order that an older format has folded lacks its name, so it could not free the row.
         let owner = last.filter(|order| !self.ledger.records.order_name(order.head).is_empty());
@@ -147,12 +151,12 @@ impl EntryApplier<'_> {
         let has_space =
             if owner.is_some() { self.has_capacity() } else { self.has_tombstone_capacity() };
         if is_stored && cart.row_slot.is_none() && !has_space {
-            return self.full_answer();
+            return Err(Refusal::Full);
         }
-        let mut answer = Answer::cart_was_empty(self.at);
+        let mut outcome = Outcome::CartWasEmpty;
         match last {
             Some(order) if order.state == Held => {
-                answer = Answer::cancelled(self.at, self.cancel_hold(order.head, 0));
+                outcome = Outcome::Cancelled { sequence: self.cancel_hold(order.head, 0) };
             }
             Some(order) if order.state == Expired => self.forbid_confirm(order.head),
             _ => {}
@@ -162,26 +166,39 @@ impl EntryApplier<'_> {
             (None, order) => order.expect("an order keeps the cart").id.number + 1,
         };
         if !is_stored {
-            return answer.of_cart(next, 0, 0);
+            return Ok(CartOutcome {
+                decision: Ok(outcome),
+                number: next,
+                version: 0,
+                revision: 0,
+            });
         }
         let number = last.map_or(next, |order| order.id.number);
         let row = self.stamped(request, cart, number, !cart.row.is_emptied);
         let row = CartRow { is_emptied: true, is_alone: owner.is_none(), ..row };
         self.ledger.store_cart(cart.row_slot, row);
-        answer.of_cart(next, 0, row.revision)
+        Ok(CartOutcome { decision: Ok(outcome), number: next, version: 0, revision: row.revision })
     }
 
     /// Confirms the last order of a cart, if it has the user and the items that were paid for.
-    fn confirm_cart(&mut self, request: CartRequest<'_>, cart: &FoundCart<'_>) -> Answer {
-        let Some(order) = &cart.last else { return self.ledger.unknown_answer(cart.row.key) };
-        let answer = if self.ledger.is_order_of(order, request) {
+    fn confirm_cart(
+        &mut self,
+        request: CartRequest<'_>,
+        cart: &FoundCart<'_>,
+    ) -> Result<CartOutcome, Refusal> {
+        let Some(order) = &cart.last else { return Err(self.ledger.unknown_answer(cart.row.key)) };
+        let decision = if self.ledger.is_order_of(order, request) {
             self.confirm(order.id.id)
         } else {
-            Answer::changed(self.at, order.state, 0)
+            Err(Refusal::OtherVersion { state: order.state, version: 0 })
         };
-        match answer.state() {
-            ReservationState::None => answer,
-            _ => self.ledger.answer_about(cart, order, answer),
+        match decision {
+            Ok(_)
+            | Err(Refusal::Already(_) | Refusal::OtherVersion { .. })
+            | Err(Refusal::HoldExpired { .. }) => {
+                Ok(self.ledger.answer_about(cart, order, decision))
+            }
+            Err(refusal) => Err(refusal),
         }
     }
 

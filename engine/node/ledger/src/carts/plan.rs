@@ -13,7 +13,9 @@ use crate::command::{BasketCommand, CartCommand, CartTerms, TicketVerdict};
 use crate::demand::{BasketDemand, LentTicket};
 use crate::fault::mutant;
 use crate::orders::{named_items, texts_of};
+use crate::outcome::{CartOutcome, Decision, Refusal, ToAnswer};
 use crate::records::cart_row::CartPlace;
+use crate::records::cart_row::CartRow;
 use crate::records::row::OutcomeRecord;
 
 /// The valid items of one request, with their texts.
@@ -25,8 +27,8 @@ pub(super) struct CartRequest<'a> {
 
 /// What makes the hold of a cart equal to a request.
 pub(super) enum CartStep<'a> {
-    /// Nothing, or nothing can.
-    Answer(Answer),
+    /// Nothing: the cart stays as it is.
+    Unchanged(CartOutcome),
     /// The hold is right. Only the stamp is new.
     Keep(&'a CartOrder<'a>),
     /// The cart must have no hold.
@@ -82,30 +84,33 @@ impl Ledger {
         clock_ms: u64,
         demand: &mut BasketDemand,
     ) -> CartCheck {
+        let at = self.position();
         let request = CartRequest { items, texts };
         demand.begin(std::iter::empty());
         let text = request.own_texts().id;
         let place = CartPlace::parse(text).expect("the request was checked");
         let cart = match self.find_cart(request.first().reserve.id, text, place) {
             Ok(cart) => cart,
-            Err(answer) => return CartCheck::Answer(answer),
+            Err(refusal) => return CartCheck::Answer(refusal.to_answer(at)),
         };
         if cart.last.as_ref().is_some_and(|order| self.is_ending(order.head)) {
             return CartCheck::NeedsLog;
         }
         let mut basket = Vec::new();
         match self.plan_cart(request, &cart) {
-            CartStep::Answer(answer) => return CartCheck::Answer(answer),
-            CartStep::Keep(_) | CartStep::Empty => return CartCheck::NeedsLog,
-            CartStep::Hold { id, version } => request.write_basket(id.id, version, &mut basket),
+            Err(refusal) => return CartCheck::Answer(refusal.to_answer(at)),
+            Ok(CartStep::Unchanged(outcome)) => return CartCheck::Answer(outcome.to_answer(at)),
+            Ok(CartStep::Keep(_) | CartStep::Empty) => return CartCheck::NeedsLog,
+            Ok(CartStep::Hold { id, version }) => request.write_basket(id.id, version, &mut basket),
         }
         self.judge_single_use(request.terms().ticket_id, &mut basket);
         demand.lent_ticket = self.lent_ticket(request);
         let refusal = self.refusal_of_basket(&basket, request.own_texts().keys, clock_ms, demand);
         demand.lent_ticket = None;
+        let of_item = demand.first_failure().map(|(_, first)| first.to_answer(at));
         match refusal {
             None => CartCheck::NeedsLog,
-            Some(_) if demand.first_failure().map(|it| it.1) == refusal => CartCheck::ItemsRefused,
+            Some(_) if of_item == refusal => CartCheck::ItemsRefused,
             Some(whole) => CartCheck::Answer(whole),
         }
     }
@@ -116,9 +121,9 @@ impl Ledger {
         &self,
         request: CartRequest<'_>,
         cart: &'a FoundCart<'a>,
-    ) -> CartStep<'a> {
-        if let Some(answer) = self.closed_answer(request, cart) {
-            return CartStep::Answer(answer);
+    ) -> Result<CartStep<'a>, Refusal> {
+        if let Some(refusal) = self.closed_answer(request, cart) {
+            return Ok(CartStep::Unchanged(refusal));
         }
         let CartTerms { stamp, is_time, .. } = request.terms();
         let known = if is_time { cart.row.sent_us } else { cart.row.revision };
@@ -127,49 +132,50 @@ impl Ledger {
             _ if stamp == 0 => false,
             Ordering::Greater => false,
             Ordering::Equal if self.has_asked_for(cart, request) => true,
-            _ => return CartStep::Answer(self.outdated_answer(cart)),
+            _ => return Ok(CartStep::Unchanged(self.outdated_answer(cart))),
         };
-        match (&cart.last, &cart.next) {
+        Ok(match (&cart.last, &cart.next) {
             (Some(order), _) if order.state == Confirmed && is_repeat && !request.is_empty() => {
-                CartStep::Answer(self.answer_about(cart, order, self.sold_answer(order.head)))
+                let sold = self.sold_answer(order.head);
+                CartStep::Unchanged(self.answer_about(cart, order, Err(sold)))
             }
             (Some(order), None) if order.state == Confirmed => {
-                CartStep::Answer(self.answer_about(cart, order, self.paid_answer(order, request)))
+                let sold = self.paid_answer(order, request);
+                CartStep::Unchanged(self.answer_about(cart, order, Err(sold)))
             }
             _ if request.is_empty() => CartStep::Empty,
             (Some(order), None) if self.holds_all_of(order, request) => {
                 if is_repeat || (stamp == 0 && cart.row_slot.is_some()) {
                     let held = self.outcome_answer(self.records.get(order.head));
-                    return CartStep::Answer(self.answer_about(cart, order, held));
+                    return Ok(CartStep::Unchanged(self.answer_about(cart, order, Err(held))));
                 }
                 CartStep::Keep(order)
             }
             // A name has got a new product since a net thread took tokens for the request.
-            _ if !self.has_current_numbers(request) => CartStep::Answer(Answer::busy(1)),
-            (Some(order), None) => match self.unused_version(order.head) {
-                Ok(version) => CartStep::Hold { id: &order.id, version },
-                Err(answer) => CartStep::Answer(answer),
-            },
+            _ if !self.has_current_numbers(request) => return Err(Refusal::StaleProductNumber),
+            (Some(order), None) => {
+                CartStep::Hold { id: &order.id, version: self.unused_version(order.head)? }
+            }
             (_, next) => {
                 CartStep::Hold { id: next.as_ref().expect("no order keeps the cart"), version: 1 }
             }
-        }
+        })
     }
 
     /// The answer of a paid cart, unless the time of the request may begin another purchase. It
     /// does not depend on the stored stamps, because a restore loses them.
     #[inline]
-    fn closed_answer(&self, request: CartRequest<'_>, cart: &FoundCart<'_>) -> Option<Answer> {
+    fn closed_answer(&self, request: CartRequest<'_>, cart: &FoundCart<'_>) -> Option<CartOutcome> {
         let order = cart.last.as_ref().filter(|order| order.state == Confirmed)?;
         let CartTerms { stamp, is_time, .. } = request.terms();
         if is_time && !self.records.order(order.head).is_sold_after(stamp / 1000) {
             return None;
         }
-        let answer = match self.is_order_of(order, request) {
+        let refusal = match self.is_order_of(order, request) {
             true => self.sold_answer(order.head),
             false => self.too_late_answer(order.head),
         };
-        Some(self.answer_about(cart, order, answer))
+        Some(self.answer_about(cart, order, Err(refusal)))
     }
 
     /// Whether an order has the user and the items of a request.
@@ -184,9 +190,10 @@ impl Ledger {
         &self,
         cart: &FoundCart<'_>,
         order: &CartOrder<'_>,
-        answer: Answer,
-    ) -> Answer {
-        answer.of_cart(order.id.number, self.records.order(order.head).version(), cart.row.revision)
+        decision: Decision,
+    ) -> CartOutcome {
+        let version = self.records.order(order.head).version();
+        CartOutcome { decision, number: order.id.number, version, revision: cart.row.revision }
     }
 
     /// The ticket that a line has given to another user, such as the visitor before the login.
@@ -227,7 +234,7 @@ impl Ledger {
     }
 
     /// A paid cart is a success only if the units that are still sold are those of the request.
-    fn paid_answer(&self, order: &CartOrder<'_>, request: CartRequest<'_>) -> Answer {
+    fn paid_answer(&self, order: &CartOrder<'_>, request: CartRequest<'_>) -> Refusal {
         let items = named_items(request.items.iter().map(|it| &it.item), request.texts);
         if self.has_units_for(order.head, &items, OutcomeRecord::sold_units) {
             return self.sold_answer(order.head);
@@ -235,11 +242,12 @@ impl Ledger {
         self.too_late_answer(order.head)
     }
 
-    fn outdated_answer(&self, cart: &FoundCart<'_>) -> Answer {
-        let outdated = Answer::cart_outdated(self.position(), cart.row.sent_us);
+    fn outdated_answer(&self, cart: &FoundCart<'_>) -> CartOutcome {
+        let CartRow { number, revision, sent_us, .. } = cart.row;
+        let outdated = Err(Refusal::CartOutdated { sent_us });
         match &cart.last {
             Some(order) => self.answer_about(cart, order, outdated),
-            None => outdated.of_cart(cart.row.number, 0, cart.row.revision),
+            None => CartOutcome { decision: outdated, number, version: 0, revision },
         }
     }
 }

@@ -3,9 +3,10 @@
 use std::borrow::Cow;
 
 use sluice_protocol::cart::cart_order_id;
-use sluice_protocol::{Answer, InvalidCause, ReservationState};
+use sluice_protocol::{InvalidCause, ReservationState};
 
 use crate::Ledger;
+use crate::outcome::Refusal;
 use crate::records::cart_row::{CartPlace, CartRow};
 
 /// One of the ids of a cart.
@@ -52,7 +53,7 @@ impl Ledger {
         id: u128,
         text: &'a [u8],
         named: CartPlace<&str>,
-    ) -> Result<FoundCart<'a>, Answer> {
+    ) -> Result<FoundCart<'a>, Refusal> {
         let CartPlace { cart: name, number: named_number } = named;
         let id_of = |number| match number == named_number {
             true => CartOrderId { number, id, text: text.into() },
@@ -86,7 +87,7 @@ impl Ledger {
                 cart.last = Some(CartOrder { id, head, state });
             }
         }
-        Err(InvalidCause::CartOrders.answer(self.position(), u16::MAX.into()))
+        Err(Refusal::invalid(InvalidCause::CartOrders, u16::MAX.into()))
     }
 
     /// Whether the cart has had a hold after this paid order. The hold can be forgotten long before

@@ -2,13 +2,14 @@
 //! that uses such a ticket leaves two tombstones. One has the ticket's id, and stops each other
 //! cart and each reserve. The other is its *receipt*, which lets this order change.
 
+use sluice_protocol::ReservationId;
 use sluice_protocol::definition::TicketUse;
 use sluice_protocol::ticket::TicketFault;
-use sluice_protocol::{Answer, ReservationId};
 
 use crate::Ledger;
 use crate::command::{BasketCommand, TicketVerdict};
 use crate::entry_applier::EntryApplier;
+use crate::outcome::{Refusal, ensure};
 use crate::records::row::OutcomeRecord;
 
 /// The records that the first use of a ticket adds.
@@ -43,14 +44,12 @@ impl Ledger {
 
 impl EntryApplier<'_> {
     /// Repeats the use of a ticket in a lost cluster. Returns whether the ledger has lacked it.
-    pub(crate) fn repeat_ticket_use(&mut self, used: &TicketUse) -> Result<bool, Answer> {
+    pub(crate) fn repeat_ticket_use(&mut self, used: &TicketUse) -> Result<bool, Refusal> {
         let ticket_id = used.ticket().0;
         if self.ledger.may_be_used(ticket_id) {
             return Ok(false);
         }
-        if !self.has_capacity_for(TICKET_RECORDS) {
-            return Err(self.full_answer());
-        }
+        ensure(self.has_capacity_for(TICKET_RECORDS), Refusal::Full)?;
         self.use_up_ticket(ticket_id, used.order().0);
         Ok(true)
     }

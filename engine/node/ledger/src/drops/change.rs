@@ -4,42 +4,40 @@
 use std::collections::BTreeMap;
 use std::sync::Arc;
 
+use sluice_protocol::DropRound;
 use sluice_protocol::drops::{
     CommitDropItem, DropFault, DropNotice, DropRefusal, DropTerms, EditKind, NEVER, SUMMARY_MAX,
 };
 use sluice_protocol::limits::SALE_PRODUCTS_MAX;
 use sluice_protocol::sale::{SaleName, SaleSettings};
 use sluice_protocol::ticket::SECRET_LEN;
-use sluice_protocol::{Answer, DropRound, Status};
 
 use super::products::never_opening;
 use super::table::{DropOffers, LedgerDrop};
 use crate::catalogue::offer::NO_ROUND;
 use crate::catalogue::sales::LedgerSale;
 use crate::entry_applier::EntryApplier;
-use crate::settings::SWEEP_RETRY_MS;
+use crate::outcome::{Decision, Outcome, Refusal, ensure};
 
 /// A drop recognises the repeats of this many changes.
 const CHANGES_MAX: usize = 16;
 
 impl EntryApplier<'_> {
-    pub(crate) fn commit_drop(&mut self, item: &CommitDropItem) -> Answer {
+    pub(crate) fn commit_drop(&mut self, item: &CommitDropItem) -> Decision {
         let changes = self.ledger.drop_named(item.name).map_or(&[][..], |drop| &drop.changes);
         if let Some((_, revision)) = changes.iter().find(|(change, _)| *change == item.change()) {
-            return Answer::drop_revision(self.at, *revision);
+            return Ok(Outcome::DropRevised { revision: *revision });
         }
         // Its work grows with the products of the drop, and a second would delay the buyers.
-        if std::mem::replace(&mut self.has_changed_drop, true) {
-            return Answer::busy(SWEEP_RETRY_MS);
-        }
-        let answer = self.make_change(item).unwrap_or_else(|refusal| refusal.answer(self.at));
-        if answer.status() != Some(Status::Full) {
+        ensure(!std::mem::replace(&mut self.has_changed_drop, true), Refusal::EntryExhausted)?;
+        let decision = self.make_change(item);
+        if !matches!(decision, Err(Refusal::Full)) {
             self.ledger.end_draft(item.change());
         }
-        answer
+        decision
     }
 
-    fn make_change(&mut self, item: &CommitDropItem) -> Result<Answer, DropRefusal> {
+    fn make_change(&mut self, item: &CommitDropItem) -> Decision {
         let name = item.name;
         self.ledger.check_revision(name, item.revision())?;
         let change = self.ledger.read_draft(item)?;
@@ -56,11 +54,9 @@ impl EntryApplier<'_> {
         let offers = self.ledger.changed_offers(name, &change, &products)?;
         self.ledger.check_terms(name, &change.terms, &offers)?;
         let titles = self.ledger.changed_titles(&change.titles, &products)?;
-        if !self.has_capacity_for(products.records()) {
-            return Ok(self.full_answer());
-        }
+        ensure(self.has_capacity_for(products.records()), Refusal::Full)?;
         if item.is_preview() {
-            return Ok(Answer::drop_revision(self.at, item.revision()));
+            return Ok(Outcome::DropRevised { revision: item.revision() });
         }
 
         if !change.products.is_empty() {
@@ -83,7 +79,7 @@ impl EntryApplier<'_> {
         drop.secret.get_or_insert(item.secret);
         drop.changes.truncate(CHANGES_MAX - 1);
         drop.changes.insert(0, (item.change(), drop.revision));
-        let done = Answer::drop_revision(self.at, drop.revision);
+        let done = Outcome::DropRevised { revision: drop.revision };
         if is_edited {
             let kind = match change.summary.is_empty() {
                 true => EditKind::of_terms(&drop.terms, &change.terms),
@@ -161,9 +157,9 @@ impl EntryApplier<'_> {
         for (id, slot) in self.ledger.sales.products(sale).clone() {
             let product = self.ledger.products.get(slot);
             if !product.retired {
-                self.change_terms(slot, None, &never_opening(id, product.terms()), None);
+                _ = self.change_terms(slot, None, &never_opening(id, product.terms()), None);
             }
-            self.remove_product(sale, id);
+            _ = self.remove_product(sale, id);
         }
         sale
     }

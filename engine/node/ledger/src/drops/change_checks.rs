@@ -16,6 +16,7 @@ use crate::Ledger;
 use crate::catalogue::offer::NO_ROUND;
 use crate::catalogue::sales::{self, NO_SALE};
 use crate::lines;
+use crate::outcome::Refusal;
 
 /// The least time in which the early list of a slot is open, in milliseconds. Without any, the
 /// slot would serve those first who come first.
@@ -61,11 +62,11 @@ impl Ledger {
         name: SaleName,
         change: &DropChange,
         products: &ProductPlan<'_>,
-    ) -> Result<Arc<DropOffers>, DropRefusal> {
+    ) -> Result<Arc<DropOffers>, Refusal> {
         let mut offers = self.drop_named(name).map(|it| Arc::clone(&it.offers)).unwrap_or_default();
         let mut seen = BTreeSet::new();
         for ((key, terms), subject) in change.offers.iter().zip(1..) {
-            let refusal = |fault: DropFault| DropRefusal { subject, ..fault.into() };
+            let refusal = |fault: DropFault| Refusal::Drop(DropRefusal { subject, ..fault.into() });
             let slot =
                 if terms.is_some() { products.slot_of(self, key) } else { self.slot_of(key) };
             let slot = slot.ok_or(refusal(DropFault::UnknownProduct))?;
@@ -106,7 +107,7 @@ impl Ledger {
         name: SaleName,
         terms: &DropTerms,
         offers: &DropOffers,
-    ) -> Result<(), DropRefusal> {
+    ) -> Result<(), Refusal> {
         fault_of(terms).map_or(Ok(()), Err)?;
         let before = self.drop_named(name);
         let calendar = &terms.calendar;
@@ -125,7 +126,7 @@ impl Ledger {
         let list_ms = terms.room.map_or(0, |it| it.list_lead_ms.saturating_add(GATHERING_MS_MIN));
         let gap_ms = lead_ms.saturating_add(list_ms);
         if let Some(time_ms) = calendar.first_crowded_slot(gap_ms, self.now_ms) {
-            return Err(DropRefusal { time_ms, ..DropFault::SlotsOverlap.into() });
+            return Err(DropRefusal { time_ms, ..DropFault::SlotsOverlap.into() }.into());
         }
         // A sale can have moved into the times of the drop, which must not stop its other changes.
         let same = before.filter(|it| it.terms.calendar == *calendar && it.lead_ms() >= lead_ms);
@@ -146,7 +147,7 @@ impl Ledger {
         name: SaleName,
         own: (&DropCalendar, u64),
         slots: impl Iterator<Item = u32>,
-    ) -> Result<(), DropRefusal> {
+    ) -> Result<(), Refusal> {
         let mut others = BTreeMap::new();
         for (slot, product) in slots.filter_map(|slot| Some((slot, self.existing(slot)?))) {
             for sale in self.drops.offering(slot).map(|drop| drop.sale).chain([product.sale]) {
@@ -160,7 +161,7 @@ impl Ledger {
                 let overlap = DropCalendar::first_overlap([own, (&calendar, lead_ms)], self.now_ms);
                 if let Some(time_ms) = overlap {
                     let fault = DropFault::Overlap;
-                    return Err(DropRefusal { fault, subject, other_sale, time_ms });
+                    return Err(DropRefusal { fault, subject, other_sale, time_ms }.into());
                 }
             }
         }

@@ -3,13 +3,13 @@
 
 use std::sync::Arc;
 
-use sluice_protocol::Answer;
 use sluice_protocol::drops::{
-    CHANGE_BYTES_MAX, CommitDropItem, DropChange, DropFault, DropPartItem, DropRefusal, Packed,
+    CHANGE_BYTES_MAX, CommitDropItem, DropChange, DropFault, DropPartItem, Packed,
 };
 
 use super::table::DropDraft;
 use crate::Ledger;
+use crate::outcome::{Decision, Outcome};
 
 /// A further draft ends the one that has waited longest. So do more bytes than four full drafts.
 const DRAFTS_MAX: usize = 64;
@@ -20,20 +20,20 @@ const DRAFT_MS: u64 = 10 * 60_000;
 
 impl Ledger {
     /// A repeated part changes nothing.
-    pub(crate) fn stage_part(&mut self, item: &DropPartItem) -> Answer {
+    pub(crate) fn stage_part(&mut self, item: &DropPartItem) -> Decision {
         let at = self.position();
         let drafts = &mut self.drops.drafts;
         let known = drafts.iter().position(|draft| draft.change == item.change());
         let len = known.map_or(0, |nth| drafts[nth].bytes.len());
         let offset = item.offset() as usize;
         if offset < len {
-            return Answer::done_without_event(at, false);
+            return Ok(Outcome::Stored { has_changed: false });
         }
         if offset > len {
-            return DropRefusal::from(DropFault::Incomplete).answer(at);
+            return Err(DropFault::Incomplete.into());
         }
         if len + item.piece().len() > CHANGE_BYTES_MAX {
-            return DropRefusal::from(DropFault::Malformed).answer(at);
+            return Err(DropFault::Malformed.into());
         }
         let new = DropDraft { change: item.change(), touched_ms: 0, bytes: Vec::new() };
         let mut draft = known.map_or(new, |nth| Arc::unwrap_or_clone(drafts.remove(nth)));
@@ -45,7 +45,7 @@ impl Ledger {
         {
             drafts.remove(0);
         }
-        Answer::done_without_event(at, true)
+        Ok(Outcome::Stored { has_changed: true })
     }
 
     /// The change that a commit names.

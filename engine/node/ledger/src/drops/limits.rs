@@ -3,9 +3,9 @@
 
 use std::borrow::Cow;
 
+use sluice_protocol::UserId;
 use sluice_protocol::key_limit::KeyLimit;
 use sluice_protocol::text::{BuyerKey, KeyKind};
-use sluice_protocol::{Answer, UserId};
 
 use super::table::{LedgerDrop, UsedPeriod};
 use crate::Ledger;
@@ -13,6 +13,7 @@ use crate::admission::{OldPortion, check_limit, round_growth};
 use crate::catalogue::offer::NO_ROUND;
 use crate::demand::{BasketDemand, ProductDemand};
 use crate::keys::key_holder;
+use crate::outcome::Refusal;
 
 impl LedgerDrop {
     /// The periods that can have orders from a start to an end. There are several after the limit
@@ -59,20 +60,20 @@ impl Ledger {
 
     /// The answer if this product begins one hold too many for its user.
     #[inline]
-    pub(crate) fn unpaid_refusal(&self, wanted: &ProductDemand, user: u64) -> Option<Answer> {
+    pub(crate) fn unpaid_refusal(&self, wanted: &ProductDemand, user: u64) -> Option<Refusal> {
         let limit = self.drops.owner(wanted.round).terms.unpaid_holds;
         let holds = (limit > 0).then(|| self.tallies.get(wanted.round, user).unpaid_holds)?;
-        (holds >= limit.into()).then(|| Answer::too_many_unpaid(self.position(), limit, holds))
+        (holds >= limit.into()).then_some(Refusal::TooManyUnpaid { limit, holds, component: 0 })
     }
 
-    /// Returns the answer if a key of the demand would have too many units.
+    /// Refuses if a key of the demand would have too many units.
     pub(crate) fn check_keys_in_round(
         &self,
         demand: &BasketDemand,
         round: u32,
         user: u64,
         old: &[OldPortion],
-    ) -> Result<(), Answer> {
+    ) -> Result<(), Refusal> {
         let drop = self.drops.owner(round);
         let began_ms = demand.keys.iter().filter_map(BuyerKey::period_start_ms).max();
         let old_keys = old.first().map_or(&[][..], |it| self.records.keys_of(it.keys_slot));
@@ -95,8 +96,8 @@ impl Ledger {
             };
             let growth = round_growth(demand, round, old, |it| had_key && it.frees_keys);
             let renews_ms = period.map_or(0, |(_, end_ms)| end_ms);
-            check_limit(self.position(), limit.units(), growth, || units)
-                .map_err(|answer| answer.with_key(limit.kind).with_renewal(renews_ms))?;
+            check_limit(limit.units(), growth, || units)
+                .map_err(|refusal| refusal.of_key(limit.kind, renews_ms))?;
         }
         Ok(())
     }

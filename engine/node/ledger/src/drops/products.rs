@@ -10,7 +10,7 @@ use sluice_protocol::limits::{PRODUCT_DRAWS_MAX, QUANTITY_MAX, STOCK_MAX};
 use sluice_protocol::request::{PUT_UNLIMITED, ProductTerms};
 use sluice_protocol::schedule::NOT_SCHEDULED;
 use sluice_protocol::text::TextFields;
-use sluice_protocol::{ProductId, ProductKey, Status};
+use sluice_protocol::{ProductId, ProductKey};
 
 use crate::Ledger;
 use crate::catalogue::product::LedgerProduct;
@@ -179,8 +179,8 @@ impl EntryApplier<'_> {
             let terms = ProductTerms { unlimited: stock.is_none(), ..ProductTerms::default() };
             let put = never_opening(key.id().0, terms);
             let number = self.ledger.new_padded_number(name);
-            let answer = self.create_product((name, number), stock.unwrap_or(0), &put, 0);
-            assert_eq!(answer.status(), Some(Status::Done), "the product was checked");
+            let created = self.create_product((name, number), stock.unwrap_or(0), &put, 0);
+            created.expect("the product was checked");
         }
         self.texts = TextFields::NONE;
         for (change, slot) in plan.changes.iter().zip(plan.slots.iter().copied()) {

@@ -7,12 +7,13 @@ use sluice_protocol::drops::{DropNotice, DropTerms, EditKind, NEVER, RoomTerms};
 use sluice_protocol::limits::SALE_USER_LIMIT_MAX;
 use sluice_protocol::line::{LineSettings, PutLineItem};
 use sluice_protocol::sale::PutSaleItem;
-use sluice_protocol::{Answer, InvalidCause, RefusedField};
+use sluice_protocol::{InvalidCause, RefusedField};
 
 use crate::catalogue::sales::{self, LedgerSale};
 use crate::command::SaleCommand;
 use crate::entry_applier::EntryApplier;
 use crate::lines;
+use crate::outcome::{Decision, Outcome, Refusal, check_ranges, ensure};
 
 impl EntryApplier<'_> {
     /// `None` if the command is the same as for any sale.
@@ -20,13 +21,13 @@ impl EntryApplier<'_> {
         &mut self,
         sale: &LedgerSale,
         command: &SaleCommand,
-    ) -> Option<Answer> {
+    ) -> Option<Decision> {
         let now_ms = self.at.time_ms;
         Some(match command {
             SaleCommand::AddKey(_) | SaleCommand::RemoveKey(_) => return None,
             SaleCommand::Put(item) => self.put_drop_settings(sale, item),
             SaleCommand::SetLimit(item) if item.limit() > SALE_USER_LIMIT_MAX => {
-                InvalidCause::SaleUserLimit.answer(self.at, item.limit().into())
+                Err(Refusal::invalid(InvalidCause::SaleUserLimit, item.limit().into()))
             }
             SaleCommand::SetLimit(item) => self.edit_drop(sale.id, |it| it.limit = item.limit()),
             SaleCommand::Close(_) => self.edit_drop(sale.id, |DropTerms { calendar, .. }| {
@@ -37,21 +38,19 @@ impl EntryApplier<'_> {
             }),
             SaleCommand::Remove(_) => self.remove_unused_drop(sale),
             SaleCommand::Open(_) | SaleCommand::AddProduct(_) | SaleCommand::RemoveProduct(_) => {
-                InvalidCause::SaleIsDrop.answer(self.at, 0)
+                Err(Refusal::invalid(InvalidCause::SaleIsDrop, 0))
             }
         })
     }
 
-    pub(crate) fn put_drop_room(&mut self, sale: u64, item: &PutLineItem) -> Answer {
+    pub(crate) fn put_drop_room(&mut self, sale: u64, item: &PutLineItem) -> Decision {
         let drop = &self.ledger.drops.drops[&sale];
         let room = drop.terms.room.unwrap_or_default();
         let old = self.ledger.line_of(sale).map_or(room.line_settings(NEVER), |it| it.settings);
         let new = item.change().settings(&old);
-        if let Some((field, value, low, high)) = lines::first_out_of_range(&new) {
-            return Answer::invalid(self.at, field, value, low, high);
-        }
+        check_ranges(lines::first_out_of_range(&new))?;
         if new.announcement != old.announcement || drop.secret.is_none() {
-            return InvalidCause::SaleIsDrop.answer(self.at, 0);
+            return Err(Refusal::invalid(InvalidCause::SaleIsDrop, 0));
         }
         let LineSettings { rate_per_minute, wave_ms, ticket_ms, .. } = new;
         let room = RoomTerms { rate_per_minute, wave_ms, ticket_ms, ..room };
@@ -59,7 +58,7 @@ impl EntryApplier<'_> {
     }
 
     /// Like any sale, the drop still requires tickets afterwards, unless the room was off.
-    pub(crate) fn remove_drop_room(&mut self, sale: u64) -> Answer {
+    pub(crate) fn remove_drop_room(&mut self, sale: u64) -> Decision {
         let is_on = !self.ledger.is_room_off(sale);
         self.edit_drop(sale, |terms| {
             if terms.room.take().is_some() {
@@ -69,60 +68,58 @@ impl EntryApplier<'_> {
     }
 
     /// Afterwards, the drop and its sale may be gone: a change removes a drop that is overdue.
-    pub(crate) fn edit_drop(&mut self, sale: u64, edit: impl FnOnce(&mut DropTerms)) -> Answer {
+    pub(crate) fn edit_drop(&mut self, sale: u64, edit: impl FnOnce(&mut DropTerms)) -> Decision {
         let drop = &self.ledger.drops.drops[&sale];
         let offers = Arc::clone(&drop.offers);
         let mut terms = drop.terms.clone();
         edit(&mut terms);
         if terms == drop.terms {
-            return Answer::done_without_event(self.at, false);
+            return Ok(Outcome::Stored { has_changed: false });
         }
         if self.ledger.check_terms(drop.name, &terms, &offers).is_err() {
-            return InvalidCause::SaleIsDrop.answer(self.at, 0);
+            return Err(Refusal::invalid(InvalidCause::SaleIsDrop, 0));
         }
         let kind = EditKind::of_terms(&drop.terms, &terms);
         self.ledger.record_edit(sale, "", kind);
         self.ledger.drops.drop_mut(sale).revision += 1;
         self.set_drop_terms(sale, terms, Arc::clone(&offers));
         self.announce_revision(sale, &offers, false);
-        Answer::done_without_event(self.at, true)
+        Ok(Outcome::Stored { has_changed: true })
     }
 
-    fn put_drop_settings(&mut self, sale: &LedgerSale, item: &PutSaleItem) -> Answer {
+    fn put_drop_settings(&mut self, sale: &LedgerSale, item: &PutSaleItem) -> Decision {
         let new = item.change().settings(&sale.settings());
         if new.schedule() != sale.settings().schedule() {
-            return InvalidCause::SaleIsDrop.answer(self.at, 0);
+            return Err(Refusal::invalid(InvalidCause::SaleIsDrop, 0));
         }
-        if let Some((field, value, low, high)) = sales::first_out_of_range(&new) {
-            return Answer::invalid(self.at, field, value, low, high);
-        }
+        check_ranges(sales::first_out_of_range(&new))?;
         if self.ledger.drops.drops[&sale.id].terms.room.is_some()
             && !new.requires_ticket
             && !sale.is_room_off()
         {
-            return Answer::invalid(self.at, RefusedField::RequiresTicket, 0, 1, 1);
+            return Err(Refusal::out_of_range(RefusedField::RequiresTicket, 0, 1, 1));
         }
-        let answer = self.edit_drop(sale.id, |terms| {
+        let decision = self.edit_drop(sale.id, |terms| {
             terms.needs_ticket = item.change().requires_ticket.unwrap_or(terms.needs_ticket);
             terms.user_rate = new.user_rate;
             terms.sale_rate = new.sale_rate;
         });
-        if new.requires_ticket { self.with_room_on(sale, answer) } else { answer }
+        if new.requires_ticket { self.with_room_on(sale, decision) } else { decision }
     }
 
     /// A drop whose orders can still come back stays, until its rounds are forgotten.
-    fn remove_unused_drop(&mut self, sale: &LedgerSale) -> Answer {
-        if self.ledger.is_paused() {
-            return Answer::busy(Answer::RESTORED_RETRY_MS);
-        }
+    fn remove_unused_drop(&mut self, sale: &LedgerSale) -> Decision {
+        ensure(!self.ledger.is_paused(), Refusal::Restoring)?;
         let is_in_use = self.ledger.drops.rounds_from(sale.name, 0).any(|round| {
             round.is_running_at(self.at.time_ms) || round.results.held() | round.results.sold() > 0
         });
         if is_in_use {
-            return Answer::sale_in_use(self.at, self.ledger.sales.index(sale.id).len() as u64);
+            return Err(Refusal::SaleInUse {
+                products: self.ledger.sales.index(sale.id).len() as u64,
+            });
         }
         self.announce_notice(sale.name, &DropNotice::Removal);
         self.ledger.remove_drop(sale.id);
-        Answer::done_without_event(self.at, true)
+        Ok(Outcome::Stored { has_changed: true })
     }
 }

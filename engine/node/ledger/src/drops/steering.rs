@@ -6,50 +6,44 @@ use sluice_protocol::drops::{
     SteerSaleItem,
 };
 use sluice_protocol::limits::LINE_ABSENCE_MS_MAX;
-use sluice_protocol::{Answer, DropRound, InvalidCause, Status, UserId};
+use sluice_protocol::{DropRound, InvalidCause, UserId};
 
 use crate::Ledger;
 use crate::catalogue::offer::NO_ROUND;
 use crate::catalogue::sales::LedgerSale;
 use crate::entry_applier::EntryApplier;
+use crate::outcome::{Decision, Outcome, Refusal};
 
 impl EntryApplier<'_> {
-    pub(crate) fn steer_sale(&mut self, item: &SteerSaleItem) -> Answer {
+    pub(crate) fn steer_sale(&mut self, item: &SteerSaleItem) -> Decision {
         let ledger = &*self.ledger;
-        let Some(sale) = ledger.sales.by_name(item.name).map(|sale| sale.id) else {
-            return Answer::status_only(self.at, Status::UnknownSale);
-        };
-        let Some(action) = item.action() else {
-            return DropRefusal::from(DropFault::Malformed).answer(self.at);
-        };
+        let sale = ledger.sales.by_name(item.name).ok_or(Refusal::UnknownSale)?.id;
+        let action = item.action().ok_or(DropFault::Malformed)?;
         if ledger.is_paused() && matches!(action, SteerAction::BeginTrial { .. }) {
-            return Answer::busy(Answer::RESTORED_RETRY_MS);
+            return Err(Refusal::Restoring);
         }
-        if let Some(answer) = self.check_room_action(sale, &action) {
-            return answer;
+        if let Some(decision) = self.check_room_action(sale, &action) {
+            return decision;
         }
-        let has_changed = match self.ledger.steer(sale, action.clone()) {
-            Ok(has_changed) => has_changed,
-            Err(refusal) => return refusal.answer(self.at),
-        };
+        let has_changed = self.ledger.steer(sale, action.clone())?;
         if has_changed {
             self.ledger.record_edit(sale, item.author(), EditKind::of_steering(action.clone()));
             self.announce_notice(item.name, &DropNotice::Steering(action));
         }
-        Answer::done_without_event(self.at, has_changed)
+        Ok(Outcome::Stored { has_changed })
     }
 
     /// The answer to an action about a room that is refused, or that changes the terms of a drop.
-    fn check_room_action(&mut self, sale: u64, action: &SteerAction) -> Option<Answer> {
+    fn check_room_action(&mut self, sale: u64, action: &SteerAction) -> Option<Decision> {
         let has_line = self.ledger.sales.get(sale)?.line_key.is_some();
         match *action {
             SteerAction::RoomOff | SteerAction::RoomOn | SteerAction::SetAbsence { .. }
                 if !has_line =>
             {
-                Some(Answer::status_only(self.at, Status::UnknownLine))
+                Some(Err(Refusal::UnknownLine))
             }
             SteerAction::SetAbsence { absence_ms } if absence_ms > LINE_ABSENCE_MS_MAX => {
-                Some(InvalidCause::Absence.answer(self.at, absence_ms.into()))
+                Some(Err(Refusal::invalid(InvalidCause::Absence, absence_ms.into())))
             }
             SteerAction::SetAbsence { absence_ms } => {
                 let room = RoomTerms { absence_ms, ..*self.ledger.room_terms(sale)? };
@@ -62,7 +56,7 @@ impl EntryApplier<'_> {
 
 /// Each method returns whether it has changed anything.
 impl Ledger {
-    pub(super) fn steer(&mut self, sale: u64, action: SteerAction) -> Result<bool, DropRefusal> {
+    pub(super) fn steer(&mut self, sale: u64, action: SteerAction) -> Result<bool, Refusal> {
         match action {
             SteerAction::Pause { message } => Ok(self.set_pause(sale, Some(message))),
             SteerAction::Resume => Ok(self.set_pause(sale, None)),
@@ -104,7 +98,7 @@ impl Ledger {
         sale: u64,
         testers: Vec<UserId>,
         open_ms: std::ops::Range<u64>,
-    ) -> Result<bool, DropRefusal> {
+    ) -> Result<bool, Refusal> {
         let now_ms = self.now_ms;
         let drop = &self.drops.drops[&sale];
         let real = &self.drops.rounds[&drop.round];
@@ -117,7 +111,7 @@ impl Ledger {
         let time_ms =
             real.begins_ms.saturating_sub(drop.terms.room.map_or(0, |it| it.list_lead_ms));
         if open_ms.end > time_ms {
-            return Err(DropRefusal { time_ms, ..DropFault::TrialTooLate.into() });
+            return Err(DropRefusal { time_ms, ..DropFault::TrialTooLate.into() }.into());
         }
         let calendar = DropCalendar::once(now_ms, open_ms.end);
         self.check_overlaps(drop.name, (&calendar, 0), drop.offers.keys().copied())?;

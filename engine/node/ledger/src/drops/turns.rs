@@ -1,16 +1,16 @@
 //! Who joins which draw of a drop.
 
 use sluice_protocol::line::JoinLineItem;
-use sluice_protocol::{Answer, Status};
 
 use super::table::DropDraw;
 use crate::buyers::tallies::alias;
 use crate::entry_applier::EntryApplier;
+use crate::outcome::{Decision, Outcome, Refusal};
 
 impl EntryApplier<'_> {
     /// Adds a user to the first draw that is for this user, and returns the answer. A member also
     /// enters the early lists of the later draws, and gets that place by joining again then.
-    pub(crate) fn join_draws(&mut self, sale: u64, item: &JoinLineItem, product: u32) -> Answer {
+    pub(crate) fn join_draws(&mut self, sale: u64, item: &JoinLineItem, product: u32) -> Decision {
         let user = item.user();
         let drop = &self.ledger.drops.drops[&sale];
         let is_tester = drop.testers.is_empty() || drop.testers.contains(&user);
@@ -18,23 +18,24 @@ impl EntryApplier<'_> {
         let is_own = |draw: &&DropDraw| draw.round == round && drop.is_for(draw, item.tier);
         let own: Vec<u64> = drop.draws.iter().filter(is_own).map(|draw| draw.line_id).collect();
         let Some((&line_id, later)) = own.split_first() else {
-            return Answer::status_only(self.at, Status::UnknownLine);
+            return Err(Refusal::UnknownLine);
         };
         let number = self.ledger.tallies.get(round, entry_holder(item, line_id)).units;
-        let answer = match number > 0 && !self.ledger.is_early_place_spent(sale, line_id, item) {
-            true => Answer::joined_line(self.at, line_id, number, false),
+        let decision = match number > 0 && !self.ledger.is_early_place_spent(sale, line_id, item) {
+            true => Ok(Outcome::JoinedLine { line_id, number, is_late: false }),
             false => self.enter_line((sale, line_id), item, product),
         };
         for &line_id in later {
             let holder = entry_holder(item, line_id);
             if self.ledger.tallies.get(round, holder).units == 0
                 && self.ledger.lines.is_gathering(sale, line_id)
+                && let Ok(Outcome::JoinedLine { number, .. }) =
+                    self.enter_line((sale, line_id), item, product)
             {
-                let [number, ..] = self.enter_line((sale, line_id), item, product).numbers();
                 self.ledger.tallies.add(round, holder, number.cast_signed());
             }
         }
-        answer
+        decision
     }
 }
 

@@ -10,6 +10,7 @@ use zerocopy::{FromBytes, IntoBytes};
 use crate::Ledger;
 use crate::entry_applier::EntryApplier;
 use crate::formats::Formats;
+use crate::outcome::{Decision, Outcome, Refusal, ensure};
 use crate::tables::image_parts::IMAGE_COUNTER_MAX;
 
 /// Starts the appendix of a group with a binding. No text is as long as the first byte says, and
@@ -60,23 +61,19 @@ impl Ledger {
 }
 
 impl EntryApplier<'_> {
-    pub(crate) fn bind_group(&mut self, item: &BindGroupItem) -> Answer {
-        let Some(group) = self.ledger.groups.by_name(item.name) else {
-            return Answer::status_only(self.at, Status::UnknownGroup);
-        };
+    pub(crate) fn bind_group(&mut self, item: &BindGroupItem) -> Decision {
+        let group = self.ledger.groups.by_name(item.name).ok_or(Refusal::UnknownGroup)?;
         if group.binding.destination == item.destination {
-            return Answer::done(self.at, 0);
+            return Ok(Outcome::Done { sequence: 0 });
         }
-        if group.binding.version != item.version.get() {
-            return Answer::status_only(self.at, Status::IdConflict);
-        }
+        ensure(group.binding.version == item.version.get(), Refusal::IdConflict)?;
         if item.flags.get() & BIND_IF_IDLE != 0 && !group.members.is_empty() {
-            return Answer::status_only(self.at, Status::InUse);
+            return Err(Refusal::GroupHasMembers);
         }
         let id = group.id();
         let version = group.binding.version + 1;
         self.ledger.groups.get_mut(id).binding =
             GroupBinding { version, destination: item.destination };
-        Answer::done(self.at, 0)
+        Ok(Outcome::Done { sequence: 0 })
     }
 }

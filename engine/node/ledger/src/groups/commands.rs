@@ -18,7 +18,7 @@ use sluice_protocol::event::{EventKind, EventRecord, EventType, EventView, parti
 use sluice_protocol::group::{GROUP_MUST_EXIST, GroupName, GroupSettings, GroupSettingsChange};
 use sluice_protocol::limits::{GROUP_MEMBERS_MAX, RETRY_DELAY_MS_MAX};
 use sluice_protocol::text::{TextFields, Texts};
-use sluice_protocol::{Answer, RefusedField, Status, pool};
+use sluice_protocol::{InvalidCause, RefusedField};
 use zerocopy::FromBytes;
 
 use super::acked_ranges::AckedRanges;
@@ -31,9 +31,13 @@ use crate::command::{
 };
 use crate::entry_applier::EntryApplier;
 use crate::fault::mutant;
+use crate::outcome::{Decision, Outcome, Refusal, check_range, check_ranges, ensure};
 
 impl EntryApplier<'_> {
-    pub(crate) fn apply_group_command(&mut self, command: &ArchivedConsumerGroupCommand) -> Answer {
+    pub(crate) fn apply_group_command(
+        &mut self,
+        command: &ArchivedConsumerGroupCommand,
+    ) -> Decision {
         match command {
             ArchivedConsumerGroupCommand::PutGroup(put) => self.put_group(put),
             ArchivedConsumerGroupCommand::RemoveGroup(by_name) => {
@@ -72,12 +76,10 @@ impl EntryApplier<'_> {
         }
     }
 
-    fn put_group(&mut self, put: &ArchivedPutGroupCommand) -> Answer {
+    fn put_group(&mut self, put: &ArchivedPutGroupCommand) -> Decision {
         let name = GroupName::from(put.name);
         let requested = GroupSettings::from(&put.settings);
-        if !name.is_valid() {
-            return Answer::invalid(self.at, RefusedField::GroupName, 0, 0, 0);
-        }
+        ensure(name.is_valid(), Refusal::out_of_range(RefusedField::GroupName, 0, 0, 0))?;
         let keep = u32::from(put.keep.to_native());
         let existing =
             self.ledger.groups.by_name(name).map(|group| (group.id(), *group.settings()));
@@ -85,15 +87,11 @@ impl EntryApplier<'_> {
             Some((_, old_settings)) => {
                 GroupSettingsChange::new(&requested, keep).settings(old_settings)
             }
-            None if keep & GROUP_MUST_EXIST != 0 => return self.unknown_group_answer(),
+            None if keep & GROUP_MUST_EXIST != 0 => return Err(Refusal::UnknownGroup),
             None => requested,
         };
         mutant!(TermsReset => let settings = requested);
-        if let Some((field, value, low, high)) =
-            settings_rules::first_out_of_range(&settings, self.known_kinds())
-        {
-            return Answer::invalid(self.at, field, value, low, high);
-        }
+        check_ranges(settings_rules::first_out_of_range(&settings, self.known_kinds()))?;
         let groups = &mut self.ledger.groups;
         let id = match existing {
             Some((id, old_settings)) => {
@@ -104,7 +102,7 @@ impl EntryApplier<'_> {
                 id
             }
             None => {
-                let Some(id) = groups.next_id() else { return self.full_answer() };
+                let id = groups.next_id().ok_or(Refusal::Full)?;
                 let cursor = put.start_after.to_native().min(self.ledger.sequence);
                 groups.insert(ConsumerGroup::new(id, name, settings, cursor));
                 id
@@ -113,43 +111,35 @@ impl EntryApplier<'_> {
         self.group_answer(id)
     }
 
-    pub(crate) fn create_pool(&mut self, put: &ArchivedPutGroupCommand) -> Answer {
+    pub(crate) fn create_pool(&mut self, put: &ArchivedPutGroupCommand) -> Decision {
         let name = GroupName::from(put.name);
-        if self.ledger.groups.by_name(name).is_some() {
-            return Answer::status_only(self.at, Status::IdConflict);
-        }
-        let answer = self.put_group(put);
+        ensure(self.ledger.groups.by_name(name).is_none(), Refusal::IdConflict)?;
+        let decision = self.put_group(put);
         if let Some(id) = self.ledger.groups.by_name(name).map(|group| group.id()) {
             self.ledger.groups.get_mut(id).acked = Some(AckedRanges::default());
         }
-        answer
+        decision
     }
 
-    pub(crate) fn ack_in_pool(&mut self, command: &ArchivedPoolAckCommand) -> Answer {
+    pub(crate) fn ack_in_pool(&mut self, command: &ArchivedPoolAckCommand) -> Decision {
         let id = command.group_id.to_native();
         let sequence = command.sequence.to_native();
         let after = command.after.to_native();
         let last = command.last.to_native();
-        let Some(group) = self.ledger.groups.get(id) else { return self.unknown_group_answer() };
-        if !group.is_pool() {
-            return pool::not_a_pool(self.at);
-        }
-        if last > self.ledger.sequence {
-            return self.sequence_too_high_answer(last);
-        }
+        let group = self.ledger.groups.get(id).ok_or(Refusal::UnknownGroup)?;
+        ensure(group.is_pool(), Refusal::NotAPool)?;
+        check_range(RefusedField::Sequence, last, 0, self.ledger.sequence)?;
         if group.epoch() != command.epoch.to_native() {
-            return Answer::done(self.at, 0);
+            return Ok(Outcome::Done { sequence: 0 });
         }
         self.record_delivery(id, sequence);
         let group = self.existing_group(id);
         if group.acked_after(after) >= last {
-            return Answer::done(self.at, 0);
+            return Ok(Outcome::Done { sequence: 0 });
         }
         let is_new = sequence > group.min_cursor() && !group.is_acked_alone(sequence);
-        match self.ledger.groups.get_mut(id).ack_range((after, last)) {
-            Some(()) => Answer::done(self.at, is_new.into()),
-            None => self.full_answer(),
-        }
+        self.ledger.groups.get_mut(id).ack_range((after, last)).ok_or(Refusal::Full)?;
+        Ok(Outcome::AckedInPool { is_new })
     }
 
     /// Remembers that a pool has delivered this event, and therefore all earlier ones.
@@ -168,62 +158,54 @@ impl EntryApplier<'_> {
     fn apply_by_name(
         &mut self,
         command: &ArchivedGroupByName,
-        execute: fn(&mut Self, u32, u64) -> Answer,
-    ) -> Answer {
-        match self.ledger.groups.by_name(GroupName::from(command.name)).map(|group| group.id()) {
-            Some(id) => execute(self, id, command.argument.to_native()),
-            None => self.unknown_group_answer(),
-        }
+        execute: fn(&mut Self, u32, u64) -> Decision,
+    ) -> Decision {
+        let group = self.ledger.groups.by_name(GroupName::from(command.name));
+        execute(self, group.ok_or(Refusal::UnknownGroup)?.id(), command.argument.to_native())
     }
 
-    fn remove_group(&mut self, id: u32, _: u64) -> Answer {
+    fn remove_group(&mut self, id: u32, _: u64) -> Decision {
         self.ledger.groups.remove(id);
-        Answer::done(self.at, 0)
+        Ok(Outcome::Done { sequence: 0 })
     }
 
-    fn seek_group(&mut self, id: u32, after: u64) -> Answer {
-        if after > self.ledger.sequence {
-            return self.sequence_too_high_answer(after);
-        }
+    fn seek_group(&mut self, id: u32, after: u64) -> Decision {
+        check_range(RefusedField::Sequence, after, 0, self.ledger.sequence)?;
         self.ledger.groups.get_mut(id).seek(after);
         self.group_answer(id)
     }
 
-    fn join_group(&mut self, id: u32, member: u64) -> Answer {
-        if member == 0 {
-            return Answer::invalid(self.at, RefusedField::Member, 0, 1, u64::MAX);
-        }
+    fn join_group(&mut self, id: u32, member: u64) -> Decision {
+        ensure(member != 0, Refusal::missing(RefusedField::Member))?;
         let group = self.existing_group(id);
-        if group.is_pool() {
-            return pool::has_no_members(self.at, member);
-        }
+        ensure(!group.is_pool(), Refusal::invalid(InvalidCause::MemberOfPool, member))?;
         if !group.has_member(member) {
-            if group.members().len() == GROUP_MEMBERS_MAX {
-                return self.full_answer();
-            }
+            ensure(group.members().len() != GROUP_MEMBERS_MAX, Refusal::Full)?;
             self.ledger.groups.get_mut(id).add_member(member);
         }
         let group = self.existing_group(id);
-        Answer::group_info(self.at, id, group.epoch(), group.partitions_of(member))
+        Ok(Outcome::JoinedGroup {
+            group: id,
+            epoch: group.epoch(),
+            partitions: group.partitions_of(member),
+        })
     }
 
-    fn leave_group(&mut self, id: u32, member: u64) -> Answer {
-        let Some(group) = self.ledger.groups.get(id) else { return self.unknown_group_answer() };
+    fn leave_group(&mut self, id: u32, member: u64) -> Decision {
+        let group = self.ledger.groups.get(id).ok_or(Refusal::UnknownGroup)?;
         if group.has_member(member) {
             self.ledger.groups.get_mut(id).remove_member(member);
         }
-        Answer::done(self.at, 0)
+        Ok(Outcome::Done { sequence: 0 })
     }
 
-    fn ack(&mut self, command: &ArchivedAckCommand) -> Answer {
+    fn ack(&mut self, command: &ArchivedAckCommand) -> Decision {
         let id = command.group_id.to_native();
         let upto = command.upto.to_native();
         let member = command.member_id.to_native();
         let epoch = command.epoch.to_native();
-        let Some(group) = self.ledger.groups.get(id) else { return self.unknown_group_answer() };
-        if upto > self.ledger.sequence {
-            return self.sequence_too_high_answer(upto);
-        }
+        let group = self.ledger.groups.get(id).ok_or(Refusal::UnknownGroup)?;
+        check_range(RefusedField::Sequence, upto, 0, self.ledger.sequence)?;
         let requested = command.partitions.to_native();
         let owned = group.partitions_owned_since(member, epoch);
         if requested == 0 {
@@ -231,37 +213,37 @@ impl EntryApplier<'_> {
         }
         // If the member has lost some of the partitions, the answer says so. Its acknowledgement of
         // the other partitions counts nevertheless.
-        let answer = match requested & !owned {
-            0 => Answer::done(self.at, 0),
-            _ => self.not_member_answer(group, member),
+        let decision = match requested & !owned {
+            0 => Ok(Outcome::Done { sequence: 0 }),
+            _ => Err(self.not_member_answer(group, member)),
         };
         let acknowledged = requested & owned;
         // `get_mut` may copy the group, so call it only if a cursor moves.
         if group.would_advance(acknowledged, upto) {
             self.ledger.groups.get_mut(id).advance_cursors(acknowledged, upto);
         }
-        answer
+        decision
     }
 
     /// Acknowledges a redriven dead letter, which removes it.
-    fn ack_dead_letter(&mut self, id: u32, member: u64, owned: u64, sequence: u64) -> Answer {
+    fn ack_dead_letter(&mut self, id: u32, member: u64, owned: u64, sequence: u64) -> Decision {
         let group = self.existing_group(id);
         let Some(dead_letter) =
             group.dead_letter(sequence).filter(|dead_letter| dead_letter.redrive != 0)
         else {
-            return Answer::status_only(self.at, Status::UnknownDeadLetter);
+            return Err(Refusal::UnknownDeadLetter);
         };
         if owned >> partition_of(dead_letter.event.product()) & 1 == 0 {
-            return self.not_member_answer(group, member);
+            return Err(self.not_member_answer(group, member));
         }
         self.ledger.groups.get_mut(id).drop_dead_letter(sequence);
-        Answer::done(self.at, 0)
+        Ok(Outcome::Done { sequence: 0 })
     }
 
     /// Handles a failed delivery: the event is delivered again later, or becomes a dead letter.
-    fn nak(&mut self, command: &ArchivedNakCommand) -> Answer {
+    fn nak(&mut self, command: &ArchivedNakCommand) -> Decision {
         let id = command.group_id.to_native();
-        let Some(group) = self.ledger.groups.get(id) else { return self.unknown_group_answer() };
+        let group = self.ledger.groups.get(id).ok_or(Refusal::UnknownGroup)?;
         let event = EventRecord::read_from_bytes(&command.event)
             .expect("the logged event has the size of an event record");
         let sequence = event.sequence();
@@ -269,7 +251,7 @@ impl EntryApplier<'_> {
         let is_possible =
             (1..=last).contains(&sequence) && event.kind_bit() & self.known_kinds() != 0;
         let Some(reported) = event.event().filter(|_| is_possible) else {
-            return Answer::invalid(self.at, RefusedField::Event, sequence, 1, last);
+            return Err(Refusal::out_of_range(RefusedField::Event, sequence, 1, last));
         };
         let dead_letter = group.dead_letter(sequence);
         // If the event is already a dead letter, use the stored event. The bytes from the consumer
@@ -279,7 +261,7 @@ impl EntryApplier<'_> {
         let member = command.member_id.to_native();
         let partition = partition_of(event.product());
         if group.partitions_owned_since(member, command.epoch.to_native()) >> partition & 1 == 0 {
-            return self.not_member_answer(group, member);
+            return Err(self.not_member_answer(group, member));
         }
         // A redrive is a single attempt: if it fails, the event is parked again.
         if let Some(dead_letter) = dead_letter.filter(|dead_letter| dead_letter.redrive != 0) {
@@ -291,13 +273,12 @@ impl EntryApplier<'_> {
             );
         }
         if sequence <= group.cursor(partition) {
-            return Answer::done(self.at, 0);
+            return Ok(Outcome::Done { sequence: 0 });
         }
         // If the event is already parked, or is a removed dead letter, the nak changes nothing.
         if group.skips_as_dead_letter(sequence) {
-            return dead_letter.map_or(Answer::done(self.at, 0), |dead_letter| {
-                Answer::parked(self.at, dead_letter.attempts)
-            });
+            let parked = dead_letter.map(|it| Outcome::Parked { attempts: it.attempts });
+            return Ok(parked.unwrap_or(Outcome::Done { sequence: 0 }));
         }
         let attempts = group.attempts(partition, sequence).saturating_add(1);
         let attempts_max = group.settings().attempts_max;
@@ -315,12 +296,12 @@ impl EntryApplier<'_> {
             .groups
             .get_mut(id)
             .record_failure(partition, FailingDelivery { sequence, attempts, retry_at_ms });
-        Answer::retried(self.at, attempts, retry_at_ms)
+        Ok(Outcome::Retried { attempts, retry_at_ms })
     }
 
     /// Turns an event into a dead letter. If the group's settings say so, also cancels its
     /// reservation.
-    fn park_event(&mut self, id: u32, event: &EventRecord, attempts: u32, cause: u32) -> Answer {
+    fn park_event(&mut self, id: u32, event: &EventRecord, attempts: u32, cause: u32) -> Decision {
         let dead_letter = GroupDeadLetter {
             event: *event,
             texts: self.dead_letter_texts(id, event),
@@ -335,7 +316,7 @@ impl EntryApplier<'_> {
         if let (Some(reason), Some(event)) = (reason, event.view()) {
             self.cancel_for_dead_letter(&event, reason);
         }
-        Answer::parked(self.at, attempts)
+        Ok(Outcome::Parked { attempts })
     }
 
     /// The texts of an event that is parked: those of its dead letter, or else those that the
@@ -379,13 +360,11 @@ impl EntryApplier<'_> {
         id: u32,
         sequence: u64,
         change: fn(&mut ConsumerGroup, u64),
-    ) -> Answer {
-        let Some(group) = self.ledger.groups.get(id) else { return self.unknown_group_answer() };
-        if group.dead_letter(sequence).is_none() {
-            return Answer::status_only(self.at, Status::UnknownDeadLetter);
-        }
+    ) -> Decision {
+        let group = self.ledger.groups.get(id).ok_or(Refusal::UnknownGroup)?;
+        ensure(group.dead_letter(sequence).is_some(), Refusal::UnknownDeadLetter)?;
         change(self.ledger.groups.get_mut(id), sequence);
-        Answer::done(self.at, 0)
+        Ok(Outcome::Done { sequence: 0 })
     }
 
     /// Returns the group with this id. The caller has already checked that it exists.
@@ -394,20 +373,11 @@ impl EntryApplier<'_> {
     }
 
     /// The answer after a group was created or changed, or after its cursors were set.
-    fn group_answer(&self, id: u32) -> Answer {
-        Answer::group_info(self.at, id, self.existing_group(id).min_cursor(), 0)
+    fn group_answer(&self, id: u32) -> Decision {
+        Ok(Outcome::GroupStored { group: id, cursor: self.existing_group(id).min_cursor() })
     }
 
-    fn unknown_group_answer(&self) -> Answer {
-        Answer::status_only(self.at, Status::UnknownGroup)
-    }
-
-    fn not_member_answer(&self, group: &ConsumerGroup, member: u64) -> Answer {
-        Answer::not_member(self.at, group.epoch(), group.partitions_of(member))
-    }
-
-    /// The answer if no event has this sequence yet.
-    fn sequence_too_high_answer(&self, sequence: u64) -> Answer {
-        Answer::invalid(self.at, RefusedField::Sequence, sequence, 0, self.ledger.sequence)
+    fn not_member_answer(&self, group: &ConsumerGroup, member: u64) -> Refusal {
+        Refusal::NotMember { epoch: group.epoch(), partitions: group.partitions_of(member) }
     }
 }

@@ -5,10 +5,10 @@
 
 use sluice_protocol::event::EventType;
 use sluice_protocol::replacement::AcceptReplacementsItem;
-use sluice_protocol::{Answer, Status};
 
 use super::ConsumerGroups;
 use crate::entry_applier::EntryApplier;
+use crate::outcome::{Decision, Outcome, Refusal};
 
 /// Follows the binding in the appendix of a group that has accepted them.
 pub(super) const CONSENT_MARK: &[u8] = b"\xffconsent";
@@ -25,12 +25,10 @@ impl ConsumerGroups {
 }
 
 impl EntryApplier<'_> {
-    pub(crate) fn accept_replacements(&mut self, item: &AcceptReplacementsItem) -> Answer {
-        let Some(group) = self.ledger.groups.by_name(item.name) else {
-            return Answer::status_only(self.at, Status::UnknownGroup);
-        };
+    pub(crate) fn accept_replacements(&mut self, item: &AcceptReplacementsItem) -> Decision {
+        let group = self.ledger.groups.by_name(item.name).ok_or(Refusal::UnknownGroup)?;
         let id = group.id();
         self.ledger.groups.get_mut(id).accepts_replacements = item.accepts();
-        Answer::done(self.at, 0)
+        Ok(Outcome::Done { sequence: 0 })
     }
 }

@@ -9,7 +9,6 @@
 
 use rkyv::{deserialize, rancor};
 use sluice_protocol::limits::{NAME_MAX, QUANTITY_MAX, RETURN_PERIOD_MS_MAX, STOCK_MAX};
-use sluice_protocol::response::LedgerPosition;
 use sluice_protocol::{ReservationState, Status};
 
 use crate::Ledger;
@@ -20,7 +19,7 @@ use crate::drops::DropLoader;
 use crate::groups::{ArchivedGroupSection, ImageBounds};
 use crate::image::section::{access_archive, open_section, read_header, read_products};
 use crate::image::{ImageHeader, SectionKind};
-use crate::management::products::invalid_terms_answer;
+use crate::management::products::check_product_terms;
 use crate::records::forgotten::ForgottenLoader;
 use crate::records::purchase_rows::PurchaseExtras;
 use crate::records::row::{IdUse, OutcomeRecord};
@@ -183,13 +182,7 @@ impl Ledger {
                 ));
             }
             if product.stock() > STOCK_MAX
-                || invalid_terms_answer(
-                    LedgerPosition::default(),
-                    product.stock_at_creation,
-                    &product.terms(),
-                    0,
-                )
-                .is_some()
+                || check_product_terms(product.stock_at_creation, &product.terms(), 0).is_err()
             {
                 return Err(Damaged("the stock or the terms of a product are out of range"));
             }
@@ -231,13 +224,7 @@ impl Ledger {
         for (slot, age_ms) in (first..).zip(section.rows.iter()) {
             let product = self.products.get_mut(slot);
             if product.hold_age_setting_ms != 0
-                || invalid_terms_answer(
-                    LedgerPosition::default(),
-                    0,
-                    &product.terms(),
-                    age_ms.to_native(),
-                )
-                .is_some()
+                || check_product_terms(0, &product.terms(), age_ms.to_native()).is_err()
             {
                 return Err(Damaged("a maximum age of holds is out of range, or occurs twice"));
             }

@@ -3,11 +3,12 @@
 use sluice_protocol::key_limit::KeyLimit;
 use sluice_protocol::limits::ORDER_KEYS_MAX;
 use sluice_protocol::text::{BuyerKey, KeyKind, STORED_KEYS_MAX};
-use sluice_protocol::{Answer, InvalidCause, UserId};
+use sluice_protocol::{InvalidCause, UserId};
 
 use crate::Ledger;
 use crate::admission::{LimitScope, OldPortion, check_limit};
 use crate::demand::BasketDemand;
+use crate::outcome::{Refusal, ensure};
 
 impl Ledger {
     /// Whether an order without keys in its request can have any, or lack a required one.
@@ -16,18 +17,21 @@ impl Ledger {
         self.keys.secret_id != 0 || self.records.key_rows > 0 || self.sales.has_key_limits()
     }
 
-    /// Returns the answer if a key was made with another secret than the earlier ones. All limits
+    /// Refuses if a key was made with another secret than the earlier ones. All limits
     /// and bans would miss it.
     #[inline]
-    pub(crate) fn check_secret(&self, given: &[BuyerKey]) -> Result<(), Answer> {
+    pub(crate) fn check_secret(&self, given: &[BuyerKey]) -> Result<(), Refusal> {
         for key in given {
             let known = match self.keys.secret_id {
                 0 => given[0].secret_id(),
                 known => known,
             };
             if key.secret_id() != known {
-                let at = self.position();
-                return Err(Answer::secret_differs(at, key.kind, key.secret_id(), known));
+                return Err(Refusal::SecretDiffers {
+                    kind: key.kind,
+                    given: key.secret_id(),
+                    known,
+                });
             }
         }
         Ok(())
@@ -41,7 +45,7 @@ impl Ledger {
         user: u64,
         given: &[BuyerKey],
         earlier: &[BuyerKey],
-    ) -> Result<(), Answer> {
+    ) -> Result<(), Refusal> {
         let BasketDemand { keys, products, .. } = demand;
         let is_kept = |key: &&BuyerKey| {
             key.period_start_ms().is_none() && given.iter().all(|new| new.kind != key.kind)
@@ -61,19 +65,17 @@ impl Ledger {
                 }
             }
         }
-        if own > ORDER_KEYS_MAX {
-            return Err(InvalidCause::KeyKinds.answer(self.position(), own as u64));
-        }
+        ensure(own <= ORDER_KEYS_MAX, Refusal::invalid(InvalidCause::KeyKinds, own as u64))?;
         if keys.len() > STORED_KEYS_MAX {
-            return Err(InvalidCause::KeysWithRenewals.answer(self.position(), keys.len() as u64));
+            return Err(Refusal::invalid(InvalidCause::KeysWithRenewals, keys.len() as u64));
         }
         Ok(())
     }
 
-    /// The answer `Banned`, if one of these keys has a ban.
+    /// The refusal `Banned`, if one of these keys has a ban.
     #[inline]
-    pub(crate) fn key_ban(&self, keys: &[BuyerKey]) -> Option<Answer> {
-        keys.iter().find_map(|key| Some(self.ban_answer(key.number().0)?.with_key(key.kind)))
+    pub(crate) fn key_ban(&self, keys: &[BuyerKey]) -> Option<Refusal> {
+        keys.iter().find_map(|key| Some(self.ban_answer(key.number().0)?.of_key(key.kind, 0)))
     }
 
     /// The refusal for each sale and round of a demand in which its keys would have too many units.
@@ -82,13 +84,13 @@ impl Ledger {
         demand: &BasketDemand,
         user: u64,
         old: &[OldPortion],
-    ) -> Vec<(LimitScope, Answer)> {
+    ) -> Vec<(LimitScope, Refusal)> {
         let mut refusals = Vec::new();
         for (nth, wanted) in demand.products.iter().enumerate() {
             let scope = wanted.scope();
             if demand.products[..nth].iter().all(|it| it.scope() != scope) {
                 let result = self.check_keys_in(scope, demand, user, old);
-                refusals.extend(result.err().map(|answer| (scope, answer)));
+                refusals.extend(result.err().map(|refusal| (scope, refusal)));
             }
         }
         refusals
@@ -100,7 +102,7 @@ impl Ledger {
         sale: u64,
         user: u64,
         old: &[OldPortion],
-    ) -> Result<(), Answer> {
+    ) -> Result<(), Refusal> {
         let began_ms = demand.keys.iter().filter_map(BuyerKey::period_start_ms).max();
         let old_keys =
             old.first().map_or(&[][..], |portion| self.records.keys_of(portion.keys_slot));
@@ -117,27 +119,27 @@ impl Ledger {
                 self.sale_growth(demand, sale, old, |portion| had_key && portion.frees_keys);
             let told = period.filter(|_| self.lasting_rules().tells_renewals);
             let renews_ms = told.map_or(0, |(_, end_ms)| end_ms);
-            check_limit(self.position(), limit.units(), growth, || self.sale_units(sale, number.0))
-                .map_err(|answer| answer.with_key(limit.kind).with_renewal(renews_ms))?;
+            check_limit(limit.units(), growth, || self.sale_units(sale, number.0))
+                .map_err(|refusal| refusal.of_key(limit.kind, renews_ms))?;
         }
         Ok(())
     }
 
-    /// Returns the answer if a sale of the demand requires a kind of key that it lacks.
-    pub(crate) fn check_required_keys(&self, demand: &BasketDemand) -> Result<(), Answer> {
+    /// Refuses if a sale of the demand requires a kind of key that it lacks.
+    pub(crate) fn check_required_keys(&self, demand: &BasketDemand) -> Result<(), Refusal> {
         let limits = demand.products.iter().flat_map(|wanted| self.key_limits_for(wanted));
         self.check_keys_for(limits, &demand.keys)
     }
 
-    /// Returns the answer if one of these limits requires a kind of key that is missing.
+    /// Refuses if one of these limits requires a kind of key that is missing.
     pub(crate) fn check_keys_for<'a>(
         &self,
         mut limits: impl Iterator<Item = &'a KeyLimit>,
         keys: &[BuyerKey],
-    ) -> Result<(), Answer> {
+    ) -> Result<(), Refusal> {
         match limits.find(|limit| limit.is_required() && key_holder(limit.kind, 0, keys).is_none())
         {
-            Some(limit) => Err(Answer::key_missing(self.position(), limit.kind)),
+            Some(limit) => Err(Refusal::KeyMissing { kind: limit.kind }),
             None => Ok(()),
         }
     }

@@ -9,26 +9,30 @@ use std::mem::take;
 use sluice_protocol::ban::BanTerms;
 use sluice_protocol::folded::hash_words;
 use sluice_protocol::text::{BuyerKey, KeyKind, TextFields};
-use sluice_protocol::{Answer, ReservationState, Status, Texts};
+use sluice_protocol::{ReservationState, Status, Texts};
 
 use crate::command::TicketVerdict;
 use crate::demand::{BasketDemand, ProductDemand};
 use crate::entry_applier::EntryApplier;
+use crate::outcome::{Refusal, ensure};
 use crate::records::row::{IdPayload, IdUse, OutcomeRecord};
-use crate::settings::SWEEP_RETRY_MS;
 
 impl EntryApplier<'_> {
     /// Gives the keys of the present confirm to the order with this head, which is held or expired.
     /// The error is the answer if the order must not be sold with the keys that it would have.
     #[inline(never)]
-    pub(crate) fn settle_keys(&mut self, head: u32) -> Result<(), Answer> {
+    pub(crate) fn settle_keys(&mut self, head: u32) -> Result<(), Refusal> {
         let mut demand = take(&mut self.demand);
         let result = self.check_and_store_keys(head, &mut demand);
         self.demand = demand;
         result
     }
 
-    fn check_and_store_keys(&mut self, head: u32, demand: &mut BasketDemand) -> Result<(), Answer> {
+    fn check_and_store_keys(
+        &mut self,
+        head: u32,
+        demand: &mut BasketDemand,
+    ) -> Result<(), Refusal> {
         let given = self.texts.keys;
         let ledger = &*self.ledger;
         let user = ledger.records.get(head).user;
@@ -64,18 +68,18 @@ impl EntryApplier<'_> {
         if !self.has_capacity_for(portions.len() * further)
             || !demand.products.iter().all(can_count)
         {
-            return Err(self.full_answer());
+            return Err(Refusal::Full);
         }
         portions.into_iter().for_each(|slot| self.replace_keys(slot, &demand.keys));
         Ok(())
     }
 
-    /// Due holds count towards a limit, so they expire first. The error is `Busy`.
+    /// Due holds count towards a limit, so they expire first.
     fn refusal_of_keys(
         &mut self,
         head: u32,
         demand: &BasketDemand,
-    ) -> Result<Option<Answer>, Answer> {
+    ) -> Result<Option<Refusal>, Refusal> {
         if let Some(banned) = self.ledger.key_ban(self.texts.keys) {
             return Ok(Some(banned));
         }
@@ -85,30 +89,31 @@ impl EntryApplier<'_> {
         loop {
             let refusal = self.ledger.key_refusals(demand, order.user, &old).first().copied();
             if refusal.is_none() || !self.ledger.has_due_holds() {
-                return Ok(refusal.map(|(_, answer)| answer));
+                return Ok(refusal.map(|(_, reason)| reason));
             }
-            if self.sweeps_left == 0 {
-                return Err(Answer::busy(SWEEP_RETRY_MS));
-            }
+            ensure(self.sweeps_left != 0, Refusal::EntryExhausted)?;
             self.sweeps_left = self.expire_due(self.sweeps_left);
         }
     }
 
     /// The record has the kind of the key in the place of a user, and the limit as its quantity.
-    fn remember_refusal(&mut self, id: u128, product: u64, refusal: Answer) {
-        let user = refusal.key_kind().map_or(0, KeyKind::to_bits);
-        let is_limit = refusal.status() == Some(Status::LimitReached);
-        let quantity = if is_limit { refusal.limit() as u32 } else { 1 };
+    fn remember_refusal(&mut self, id: u128, product: u64, refusal: Refusal) {
+        let (user, quantity) = match refusal {
+            Refusal::KeyLimitReached { kind, limit, .. } => (kind.to_bits(), limit),
+            Refusal::Banned { key: Some(kind), .. } => (kind.to_bits(), 1),
+            _ => (0, 1),
+        };
         self.texts = TextFields::NONE;
         self.refuse(&IdPayload { kind: IdUse::Reserve, id, product, user, quantity }, refusal);
     }
 
-    fn earlier_refusal(&self, record: &OutcomeRecord) -> Answer {
-        let answer = match record.refusal_status() {
-            Status::Banned => Answer::banned(self.at, &BanTerms::default()),
-            _ => Answer::limit_reached(self.at, record.quantity, record.quantity.into()),
+    fn earlier_refusal(&self, record: &OutcomeRecord) -> Refusal {
+        let limit = record.quantity;
+        let refusal = match record.refusal_status() {
+            Status::Banned => Refusal::Banned { terms: BanTerms::default(), key: None },
+            _ => Refusal::limit_reached(limit, limit.into()),
         };
-        answer.with_key(KeyKind::from_bits(record.user))
+        refusal.of_key(KeyKind::from_bits(record.user), 0)
     }
 
     /// Gives one portion other keys, and moves its units to them.

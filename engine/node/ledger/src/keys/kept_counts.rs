@@ -5,14 +5,15 @@
 
 use std::collections::BTreeMap;
 
+use sluice_protocol::ReservationState;
 use sluice_protocol::definition::{Definition, KeptCount};
 use sluice_protocol::key_limit::KeyLimit;
 use sluice_protocol::text::{BuyerKey, KeyKind};
-use sluice_protocol::{Answer, ReservationState};
 
 use crate::Ledger;
 use crate::effect::LedgerChange;
 use crate::entry_applier::EntryApplier;
+use crate::outcome::Refusal;
 use crate::records::row::OutcomeRecord;
 
 /// The units for the slot of a product, the number of a key, and the end of its total.
@@ -58,7 +59,7 @@ impl EntryApplier<'_> {
         &mut self,
         product: u32,
         count: &KeptCount,
-    ) -> Result<bool, Answer> {
+    ) -> Result<bool, Refusal> {
         let key = count.key().0;
         if !(1..=u32::MAX.into()).contains(&count.units()) {
             return Ok(false);
@@ -66,7 +67,7 @@ impl EntryApplier<'_> {
         let total = self.ledger.records.find_key(OutcomeRecord::key_total(product, key).id, true);
         let has_room = total.is_some() || self.has_capacity();
         if !has_room || !self.add_user_units(key, product, count.units()) {
-            return Err(self.full_answer());
+            return Err(Refusal::Full);
         }
         self.ledger.add_to_key_total(key, product, count.units(), count.end_s());
         Ok(true)

@@ -2,13 +2,14 @@
 
 use rkyv::with::Map;
 use rkyv::{Archive, Serialize};
+use sluice_protocol::InvalidCause;
 use sluice_protocol::key_limit::{KeyLimit, KeyLimitItem};
 use sluice_protocol::limits::KEY_LIMITS_MAX;
 use sluice_protocol::sale::SaleName;
-use sluice_protocol::{Answer, InvalidCause, Status};
 
 use crate::command::wire_bytes::{WireBytes, read_item};
 use crate::entry_applier::EntryApplier;
+use crate::outcome::{Decision, Outcome, Refusal, check_ranges};
 use crate::tables::image_parts::{ImageError, check_section_position};
 use crate::{Ledger, LedgerSale};
 
@@ -22,40 +23,34 @@ pub(crate) struct KeySection {
 }
 
 impl EntryApplier<'_> {
-    pub(crate) fn set_key_limit(&mut self, item: &KeyLimitItem) -> Result<Answer, Answer> {
-        let Some(stored) = self.ledger.sales.by_name(item.name) else {
-            return Err(Answer::status_only(self.at, Status::UnknownSale));
-        };
+    pub(crate) fn set_key_limit(&mut self, item: &KeyLimitItem) -> Decision {
+        let stored = self.ledger.sales.by_name(item.name).ok_or(Refusal::UnknownSale)?;
         let limit = item.limit;
-        if let Some(invalid) = limit.invalid_answer(self.at) {
-            return Err(invalid);
-        }
+        check_ranges(limit.invalid_answer(self.at).and_then(|it| it.refused_field()))?;
         let mut sale = LedgerSale::clone(stored);
         sale.put_key_limit(limit);
         if sale.key_limits().len() > KEY_LIMITS_MAX {
-            return Err(InvalidCause::KeyKinds.answer(self.at, sale.key_limits().len() as u64));
+            return Err(Refusal::invalid(InvalidCause::KeyKinds, sale.key_limits().len() as u64));
         }
         let is_same = **stored == sale;
         let is_new_secret = ![0, self.ledger.keys.secret_id].contains(&item.secret_id());
         let id = sale.id;
         if self.ledger.drops.has(id) {
-            let answer = self.edit_drop(id, |terms| terms.key_limits = sale.key_limits);
-            if is_new_secret && answer.status() == Some(Status::Done) {
+            let outcome = self.edit_drop(id, |terms| terms.key_limits = sale.key_limits)?;
+            if is_new_secret {
                 self.ledger.keys.secret_id = item.secret_id();
                 if self.ledger.drops.has(id) {
                     self.announce_key_limit(id, *item);
                 }
             }
-            return Ok(answer);
+            return Ok(outcome);
         }
         let slots: Vec<u32> = self.ledger.sales.products(id).values().copied().collect();
         // A limit that renews counts only the orders that follow it.
         let needed = if limit.renews() { 0 } else { limit.units() };
-        if let Some(answer) = slots.iter().find_map(|slot| self.recall_buyers(*slot, needed)) {
-            return Err(answer);
-        }
+        slots.iter().try_for_each(|slot| self.recall_buyers(*slot, needed))?;
         if is_same && !is_new_secret {
-            return Ok(Answer::done_without_event(self.at, false));
+            return Ok(Outcome::Stored { has_changed: false });
         }
 
         if is_new_secret {
@@ -64,7 +59,7 @@ impl EntryApplier<'_> {
         self.ledger.sales.put(sale);
         slots.into_iter().for_each(|slot| self.ledger.assign_sale(slot, id));
         self.announce_key_limit(id, *item);
-        Ok(Answer::done_without_event(self.at, true))
+        Ok(Outcome::Stored { has_changed: true })
     }
 }
 

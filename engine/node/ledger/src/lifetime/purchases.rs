@@ -23,6 +23,7 @@ use sluice_protocol::{Answer, InvalidCause, ProductId, Status, Texts};
 use crate::Ledger;
 use crate::catalogue::product::LedgerProduct;
 use crate::entry_applier::EntryApplier;
+use crate::outcome::{Decision, Outcome, Refusal};
 use crate::records::purchase_rows::PurchaseExtras;
 use crate::records::row::{OutcomeRecord, PurchasePortion};
 use crate::settings::FORGOTTEN_PER_ENTRY_MAX;
@@ -51,19 +52,16 @@ pub(crate) struct NewPurchase {
 }
 
 impl EntryApplier<'_> {
-    pub(crate) fn set_return_terms(&mut self, item: &ReturnTermsItem) -> Answer {
-        let slot = match self.find_changeable_product(item.product().0) {
-            Ok(slot) => slot,
-            Err(answer) => return answer,
-        };
+    pub(crate) fn set_return_terms(&mut self, item: &ReturnTermsItem) -> Decision {
+        let slot = self.find_changeable_product(item.product().0)?;
         let current = self.ledger.products.get(slot).returns();
         let period_ms = item.period_ms().unwrap_or(current.period_ms);
         let allows_unverified = item.allows_unverified().unwrap_or(current.allows_unverified);
         if period_ms > RETURN_PERIOD_MS_MAX {
-            return InvalidCause::ReturnPeriod.answer(self.at, period_ms);
+            return Err(Refusal::invalid(InvalidCause::ReturnPeriod, period_ms));
         }
         if (period_ms, allows_unverified) == (current.period_ms, current.allows_unverified) {
-            return Answer::done(self.at, 0);
+            return Ok(Outcome::Done { sequence: 0 });
         }
         self.ledger.change_queue(slot, |ledger| {
             let terms = ledger.products.rows.get_mut(slot).returns_mut();
@@ -71,14 +69,14 @@ impl EntryApplier<'_> {
             terms.allows_unverified = allows_unverified;
         });
         let terms = ReturnTermsItem::new(item.product(), Some(period_ms), Some(allows_unverified));
-        Answer::done(self.at, self.announce_terms(slot, &Definition::ReturnTerms(terms)))
+        Ok(Outcome::Done { sequence: self.announce_terms(slot, &Definition::ReturnTerms(terms)) })
     }
 
     /// Forgets this many portions early, and the rest of the last order.
-    pub(crate) fn shed_purchases(&mut self, portions: u32) -> Answer {
+    pub(crate) fn shed_purchases(&mut self, portions: u32) -> Decision {
         let portions = portions.min(FORGOTTEN_PER_ENTRY_MAX as u32);
         self.ledger.forget_purchases_beyond(self.ledger.records.purchases.saturating_sub(portions));
-        Answer::done(self.at, 0)
+        Ok(Outcome::Done { sequence: 0 })
     }
 
     /// What remains of the confirmed portion in this slot. Call it for all portions of an order in

@@ -1,11 +1,12 @@
 //! A product without a limit keeps no units for each buyer of its folded orders. If it gets a limit
 //! later, the ledger counts them again from the purchase records.
 
-use sluice_protocol::{Answer, RefusedField, ReservationState};
+use sluice_protocol::{RefusedField, ReservationState};
 
 use crate::Ledger;
 use crate::catalogue::product::LedgerProduct;
 use crate::entry_applier::EntryApplier;
+use crate::outcome::Refusal;
 use crate::records::lookup_index::FilterProbe;
 use crate::records::row::PurchasePortion;
 
@@ -19,14 +20,14 @@ impl Ledger {
 
 impl EntryApplier<'_> {
     /// Lets all buyers of a product count, before it comes under a limit. A limit of 0 is none.
-    /// Returns the answer if they cannot.
-    pub(crate) fn recall_buyers(&mut self, slot: u32, limit: u32) -> Option<Answer> {
+    /// Refuses if they cannot.
+    pub(crate) fn recall_buyers(&mut self, slot: u32, limit: u32) -> Result<(), Refusal> {
         let product = self.ledger.products.get(slot);
         if limit == 0 || !product.has_forgotten_buyers || product.retired {
-            return None;
+            return Ok(());
         }
         if self.ledger.has_lost_buyers(product) {
-            return Some(Answer::invalid(self.at, RefusedField::PerUserLimit, limit.into(), 0, 0));
+            return Err(Refusal::out_of_range(RefusedField::PerUserLimit, limit.into(), 0, 0));
         }
         let records = &self.ledger.records;
         let is_uncounted = |portion: &u32| {
@@ -37,10 +38,10 @@ impl EntryApplier<'_> {
         let portions: Vec<u32> = candidates.filter(is_uncounted).collect();
         let totals = portions.iter().map(|it| 1 + records.portion(*it).keys().len());
         if !self.has_capacity_for(totals.sum()) || !portions.iter().all(|it| self.recall(*it)) {
-            return Some(self.full_answer());
+            return Err(Refusal::Full);
         }
         self.ledger.products.get_mut(slot).has_forgotten_buyers = false;
-        None
+        Ok(())
     }
 
     /// Returns `false`, and changes nothing, if the units are too many to count.

@@ -15,11 +15,12 @@
 
 use sluice_protocol::basket::REASON_CHANGED;
 use sluice_protocol::limits::{RECORDS_MAX, RETENTION_MS_MAX};
-use sluice_protocol::{Answer, RefusedField, ReservationId, ReservationState};
+use sluice_protocol::{RefusedField, ReservationId, ReservationState};
 
 use crate::Ledger;
 use crate::command::ArchivedRaiseLimitsCommand;
 use crate::entry_applier::EntryApplier;
+use crate::outcome::{Decision, Outcome, Refusal};
 use crate::records::list::RecordList;
 use crate::records::row::OutcomeRecord;
 use crate::records::table::ListHeads;
@@ -87,7 +88,7 @@ impl EntryApplier<'_> {
         self.effects.on_known_id(ReservationId(refusal.id), true);
     }
 
-    pub(crate) fn raise_limits(&mut self, command: &ArchivedRaiseLimitsCommand) -> Answer {
+    pub(crate) fn raise_limits(&mut self, command: &ArchivedRaiseLimitsCommand) -> Decision {
         let current = self.ledger.settings;
         let records_max = command.records_max.to_native();
         let retention_ms = command.retention_ms.to_native();
@@ -96,13 +97,13 @@ impl EntryApplier<'_> {
             (RefusedField::RetentionMs, retention_ms, current.retention_ms, RETENTION_MS_MAX),
         ] {
             if value != 0 && !(low..=high).contains(&value) {
-                return Answer::invalid(self.at, field, value, low, high);
+                return Err(Refusal::out_of_range(field, value, low, high));
             }
         }
         let records_max = current.records_max.max(records_max as u32);
         let retention_ms = current.retention_ms.max(retention_ms);
         self.ledger.settings = LedgerSettings { records_max, retention_ms };
-        Answer::limits(self.at, self.ledger.records.len(), records_max, retention_ms)
+        Ok(Outcome::LimitsRaised { records: self.ledger.records.len(), records_max, retention_ms })
     }
 
     /// Folds the confirmed portion in this slot at once. Counts rely on the order of the folding,

@@ -4,12 +4,13 @@
 
 use sluice_protocol::limits::SALE_USER_LIMIT_MAX;
 use sluice_protocol::sale::SaleName;
-use sluice_protocol::{Answer, InvalidCause, UserId};
+use sluice_protocol::{InvalidCause, UserId};
 
 use crate::Ledger;
 use crate::buyers::sale_sums::sum_key;
 use crate::catalogue::sales::LedgerSale;
 use crate::entry_applier::EntryApplier;
+use crate::outcome::{Decision, Refusal};
 use crate::records::row::OutcomeRecord;
 
 impl Ledger {
@@ -153,18 +154,16 @@ impl EntryApplier<'_> {
         }
     }
 
-    pub(crate) fn set_sale_limit(&mut self, mut sale: LedgerSale, limit: u32) -> Answer {
+    pub(crate) fn set_sale_limit(&mut self, mut sale: LedgerSale, limit: u32) -> Decision {
         let id = sale.id;
         let slots: Vec<u32> = self.ledger.sales.products(id).values().copied().collect();
         if limit > SALE_USER_LIMIT_MAX {
-            return InvalidCause::SaleUserLimit.answer(self.at, limit.into());
+            return Err(Refusal::invalid(InvalidCause::SaleUserLimit, limit.into()));
         }
-        if let Some(answer) = slots.iter().find_map(|slot| self.recall_buyers(*slot, limit)) {
-            return answer;
-        }
+        slots.iter().try_for_each(|slot| self.recall_buyers(*slot, limit))?;
         sale.set_per_user_limit(limit);
-        let answer = self.store_sale(sale);
+        let decision = self.store_sale(sale);
         slots.into_iter().for_each(|slot| self.ledger.assign_sale(slot, id));
-        answer
+        Ok(decision)
     }
 }

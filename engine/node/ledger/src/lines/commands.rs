@@ -12,7 +12,7 @@ use sluice_protocol::line::{
 use sluice_protocol::sale::{SaleName, SaleSettings};
 use sluice_protocol::staff::VisitStep;
 use sluice_protocol::ticket::{SECRET_LEN, TicketFault};
-use sluice_protocol::{Answer, RefusedField, ReservationId, Status};
+use sluice_protocol::{RefusedField, ReservationId};
 
 use super::line::{LedgerLine, first_out_of_range};
 use crate::LedgerSale;
@@ -22,73 +22,68 @@ use crate::effect::{LedgerChange, LineVisit};
 use crate::entry_applier::{EntryApplier, TextSource};
 use crate::fault::mutant;
 use crate::formats::Rules;
-use crate::settings::SWEEP_RETRY_MS;
+use crate::outcome::{Decision, Outcome, Refusal, check_ranges, ensure};
 
 impl EntryApplier<'_> {
-    pub(crate) fn apply_line_command(&mut self, command: &LineCommand) -> Answer {
-        let Some(sale) = self.ledger.sales.by_name(command.name()) else {
-            return Answer::status_only(self.at, Status::UnknownSale);
-        };
+    pub(crate) fn apply_line_command(&mut self, command: &LineCommand) -> Decision {
+        let sale = self.ledger.sales.by_name(command.name()).ok_or(Refusal::UnknownSale)?;
         let sale = LedgerSale::clone(sale);
         let is_drop = self.ledger.drops.has(sale.id);
         match command {
             LineCommand::Put(item) => {
-                let answer = match is_drop {
+                let decision = match is_drop {
                     true => self.put_drop_room(sale.id, item),
                     false => self.put_line(sale.clone(), item),
                 };
-                self.with_room_on(&sale, answer)
+                self.with_room_on(&sale, decision)
             }
             LineCommand::Remove(_) if is_drop => self.remove_drop_room(sale.id),
             LineCommand::Remove(_) => {
                 self.ledger.lines.remove(sale.id);
-                self.store_sale(LedgerSale { line_key: None, ..sale })
+                Ok(self.store_sale(LedgerSale { line_key: None, ..sale }))
             }
             LineCommand::BeaconValue(item) => self.put_beacon_value(&sale, item),
             LineCommand::Outage(item) => self.report_outage(sale.id, item),
         }
     }
 
-    fn put_line(&mut self, sale: LedgerSale, item: &PutLineItem) -> Answer {
+    fn put_line(&mut self, sale: LedgerSale, item: &PutLineItem) -> Decision {
         let sale_id = sale.id;
         let now_ms = self.at.time_ms;
         let line = self.ledger.lines.lines.get(&sale_id);
         let old = line.map_or_else(LineSettings::default, LedgerLine::settings);
         let new = item.change().settings(&old);
-        if let Some((field, value, low, high)) = first_out_of_range(&new) {
-            return Answer::invalid(self.at, field, value, low, high);
-        }
+        check_ranges(first_out_of_range(&new))?;
         if new.announcement != old.announcement {
             let until_ms = new.announcement.early_until_ms;
             if let Some(line) = line.filter(|line| line.state.listed_ms.is_some()) {
-                return Answer::wrong_phase(self.at, line.phase());
+                return Err(Refusal::WrongLinePhase { phase: line.phase() });
             }
             if (1..=now_ms).contains(&until_ms) {
                 let low = now_ms.saturating_add(1);
-                return Answer::invalid(
-                    self.at,
+                return Err(Refusal::out_of_range(
                     RefusedField::EarlyUntilMs,
                     until_ms,
                     low,
                     u64::MAX,
-                );
+                ));
             }
         }
         let is_new = line.is_none();
-        if is_new && let Err(answer) = self.create_line(sale, item) {
-            return answer;
+        if is_new {
+            self.create_line(sale, item)?;
         }
         self.ledger.change_line(sale_id, |line, ledger| {
             line.set_settings(new);
             line.step(ledger);
         });
-        Answer::done_without_event(self.at, is_new || new != old)
+        Ok(Outcome::Stored { has_changed: is_new || new != old })
     }
 
-    fn create_line(&mut self, mut sale: LedgerSale, item: &PutLineItem) -> Result<(), Answer> {
+    fn create_line(&mut self, mut sale: LedgerSale, item: &PutLineItem) -> Result<(), Refusal> {
         let keys = [item.signing_key.0, item.ordering_key.0];
         if keys[0] == keys[1] || keys.contains(&[0; SECRET_LEN]) {
-            return Err(Answer::invalid(self.at, RefusedField::KeySecret, 0, 1, u64::MAX));
+            return Err(Refusal::missing(RefusedField::KeySecret));
         }
         // Lines and sales take their ids from the same counter.
         self.ledger.sales.last_id += 1;
@@ -107,45 +102,41 @@ impl EntryApplier<'_> {
     }
 
     /// In a drop, the value is for the first draw that is still to come.
-    fn put_beacon_value(&mut self, sale: &LedgerSale, item: &BeaconValueItem) -> Answer {
+    fn put_beacon_value(&mut self, sale: &LedgerSale, item: &BeaconValueItem) -> Decision {
         let lines =
             || sale.line_keys().filter_map(|key| self.ledger.lines.find(sale.id, key.line_id));
         let is_meant = |line: &&LedgerLine| {
             !line.state.is_drawn || line.state.beacon_value == Some(item.value.0)
         };
-        let Some(line) = lines().find(is_meant).or_else(|| lines().next()) else {
-            return Answer::status_only(self.at, Status::UnknownLine);
-        };
+        let line = lines().find(is_meant).or_else(|| lines().next()).ok_or(Refusal::UnknownLine)?;
         if line.settings().announcement.beacon.is_none() {
-            return Answer::invalid(
-                self.at,
+            return Err(Refusal::out_of_range(
                 RefusedField::BeaconSource,
                 0,
                 1,
                 SALE_NAME_MAX as u64,
-            );
+            ));
         }
         if line.state.beacon_value == Some(item.value.0) {
-            return Answer::done_without_event(self.at, false);
+            return Ok(Outcome::Stored { has_changed: false });
         }
         if line.state.listed_ms.is_none() || line.state.is_drawn {
-            return Answer::wrong_phase(self.at, line.phase());
+            return Err(Refusal::WrongLinePhase { phase: line.phase() });
         }
         let line_id = line.state.id;
         self.ledger.lines.find_mut(sale.id, line_id).state.beacon_value = Some(item.value.0);
         self.ledger.lines.changed.insert(sale.id);
-        Answer::done_without_event(self.at, true)
+        Ok(Outcome::Stored { has_changed: true })
     }
 
-    pub(crate) fn join_line(&mut self, item: &JoinLineItem) -> Answer {
-        let at = self.at;
+    pub(crate) fn join_line(&mut self, item: &JoinLineItem) -> Decision {
         let user = item.user();
         let (sale, key) = match self.find_line_for(item.name, user.0) {
             Ok(found) => found,
-            Err(answer) => return self.report_answer(item.name, user.0, answer),
+            Err(refusal) => return self.report_answer(item.name, user.0, Err(refusal)),
         };
         let Some(slot) = self.ledger.sales.index(sale).slots().next() else {
-            return Answer::closed(at, 0);
+            return Err(Refusal::Closed { closes_ms: 0 });
         };
         if self.ledger.drops.has(sale) {
             return self.join_draws(sale, item, slot);
@@ -154,7 +145,7 @@ impl EntryApplier<'_> {
     }
 
     /// Like [`Self::join_line`], with a proof that is worth one turn.
-    pub(crate) fn join_line_once(&mut self, once: &JoinOnceItem) -> Answer {
+    pub(crate) fn join_line_once(&mut self, once: &JoinOnceItem) -> Decision {
         let item = &once.join;
         let user = item.user().0;
         let has_had_turn = self.ledger.sales.by_name(item.name).is_some_and(|sale| {
@@ -165,9 +156,7 @@ impl EntryApplier<'_> {
                     || it.room.turns.served_at_ms(user) >= Some(once.since_ms())
             })
         });
-        if has_had_turn {
-            return Answer::status_only(self.at, Status::PlacePassed);
-        }
+        ensure(!has_had_turn, Refusal::PlacePassed)?;
         self.join_line(item)
     }
 
@@ -177,8 +166,7 @@ impl EntryApplier<'_> {
         (sale, line_id): (u64, u64),
         item: &JoinLineItem,
         slot: u32,
-    ) -> Answer {
-        let at = self.at;
+    ) -> Decision {
         let user = item.user();
         let keys = self.ledger.sales.get(sale).expect("the sale was found").line_keys();
         let key = keys.copied().find(|key| key.line_id == line_id).expect("each line has a key");
@@ -187,8 +175,7 @@ impl EntryApplier<'_> {
         let line = self.ledger.lines.find_mut(sale, line_id);
         let is_new_tier = line.state.tiers.iter().all(|cursor| cursor.tier != item.tier);
         if is_new_tier && line.state.tiers.len() == LINE_TIERS_MAX && !keeps_places {
-            let high = LINE_TIERS_MAX as u64;
-            return Answer::invalid(at, RefusedField::LineTiers, high + 1, 0, high);
+            return Err(Refusal::too_many(RefusedField::LineTiers, LINE_TIERS_MAX));
         }
         let is_late = line.state.listed_ms.is_some();
         let index = line.add_tier(item.tier, if is_late { line.end() } else { 0 });
@@ -206,7 +193,7 @@ impl EntryApplier<'_> {
             }
             let visit = self.visit(sale, line_id, VisitStep::JoinedLate);
             self.effects.on_visit(user, LineVisit { number, tier: item.tier, ..visit });
-            return Answer::joined_line(at, key.line_id, number, true);
+            return Ok(Outcome::JoinedLine { line_id: key.line_id, number, is_late: true });
         }
         line.state.tiers[index].early_joins += 1;
         line.state.early_list.push(user, self.ledger.sequence + 1, &key.secret.0);
@@ -215,24 +202,19 @@ impl EntryApplier<'_> {
         self.emit(change, slot, (user, 0, ReservationId(0)), TextSource::Command);
         let visit = self.visit(sale, line_id, VisitStep::JoinedEarly);
         self.effects.on_visit(user, LineVisit { number: user.0, tier: item.tier, ..visit });
-        Answer::joined_line(at, key.line_id, number, false)
+        Ok(Outcome::JoinedLine { line_id: key.line_id, number, is_late: false })
     }
 
     /// Moves a ticket with its units and its end. A user who has a ticket keeps that one, so a
     /// repetition changes nothing. The limits of the user are checked by the reserve.
-    pub(crate) fn bind_ticket(&mut self, command: &BindCommand) -> Answer {
+    pub(crate) fn bind_ticket(&mut self, command: &BindCommand) -> Decision {
         let BindCommand { name, line_id, owner, user } = *command;
         let has_ticket = self.ledger.sales.by_name(name).is_some_and(|sale| {
             [owner, user].iter().any(|it| self.ledger.lines.ticket_tier(sale.id, *it).is_some())
         });
-        let (sale, key) = match self.find_line(name, user, has_ticket) {
-            Ok(found) => found,
-            Err(answer) => return answer,
-        };
+        let (sale, key) = self.find_line(name, user, has_ticket)?;
         // The net thread has not checked the ticket against this line, because the line is new.
-        if line_id != key.line_id {
-            return Answer::busy(SWEEP_RETRY_MS);
-        }
+        ensure(line_id == key.line_id, Refusal::StaleLine)?;
         let admissions = &self.ledger.lines.lines[&sale].admissions;
         if admissions.ticket(user).is_none() && admissions.ticket(owner).is_some() {
             self.ledger.change_line(sale, |line, _| {
@@ -244,27 +226,26 @@ impl EntryApplier<'_> {
         }
         let line = &self.ledger.lines.lines[&sale];
         let Some(ticket) = line.admissions.ticket(user) else {
-            return Answer::bad_ticket(self.at, TicketFault::NotAdmitted);
+            return Err(Refusal::BadTicket { fault: TicketFault::NotAdmitted });
         };
         let latest_ms = line.to_ledger_ms(ticket.expires_ms);
-        let admitted = Answer::admitted(self.at, line_id, ticket.tier, ticket.units, latest_ms);
-        self.report_answer(name, user, admitted)
+        let admitted =
+            Outcome::Admitted { line_id, tier: ticket.tier, units: ticket.units, latest_ms };
+        self.report_answer(name, user, Ok(admitted))
     }
 
     /// Ends what the line keeps for one place. So a late copy cannot end the ticket of a newer one.
-    pub(crate) fn leave_line(&mut self, claim: &ClaimCommand) -> Answer {
+    pub(crate) fn leave_line(&mut self, claim: &ClaimCommand) -> Decision {
         let sale = self.ledger.sales.by_name(claim.name);
         let Some(line) = sale.and_then(|sale| self.ledger.lines.lines.get(&sale.id)) else {
-            return Answer::status_only(self.at, Status::UnknownLine);
+            return Err(Refusal::UnknownLine);
         };
         if self.ledger.lines.is_later(line.state.sale, claim.line_id) {
-            return Answer::done_without_event(self.at, false);
+            return Ok(Outcome::Stored { has_changed: false });
         }
-        if let Err(answer) = self.check_line_id(claim, line.state.id) {
-            return answer;
-        }
+        self.check_line_id(claim, line.state.id)?;
         if claim.position == ClaimCommand::BEFORE_DRAW && line.state.is_drawn {
-            return Answer::busy(SWEEP_RETRY_MS);
+            return Err(Refusal::StaleLine);
         }
         let ClaimCommand { user, tier, position, .. } = *claim;
         let sale = line.state.sale;
@@ -283,16 +264,14 @@ impl EntryApplier<'_> {
             self.ledger.change_line(sale, |line, _| line.withdraw(claim.user));
             self.report_step(sale, user, VisitStep::Left, 0);
         }
-        Answer::done_without_event(self.at, has_changed)
+        Ok(Outcome::Stored { has_changed })
     }
 
-    pub(super) fn check_line_id(&self, claim: &ClaimCommand, line_id: u64) -> Result<(), Answer> {
+    pub(super) fn check_line_id(&self, claim: &ClaimCommand, line_id: u64) -> Result<(), Refusal> {
         // The net thread has not checked the place against this line, because the line is new.
-        if claim.line_id != line_id {
-            return Err(Answer::busy(SWEEP_RETRY_MS));
-        }
+        ensure(claim.line_id == line_id, Refusal::StaleLine)?;
         if claim.position == ClaimCommand::OTHER_LINE {
-            return Err(Answer::bad_ticket(self.at, TicketFault::UnknownKey));
+            return Err(Refusal::BadTicket { fault: TicketFault::UnknownKey });
         }
         Ok(())
     }
@@ -302,7 +281,7 @@ impl EntryApplier<'_> {
         &self,
         name: SaleName,
         user: u64,
-    ) -> Result<(u64, LineKey), Answer> {
+    ) -> Result<(u64, LineKey), Refusal> {
         self.find_line(name, user, false)
     }
 
@@ -312,17 +291,17 @@ impl EntryApplier<'_> {
         name: SaleName,
         user: u64,
         has_ticket: bool,
-    ) -> Result<(u64, LineKey), Answer> {
+    ) -> Result<(u64, LineKey), Refusal> {
         let sale = self.ledger.sales.by_name(name).filter(|sale| has_ticket || !sale.is_room_off());
         let Some((sale, key)) = sale.and_then(|sale| Some((sale, sale.line_key?))) else {
-            return Err(Answer::status_only(self.at, Status::UnknownLine));
+            return Err(Refusal::UnknownLine);
         };
         if let Some(banned) = self.ledger.ban_answer(user) {
             return Err(banned);
         }
         let settings = sale.settings();
         if settings.schedule().has_closed(self.at.time_ms) {
-            return Err(Answer::closed(self.at, settings.closes_ms));
+            return Err(Refusal::Closed { closes_ms: settings.closes_ms });
         }
         Ok((sale.id, key))
     }

@@ -6,21 +6,19 @@
 
 use std::collections::{BTreeMap, BTreeSet};
 
-use sluice_protocol::Answer;
-
 use super::line::LedgerLine;
 use crate::Ledger;
 use crate::entry_applier::EntryApplier;
 use crate::fault::mutant;
 use crate::lifetime::expiry::ExpireOutcome;
+use crate::outcome::Refusal;
 use crate::records::row::OutcomeRecord;
-use crate::settings::SWEEP_RETRY_MS;
 
 impl EntryApplier<'_> {
     /// Checks that no line needs the free units that the expired holds of one order would take
     /// again. Before it refuses, it expires the due holds of their products, because these units
     /// may be enough for all.
-    pub(crate) fn ensure_unpromised(&mut self, holds: &[OutcomeRecord]) -> Result<(), Answer> {
+    pub(crate) fn ensure_unpromised(&mut self, holds: &[OutcomeRecord]) -> Result<(), Refusal> {
         mutant!(LateConfirmTakesPromisedUnits => return Ok(()));
         if !self.ledger.rules.protects_buyers || !self.ledger.breaks_promise(holds) {
             return Ok(());
@@ -28,11 +26,11 @@ impl EntryApplier<'_> {
         for hold in holds {
             let outcome = self.sweep_until(hold.product, |_| false);
             if matches!(outcome, Err(ExpireOutcome::SweepLimitReached)) {
-                return Err(Answer::busy(SWEEP_RETRY_MS));
+                return Err(Refusal::EntryExhausted);
             }
         }
         if self.ledger.breaks_promise(holds) {
-            Err(Answer::expired(self.at, holds[0].sequence))
+            Err(Refusal::HoldExpired { sequence: holds[0].sequence })
         } else {
             Ok(())
         }
@@ -51,7 +49,7 @@ impl Ledger {
         sale: u64,
         (holder, ordered): (u64, u32),
         parts: impl Iterator<Item = ((u32, u8), u64)>,
-    ) -> Result<(), Answer> {
+    ) -> Result<(), Refusal> {
         let line = self.lines.lines.get(&sale).filter(|_| self.is_room_off(sale));
         let Some(line) = line.filter(|line| self.keeps_promises(line)) else { return Ok(()) };
         let mut taken = TakenUnits::new();
@@ -63,7 +61,7 @@ impl Ledger {
         }
         let has_ticket = line.admissions.ticket(holder).is_some_and(|it| ordered <= it.units);
         if self.needs_units(line, &taken, has_ticket.then_some(holder)) {
-            return Err(Answer::queueing());
+            return Err(Refusal::AdmittedBuyersFirst);
         }
         Ok(())
     }

@@ -4,11 +4,11 @@
 //! therefore remembers the giver, and refuses all places that this user had at the move.
 
 use rkyv::rancor;
+use sluice_protocol::UserId;
 use sluice_protocol::limits::LINE_TICKETS_MAX;
 use sluice_protocol::line::order::EARLY_END;
 use sluice_protocol::staff::VisitStep;
 use sluice_protocol::ticket::TicketFault;
-use sluice_protocol::{Answer, UserId};
 
 use super::givers::{MovedPlace, PlaceGivers};
 use super::line::LedgerLine;
@@ -16,12 +16,13 @@ use super::wishes::LineWish;
 use crate::command::{ClaimCommand, MovePlaceCommand};
 use crate::effect::LineVisit;
 use crate::entry_applier::EntryApplier;
+use crate::outcome::{Decision, Outcome, Refusal, ensure};
 use crate::tables::image_parts::{ArchivedRowSection, ImageError, check_section_position};
 use crate::{Ledger, LedgerSale};
 
 impl EntryApplier<'_> {
     /// The command has the position of a late place, and 0 for an early one.
-    pub(crate) fn move_place(&mut self, command: &MovePlaceCommand) -> Result<Answer, Answer> {
+    pub(crate) fn move_place(&mut self, command: &MovePlaceCommand) -> Decision {
         let done = self.change_holder(command)?;
         let tier = command.place.claims().tier;
         if self.ledger.rules.forgives_absences && tier != command.claim.tier {
@@ -31,15 +32,15 @@ impl EntryApplier<'_> {
         Ok(done)
     }
 
-    fn change_holder(&mut self, command: &MovePlaceCommand) -> Result<Answer, Answer> {
+    fn change_holder(&mut self, command: &MovePlaceCommand) -> Decision {
         let claim = command.claim;
         let giver = claim.user;
         let receiver = command.place.holder().0;
         let (sale, key) = self.find_line_for(claim.name, receiver)?;
         let is_later = self.ledger.lines.is_later(sale, claim.line_id);
         self.check_line_id(&claim, if is_later { claim.line_id } else { key.line_id })?;
-        let done = Answer::joined_line(self.at, claim.line_id, 0, false);
-        let wrong_user = Answer::bad_ticket(self.at, TicketFault::WrongUser);
+        let done = Outcome::JoinedLine { line_id: claim.line_id, number: 0, is_late: false };
+        let wrong_user = Refusal::BadTicket { fault: TicketFault::WrongUser };
         let line = self.ledger.lines.find(sale, claim.line_id).expect("the line was checked");
         if line.is_void(&ClaimCommand { user: receiver, ..claim }) {
             return Err(wrong_user);
@@ -57,14 +58,10 @@ impl EntryApplier<'_> {
         }
         let wanted = ClaimCommand { user: receiver, ..claim };
         // The limits that apply now can be those of a trial.
-        if !is_later
-            && let Err((limit, units)) = self.ledger.check_limits_of_newcomer(line, &wanted)
-        {
-            return Err(Answer::limit_reached(self.at, limit, units));
+        if !is_later {
+            self.ledger.check_limits_of_newcomer(line, &wanted)?;
         }
-        if line.moved.len() >= LINE_TICKETS_MAX {
-            return Err(self.full_answer());
-        }
+        ensure(line.moved.len() < LINE_TICKETS_MAX, Refusal::Full)?;
         if line.admissions.ticket(giver).is_some() {
             self.announce_ticket_move(sale, giver, receiver);
         }

@@ -7,46 +7,45 @@ use sluice_protocol::drops::{DropNotice, EditKind, SteerAction};
 use sluice_protocol::limits::{LINE_ABSENCE_MS_MAX, OUTAGE_LEASE_MS_MAX};
 use sluice_protocol::line::{LinePhase, LineReply, OutageItem, RoomStatus, Standstill};
 use sluice_protocol::sale::SaleSettings;
-use sluice_protocol::{Answer, InvalidCause, Status};
+use sluice_protocol::{Answer, InvalidCause};
 
 use super::line::LedgerLine;
 use crate::entry_applier::EntryApplier;
 use crate::fault::mutant;
 use crate::formats::Formats;
+use crate::outcome::{Decision, Outcome, Refusal};
 use crate::settings::LINE_REACTION_MS;
 use crate::{Ledger, LedgerSale};
 
 impl EntryApplier<'_> {
-    pub(super) fn report_outage(&mut self, sale: u64, item: &OutageItem) -> Answer {
+    pub(super) fn report_outage(&mut self, sale: u64, item: &OutageItem) -> Decision {
         let now_ms = self.at.time_ms;
-        let Some(line) = self.ledger.lines.lines.get_mut(&sale) else {
-            return Answer::status_only(self.at, Status::UnknownLine);
-        };
+        let line = self.ledger.lines.lines.get_mut(&sale).ok_or(Refusal::UnknownLine)?;
         if item.lease_ms() > OUTAGE_LEASE_MS_MAX {
-            return InvalidCause::OutageLease.answer(self.at, item.lease_ms().into());
+            return Err(Refusal::invalid(InvalidCause::OutageLease, item.lease_ms().into()));
         }
         let has_changed = (now_ms < line.room.outage_until_ms) != (item.lease_ms() > 0);
         line.room.outage_until_ms = now_ms.saturating_add(item.lease_ms().into());
         if has_changed {
             self.ledger.step_line_of(sale);
         }
-        Answer::done_without_event(self.at, has_changed)
+        Ok(Outcome::Stored { has_changed })
     }
 
     /// Switches the room on after a command that asks for a line or for tickets, and has succeeded.
-    pub(crate) fn with_room_on(&mut self, sale: &LedgerSale, answer: Answer) -> Answer {
+    pub(crate) fn with_room_on(&mut self, sale: &LedgerSale, decision: Decision) -> Decision {
         // A change of a drop's terms can have removed the drop, and its sale with it.
         let is_forgotten = self.ledger.sales.get(sale.id).is_none();
         mutant!(ForgottenDropUsed => let is_forgotten = false);
         if is_forgotten {
-            return answer;
+            return decision;
         }
-        if answer.status() != Some(Status::Done) || !self.ledger.switch_room(sale.id, true) {
-            return answer;
+        if decision.is_err() || !self.ledger.switch_room(sale.id, true) {
+            return decision;
         }
         self.ledger.record_edit(sale.id, "", EditKind::Steering(SteerAction::RoomOn));
         self.announce_notice(sale.name, &DropNotice::Steering(SteerAction::RoomOn));
-        Answer::done_without_event(self.at, true)
+        Ok(Outcome::Stored { has_changed: true })
     }
 }
 

@@ -18,6 +18,7 @@ use crate::Ledger;
 use crate::catalogue::product::LedgerProduct;
 use crate::command::ClaimCommand;
 use crate::formats::Rules;
+use crate::outcome::Refusal;
 
 /// A claim reads up to this many products. In a larger sale, it relies on the last step.
 const CLAIM_PRODUCTS_MAX: usize = 16;
@@ -189,7 +190,7 @@ impl Ledger {
         &self,
         line: &LedgerLine,
         claim: &ClaimCommand,
-    ) -> Result<u32, (u32, u64)> {
+    ) -> Result<u32, Refusal> {
         let sale = line.state.sale;
         let settings = self.settings_of_sale(line.state.sale);
         if let Some(survey) = line.survey() {
@@ -210,10 +211,11 @@ impl Ledger {
         &self,
         line: &LedgerLine,
         claim: &ClaimCommand,
-    ) -> Result<(), (u32, u64)> {
+    ) -> Result<(), Refusal> {
         let sale = line.state.sale;
         if self.is_at_limit(sale, claim.user) {
-            return Err((self.sale_limit(sale), self.sale_units(sale, claim.user)));
+            let units = self.sale_units(sale, claim.user);
+            return Err(Refusal::limit_reached(self.sale_limit(sale), units));
         }
         if line.survey().is_none() {
             self.units_for_user(line, claim)?;
@@ -276,7 +278,7 @@ impl Ledger {
         products: impl Iterator<Item = &'a LedgerProduct>,
         settings: SaleSettings,
         &ClaimCommand { user, tier, quantity, .. }: &ClaimCommand,
-    ) -> Result<u32, (u32, u64)> {
+    ) -> Result<u32, Refusal> {
         let mut most = 0;
         let mut reached_limit = None;
         for product in products {
@@ -292,7 +294,7 @@ impl Ledger {
             reached_limit = tightest.map(|it| (it.limit, it.used));
         }
         match (most, reached_limit) {
-            (0, Some(reached_limit)) => Err(reached_limit),
+            (0, Some((limit, units))) => Err(Refusal::limit_reached(limit, units)),
             (0, None) => Ok(quantity),
             _ => Ok(most as u32),
         }

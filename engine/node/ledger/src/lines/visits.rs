@@ -5,16 +5,17 @@
 
 use std::collections::BTreeSet;
 
+use sluice_protocol::UserId;
 use sluice_protocol::line::LinePhase;
 use sluice_protocol::line::order::late_position;
 use sluice_protocol::sale::SaleName;
 use sluice_protocol::staff::{USER_VISITS_MAX, VisitReply, VisitStep};
-use sluice_protocol::{Answer, Status, UserId};
 
 use super::line::LedgerLine;
 use crate::Ledger;
 use crate::effect::LineVisit;
 use crate::entry_applier::EntryApplier;
+use crate::outcome::{Decision, Outcome, Refusal};
 
 impl EntryApplier<'_> {
     pub(super) fn visit(&self, sale: u64, line_id: u64, step: VisitStep) -> LineVisit {
@@ -30,18 +31,24 @@ impl EntryApplier<'_> {
     }
 
     /// Reports and returns the answer to a claim, or the refusal of a join.
-    pub(super) fn report_answer(&mut self, name: SaleName, user: u64, answer: Answer) -> Answer {
-        let (step, number) = match answer.status() {
-            Some(Status::Done) => (VisitStep::GotTicket, answer.numbers()[0]),
-            Some(Status::PlacePassed | Status::Banned | Status::LimitReached | Status::Closed) => {
-                (VisitStep::TurnedAway, answer.status_byte().into())
+    pub(super) fn report_answer(
+        &mut self,
+        name: SaleName,
+        user: u64,
+        decision: Decision,
+    ) -> Decision {
+        use Refusal::{Banned, Closed, LimitReached, PlacePassed};
+        let (step, number) = match decision {
+            Ok(Outcome::Admitted { latest_ms, .. }) => (VisitStep::GotTicket, latest_ms),
+            Err(refusal @ (PlacePassed | Banned { .. } | LimitReached { .. } | Closed { .. })) => {
+                (VisitStep::TurnedAway, refusal.stored_status() as u64)
             }
-            _ => return answer,
+            _ => return decision,
         };
         if let Some(sale) = self.ledger.sales.by_name(name).map(|sale| sale.id) {
             self.report_step(sale, user, step, number);
         }
-        answer
+        decision
     }
 
     pub(crate) fn report_used_ticket(&mut self, sale: u64, user: u64) {

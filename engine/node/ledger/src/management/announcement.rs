@@ -10,23 +10,24 @@ use std::sync::Arc;
 use sluice_protocol::definition::{Definition, ProductDefinition, SaleDefinition};
 use sluice_protocol::key_limit::KeyLimitItem;
 use sluice_protocol::text::TextFields;
-use sluice_protocol::{Answer, ReservationId, Texts, UserId};
+use sluice_protocol::{ReservationId, Texts, UserId};
 
 use crate::Ledger;
 use crate::catalogue::product::LedgerProduct;
 use crate::catalogue::sales::LedgerSale;
 use crate::effect::LedgerChange;
 use crate::entry_applier::{EntryApplier, TextSource};
+use crate::outcome::{Decision, Outcome};
 
 /// The most events that the bans of one entry cause. A long list of bans must not delay the orders
 /// that follow it in the stream.
 const BAN_EVENTS_PER_ENTRY_MAX: u32 = 100;
 
 impl EntryApplier<'_> {
-    pub(crate) fn record_catalogue(&mut self) -> Answer {
+    pub(crate) fn record_catalogue(&mut self) -> Decision {
         let was_recorded = std::mem::replace(&mut self.ledger.restore.catalogue.is_recorded, true);
         self.ledger.restore.records_admissions = self.ledger.lasting_rules().records_admissions;
-        Answer::done_without_event(self.at, !was_recorded)
+        Ok(Outcome::Stored { has_changed: !was_recorded })
     }
 
     pub(crate) fn is_recording(&self) -> bool {

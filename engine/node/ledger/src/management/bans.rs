@@ -4,11 +4,12 @@
 
 use sluice_protocol::ban::{AddBanItem, BanTerms, UserIdItem};
 use sluice_protocol::definition::Definition;
-use sluice_protocol::{Answer, RefusedField, Texts, UserId};
+use sluice_protocol::{RefusedField, Texts, UserId};
 
 use crate::Ledger;
 use crate::buyers::bans::{BanRow, BanSweep};
 use crate::entry_applier::EntryApplier;
+use crate::outcome::{Decision, Outcome, Refusal};
 use crate::settings::{BAN_SWEEP_ROWS_PER_ENTRY, FORGOTTEN_PER_ENTRY_MAX};
 
 /// If at most this many products have holds, a new ban first checks whether its user has units of
@@ -17,36 +18,34 @@ const PRODUCTS_CHECKED_MAX: usize = 64;
 
 impl EntryApplier<'_> {
     /// The ban of a key of another secret would stop nobody.
-    pub(crate) fn request_ban(&mut self, item: &AddBanItem) -> Answer {
+    pub(crate) fn request_ban(&mut self, item: &AddBanItem) -> Decision {
         if self.ledger.rules.bans_check_secret
             && let Ok(Ok(key)) = str::from_utf8(self.texts.user).map(str::parse)
-            && let Err(refusal) = self.ledger.check_secret(&[key])
         {
-            return refusal;
+            self.ledger.check_secret(&[key])?;
         }
         self.add_ban(item)
     }
 
-    pub(crate) fn add_ban(&mut self, item: &AddBanItem) -> Answer {
+    pub(crate) fn add_ban(&mut self, item: &AddBanItem) -> Decision {
         let user = item.user();
         let terms = item.terms();
         let now_ms = self.at.time_ms;
         if !terms.is_in_force(now_ms) {
             let low = now_ms.saturating_add(1);
-            return Answer::invalid(
-                self.at,
+            return Err(Refusal::out_of_range(
                 RefusedField::BanUntilMs,
                 terms.until_ms,
                 low,
                 u64::MAX,
-            );
+            ));
         }
         if self.ledger.ban(user).is_some_and(|ban| ban.terms == terms) {
-            return Answer::done_without_event(self.at, false);
+            return Ok(Outcome::Stored { has_changed: false });
         }
         let bans = &mut self.ledger.bans;
         if bans.find(user.0).is_none() && bans.rows.len() >= self.ledger.settings.records_max {
-            return self.full_answer();
+            return Err(Refusal::Full);
         }
         // A ban that is changed by its number keeps its name.
         let earlier = match bans.find(user.0) {
@@ -61,17 +60,17 @@ impl EntryApplier<'_> {
         self.effects.on_ban_change(user);
         self.request_sweep(user, terms);
         self.announce_ban(&Definition::Ban(item, self.texts.user));
-        Answer::done_without_event(self.at, true)
+        Ok(Outcome::Stored { has_changed: true })
     }
 
-    pub(crate) fn remove_ban(&mut self, user: UserId) -> Answer {
+    pub(crate) fn remove_ban(&mut self, user: UserId) -> Outcome {
         let was_banned = self.ledger.ban(user).is_some();
         self.ledger.bans.remove(user.0);
         self.effects.on_ban_change(user);
         if was_banned {
             self.announce_ban(&Definition::NoBan(UserIdItem::new(user)));
         }
-        Answer::done_without_event(self.at, was_banned)
+        Outcome::Stored { has_changed: was_banned }
     }
 
     /// Deletes bans that have ended, and continues the ban sweep.

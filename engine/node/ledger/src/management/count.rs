@@ -15,14 +15,13 @@ use std::collections::VecDeque;
 use sluice_protocol::basket::ReturnedUnits;
 use sluice_protocol::limits::STOCK_MAX;
 use sluice_protocol::stock::{CountEffect, CountItem};
-use sluice_protocol::{
-    Answer, ProductId, RefusedField, ReservationId, ReservationState, Status, UserId,
-};
+use sluice_protocol::{ProductId, RefusedField, ReservationId, ReservationState, UserId};
 
 use crate::Ledger;
 use crate::effect::LedgerChange;
 use crate::entry_applier::{EntryApplier, TextSource};
 use crate::fault::mutant;
+use crate::outcome::{Decision, Outcome, Refusal, check_range, ensure};
 use crate::records::row::{IdPayload, IdUse, OutcomeRecord};
 use crate::settings::COUNT_LEAD_MS_MAX;
 use crate::tables::chunked_table::NO_ROW;
@@ -127,38 +126,34 @@ impl Ledger {
 }
 
 impl EntryApplier<'_> {
-    pub(crate) fn set_count(&mut self, item: &CountItem) -> Answer {
+    pub(crate) fn set_count(&mut self, item: &CountItem) -> Decision {
         if let Some(units) = item.previewed_units() {
-            return self.preview_count(item, units).unwrap_or_else(|refusal| refusal);
+            return self.preview_count(item, units);
         }
         let id = item.id().0;
         let product = item.product().0;
         let taken_ms = item.taken_ms();
         let payload =
             IdPayload { kind: IdUse::Count, id, product, user: taken_ms, quantity: item.units() };
-        let slot = match self.find_for_stock_change(&payload) {
-            Ok(slot) => slot,
-            Err(answer) => return answer,
-        };
+        let slot = self.find_for_stock_change(&payload)?;
         match self.check_count(slot, item.units(), taken_ms) {
-            Ok((moment_ms, effect)) => self
-                .check_new_record(id)
-                .unwrap_or_else(|| self.apply_count(&payload, slot, moment_ms, effect)),
-            Err(sealed) if sealed.status() == Some(Status::Sealed) => self.refuse(&payload, sealed),
-            Err(answer) => answer,
+            Ok((moment_ms, effect)) => {
+                self.check_new_record(id)?;
+                Ok(self.apply_count(&payload, slot, moment_ms, effect))
+            }
+            Err(Refusal::Sealed) => Err(self.refuse(&payload, Refusal::Sealed)),
+            Err(refusal) => Err(refusal),
         }
     }
 
-    fn preview_count(&self, item: &CountItem, units: u32) -> Result<Answer, Answer> {
+    fn preview_count(&self, item: &CountItem, units: u32) -> Decision {
         let slot = self.find_changeable_product(item.product().0)?;
         if self.ledger.products.get(slot).is_unlimited() {
-            return Err(Answer::invalid(self.at, RefusedField::Unlimited, units.into(), 0, 0));
+            return Err(Refusal::out_of_range(RefusedField::Unlimited, units.into(), 0, 0));
         }
         let (_, effect) = self.check_count(slot, units, item.taken_ms())?;
-        if !self.has_capacity() {
-            return Err(self.full_answer());
-        }
-        Ok(Answer::counted(self.at, 0, effect))
+        ensure(self.has_capacity(), Refusal::Full)?;
+        Ok(Outcome::Counted { sequence: 0, effect })
     }
 
     /// Whether a count of this product may name this moment. 0 = now.
@@ -174,14 +169,14 @@ impl EntryApplier<'_> {
         slot: u32,
         units: u32,
         taken_ms: u64,
-    ) -> Result<(u64, CountEffect), Answer> {
+    ) -> Result<(u64, CountEffect), Refusal> {
         let now_ms = self.at.time_ms;
         let earliest_ms = self.ledger.earliest_count_ms(slot);
         let latest_ms = now_ms.saturating_add(COUNT_LEAD_MS_MAX);
         let (moment_ms, unsold) = match taken_ms {
             0 => (now_ms, units.into()),
             _ if !self.is_count_moment(slot, taken_ms) => {
-                return Err(Answer::bad_moment(self.at, earliest_ms, latest_ms));
+                return Err(Refusal::BadMoment { earliest_ms, latest_ms });
             }
             _ => {
                 let moment_ms = taken_ms.min(now_ms);
@@ -191,12 +186,10 @@ impl EntryApplier<'_> {
         let product = self.ledger.products.get(slot);
         let effect = self.ledger.count_effect(slot, unsold, now_ms);
         if product.sealed && effect.change() > 0 {
-            return Err(Answer::status_only(self.at, Status::Sealed));
+            return Err(Refusal::Sealed);
         }
         let stock = unsold + product.sold();
-        if stock > STOCK_MAX {
-            return Err(Answer::invalid(self.at, RefusedField::Stock, stock, 0, STOCK_MAX));
-        }
+        check_range(RefusedField::Stock, stock, 0, STOCK_MAX)?;
         Ok((moment_ms, effect))
     }
 
@@ -206,7 +199,7 @@ impl EntryApplier<'_> {
         slot: u32,
         moment_ms: u64,
         effect: CountEffect,
-    ) -> Answer {
+    ) -> Outcome {
         self.ledger.restore.added_units.remove(&slot);
         let product = self.ledger.products.get_mut(slot);
         let change = effect.free as i64 - product.free() as i64;
@@ -233,7 +226,7 @@ impl EntryApplier<'_> {
         let record_slot = self.insert_record(record);
         self.ledger.records.push_ended(record_slot);
         self.effects.on_known_id(id, true);
-        Answer::counted(self.at, sequence, effect)
+        Outcome::Counted { sequence, effect }
     }
 
     /// Writes off the units that have just become free, as far as the product has a shortfall.

@@ -11,26 +11,22 @@ use sluice_protocol::basket::{REASON_CHANGED, VersionItem, line_id};
 use sluice_protocol::definition::Definition;
 use sluice_protocol::event::{Event, EventType, partition_of};
 use sluice_protocol::text::TextFields;
-use sluice_protocol::{Answer, ReservationId, Status, Texts, UserId};
+use sluice_protocol::{ReservationId, Texts, UserId};
 
 use crate::Ledger;
 use crate::effect::LedgerChange;
 use crate::entry_applier::{EntryApplier, TextSource};
+use crate::outcome::{Decision, Outcome, Refusal, ensure};
 use crate::records::lookup_index::FilterProbe;
 use crate::records::row::IdUse;
-use crate::settings::SWEEP_RETRY_MS;
 
 impl EntryApplier<'_> {
-    pub(crate) fn forget_user(&mut self, user: u64) -> Answer {
+    pub(crate) fn forget_user(&mut self, user: u64) -> Decision {
         // Further searches would delay the buyers in this entry.
-        if std::mem::replace(&mut self.has_forgotten_user, true) {
-            return Answer::busy(SWEEP_RETRY_MS);
-        }
+        ensure(!std::mem::replace(&mut self.has_forgotten_user, true), Refusal::EntryExhausted)?;
         let slots = self.ledger.records_of(user);
         let products = self.ledger.products_for_notice(&slots);
-        let Some(first_product) = products.first().copied() else {
-            return Answer::status_only(self.at, Status::UnknownProduct);
-        };
+        let first_product = products.first().copied().ok_or(Refusal::UnknownProduct)?;
         let lasting = if self.ledger.rules.thorough_forgetting { &slots[..] } else { &[] };
         let kept = self.prepare_kept_counts(lasting);
         let records = self.erase_user(user, &slots);
@@ -44,7 +40,8 @@ impl EntryApplier<'_> {
             self.emit_forgetting(first_product, &versions, &[]);
         }
         self.keep_counts(kept);
-        Answer::forgotten(self.at, sequence, records, self.ledger.first_untold_group())
+        let untold_group = self.ledger.first_untold_group();
+        Ok(Outcome::UserForgotten { sequence, records, untold_group })
     }
 
     /// It has its definition even before a connector asks for them, because one may come later.

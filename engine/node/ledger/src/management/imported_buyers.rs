@@ -5,32 +5,28 @@
 //! and moves the total to the end of its product's list. What earlier imports have left is then at
 //! the start of this list. No buyer of both imports is missing at any moment.
 
-use sluice_protocol::limits::QUANTITY_MAX;
 use sluice_protocol::stock::BuyerItem;
-use sluice_protocol::{Answer, RefusedField, Status};
 
 use crate::entry_applier::EntryApplier;
+use crate::outcome::{Decision, Outcome, Refusal, check_quantity};
 use crate::records::row::OutcomeRecord;
 
 impl EntryApplier<'_> {
-    pub(crate) fn import_buyer(&mut self, item: &BuyerItem) -> Result<Answer, Answer> {
+    pub(crate) fn import_buyer(&mut self, item: &BuyerItem) -> Decision {
         let slot = self.find_changeable_product(item.product().0)?;
         let user = item.user().0;
         let units = u64::from(item.units());
         let started_ms = item.started_ms();
-        if item.units() > QUANTITY_MAX {
-            let high = QUANTITY_MAX.into();
-            return Err(Answer::invalid(self.at, RefusedField::Quantity, units, 0, high));
-        }
+        check_quantity(units, 0)?;
         let product = self.ledger.products.get(slot);
         let records = &self.ledger.records;
         if product.is_unlimited() || product.free() + product.held() > 0 {
-            return Err(Answer::in_use(self.at, product.held(), product.last_sequence, 0));
+            return Err(product.in_use(None));
         }
         let totals = product.buyer_totals;
         let newest_ms = if totals.len > 0 { records.get(totals.tail).time_ms.max(1) } else { 1 };
         if !(newest_ms..=self.at.time_ms).contains(&started_ms) {
-            return Err(Answer::bad_moment(self.at, newest_ms, self.at.time_ms));
+            return Err(Refusal::BadMoment { earliest_ms: newest_ms, latest_ms: self.at.time_ms });
         } else if units == 0 {
             self.announce_imported_buyers(slot);
             return Ok(self.sweep_imports(slot, started_ms));
@@ -49,20 +45,20 @@ impl EntryApplier<'_> {
                 product.buyer_totals.push(&mut records.rows, total);
                 total
             }
-            None => return Err(self.full_answer()),
+            None => return Err(Refusal::Full),
         };
         self.set_imported_units(total, units.saturating_sub(own) as u32, started_ms);
-        Ok(Answer::status_only(self.at, Status::Done))
+        Ok(Outcome::Done { sequence: 0 })
     }
 
     /// Removes the units of earlier imports, as far as this entry may still sweep.
-    fn sweep_imports(&mut self, slot: u32, started_ms: u64) -> Answer {
+    fn sweep_imports(&mut self, slot: u32, started_ms: u64) -> Outcome {
         loop {
             let totals = self.ledger.products.get(slot).buyer_totals;
             let first = totals.first(&self.ledger.records.rows);
             let has_more = first.is_some_and(|total| total.time_ms < started_ms);
             if !has_more || self.sweeps_left == 0 {
-                return Answer::import_swept(self.at, has_more);
+                return Outcome::ImportSwept { has_more };
             }
             self.sweeps_left -= 1;
             self.set_imported_units(totals.head, 0, started_ms);

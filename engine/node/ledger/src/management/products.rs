@@ -14,9 +14,8 @@ use sluice_protocol::limits::{HOLD_AGE_MS_MAX, HOLD_MS_MAX, STOCK_MAX};
 use sluice_protocol::request::{
     PUT_ALLOW_LATE_CONFIRMS, PUT_FORBID_LATE_CONFIRMS, PUT_UNLIMITED, ProductTerms, TermsChange,
 };
-use sluice_protocol::response::LedgerPosition;
 use sluice_protocol::{
-    Answer, InvalidCause, ProductId, RefusedField, ReservationId, ReservationState, Status, UserId,
+    InvalidCause, ProductId, RefusedField, ReservationId, ReservationState, UserId,
 };
 
 use crate::catalogue::product::LedgerProduct;
@@ -25,8 +24,9 @@ use crate::effect::LedgerChange;
 use crate::entry_applier::{EntryApplier, TextSource};
 use crate::fault::mutant;
 use crate::lifetime::expiry::ExpireOutcome;
+use crate::outcome::{CurrentStock, Decision, Outcome, Refusal, check_range, ensure};
 use crate::records::row::{IdPayload, IdUse, OutcomeRecord};
-use crate::settings::{PRODUCTS_MAX, SWEEP_RETRY_MS};
+use crate::settings::PRODUCTS_MAX;
 
 /// The user in events that concern only a product.
 const NO_USER: UserId = UserId(0);
@@ -40,9 +40,9 @@ impl EntryApplier<'_> {
         &mut self,
         put: &ArchivedPutProductCommand,
         hold_age_ms: Option<u32>,
-    ) -> Answer {
+    ) -> Decision {
         let id = match self.texts.product {
-            [] if put.product == 0 => return self.invalid_product_answer(),
+            [] if put.product == 0 => return Err(Refusal::missing(RefusedField::Product)),
             [] => put.product.to_native(),
             name => self.ledger.find_name(name).unwrap_or_default().0,
         };
@@ -65,15 +65,13 @@ impl EntryApplier<'_> {
         &mut self,
         put: &ArchivedPutProductCommand,
         hold_age_ms: u32,
-    ) -> Answer {
-        if self.texts.product.is_empty() {
-            return self.invalid_product_answer();
-        }
+    ) -> Decision {
+        ensure(!self.texts.product.is_empty(), Refusal::missing(RefusedField::Product))?;
         let products = &self.ledger.products;
         let owner = products.find_name(self.texts.product);
         let retired = owner.filter(|slot| products.get(*slot).retired);
         let existing = if retired.is_some() { None } else { owner };
-        let answer = self.put_into(existing, put, Some(hold_age_ms));
+        let decision = self.put_into(existing, put, Some(hold_age_ms));
         // An earlier count is one of the retired product.
         let owner = self.ledger.products.find_name(self.texts.product);
         if let Some(slot) = owner
@@ -83,7 +81,7 @@ impl EntryApplier<'_> {
             let extras = self.ledger.products.get_mut(slot).extras.get_or_insert_default();
             extras.counted_ms = self.at.time_ms;
         }
-        answer
+        decision
     }
 
     /// Changes the product in this slot, or creates one.
@@ -92,23 +90,16 @@ impl EntryApplier<'_> {
         slot: Option<u32>,
         put: &ArchivedPutProductCommand,
         hold_age_ms: Option<u32>,
-    ) -> Answer {
+    ) -> Decision {
         match (slot, put.stock.as_ref().map(|stock| stock.to_native())) {
-            (Some(slot), _) if self.ledger.products.get(slot).retired => {
-                Answer::status_only(self.at, Status::Retired)
+            (Some(slot), _) if self.ledger.products.get(slot).retired => Err(Refusal::Retired),
+            (Some(slot), None) => {
+                Ok(Outcome::Done { sequence: self.change_terms(slot, None, put, hold_age_ms)? })
             }
             (Some(slot), stock) => {
-                let answer = self.change_terms(slot, stock, put, hold_age_ms);
-                let product = self.ledger.products.get(slot);
-                match (stock, answer.status()) {
-                    (Some(_), Some(Status::Done | Status::StockDiffers)) => answer
-                        .with_existing_stock(
-                            product.stock(),
-                            product.is_unlimited(),
-                            product.sealed,
-                        ),
-                    _ => answer,
-                }
+                let sequence = self.change_terms(slot, stock, put, hold_age_ms)?;
+                let current = self.ledger.products.get(slot).current_stock();
+                Ok(Outcome::ProductExisted { sequence, current })
             }
             (None, Some(stock)) => self.create_product(
                 (self.texts.product, None),
@@ -116,7 +107,7 @@ impl EntryApplier<'_> {
                 put,
                 hold_age_ms.unwrap_or(0),
             ),
-            (None, None) => Answer::status_only(self.at, Status::UnknownProduct),
+            (None, None) => Err(Refusal::UnknownProduct),
         }
     }
 
@@ -134,14 +125,10 @@ impl EntryApplier<'_> {
         stock: u64,
         put: &ArchivedPutProductCommand,
         hold_age_ms: u32,
-    ) -> Answer {
+    ) -> Decision {
         let terms = terms_of(put);
-        if let Some(invalid) = invalid_terms_answer(self.at, stock, &terms, hold_age_ms) {
-            return invalid;
-        }
-        if self.ledger.products.len() as usize == PRODUCTS_MAX {
-            return self.full_answer();
-        }
+        check_product_terms(stock, &terms, hold_age_ms)?;
+        ensure(self.ledger.products.len() as usize != PRODUCTS_MAX, Refusal::Full)?;
         let id = match padded_number {
             Some(number) => number,
             None if name.is_empty() => put.product.to_native(),
@@ -160,47 +147,43 @@ impl EntryApplier<'_> {
             sequence =
                 self.emit_event(LedgerChange::Restocked, slot, NO_USER, stock, NO_RESERVATION);
         }
-        Answer::done(self.at, sequence)
+        Ok(Outcome::Done { sequence })
     }
 
+    /// Returns the sequence of the event, or 0 if nothing has changed.
     pub(crate) fn change_terms(
         &mut self,
         slot: u32,
         stock: Option<u64>,
         put: &ArchivedPutProductCommand,
         hold_age_ms: Option<u32>,
-    ) -> Answer {
+    ) -> Result<u64, Refusal> {
         let product = self.ledger.products.get(slot);
         let hold_age_ms = hold_age_ms.unwrap_or(product.hold_age_setting_ms);
         if stock.is_some_and(|stock| stock != product.stock_at_creation) {
-            return Answer::stock_differs(self.at, product.stock_at_creation);
+            let current = product.current_stock();
+            return Err(Refusal::StockDiffers { at_creation: product.stock_at_creation, current });
         }
         let current = product.terms();
         let requested = terms_of(put);
         if stock.is_some() && requested.unlimited != current.unlimited {
             let value = u64::from(requested.unlimited);
             let allowed = u64::from(current.unlimited);
-            return Answer::invalid(self.at, RefusedField::Unlimited, value, allowed, allowed);
+            return Err(Refusal::out_of_range(RefusedField::Unlimited, value, allowed, allowed));
         }
         let kept = u32::from(put.flags);
         mutant!(TermsReset => let kept = 0);
         let terms = TermsChange::new(&requested, kept).terms(&current);
         // The stock does not change, so only the terms are checked.
-        if let Some(invalid) = invalid_terms_answer(self.at, 0, &terms, hold_age_ms) {
-            return invalid;
-        }
-        if let Some(answer) = self.recall_buyers(slot, terms.per_user_limit) {
-            return answer;
-        }
+        check_product_terms(0, &terms, hold_age_ms)?;
+        self.recall_buyers(slot, terms.per_user_limit)?;
         let product = self.ledger.products.get(slot);
         let late_confirms = self.late_confirms_of(put).unwrap_or(product.allows_late_confirms());
         let before = (current, product.allows_late_confirms(), product.hold_age_setting_ms);
         if (terms, late_confirms, hold_age_ms) == before {
-            return Answer::done(self.at, 0);
+            return Ok(0);
         }
-        if !product.holds.can_add(terms.hold_ms) {
-            return self.full_answer();
-        }
+        ensure(product.holds.can_add(terms.hold_ms), Refusal::Full)?;
         self.ledger.deadlines.remove_windows(slot, product);
         if terms.hold_ms != current.hold_ms {
             self.ledger.end_hold_time(slot);
@@ -210,79 +193,61 @@ impl EntryApplier<'_> {
         product.set_terms(terms);
         product.set_late_confirms(late_confirms);
         self.ledger.deadlines.add_windows(slot, product);
-        let sequence = self.announce_product(slot);
-        Answer::done(self.at, sequence)
+        Ok(self.announce_product(slot))
     }
 
-    pub(crate) fn restock(&mut self, command: &ArchivedStockChangeCommand) -> Answer {
+    pub(crate) fn restock(&mut self, command: &ArchivedStockChangeCommand) -> Decision {
         let payload = id_payload(IdUse::Restock, command);
-        let slot = match self.find_for_stock_change(&payload) {
-            Ok(slot) => slot,
-            Err(answer) => return answer,
-        };
+        let slot = self.find_for_stock_change(&payload)?;
         let product = self.ledger.products.get(slot);
         if product.sealed {
-            return self.refuse(&payload, Answer::status_only(self.at, Status::Sealed));
+            return Err(self.refuse(&payload, Refusal::Sealed));
         }
         let stock = product.stock() + u64::from(payload.quantity);
-        if stock > STOCK_MAX {
-            return Answer::invalid(self.at, RefusedField::Stock, stock, 0, STOCK_MAX);
-        }
-        if let Some(answer) = self.check_new_record(payload.id) {
-            return answer;
-        }
+        check_range(RefusedField::Stock, stock, 0, STOCK_MAX)?;
+        self.check_new_record(payload.id)?;
         self.ledger.products.get_mut(slot).change_stock(payload.quantity.into());
         self.effects.on_available_change(ProductId(payload.product), i64::from(payload.quantity));
-        let answer = self.record_stock_change(&payload, slot, LedgerChange::Restocked);
+        let sequence = self.record_stock_change(&payload, slot, LedgerChange::Restocked);
         self.replace_added_units(slot);
         self.pay_shortfall(slot);
-        answer
+        Ok(Outcome::Done { sequence })
     }
 
-    pub(crate) fn write_off(&mut self, command: &ArchivedStockChangeCommand) -> Answer {
+    pub(crate) fn write_off(&mut self, command: &ArchivedStockChangeCommand) -> Decision {
         let payload = id_payload(IdUse::WriteOff, command);
-        let slot = match self.find_for_stock_change(&payload) {
-            Ok(slot) => slot,
-            Err(answer) => return answer,
-        };
+        let slot = self.find_for_stock_change(&payload)?;
         // A write-off takes no set-aside units, like a user without a tier.
         let now_ms = self.at.time_ms;
         match self.sweep_until(slot, |it| it.has_free(0, now_ms, payload.quantity.into())) {
             Ok(()) => {}
-            Err(ExpireOutcome::SweepLimitReached) => return Answer::busy(SWEEP_RETRY_MS),
+            Err(ExpireOutcome::SweepLimitReached) => return Err(Refusal::EntryExhausted),
             Err(_) => {
-                let refusal = self.ledger.state_for_tier(slot, 0).insufficient_answer(self.at);
-                return self.refuse(&payload, refusal);
+                let refusal = self.ledger.state_for_tier(slot, 0).insufficient();
+                return Err(self.refuse(&payload, refusal));
             }
         }
-        if let Some(answer) = self.check_new_record(payload.id) {
-            return answer;
-        }
+        self.check_new_record(payload.id)?;
         self.ledger.products.get_mut(slot).change_stock(-i64::from(payload.quantity));
-        self.record_stock_change(&payload, slot, LedgerChange::WrittenOff)
+        let sequence = self.record_stock_change(&payload, slot, LedgerChange::WrittenOff);
+        Ok(Outcome::Done { sequence })
     }
 
-    pub(crate) fn seal(&mut self, id: u64) -> Answer {
-        let slot = match self.find_product(id) {
-            Ok(slot) => slot,
-            Err(answer) => return answer,
-        };
+    pub(crate) fn seal(&mut self, id: u64) -> Decision {
+        let slot = self.find_product(id)?;
         if self.ledger.products.get(slot).sealed {
-            return Answer::done(self.at, 0);
+            return Ok(Outcome::Done { sequence: 0 });
         }
         self.ledger.products.get_mut(slot).sealed = true;
         let sequence = self.announce(LedgerChange::Sealed, slot, &Definition::Seal);
-        Answer::done(self.at, sequence)
+        Ok(Outcome::Done { sequence })
     }
 
-    pub(crate) fn retire(&mut self, id: u64) -> Answer {
-        let slot = match self.find_product(id) {
-            Ok(slot) => slot,
-            Err(answer) => return answer,
-        };
+    pub(crate) fn retire(&mut self, id: u64) -> Decision {
+        let slot = self.find_product(id)?;
         let product = self.ledger.products.get(slot);
         if product.retired {
-            return Answer::done(self.at, 0);
+            return Ok(Outcome::Done { sequence: 0 });
         }
         let group = self.ledger.groups.first_without_ack(ProductId(id), product.last_sequence);
         // A retired product forgets its buyers, who could then buy its siblings again.
@@ -293,14 +258,9 @@ impl EntryApplier<'_> {
         let is_needed =
             product.bundle_count() > 0 || limits_buyers || self.ledger.is_scheduled(slot);
         if product.held() > 0 || group.is_some() || is_needed {
-            return Answer::in_use(
-                self.at,
-                product.held(),
-                product.last_sequence,
-                group.unwrap_or(0),
-            );
+            return Err(product.in_use(group));
         }
-        Answer::done(self.at, self.retire_unused(slot))
+        Ok(Outcome::Done { sequence: self.retire_unused(slot) })
     }
 
     /// Retires a product that has no holds, and is no component of another. Returns the sequence.
@@ -322,32 +282,29 @@ impl EntryApplier<'_> {
         self.announce(LedgerChange::Retired, slot, &Definition::Retire)
     }
 
-    /// Finds the product for a change of stock. Returns an error with the answer if the id already
-    /// has an outcome or the change is not allowed.
-    pub(crate) fn find_for_stock_change(&mut self, payload: &IdPayload) -> Result<u32, Answer> {
-        if let Some(answer) = self.check_request(payload) {
-            return Err(answer);
-        }
+    /// Finds the product for a change of stock, if the id is unused and the change is allowed.
+    pub(crate) fn find_for_stock_change(&mut self, payload: &IdPayload) -> Result<u32, Refusal> {
+        self.check_request(payload)?;
         let Some(slot) = self.ledger.products.find(payload.product) else {
-            return Err(self.refuse(payload, Answer::status_only(self.at, Status::UnknownProduct)));
+            return Err(self.refuse(payload, Refusal::UnknownProduct));
         };
         if self.ledger.products.get(slot).retired {
-            return Err(self.refuse(payload, Answer::status_only(self.at, Status::Retired)));
+            return Err(self.refuse(payload, Refusal::Retired));
         }
         if self.ledger.products.get(slot).is_unlimited() {
             let quantity = u64::from(payload.quantity);
-            return Err(Answer::invalid(self.at, RefusedField::Unlimited, quantity, 0, 0));
+            return Err(Refusal::out_of_range(RefusedField::Unlimited, quantity, 0, 0));
         }
         Ok(slot)
     }
 
-    /// Emits the event for a change of stock, and remembers the outcome of its id.
+    /// Emits the event for a change of stock, remembers its id, and returns the sequence.
     pub(crate) fn record_stock_change(
         &mut self,
         payload: &IdPayload,
         slot: u32,
         change: LedgerChange,
-    ) -> Answer {
+    ) -> u64 {
         let id = ReservationId(payload.id);
         let fields = (NO_USER, payload.quantity.into(), id);
         let is_restock = change == LedgerChange::Restocked;
@@ -355,7 +312,7 @@ impl EntryApplier<'_> {
         let texts = self.add_definition(self.texts, &definition);
         let source = texts.as_ref().map_or(TextSource::Command, TextSource::Definition);
         let sequence = self.emit(change, slot, fields, source);
-        mutant!(RestockForgotten => return Answer::done(self.at, sequence));
+        mutant!(RestockForgotten => return sequence);
         let record_slot = self.insert_record(OutcomeRecord::new(
             payload,
             ReservationState::Applied,
@@ -366,7 +323,7 @@ impl EntryApplier<'_> {
         let rows = &mut self.ledger.records.rows;
         self.ledger.products.get_mut(slot).stock_changes.push(rows, record_slot);
         self.effects.on_known_id(id, true);
-        Answer::done(self.at, sequence)
+        sequence
     }
 }
 
@@ -391,33 +348,42 @@ fn terms_of(put: &ArchivedPutProductCommand) -> ProductTerms {
     }
 }
 
-/// The answer if no product can have this stock, these terms or this maximum age of a hold.
-pub(crate) fn invalid_terms_answer(
-    at: LedgerPosition,
+/// Refuses if no product can have this stock, these terms or this maximum age of a hold.
+pub(crate) fn check_product_terms(
     stock: u64,
     terms: &ProductTerms,
     hold_age_ms: u32,
-) -> Option<Answer> {
+) -> Result<(), Refusal> {
     let hold_ms = u64::from(terms.hold_ms);
     if hold_ms == 0 || terms.hold_ms > HOLD_MS_MAX {
-        return Some(InvalidCause::HoldTime.answer(at, hold_ms));
+        return Err(Refusal::invalid(InvalidCause::HoldTime, hold_ms));
     }
     if hold_age_ms > HOLD_AGE_MS_MAX {
-        return Some(InvalidCause::HoldAge { low: hold_ms }.answer(at, hold_age_ms.into()));
+        return Err(Refusal::invalid(InvalidCause::HoldAge { low: hold_ms }, hold_age_ms.into()));
     }
     if (1..terms.hold_ms).contains(&hold_age_ms) {
         let high = hold_age_ms.into();
-        return Some(InvalidCause::HoldTimeForProduct { high }.answer(at, hold_ms));
+        return Err(Refusal::invalid(InvalidCause::HoldTimeForProduct { high }, hold_ms));
     }
     if !terms.schedule().is_valid_for_product() {
         let low = terms.opens_ms.saturating_add(1);
-        return Some(Answer::invalid(at, RefusedField::ClosesMs, terms.closes_ms, low, u64::MAX));
+        return Err(Refusal::out_of_range(RefusedField::ClosesMs, terms.closes_ms, low, u64::MAX));
     }
     if terms.unlimited && stock != 0 {
-        return Some(Answer::invalid(at, RefusedField::Unlimited, stock, 0, 0));
+        return Err(Refusal::out_of_range(RefusedField::Unlimited, stock, 0, 0));
     }
-    if stock > STOCK_MAX {
-        return Some(Answer::invalid(at, RefusedField::Stock, stock, 0, STOCK_MAX));
+    check_range(RefusedField::Stock, stock, 0, STOCK_MAX)
+}
+
+impl LedgerProduct {
+    /// The refusal of a change that needs an unused product. `group` lacks its last event.
+    pub(crate) fn in_use(&self, group: Option<u32>) -> Refusal {
+        let group = group.unwrap_or(0);
+        Refusal::ProductInUse { held: self.held(), last_sequence: self.last_sequence, group }
     }
-    None
+
+    fn current_stock(&self) -> CurrentStock {
+        let is_unlimited = self.is_unlimited();
+        CurrentStock { stock: self.stock(), is_unlimited, is_sealed: self.sealed }
+    }
 }

@@ -9,30 +9,29 @@ use sluice_protocol::limits::{SALE_KEYS_MAX, SALE_PRODUCTS_MAX, SALES_MAX};
 use sluice_protocol::sale::{PutSaleItem, SaleKeyItem, SaleSettings};
 use sluice_protocol::schedule::Opening;
 use sluice_protocol::ticket::SECRET_LEN;
-use sluice_protocol::{Answer, InvalidCause, RefusedField, Status};
+use sluice_protocol::{InvalidCause, RefusedField};
 
 use crate::Ledger;
 use crate::catalogue::sales::{LedgerSale, NO_SALE, SaleKey, first_out_of_range};
 use crate::command::SaleCommand;
 use crate::entry_applier::EntryApplier;
 use crate::fault::mutant;
+use crate::outcome::{Decision, Outcome, Refusal, check_ranges, ensure};
 
 impl EntryApplier<'_> {
-    pub(crate) fn apply_sale_command(&mut self, command: &SaleCommand) -> Answer {
+    pub(crate) fn apply_sale_command(&mut self, command: &SaleCommand) -> Decision {
         let name = command.name();
-        if !name.is_valid() {
-            return InvalidCause::SaleNameForm.answer(self.at, 0);
-        }
+        ensure(name.is_valid(), Refusal::invalid(InvalidCause::SaleNameForm, 0))?;
         let Some(sale) = self.ledger.sales.by_name(name).map(|sale| LedgerSale::clone(sale)) else {
             return match command {
                 SaleCommand::Put(item) => self.create_sale(item),
-                _ => Answer::status_only(self.at, Status::UnknownSale),
+                _ => Err(Refusal::UnknownSale),
             };
         };
         if self.ledger.drops.has(sale.id)
-            && let Some(answer) = self.command_drop(&sale, command)
+            && let Some(decision) = self.command_drop(&sale, command)
         {
-            return answer;
+            return decision;
         }
         let settings = sale.settings();
         let now_ms = self.at.time_ms;
@@ -46,7 +45,7 @@ impl EntryApplier<'_> {
             SaleCommand::Close(_) if self.is_open_only_for_tiers(&sale) => {
                 let mut sale = sale;
                 sale.set_settings(SaleSettings { closes_ms: now_ms, ..settings }, true);
-                self.store_sale(sale)
+                Ok(self.store_sale(sale))
             }
             SaleCommand::Close(_) => self.set_settings(sale, closed(settings, now_ms)),
             SaleCommand::Remove(_) => self.remove_sale(&sale),
@@ -58,17 +57,15 @@ impl EntryApplier<'_> {
         }
     }
 
-    fn create_sale(&mut self, item: &PutSaleItem) -> Answer {
+    fn create_sale(&mut self, item: &PutSaleItem) -> Decision {
         let settings = item.change().settings(&SaleSettings::default());
-        if let Some((field, value, low, high)) = first_out_of_range(&settings) {
-            return Answer::invalid(self.at, field, value, low, high);
-        }
+        check_ranges(first_out_of_range(&settings))?;
         if self.ledger.sales.len() == SALES_MAX {
-            return self.too_many_answer(RefusedField::Sales, SALES_MAX);
+            return Err(Refusal::too_many(RefusedField::Sales, SALES_MAX));
         }
         self.ledger.sales.last_id += 1;
         let id = self.ledger.sales.last_id;
-        self.store_sale(LedgerSale::new(id, item.name, settings))
+        Ok(self.store_sale(LedgerSale::new(id, item.name, settings)))
     }
 
     /// Whether the early access of a tier has begun, and the sale has neither opened for the other
@@ -86,45 +83,41 @@ impl EntryApplier<'_> {
             && longest.is_some_and(|(early_ms, _)| early_ms >= opens_ms - now_ms)
     }
 
-    fn set_settings(&mut self, mut sale: LedgerSale, settings: SaleSettings) -> Answer {
+    fn set_settings(&mut self, mut sale: LedgerSale, settings: SaleSettings) -> Decision {
         let keeps_opening = sale.keeps_opening() && settings.opens_ms == sale.settings().opens_ms;
         let was_off = sale.is_room_off();
         sale.set_settings(settings, keeps_opening);
-        if let Some((field, value, low, high)) = sale.first_invalid_setting(self.at.time_ms) {
-            return Answer::invalid(self.at, field, value, low, high);
-        }
+        check_ranges(sale.first_invalid_setting(self.at.time_ms))?;
         if sale.is_room_off() && !was_off {
-            return Answer::invalid(self.at, RefusedField::RequiresTicket, 0, 1, 1);
+            return Err(Refusal::out_of_range(RefusedField::RequiresTicket, 0, 1, 1));
         }
-        self.store_sale(sale)
+        Ok(self.store_sale(sale))
     }
 
-    fn add_key(&mut self, mut sale: LedgerSale, item: &SaleKeyItem) -> Answer {
+    fn add_key(&mut self, mut sale: LedgerSale, item: &SaleKeyItem) -> Decision {
         let key = SaleKey { id: item.key_id(), secret: item.secret };
-        if key.secret.0 == [0; SECRET_LEN] {
-            return Answer::invalid(self.at, RefusedField::KeySecret, 0, 1, u64::MAX);
-        }
+        ensure(key.secret.0 != [0; SECRET_LEN], Refusal::missing(RefusedField::KeySecret))?;
         match sale.keys.binary_search_by_key(&key.id, |key| key.id) {
             Ok(position) if sale.keys[position] == key => {}
-            Ok(_) => return Answer::status_only(self.at, Status::IdConflict),
+            Ok(_) => return Err(Refusal::IdConflict),
             Err(_) if sale.keys.len() == SALE_KEYS_MAX => {
-                return self.too_many_answer(RefusedField::SaleKeys, SALE_KEYS_MAX);
+                return Err(Refusal::too_many(RefusedField::SaleKeys, SALE_KEYS_MAX));
             }
             Err(position) => sale.keys.insert(position, key),
         }
-        self.store_sale(sale)
+        Ok(self.store_sale(sale))
     }
 
-    fn remove_key(&mut self, mut sale: LedgerSale, key_id: u32) -> Answer {
+    fn remove_key(&mut self, mut sale: LedgerSale, key_id: u32) -> Decision {
         sale.keys.retain(|key| key.id != key_id);
-        self.store_sale(sale)
+        Ok(self.store_sale(sale))
     }
 
     /// Stores a new or changed sale.
-    pub(crate) fn store_sale(&mut self, sale: LedgerSale) -> Answer {
+    pub(crate) fn store_sale(&mut self, sale: LedgerSale) -> Outcome {
         let id = sale.id;
         if !self.ledger.publish_sale(sale) {
-            return Answer::done_without_event(self.at, false);
+            return Outcome::Stored { has_changed: false };
         }
         if self.ledger.drops.has(id) {
             self.announce_drop_keys(id);
@@ -133,58 +126,48 @@ impl EntryApplier<'_> {
             self.ledger.attach_offers_in(id);
             self.announce_sale(id);
         }
-        Answer::done_without_event(self.at, true)
+        Outcome::Stored { has_changed: true }
     }
 
     /// Removes a sale whose products are all retired. A product that is not retired would otherwise
     /// be open to all users, without the schedule and the tickets of the sale.
-    fn remove_sale(&mut self, sale: &LedgerSale) -> Answer {
+    fn remove_sale(&mut self, sale: &LedgerSale) -> Decision {
         let id = sale.id;
         let in_use = self.ledger.sales.index(id).len();
-        if in_use > 0 {
-            return Answer::sale_in_use(self.at, in_use as u64);
-        }
+        ensure(in_use == 0, Refusal::SaleInUse { products: in_use as u64 })?;
         self.ledger.drops.ended.remove(sale.name);
         self.ledger.lines.remove(id);
         for slot in self.ledger.sales.remove(id).into_values() {
             self.ledger.assign_sale(slot, NO_SALE);
         }
-        Answer::done_without_event(self.at, true)
+        Ok(Outcome::Stored { has_changed: true })
     }
 
-    pub(crate) fn add_product(&mut self, id: u64, product: u64) -> Answer {
-        let slot = match self.find_changeable_product(product) {
-            Ok(slot) => slot,
-            Err(answer) => return answer,
-        };
+    pub(crate) fn add_product(&mut self, id: u64, product: u64) -> Decision {
+        let slot = self.find_changeable_product(product)?;
         match self.ledger.products.get(slot).sale {
             NO_SALE => {}
-            current if current == id => return Answer::done(self.at, 0),
-            _ => return Answer::status_only(self.at, Status::InOtherSale),
+            current if current == id => return Ok(Outcome::Done { sequence: 0 }),
+            _ => return Err(Refusal::InOtherSale),
         }
         if self.ledger.sales.products(id).len() == SALE_PRODUCTS_MAX {
-            return self.too_many_answer(RefusedField::SaleProducts, SALE_PRODUCTS_MAX);
+            return Err(Refusal::too_many(RefusedField::SaleProducts, SALE_PRODUCTS_MAX));
         }
         let limit = self.ledger.sales.get(id).map_or(0, |sale| sale.lasting_limit());
-        if let Some(answer) = self.recall_buyers(slot, limit) {
-            return answer;
-        }
+        self.recall_buyers(slot, limit)?;
         self.ledger.sales.products_mut(id).insert(product, slot);
         self.ledger.assign_sale(slot, id);
         let sequence = self.announce_membership(slot);
         self.announce_earlier_key_limits(id);
-        Answer::done(self.at, sequence)
+        Ok(Outcome::Done { sequence })
     }
 
-    pub(crate) fn remove_product(&mut self, id: u64, product: u64) -> Answer {
-        let slot = match self.find_product(product) {
-            Ok(slot) => slot,
-            Err(answer) => return answer,
-        };
+    pub(crate) fn remove_product(&mut self, id: u64, product: u64) -> Decision {
+        let slot = self.find_product(product)?;
         match self.ledger.products.get(slot).sale {
-            NO_SALE => return Answer::done(self.at, 0),
+            NO_SALE => return Ok(Outcome::Done { sequence: 0 }),
             current if current == id => {}
-            _ => return Answer::status_only(self.at, Status::InOtherSale),
+            _ => return Err(Refusal::InOtherSale),
         }
         self.ledger.sales.products_mut(id).remove(&product);
         self.changed_sales.insert(id);
@@ -192,11 +175,7 @@ impl EntryApplier<'_> {
         let product = self.ledger.products.get(slot);
         // No event may follow the event `Retired`.
         let sequence = if product.retired { 0 } else { self.announce_membership(slot) };
-        Answer::done(self.at, sequence)
-    }
-
-    pub(crate) fn too_many_answer(&self, field: RefusedField, max: usize) -> Answer {
-        Answer::invalid(self.at, field, max as u64 + 1, 0, max as u64)
+        Ok(Outcome::Done { sequence })
     }
 }
 

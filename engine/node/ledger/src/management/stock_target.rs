@@ -4,15 +4,15 @@
 //! it. The record has the target in the place of a user. A request that changes nothing gets a
 //! record too, because its late copy could otherwise undo a newer stock.
 
-use sluice_protocol::limits::{QUANTITY_MAX, STOCK_MAX};
+use sluice_protocol::limits::STOCK_MAX;
 use sluice_protocol::stock::SetStockItem;
-use sluice_protocol::{Answer, RefusedField, ReservationState, Status};
+use sluice_protocol::{RefusedField, ReservationState};
 
 use crate::effect::LedgerChange;
 use crate::entry_applier::EntryApplier;
 use crate::lifetime::expiry::ExpireOutcome;
+use crate::outcome::{Decision, Outcome, Refusal, check_quantity, check_range};
 use crate::records::row::{IdPayload, IdUse, OutcomeRecord};
-use crate::settings::SWEEP_RETRY_MS;
 
 /// The bits beside the target: there is one, and too few units were free to reach it.
 const HAS_TARGET: u64 = 1 << 63;
@@ -27,13 +27,11 @@ impl OutcomeRecord {
 }
 
 impl EntryApplier<'_> {
-    pub(crate) fn set_stock(&mut self, item: &SetStockItem) -> Result<Answer, Answer> {
+    pub(crate) fn set_stock(&mut self, item: &SetStockItem) -> Decision {
         let target = item.stock();
-        if target > STOCK_MAX {
-            return Err(Answer::invalid(self.at, RefusedField::Stock, target, 0, STOCK_MAX));
-        }
-        if let Some(answer) = self.repeated_stock_answer(item) {
-            return Ok(answer);
+        check_range(RefusedField::Stock, target, 0, STOCK_MAX)?;
+        if let Some(refusal) = self.repeated_stock_answer(item) {
+            return Ok(refusal);
         }
         let id = item.id().0;
         let product = item.product().0;
@@ -43,7 +41,7 @@ impl EntryApplier<'_> {
         let before = self.ledger.products.get(slot);
         let stock = before.stock();
         if target > stock && before.sealed {
-            return Err(self.refuse(&payload, Answer::status_only(self.at, Status::Sealed)));
+            return Err(self.refuse(&payload, Refusal::Sealed));
         }
 
         let change = match target > stock {
@@ -52,22 +50,19 @@ impl EntryApplier<'_> {
             false => -self.free_units_above(slot, target)?.cast_signed(),
         };
         let units = change.unsigned_abs();
-        let high = QUANTITY_MAX.into();
-        if units > high {
-            return Err(Answer::invalid(self.at, RefusedField::Quantity, units, 1, high));
+        if units > 0 {
+            check_quantity(units, 1)?;
         }
-        if let Some(answer) = self.check_new_record(id) {
-            return Err(answer);
-        }
+        self.check_new_record(id)?;
         let is_unmet = self.ledger.products.get(slot).stock() > target + units;
         payload.user |= if is_unmet { IS_UNMET } else { 0 };
         let sequence = self.apply_stock_change(&payload, slot, change);
-        let status = if is_unmet { Status::Insufficient } else { Status::Done };
-        Ok(Answer::stock_set(self.at, status, sequence, self.ledger.products.get(slot).stock()))
+        let stock = self.ledger.products.get(slot).stock();
+        Ok(Outcome::StockSet { sequence, stock, is_unmet, is_repeat: false })
     }
 
     /// The answer if the same request was executed earlier.
-    fn repeated_stock_answer(&self, item: &SetStockItem) -> Option<Answer> {
+    fn repeated_stock_answer(&self, item: &SetStockItem) -> Option<Outcome> {
         let ledger = &*self.ledger;
         let record = ledger.records.get(ledger.records.find(item.id().0)?);
         let product = ledger.products.get(record.product_slot()?);
@@ -80,13 +75,13 @@ impl EntryApplier<'_> {
         {
             return None;
         }
-        let status =
-            if record.user & IS_UNMET == 0 { Status::Already } else { Status::Insufficient };
-        Some(Answer::stock_set(self.at, status, record.sequence, product.stock()))
+        let is_unmet = record.user & IS_UNMET != 0;
+        let sequence = record.sequence;
+        Some(Outcome::StockSet { sequence, stock: product.stock(), is_unmet, is_repeat: true })
     }
 
-    /// The units above the target that a write-off can take. The error is `Busy`.
-    fn free_units_above(&mut self, slot: u32, target: u64) -> Result<u64, Answer> {
+    /// The units above the target that a write-off can take.
+    fn free_units_above(&mut self, slot: u32, target: u64) -> Result<u64, Refusal> {
         // During a shortfall, an expiry lowers the stock itself, perhaps below the target. So such
         // holds are left to the end of the entry.
         let product = self.ledger.products.get(slot);
@@ -97,7 +92,7 @@ impl EntryApplier<'_> {
         let now_ms = self.at.time_ms;
         match self.sweep_until(slot, |it| it.has_free(0, now_ms, excess)) {
             Ok(()) => Ok(excess),
-            Err(ExpireOutcome::SweepLimitReached) => Err(Answer::busy(SWEEP_RETRY_MS)),
+            Err(ExpireOutcome::SweepLimitReached) => Err(Refusal::EntryExhausted),
             Err(_) => Ok(self.ledger.state_for_tier(slot, 0).free),
         }
     }
@@ -124,8 +119,8 @@ impl EntryApplier<'_> {
         self.ledger.products.get_mut(slot).change_stock(change);
         self.effects.on_available_change(request.product.into(), change);
         let payload = IdPayload { kind, quantity: change.unsigned_abs() as u32, ..*request };
-        let done = self.record_stock_change(&payload, slot, event);
+        let sequence = self.record_stock_change(&payload, slot, event);
         self.pay_shortfall(slot);
-        done.sequence()
+        sequence
     }
 }

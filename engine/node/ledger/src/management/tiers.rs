@@ -2,59 +2,51 @@
 //!
 //! Deliberately not here: how set-aside units are counted (`tiers`).
 
+use sluice_protocol::RefusedField;
 use sluice_protocol::definition::Definition;
 use sluice_protocol::limits::{PRODUCT_TIERS_MAX, STOCK_MAX};
 use sluice_protocol::tier::{PutTierItem, TierTerms, TierView};
-use sluice_protocol::{Answer, RefusedField, Status};
 
 use crate::catalogue::product::LedgerProduct;
 use crate::catalogue::tiers::{ProductTiers, is_in_use};
 use crate::entry_applier::EntryApplier;
 use crate::lifetime::expiry::ExpireOutcome;
-use crate::settings::SWEEP_RETRY_MS;
+use crate::outcome::{Decision, Outcome, Refusal, check_ranges};
 
 impl EntryApplier<'_> {
-    pub(crate) fn put_tier(&mut self, item: &PutTierItem) -> Answer {
+    pub(crate) fn put_tier(&mut self, item: &PutTierItem) -> Decision {
         let tier = item.tier;
         let terms = item.terms();
-        let slot = match self.check_tier(item) {
-            Ok(slot) => slot,
-            Err(answer) => return answer,
-        };
+        let Some(slot) = self.check_tier(item)? else { return Ok(Outcome::Done { sequence: 0 }) };
         let time_ms = self.at.time_ms;
         let has_units = |product: &LedgerProduct| {
             product.has_free(tier, time_ms, product.tiers.with_terms(tier, terms).free(time_ms))
         };
         match self.sweep_until(slot, has_units) {
-            Ok(()) => Answer::done(self.at, self.store_tier(slot, item)),
-            Err(ExpireOutcome::SweepLimitReached) => Answer::busy(SWEEP_RETRY_MS),
-            Err(_) => self.ledger.state_for_tier(slot, tier).insufficient_answer(self.at),
+            Ok(()) => Ok(Outcome::Done { sequence: self.store_tier(slot, item) }),
+            Err(ExpireOutcome::SweepLimitReached) => Err(Refusal::EntryExhausted),
+            Err(_) => Err(self.ledger.state_for_tier(slot, tier).insufficient()),
         }
     }
 
-    /// Returns the slot of the product. An error is the answer to an item that changes nothing.
-    pub(crate) fn check_tier(&mut self, item: &PutTierItem) -> Result<u32, Answer> {
+    /// Returns the slot of the product, or `None` if the item changes nothing.
+    pub(crate) fn check_tier(&mut self, item: &PutTierItem) -> Result<Option<u32>, Refusal> {
         let tier = item.tier;
         let terms = item.terms();
         let slot = self.find_changeable_product(item.product().0)?;
-        if !self.ledger.has_lost_buyers(self.ledger.products.get(slot))
-            && let Some(full) = self.recall_buyers(slot, terms.per_user_limit)
-        {
-            return Err(full);
+        if !self.ledger.has_lost_buyers(self.ledger.products.get(slot)) {
+            self.recall_buyers(slot, terms.per_user_limit)?;
         }
         let product = self.ledger.products.get(slot);
-        if let Some((field, value, low, high)) = first_out_of_range(product, tier, &terms) {
-            return Err(Answer::invalid(self.at, field, value, low, high));
-        }
+        check_ranges(first_out_of_range(product, tier, &terms))?;
         let current = product.tiers.get(tier);
         if current.map(|view| view.terms).unwrap_or_default() == terms {
-            return Err(Answer::done(self.at, 0));
+            return Ok(None);
         }
         if current.is_none() && product.tiers.views().len() == PRODUCT_TIERS_MAX {
-            let high = PRODUCT_TIERS_MAX as u64;
-            return Err(Answer::invalid(self.at, RefusedField::ProductTiers, high + 1, 0, high));
+            return Err(Refusal::too_many(RefusedField::ProductTiers, PRODUCT_TIERS_MAX));
         }
-        Ok(slot)
+        Ok(Some(slot))
     }
 
     /// Returns the sequence of the event.
@@ -68,14 +60,10 @@ impl EntryApplier<'_> {
         self.announce_terms(slot, &Definition::Tier(*item))
     }
 
-    /// Finds a product that is not retired. Returns an error with the answer if there is none.
-    pub(crate) fn find_changeable_product(&self, id: u64) -> Result<u32, Answer> {
+    /// Finds a product that is not retired.
+    pub(crate) fn find_changeable_product(&self, id: u64) -> Result<u32, Refusal> {
         let slot = self.find_product(id)?;
-        if self.ledger.products.get(slot).retired {
-            Err(Answer::status_only(self.at, Status::Retired))
-        } else {
-            Ok(slot)
-        }
+        if self.ledger.products.get(slot).retired { Err(Refusal::Retired) } else { Ok(slot) }
     }
 }
 

@@ -3,12 +3,10 @@
 //!
 //! Deliberately not here: whether the user may have the units (`admission`).
 
-use std::iter::repeat_n;
 use std::mem::take;
 
 use sluice_protocol::basket::{line_id, split_run};
 use sluice_protocol::text::TextFields;
-use sluice_protocol::{Answer, Status};
 
 use super::hold_terms::HoldTerms;
 use super::texts_of;
@@ -19,6 +17,7 @@ use crate::demand::ProductDemand;
 use crate::demand::{BasketDemand, LentTicket};
 use crate::entry_applier::EntryApplier;
 use crate::fault::mutant;
+use crate::outcome::{Decision, Outcome, Refusal, ToAnswer, ensure};
 use crate::records::row::IdPayload;
 use crate::tables::prefetch_batch::PREFETCH_BATCH;
 
@@ -26,24 +25,24 @@ use crate::tables::prefetch_batch::PREFETCH_BATCH;
 #[derive(Clone, Copy)]
 pub(crate) enum BasketFailure {
     /// The answer to all items.
-    Whole(Answer),
+    Whole(Refusal),
     /// The reason of the first failed item. The demand knows the others.
-    Items(Answer),
+    Items(Refusal),
     /// The basket names a hold time that some of its products do not allow.
-    HoldTime(Answer),
+    HoldTime(Refusal),
 }
 
 impl BasketFailure {
     /// The answer for a request that has only one.
-    pub(super) fn answer(self) -> Answer {
-        let (Self::Whole(answer) | Self::Items(answer) | Self::HoldTime(answer)) = self;
-        answer
+    pub(super) fn refusal(self) -> Refusal {
+        let (Self::Whole(refusal) | Self::Items(refusal) | Self::HoldTime(refusal)) = self;
+        refusal
     }
 }
 
-impl From<Answer> for BasketFailure {
-    fn from(answer: Answer) -> Self {
-        Self::Whole(answer)
+impl From<Refusal> for BasketFailure {
+    fn from(refusal: Refusal) -> Self {
+        Self::Whole(refusal)
     }
 }
 
@@ -58,7 +57,7 @@ impl<'a> EntryApplier<'a> {
             let run = match split_run(&items[start..], self.at, BasketCommand::shared) {
                 Ok((run, _)) => run,
                 Err(invalid) => {
-                    self.answer_items(repeat_n(invalid, items.len() - start));
+                    (start..items.len()).for_each(|_| self.effects.on_answer(invalid));
                     break;
                 }
             };
@@ -77,18 +76,18 @@ impl<'a> EntryApplier<'a> {
     /// A reserve with an unused id, that has keys, or whose product has components or is in a sale
     /// with a limit.
     #[inline(never)]
-    pub(crate) fn reserve_compound(&mut self, command: ReserveCommand) -> Answer {
+    pub(crate) fn reserve_compound(&mut self, command: ReserveCommand) -> Decision {
         let mut demand = take(&mut self.demand);
         let texts = [self.texts];
-        let answer = match self.hold_basket(&[command.into()], &texts, &mut demand) {
-            Ok((_, answer)) => {
+        let decision = match self.hold_basket(&[command.into()], &texts, &mut demand) {
+            Ok((_, reserved)) => {
                 self.report_taken(&demand, 1);
-                answer
+                Ok(reserved)
             }
-            Err(failure) => failure.answer(),
+            Err(failure) => Err(failure.refusal()),
         };
         self.demand = demand;
-        answer
+        decision
     }
 
     /// Checks that no client has used the id of a later portion. The caller has checked the first.
@@ -97,12 +96,9 @@ impl<'a> EntryApplier<'a> {
         id: u128,
         version: u16,
         portions: usize,
-    ) -> Result<(), Answer> {
+    ) -> Result<(), Refusal> {
         let mut ids = (2..=portions as u16).map(|portion| line_id(id.into(), version, portion).0);
-        if ids.any(|id| self.ledger.records.find(id).is_some()) {
-            return Err(Answer::status_only(self.at, Status::IdConflict));
-        }
-        Ok(())
+        ensure(!ids.any(|id| self.ledger.records.find(id).is_some()), Refusal::IdConflict)
     }
 
     /// Executes one basket, and answers each of its items.
@@ -122,25 +118,28 @@ impl<'a> EntryApplier<'a> {
     pub(crate) fn answer_basket(
         &mut self,
         first: &BasketCommand,
-        result: Result<Answer, BasketFailure>,
+        result: Result<impl ToAnswer, BasketFailure>,
         demand: &BasketDemand,
     ) {
+        let count = first.item_count.into();
         match result {
-            Ok(answer) | Err(BasketFailure::Whole(answer)) => {
-                self.answer_items(repeat_n(answer, first.item_count.into()));
+            Ok(outcome) => self.answer_items(&outcome, count),
+            Err(BasketFailure::Whole(refusal)) => self.answer_items(&refusal, count),
+            Err(BasketFailure::Items(_)) => {
+                demand.refused_items().for_each(|item| self.answer_items(&item, 1));
             }
-            Err(BasketFailure::Items(_)) => self.answer_items(demand.refusal_answers()),
             Err(BasketFailure::HoldTime(_)) => {
-                let answers = demand.answers(|nth| {
-                    self.check_hold_time(demand.products[nth].known_slot(), first.hold_ms)
+                let items = demand.answers(|nth| {
+                    self.check_hold_time(demand.products[nth].known_slot(), first.hold_ms).err()
                 });
-                self.answer_items(answers);
+                items.collect::<Vec<_>>().iter().for_each(|item| self.answer_items(item, 1));
             }
         }
     }
 
-    pub(crate) fn answer_items(&mut self, answers: impl IntoIterator<Item = Answer>) {
-        answers.into_iter().for_each(|answer| self.effects.on_answer(answer));
+    pub(crate) fn answer_items(&mut self, result: &impl ToAnswer, count: usize) {
+        let answer = result.to_answer(self.at);
+        (0..count).for_each(|_| self.effects.on_answer(answer));
     }
 
     fn reserve_basket(
@@ -148,50 +147,46 @@ impl<'a> EntryApplier<'a> {
         items: &[BasketCommand],
         texts: &[TextFields<'a>],
         demand: &mut BasketDemand,
-    ) -> Result<Answer, BasketFailure> {
+    ) -> Result<Outcome, BasketFailure> {
         self.check_event_limit()?;
         for (nth, item) in items.iter().enumerate() {
             let has_name = !texts_of(texts, nth).product.is_empty();
-            if let Some(invalid) = item.invalid_answer(has_name, self.at) {
-                return Err(invalid.into());
-            }
+            item.check_fields(has_name)?;
         }
-        if let Some(answer) = self.answer_from_id(items, texts) {
-            return Err(answer.into());
-        }
+        self.answer_from_id(items, texts)?;
         for (nth, item) in items.iter().enumerate() {
             // The name has got a new product since a net thread took tokens for the request.
             if !self.ledger.is_current_number(item.reserve.product, texts_of(texts, nth).product) {
-                return Err(Answer::busy(1).into());
+                return Err(Refusal::StaleProductNumber.into());
             }
         }
         let (head, reserved) = self.hold_basket(items, texts, demand)?;
         self.report_taken(demand, 0);
         if items[0].confirms {
             let sold = self.confirm_held_order(head, None);
-            return Ok(self.ledger.with_early_warning(sold, items[0].reserve.id));
+            return Ok(self.ledger.with_early_warning(sold, items[0].reserve.id)?);
         }
         Ok(reserved)
     }
 
-    /// The answer that the id and the version decide. `None` for a new basket or a new change.
+    /// Lets only a new basket or a new change pass. The id and the version decide all others.
     fn answer_from_id(
         &mut self,
         items: &[BasketCommand],
         texts: &[TextFields<'a>],
-    ) -> Option<Answer> {
+    ) -> Result<(), Refusal> {
         let id = items[0].reserve.id;
         if self.ledger.has_purchases()
-            && let Some(answer) = self.ledger.folded_answer(items, texts)
+            && let Some(refusal) = self.ledger.folded_answer(items, texts)
         {
-            return Some(answer);
+            return Err(refusal);
         }
         if self.find_current(id).is_some() {
             let slot = self.ledger.records.find(id).expect("the id has a record");
-            return self.ledger.order_answer(slot, items, texts);
+            return self.ledger.order_answer(slot, items, texts).map_or(Ok(()), Err);
         }
         if items[0].version > 1 {
-            return Some(self.ledger.unknown_answer(id));
+            return Err(self.ledger.unknown_answer(id));
         }
         self.check_id_time(id)
     }
@@ -202,17 +197,17 @@ impl<'a> EntryApplier<'a> {
         items: &[BasketCommand],
         texts: &[TextFields<'a>],
         demand: &mut BasketDemand,
-    ) -> Result<(u32, Answer), BasketFailure> {
+    ) -> Result<(u32, Outcome), BasketFailure> {
         let first = &items[0];
         let old = self.ledger.old_portions(first);
         let keys = texts_of(texts, 0).keys;
         self.ledger.check_secret(keys)?;
-        if let Err(answer) = self.admit_basket((items, keys), &old, demand) {
-            return Err(BasketFailure::Whole(self.refuse_item(items, texts, 0, answer)));
+        if let Err(refusal) = self.admit_basket((items, keys), &old, demand) {
+            return Err(BasketFailure::Whole(self.refuse_item(items, texts, 0, refusal)));
         }
-        if let Some((nth, answer)) = demand.first_failure() {
+        if let Some((nth, refusal)) = demand.first_failure() {
             mutant!(HalfBasket if nth > 0 => return self.hold_basket(&items[..nth], texts, demand));
-            return Err(BasketFailure::Items(self.refuse_item(items, texts, nth, answer)));
+            return Err(BasketFailure::Items(self.refuse_item(items, texts, nth, refusal)));
         }
         let terms = self.check_new_portions(items, &old, demand)?;
         Ok(self.store_basket(first, texts_of(texts, 0), demand, &terms, &old))
@@ -227,7 +222,7 @@ impl<'a> EntryApplier<'a> {
         demand: &BasketDemand,
         terms: &HoldTerms,
         old: &[OldPortion],
-    ) -> (u32, Answer) {
+    ) -> (u32, Outcome) {
         let head = if old.is_empty() {
             self.insert_portions(first, texts, demand, terms, None)
         } else {
@@ -248,8 +243,8 @@ impl<'a> EntryApplier<'a> {
             }
         }
         let sequence = self.ledger.records.get(head).sequence;
-        let reserved = Answer::reserved(self.at, sequence, terms.deadline_ms);
-        (head, self.ledger.with_early_warning(reserved, first.reserve.id))
+        let is_forgotten_early = self.ledger.may_be_forgotten_early(first.reserve.id);
+        (head, Outcome::Reserved { sequence, deadline_ms: terms.deadline_ms, is_forgotten_early })
     }
 
     /// Stores the refusal of this item as the outcome of the basket, or of the version.
@@ -258,8 +253,8 @@ impl<'a> EntryApplier<'a> {
         items: &[BasketCommand],
         texts: &[TextFields<'a>],
         item: usize,
-        refusal: Answer,
-    ) -> Answer {
+        refusal: Refusal,
+    ) -> Refusal {
         let is_new = items[0].version == 1;
         if is_new && items.iter().any(|item| self.spares_ticket(item.reserve.ticket, refusal)) {
             return refusal;
@@ -298,22 +293,16 @@ impl<'a> EntryApplier<'a> {
         };
         self.check_portion_ids(first.reserve.id, first.version, demand.portions().len())?;
         let is_single_use = items.iter().any(|item| self.is_single_use(item.reserve.ticket));
-        if old.is_empty()
-            && let Some(answer) = self.check_new_hold(first.reserve.id, is_single_use)
-        {
-            return Err(answer.into());
+        if old.is_empty() {
+            self.check_new_hold(first.reserve.id, is_single_use)?;
         }
         // Only the units of an unlimited product can exceed what a unit count can have.
         let has_keys = !demand.keys.is_empty();
         let growing = demand.products.iter().filter(|wanted| wanted.user_growth() > 0 || has_keys);
         for wanted in growing.filter(|wanted| self.is_unlimited(wanted)) {
-            if !self.ledger.can_count(first.reserve.user, demand, wanted) {
-                return Err(self.full_answer().into());
-            }
+            ensure(self.ledger.can_count(first.reserve.user, demand, wanted), Refusal::Full)?;
         }
-        if !self.has_capacity_for(demand.records()) {
-            return Err(self.full_answer().into());
-        }
+        ensure(self.has_capacity_for(demand.records()), Refusal::Full)?;
         Ok(terms)
     }
 

@@ -4,42 +4,34 @@
 //! Components change only while no unit is held or sold. So a return can rely on the present ones,
 //! even if its order is folded.
 
+use sluice_protocol::ProductId;
 use sluice_protocol::basket::DrawsItem;
 use sluice_protocol::definition::Definition;
 use sluice_protocol::limits::{PRODUCT_DRAWS_MAX, QUANTITY_MAX};
-use sluice_protocol::{Answer, ProductId, RefusedField, Status};
 
 use crate::Ledger;
 use crate::entry_applier::EntryApplier;
+use crate::outcome::{Decision, Outcome, Refusal, check_quantity};
 
 impl EntryApplier<'_> {
-    pub(crate) fn set_components(&mut self, item: &DrawsItem) -> Result<Answer, Answer> {
+    pub(crate) fn set_components(&mut self, item: &DrawsItem) -> Decision {
         let slot = self.find_changeable_product(item.product().0)?;
         let product = self.ledger.products.get(slot);
         let mut components = Vec::new();
         for (source, units) in item.draws() {
             let source = self.find_changeable_product(source.0)?;
-            if !(1..=QUANTITY_MAX).contains(&units) {
-                let high = QUANTITY_MAX.into();
-                return Err(Answer::invalid(
-                    self.at,
-                    RefusedField::Quantity,
-                    units.into(),
-                    1,
-                    high,
-                ));
-            }
+            check_quantity(units.into(), 1)?;
             if source == slot
                 || product.bundle_count() > 0
                 || !self.ledger.products.get(source).components().is_empty()
                 || components.iter().any(|(earlier, _)| *earlier == source)
             {
-                return Err(Answer::status_only(self.at, Status::IdConflict));
+                return Err(Refusal::IdConflict);
             }
             components.push((source, units));
         }
         if components == product.components() {
-            return Ok(Answer::done(self.at, 0));
+            return Ok(Outcome::Done { sequence: 0 });
         }
         // A sealed source may have caused `SoldOut`, which is final.
         let is_sealed = |(source, _): &(u32, u32)| self.ledger.products.get(*source).sealed;
@@ -49,14 +41,14 @@ impl EntryApplier<'_> {
         let in_use =
             if is_repair { product.folded_sold() } else { product.held() + product.sold() };
         if in_use > 0 || product.components().iter().any(is_sealed) {
-            return Err(Answer::in_use(self.at, product.held(), product.last_sequence, 0));
+            return Err(product.in_use(None));
         }
         let sequence = self.announce_terms(slot, &Definition::Draws(*item));
         self.ledger.replace_components(slot, components);
         self.ledger.assign_sale(slot, self.ledger.products.get(slot).sale);
         self.ledger.products.get_mut(slot).extras.get_or_insert_default().components_sequence =
             sequence;
-        Ok(Answer::done(self.at, sequence))
+        Ok(Outcome::Done { sequence })
     }
 }
 

@@ -2,14 +2,15 @@
 
 use std::mem::take;
 
+use sluice_protocol::ReservationState;
 use sluice_protocol::replacement::ReplacementKind;
 use sluice_protocol::stock::REASON_SHORTFALL;
-use sluice_protocol::{Answer, ReservationState, Status};
 
 use crate::Ledger;
 use crate::demand::BasketDemand;
 use crate::effect::LedgerChange;
 use crate::entry_applier::EntryApplier;
+use crate::outcome::{Decision, Outcome, Refusal, ensure};
 use crate::payment::OrderPayment;
 use crate::records::row::OutcomeRecord;
 
@@ -32,16 +33,15 @@ impl EntryApplier<'_> {
         sequence
     }
 
-    pub(crate) fn confirm_version(&mut self, id: u128, version: u16) -> Answer {
-        if let Some(answer) = self.check_id(id) {
-            return answer;
-        }
+    pub(crate) fn confirm_version(&mut self, id: u128, version: u16) -> Decision {
+        self.check_id(id)?;
         if let Some((head, _)) = self.find_order(id)
             && let order = self.ledger.records.order(head)
             && order.head.has_taken_units()
             && !order.may_have_version(version)
         {
-            return Answer::changed(self.at, order.head.state(), order.version());
+            let state = order.head.state();
+            return Err(Refusal::OtherVersion { state, version: order.version() });
         }
         self.confirm(id)
     }
@@ -52,7 +52,7 @@ impl EntryApplier<'_> {
         &mut self,
         head: u32,
         part_of: Option<ReplacementKind>,
-    ) -> Answer {
+    ) -> Decision {
         let portions = self.ledger.portion_records(head);
         let lacks_units = |(_, portion): &(u32, OutcomeRecord)| {
             let product = self.ledger.products.get(portion.product);
@@ -63,28 +63,28 @@ impl EntryApplier<'_> {
         };
         if portions.iter().any(lacks_units) {
             self.cancel_hold(head, REASON_SHORTFALL);
-            return self.ledger.outcome_answer(self.ledger.records.get(head));
+            return Err(self.ledger.outcome_answer(self.ledger.records.get(head)));
         }
-        let answer = Answer::confirmed(self.at, self.ledger.sequence + 1);
+        let sequence = self.ledger.sequence + 1;
         let mut payment = OrderPayment::new(part_of);
         for (slot, portion) in &portions {
-            self.confirm_hold(*slot, portion, &mut payment);
+            _ = self.confirm_hold(*slot, portion, &mut payment);
         }
-        answer
+        Ok(Outcome::Confirmed { sequence, is_forgotten_early: false })
     }
 
     /// Confirms all portions of an expired order, or makes its expiry final.
     #[inline(never)]
-    pub(crate) fn confirm_expired_order(&mut self, head: u32) -> Answer {
+    pub(crate) fn confirm_expired_order(&mut self, head: u32) -> Decision {
         let (slots, portions): (Vec<_>, Vec<_>) =
             self.ledger.portion_records(head).into_iter().unzip();
         let mut demand = take(&mut self.demand);
         let result = self.check_expired_order(head, &portions, &mut demand);
         self.demand = demand;
         if let Err(reason) = result {
-            return self.fail_late_confirm(head, reason);
+            return Err(self.fail_late_confirm(head, reason));
         }
-        let answer = Answer::confirmed(self.at, self.ledger.sequence + 1);
+        let sequence = self.ledger.sequence + 1;
         let mut payment = OrderPayment::default();
         for (slot, portion) in slots.into_iter().zip(&portions) {
             let is_counted =
@@ -92,7 +92,7 @@ impl EntryApplier<'_> {
             assert!(is_counted, "the unit counts were checked");
             self.sell_expired(slot, portion, &mut payment);
         }
-        answer
+        Ok(Outcome::Confirmed { sequence, is_forgotten_early: false })
     }
 
     /// The error is the reason for which the portions cannot have their units again.
@@ -101,21 +101,17 @@ impl EntryApplier<'_> {
         head: u32,
         portions: &[OutcomeRecord],
         demand: &mut BasketDemand,
-    ) -> Result<(), Answer> {
+    ) -> Result<(), Refusal> {
         if portions
             .iter()
             .any(|portion| !self.ledger.products.get(portion.product).can_resell(portion))
         {
-            return Err(Answer::status_only(self.at, Status::Retired));
+            return Err(Refusal::Retired);
         }
         self.admit_expired_order(head, portions, demand)?;
-        if let Some((_, refusal)) = demand.first_failure() {
-            return Err(refusal);
-        }
+        demand.first_failure().map_or(Ok(()), |(_, refusal)| Err(refusal))?;
         for wanted in &demand.products {
-            if !self.ledger.can_count(portions[0].user, demand, wanted) {
-                return Err(self.full_answer());
-            }
+            ensure(self.ledger.can_count(portions[0].user, demand, wanted), Refusal::Full)?;
         }
         // No line has promised the units that a running round leaves to other orders.
         let is_contested = |portion: &&OutcomeRecord| {

@@ -6,13 +6,14 @@
 
 use std::collections::BTreeMap;
 
-use sluice_protocol::{Answer, InvalidCause, ReservationState, Status};
+use sluice_protocol::{InvalidCause, ReservationState};
 
 use crate::Ledger;
 use crate::effect::LedgerChange;
 use crate::entry_applier::EntryApplier;
 use crate::lifetime::expiry;
 use crate::orders::reservation::is_stock_change;
+use crate::outcome::{Decision, Outcome, Refusal, ensure};
 use crate::records::row::OutcomeRecord;
 
 /// A hold in a queue knows only its deadline. This table tells when it began, if the hold time of
@@ -21,25 +22,21 @@ use crate::records::row::OutcomeRecord;
 pub(crate) type EarlierHoldTimes = BTreeMap<(u32, u64), u32>;
 
 impl EntryApplier<'_> {
-    pub(crate) fn extend(&mut self, id: u128, deadline_ms: u64) -> Answer {
-        if let Some(answer) = self.check_id(id) {
-            return answer;
-        }
+    pub(crate) fn extend(&mut self, id: u128, deadline_ms: u64) -> Decision {
+        self.check_id(id)?;
         let Some((slot, hold)) = self.find_order(id) else {
-            return self.ledger.unknown_answer(id);
+            return Err(self.ledger.unknown_answer(id));
         };
-        if is_stock_change(&hold) {
-            return Answer::status_only(self.at, Status::IdConflict);
-        }
+        ensure(!is_stock_change(&hold), Refusal::IdConflict)?;
         let began_ms = match hold.state() {
             ReservationState::Held => {
                 hold.time_ms.saturating_sub(self.ledger.length_ms(&hold).into())
             }
-            ReservationState::Confirmed => return self.ledger.sold_answer(slot),
-            _ => return self.ledger.outcome_answer(&hold),
+            ReservationState::Confirmed => return Err(self.ledger.sold_answer(slot)),
+            _ => return Err(self.ledger.outcome_answer(&hold)),
         };
         if deadline_ms <= hold.time_ms {
-            return self.ledger.outcome_answer(&hold);
+            return Err(self.ledger.outcome_answer(&hold));
         }
         let ledger = &*self.ledger;
         let portions = self.ledger.records.portions_of(slot);
@@ -47,7 +44,8 @@ impl EntryApplier<'_> {
         let age_ms_max = ordered.map(|portion| ledger.hold_age_of(*portion)).min().unwrap_or(0);
         let latest_ms = began_ms.saturating_add(age_ms_max.into()).max(hold.time_ms);
         if deadline_ms > latest_ms {
-            return Answer::too_long(self.at, deadline_ms, hold.time_ms, latest_ms);
+            let wanted_ms = deadline_ms;
+            return Err(Refusal::HoldTooLong { wanted_ms, deadline_ms: hold.time_ms, latest_ms });
         }
         for slot in portions {
             let Ledger { products, records, deadlines, .. } = &mut *self.ledger;
@@ -58,17 +56,17 @@ impl EntryApplier<'_> {
             deadlines.add_own_hold(product, (records.get_mut(slot), slot), length_ms);
             self.emit_about(LedgerChange::Extended { deadline_ms }, slot);
         }
-        Answer::reserved(self.at, hold.sequence, deadline_ms)
+        Ok(Outcome::Reserved { sequence: hold.sequence, deadline_ms, is_forgotten_early: false })
     }
 
-    /// Returns the answer if the product does not allow the hold time that a reserve names.
-    pub(crate) fn check_hold_time(&self, product_slot: u32, hold_ms: u32) -> Option<Answer> {
+    /// Refuses if the product does not allow the hold time that a reserve names.
+    pub(crate) fn check_hold_time(&self, product_slot: u32, hold_ms: u32) -> Result<(), Refusal> {
         let high = self.ledger.products.get(product_slot).hold_age_ms_max();
         if !(1..=high).contains(&hold_ms) {
             let cause = InvalidCause::HoldTimeForProduct { high: high.into() };
-            return Some(cause.answer(self.at, hold_ms.into()));
+            return Err(Refusal::invalid(cause, hold_ms.into()));
         }
-        None
+        Ok(())
     }
 }
 

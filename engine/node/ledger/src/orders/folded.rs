@@ -5,13 +5,14 @@
 
 use sluice_protocol::response::ReservationReply;
 use sluice_protocol::text::TextFields;
-use sluice_protocol::{Answer, ReservationState, Status, Texts};
+use sluice_protocol::{ReservationState, Texts};
 
 use super::named_items;
 use crate::Ledger;
 use crate::command::BasketCommand;
 use crate::entry_applier::EntryApplier;
 use crate::fault::mutant;
+use crate::outcome::{EarlierOutcome, Refusal};
 use crate::records::row::{IdUse, OutcomeRecord};
 
 impl EntryApplier<'_> {
@@ -63,16 +64,15 @@ impl Ledger {
     }
 
     /// The answer to a repeated request for the sold order with this head, which may be folded.
-    pub(crate) fn sold_answer(&self, head: u32) -> Answer {
+    pub(crate) fn sold_answer(&self, head: u32) -> Refusal {
         let (returned, still_sold) = self.records.order(head).returned_and_sold();
         let sequence = self.records.get(head).sequence;
-        Answer::already(self.position(), ReservationState::Confirmed, sequence, 0)
-            .with_order_returns(returned, still_sold)
+        Refusal::Already(EarlierOutcome::Sold { sequence, returned, still_sold })
     }
 
     /// The answer to a request that comes too late, because the order with this head is sold.
-    pub(crate) fn too_late_answer(&self, head: u32) -> Answer {
-        Answer::already_confirmed(self.position(), self.records.get(head).sequence)
+    pub(crate) fn too_late_answer(&self, head: u32) -> Refusal {
+        Refusal::HoldConfirmed { sequence: self.records.get(head).sequence }
     }
 
     /// The answer to a reserve, a basket or a change that means a folded order.
@@ -81,7 +81,7 @@ impl Ledger {
         &self,
         items: &[BasketCommand],
         texts: &[TextFields<'_>],
-    ) -> Option<Answer> {
+    ) -> Option<Refusal> {
         mutant!(FoldedOrderSellsAgain => return None);
         let first = &items[0];
         let head = self.newest_purchase(first.reserve.id)?;
@@ -99,7 +99,7 @@ impl Ledger {
         let extras = self.records.purchase_extras(head);
         let knows_first_version = extras.first_portions > 0;
         let was_owner = knows_first_version && extras.first_user == first.reserve.user;
-        let changed = Answer::changed(self.position(), ReservationState::Confirmed, version);
+        let changed = Refusal::OtherVersion { state: ReservationState::Confirmed, version };
         match first.version {
             given if given == version && is_same => Some(self.sold_answer(head)),
             1 if knows_first_version => {
@@ -108,7 +108,7 @@ impl Ledger {
             1 => is_same.then_some(changed),
             given if given < version && (is_owner || was_owner) => Some(changed),
             given if given > version && is_owner => Some(self.too_late_answer(head)),
-            _ => Some(Answer::status_only(self.position(), Status::IdConflict)),
+            _ => Some(Refusal::IdConflict),
         }
     }
 

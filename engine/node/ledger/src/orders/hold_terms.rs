@@ -1,11 +1,12 @@
 //! How long the portions of a basket or a change are held, and whether they can be confirmed late.
 
-use sluice_protocol::{Answer, InvalidCause};
+use sluice_protocol::InvalidCause;
 
 use crate::catalogue::product::LedgerProduct;
 use crate::command::BasketCommand;
 use crate::demand::{BasketDemand, ProductDemand};
 use crate::entry_applier::EntryApplier;
+use crate::outcome::Refusal;
 
 /// What all new portions of an order have in common.
 pub(crate) struct HoldTerms {
@@ -21,15 +22,13 @@ impl EntryApplier<'_> {
         &self,
         first: &BasketCommand,
         demand: &BasketDemand,
-    ) -> Result<HoldTerms, Answer> {
+    ) -> Result<HoldTerms, Refusal> {
         let ordered = demand.ordered().iter();
         let length_ms = match first.own_hold_ms() {
             Some(own_ms) => {
                 let strictest = ordered.min_by_key(|it| self.product_of(it).hold_age_ms_max());
                 let strictest = strictest.expect("a basket has an item");
-                if let Some(answer) = self.check_hold_time(strictest.known_slot(), own_ms) {
-                    return Err(answer);
-                }
+                self.check_hold_time(strictest.known_slot(), own_ms)?;
                 own_ms
             }
             None => {
@@ -51,7 +50,7 @@ impl EntryApplier<'_> {
         &self,
         head: u32,
         demand: &BasketDemand,
-    ) -> Result<HoldTerms, Answer> {
+    ) -> Result<HoldTerms, Refusal> {
         let head = self.ledger.records.get(head);
         let kept = HoldTerms {
             length_ms: self.ledger.length_ms(head),
@@ -66,7 +65,10 @@ impl EntryApplier<'_> {
         let Some(first) = too_short.next() else { return Ok(kept) };
         if !self.ledger.rules.shortening_changes {
             let high = first.hold_age_ms_max().into();
-            return Err(InvalidCause::HoldTimeForProduct { high }.answer(self.at, left_ms.into()));
+            return Err(Refusal::invalid(
+                InvalidCause::HoldTimeForProduct { high },
+                left_ms.into(),
+            ));
         }
         let hold_ms =
             too_short.map(|it| it.selling_hold_ms()).fold(first.selling_hold_ms(), u32::min);

@@ -28,7 +28,7 @@ pub(crate) mod prefetch;
 mod repeat;
 mod replacements;
 pub(crate) mod reservation;
-mod returns;
+pub(crate) mod returns;
 mod sold_order;
 
 use sluice_protocol::text::TextFields;

@@ -9,7 +9,7 @@ use std::mem::take;
 use sluice_protocol::basket::line_id;
 use sluice_protocol::replacement::MoveHoldItem;
 use sluice_protocol::text::TextFields;
-use sluice_protocol::{Answer, InvalidCause, ReservationState, Status, Texts};
+use sluice_protocol::{InvalidCause, ReservationState, Texts};
 
 use super::basket::BasketFailure;
 use crate::Ledger;
@@ -17,27 +17,23 @@ use crate::command::{BasketCommand, ReserveCommand, TicketVerdict};
 use crate::demand::BasketDemand;
 use crate::entry_applier::EntryApplier;
 use crate::orders::reservation::is_stock_change;
+use crate::outcome::{Decision, EarlierOutcome, IdDoubt, Outcome, Refusal, ensure};
 
 impl EntryApplier<'_> {
-    /// The error is an answer too.
-    pub(crate) fn move_hold(&mut self, item: &MoveHoldItem) -> Result<Answer, Answer> {
+    pub(crate) fn move_hold(&mut self, item: &MoveHoldItem) -> Decision {
         let id = item.id().0;
         let user = item.user().0;
         self.check_event_limit()?;
-        if let Some(answer) = self.check_id(id) {
-            return Err(answer);
-        }
+        self.check_id(id)?;
         let Some((head, hold)) = self.find_order(id) else {
             return Err(self.ledger.unknown_answer(id));
         };
-        if is_stock_change(&hold) {
-            return Err(Answer::status_only(self.at, Status::IdConflict));
-        }
+        ensure(!is_stock_change(&hold), Refusal::IdConflict)?;
         if !hold.has_taken_units() {
             return Err(self.ledger.outcome_answer(&hold));
         }
         if hold.user != user && hold.user != item.from().0 {
-            return Err(Answer::status_only(self.at, Status::UnknownReservation));
+            return Err(Refusal::UnknownOrder { doubt: IdDoubt::default() });
         }
         if hold.has_state(ReservationState::Confirmed) {
             let too_late = self.ledger.too_late_answer(head);
@@ -48,27 +44,27 @@ impl EntryApplier<'_> {
         }
         if hold.user == user {
             let version = self.ledger.records.order(head).version();
-            return Ok(self.ledger.outcome_answer(&hold).with_version(version));
+            let sequence = hold.sequence;
+            let moved = EarlierOutcome::Moved { sequence, deadline_ms: hold.time_ms, version };
+            return Err(Refusal::Already(moved));
         }
         let items = self.ledger.next_version(head, user)?;
         let mut demand = take(&mut self.demand);
-        let answer = self.hold_for_new_owner(&items, &mut demand);
+        let decision = self.hold_for_new_owner(&items, &mut demand);
         self.demand = demand;
-        answer
+        decision
     }
 
     fn hold_for_new_owner(
         &mut self,
         items: &[BasketCommand],
         demand: &mut BasketDemand,
-    ) -> Result<Answer, Answer> {
+    ) -> Decision {
         let first = &items[0];
         let old = self.ledger.old_portions(first);
         self.admit_basket((items, &[]), &old, demand)?;
-        if let Some((_, refusal)) = demand.first_failure() {
-            return Err(refusal);
-        }
-        let terms = self.check_new_portions(items, &old, demand).map_err(BasketFailure::answer)?;
+        demand.first_failure().map_or(Ok(()), |(_, refusal)| Err(refusal))?;
+        let terms = self.check_new_portions(items, &old, demand).map_err(BasketFailure::refusal)?;
         let anchor = self.ledger.records.find(first.reserve.id).expect("the hold has its id");
         let stored = Texts::from(self.ledger.records.texts.get(anchor));
         let texts =
@@ -76,24 +72,22 @@ impl EntryApplier<'_> {
         let head = self.replace_portions(first, texts, demand, &terms, &old);
         self.report_taken(demand, 0);
         let sequence = self.ledger.records.get(head).sequence;
-        Ok(Answer::reserved(self.at, sequence, terms.deadline_ms).with_version(first.version))
+        Ok(Outcome::Moved { sequence, deadline_ms: terms.deadline_ms, version: first.version })
     }
 }
 
 impl Ledger {
     /// The next version for the hold with this head. It skips the versions that have a refusal.
-    pub(crate) fn unused_version(&self, head: u32) -> Result<u16, Answer> {
+    pub(crate) fn unused_version(&self, head: u32) -> Result<u16, Refusal> {
         let link = self.records.link_of(head);
         let is_unused =
             |version: &u16| self.records.find(line_id(link.order(), *version, 1).0).is_none();
         let version = (link.version()..=u16::MAX).skip(1).find(is_unused);
-        version.ok_or_else(|| {
-            InvalidCause::TooManyMoves.answer(self.position(), u64::from(u16::MAX) + 1)
-        })
+        version.ok_or(Refusal::invalid(InvalidCause::TooManyMoves, u64::from(u16::MAX) + 1))
     }
 
     /// The items of a change that gives the portions of this head to a user.
-    fn next_version(&self, head: u32, user: u64) -> Result<Vec<BasketCommand>, Answer> {
+    fn next_version(&self, head: u32, user: u64) -> Result<Vec<BasketCommand>, Refusal> {
         let id = self.records.link_of(head).order();
         let version = self.unused_version(head)?;
         let ordered = self.records.order(head).ordered_portions().map(|portion| portion.slot);

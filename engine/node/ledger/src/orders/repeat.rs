@@ -1,11 +1,12 @@
 //! The answer to a basket or a change that its id and its version decide.
 
+use sluice_protocol::ReservationState;
 use sluice_protocol::text::TextFields;
-use sluice_protocol::{Answer, ReservationState, Status};
 
 use super::{named_items, texts_of};
 use crate::Ledger;
 use crate::command::BasketCommand;
+use crate::outcome::{Refusal, ToAnswer};
 use crate::reads::stored_outcome::{IdLookup, is_same_name};
 use crate::records::row::{IdUse, OutcomeRecord};
 
@@ -13,12 +14,12 @@ impl Ledger {
     /// Looks up a basket whose fields are valid. A change of a hold that may be tried is `Unused`.
     pub fn look_up_basket(&self, items: &[BasketCommand], texts: &[TextFields<'_>]) -> IdLookup {
         if self.has_purchases()
-            && let Some(answer) = self.folded_answer(items, texts)
+            && let Some(refusal) = self.folded_answer(items, texts)
         {
-            return IdLookup::Outcome(answer);
+            return IdLookup::Outcome(refusal.to_answer(self.position()));
         }
         let id = items[0].reserve.id;
-        let answer = match self.records.find(id) {
+        let refusal = match self.records.find(id) {
             Some(slot) if self.is_ending(self.records.head_of(slot)) => {
                 return IdLookup::EndingHold;
             }
@@ -26,8 +27,8 @@ impl Ledger {
             None if items[0].version == 1 => self.too_old_answer(id.into()),
             None => Some(self.unknown_answer(id)),
         };
-        match answer {
-            Some(answer) => IdLookup::Outcome(answer),
+        match refusal {
+            Some(refusal) => IdLookup::Outcome(refusal.to_answer(self.position())),
             None => IdLookup::Unused,
         }
     }
@@ -38,10 +39,9 @@ impl Ledger {
         slot: u32,
         items: &[BasketCommand],
         texts: &[TextFields<'_>],
-    ) -> Option<Answer> {
+    ) -> Option<Refusal> {
         let first = &items[0];
-        let at = self.position();
-        let conflict = Answer::status_only(at, Status::IdConflict);
+        let conflict = Refusal::IdConflict;
         if !self.is_same_order(slot, first, texts_of(texts, 0)) {
             return Some(conflict);
         }
@@ -52,7 +52,7 @@ impl Ledger {
         }
         let version = self.records.order(head).version();
         if first.version < version {
-            return Some(Answer::changed(at, order.state(), version));
+            return Some(Refusal::OtherVersion { state: order.state(), version });
         }
         if first.version == version {
             let wanted = named_items(items.iter(), texts);
@@ -60,7 +60,7 @@ impl Ledger {
             return Some(if is_repeat { self.outcome_answer(order) } else { conflict });
         }
         if order.has_state(ReservationState::Confirmed) {
-            return Some(Answer::already_confirmed(at, order.sequence));
+            return Some(Refusal::HoldConfirmed { sequence: order.sequence });
         }
         if !order.has_state(ReservationState::Held) {
             return Some(self.outcome_answer(order));

@@ -11,10 +11,11 @@ use sluice_protocol::basket::ReturnItem;
 use sluice_protocol::key_limit::KeyLimit;
 use sluice_protocol::replacement::{ReplaceItem, ReplacementKind};
 use sluice_protocol::text::{BuyerKey, ReservationKey, TextFields};
-use sluice_protocol::{Answer, InvalidCause, Status, Texts};
+use sluice_protocol::{InvalidCause, RefusedField, Texts};
 
 use super::basket::BasketFailure;
 use super::hold_terms::HoldTerms;
+use super::returns::RunRefusal;
 use super::sold_order::{Evidence, NamedUnits, ReturnPlan};
 use super::texts_of;
 use crate::Ledger;
@@ -24,6 +25,7 @@ use crate::command::wire_bytes::read_item;
 use crate::command::{BasketCommand, ReserveCommand, TicketVerdict};
 use crate::demand::{BasketDemand, ProductDemand};
 use crate::entry_applier::EntryApplier;
+use crate::outcome::{IdDoubt, Outcome, Refusal, RefusedItem, ensure};
 use crate::records::row::{IdPayload, IdUse};
 
 /// An exchange or a transfer whose fields are valid.
@@ -69,22 +71,19 @@ impl<'a> EntryApplier<'a> {
         self.apply_runs(&items, ReplaceItem::shared, Self::replace_order)
     }
 
-    /// Returns the answer to each item, or as an error the answer to all.
     fn replace_order(
         &mut self,
         items: &[ReplaceItem],
         texts: &[TextFields<'a>],
-    ) -> Result<Vec<Answer>, Answer> {
+    ) -> Result<Outcome, RunRefusal> {
         self.check_event_limit()?;
         let request = self.read_replacement(items, texts)?;
-        if let Some(answer) = self.ledger.repeated_replacement_answer(&request) {
-            return Err(answer);
+        if let Some(reason) = self.ledger.repeated_replacement_answer(&request) {
+            return Err(reason.into());
         }
-        if let Some(answer) = self.check_id_time(request.id()) {
-            return Err(answer);
-        }
+        self.check_id_time(request.id())?;
         if let Some(group) = self.ledger.groups.first_without_consent() {
-            return Err(Answer::not_accepted(self.at, group));
+            return Err(Refusal::NoConsent { group }.into());
         }
         let own = request.texts;
         self.ledger.check_secret(own.keys)?;
@@ -93,7 +92,7 @@ impl<'a> EntryApplier<'a> {
         if let Some(refusal) = plan.refusal() {
             self.refuse_replacement(&request, refusal);
             let failures = plan.demand.answers(|nth| plan.failures[nth]);
-            return Ok(answers_to(items, 0, request.old_units.len(), &failures, refusal));
+            return Err(refuse_items(items, 0, request.old_units.len(), failures, refusal));
         }
         let basket = new_items(&request, &plan);
         let mut old = self.ledger.returned_portions(&request, &plan);
@@ -104,39 +103,35 @@ impl<'a> EntryApplier<'a> {
         }
         let mut demand = BasketDemand::default();
         demand.ignores_closing = request.first.is_after_closing();
-        if let Err(answer) = self.admit_basket((&basket, &keys), &old, &mut demand) {
-            return Err(self.refuse_replacement(&request, answer));
+        if let Err(reason) = self.admit_basket((&basket, &keys), &old, &mut demand) {
+            return Err(self.refuse_replacement(&request, reason).into());
         }
         if let Some((_, refusal)) = demand.first_failure() {
             self.refuse_replacement(&request, refusal);
-            let failures = demand.refusal_answers();
-            return Ok(answers_to(
-                items,
-                request.old_items,
-                request.new_units.len(),
-                &failures,
-                refusal,
-            ));
+            let failures = demand.refused_items();
+            let named = request.new_units.len();
+            return Err(refuse_items(items, request.old_items, named, failures, refusal));
         }
         self.ledger.check_keys_for(grown_limits.iter(), &demand.keys)?;
         let terms =
-            self.check_new_portions(&basket, &[], &demand).map_err(BasketFailure::answer)?;
+            self.check_new_portions(&basket, &[], &demand).map_err(BasketFailure::refusal)?;
         self.check_portion_ids(request.return_id.id().0, 1, plan.portions().len())?;
         if !self.has_capacity_for(plan.records(request.first.line.keeps_limit()) + demand.records())
         {
-            return Err(self.full_answer());
+            return Err(Refusal::Full.into());
         }
         let units = plan.demand.products.iter().map(|product| product.ordered).sum();
-        let done = Answer::returned(self.at, self.ledger.sequence + 1, units, false);
+        let done =
+            Outcome::Returned { sequence: self.ledger.sequence + 1, units, is_unverified: false };
         self.execute_replacement(&request, &plan, &NewOrder { first: basket[0], demand, terms });
-        Ok(vec![done; items.len()])
+        Ok(done)
     }
 
     fn read_replacement(
         &self,
         items: &[ReplaceItem],
         texts: &[TextFields<'a>],
-    ) -> Result<ReplaceRequest<'a>, Answer> {
+    ) -> Result<ReplaceRequest<'a>, Refusal> {
         let first = items[0];
         let old_items = items.iter().take_while(|item| !item.is_new_line()).count();
         let has_new_portions = old_items < items.len();
@@ -144,7 +139,7 @@ impl<'a> EntryApplier<'a> {
         let has_keys = !texts_of(texts, 0).keys.is_empty() && self.ledger.rules.exchanges_need_keys;
         let needs_exchange = has_new_portions || first.line.writes_off() || has_keys;
         if !is_in_order || (first.kind() == ReplacementKind::Transfer && needs_exchange) {
-            return Err(InvalidCause::ReplacementItems.answer(self.at, items.len() as u64));
+            return Err(Refusal::invalid(InvalidCause::ReplacementItems, items.len() as u64));
         }
         let portions: Vec<ReturnItem> = items.iter().map(|item| item.line).collect();
         let old_units = self.named_units(&portions[..old_items], texts)?;
@@ -152,31 +147,26 @@ impl<'a> EntryApplier<'a> {
         if has_new_portions {
             let new_texts = texts.get(old_items..).unwrap_or_default();
             new_units = self.named_units(&portions[old_items..], new_texts)?;
-            if new_units.is_empty() {
-                return Err(self.invalid_product_answer());
-            }
+            ensure(!new_units.is_empty(), Refusal::missing(RefusedField::Product))?;
         }
         let own = if has_keys { texts_of(texts, 0) } else { texts_of(texts, 0).without_keys() };
         let return_id = first.kind().return_id(&Texts::from(own).id_key(first.line.id()));
         Ok(ReplaceRequest { first, texts: own, old_items, old_units, new_units, return_id })
     }
 
-    /// The error is the answer to all items.
-    fn plan_old_order(&mut self, request: &ReplaceRequest<'_>) -> Result<ReturnPlan, Answer> {
+    fn plan_old_order(&mut self, request: &ReplaceRequest<'_>) -> Result<ReturnPlan, Refusal> {
         let item = &request.first.line;
         let is_exchange = request.first.kind() == ReplacementKind::Exchange;
         let adds_stock = is_exchange && !item.writes_off();
         let Some(plan) = self.choose_plan(item, request.texts, &request.old_units, adds_stock)?
         else {
-            let unknown = Answer::status_only(self.at, Status::UnknownReservation);
+            let unknown = Refusal::UnknownOrder { doubt: IdDoubt::default() };
             return Err(self.refuse_replacement(request, unknown));
         };
-        if plan.order.evidence == Evidence::Forgotten {
-            return Err(Answer::order_folded(self.at));
-        }
+        ensure(plan.order.evidence != Evidence::Forgotten, Refusal::OrderForgotten)?;
         // The same bundle would take a further unit of the part that has come back earlier.
         if plan.refusal().is_none() && plan.lacks_parts && request.new_units.is_empty() {
-            return Err(self.refuse_replacement(request, Answer::not_sold(self.at, 0)));
+            return Err(self.refuse_replacement(request, Refusal::NotSold { returnable: 0 }));
         }
         Ok(plan)
     }
@@ -209,7 +199,7 @@ impl<'a> EntryApplier<'a> {
     }
 
     /// Stores a refusal as the outcome of the new order's id.
-    fn refuse_replacement(&mut self, request: &ReplaceRequest<'_>, refusal: Answer) -> Answer {
+    fn refuse_replacement(&mut self, request: &ReplaceRequest<'_>, refusal: Refusal) -> Refusal {
         let id = request.id();
         self.refuse(
             &IdPayload { kind: IdUse::Return, id, product: 0, user: 0, quantity: 0 },
@@ -243,16 +233,15 @@ impl<'a> EntryApplier<'a> {
         let texts = TextFields { id: request.texts.id, user, note, ..TextFields::NONE };
         let head = self.insert_portions(&new.first, texts, &new.demand, &new.terms, Some(kind));
         self.report_taken(&new.demand, 0);
-        let sold = self.confirm_held_order(head, Some(kind));
-        assert_eq!(sold.status(), Some(Status::Confirmed), "a shortfall lacks no new unit");
+        self.confirm_held_order(head, Some(kind)).expect("a shortfall lacks no new unit");
         plan.portions().for_each(|(wanted, _, _)| self.pay_shortfall(wanted.known_slot()));
     }
 }
 
 impl Ledger {
     /// The answer if one of the two ids of a request has a record.
-    fn repeated_replacement_answer(&self, request: &ReplaceRequest<'_>) -> Option<Answer> {
-        let conflict = Answer::status_only(self.position(), Status::IdConflict);
+    fn repeated_replacement_answer(&self, request: &ReplaceRequest<'_>) -> Option<Refusal> {
+        let conflict = Refusal::IdConflict;
         let own = self.records.find(request.id());
         if self.belongs_to_other_text(request.id(), request.texts.id) {
             return Some(conflict);
@@ -273,7 +262,7 @@ impl Ledger {
             && self.restore.has_skipped(self.records.get(returned).sequence)
             && self.records.find_purchases(request.id()).is_empty()
         {
-            return Some(Answer::order_folded(self.position()));
+            return Some(Refusal::OrderForgotten);
         }
         if let Some(head) = paid {
             let new = &request.new_units;
@@ -362,14 +351,14 @@ fn new_items(request: &ReplaceRequest<'_>, plan: &ReturnPlan) -> Vec<BasketComma
 
 /// The answers to all items. The `named` items from the position `first` on have `failures`, and
 /// the others get the first reason.
-fn answers_to(
+fn refuse_items(
     items: &[ReplaceItem],
     first: usize,
     named: usize,
-    failures: &[Answer],
-    reason: Answer,
-) -> Vec<Answer> {
-    let mut answers = vec![reason; items.len()];
-    answers[first..first + named].copy_from_slice(&failures[..named]);
-    answers
+    failures: impl Iterator<Item = RefusedItem>,
+    reason: Refusal,
+) -> RunRefusal {
+    let mut refused = vec![reason.into(); items.len()];
+    refused.splice(first..first + named, failures.take(named));
+    RunRefusal::Items(refused)
 }

@@ -27,69 +27,60 @@
 
 use sluice_protocol::basket::REASON_CHANGED;
 use sluice_protocol::stock::REASON_SHORTFALL;
-use sluice_protocol::{Answer, ProductId, ReservationId, ReservationState, Status, UserId};
+use sluice_protocol::{ProductId, ReservationId, ReservationState, UserId};
 
-use crate::admission::invalid_field_answer;
+use crate::admission::check_payload;
 use crate::catalogue::offer::{is_of_drop, own_tier};
 use crate::command::{ReserveCommand, TicketVerdict};
 use crate::effect::LedgerChange;
 use crate::entry_applier::{EntryApplier, TextSource};
 use crate::fault::mutant;
 use crate::lifetime::expiry;
+use crate::outcome::{Decision, Outcome, Refusal, ToAnswer, ensure};
 use crate::payment::OrderPayment;
 use crate::records::row::{IdPayload, IdUse, OutcomeRecord};
 
 impl EntryApplier<'_> {
     // The copy for reserves without a hold time then has no code for one.
     #[inline(always)]
-    pub(crate) fn reserve(&mut self, command: &ReserveCommand) -> Answer {
+    pub(crate) fn reserve(&mut self, command: &ReserveCommand) -> Decision {
         let ReserveCommand { id, product, ticket, hold_ms, .. } = *command;
         let payload = command.payload();
-        if let Some(answer) = self.answer_before_product(command) {
-            return answer;
-        }
+        self.answer_before_product(command)?;
         // The name has got a new product since a net thread took tokens for the request.
         if !self.ledger.is_current_number(product, self.texts.product) {
-            return Answer::busy(1);
+            return Err(Refusal::StaleProductNumber);
         }
         let Some(product_slot) = self.ledger.products.find(product) else {
-            return self.refuse(&payload, Answer::status_only(self.at, Status::UnknownProduct));
+            return Err(self.refuse(&payload, Refusal::UnknownProduct));
         };
         if self.ledger.products.get(product_slot).is_compound() || !self.texts.keys.is_empty() {
             return self.reserve_compound(*command);
         }
         if let Err(refusal) = self.admit_reserve(command, product_slot) {
             if self.spares_ticket(ticket, refusal) {
-                return refusal;
+                return Err(refusal);
             }
-            return self.refuse(&payload, refusal);
+            return Err(self.refuse(&payload, refusal));
         }
-        if let Some(hold_ms) = hold_ms
-            && let Some(answer) = self.check_hold_time(product_slot, hold_ms)
-        {
-            return answer;
+        if let Some(hold_ms) = hold_ms {
+            self.check_hold_time(product_slot, hold_ms)?;
         }
-        if let Some(answer) = self.check_new_hold(id, self.is_single_use(ticket)) {
-            return answer;
-        }
+        self.check_new_hold(id, self.is_single_use(ticket))?;
         self.hold_units(&payload, product_slot, ticket.tier(), hold_ms)
     }
 
-    pub(crate) fn confirm(&mut self, id: u128) -> Answer {
-        if let Some(answer) = self.check_id(id) {
-            return answer;
-        }
+    pub(crate) fn confirm(&mut self, id: u128) -> Decision {
+        self.check_id(id)?;
         let Some((slot, record)) = self.find_order(id) else {
-            return self.ledger.unknown_payment_answer(id);
+            return Err(self.ledger.unknown_payment_answer(id));
         };
-        if is_stock_change(&record) {
-            return Answer::status_only(self.at, Status::IdConflict);
-        }
+        ensure(!is_stock_change(&record), Refusal::IdConflict)?;
         if (self.ledger.uses_keys() || !self.texts.keys.is_empty())
             && self.can_be_sold(slot)
             && let Err(refusal) = self.settle_keys(slot)
         {
-            return self.report_payment(&record, refusal);
+            return self.report_payment(&record, Err(refusal));
         }
         match record.state() {
             ReservationState::Held if record.is_portion() => self.confirm_held_order(slot, None),
@@ -97,25 +88,25 @@ impl EntryApplier<'_> {
                 self.confirm_hold(slot, &record, &mut OrderPayment::default())
             }
             ReservationState::Expired if record.is_final == 0 => {
-                let answer = self.confirm_expired(slot, &record);
-                self.report_payment(&record, answer)
+                let decision = self.confirm_expired(slot, &record);
+                self.report_payment(&record, decision)
             }
-            ReservationState::Expired => {
-                self.report_payment(&record, Answer::expired(self.at, record.sequence))
-            }
-            ReservationState::Confirmed => self.ledger.sold_answer(slot),
-            _ => self.ledger.outcome_answer(&record),
+            ReservationState::Expired => self
+                .report_payment(&record, Err(Refusal::HoldExpired { sequence: record.sequence })),
+            ReservationState::Confirmed => Err(self.ledger.sold_answer(slot)),
+            _ => Err(self.ledger.outcome_answer(&record)),
         }
     }
 
     /// Returns the answer to a confirm, and reports it unless the order is sold.
     #[cold]
-    fn report_payment(&mut self, head: &OutcomeRecord, answer: Answer) -> Answer {
-        if answer.status() != Some(Status::Confirmed) {
+    fn report_payment(&mut self, head: &OutcomeRecord, decision: Decision) -> Decision {
+        if let Err(refusal) = decision {
+            let told = refusal.to_answer(self.at);
             let product = self.ledger.products.get(head.product).id;
-            self.effects.on_refused_payment(UserId(head.user), product.into(), &answer);
+            self.effects.on_refused_payment(UserId(head.user), product.into(), &told);
         }
-        answer
+        decision
     }
 
     /// Whether the reservation with this head is held, or has expired and may be paid late.
@@ -132,22 +123,22 @@ impl EntryApplier<'_> {
         }
     }
 
-    pub(crate) fn cancel(&mut self, id: u128, reason: u32) -> Answer {
-        if let Some(answer) = self.check_id(id) {
-            return answer;
-        }
+    pub(crate) fn cancel(&mut self, id: u128, reason: u32) -> Decision {
+        self.check_id(id)?;
         let Some((slot, record)) = self.find_order(id) else {
             return self.insert_tombstone(id);
         };
-        if is_stock_change(&record) {
-            return Answer::status_only(self.at, Status::IdConflict);
-        }
+        ensure(!is_stock_change(&record), Refusal::IdConflict)?;
         match record.state() {
-            ReservationState::Held => Answer::cancelled(self.at, self.cancel_hold(slot, reason)),
-            ReservationState::Confirmed => Answer::already_confirmed(self.at, record.sequence),
+            ReservationState::Held => {
+                Ok(Outcome::Cancelled { sequence: self.cancel_hold(slot, reason) })
+            }
+            ReservationState::Confirmed => {
+                Err(Refusal::HoldConfirmed { sequence: record.sequence })
+            }
             ReservationState::Expired => {
                 self.forbid_confirm(slot);
-                self.ledger.outcome_answer(self.ledger.records.get(slot))
+                Err(self.ledger.outcome_answer(self.ledger.records.get(slot)))
             }
             _ => self.pin_outcome(slot, &record),
         }
@@ -162,14 +153,12 @@ impl EntryApplier<'_> {
         self.end_hold(slot, ReservationState::Cancelled, change, self.at.time_ms)
     }
 
-    pub(crate) fn resolve(&mut self, id: u128) -> Answer {
-        if let Some(answer) = self.check_id(id) {
-            return answer;
-        }
+    pub(crate) fn resolve(&mut self, id: u128) -> Decision {
+        self.check_id(id)?;
         let stock_change = self.find_current(id).filter(|(_, record)| is_stock_change(record));
         match stock_change.or_else(|| self.find_order(id)) {
             Some((slot, paid)) if paid.has_state(ReservationState::Confirmed) => {
-                self.ledger.sold_answer(slot)
+                Err(self.ledger.sold_answer(slot))
             }
             Some((slot, record)) => self.pin_outcome(slot, &record),
             None => self.insert_tombstone(id),
@@ -178,25 +167,20 @@ impl EntryApplier<'_> {
 
     /// Like [`Self::check_request`], and also finds a folded order. A new id needs one search.
     #[inline(always)]
-    fn answer_before_product(&mut self, command: &ReserveCommand) -> Option<Answer> {
+    fn answer_before_product(&mut self, command: &ReserveCommand) -> Result<(), Refusal> {
         if self.ledger.records.may_know(command.id) {
             let folded = self.ledger.folded_answer(&[(*command).into()], &[self.texts]);
-            return folded.or_else(|| self.check_request(&command.payload()));
+            return folded.map_or_else(|| self.check_request(&command.payload()), Err);
         }
-        let invalid = command.invalid_answer(!self.texts.product.is_empty(), self.at);
-        invalid.or_else(|| self.check_id_time(command.id))
+        command.check_fields(!self.texts.product.is_empty())?;
+        self.check_id_time(command.id)
     }
 
-    /// Returns the answer if it does not depend on the product: the request is invalid, the id
-    /// already has an outcome, or the id is too old.
-    pub(crate) fn check_request(&mut self, payload: &IdPayload) -> Option<Answer> {
-        if let Some(invalid) =
-            invalid_field_answer(payload, !self.texts.product.is_empty(), self.at)
-        {
-            return Some(invalid);
-        }
+    /// The checks that do not depend on the product: the fields, and the outcome or age of the id.
+    pub(crate) fn check_request(&mut self, payload: &IdPayload) -> Result<(), Refusal> {
+        check_payload(payload, !self.texts.product.is_empty())?;
         if let Some((slot, _)) = self.find_current(payload.id) {
-            return Some(self.ledger.repeat_answer(slot, payload, self.texts));
+            return Err(self.ledger.repeat_answer(slot, payload, self.texts));
         }
         self.check_id_time(payload.id)
     }
@@ -209,9 +193,9 @@ impl EntryApplier<'_> {
         product_slot: u32,
         tier: u8,
         hold_ms: Option<u32>,
-    ) -> Answer {
+    ) -> Decision {
         if !self.add_user_units(payload.user, product_slot, payload.quantity.into()) {
-            return self.full_answer();
+            return Err(Refusal::Full);
         }
         let id = ReservationId(payload.id);
         let product_hold_ms = self.ledger.products.get(product_slot).terms().hold_ms;
@@ -246,25 +230,24 @@ impl EntryApplier<'_> {
             self.announce_tiers(slot);
         }
         self.effects.on_known_id(id, true);
-        self.ledger.with_early_warning(Answer::reserved(self.at, sequence, deadline_ms), id.0)
+        let is_forgotten_early = self.ledger.may_be_forgotten_early(id.0);
+        Ok(Outcome::Reserved { sequence, deadline_ms, is_forgotten_early })
     }
 
-    /// Stores a refusal as the outcome of the id, so that a retry gets the same answer. `Full`,
-    /// `Busy`, `Queueing` and `Invalid` are not stored, because they are temporary or concern only
-    /// this request.
-    pub(crate) fn refuse(&mut self, payload: &IdPayload, refusal: Answer) -> Answer {
-        let status = refusal.status().expect("the ledger has created the answer");
-        if matches!(status, Status::Full | Status::Busy | Status::Queueing | Status::Invalid) {
-            return refusal;
+    /// Stores a refusal as the outcome of the id, so that a retry gets the same answer, unless it
+    /// is temporary or concerns only this request.
+    pub(crate) fn refuse(&mut self, payload: &IdPayload, refusal: Refusal) -> Refusal {
+        if refusal.is_remembered() {
+            let status = refusal.stored_status();
+            self.insert_refusal(OutcomeRecord::refusal(payload, status, self.at.time_ms));
         }
-        self.insert_refusal(OutcomeRecord::refusal(payload, status, self.at.time_ms));
         refusal
     }
 
     /// Whether a refusal must not be stored, because an early click would then use up a single-use
     /// ticket. Its buyer cannot choose another id.
-    pub(crate) fn spares_ticket(&self, ticket: TicketVerdict, refusal: Answer) -> bool {
-        refusal.status() == Some(Status::NotOpen) && self.is_single_use(ticket)
+    pub(crate) fn spares_ticket(&self, ticket: TicketVerdict, refusal: Refusal) -> bool {
+        matches!(refusal, Refusal::NotOpen { .. } | Refusal::Paused) && self.is_single_use(ticket)
     }
 
     /// Confirms a hold (held → confirmed), or cancels it if a count has not found its units.
@@ -274,24 +257,24 @@ impl EntryApplier<'_> {
         slot: u32,
         record: &OutcomeRecord,
         payment: &mut OrderPayment,
-    ) -> Answer {
+    ) -> Decision {
         let product = self.ledger.products.get_mut(record.product);
         if u64::from(record.quantity) + product.shortfall() > product.held()
             && product.shortfall() > 0
         {
             self.cancel_hold(slot, REASON_SHORTFALL);
-            return self.ledger.outcome_answer(self.ledger.records.get(slot));
+            return Err(self.ledger.outcome_answer(self.ledger.records.get(slot)));
         }
         expiry::remove_hold(&mut self.ledger.records, &mut self.ledger.deadlines, product, slot);
         product.sell_held(record.quantity);
-        self.record_confirmation(slot, record, payment)
+        Ok(self.record_confirmation(slot, record, payment))
     }
 
     /// Confirms an expired hold (expired → confirmed), if the units are still available for this
     /// user, and no ban revokes the user's holds. Otherwise the hold can no longer be confirmed.
-    fn confirm_expired(&mut self, slot: u32, record: &OutcomeRecord) -> Answer {
+    fn confirm_expired(&mut self, slot: u32, record: &OutcomeRecord) -> Decision {
         if self.ledger.revocation_reason(slot).is_some() || self.ledger.has_lost_round(slot) {
-            return self.end_late_confirms(slot);
+            return Err(self.end_late_confirms(slot));
         }
         let has_keys = !self.ledger.records.keys_of(slot).is_empty();
         if record.is_portion()
@@ -302,33 +285,32 @@ impl EntryApplier<'_> {
             return self.confirm_expired_order(slot);
         }
         if let Err(reason) = self.admit_expired_hold(record) {
-            return self.fail_late_confirm(slot, reason);
+            return Err(self.fail_late_confirm(slot, reason));
         }
         if let Err(reason) = self.ensure_unpromised(&[*record]) {
-            return self.fail_late_confirm(slot, reason);
+            return Err(self.fail_late_confirm(slot, reason));
         }
         if !self.ledger.products.get(record.product).can_resell(record) {
-            return self.end_late_confirms(slot);
+            return Err(self.end_late_confirms(slot));
         }
         if !self.add_user_units(record.user, record.product, record.quantity.into()) {
-            return self.end_late_confirms(slot);
+            return Err(self.end_late_confirms(slot));
         }
-        self.sell_expired(slot, record, &mut OrderPayment::default())
+        Ok(self.sell_expired(slot, record, &mut OrderPayment::default()))
     }
 
-    /// The answer to a late confirm that fails for this reason. After `Busy`, a later one may
-    /// succeed. Any other reason makes the expiry final.
-    pub(crate) fn fail_late_confirm(&mut self, slot: u32, reason: Answer) -> Answer {
-        if reason.status() == Some(Status::Busy) {
+    /// Makes the expiry final, unless a confirm in a later entry may succeed.
+    pub(crate) fn fail_late_confirm(&mut self, slot: u32, reason: Refusal) -> Refusal {
+        if reason == Refusal::EntryExhausted {
             return reason;
         }
         self.end_late_confirms(slot)
     }
 
-    /// Makes the expiry of a hold final, and returns the answer `Expired`.
-    fn end_late_confirms(&mut self, slot: u32) -> Answer {
+    /// Makes the expiry of a hold final.
+    fn end_late_confirms(&mut self, slot: u32) -> Refusal {
         self.forbid_confirm(slot);
-        Answer::expired(self.at, self.ledger.records.get(slot).sequence)
+        Refusal::HoldExpired { sequence: self.ledger.records.get(slot).sequence }
     }
 
     /// Sells free units to an expired hold. They already count towards the limits of its user.
@@ -337,7 +319,7 @@ impl EntryApplier<'_> {
         slot: u32,
         record: &OutcomeRecord,
         payment: &mut OrderPayment,
-    ) -> Answer {
+    ) -> Outcome {
         let own_tier = own_tier(self.ledger.round_of(slot), record.tier());
         let product = self.ledger.products.get_mut(record.product);
         product.sell_free(record.quantity);
@@ -355,7 +337,7 @@ impl EntryApplier<'_> {
         slot: u32,
         record: &OutcomeRecord,
         payment: &mut OrderPayment,
-    ) -> Answer {
+    ) -> Outcome {
         self.count_payment(slot, record.has_state(ReservationState::Expired), payment);
         let change = payment.part_of.map_or(LedgerChange::Confirmed, LedgerChange::ConfirmedAs);
         let sequence = self.emit_about(change, slot);
@@ -365,7 +347,7 @@ impl EntryApplier<'_> {
         let records = &mut self.ledger.records;
         records.set_state(slot, (ReservationState::Confirmed, 0), sequence, self.at.time_ms);
         records.list_heads.confirmed.push(&mut records.rows, slot);
-        Answer::confirmed(self.at, sequence)
+        Outcome::Confirmed { sequence, is_forgotten_early: false }
     }
 
     /// Forbids a later confirmation of an expired hold.
@@ -379,31 +361,25 @@ impl EntryApplier<'_> {
     }
 
     /// Stores a tombstone for an unknown id, so that the id cannot be used later.
-    fn insert_tombstone(&mut self, id: u128) -> Answer {
-        if let Some(answer) = self.check_id_time(id) {
-            return answer;
-        }
-        if !self.has_tombstone_capacity() {
-            return self.full_answer();
-        }
+    fn insert_tombstone(&mut self, id: u128) -> Decision {
+        self.check_id_time(id)?;
+        ensure(self.has_tombstone_capacity(), Refusal::Full)?;
         let slot = self.insert_record(OutcomeRecord::tombstone(id, self.at.time_ms));
         self.ledger.records.push_ended(slot);
         self.effects.on_known_id(ReservationId(id), true);
-        self.ledger.with_doubt(Answer::tombstone(self.at), id)
+        Ok(Outcome::Tombstone { doubt: self.ledger.doubt_about(id, ReservationState::Tombstone) })
     }
 
     /// Returns the outcome for a cancel or a resolve. If the outcome is a refusal, this method pins
     /// it. Otherwise the ledger could evict the refusal, and a delayed reserve request with this id
     /// could then take units. The answer is `Full` if there is no space for another tombstone.
-    fn pin_outcome(&mut self, slot: u32, record: &OutcomeRecord) -> Answer {
-        mutant!(RefusalNotPinned => return self.ledger.outcome_answer(record));
+    fn pin_outcome(&mut self, slot: u32, record: &OutcomeRecord) -> Decision {
+        mutant!(RefusalNotPinned => return Err(self.ledger.outcome_answer(record)));
         if record.is_evictable() {
-            if !self.has_tombstone_capacity() {
-                return self.full_answer();
-            }
+            ensure(self.has_tombstone_capacity(), Refusal::Full)?;
             self.ledger.records.pin_refusal(slot, self.at.time_ms);
         }
-        self.ledger.outcome_answer(record)
+        Err(self.ledger.outcome_answer(record))
     }
 
     pub(crate) fn has_tombstone_capacity(&self) -> bool {

@@ -7,10 +7,9 @@
 //! Deliberately not here: which units of an order can come back (`sold_order`).
 
 use sluice_protocol::basket::{OrderLink, ReturnItem, ReturnedUnits, line_id, split_run};
-use sluice_protocol::limits::QUANTITY_MAX;
 use sluice_protocol::replacement::ReplacementKind;
 use sluice_protocol::text::{BuyerKey, TextFields};
-use sluice_protocol::{Answer, RefusedField, ReservationState, Status, UserId};
+use sluice_protocol::{RefusedField, ReservationState, UserId};
 
 use super::sold_order::{Evidence, NamedUnits, ReturnPlan, SoldPortion};
 use super::texts_of;
@@ -19,7 +18,20 @@ use crate::command::wire_bytes::read_item;
 use crate::demand::BasketDemand;
 use crate::effect::LedgerChange;
 use crate::entry_applier::{EntryApplier, TextSource};
+use crate::outcome::{IdDoubt, Outcome, Refusal, RefusedItem, check_quantity, ensure};
 use crate::records::row::{IdPayload, IdUse, OutcomeRecord};
+
+/// Why a return or a replacement is refused.
+pub(crate) enum RunRefusal {
+    Whole(Refusal),
+    Items(Vec<RefusedItem>),
+}
+
+impl From<Refusal> for RunRefusal {
+    fn from(refusal: Refusal) -> Self {
+        Self::Whole(refusal)
+    }
+}
 
 impl<'a> EntryApplier<'a> {
     pub(crate) fn apply_returns(&mut self, stored: &[[u8; size_of::<ReturnItem>()]]) -> u32 {
@@ -27,46 +39,48 @@ impl<'a> EntryApplier<'a> {
         self.apply_runs(&items, ReturnItem::shared, Self::take_back)
     }
 
-    /// Executes each run of items as one request. `execute` returns the answer to each item, or as
-    /// an error the answer to all.
+    /// Executes each run of items as one request.
     pub(super) fn apply_runs<T: PartialEq>(
         &mut self,
         items: &[T],
         shared: fn(&T) -> (u8, T),
-        execute: impl Fn(&mut Self, &[T], &[TextFields<'a>]) -> Result<Vec<Answer>, Answer>,
+        execute: impl Fn(&mut Self, &[T], &[TextFields<'a>]) -> Result<Outcome, RunRefusal>,
     ) -> u32 {
         let texts = self.take_texts(items.len());
         let mut start = 0;
         while start < items.len() {
-            let answers = match split_run(&items[start..], self.at, shared) {
-                Ok((run, _)) => execute(self, run, texts.get(start..).unwrap_or_default())
-                    .unwrap_or_else(|answer| vec![answer; run.len()]),
-                Err(answer) => vec![answer; items.len() - start],
+            let run = match split_run(&items[start..], self.at, shared) {
+                Ok((run, _)) => run,
+                Err(invalid) => {
+                    (start..items.len()).for_each(|_| self.effects.on_answer(invalid));
+                    break;
+                }
             };
-            start += answers.len();
-            answers.into_iter().for_each(|answer| self.effects.on_answer(answer));
+            match execute(self, run, texts.get(start..).unwrap_or_default()) {
+                Ok(outcome) => self.answer_items(&outcome, run.len()),
+                Err(RunRefusal::Whole(refusal)) => self.answer_items(&refusal, run.len()),
+                Err(RunRefusal::Items(all)) => all.iter().for_each(|it| self.answer_items(it, 1)),
+            }
+            start += run.len();
         }
         self.texts = TextFields::NONE;
         items.len() as u32
     }
 
-    /// Returns the answer to each item, or as an error the answer to all.
     pub(crate) fn take_back(
         &mut self,
         items: &[ReturnItem],
         texts: &[TextFields<'a>],
-    ) -> Result<Vec<Answer>, Answer> {
+    ) -> Result<Outcome, RunRefusal> {
         self.check_event_limit()?;
         let first = &items[0];
         let own = texts_of(texts, 0);
         let id = first.id().0;
         let named = self.named_units(items, texts)?;
         if let Some(slot) = self.ledger.records.find(id) {
-            return Err(self.ledger.repeated_return_answer(slot, first, own, &named));
+            return Err(self.ledger.repeated_return_answer(slot, first, own, &named).into());
         }
-        if let Some(answer) = self.check_id_time(id) {
-            return Err(answer);
-        }
+        self.check_id_time(id)?;
         self.texts = TextFields { id: own.id, trace: own.trace, ..TextFields::NONE };
         let refused = IdPayload { kind: IdUse::Return, id, product: 0, user: 0, quantity: 0 };
         // A takeover repeats a transfer as a return, and then as a paid order.
@@ -75,33 +89,30 @@ impl<'a> EntryApplier<'a> {
             && ReplacementKind::of_return_id(own.id) == Some(ReplacementKind::Transfer);
         let adds_stock = !first.writes_off() && !repeats_transfer;
         let Some(plan) = self.choose_plan(first, own, &named, adds_stock)? else {
-            let unknown = Answer::status_only(self.at, Status::UnknownReservation);
-            return Err(self.refuse(&refused, unknown));
+            let unknown = Refusal::UnknownOrder { doubt: IdDoubt::default() };
+            return Err(self.refuse(&refused, unknown).into());
         };
         if let Some(refusal) = plan.refusal() {
             // The operator may allow the return, and send it again.
-            if !refusal.is_unverified() {
+            if refusal != Refusal::Unverifiable {
                 self.refuse(&refused, refusal);
             }
-            let failure = |nth: usize| plan.failures[nth];
-            return Ok(if named.is_empty() { vec![refusal] } else { plan.demand.answers(failure) });
+            let failures = plan.demand.answers(|nth| plan.failures[nth]);
+            let refused = if named.is_empty() { vec![refusal.into()] } else { failures.collect() };
+            return Err(RunRefusal::Items(refused));
         }
         let ReturnPlan { order, demand, .. } = &plan;
         self.check_portion_ids(id, 1, demand.portions().len())?;
-        if let Some(answer) = self.check_new_record(id) {
-            return Err(answer);
-        }
-        if !self.has_capacity_for(plan.records(first.keeps_limit())) {
-            return Err(self.full_answer());
-        }
+        self.check_new_record(id)?;
+        ensure(self.has_capacity_for(plan.records(first.keeps_limit())), Refusal::Full)?;
         let units = demand.products.iter().map(|product| product.ordered).sum();
         let is_unverified = order.evidence == Evidence::Forgotten;
-        let done = Answer::returned(self.at, self.ledger.sequence + 1, units, is_unverified);
+        let done = Outcome::Returned { sequence: self.ledger.sequence + 1, units, is_unverified };
         self.record_return(first, self.texts.id, &plan, named.is_empty(), None);
         if !first.writes_off() {
             self.sell_again(first, demand, None);
         }
-        Ok(vec![done; items.len()])
+        Ok(done)
     }
 
     /// The plan for the newest order that can take the return, or else the one that says best why
@@ -112,17 +123,15 @@ impl<'a> EntryApplier<'a> {
         texts: TextFields<'_>,
         named: &NamedUnits<'_>,
         adds_stock: bool,
-    ) -> Result<Option<ReturnPlan>, Answer> {
+    ) -> Result<Option<ReturnPlan>, Refusal> {
         let mut refused = Vec::new();
         for order in self.ledger.find_sold_orders(item, texts) {
             if order.evidence == Evidence::Forgotten && (named.is_empty() || item.user().is_none())
             {
-                return Err(Answer::order_folded(self.at));
+                return Err(Refusal::OrderForgotten);
             }
             let plan = self.ledger.plan_return(order, named, adds_stock);
-            if let Some(answer) = plan.demand.invalid_answer(self.at) {
-                return Err(answer);
-            }
+            plan.demand.check_quantities()?;
             if plan.refusal().is_none() {
                 return Ok(Some(plan));
             }
@@ -135,9 +144,9 @@ impl<'a> EntryApplier<'a> {
         &self,
         items: &[ReturnItem],
         texts: &[TextFields<'a>],
-    ) -> Result<Box<NamedUnits<'a>>, Answer> {
+    ) -> Result<Box<NamedUnits<'a>>, Refusal> {
         if items[0].id().0 == 0 || items[0].order().0 == 0 {
-            return Err(self.invalid_id_answer());
+            return Err(Refusal::missing(RefusedField::Reservation));
         }
         let mut named = Vec::new();
         for (nth, item) in items.iter().enumerate() {
@@ -148,19 +157,8 @@ impl<'a> EntryApplier<'a> {
             if !has_product && units == 0 && items.len() == 1 {
                 break;
             }
-            if !has_product {
-                return Err(self.invalid_product_answer());
-            }
-            if !(1..=QUANTITY_MAX).contains(&units) {
-                let high = QUANTITY_MAX.into();
-                return Err(Answer::invalid(
-                    self.at,
-                    RefusedField::Quantity,
-                    units.into(),
-                    1,
-                    high,
-                ));
-            }
+            ensure(has_product, Refusal::missing(RefusedField::Product))?;
+            check_quantity(units.into(), 1)?;
             let product = match name {
                 [] => item.product(),
                 _ => self.ledger.find_name(name).unwrap_or_default(),
@@ -301,7 +299,7 @@ impl Ledger {
         item: &ReturnItem,
         texts: TextFields<'_>,
         named: &NamedUnits<'_>,
-    ) -> Answer {
+    ) -> Refusal {
         let record = self.records.get(slot);
         let link = self.records.link_of(slot);
         let is_same_return = || {
@@ -330,7 +328,7 @@ impl Ledger {
         if is_repeat && !self.belongs_to_other_text(record.id, texts.id) {
             self.repeated_outcome(record)
         } else {
-            Answer::status_only(self.position(), Status::IdConflict)
+            Refusal::IdConflict
         }
     }
 }

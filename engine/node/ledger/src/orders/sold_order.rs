@@ -4,14 +4,15 @@
 //! The ledger knows an order by its reservations, and after their folding by its purchase record.
 //! Of a forgotten order it knows only that it cannot have more units than all forgotten ones.
 
+use sluice_protocol::Texts;
 use sluice_protocol::basket::ReturnItem;
 use sluice_protocol::text::TextFields;
-use sluice_protocol::{Answer, Status, Texts};
 
 use crate::Ledger;
 use crate::catalogue::product::LedgerProduct;
 use crate::command::TicketVerdict;
 use crate::demand::{BasketDemand, ProductDemand};
+use crate::outcome::{IdDoubt, Refusal};
 use crate::records::order::Portion;
 use crate::records::row::OutcomeRecord;
 
@@ -81,11 +82,11 @@ pub(super) struct ReturnPlan {
     /// Whether a bundle comes back without a part, which has come back earlier.
     pub(super) lacks_parts: bool,
     /// For each ordered product of the demand, why its units cannot come back.
-    pub(super) failures: Vec<Option<Answer>>,
+    pub(super) failures: Vec<Option<Refusal>>,
 }
 
 impl ReturnPlan {
-    pub(super) fn refusal(&self) -> Option<Answer> {
+    pub(super) fn refusal(&self) -> Option<Refusal> {
         self.failures.iter().find_map(|failure| *failure)
     }
 
@@ -186,7 +187,9 @@ impl Ledger {
 
     /// `None` if the ledger cannot have forgotten a sold order with this id.
     fn forgotten_order(&self, item: &ReturnItem, names: Texts) -> Option<SoldOrder> {
-        if self.unknown_payment_answer(item.order().0).remembers_from_ms() == 0 {
+        if let Refusal::UnknownOrder { doubt } = self.unknown_payment_answer(item.order().0)
+            && doubt.horizon_ms == 0
+        {
             return None;
         }
         if self.rules.purchase_records && !self.purchases.has_forgotten_orders {
@@ -218,7 +221,7 @@ impl Ledger {
         let ordered = 0..plan.demand.ordered().len();
         let failure = |nth| self.return_failure(&plan, nth, adds_stock);
         plan.failures = match plan.demand.products.len() {
-            0 => vec![Some(Answer::not_sold(self.position(), 0))],
+            0 => vec![Some(Refusal::NotSold { returnable: 0 })],
             _ => ordered.map(failure).collect(),
         };
         plan
@@ -252,12 +255,11 @@ impl Ledger {
     }
 
     /// Why the units of the ordered product at this position cannot come back.
-    fn return_failure(&self, plan: &ReturnPlan, nth: usize, adds_stock: bool) -> Option<Answer> {
+    fn return_failure(&self, plan: &ReturnPlan, nth: usize, adds_stock: bool) -> Option<Refusal> {
         let ReturnPlan { order, demand, .. } = plan;
         let own = &demand.products[nth];
-        let at = self.position();
         let Some(slot) = own.slot else {
-            return Some(Answer::status_only(at, Status::UnknownProduct));
+            return Some(Refusal::UnknownProduct);
         };
         if order.evidence == Evidence::Forgotten
             && self.rules.purchase_records
@@ -265,13 +267,13 @@ impl Ledger {
         {
             let may_be_older =
                 self.products.predecessors(slot).any(LedgerProduct::has_forgotten_orders);
-            let status = if may_be_older { Status::Retired } else { Status::UnknownReservation };
-            return Some(Answer::status_only(at, status));
+            let unknown = Refusal::UnknownOrder { doubt: IdDoubt::default() };
+            return Some(if may_be_older { Refusal::Retired } else { unknown });
         }
         // Its place would be sold again, while the ticket for it stays valid.
         let was_ordered = order.portion(slot, false).is_some() && !plan.is_part(own);
         if self.products.get(slot).is_capacity() && !was_ordered && !self.is_paused() {
-            return Some(Answer::not_sold(at, 0).with_capacity(true));
+            return Some(Refusal::CapacityNotOrdered);
         }
         let mut returnable = u64::MAX;
         let mut is_sold = true;
@@ -286,19 +288,19 @@ impl Ledger {
             is_sold &= wanted <= sold;
         }
         if !is_sold {
-            return Some(Answer::not_sold(at, returnable));
+            return Some(Refusal::NotSold { returnable });
         }
         let products = || demand.parts(nth).map(|(part, _)| self.products.get(part.known_slot()));
         if products().any(|product| product.retired) {
-            return Some(Answer::status_only(at, Status::Retired));
+            return Some(Refusal::Retired);
         }
         if adds_stock && products().any(|product| product.sealed) {
-            return Some(Answer::status_only(at, Status::Sealed));
+            return Some(Refusal::Sealed);
         }
         // The returns of a takeover have happened, so no term applies to them.
         let is_checked = order.evidence == Evidence::Forgotten && !self.is_paused();
         let is_forbidden = products().any(|product| !product.returns().allows_unverified);
-        (is_checked && is_forbidden).then(|| Answer::unverifiable(at))
+        (is_checked && is_forbidden).then_some(Refusal::Unverifiable)
     }
 
     /// The units of one portion that should come back, and those that can. A forgotten order has

@@ -3,75 +3,81 @@
 //! From format 4 on, only a forgotten paid order or change of stock is a reason for doubt. A
 //! forgotten hold or refusal has left no units, so the shop can treat its id like an unused one.
 
-use sluice_protocol::{Answer, ReservationId, ReservationState, Status};
+use sluice_protocol::{ReservationId, ReservationState};
 
 use crate::Ledger;
+use crate::outcome::{Decision, EarlierOutcome, IdDoubt, Outcome, Refusal};
 use crate::records::row::OutcomeRecord;
 
 impl Ledger {
     /// The answer to a query or a change for an id without a record.
-    pub(crate) fn unknown_answer(&self, id: u128) -> Answer {
+    pub(crate) fn unknown_answer(&self, id: u128) -> Refusal {
         match self.too_old_answer(id.into()) {
-            Some(too_old) => self.with_early_warning(too_old, id),
-            None => self.with_doubt(self.never_sold_answer(), id),
+            Some(Refusal::TooOld { mut doubt }) => {
+                doubt.is_forgotten_early = self.may_be_forgotten_early(id);
+                Refusal::TooOld { doubt }
+            }
+            _ => Refusal::UnknownOrder { doubt: self.doubt_about(id, ReservationState::None) },
         }
     }
 
     /// The answer to a confirm for an id without a record. The age of an id does not matter if it
     /// was certainly never sold.
-    pub(crate) fn unknown_payment_answer(&self, id: u128) -> Answer {
+    pub(crate) fn unknown_payment_answer(&self, id: u128) -> Refusal {
         if let Some(forgotten) = &self.forgotten
             && let Some(created_ms) = ReservationId(id).plausible_created_ms(self.now_ms)
             && created_ms >= forgotten.unlisted_ms
             && !forgotten.may_contain(id)
         {
-            return self.never_sold_answer();
+            return Refusal::UnknownOrder { doubt: IdDoubt::default() };
         }
         self.unknown_answer(id)
     }
 
-    /// Adds the horizon to an answer which says that an id took no units, unless this is certain.
-    pub(crate) fn with_doubt(&self, answer: Answer, id: u128) -> Answer {
-        let Some(forgotten) = &self.forgotten else {
-            return self.horizon.add_to_answer(answer, id);
+    /// The doubt that remains if an id in this state seems to have taken no units.
+    pub(crate) fn doubt_about(&self, id: u128, state: ReservationState) -> IdDoubt {
+        let horizon_ms = match &self.forgotten {
+            _ if ReservationId(id).plausible_created_ms(self.now_ms).is_some() => {
+                return IdDoubt::default();
+            }
+            None => self.horizon.untimed_ms,
+            Some(_) if state == ReservationState::Refused => return IdDoubt::default(),
+            Some(it) if it.may_contain(id) => it.listed_ms.max(it.unlisted_ms),
+            Some(it) => it.unlisted_ms,
         };
-        let has_time = ReservationId(id).plausible_created_ms(self.now_ms).is_some();
-        if has_time || answer.state() == ReservationState::Refused {
-            return answer;
-        }
-        let listed_ms = if forgotten.may_contain(id) { forgotten.listed_ms } else { 0 };
-        self.with_early_warning(answer.with_id_horizon(listed_ms.max(forgotten.unlisted_ms)), id)
+        IdDoubt { horizon_ms, is_forgotten_early: self.may_be_forgotten_early(id) }
     }
 
     /// The outcome for a request that would have taken or returned units. The tombstone has stopped
     /// it, so the paid orders that an older format has forgotten are no reason for doubt.
-    pub(crate) fn repeated_outcome(&self, record: &OutcomeRecord) -> Answer {
+    pub(crate) fn repeated_outcome(&self, record: &OutcomeRecord) -> Refusal {
         if record.has_state(ReservationState::Tombstone)
             && self.forgotten.as_ref().is_some_and(|it| !it.may_contain(record.id))
         {
-            return Answer::tombstone(self.position());
+            return Refusal::Already(EarlierOutcome::Tombstone { doubt: IdDoubt::default() });
         }
         self.outcome_answer(record)
     }
 
-    /// Marks an answer about an id whose order may have given way before its return period ended.
+    /// Whether the order of this id may have given way before its return period ended.
     #[inline]
-    pub(crate) fn with_early_warning(&self, answer: Answer, id: u128) -> Answer {
-        match &self.forgotten {
-            Some(forgotten) if self.lacks_recent_orders() && forgotten.may_contain(id) => {
-                answer.with_forgotten_early()
-            }
-            _ => answer,
+    pub(crate) fn may_be_forgotten_early(&self, id: u128) -> bool {
+        self.forgotten.as_ref().is_some_and(|it| self.lacks_recent_orders() && it.may_contain(id))
+    }
+
+    /// Adds that warning to the end of an order that was held and confirmed in one step.
+    pub(crate) fn with_early_warning(&self, mut sale: Decision, id: u128) -> Decision {
+        if let Ok(Outcome::Confirmed { is_forgotten_early, .. })
+        | Err(Refusal::Already(EarlierOutcome::Ended { is_forgotten_early, .. })) = &mut sale
+        {
+            *is_forgotten_early = self.may_be_forgotten_early(id);
         }
+        sale
     }
 
     /// Whether an order has given way whose return period still lasts.
     #[inline]
     pub(crate) fn lacks_recent_orders(&self) -> bool {
         self.forgotten.as_ref().is_some_and(|it| self.now_ms < it.early_until_ms)
-    }
-
-    fn never_sold_answer(&self) -> Answer {
-        Answer::status_only(self.position(), Status::UnknownReservation)
     }
 }

@@ -9,10 +9,11 @@ use sluice_protocol::limits::{REPLY_BODY_MAX, RESERVATIONS_PAGE_MAX};
 use sluice_protocol::response::ReservationReply;
 use sluice_protocol::stock::ListReservationsItem;
 use sluice_protocol::text::TextList;
-use sluice_protocol::{Answer, InvalidCause, RefusedField, ReservationState, Status, UserKey};
+use sluice_protocol::{Answer, InvalidCause, RefusedField, ReservationState, UserKey};
 
 use crate::Ledger;
 use crate::fault::mutant;
+use crate::outcome::{Refusal, ToAnswer, check_range};
 use crate::records::lookup_index::{BLOCK_ROWS, FilterProbe, LookupIndex};
 use crate::records::row::IdUse;
 
@@ -77,7 +78,8 @@ impl Ledger {
         item: &ListReservationsItem,
         user_text: &[u8],
     ) -> Result<(Vec<ReservationReply>, TextList), Answer> {
-        let mut filter = self.check_lookup(item, user_text)?;
+        let mut filter =
+            self.check_lookup(item, user_text).map_err(|it| it.to_answer(self.position()))?;
         let spelling = self.spelling_of(user_text, item.user().unwrap_or_default());
         if spelling.is_number {
             filter.user = UserKey::padded_number(user_text).map(|user| user.0);
@@ -131,26 +133,21 @@ impl Ledger {
         &self,
         item: &ListReservationsItem,
         user_text: &'a [u8],
-    ) -> Result<ReservationFilter<'a>, Answer> {
-        let at = self.position();
+    ) -> Result<ReservationFilter<'a>, Refusal> {
         let user = item.user();
         let product = item.product().0;
-        let limit = item.limit().into();
-        let high = RESERVATIONS_PAGE_MAX as u64;
-        if !(1..=high).contains(&limit) {
-            return Err(Answer::invalid(at, RefusedField::Limit, limit, 1, high));
-        }
+        check_range(RefusedField::Limit, item.limit().into(), 1, RESERVATIONS_PAGE_MAX as u64)?;
         let of_returns = user.map(|_| ReservationState::Applied);
         let state =
             LISTED_STATES.into_iter().chain(of_returns).find(|state| *state as u8 == item.state());
         if state.is_none() && item.state() != 0 {
-            return Err(InvalidCause::StateFilter.answer(at, item.state().into()));
+            return Err(Refusal::invalid(InvalidCause::StateFilter, item.state().into()));
         }
         let product_slot = match (self.products.find(product), product, user) {
             (None, 0, None) => {
-                return Err(Answer::invalid(at, RefusedField::Product, 0, 1, u64::MAX));
+                return Err(Refusal::missing(RefusedField::Product));
             }
-            (None, 1.., _) => return Err(Answer::status_only(at, Status::UnknownProduct)),
+            (None, 1.., _) => return Err(Refusal::UnknownProduct),
             (slot, ..) => slot,
         };
         Ok(ReservationFilter { user: user.map(|user| user.0), user_text, product_slot, state })

@@ -9,6 +9,7 @@ use crate::catalogue::grace::GracePeriod;
 use crate::catalogue::offer::ProductOffer;
 use crate::catalogue::product::LedgerProduct;
 use crate::catalogue::tiers::ProductTiers;
+use crate::outcome::{Refusal, ToAnswer};
 
 /// The state of a product that is published after each entry. The frontend uses it to answer from
 /// committed state. Under the offer of a drop, it has the units and the terms of this offer.
@@ -66,15 +67,20 @@ impl ProductState {
 
     /// The answer if there are too few units. Only valid if no hold of the product is due at `at`.
     pub fn shortage_answer(&self, at: LedgerPosition) -> Answer {
-        if self.sealed && self.free == 0 && self.held == 0 {
-            return Answer::sold_out(at);
-        }
-        self.insufficient_answer(at)
+        self.shortage().to_answer(at)
     }
 
-    /// The answer `Insufficient` with the numbers of this state.
-    pub(crate) fn insufficient_answer(&self, at: LedgerPosition) -> Answer {
-        Answer::insufficient(at, self.free, self.held, self.earliest_return_ms)
+    #[inline]
+    pub(crate) fn shortage(&self) -> Refusal {
+        if self.sealed && self.free == 0 && self.held == 0 {
+            return Refusal::SoldOut { component: 0 };
+        }
+        self.insufficient()
+    }
+
+    pub(crate) fn insufficient(&self) -> Refusal {
+        let Self { free, held, earliest_return_ms, .. } = *self;
+        Refusal::Insufficient { free, held, earliest_return_ms, component: 0 }
     }
 
     /// When both the product and its sale are open.

@@ -5,6 +5,7 @@ use sluice_protocol::text::TextFields;
 use sluice_protocol::{Answer, ProductId, ReservationId, ReservationState, Texts, UserId};
 
 use crate::Ledger;
+use crate::outcome::ToAnswer;
 use crate::records::row::OutcomeRecord;
 
 impl Ledger {
@@ -55,7 +56,10 @@ impl Ledger {
                     TextFields { id: self.records.texts.get(slot).id, ..self.record_texts(head) };
                 (self.record_reply(self.records.get(head)), texts.into())
             }
-            (_, None) => return ((self.unknown_answer(id.0), None).into(), Texts::default()),
+            (_, None) => {
+                let unknown = self.unknown_answer(id.0).to_answer(self.position());
+                return ((unknown, None).into(), Texts::default());
+            }
         };
         reply.record = ReservationView { id, ..reply.record.into() }.into();
         (reply, texts)
@@ -85,7 +89,7 @@ impl Ledger {
             found = found.with_refusal(record.refusal_status());
         }
         if state.took_nothing() {
-            (self.with_doubt(found, record.id), Some(view)).into()
+            (self.doubt_about(record.id, state).add_to(found), Some(view)).into()
         } else {
             (found.with_returned(record.returned_units().into()), Some(view)).into()
         }

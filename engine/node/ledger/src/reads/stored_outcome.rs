@@ -7,10 +7,11 @@
 
 use sluice_protocol::basket::ReturnedUnits;
 use sluice_protocol::text::TextFields;
-use sluice_protocol::{Answer, ReservationState, Status};
+use sluice_protocol::{Answer, ReservationState};
 
 use crate::Ledger;
 use crate::command::{ReserveCommand, TicketVerdict};
+use crate::outcome::{EarlierOutcome, Refusal, ToAnswer};
 use crate::records::row::{IdPayload, IdUse, OutcomeRecord};
 
 /// What the ledger knows about the id of a reserve command.
@@ -29,18 +30,19 @@ impl Ledger {
         let ReserveCommand { id, product, user, quantity, .. } = *command;
         if self.has_purchases()
             && self.records.may_know(id)
-            && let Some(answer) = self.folded_answer(&[(*command).into()], &[texts])
+            && let Some(refusal) = self.folded_answer(&[(*command).into()], &[texts])
         {
-            return IdLookup::Outcome(answer);
+            return IdLookup::Outcome(refusal.to_answer(self.position()));
         }
         let Some(slot) = self.records.find(id) else {
-            return self.too_old_answer(id.into()).map_or(IdLookup::Unused, IdLookup::Outcome);
+            let too_old = self.too_old_answer(id.into()).map(|it| it.to_answer(self.position()));
+            return too_old.map_or(IdLookup::Unused, IdLookup::Outcome);
         };
         if self.is_ending(self.records.head_of(slot)) {
             return IdLookup::EndingHold;
         }
         let payload = IdPayload { kind: IdUse::Reserve, id, product, user, quantity };
-        IdLookup::Outcome(self.repeat_answer(slot, &payload, texts))
+        IdLookup::Outcome(self.repeat_answer(slot, &payload, texts).to_answer(self.position()))
     }
 
     /// Whether this is a hold that is due or revoked.
@@ -57,15 +59,15 @@ impl Ledger {
         slot: u32,
         payload: &IdPayload,
         texts: TextFields<'_>,
-    ) -> Answer {
+    ) -> Refusal {
         let record = self.records.get(slot);
         if record.is_in_order() && payload.kind == IdUse::Reserve {
             let IdPayload { id, product, user, quantity, .. } = *payload;
             let ticket = TicketVerdict::Absent;
             let item = ReserveCommand { id, product, user, quantity, ticket, hold_ms: None }.into();
-            let answer =
+            let refusal =
                 self.records.find(id).and_then(|it| self.order_answer(it, &[item], &[texts]));
-            return answer.expect("the id has an outcome, and version 1 is no change");
+            return refusal.expect("the id has an outcome, and version 1 is no change");
         }
         let outcome_applies = if record.has_state(ReservationState::Tombstone) {
             !self.belongs_to_other_text(payload.id, texts.id)
@@ -80,45 +82,37 @@ impl Ledger {
                 && texts.id == stored.id
                 && is_same_name(stored.user, texts.user)
         };
-        if outcome_applies {
-            self.repeated_outcome(record)
-        } else {
-            Answer::status_only(self.position(), Status::IdConflict)
-        }
+        if outcome_applies { self.repeated_outcome(record) } else { Refusal::IdConflict }
     }
 
     /// The answer to a repeated request for an id that has an outcome.
-    pub(crate) fn outcome_answer(&self, record: &OutcomeRecord) -> Answer {
-        match record.state() {
-            ReservationState::Tombstone => {
-                self.with_doubt(Answer::tombstone(self.position()), record.id)
+    pub(crate) fn outcome_answer(&self, record: &OutcomeRecord) -> Refusal {
+        let sequence = record.sequence;
+        let doubt = || self.doubt_about(record.id, record.state());
+        Refusal::Already(match record.state() {
+            ReservationState::Tombstone => EarlierOutcome::Tombstone { doubt: doubt() },
+            ReservationState::Refused => {
+                EarlierOutcome::Refused { status: record.refusal_status(), doubt: doubt() }
             }
-            ReservationState::Refused => self.with_doubt(
-                Answer::already_refused(self.position(), record.refusal_status()),
-                record.id,
-            ),
-            ReservationState::Held => Answer::already(
-                self.position(),
-                ReservationState::Held,
-                record.sequence,
-                record.time_ms,
-            ),
+            ReservationState::Held => {
+                EarlierOutcome::Held { sequence, deadline_ms: record.time_ms }
+            }
             ReservationState::Confirmed => {
                 let head = self.records.find(record.id).filter(|_| record.is_portion());
                 let own = (record.returned_units().into(), record.sold_units().into());
                 let (returned, sold) =
                     head.map_or(own, |it| self.records.order(it).returned_and_sold());
-                Answer::already(self.position(), ReservationState::Confirmed, record.sequence, 0)
-                    .with_order_returns(returned, sold)
+                EarlierOutcome::Sold { sequence, returned, still_sold: sold }
             }
-            state @ ReservationState::Applied if record.kind() == IdUse::Return => {
+            ReservationState::Applied if record.kind() == IdUse::Return => {
                 let units = ReturnedUnits::from_detail(record.return_detail());
-                Answer::already(self.position(), state, record.sequence, 0)
-                    .with_unverified(units.is_unverified)
+                EarlierOutcome::Returned { sequence, is_unverified: units.is_unverified }
             }
-            state => Answer::already(self.position(), state, record.sequence, 0)
-                .with_final_expiry(self.forbids_late_confirm(record)),
-        }
+            state => {
+                let is_final = self.forbids_late_confirm(record);
+                EarlierOutcome::Ended { state, sequence, is_final, is_forgotten_early: false }
+            }
+        })
     }
 
     /// Whether no late confirm of this reservation can ever succeed. A ban does not count, because

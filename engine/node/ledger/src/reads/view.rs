@@ -19,6 +19,7 @@ use sluice_protocol::{Answer, ProductId, ReservationId, UserId};
 
 use super::product_state::ProductState;
 use crate::Ledger;
+use crate::outcome::Refusal;
 
 use crate::catalogue::product::LedgerProduct;
 use crate::catalogue::sales::LedgerSale;
@@ -125,8 +126,8 @@ impl Ledger {
     }
 
     /// The answer for an id without an outcome, if it is older than what the ledger remembers.
-    pub fn too_old_answer(&self, id: ReservationId) -> Option<Answer> {
-        self.horizon.too_old_answer(self.position(), id.plausible_created_ms(self.now_ms)?)
+    pub(crate) fn too_old_answer(&self, id: ReservationId) -> Option<Refusal> {
+        self.horizon.check_age(id.plausible_created_ms(self.now_ms)?).err()
     }
 
     /// An id that was created before this time gets `TooOld`, unless the ledger still has its

@@ -10,9 +10,8 @@
 //! ids without a time from format 4 on (`doubts`).
 
 use rkyv::{Archive, Deserialize, Serialize};
-use sluice_protocol::response::LedgerPosition;
-use sluice_protocol::{Answer, ReservationId, Status};
 
+use crate::outcome::{IdDoubt, Refusal};
 use crate::records::row::OutcomeRecord;
 use crate::settings::REFUSED_ID_LEAD_MS_MAX;
 
@@ -24,7 +23,7 @@ pub(crate) struct IdHorizon {
     pub(crate) timed_ms: u64,
     /// For ids without a time: the ledger may have forgotten an outcome that it stored before this
     /// ledger time.
-    untimed_ms: u64,
+    pub(crate) untimed_ms: u64,
     /// For ids with a time whose refusal was evicted: the ledger forgot it before the end of the
     /// retention time, because there were too many refusals. These ids never had units, so the
     /// ledger only has to prevent them from taking units later.
@@ -60,35 +59,23 @@ impl IdHorizon {
         }
     }
 
-    /// The answer for an id with this time and without a record, if the ledger may have forgotten
-    /// it.
+    /// Refuses an id with this time and without a record, if the ledger may have forgotten it.
     #[inline]
-    pub(crate) fn too_old_answer(&self, at: LedgerPosition, created_ms: u64) -> Option<Answer> {
-        too_old_answer(at, created_ms, self.timed_ms)
+    pub(crate) fn check_age(&self, created_ms: u64) -> Result<(), Refusal> {
+        check_horizon(created_ms, self.timed_ms)
     }
 
-    /// The answer for an id with this time and without a record, if its refusal may have been
-    /// evicted.
+    /// Refuses an id with this time and without a record, if its refusal may have been evicted.
     #[inline]
-    pub(crate) fn evicted_answer(&self, at: LedgerPosition, created_ms: u64) -> Option<Answer> {
-        too_old_answer(at, created_ms, self.refused_ms)
-    }
-
-    /// Adds the horizon to an answer which says that an id took no units, if the id contains no
-    /// time. Such an id may have had an outcome before the horizon, which the ledger forgot.
-    pub(crate) fn add_to_answer(&self, answer: Answer, id: u128) -> Answer {
-        if ReservationId(id).plausible_created_ms(answer.as_of().time_ms).is_some() {
-            answer
-        } else {
-            answer.with_id_horizon(self.untimed_ms)
-        }
+    pub(crate) fn check_evicted(&self, created_ms: u64) -> Result<(), Refusal> {
+        check_horizon(created_ms, self.refused_ms)
     }
 }
 
 #[inline]
-fn too_old_answer(at: LedgerPosition, created_ms: u64, horizon_ms: u64) -> Option<Answer> {
+fn check_horizon(created_ms: u64, horizon_ms: u64) -> Result<(), Refusal> {
     if created_ms < horizon_ms {
-        return Some(Answer::status_only(at, Status::TooOld).with_id_horizon(horizon_ms));
+        return Err(Refusal::TooOld { doubt: IdDoubt { horizon_ms, is_forgotten_early: false } });
     }
-    None
+    Ok(())
 }

@@ -4,12 +4,13 @@
 //! Such a count has already found or missed the units. So the takeover stores the order or the
 //! change with its id, and leaves the unsold units of the product as they are.
 
+use sluice_protocol::ReservationState;
 use sluice_protocol::limits::STOCK_MAX;
 use sluice_protocol::restore::TakeOverItem;
 use sluice_protocol::stock::CountItem;
-use sluice_protocol::{Answer, ReservationState};
 
 use crate::entry_applier::EntryApplier;
+use crate::outcome::{Decision, Outcome};
 use crate::records::row::{IdPayload, IdUse, OutcomeRecord};
 
 /// The sequences of a restored ledger continue at the microseconds of its restore.
@@ -60,24 +61,20 @@ impl EntryApplier<'_> {
     }
 
     /// Stores only the id of a count that a later one has replaced.
-    pub(super) fn remember_count(&mut self, slot: u32, count: &CountItem) -> Answer {
+    pub(super) fn remember_count(&mut self, slot: u32, count: &CountItem) -> Decision {
         let id = count.id().0;
         let product = count.product().0;
         let quantity = count.units();
         let payload =
             IdPayload { kind: IdUse::Count, id, product, user: count.taken_ms(), quantity };
-        if let Err(answer) = self.find_for_stock_change(&payload) {
-            return answer;
-        }
-        if let Some(answer) = self.check_new_record(id) {
-            return answer;
-        }
+        self.find_for_stock_change(&payload)?;
+        self.check_new_record(id)?;
         let state = ReservationState::Applied;
         let sequence = self.ledger.sequence + 1;
         let record = OutcomeRecord::new(&payload, state, slot, sequence, self.at.time_ms);
         let record_slot = self.insert_record(record);
         self.ledger.records.push_ended(record_slot);
         self.effects.on_known_id(count.id(), true);
-        Answer::done(self.at, sequence)
+        Ok(Outcome::Done { sequence })
     }
 }

@@ -12,7 +12,7 @@ use sluice_protocol::basket::line_id;
 use sluice_protocol::limits::BASKET_LINES_MAX;
 use sluice_protocol::restore::TakeOverItem;
 use sluice_protocol::restore::listed::{ListedHead, OrderStanding};
-use sluice_protocol::{Answer, InvalidCause, ProductId, ReservationId, Status, UserKey};
+use sluice_protocol::{InvalidCause, ProductId, ReservationId, UserKey};
 
 use super::takeover::PORTIONS_MAX;
 use crate::Ledger;
@@ -21,27 +21,28 @@ use crate::command::TicketVerdict;
 use crate::demand::BasketDemand;
 use crate::entry_applier::EntryApplier;
 use crate::lost_rounds::LostRounds;
+use crate::outcome::{Decision, Outcome, Refusal};
 
 /// The product of a portion, its units, and whether it is a component.
 type OrderPortion = (ProductId, u32, bool);
 
 impl EntryApplier<'_> {
-    /// Returns whether anything has changed, and whether the order is split. The error is any other
-    /// answer, also that to a question.
     pub(super) fn take_over_listed(
         &mut self,
         run: &[TakeOverItem],
         rounds: &mut LostRounds,
-    ) -> Result<(bool, bool), Answer> {
+    ) -> Decision {
         let order = self.listed_head(run)?;
         let portions = self.with_components(run)?;
         let standing = self.standing_of(&order, &portions)?;
         if run[0].is_question() {
             let forgotten_ms = self.ledger.forgotten_before_ms(&portions);
-            return Err(Answer::order_standing(self.at, standing, forgotten_ms));
+            return Ok(Outcome::Standing { standing, forgotten_ms });
         }
         match standing {
-            OrderStanding::Known | OrderStanding::Different => Ok((false, false)),
+            OrderStanding::Known | OrderStanding::Different => {
+                Ok(Outcome::taken_over(false, false))
+            }
             OrderStanding::Outdated => self.end_listed_hold(order, &portions, rounds),
             OrderStanding::Unknown | OrderStanding::Unsold => {
                 self.insert_listed(order, &portions, rounds)
@@ -60,22 +61,21 @@ impl EntryApplier<'_> {
             && head.sequence >= ledger.restore.gap_end().saturating_sub(PORTIONS_MAX.into())
     }
 
-    fn listed_head(&mut self, run: &[TakeOverItem]) -> Result<ListedHead, Answer> {
+    fn listed_head(&mut self, run: &[TakeOverItem]) -> Result<ListedHead, Refusal> {
         let first = &run[0];
         let items = run.len() as u64;
         if run.len() != usize::from(first.lines()) || run.len() > BASKET_LINES_MAX {
-            return Err(InvalidCause::Items.answer(self.at, items));
+            return Err(Refusal::invalid(InvalidCause::Items, items));
         }
         let mut states = [Held, Confirmed, Cancelled, Expired].into_iter();
         let Some(state) = states.find(|state| *state as u8 == first.state()) else {
             let state = first.state().into();
-            return Err(InvalidCause::OrderState.answer(self.at, state));
+            return Err(Refusal::invalid(InvalidCause::OrderState, state));
         };
         // A hold comes before the paid orders, because a later list may replace it.
         let room = u64::from(PORTIONS_MAX) * if state == Held { 2 } else { 1 };
-        let Some(sequence) = self.ledger.restore.gap_end().checked_sub(room) else {
-            return Err(Answer::status_only(self.at, Status::Gap));
-        };
+        let sequence =
+            self.ledger.restore.gap_end().checked_sub(room).ok_or(Refusal::GapTooSmall)?;
         let mut user = first.user();
         if self.ledger.spelling_of(self.texts.user, user).is_number {
             user = UserKey::padded_number(self.texts.user).expect("the text is a number");
@@ -86,16 +86,14 @@ impl EntryApplier<'_> {
     }
 
     /// The portions that a basket of these items has.
-    fn with_components(&self, run: &[TakeOverItem]) -> Result<Vec<OrderPortion>, Answer> {
+    fn with_components(&self, run: &[TakeOverItem]) -> Result<Vec<OrderPortion>, Refusal> {
         for item in run {
             self.find_product(item.product().0)?;
         }
         let mut demand = BasketDemand::default();
         demand.begin(run.iter().map(|it| (it.product().0, it.quantity(), TicketVerdict::Absent)));
         self.ledger.find_products(&mut demand, true);
-        if let Some(answer) = demand.invalid_answer(self.at) {
-            return Err(answer);
-        }
+        demand.check_quantities()?;
         let portions = demand.portions();
         Ok(portions
             .map(|(it, units, is_component)| (it.product.into(), units, is_component))
@@ -106,10 +104,10 @@ impl EntryApplier<'_> {
         &self,
         order: &ListedHead,
         portions: &[OrderPortion],
-    ) -> Result<OrderStanding, Answer> {
+    ) -> Result<OrderStanding, Refusal> {
         let ledger = &*self.ledger;
         let is_sold = order.state == Confirmed;
-        let conflict = Answer::status_only(self.at, Status::IdConflict);
+        let conflict = Refusal::IdConflict;
         // A record beside a purchase is from a request that was repeated after the folding.
         let purchases = ledger.records.find_purchases(order.id.0);
         if purchases.iter().any(|slot| ledger.records.get(*slot).user == order.user.0) {
@@ -178,7 +176,7 @@ impl EntryApplier<'_> {
         &self,
         order: &ListedHead,
         portions: &[OrderPortion],
-    ) -> Result<Vec<TakeOverItem>, Answer> {
+    ) -> Result<Vec<TakeOverItem>, Refusal> {
         let ledger = &*self.ledger;
         let mut unsold = Vec::new();
         for item in order.items(portions) {
@@ -190,7 +188,7 @@ impl EntryApplier<'_> {
             };
             let product = ledger.products.get(sold.product).id;
             if (product, sold.quantity) != (item.product().0, item.quantity()) {
-                return Err(Answer::status_only(self.at, Status::IdConflict));
+                return Err(Refusal::IdConflict);
             }
         }
         Ok(unsold)
@@ -201,7 +199,7 @@ impl EntryApplier<'_> {
         order: ListedHead,
         portions: &[OrderPortion],
         rounds: &mut LostRounds,
-    ) -> Result<(bool, bool), Answer> {
+    ) -> Decision {
         let slot = self.ledger.records.find(order.id.0).expect("the ledger has the hold");
         let head = self.ledger.records.head_of(slot);
         let is_same = self.has_had_user(slot, &order) && self.has_ordered_portions(head, portions);
@@ -217,7 +215,7 @@ impl EntryApplier<'_> {
         let first = order.items(portions)[0];
         let known = self.ledger.records.portions_of(head);
         self.end_known_portions(&first, &known, order.state, rounds)?;
-        Ok((true, false))
+        Ok(Outcome::taken_over(true, false))
     }
 
     fn insert_listed(
@@ -225,7 +223,7 @@ impl EntryApplier<'_> {
         mut order: ListedHead,
         portions: &[OrderPortion],
         rounds: &mut LostRounds,
-    ) -> Result<(bool, bool), Answer> {
+    ) -> Decision {
         if order.state == Held {
             let ordered = portions.iter().filter(|(.., is_component)| !is_component);
             let slots = ordered.filter_map(|(product, ..)| self.ledger.products.find(product.0));
@@ -234,7 +232,7 @@ impl EntryApplier<'_> {
             order.time_ms = order.time_ms.saturating_add(order.detail.into());
         }
         let items = self.unsold_items(&order, portions)?;
-        let Some(first) = items.first() else { return Ok((false, false)) };
+        let Some(first) = items.first() else { return Ok(Outcome::taken_over(false, false)) };
         self.insert_new_portions(first, &items, &[], order.state, rounds)
     }
 }

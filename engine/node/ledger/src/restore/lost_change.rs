@@ -11,7 +11,7 @@ use sluice_protocol::restore::TakeOverItem;
 use sluice_protocol::returns::ReturnTermsItem;
 use sluice_protocol::text::TextFields;
 use sluice_protocol::tier::PutTierItem;
-use sluice_protocol::{Answer, InvalidCause, RefusedField, ReservationState, Status};
+use sluice_protocol::{InvalidCause, RefusedField, ReservationState};
 use zerocopy::IntoBytes;
 
 use crate::catalogue::product::LedgerProduct;
@@ -19,7 +19,8 @@ use crate::catalogue::sales::{LedgerSale, NO_SALE};
 use crate::command::{ArchivedPutProductCommand, ArchivedStockChangeCommand};
 use crate::effect::LedgerChange;
 use crate::entry_applier::EntryApplier;
-use crate::management::products::invalid_terms_answer;
+use crate::management::products::check_product_terms;
+use crate::outcome::{Decision, Outcome, Refusal, check_range, ensure};
 use crate::records::row::{IdPayload, IdUse};
 use crate::settings::PRODUCTS_MAX;
 
@@ -63,17 +64,9 @@ fn subject(definition: &Definition<'_>, product: u64, sequence: u64) -> Option<(
     }
 }
 
-/// Returns whether a command with this answer has caused an event.
-fn has_event(answer: Answer) -> Result<bool, Answer> {
-    match answer.status() {
-        Some(Status::Done) => Ok(answer.numbers()[0] != 0),
-        _ => Err(answer),
-    }
-}
-
 impl EntryApplier<'_> {
     /// Returns whether anything has changed.
-    pub(super) fn take_over_change(&mut self, item: &TakeOverItem) -> Result<bool, Answer> {
+    pub(super) fn take_over_change(&mut self, item: &TakeOverItem) -> Result<bool, Refusal> {
         let sequence = item.sequence();
         let high = self.ledger.restore.gap_end();
         let is_known = |it: &Definition<'_>| match it {
@@ -82,11 +75,9 @@ impl EntryApplier<'_> {
             _ => true,
         };
         let Some(definition) = Definition::decode(self.texts.note).filter(is_known) else {
-            return Err(Answer::invalid(self.at, RefusedField::Event, sequence, 0, high));
+            return Err(Refusal::out_of_range(RefusedField::Event, sequence, 0, high));
         };
-        if sequence > high {
-            return Err(Answer::invalid(self.at, RefusedField::Sequence, sequence, 0, high));
-        }
+        check_range(RefusedField::Sequence, sequence, 0, high)?;
         let subject = subject(&definition, item.product().0, sequence);
         let restore = &self.ledger.restore;
         let last_repeated = subject.and_then(|it| restore.catalogue.repeated.get(&it));
@@ -120,7 +111,7 @@ impl EntryApplier<'_> {
         &mut self,
         item: &TakeOverItem,
         definition: &Definition<'_>,
-    ) -> Result<bool, Answer> {
+    ) -> Result<bool, Refusal> {
         let product = item.product();
         let slot = self.ledger.products.find(product.0);
         let is_retired = slot.is_some_and(|slot| self.ledger.products.get(slot).retired);
@@ -133,28 +124,24 @@ impl EntryApplier<'_> {
             Definition::Draws(components) => {
                 let sources: Vec<_> = components.draws().collect();
                 let components = DrawsItem::new(product, &sources).expect("they come from an item");
-                has_event(self.set_components(&components)?)
+                Ok(self.set_components(&components)?.has_changed())
             }
             Definition::Tier(tier) => {
                 let tier = PutTierItem::new(product, tier.tier, tier.terms());
-                match self.check_tier(&tier) {
-                    Ok(slot) => Ok(self.store_tier(slot, &tier) != 0),
-                    Err(answer) => has_event(answer),
-                }
+                Ok(self.check_tier(&tier)?.is_some_and(|slot| self.store_tier(slot, &tier) != 0))
             }
             Definition::ReturnTerms(terms) => {
                 let period_ms = terms.period_ms();
                 let unverified = terms.allows_unverified();
                 let terms = ReturnTermsItem::new(product, period_ms, unverified);
-                has_event(self.set_return_terms(&terms))
+                Ok(self.set_return_terms(&terms)?.has_changed())
             }
             Definition::Sale(sale) => self.repeat_membership(product.0, sale),
             Definition::EmptySale(sale) => self.repeat_sale(sale).map(|(_, changed)| changed),
             Definition::NoSale => self.leave_sale(product.0),
             Definition::Ban(ban, _) => {
                 self.texts = TextFields { user: self.texts.user, ..TextFields::NONE };
-                let answer = self.add_ban(ban);
-                has_event(answer).map(|_| answer.has_changed())
+                Ok(self.add_ban(ban)?.has_changed())
             }
             Definition::NoBan(ban) => Ok(self.remove_ban(ban.user()).has_changed()),
             Definition::KeyLimit(item) => Ok(self.set_key_limit(item)?.has_changed()),
@@ -168,13 +155,11 @@ impl EntryApplier<'_> {
             }
             Definition::Restock => self.repeat_stock_change(item, IdUse::Restock),
             Definition::WriteOff => self.repeat_stock_change(item, IdUse::WriteOff),
-            Definition::Seal => has_event(self.seal(product.0)),
+            Definition::Seal => Ok(self.seal(product.0)?.has_changed()),
             Definition::Retire => self.repeat_retirement(self.find_product(product.0)?),
             Definition::TicketMove(ticket) => Ok(self.repeat_ticket_move(ticket)),
             Definition::TicketUse(used) => self.repeat_ticket_use(used),
-            Definition::DropPiece(head, piece) => {
-                self.repeat_piece(head, piece).map_err(|refusal| refusal.answer(self.at))
-            }
+            Definition::DropPiece(head, piece) => self.repeat_piece(head, piece),
             Definition::HoldTier(_) | Definition::OmittedBans | Definition::OmittedBuyers => {
                 Ok(false)
             }
@@ -185,25 +170,17 @@ impl EntryApplier<'_> {
         &mut self,
         item: &TakeOverItem,
         definition: &ProductDefinition,
-    ) -> Result<bool, Answer> {
+    ) -> Result<bool, Refusal> {
         let id = item.product().0;
         let name = self.texts.product;
         let stock = definition.first_stock();
         let terms = definition.terms();
-        if id == 0 {
-            return Err(self.invalid_product_answer());
-        }
+        ensure(id != 0, Refusal::missing(RefusedField::Product))?;
         if self.ledger.products.find(id).is_some() {
             return Ok(false);
         }
-        if let Some(invalid) =
-            invalid_terms_answer(self.at, stock, &terms, definition.hold_age_ms())
-        {
-            return Err(invalid);
-        }
-        if self.ledger.products.len() as usize == PRODUCTS_MAX {
-            return Err(self.full_answer());
-        }
+        check_product_terms(stock, &terms, definition.hold_age_ms())?;
+        ensure(self.ledger.products.len() as usize != PRODUCTS_MAX, Refusal::Full)?;
 
         let mut product = LedgerProduct::new(id, stock, terms);
         if !definition.predates_names() || !name.is_empty() {
@@ -249,7 +226,7 @@ impl EntryApplier<'_> {
         self.retire_unused(slot);
     }
 
-    fn repeat_terms(&mut self, id: u64, definition: &ProductDefinition) -> Result<bool, Answer> {
+    fn repeat_terms(&mut self, id: u64, definition: &ProductDefinition) -> Result<bool, Refusal> {
         let terms = definition.terms();
         let flags = if definition.allows_late_confirms() {
             PUT_ALLOW_LATE_CONFIRMS
@@ -266,8 +243,7 @@ impl EntryApplier<'_> {
             flags: flags as u8,
         };
         let slot = self.find_product(id)?;
-        let has_changed =
-            has_event(self.change_terms(slot, None, &put, Some(definition.hold_age_ms())))?;
+        let has_changed = self.change_terms(slot, None, &put, Some(definition.hold_age_ms()))? != 0;
         if !self.ledger.rules.repeats_drops
             || self.ledger.products.get(slot).is_capacity() == definition.is_capacity()
         {
@@ -278,39 +254,39 @@ impl EntryApplier<'_> {
         Ok(true)
     }
 
-    fn repeat_retirement(&mut self, slot: u32) -> Result<bool, Answer> {
+    fn repeat_retirement(&mut self, slot: u32) -> Result<bool, Refusal> {
         let product = self.ledger.products.get(slot);
         if product.retired {
             return Ok(false);
         }
         if product.held() > 0 || product.bundle_count() > 0 {
-            return Err(Answer::in_use(self.at, product.held(), product.last_sequence, 0));
+            return Err(product.in_use(None));
         }
         self.retire_unused(slot);
         Ok(true)
     }
 
-    fn leave_sale(&mut self, product: u64) -> Result<bool, Answer> {
+    fn leave_sale(&mut self, product: u64) -> Result<bool, Refusal> {
         match self.ledger.products.get(self.find_product(product)?).sale {
             NO_SALE => Ok(false),
-            sale => has_event(self.remove_product(sale, product)),
+            sale => Ok(self.remove_product(sale, product)?.has_changed()),
         }
     }
 
-    fn repeat_membership(&mut self, product: u64, sale: &SaleDefinition) -> Result<bool, Answer> {
+    fn repeat_membership(&mut self, product: u64, sale: &SaleDefinition) -> Result<bool, Refusal> {
         let slot = self.find_product(product)?;
         let (id, has_changed) = self.repeat_sale(sale)?;
         if self.ledger.products.get(slot).sale == id {
             return Ok(has_changed);
         }
         self.leave_sale(product)?;
-        has_event(self.add_product(id, product))
+        Ok(self.add_product(id, product)?.has_changed())
     }
 
     /// Returns the id of the sale, and whether it has changed.
-    fn repeat_sale(&mut self, definition: &SaleDefinition) -> Result<(u64, bool), Answer> {
+    fn repeat_sale(&mut self, definition: &SaleDefinition) -> Result<(u64, bool), Refusal> {
         if !self.free_drop_name(definition.name) {
-            return Err(InvalidCause::SaleIsDrop.answer(self.at, 0));
+            return Err(Refusal::invalid(InvalidCause::SaleIsDrop, 0));
         }
         let sale = self.defined_sale(definition)?;
         let id = sale.id;
@@ -323,17 +299,17 @@ impl EntryApplier<'_> {
         if definition.limit() == old_limit {
             return Ok((id, has_changed));
         }
-        has_event(self.set_sale_limit(sale, definition.limit()))?;
+        self.set_sale_limit(sale, definition.limit())?;
         Ok((id, true))
     }
 
     /// The sale with all of the definition but its limit. It loses the keys and the line that were
     /// removed. New ones cannot come back, because they are secret.
-    fn defined_sale(&self, definition: &SaleDefinition) -> Result<LedgerSale, Answer> {
+    fn defined_sale(&self, definition: &SaleDefinition) -> Result<LedgerSale, Refusal> {
         let mut sale = match self.ledger.sales.by_name(definition.name) {
             Some(sale) => LedgerSale::clone(sale),
             None if self.ledger.sales.len() == SALES_MAX => {
-                return Err(self.too_many_answer(RefusedField::Sales, SALES_MAX));
+                return Err(Refusal::too_many(RefusedField::Sales, SALES_MAX));
             }
             None => LedgerSale::new(
                 self.ledger.sales.last_id + 1,
@@ -346,13 +322,11 @@ impl EntryApplier<'_> {
         let kept: Vec<u32> = kept.map(|key| key.id).collect();
         sale.keys.retain(|key| kept.contains(&key.id));
         sale.line_key.take_if(|_| !definition.has_line());
-        if !sale.is_valid(self.ledger.now_ms) {
-            return Err(InvalidCause::RestoredSale.answer(self.at, 0));
-        }
+        ensure(sale.is_valid(self.ledger.now_ms), Refusal::invalid(InvalidCause::RestoredSale, 0))?;
         Ok(sale)
     }
 
-    fn repeat_stock_change(&mut self, item: &TakeOverItem, kind: IdUse) -> Result<bool, Answer> {
+    fn repeat_stock_change(&mut self, item: &TakeOverItem, kind: IdUse) -> Result<bool, Refusal> {
         let id = item.id().0;
         let product = item.product().0;
         let quantity = item.quantity();
@@ -363,7 +337,7 @@ impl EntryApplier<'_> {
         self.fold_earlier_order(item);
         self.free_id(id)?;
         self.texts = TextFields { id: self.texts.id, ..TextFields::NONE };
-        let answer = match kind {
+        let decision = match kind {
             IdUse::Restock => self.restock(&ArchivedStockChangeCommand {
                 id: id.into(),
                 product: product.into(),
@@ -371,30 +345,26 @@ impl EntryApplier<'_> {
             }),
             _ => self.repeat_write_off(&IdPayload { kind, id, product, user: 0, quantity }),
         };
-        if answer.status() != Some(Status::Done) {
+        if decision.is_err() {
             // A stored refusal would keep the shop from sending it again.
             self.free_id(id)?;
         }
-        has_event(answer)
+        Ok(decision?.has_changed())
     }
 
     /// A hold that was paid late may still seem to have the units.
-    fn repeat_write_off(&mut self, payload: &IdPayload) -> Answer {
-        let slot = match self.find_for_stock_change(payload) {
-            Ok(slot) => slot,
-            Err(answer) => return answer,
-        };
+    fn repeat_write_off(&mut self, payload: &IdPayload) -> Decision {
+        let slot = self.find_for_stock_change(payload)?;
         let stock = self.ledger.products.get(slot).stock();
         let units = payload.quantity;
         if stock + u64::from(units) > STOCK_MAX {
-            return self.ledger.state_for_tier(slot, 0).insufficient_answer(self.at);
+            return Err(self.ledger.state_for_tier(slot, 0).insufficient());
         }
-        if let Some(answer) = self.check_new_record(payload.id) {
-            return answer;
-        }
+        self.check_new_record(payload.id)?;
         self.provide(slot, units);
         self.ledger.products.get_mut(slot).change_stock(-i64::from(units));
         self.effects.on_available_change(payload.product.into(), -i64::from(units));
-        self.record_stock_change(payload, slot, LedgerChange::WrittenOff)
+        let sequence = self.record_stock_change(payload, slot, LedgerChange::WrittenOff);
+        Ok(Outcome::Done { sequence })
     }
 }

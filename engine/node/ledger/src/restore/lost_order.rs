@@ -10,12 +10,13 @@ use sluice_protocol::limits::{HOLD_AGE_MS_MAX, QUANTITY_MAX, STOCK_MAX};
 use sluice_protocol::restore::TakeOverItem;
 use sluice_protocol::restore::rows::UNKNOWN_DEADLINE;
 use sluice_protocol::text::TextFields;
-use sluice_protocol::{Answer, RefusedField, ReservationState, Status};
+use sluice_protocol::{RefusedField, ReservationState};
 
 use crate::effect::LedgerChange;
 use crate::entry_applier::EntryApplier;
 use crate::lifetime::expiry;
 use crate::lost_rounds::LostRounds;
+use crate::outcome::{Decision, Outcome, Refusal, ensure};
 use crate::payment::OrderPayment;
 use crate::records::cart_row::CartPlace;
 use crate::records::row::{IdPayload, IdUse, OutcomeRecord};
@@ -29,18 +30,17 @@ fn sequence_of(item: &TakeOverItem) -> u64 {
 }
 
 impl EntryApplier<'_> {
-    /// Returns whether anything has changed, and whether the order is split.
     pub(super) fn take_over_order(
         &mut self,
         run: &[TakeOverItem],
         tiers: &[TakeOverItem],
         state: ReservationState,
         rounds: &mut LostRounds,
-    ) -> Result<(bool, bool), Answer> {
+    ) -> Decision {
         let first = &run[0];
         // A list has no versions, so its paid order can have other ids than these portions.
         if self.is_sold_by_list(first.id()) || self.has_folded(first) {
-            return Ok((false, false));
+            return Ok(Outcome::taken_over(false, false));
         }
         self.fold_earlier_order(first);
         let known = self.known_portions(run);
@@ -59,13 +59,14 @@ impl EntryApplier<'_> {
         if is_in_backup || new.is_empty() {
             let is_held = (known_state, state) == (Some(Held), Held);
             let is_split = !is_in_backup && known.is_empty() && first.lines() > 1;
-            return Ok((is_held && self.move_deadline(&known, first), is_split));
+            let has_changed = is_held && self.move_deadline(&known, first);
+            return Ok(Outcome::taken_over(has_changed, is_split));
         }
         if let (Some(Held), Confirmed | Cancelled | Expired) | (Some(Expired), Confirmed) =
             (known_state, state)
         {
             self.end_known_portions(first, &known, state, rounds)?;
-            return Ok((true, false));
+            return Ok(Outcome::taken_over(true, false));
         }
         self.insert_new_portions(first, &new, tiers, state, rounds)
     }
@@ -77,16 +78,14 @@ impl EntryApplier<'_> {
         known: &[u32],
         state: ReservationState,
         rounds: &mut LostRounds,
-    ) -> Result<(), Answer> {
+    ) -> Result<(), Refusal> {
         if self.ledger.records.get(known[0]).has_state(Expired) {
             let portions = known.iter().map(|slot| self.ledger.records.get(*slot));
             self.check_units(first, portions.map(|it| (it.product, it.quantity)).collect())?;
         }
         // A card can have come with the confirm.
         if state == Confirmed && !self.texts.keys.is_empty() {
-            if !self.has_capacity_for(known.len() * self.texts.keys.len()) {
-                return Err(self.full_answer());
-            }
+            ensure(self.has_capacity_for(known.len() * self.texts.keys.len()), Refusal::Full)?;
             known.iter().for_each(|slot| self.replace_keys(*slot, self.texts.keys));
         }
         let mut ended_ms = first.time_ms();
@@ -100,7 +99,7 @@ impl EntryApplier<'_> {
         Ok(())
     }
 
-    /// Stores portions that the ledger lacks. The result is that of [`Self::take_over_order`].
+    /// Stores portions that the ledger lacks.
     pub(super) fn insert_new_portions(
         &mut self,
         first: &TakeOverItem,
@@ -108,12 +107,10 @@ impl EntryApplier<'_> {
         tiers: &[TakeOverItem],
         state: ReservationState,
         rounds: &mut LostRounds,
-    ) -> Result<(bool, bool), Answer> {
+    ) -> Decision {
         let units = new.iter().map(|it| Ok((self.find_product(it.product().0)?, it.quantity())));
-        self.check_units(first, units.collect::<Result<_, Answer>>()?)?;
-        if !self.has_capacity_for(new.len() * (1 + self.texts.keys.len())) {
-            return Err(self.full_answer());
-        }
+        self.check_units(first, units.collect::<Result<_, Refusal>>()?)?;
+        ensure(self.has_capacity_for(new.len() * (1 + self.texts.keys.len())), Refusal::Full)?;
         new.iter().try_for_each(|item| self.free_id(id_of(item)))?;
         let is_whole = self.insert_order(first, new, tiers, state, rounds);
         if state == Confirmed && !is_whole {
@@ -128,7 +125,7 @@ impl EntryApplier<'_> {
         if let Some(place) = CartPlace::parse(self.texts.id) {
             self.ledger.point_cart_at(place, first.sequence(), held_ms.min(self.ledger.now_ms));
         }
-        Ok((true, !is_whole))
+        Ok(Outcome::taken_over(true, !is_whole))
     }
 
     /// Stores portions whose ids have no records. Returns whether they are a whole order.
@@ -198,22 +195,20 @@ impl EntryApplier<'_> {
         &self,
         first: &TakeOverItem,
         mut portions: Vec<(u32, u32)>,
-    ) -> Result<(), Answer> {
+    ) -> Result<(), Refusal> {
         portions.sort_unstable();
         for same in portions.chunk_by(|portion, next| portion.0 == next.0) {
             let slot = same[0].0;
             let units = same.iter().map(|it| u64::from(it.1)).sum::<u64>();
             let product = self.ledger.products.get(slot);
-            if product.retired {
-                return Err(Answer::status_only(self.at, Status::Retired));
-            }
+            ensure(!product.retired, Refusal::Retired)?;
             if same.iter().any(|portion| !(1..=QUANTITY_MAX).contains(&portion.1))
                 || product.stock() + units.saturating_sub(product.free()) > STOCK_MAX
                 || !self.ledger.unit_counts.can_add(first.user().0, slot, units)
                 || !self.ledger.can_add_key_units(self.texts.keys, slot, units)
             {
                 let high = QUANTITY_MAX.into();
-                return Err(Answer::invalid(self.at, RefusedField::Quantity, units, 1, high));
+                return Err(Refusal::out_of_range(RefusedField::Quantity, units, 1, high));
             }
         }
         Ok(())

@@ -23,13 +23,14 @@ mod takeover;
 mod widen;
 
 use sluice_protocol::restore::{RestoreReply, RestoreStatus, ResumeItem};
-use sluice_protocol::{Answer, ClusterId, ProductId, ReservationState, Status};
+use sluice_protocol::{Answer, ClusterId, ProductId, ReservationState};
 
 use super::Ledger;
 use crate::catalogue::grace::GracePeriod;
 use crate::command::ArchivedCommandBatch as Batch;
 use crate::entry_applier::EntryApplier;
 use crate::formats::Formats;
+use crate::outcome::{Decision, Outcome, Refusal};
 use crate::restore::state::OldNode;
 
 /// The pause consists of grace periods of this length, in milliseconds. Each of them publishes all
@@ -201,14 +202,14 @@ impl EntryApplier<'_> {
             | Batch::PauseLines => return None,
         };
         self.later_texts = &[];
-        (0..len).for_each(|_| self.effects.on_answer(Answer::busy(Answer::RESTORED_RETRY_MS)));
+        self.answer_items(&Refusal::Restoring, len);
         Some(len as u32)
     }
 
-    pub(super) fn resume(&mut self, item: &ResumeItem) -> Answer {
+    pub(super) fn resume(&mut self, item: &ResumeItem) -> Decision {
         let ledger = &mut *self.ledger;
         if !ledger.is_paused() {
-            return Answer::done_without_event(self.at, false);
+            return Ok(Outcome::Stored { has_changed: false });
         }
         if item.is_caught_up() {
             let state = &mut ledger.restore;
@@ -217,9 +218,9 @@ impl EntryApplier<'_> {
             state.catalogue.is_complete |= item.has_catalogue() && state.catalogue.was_recorded;
             state.missing_from_ms = state.missing_from_ms.max(until_ms.min(self.at.time_ms));
         } else if ledger.awaits_takeover() && !item.skips_catch_up() {
-            return Answer::status_only(self.at, Status::WrongPhase);
+            return Err(Refusal::TakeoverMissing);
         } else if !item.accepts_risk() && ledger.lacks_counts() {
-            return Answer::status_only(self.at, Status::InUse);
+            return Err(Refusal::CountsMissing);
         } else {
             ledger.restore.is_paused = false;
             ledger.restore.added_units.clear();
@@ -233,6 +234,6 @@ impl EntryApplier<'_> {
             ledger.grace.until_ms = self.at.time_ms.saturating_add(item.grace_ms().into());
             ledger.deadlines.products_with_holds().for_each(|it| ledger.products.mark_changed(it));
         }
-        Answer::done_without_event(self.at, true)
+        Ok(Outcome::Stored { has_changed: true })
     }
 }

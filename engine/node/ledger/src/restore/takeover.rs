@@ -11,15 +11,15 @@ use sluice_protocol::limits::{BASKET_LINES_MAX, PRODUCT_DRAWS_MAX};
 use sluice_protocol::restore::TakeOverItem;
 use sluice_protocol::stock::CountItem;
 use sluice_protocol::text::TextFields;
-use sluice_protocol::{
-    Answer, ProductId, RefusedField, ReservationId, ReservationState, Status, UserId,
-};
+use sluice_protocol::{Answer, ProductId, RefusedField, ReservationId, ReservationState, UserId};
 
 use crate::command::wire_bytes::read_item;
 use crate::effect::{EffectSink, LedgerChange, LedgerEvent};
 use crate::entry_applier::EntryApplier;
 use crate::lost_rounds::LostRounds;
 use crate::orders::named_portions;
+use crate::orders::returns::RunRefusal;
+use crate::outcome::{Decision, Outcome, Refusal, RefusedItem, ToAnswer, check_range, ensure};
 
 /// The most portions of an order, with the components.
 pub(super) const PORTIONS_MAX: u16 = (BASKET_LINES_MAX * (1 + PRODUCT_DRAWS_MAX)) as u16;
@@ -106,11 +106,14 @@ impl<'a> EntryApplier<'a> {
             }
             let counted = self.counted_units(run);
             // Later rows can depend on one that has found no space.
-            let result =
-                if is_full { Err(self.full_answer()) } else { self.take_over(run, tiers, rounds) };
-            self.at = at;
+            let mut result = if is_full {
+                Err(Refusal::Full.into())
+            } else {
+                self.take_over(run, tiers, rounds)
+            };
+            let row_at = std::mem::replace(&mut self.at, at);
             self.ledger.sequence = sequence;
-            if let Ok((true, _)) = result {
+            if let Ok(Outcome::TakenOver { has_changed: true, .. }) = result {
                 for (slot, unsold) in counted {
                     self.keep_counted_units(slot, unsold);
                 }
@@ -119,79 +122,70 @@ impl<'a> EntryApplier<'a> {
                 self.ledger.restore.is_caught_up = false;
                 self.ledger.restore.catalogue.is_complete = false;
             }
-            let answer = match result {
-                Ok((has_changed, is_split)) => Answer::taken_over(at, has_changed, is_split)
-                    .with_guessed_round(rounds.has_guessed),
-                Err(refusal) if !self.ledger.rules.settled_takeovers => refusal,
-                Err(refusal) => refusal.with_position(at),
-            };
-            is_full = answer.status() == Some(Status::Full);
+            if let Ok(Outcome::TakenOver { has_guessed_round, .. }) = &mut result {
+                *has_guessed_round = rounds.has_guessed;
+            }
+            let has_time_of_row = result.is_err() && !self.ledger.rules.settled_takeovers;
+            let answer = result.to_answer(if has_time_of_row { row_at } else { at });
+            is_full = result.is_err_and(|item| item.refusal == Refusal::Full);
             row.iter().for_each(|_| self.effects.on_answer(answer));
             start += row.len();
         }
     }
 
-    /// Returns whether anything has changed, and whether an order was split into its portions.
     fn take_over(
         &mut self,
         run: &[TakeOverItem],
         tiers: &[TakeOverItem],
         rounds: &mut LostRounds,
-    ) -> Result<(bool, bool), Answer> {
+    ) -> Result<Outcome, RefusedItem> {
         use ReservationState::{Applied, Cancelled, Confirmed, Expired, Held};
         let first = &run[0];
         let portions = run[0].lines();
         let high = self.ledger.restore.gap_end().saturating_sub(portions.into());
         if !self.ledger.is_paused() {
-            return Err(Answer::status_only(self.at, Status::WrongPhase));
+            return Err(Refusal::NotRestoring.into());
         } else if first.is_change() && self.ledger.rules.repeats_changes {
-            return self.take_over_change(first).map(|changed| (changed, false));
+            let has_changed = self.take_over_change(first)?;
+            return Ok(Outcome::taken_over(has_changed, false));
         } else if first.id().0 == 0 {
-            return Err(self.invalid_id_answer());
+            return Err(Refusal::missing(RefusedField::Reservation).into());
         } else if first.is_listed() && self.ledger.rules.listed_orders {
-            return self.take_over_listed(run, rounds);
-        } else if first.sequence() > high {
-            return Err(Answer::invalid(
-                self.at,
-                RefusedField::Sequence,
-                first.sequence(),
-                0,
-                high,
-            ));
+            return Ok(self.take_over_listed(run, rounds)?);
         }
+        check_range(RefusedField::Sequence, first.sequence(), 0, high)?;
         let has_portions =
             portions <= PORTIONS_MAX && run.iter().all(|it| (1..=portions).contains(&it.line()));
         match ReservationState::from_byte(first.state()).filter(|_| has_portions) {
-            Some(Applied) => self.take_over_stock_change(run).map(|changed| (changed, false)),
-            Some(state @ (Held | Confirmed | Cancelled | Expired)) if first.version() > 0 => {
-                self.take_over_order(run, tiers, state, rounds)
+            Some(Applied) => {
+                self.take_over_stock_change(run).map(|it| Outcome::taken_over(it, false))
             }
-            _ => Err(Answer::invalid(self.at, RefusedField::Event, first.sequence(), 0, high)),
+            Some(state @ (Held | Confirmed | Cancelled | Expired)) if first.version() > 0 => {
+                Ok(self.take_over_order(run, tiers, state, rounds)?)
+            }
+            _ => Err(Refusal::out_of_range(RefusedField::Event, first.sequence(), 0, high).into()),
         }
     }
 
-    fn take_over_stock_change(&mut self, run: &[TakeOverItem]) -> Result<bool, Answer> {
+    fn take_over_stock_change(&mut self, run: &[TakeOverItem]) -> Result<bool, RefusedItem> {
         let first = &run[0];
         let id = run[0].id().0;
-        let at = self.at;
         if first.sequence() <= self.ledger.restore.last_known || self.has_seen(id, first.sequence())
         {
             return Ok(false);
         }
-        if run.len() < first.lines().into() {
-            return Err(Answer::status_only(at, Status::Gap));
-        }
+        ensure(run.len() >= first.lines().into(), Refusal::PortionsMissing)?;
         self.fold_earlier_order(first);
         self.free_id(id)?;
         self.go_back_to(first.sequence(), first.time_ms());
-        let answer = match self.texts.link() {
+        let decision = match self.texts.link() {
             Some((link, _)) => self.repeat_return(run, link.order()),
-            None => self.repeat_count(first),
+            None => self.repeat_count(first).map_err(RefusedItem::from),
         };
-        if answer.status() != Some(Status::Done) {
+        if let Err(refused) = decision {
             // A stored refusal would keep the shop from sending it again.
             self.free_id(id)?;
-            return Err(answer);
+            return Err(refused);
         }
         let head = self.ledger.records.find(id).expect("the change has a record");
         for portion in self.ledger.records.portions_of(head) {
@@ -200,7 +194,11 @@ impl<'a> EntryApplier<'a> {
         Ok(true)
     }
 
-    fn repeat_return(&mut self, run: &[TakeOverItem], order: ReservationId) -> Answer {
+    fn repeat_return(
+        &mut self,
+        run: &[TakeOverItem],
+        order: ReservationId,
+    ) -> Result<Outcome, RefusedItem> {
         let first = &run[0];
         let terms = ReturnedUnits::from_detail(run[0].detail().into());
         let whole = ReturnItem::new(first.id(), order, Some(first.user()))
@@ -213,15 +211,19 @@ impl<'a> EntryApplier<'a> {
         let items: Vec<_> =
             ordered.map(|it| whole.with_line(it.product(), it.quantity(), 0)).collect();
         if !(1..=BASKET_LINES_MAX).contains(&items.len()) {
-            return self.invalid_product_answer();
+            return Err(Refusal::missing(RefusedField::Product).into());
         }
-        match self.take_back(&items, &[self.texts]) {
-            Ok(answers) => answers[0],
-            Err(refusal) => refusal,
-        }
+        self.take_back(&items, &[self.texts]).map_err(|refusal| match refusal {
+            RunRefusal::Whole(refusal) => refusal.into(),
+            RunRefusal::Items(refused) => {
+                // In every format, this refusal has the time of the entry.
+                self.at = self.ledger.position();
+                refused[0]
+            }
+        })
     }
 
-    fn repeat_count(&mut self, item: &TakeOverItem) -> Answer {
+    fn repeat_count(&mut self, item: &TakeOverItem) -> Decision {
         // Within one millisecond, only the order of the takeover tells which paid orders came
         // before.
         let product = self.ledger.products.find(item.product().0);
@@ -251,7 +253,7 @@ impl<'a> EntryApplier<'a> {
     }
 
     /// Forgets an earlier use of an id, as the lost cluster has done before it was used again.
-    pub(super) fn free_id(&mut self, id: u128) -> Result<(), Answer> {
+    pub(super) fn free_id(&mut self, id: u128) -> Result<(), Refusal> {
         while let Some(slot) = self.ledger.records.find(id) {
             let head = self.ledger.records.head_of(slot);
             let record = *self.ledger.records.get(head);
@@ -259,7 +261,7 @@ impl<'a> EntryApplier<'a> {
             match record.state() {
                 ReservationState::Applied if record.kind().is_short_lived() => {}
                 ReservationState::Applied | ReservationState::Confirmed => {
-                    return Err(Answer::status_only(self.at, Status::IdConflict));
+                    return Err(Refusal::IdConflict);
                 }
                 ReservationState::Held => {
                     self.end_portions(&portions, ReservationState::Expired, 0);

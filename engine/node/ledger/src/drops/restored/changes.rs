@@ -5,7 +5,7 @@ use std::sync::Arc;
 
 use sluice_protocol::DropRound;
 use sluice_protocol::drops::{
-    DropFault, DropNotice, DropPartItem, DropRefusal, DropRevision, Packed, PieceHead, SteerAction,
+    DropFault, DropNotice, DropPartItem, DropRevision, Packed, PieceHead, SteerAction,
     SteerSaleItem,
 };
 use sluice_protocol::limits::{SALE_PRODUCTS_MAX, SALES_MAX};
@@ -16,14 +16,11 @@ use crate::catalogue::sales::LedgerSale;
 use crate::drops::change_checks::fault_of;
 use crate::drops::table::{DropOffers, LedgerDrop};
 use crate::entry_applier::EntryApplier;
+use crate::outcome::Refusal;
 
 impl EntryApplier<'_> {
     /// Returns whether anything has changed.
-    pub(crate) fn repeat_piece(
-        &mut self,
-        head: &PieceHead,
-        piece: &[u8],
-    ) -> Result<bool, DropRefusal> {
+    pub(crate) fn repeat_piece(&mut self, head: &PieceHead, piece: &[u8]) -> Result<bool, Refusal> {
         let Some(notice) = self.ledger.collect_piece(head, piece)? else { return Ok(false) };
         let name = head.name;
         match notice {
@@ -51,7 +48,7 @@ impl EntryApplier<'_> {
         has_ended && drop.advanced_ms <= time_ms && !self.ledger.has_holds_in(drop.name)
     }
 
-    fn repeat_revision(&mut self, name: SaleName, new: DropRevision) -> Result<bool, DropRefusal> {
+    fn repeat_revision(&mut self, name: SaleName, new: DropRevision) -> Result<bool, Refusal> {
         let earlier =
             self.ledger.drop_named(name).filter(|it| new.revision != 1 || !self.is_over(it));
         let is_new = earlier.is_none();
@@ -85,11 +82,7 @@ impl EntryApplier<'_> {
     }
 
     /// What an operator has done since the restore stays.
-    fn repeat_steering(
-        &mut self,
-        name: SaleName,
-        action: &SteerAction,
-    ) -> Result<bool, DropRefusal> {
+    fn repeat_steering(&mut self, name: SaleName, action: &SteerAction) -> Result<bool, Refusal> {
         let time_ms = self.at.time_ms;
         let checked = SteerSaleItem::new(name, action).and_then(|item| item.action());
         let action = checked.ok_or(DropFault::Malformed)?;
@@ -132,15 +125,14 @@ impl Ledger {
         &mut self,
         head: &PieceHead,
         piece: &[u8],
-    ) -> Result<Option<DropNotice>, DropRefusal> {
+    ) -> Result<Option<DropNotice>, Refusal> {
         if !head.name.is_valid() {
             return Err(DropFault::Malformed.into());
         }
         if head.offset == 0 {
             self.end_draft(head.notice);
         }
-        let staged = self.stage_part(&DropPartItem::new(head.notice, head.offset, piece));
-        DropRefusal::of(&staged).map_or(Ok(()), Err)?;
+        self.stage_part(&DropPartItem::new(head.notice, head.offset, piece))?;
         if !head.is_last(piece) {
             return Ok(None);
         }
@@ -183,7 +175,7 @@ impl Ledger {
         }
     }
 
-    fn repeat_removal(&mut self, name: SaleName) -> Result<bool, DropRefusal> {
+    fn repeat_removal(&mut self, name: SaleName) -> Result<bool, Refusal> {
         let Some(drop) = self.drop_named(name) else { return Ok(false) };
         if self.has_holds_in(name) {
             return Err(DropFault::UnitsInUse.into());
