@@ -17,9 +17,10 @@ use crate::limits::{NAME_MAX, NOTE_MAX, SALE_KEYS_MAX};
 use crate::request::{ProductTerms, RequestItem};
 use crate::returns::ReturnTermsItem;
 use crate::sale::{KeyView, SaleName, SaleSettings, SaleSettingsRecord};
+use crate::text::KeyKind;
 use crate::tier::PutTierItem;
 use crate::wire_type::{flags_where, layouts};
-use crate::{ReservationId, Texts, UserId, UserKey};
+use crate::{DropRound, ReservationId, Texts, UserId, UserKey};
 
 layouts! {
     /// Asks that events have definitions from now on.
@@ -87,6 +88,18 @@ layouts! {
         units: U64 => u64,
         /// The end of their period, in seconds since 1970. 0 if the limit does not renew.
         end_s: U32 => u32,
+    }
+
+    /// The units of all forgotten buyers that go on counting for a key in a round or a period.
+    pub struct KeptTally: Debug {
+        /// The number of the key, or that of the user if the limit is for users.
+        holder: U64 => UserId,
+        /// The kind of the key if its limit renews, and otherwise 0.
+        period_kind: U64,
+        /// The start of the period.
+        period_start_ms: U64,
+        /// The units.
+        units: U32 => u32,
     }
 
     /// A line of an order has taken its units in a tier.
@@ -165,6 +178,7 @@ pub enum Definition<'a> {
     /// A piece of a [notice](crate::drops::DropNotice).
     DropPiece(PieceHead, &'a [u8]),
     TicketUse(TicketUse),
+    KeptTally(KeptTally, DropRound),
 }
 
 impl<'a> Definition<'a> {
@@ -200,6 +214,10 @@ impl<'a> Definition<'a> {
             (21, _) => TicketMove::read_from_bytes(fields).ok().map(Self::TicketMove),
             (22, mut rest) => PieceHead::unpack(&mut rest).map(|head| Self::DropPiece(head, rest)),
             (23, _) => TicketUse::read_from_bytes(fields).ok().map(Self::TicketUse),
+            (24, _) => {
+                let (kept, round) = KeptTally::read_from_prefix(fields).ok()?;
+                Some(Self::KeptTally(kept, DropRound::from_text(round)?))
+            }
             _ => None,
         }
     }
@@ -229,6 +247,9 @@ impl<'a> Definition<'a> {
             Self::TicketMove(ticket) => (21, ticket.as_bytes()),
             Self::DropPiece(head, piece) => return [&[22], &head.to_packed()[..], piece].concat(),
             Self::TicketUse(used) => (23, used.as_bytes()),
+            Self::KeptTally(kept, round) => {
+                return [&[24], kept.as_bytes(), &round.to_text()[..]].concat();
+            }
         };
         [&[kind], fields, self.name()].concat()
     }
@@ -252,6 +273,7 @@ impl<'a> Definition<'a> {
                 | Self::KeyLimit(_)
                 | Self::TicketMove(_)
                 | Self::TicketUse(_)
+                | Self::KeptTally(..)
                 | Self::DropPiece(..)
                 | Self::Forgotten(_)
                 | Self::ForgottenVersions(_)
@@ -296,6 +318,24 @@ impl Default for RecordCatalogueItem {
 impl KeptCount {
     pub fn new(key: UserId, units: u64, end_s: u32) -> Self {
         Self { key: key.0.into(), units: units.into(), end_s: end_s.into() }
+    }
+}
+
+impl KeptTally {
+    /// It stores at most `u32::MAX` units, which reach every limit.
+    pub fn new(holder: UserId, period: Option<(KeyKind, u64)>, units: u64) -> Self {
+        Self {
+            holder: holder.0.into(),
+            period_kind: period.map_or(0, |(kind, _)| kind.to_bits()).into(),
+            period_start_ms: period.map_or(0, |(_, start_ms)| start_ms).into(),
+            units: u32::try_from(units).unwrap_or(u32::MAX).into(),
+        }
+    }
+
+    /// The kind of the key and the start of the period, if the limit renews.
+    pub fn period(&self) -> Option<(KeyKind, u64)> {
+        let kind = self.period_kind.get();
+        (kind != 0).then(|| (KeyKind::from_bits(kind), self.period_start_ms.get()))
     }
 }
 

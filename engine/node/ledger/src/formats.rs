@@ -41,6 +41,7 @@
 //! | 5 | A restore keeps later places, used single-use tickets, and the times of holds. |
 //! | 5 | A drop that is removed leaves its name. |
 //! | 5 | A command that ends a trial never moves its end to a later time. |
+//! | 5 | The counts that a drop keeps of forgotten users have events. |
 //!
 //! Deliberately not here: the formats of files that never leave their node.
 
@@ -173,6 +174,9 @@ impl Formats {
 
     /// The first format of entries in which a trial keeps an end that has passed.
     pub const KEPT_TRIAL_ENDS_FROM: u8 = 5;
+
+    /// The first format of entries in which a drop announces the counts of forgotten users.
+    pub const KEPT_TALLIES_FROM: u8 = 5;
 
     /// The newest formats that two builds both read.
     pub fn shared_with(self, other: Self) -> Self {

@@ -28,6 +28,7 @@ impl ModelApplier<'_> {
         }
         let name = Texts::from(TextFields { user: self.texts.fields().user, ..TextFields::NONE });
         let counts = self.bare_counts_of(item.user().0);
+        let in_drops = self.keep_round_keys(item.user().0);
         let erased = self.erase(item.user().0);
         let sequence = self.state.sequence + 1;
         for product in &products {
@@ -38,6 +39,12 @@ impl ModelApplier<'_> {
             self.record_forgetting(products[0], &versions, TextFields::NONE);
         }
         self.keep_bare_counts(counts);
+        if self.state.records_catalogue {
+            for (kept, round) in in_drops {
+                let definition = Definition::KeptTally(kept, round);
+                self.record_change(EventKind::TermsChanged, products[0], &definition);
+            }
+        }
         let is_untold = |kinds: u32| {
             let has_users = |kind: &EventType| kind.has_user() && kinds & kind.bit() != 0;
             kinds & EventType::TermsChanged.bit() == 0 && EventType::ALL.iter().any(has_users)

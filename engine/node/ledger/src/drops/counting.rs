@@ -17,14 +17,14 @@ const PERIODS_MAX: usize = 64;
 
 /// A portion that belongs to a round.
 #[derive(Clone, Copy)]
-struct RoundPortion {
+pub(super) struct RoundPortion {
     slot: u32,
     round: u32,
     product: u32,
     user: u64,
     tier: u8,
     quantity: i64,
-    is_component: bool,
+    pub(super) is_component: bool,
 }
 
 /// A change of the results of a round.
@@ -120,7 +120,7 @@ impl Ledger {
     }
 
     #[inline]
-    fn round_portion(&self, slot: u32, round: u32) -> Option<RoundPortion> {
+    pub(super) fn round_portion(&self, slot: u32, round: u32) -> Option<RoundPortion> {
         let row = (round != NO_ROUND).then(|| self.records.get(slot))?;
         let (tier, is_component) = match row.is_purchase() {
             true => (self.records.purchase_extras(slot).tier, row.purchase_portion().is_component),
@@ -195,7 +195,12 @@ impl Ledger {
 
     /// The scope of the period with this kind and start. `None` if it is none of this round's drop.
     /// With `is_used`, an order takes units in it now.
-    fn period_scope(&mut self, round: u32, key: (KeyKind, u64), is_used: bool) -> Option<u32> {
+    pub(super) fn period_scope(
+        &mut self,
+        round: u32,
+        key: (KeyKind, u64),
+        is_used: bool,
+    ) -> Option<u32> {
         let (kind, start_ms) = key;
         let drop =
             Some(self.drops.owner(round)).filter(|_| !self.drops.rounds[&round].name().is_trial)?;

@@ -11,7 +11,7 @@
 //! - `offers`: gives each product the offer that buyers meet
 //! - `draws`: the lines of a round; `turns`: who joins which
 //! - `demand`: the round of each item of a request; `limits`: whether its buyer may have the units
-//! - `counting`: the results and the tallies of a round
+//! - `counting`: the results and the tallies of a round; `kept_tallies`: those of forgotten buyers
 //! - `drafts`: changes that are staged; `change`: makes one, after `change_checks`
 //! - `products`: what such a change does to the products themselves; `titles`: their titles
 //! - `steering`: pauses, trials and calling off; `sale_commands`: the commands of sales, for a drop
@@ -25,6 +25,7 @@ mod demand;
 mod drafts;
 mod draws;
 mod ended;
+mod kept_tallies;
 mod limits;
 mod notices;
 mod offers;

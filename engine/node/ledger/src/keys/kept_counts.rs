@@ -87,7 +87,7 @@ impl Ledger {
         });
     }
 
-    fn keeps_in_round(&self, round: u32, key: &BuyerKey, is_paid: bool) -> bool {
+    pub(crate) fn keeps_in_round(&self, round: u32, key: &BuyerKey, is_paid: bool) -> bool {
         let limits = self.drops.rounds.get(&round).map(|round| self.key_limits(round.sale));
         limits.into_iter().flatten().any(|limit| keeps(limit, key, is_paid))
     }

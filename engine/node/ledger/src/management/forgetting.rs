@@ -34,6 +34,7 @@ impl EntryApplier<'_> {
         };
         let lasting = if self.format >= Formats::LASTING_ORDERS_FROM { &slots[..] } else { &[] };
         let kept = self.prepare_kept_counts(lasting);
+        let tallies = self.ledger.keep_tallies(&slots);
         let records = self.erase_user(user, &slots);
         let sequence = self.ledger.sequence + 1;
         let notice = Definition::Forgotten(UserIdItem::new(UserId(user)));
@@ -45,6 +46,13 @@ impl EntryApplier<'_> {
             self.emit_forgetting(first_product, &versions, &[]);
         }
         self.keep_counts(kept);
+        if self.is_recording() {
+            // In this partition, no sink stores them before it has erased the keys.
+            for (kept, round) in tallies {
+                let definition = Definition::KeptTally(kept, round);
+                self.announce(LedgerChange::TermsChanged, first_product, &definition);
+            }
+        }
         Answer::forgotten(self.at, sequence, records, self.ledger.first_untold_group())
     }
 

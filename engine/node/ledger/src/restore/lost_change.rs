@@ -44,7 +44,7 @@ fn subject(definition: &Definition<'_>, product: u64, sequence: u64) -> Option<(
             Some((7, sale << 32 | u64::from(crc32fast::hash(item.limit.kind.as_bytes()))))
         }
         Definition::Forgotten(item) => Some((8, item.user().0)),
-        Definition::KeptCount(_) => Some((9, sequence)),
+        Definition::KeptCount(_) | Definition::KeptTally(..) => Some((9, sequence)),
         Definition::TicketMove(ticket) => {
             Some((10, ticket.giver().0 ^ u64::from(crc32fast::hash(ticket.name.as_bytes())) << 32))
         }
@@ -80,6 +80,7 @@ impl EntryApplier<'_> {
         let is_known = |it: &Definition<'_>| match it {
             Definition::DropPiece(..) => self.format >= Formats::DROPS_FROM,
             Definition::TicketUse(_) => self.format >= Formats::RESTORED_BUYERS_FROM,
+            Definition::KeptTally(..) => self.format >= Formats::KEPT_TALLIES_FROM,
             _ => true,
         };
         let Some(definition) = Definition::decode(self.texts.note).filter(is_known) else {
@@ -161,12 +162,14 @@ impl EntryApplier<'_> {
             Definition::KeyLimit(item) => Ok(self.set_key_limit(item)?.has_changed()),
             Definition::Forgotten(item) => {
                 let slots = self.ledger.records_of(item.user().0);
+                self.ledger.keep_tallies(&slots);
                 Ok(self.erase_user(item.user().0, &slots) > 0)
             }
             Definition::ForgottenVersions(order) => Ok(self.ledger.erase_versions(order)),
             Definition::KeptCount(count) => {
                 self.add_kept_count(self.find_product(product.0)?, count)
             }
+            Definition::KeptTally(kept, round) => Ok(self.ledger.repeat_kept_tally(kept, *round)),
             Definition::Restock => self.repeat_stock_change(item, IdUse::Restock),
             Definition::WriteOff => self.repeat_stock_change(item, IdUse::WriteOff),
             Definition::Seal => has_event(self.seal(product.0)),

@@ -184,7 +184,7 @@ impl ModelApplier<'_> {
     }
 
     /// Notes an order in a period. Returns whether it is or was a period of this round's drop.
-    fn use_period(&mut self, round: RoundId, kind: KeyKind, start_ms: u64) -> bool {
+    pub(super) fn use_period(&mut self, round: RoundId, kind: KeyKind, start_ms: u64) -> bool {
         let (name, now_ms) = (self.drops().rounds[&round].name, self.state.now_ms);
         if name.is_trial {
             return false;

@@ -5,6 +5,7 @@
 //! - `calendar`: lists the rounds of a calendar; `rounds`: begins, ends and forgets them
 //! - `offers`: what a round offers of a product
 //! - `orders`: the round of each line of an order, and its limits; `journal`: follows these lines
+//! - `kept_keys`: what the keys of forgotten users go on counting
 //! - `changes`: stages and commits a change, after `checks`; `products`: what it does to products
 //! - `steering`: pauses, trials and calling off; `edits`: the commands of sales, for a drop
 //! - `draws`: the waiting rooms of a round
@@ -19,6 +20,7 @@ mod checks;
 mod draws;
 mod edits;
 mod journal;
+mod kept_keys;
 mod notices;
 mod offers;
 mod orders;

@@ -177,7 +177,10 @@ impl OrderPlan {
         let period = limit.renewal.period_at(began_ms);
         let in_round = match limit.kind {
             KeyKind::USER => drops.user_units(round, self.user, |line| !line.is_drawn),
-            _ => drops.key_units(&[holder.0], |line| line.round == round),
+            _ => {
+                drops.key_units(&[holder.0], |line| line.round == round)
+                    + drops.restored_units(&[holder.0], |kept| kept.round == round)
+            }
         };
         let (units, numbers) = match period {
             None => (in_round, vec![holder.0]),
@@ -189,7 +192,8 @@ impl OrderPlan {
                 let used = drop.periods.range((kind, 0)..(kind, end_ms));
                 let used = used.filter(|(_, last_ms)| **last_ms >= start_ms);
                 let numbers: Vec<_> = used.map(|((_, own_ms), _)| in_period(*own_ms)).collect();
-                (drops.key_units(&numbers, |line| line.drop_id == drop.id), numbers)
+                let restored = drops.restored_units(&numbers, |kept| kept.drop_id == drop.id);
+                (drops.key_units(&numbers, |line| line.drop_id == drop.id) + restored, numbers)
             }
         };
         let had_key = self.old.keys.iter().any(|key| numbers.contains(&key.number().0));

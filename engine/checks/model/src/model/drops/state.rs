@@ -31,6 +31,7 @@ pub(in crate::model) struct ModelDrops {
     pub(super) titles: Vec<(u64, String)>,
     /// Each line that a round has ever had. None is removed.
     pub(super) lines: RoundLines,
+    pub(super) kept_keys: Vec<KeptKey>,
     /// For each product, the round whose offer a new order meets.
     pub(in crate::model) present: BTreeMap<u64, RoundId>,
     /// The bytes of each staged change, and the time of its last part.
@@ -107,6 +108,17 @@ pub(super) struct RoundLine {
     pub(super) kept: u64,
     /// The units that count for each key, by its number.
     pub(super) key_units: BTreeMap<u64, u64>,
+}
+
+/// Units of a forgotten user that go on counting for the key with this number.
+#[derive(Clone, Debug, PartialEq, Eq)]
+pub(super) struct KeptKey {
+    pub(super) drop_id: u64,
+    pub(super) round: RoundId,
+    pub(super) number: u64,
+    pub(super) units: u64,
+    /// Whether a line counts them. It does not if it was taken over without its keys.
+    pub(super) has_line: bool,
 }
 
 /// Only the search for an order of the calls hashes states, and its states contain no drops.

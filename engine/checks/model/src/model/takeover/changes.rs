@@ -20,8 +20,9 @@ impl ModelApplier<'_> {
     pub(super) fn repeat_change(&mut self, item: &TakeOverItem) -> Result<bool, Answer> {
         let (id, sequence) = (item.product().0, item.sequence());
         let (note, restore) = (self.texts.fields().note.to_vec(), &self.state.restore);
-        let is_known =
-            |it: &Definition<'_>| self.format >= 5 || !matches!(it, Definition::TicketUse(_));
+        let is_known = |it: &Definition<'_>| {
+            self.format >= 5 || !matches!(it, Definition::TicketUse(_) | Definition::KeptTally(..))
+        };
         let Some(definition) = Definition::decode(&note).filter(is_known) else {
             let high = restore.gap_end();
             return Err(Answer::invalid(self.at, RefusedField::Event, sequence, 0, high));
@@ -58,7 +59,11 @@ impl ModelApplier<'_> {
             Definition::Product(terms, _) if terms.is_new() => self.repeat_creation(id, terms),
             Definition::Product(terms, _) => self.repeat_terms(id, terms),
             Definition::KeyLimit(item) => Ok(self.set_key_limit(item)?.has_changed()),
-            Definition::Forgotten(item) => Ok(self.erase(item.user().0) > 0),
+            Definition::Forgotten(item) => {
+                self.keep_round_keys(item.user().0);
+                Ok(self.erase(item.user().0) > 0)
+            }
+            Definition::KeptTally(kept, round) => Ok(self.restore_kept_key(kept, *round)),
             Definition::ForgottenVersions(order) => Ok(self.erase_replaced_lines(order)),
             Definition::KeptCount(count) => self.add_bare_count(id, count),
             Definition::Draws(item) => {
@@ -224,7 +229,9 @@ fn changed_part(definition: &Definition<'_>, product: u64, sequence: u64) -> Opt
             Some(CataloguePart::KeyLimit(item.name, item.limit.kind.to_bits()))
         }
         Definition::Forgotten(item) => Some(CataloguePart::Forgotten(item.user().0)),
-        Definition::KeptCount(_) => Some(CataloguePart::KeptCount(sequence)),
+        Definition::KeptCount(_) | Definition::KeptTally(..) => {
+            Some(CataloguePart::KeptCount(sequence))
+        }
         Definition::TicketMove(it) => Some(CataloguePart::TicketOf(it.name, it.giver().0)),
         Definition::DropPiece(head, _) => Some(CataloguePart::Drop(head.name, head.topic)),
         Definition::HoldTier(_)

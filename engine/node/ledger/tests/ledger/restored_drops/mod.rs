@@ -3,9 +3,11 @@
 //! - `twin`: a random shop that was lost, against the one that was not
 //! - `records`: records that lack stamps, changes or pieces
 //! - `draws`: which keys a restored drop may use
+//! - `forgetting`: the counts that a limit keeps of forgotten buyers
 //! - `waiting`: users who have joined after the backup
 
 mod draws;
+mod forgetting;
 mod records;
 mod twin;
 mod waiting;

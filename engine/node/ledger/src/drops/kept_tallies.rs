@@ -1,0 +1,70 @@
+//! The part of a key's tally that a drop has kept of forgotten buyers.
+//!
+//! Each forgetting announces the new size of this part. A takeover repeats the forgetting for the
+//! orders whose keys it knows, and then adds only what its own part lacks. So no order counts
+//! twice, and a record without these events loses nothing of the backup.
+
+use std::collections::BTreeMap;
+
+use sluice_protocol::definition::KeptTally;
+use sluice_protocol::{DropRound, ReservationState};
+
+use crate::Ledger;
+use crate::buyers::tallies::alias;
+use crate::formats::Formats;
+use crate::keys::key_holder;
+
+/// The subject of the alias that has this part. No product and no line has the same.
+const KEPT: u64 = 1 << 31;
+
+impl Ledger {
+    /// Call it before the records in these slots lose their keys. Returns the parts that grow.
+    pub(crate) fn keep_tallies(&mut self, slots: &[u32]) -> Vec<(KeptTally, DropRound)> {
+        if self.entry_format < Formats::KEPT_TALLIES_FROM {
+            return Vec::new();
+        }
+        let mut scopes = BTreeMap::new();
+        for slot in slots.iter().copied() {
+            let round = self.round_of(slot);
+            let row = *self.records.get(slot);
+            let is_paid = row.is_purchase() || row.has_state(ReservationState::Confirmed);
+            let (units, with_keys) = match row.is_purchase() {
+                true => (row.purchased_units().into(), self.head_of(slot)),
+                false => (row.user_units(), slot),
+            };
+            if units == 0 || self.round_portion(slot, round).is_none_or(|it| it.is_component) {
+                continue;
+            }
+            let keys = self.records.keys_of(with_keys).to_vec();
+            for key in &keys {
+                let period = key.period_start_ms().map(|start_ms| (key.kind, start_ms));
+                let scope = period.map_or(Some(round), |it| self.period_scope(round, it, false));
+                if let Some((scope, holder)) = scope.zip(key_holder(key.kind, row.user, &keys))
+                    && self.keeps_in_round(round, key, is_paid)
+                {
+                    self.tallies.add(scope, alias(holder.0, KEPT), units.cast_signed());
+                    let name = self.drops.rounds[&round].name();
+                    scopes.insert((name, key.number().0), (scope, holder, period));
+                }
+            }
+        }
+        let parts = scopes.into_iter().map(|((name, _), (scope, holder, period))| {
+            let units = self.tallies.get(scope, alias(holder.0, KEPT)).units;
+            (KeptTally::new(holder, period, units), name)
+        });
+        parts.collect()
+    }
+
+    /// Returns whether anything has changed.
+    pub(crate) fn repeat_kept_tally(&mut self, kept: &KeptTally, name: DropRound) -> bool {
+        let Some(round) = self.drops.rounds_by_name.get(&name).copied() else { return false };
+        let scope = kept.period().map_or(Some(round), |it| self.period_scope(round, it, true));
+        let Some(scope) = scope else { return false };
+        let holder = kept.holder().0;
+        let known = self.tallies.get(scope, alias(holder, KEPT)).units;
+        let missing = u64::from(kept.units()).saturating_sub(known).cast_signed();
+        self.tallies.add(scope, alias(holder, KEPT), missing);
+        self.tallies.add(scope, holder, missing);
+        missing > 0
+    }
+}
