@@ -52,10 +52,10 @@ fn a_selling_cluster_upgrades_node_by_node() {
         // Each version installs a snapshot of the other one.
         upgrade.lead(2).await;
         upgrade.catch_up_by_snapshot(1, new).await;
+        upgrade.replace_binary(2, new).await;
         upgrade.lead(1).await;
         upgrade.catch_up_by_snapshot(3, &old).await;
         // An old leader with two new followers is upgraded last.
-        upgrade.replace_binary(2, new).await;
         upgrade.lead(3).await;
         upgrade.replace_binary(3, new).await;
 
@@ -199,21 +199,25 @@ impl Upgrade {
         self.start(id, binary).await;
     }
 
-    /// Stops a follower until the leader has truncated its log, and starts it with this binary.
+    /// Stops a follower until the others have truncated their logs, and starts it with this binary.
+    /// Both must have the other binary, because an election can make either send the snapshot.
     async fn catch_up_by_snapshot(&mut self, id: u64, binary: &Path) {
         self.stop(id).await;
         let leader = self.harness.leader().await;
         let commit = self.harness.cluster.cluster_status(leader).unwrap().commit;
-        let data = self.harness.cluster.node(leader).launch().data.clone();
-        // The leader keeps its log back to the older of its two snapshots.
-        let is_truncated = || snapshots_in(&data).into_iter().min().unwrap() > commit;
+        let others = (1..=3).filter(|other| *other != id);
+        let others =
+            Vec::from_iter(others.map(|it| self.harness.cluster.node(it).launch().clone()));
+        assert!(others.iter().all(|other| other.binary != binary));
+        // A node keeps its log back to the older of its two snapshots.
+        let is_truncated =
+            || others.iter().all(|it| snapshots_in(&it.data).into_iter().min() > Some(commit));
         self.harness.fill_log_until(is_truncated).await;
         let offset = self.harness.node_log(id).len();
         self.start(id, binary).await;
         let log = || self.harness.node_log(id).split_off(offset);
         let is_installed = || log().contains("a snapshot from a peer is in use").then_some(());
         self.harness.wait_until("a snapshot to arrive", is_installed).await;
-        assert_eq!(self.harness.leader().await, leader, "another node may have sent the snapshot");
     }
 
     async fn stop(&mut self, id: u64) {
