@@ -5,6 +5,7 @@ use std::time::Duration;
 use sluice_ledger::command::{CommandBatch as Batch, LineCommand, PutProductCommand, SaleCommand};
 use sluice_ledger::settings::LedgerSettings;
 use sluice_protocol::basket::ReturnItem;
+use sluice_protocol::definition::Definition;
 use sluice_protocol::drops::{
     CommitDropItem, DropCalendar, DropChange, DropFault, DropPartItem, DropRefusal, DropSubject,
     DropTerms, NO_QUOTA, OfferTerms, Packed, ReadDropItem, RoomTerms, RoundPage, SteerAction,
@@ -12,14 +13,17 @@ use sluice_protocol::drops::{
 use sluice_protocol::key_limit::{KeyLimit, KeyLimitItem, Renewal};
 use sluice_protocol::line::{LineChange, PutLineItem};
 use sluice_protocol::replacement::ReplaceItem;
+use sluice_protocol::restore::ResumeItem;
+use sluice_protocol::restore::rows::SavedChange;
 use sluice_protocol::returns::ReturnTermsItem;
 use sluice_protocol::sale::{PutSaleItem, RateLimit, SaleChange, SaleName};
-use sluice_protocol::text::KeyKind;
+use sluice_protocol::text::{BuyerKey, KeyKind};
 use sluice_protocol::ticket::KeySecret;
 use sluice_protocol::{Answer, ProductId, Status};
 
 use super::days::steer;
 use crate::pair::LedgerAndModel;
+use crate::record::take_over;
 use crate::shop::{SentOrder, basket};
 
 const SHOE: u64 = 1;
@@ -166,5 +170,40 @@ fn a_trial_that_has_run_out_in_a_restored_ledger_keeps_its_end_from_format_5_on(
         let page = RoundPage::from_packed(&shop.ledger.read_drop(&read).unwrap().1).unwrap();
         let trial = page.rounds.iter().find(|it| it.round.is_trial).unwrap();
         assert_eq!(trial.closes_ms - trial.opens_ms, length_ms);
+    }
+}
+
+#[test]
+fn a_catch_up_restores_the_count_of_a_forgotten_buyer_from_format_5_on() {
+    let card = BuyerKey::new(&[7; 32], "card", "visa").unwrap();
+    let buy = |shop: &mut LedgerAndModel, id| {
+        let (items, keys) = (vec![(SHOE, 1)], vec![card]);
+        let order = SentOrder { id, user: 7, name: String::new(), version: 1, items, keys };
+        shop.apply(0, basket(&order, true))[0].status() == Some(Status::Confirmed)
+    };
+    let hourly = Renewal::new("", Duration::from_secs(3600), [shop().now_ms()]).unwrap();
+    let [of_card, of_user] = [card.kind, KeyKind::USER].map(|kind| KeyLimit::new(kind, 3));
+    for limit in [of_card, of_card.renewing(hourly), of_user.renewing(hourly)] {
+        for (format, units_left) in [(4, 2), (5, 1)] {
+            let mut lost = shop();
+            lost.upgrade(format);
+            let mut change = drop_of(&lost, SHOE, 0);
+            change.terms.key_limits.push(limit.keeping_count(true));
+            commit(&mut lost, "friday", 0, &change);
+            assert!(buy(&mut lost, 1));
+            let mut restored = lost.fork();
+            assert!(buy(&mut lost, 2));
+            lost.apply(0, vec![Batch::RecordCatalogue(vec![0]), Batch::ForgetUser(vec![7])]);
+
+            restored.mark_restored();
+            restored.upgrade(5);
+            for (event, texts) in lost.model.events_after(0) {
+                let Some(change) = SavedChange::of(event, texts) else { continue };
+                let definition = Definition::decode(&change.definition).unwrap();
+                restored.apply(0, take_over(&[change.to_run(event.product, &definition)]));
+            }
+            restored.apply(0, vec![Batch::Resume(vec![ResumeItem::new(0, true, true)])]);
+            assert_eq!((3..7).filter(|id| buy(&mut restored, *id)).count(), units_left);
+        }
     }
 }
