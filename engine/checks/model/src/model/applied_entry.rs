@@ -5,11 +5,13 @@ use std::sync::Arc;
 use sluice_ledger::command::TicketVerdict;
 use sluice_protocol::Answer;
 use sluice_protocol::line::LineView;
+use sluice_protocol::sale::SaleName;
 
 use super::access::ModelAccess;
 use super::applier::CommandAnswer;
 use super::horizon::ModelHorizon;
 use super::line_state::ModelLine;
+use super::room_debts::RoomDebts;
 use super::state::ModelState;
 use crate::line_request::LoggedLineCommand;
 
@@ -46,6 +48,7 @@ pub struct AppliedEntry {
     pub line_commands: Vec<(LoggedLineCommand, Answer)>,
     /// The public state of each line after the entry.
     pub lines: Vec<LineView>,
+    pub(super) room_debts: Vec<(SaleName, RoomDebts)>,
     /// The products that may have changed.
     pub products: Vec<u64>,
     /// The ids whose record may have changed.
@@ -57,6 +60,7 @@ pub struct AppliedEntry {
 impl AppliedEntry {
     /// The results of an entry that has no data, and leaves this state.
     pub(super) fn without_commands(state: &ModelState) -> Self {
+        let promising = state.lines.iter().filter(|(_, line)| line.keeps_promises_at(state.now_ms));
         Self {
             term: 0,
             checksum: 0,
@@ -73,6 +77,7 @@ impl AppliedEntry {
             verdicts: Vec::new(),
             line_commands: Vec::new(),
             lines: state.lines.values().map(ModelLine::view).collect(),
+            room_debts: promising.map(|(name, line)| (*name, RoomDebts::of(line))).collect(),
             products: Vec::new(),
             ids: Vec::new(),
             touches_groups: false,

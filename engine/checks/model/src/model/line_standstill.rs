@@ -8,6 +8,13 @@ use sluice_protocol::{Answer, RefusedField};
 use super::applier::ModelApplier;
 use super::line_state::{ModelLine, UnitsByProduct};
 
+impl ModelLine {
+    pub(super) fn keeps_promises_at(&self, time_ms: u64) -> bool {
+        let off_ms = self.off_since_ms.map_or(0, |ms| time_ms.saturating_sub(ms));
+        off_ms <= self.public.settings.ticket_ms.into()
+    }
+}
+
 impl ModelApplier<'_> {
     pub(super) fn is_room_off(&self, name: SaleName) -> bool {
         self.state.access.sale(name).is_some_and(|sale| sale.is_room_off())
@@ -63,10 +70,7 @@ impl ModelApplier<'_> {
 
     /// The line of a sale, unless its room has been off for longer than a ticket time.
     pub(super) fn promising_line(&self, name: SaleName) -> Option<&ModelLine> {
-        self.state.lines.get(&name).filter(|line| {
-            let off_ms = line.off_since_ms.map_or(0, |ms| self.at.time_ms.saturating_sub(ms));
-            off_ms <= line.public.settings.ticket_ms.into()
-        })
+        self.state.lines.get(&name).filter(|line| line.keeps_promises_at(self.at.time_ms))
     }
 
     /// Whether the room is off, and a user who orders this many units must leave some of the taken

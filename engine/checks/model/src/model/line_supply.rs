@@ -12,6 +12,7 @@ use super::drops::UNLIMITED_UNITS;
 use super::line_state::{ModelLine, UnitsByProduct};
 use super::line_stock::LineStock;
 use super::order_plan::PlannedLine;
+use super::room_debts::free_units;
 
 /// In a sale with more products, a claim relies on the last step.
 const SHORTLIST_LEN: usize = 16;
@@ -209,8 +210,7 @@ impl ModelApplier<'_> {
     }
 
     pub(super) fn free_units(&self, product: u64, tier: u8) -> u64 {
-        let offer = self.selling_offer(product, tier);
-        if offer.product.terms.unlimited { UNLIMITED_UNITS } else { offer.free }
+        free_units(self.shop(), product, tier)
     }
 
     pub(super) fn unsold_units(&self, product: u64) -> u64 {

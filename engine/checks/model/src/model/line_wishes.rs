@@ -8,9 +8,9 @@ use sluice_protocol::line::{WantedUnits, WishObstacle};
 
 use super::access::ModelSale;
 use super::applier::ModelApplier;
-use super::drops::UNLIMITED_UNITS;
 use super::line_state::{ModelLine, ModelPromise, ModelWish, REACTION_MS, UnitsByProduct};
 use super::line_stock::LineStock;
+use super::room_debts::{RoomDebts, unnamed_units};
 
 impl ModelApplier<'_> {
     /// The first units of a wish that the limits of its user allow.
@@ -113,30 +113,10 @@ impl ModelApplier<'_> {
         }
     }
 
-    /// The free units of a product that the line of a sale keeps from a user of this tier. `holder`
-    /// is the user, if the request uses a ticket.
-    pub(super) fn kept_units(
-        &self,
-        sale: &ModelSale,
-        (product, tier): (u64, u8),
-        holder: Option<u64>,
-    ) -> u64 {
+    /// [`RoomDebts::kept_units`] for the line of a sale.
+    pub(super) fn kept_units(&self, sale: &ModelSale, part: (u64, u8), holder: Option<u64>) -> u64 {
         let line = self.promising_line(sale.name);
-        let Some(line) = line.filter(|_| self.free_units(product, tier) != UNLIMITED_UNITS) else {
-            return 0;
-        };
-        let overtaken = line.wishes.iter().filter(|wish| wish.is_overtaken);
-        let items = overtaken.flat_map(|wish| wish.command.wanted.items());
-        let owed = items.filter(|it| it.0.0 == product).map(|it| u64::from(it.1)).sum();
-        let (mine, owed): (u64, u64) = match holder.map(|user| line.named.get(&user)) {
-            None => (0, owed),
-            Some(None) => (0, 0),
-            Some(Some(all)) => {
-                (all.iter().filter(|it| it.0.0 == product).map(|it| it.1).sum(), owed)
-            }
-        };
-        let (own, common) = self.unnamed_units(line, product, tier);
-        self.free_units(product, tier).saturating_sub(mine + own + common.saturating_sub(owed))
+        line.map_or(0, |line| RoomDebts::of(line).kept_units(self.shop(), part, holder))
     }
 
     /// Whether these units are free, but the line of the sale keeps some of them for others.
@@ -187,10 +167,10 @@ impl ModelApplier<'_> {
     ) -> (u64, UnitsByProduct) {
         let WishCommand { claim, wanted } = wish.command;
         let may_share = claim.position < line.wave.common_below;
-        let has_own = |(id, tier): &(u64, u8)| self.unnamed_units(line, *id, *tier).0 > 0;
+        let has_own = |part: &(u64, u8)| unnamed_units(self.shop(), &line.named, *part).0 > 0;
         self.first_units(sale, (wanted, claim.tier), most, |product, taken| {
             let is_free = |(part, units): (&(u64, u8), &u64)| {
-                let (own, common) = self.unnamed_units(line, part.0, part.1);
+                let (own, common) = unnamed_units(self.shop(), &line.named, *part);
                 *units <= own + if may_share || own == 0 { common } else { 0 }
             };
             self.unclosed_products(sale).contains(&product)
@@ -221,17 +201,5 @@ impl ModelApplier<'_> {
             (count, taken) = (count + 1, more);
         }
         (count, taken)
-    }
-
-    /// The set-aside and the common units that would be free after all named tickets were used.
-    fn unnamed_units(&self, line: &ModelLine, product: u64, tier: u8) -> (u64, u64) {
-        let set_aside = |tier| self.free_units(product, tier) - self.free_units(product, 0);
-        let (mut own, mut common) = (BTreeMap::new(), self.free_units(product, 0));
-        for ((_, tier), units) in line.named.values().flatten().filter(|it| it.0.0 == product) {
-            let left: &mut u64 = own.entry(*tier).or_insert(set_aside(*tier));
-            common = common.saturating_sub(units.saturating_sub(*left));
-            *left = left.saturating_sub(*units);
-        }
-        (own.get(&tier).copied().unwrap_or(set_aside(tier)), common)
     }
 }

@@ -24,7 +24,7 @@
 //! - `lines`: the commands about lines. `line_state` is one line, `line_waves` chooses its users,
 //!   and `line_supply` counts its units into a `line_stock`. `line_claims` answers claims,
 //!   `line_absences` forgives with `line_turns`, and `line_standstill` stops a line.
-//!   `lost_places` has the users whom the backup of a line lacks.
+//!   `lost_places` has the users whom the backup of a line lacks, and `room_debts` what it owes.
 //! - `drops`: drops with their rounds, quotas and draws, and the pause of any sale
 //! - `groups`: consumer groups. `group_commands` and `pools` change them.
 //! - `retention`: deletes old records, and retires products
@@ -95,6 +95,7 @@ mod reservation;
 mod restore_state;
 mod retention;
 mod returns;
+mod room_debts;
 mod run_answers;
 mod sale_commands;
 mod shop_state;

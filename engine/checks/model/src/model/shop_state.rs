@@ -38,10 +38,8 @@ pub(super) trait ShopState {
     /// The refusal if a waiting room has not given a ticket for these units.
     fn room_refusal(&self, item: &ReserveCommand) -> Option<Answer>;
     /// The free units of a product and a tier that a waiting room keeps from the holder of a
-    /// ticket, or from a user without one. Only the present state knows them.
-    fn room_units(&self, _: &ModelSale, _part: (u64, u8), _holder: Option<u64>) -> u64 {
-        0
-    }
+    /// ticket, or from a user without one.
+    fn room_units(&self, sale: &ModelSale, part: (u64, u8), holder: Option<u64>) -> u64;
 }
 
 impl dyn ShopState + '_ {

@@ -17,7 +17,7 @@ use sluice_protocol::text::TextFields;
 use sluice_protocol::tier::TierView;
 use sluice_protocol::{Answer, ClusterId, Status, Texts};
 
-use super::access::{ModelAccess, ProductOffer};
+use super::access::{ModelAccess, ModelSale, ProductOffer};
 use super::applied_entry::AppliedEntry;
 use super::applier::{EntryChanges, ModelApplier};
 use super::cart_rows::ModelCart;
@@ -126,6 +126,13 @@ impl ShopState for PastState<'_> {
     /// The timeline does not store the tickets of a waiting room.
     fn room_refusal(&self, _: &ReserveCommand) -> Option<Answer> {
         None
+    }
+
+    /// The holder of a ticket gets a fault of this ticket, which the checker `lines` judges.
+    fn room_units(&self, sale: &ModelSale, part: (u64, u8), holder: Option<u64>) -> u64 {
+        let entry = self.0.applied_entry(self.1.index).filter(|_| holder.is_none());
+        let own = entry.and_then(|it| it.room_debts.iter().find(|(name, _)| *name == sale.name));
+        own.map_or(0, |(_, debts)| debts.kept_units(self, part, None))
     }
 }
 

@@ -108,3 +108,11 @@ fn equal_requests_in_one_entry_keep_their_own_verdicts() {
     let outcome = run(2007, RunMode::Small, None, &RunScope::default(), false);
     assert!(outcome.failure.is_none(), "{:?}", outcome.failure);
 }
+
+/// The bug: a cart changed to a product whose last unit a waiting room had promised to another
+/// user. The leader refused it without the log, and the model knew no promises of the past.
+#[test]
+fn the_model_accepts_the_refusal_of_a_change_to_promised_units() {
+    let outcome = run(13, RunMode::Liveness, None, &RunScope::default(), false);
+    assert!(outcome.failure.is_none(), "{:?}", outcome.failure);
+}
