@@ -41,6 +41,7 @@
 //! | 5 | A restore keeps later places, used single-use tickets, and the times of holds. |
 //! | 5 | A drop that is removed leaves its name. |
 //! | 5 | A command that ends a trial never moves its end to a later time. |
+//! | 5 | The counts that a drop keeps of forgotten users have events. |
 //!
 //! Deliberately not here: the formats of files that never leave their node.
 

@@ -193,7 +193,12 @@ impl Ledger {
 
     /// The scope of the period with this kind and start. `None` if it is none of this round's drop.
     /// With `is_used`, an order takes units in it now.
-    fn period_scope(&mut self, round: u32, key: (KeyKind, u64), is_used: bool) -> Option<u32> {
+    pub(super) fn period_scope(
+        &mut self,
+        round: u32,
+        key: (KeyKind, u64),
+        is_used: bool,
+    ) -> Option<u32> {
         let (kind, start_ms) = key;
         let drop =
             Some(self.drops.owner(round)).filter(|_| !self.drops.rounds[&round].name().is_trial)?;

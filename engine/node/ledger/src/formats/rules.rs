@@ -90,6 +90,8 @@ rules! {
     ended_drops: 5,
     /// A command that ends a trial never moves its end to a later time.
     keeps_trial_ends: 5,
+    /// The counts that a drop keeps of forgotten users have events.
+    announces_kept_tallies: 5,
 }
 
 impl Rules {

@@ -29,6 +29,7 @@ impl EntryApplier<'_> {
         let first_product = products.first().copied().ok_or(Refusal::UnknownProduct)?;
         let lasting = if self.ledger.rules.thorough_forgetting { &slots[..] } else { &[] };
         let kept = self.prepare_kept_counts(lasting);
+        let tallies = self.ledger.keep_tallies(&slots);
         let records = self.erase_user(user, &slots);
         let sequence = self.ledger.sequence + 1;
         let notice = Definition::Forgotten(UserIdItem::new(UserId(user)));
@@ -40,6 +41,13 @@ impl EntryApplier<'_> {
             self.emit_forgetting(first_product, &versions, &[]);
         }
         self.keep_counts(kept);
+        if self.is_recording() {
+            // In this partition, no sink stores them before it has erased the keys.
+            for (kept, round) in tallies {
+                let definition = Definition::KeptTally(kept, round);
+                self.announce(LedgerChange::TermsChanged, first_product, &definition);
+            }
+        }
         let untold_group = self.ledger.first_untold_group();
         Ok(Outcome::UserForgotten { sequence, records, untold_group })
     }
