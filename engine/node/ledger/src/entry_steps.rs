@@ -7,203 +7,226 @@
 use sluice_protocol::UserId;
 use sluice_protocol::text::TextFields;
 
+use crate::EntryApplier;
 use crate::command::wire_bytes::read_item;
 use crate::command::{
     ArchivedCommandBatch as Batch, ArchivedEntryPayload, CartCommand, ReserveCommand,
 };
-use crate::entry_applier::EntryApplier;
 use crate::lines::SupplyMemo;
 use crate::outcome::{Decision, ToAnswer};
 use crate::running_entry;
 use crate::settings::TIME_SWEEPS_PER_ENTRY_MAX;
 use crate::tables::prefetch_batch::PREFETCH_BATCH;
 
-impl<'a> EntryApplier<'a> {
+impl<'a> EntryApplier<'_, 'a> {
     /// Advances the lines, executes the commands, expires due holds, cancels revoked holds, and
     /// forgets old outcomes. Returns the number of commands.
-    pub(super) fn apply(mut self, payload: &'a ArchivedEntryPayload) -> u32 {
-        self.ledger.step_lines(payload);
-        running_entry::reach_fail_point(self.at.time_ms, &[]);
+    pub(super) fn apply_entry(mut self, payload: &'a ArchivedEntryPayload) -> u32 {
+        self.planning().step_lines(payload);
+        running_entry::reach_fail_point(self.log.at.time_ms, &[]);
         let mut commands = 0;
         for batch in payload.batches.as_slice() {
-            let texts = self.later_texts;
+            let texts = self.entry.later_texts;
             running_entry::set_command(Some(batch.kind_name()));
             commands += self.apply_batch(batch);
-            running_entry::reach_fail_point(self.at.time_ms, texts);
+            running_entry::reach_fail_point(self.log.at.time_ms, texts);
         }
-        while let Some(slot) = self.unfitted_tiers.pop_first() {
-            self.fit_tiers(slot);
+        while let Some(slot) = self.entry.unfitted_tiers.pop_first() {
+            self.holds().fit_tiers(slot);
         }
-        self.changed_sales.iter().for_each(|sale| self.ledger.reschedule_line(*sale));
+        while let Some(sale) = self.entry.changed_sales.pop_first() {
+            self.planning().reschedule_line(sale);
+        }
         running_entry::set_command(None);
-        self.expire_due(TIME_SWEEPS_PER_ENTRY_MAX);
-        self.sweep_bans();
-        self.forget_old_outcomes();
-        self.ledger.move_sale_units();
+        self.holds().expire_due(TIME_SWEEPS_PER_ENTRY_MAX);
+        self.planning().sweep_bans();
+        let last_unneeded = self.groups.last_unneeded(self.log.sequence);
+        self.holds().forget_old_outcomes(last_unneeded);
+        self.offering().move_sale_units();
         commands
     }
 
     /// Executes one batch, and returns its number of commands.
     fn apply_batch(&mut self, batch: &'a Batch) -> u32 {
-        if self.ledger.is_paused()
+        if self.log.is_paused()
             && let Some(len) = self.put_off(batch)
         {
             return len;
         }
         match batch {
             // Reservations and orders.
-            Batch::Reserve(items) => {
-                self.apply_prefetched(items, Self::prefetch_reserves, |applier, item| {
-                    applier.reserve(&item.into())
-                })
-            }
+            Batch::Reserve(items) => self.apply_prefetched(
+                items,
+                |it, item| it.counting().prefetch_stored(item),
+                |applier, item| applier.checkout().reserve(&item.into()),
+            ),
             Batch::ReserveFor(items) => self.apply_prefetched(
                 items,
                 |applier, items| {
-                    applier.ledger.prefetch_reserves(items.iter().map(|item| (&item.0).into()));
-                    applier.prefetch_keys(items.iter().map(|item| item.0.product.to_native()));
+                    applier
+                        .limit_check()
+                        .prefetch_reserves(items.iter().map(|item| (&item.0).into()));
+                    applier
+                        .counting()
+                        .prefetch_keys(items.iter().map(|item| item.0.product.to_native()));
                 },
                 |applier, item| {
                     let hold_ms = Some(item.1.to_native());
-                    applier.reserve(&ReserveCommand { hold_ms, ..(&item.0).into() })
+                    applier.checkout().reserve(&ReserveCommand { hold_ms, ..(&item.0).into() })
                 },
             ),
-            Batch::Basket(items) => self.apply_baskets(items),
-            Batch::Cart(items) => {
-                self.apply_carts(&items.iter().map(CartCommand::from).collect::<Vec<_>>())
-            }
-            Batch::CartWithTicketId(items) => {
-                self.apply_carts(&items.iter().map(CartCommand::with_ticket_id).collect::<Vec<_>>())
-            }
-            Batch::Confirm(ids) => self.apply_prefetched(ids, Self::prefetch_ids, |applier, id| {
-                applier.confirm(id.to_native())
-            }),
+            Batch::Basket(items) => self.checkout().apply_baskets(items),
+            Batch::Cart(items) => self
+                .checkout()
+                .apply_carts(&items.iter().map(CartCommand::from).collect::<Vec<_>>()),
+            Batch::CartWithTicketId(items) => self
+                .checkout()
+                .apply_carts(&items.iter().map(CartCommand::with_ticket_id).collect::<Vec<_>>()),
+            Batch::Confirm(ids) => self.apply_prefetched(
+                ids,
+                |it, item| it.orders.prefetch_ids(item),
+                |applier, id| applier.checkout().confirm(id.to_native()),
+            ),
             Batch::ConfirmVersion(items) => self.apply_each(items, |applier, item| {
-                applier.confirm_version(item.0.to_native(), item.1.to_native())
+                applier.checkout().confirm_version(item.0.to_native(), item.1.to_native())
             }),
-            Batch::Cancel(items) => {
-                self.apply_prefetched(items, Self::prefetch_cancels, |applier, item| {
-                    applier.cancel(item.id.to_native(), item.reason.to_native())
-                })
-            }
-            Batch::Resolve(ids) => self.apply_prefetched(ids, Self::prefetch_ids, |applier, id| {
-                applier.resolve(id.to_native())
-            }),
+            Batch::Cancel(items) => self.apply_prefetched(
+                items,
+                |it, item| it.limit_check().prefetch_cancels(item),
+                |applier, item| {
+                    applier.checkout().cancel(item.id.to_native(), item.reason.to_native())
+                },
+            ),
+            Batch::Resolve(ids) => self.apply_prefetched(
+                ids,
+                |it, item| it.orders.prefetch_ids(item),
+                |applier, id| applier.checkout().resolve(id.to_native()),
+            ),
             Batch::Extend(items) => self.apply_each(items, |applier, item| {
-                applier.extend(item.0.to_native(), item.1.to_native())
+                applier.holds().extend(item.0.to_native(), item.1.to_native())
             }),
-            Batch::Return(items) => self.apply_returns(items),
-            Batch::MoveHold(items) => {
-                self.apply_each(items, |applier, item| applier.move_hold(&read_item(item)))
-            }
-            Batch::ReplaceOrder(items) => self.apply_replacements(items),
+            Batch::Return(items) => self.checkout().apply_returns(items),
+            Batch::MoveHold(items) => self
+                .apply_each(items, |applier, item| applier.checkout().move_hold(&read_item(item))),
+            Batch::ReplaceOrder(items) => self.checkout().apply_replacements(items),
 
             // Products and their stock.
             Batch::PutProduct(items) => {
-                self.apply_each(items, |applier, put| applier.put_product(put, None))
+                self.apply_each(items, |applier, put| applier.warehouse().put_product(put, None))
             }
             Batch::PutProductWithHoldAge(items) => self.apply_each(items, |applier, item| {
-                applier.put_product(&item.0, Some(item.1.to_native()))
+                applier.warehouse().put_product(&item.0, Some(item.1.to_native()))
             }),
-            Batch::ReuseName(items) => self
-                .apply_each(items, |applier, item| applier.reuse_name(&item.0, item.1.to_native())),
-            Batch::SetDraws(items) => {
-                self.apply_each(items, |applier, item| applier.set_components(&read_item(item)))
+            Batch::ReuseName(items) => self.apply_each(items, |applier, item| {
+                applier.warehouse().reuse_name(&item.0, item.1.to_native())
+            }),
+            Batch::SetDraws(items) => self.apply_each(items, |applier, item| {
+                applier.holds().set_components(&read_item(item))
+            }),
+            Batch::SetReturnTerms(items) => self.apply_each(items, |applier, item| {
+                applier.holds().set_return_terms(&read_item(item))
+            }),
+            Batch::Restock(items) => {
+                self.apply_each(items, |it, item| it.warehouse().restock(item))
             }
-            Batch::SetReturnTerms(items) => {
-                self.apply_each(items, |applier, item| applier.set_return_terms(&read_item(item)))
+            Batch::WriteOff(items) => {
+                self.apply_each(items, |it, item| it.warehouse().write_off(item))
             }
-            Batch::Restock(items) => self.apply_each(items, Self::restock),
-            Batch::WriteOff(items) => self.apply_each(items, Self::write_off),
-            Batch::SetCount(items) => {
-                self.apply_each(items, |applier, item| applier.set_count(&read_item(item)))
+            Batch::SetCount(items) => self
+                .apply_each(items, |applier, item| applier.warehouse().set_count(&read_item(item))),
+            Batch::SetStock(items) => self
+                .apply_each(items, |applier, item| applier.warehouse().set_stock(&read_item(item))),
+            Batch::Seal(ids) => {
+                self.apply_each(ids, |applier, id| applier.warehouse().seal(id.to_native()))
             }
-            Batch::SetStock(items) => {
-                self.apply_each(items, |applier, item| applier.set_stock(&read_item(item)))
-            }
-            Batch::Seal(ids) => self.apply_each(ids, |applier, id| applier.seal(id.to_native())),
             Batch::Retire(ids) => {
-                self.apply_each(ids, |applier, id| applier.retire(id.to_native()))
+                self.apply_each(ids, |applier, id| applier.warehouse().retire(id.to_native()))
             }
 
             // Who may buy.
-            Batch::Sales(items) => {
-                self.apply_each(items, |applier, item| applier.apply_sale_command(&item.into()))
-            }
-            Batch::SetKeyLimit(items) => {
-                self.apply_each(items, |applier, item| applier.set_key_limit(&read_item(item)))
-            }
+            Batch::Sales(items) => self.apply_each(items, |applier, item| {
+                applier.planning().apply_sale_command(&item.into())
+            }),
+            Batch::SetKeyLimit(items) => self.apply_each(items, |applier, item| {
+                applier.planning().set_key_limit(&read_item(item))
+            }),
             Batch::ForgetUser(users) => {
                 self.apply_each(users, |applier, user| applier.forget_user(user.to_native()))
             }
             Batch::PutTier(items) => {
-                self.apply_each(items, |applier, item| applier.put_tier(&read_item(item)))
+                self.apply_each(items, |applier, item| applier.holds().put_tier(&read_item(item)))
             }
-            Batch::AddBan(items) => {
-                self.apply_each(items, |applier, item| applier.request_ban(&read_item(item)))
-            }
-            Batch::RemoveBan(users) => {
-                self.apply_each(users, |applier, user| Ok(applier.remove_ban(UserId(user.into()))))
-            }
-            Batch::ImportBuyers(items) => {
-                self.apply_each(items, |applier, item| applier.import_buyer(&read_item(item)))
-            }
+            Batch::AddBan(items) => self.apply_each(items, |applier, item| {
+                applier.planning().request_ban(&read_item(item))
+            }),
+            Batch::RemoveBan(users) => self.apply_each(users, |applier, user| {
+                Ok(applier.planning().remove_ban(UserId(user.into())))
+            }),
+            Batch::ImportBuyers(items) => self.apply_each(items, |applier, item| {
+                applier.warehouse().import_buyer(&read_item(item))
+            }),
 
             // Drops.
-            Batch::StageDrop(items) => {
-                self.apply_each(items, |applier, item| applier.ledger.stage_part(&read_item(item)))
-            }
-            Batch::CommitDrop(items) => {
-                self.apply_each(items, |applier, item| applier.commit_drop(&read_item(item)))
-            }
-            Batch::SteerSale(items) => {
-                self.apply_each(items, |applier, item| applier.steer_sale(&read_item(item)))
-            }
+            Batch::StageDrop(items) => self
+                .apply_each(items, |applier, item| applier.offering().stage_part(&read_item(item))),
+            Batch::CommitDrop(items) => self.apply_each(items, |applier, item| {
+                applier.planning().commit_drop(&read_item(item))
+            }),
+            Batch::SteerSale(items) => self
+                .apply_each(items, |applier, item| applier.planning().steer_sale(&read_item(item))),
 
             // Lines.
-            Batch::Lines(items) => {
-                self.apply_each(items, |applier, item| applier.apply_line_command(&item.into()))
-            }
-            Batch::JoinLine(items) => {
-                self.apply_each(items, |applier, item| applier.join_line(&read_item(item)))
-            }
-            Batch::JoinLineOnce(items) => {
-                self.apply_each(items, |applier, item| applier.join_line_once(&read_item(item)))
-            }
+            Batch::Lines(items) => self.apply_each(items, |applier, item| {
+                applier.planning().apply_line_command(&item.into())
+            }),
+            Batch::JoinLine(items) => self
+                .apply_each(items, |applier, item| applier.reception().join_line(&read_item(item))),
+            Batch::JoinLineOnce(items) => self.apply_each(items, |applier, item| {
+                applier.reception().join_line_once(&read_item(item))
+            }),
             Batch::Claim(items) => {
                 let mut memo = SupplyMemo::default();
-                self.apply_each(items, |applier, item| applier.claim(&item.into(), &mut memo))
+                self.apply_each(items, |applier, item| {
+                    applier.reception().claim(&item.into(), &mut memo)
+                })
             }
-            Batch::Wish(items) => {
-                self.apply_each(items, |applier, item| applier.claim_items(&item.into()))
-            }
+            Batch::Wish(items) => self
+                .apply_each(items, |applier, item| applier.reception().claim_items(&item.into())),
             Batch::LeaveLine(items) => {
-                self.apply_each(items, |applier, item| applier.leave_line(&item.into()))
+                self.apply_each(items, |applier, item| applier.reception().leave_line(&item.into()))
             }
             Batch::MovePlace(items) => {
-                self.apply_each(items, |applier, item| applier.move_place(&item.into()))
+                self.apply_each(items, |applier, item| applier.reception().move_place(&item.into()))
             }
-            Batch::BindTicket(items) => {
-                self.apply_each(items, |applier, item| applier.bind_ticket(&item.into()))
-            }
+            Batch::BindTicket(items) => self
+                .apply_each(items, |applier, item| applier.reception().bind_ticket(&item.into())),
 
             // Consumer groups and pools.
-            Batch::ConsumerGroups(items) => self.apply_each(items, Self::apply_group_command),
-            Batch::BindGroup(items) => {
-                self.apply_each(items, |applier, item| applier.bind_group(&read_item(item)))
+            Batch::ConsumerGroups(items) => {
+                self.apply_each(items, |it, item| it.consumers().apply_group_command(item))
             }
-            Batch::AcceptReplacements(items) => self
-                .apply_each(items, |applier, item| applier.accept_replacements(&read_item(item))),
-            Batch::CreatePool(items) => self.apply_each(items, Self::create_pool),
-            Batch::AckEvents(items) => self.apply_each(items, Self::ack_in_pool),
+            Batch::BindGroup(items) => self.apply_each(items, |applier, item| {
+                applier.consumers().bind_group(&read_item(item))
+            }),
+            Batch::AcceptReplacements(items) => self.apply_each(items, |applier, item| {
+                applier.consumers().accept_replacements(&read_item(item))
+            }),
+            Batch::CreatePool(items) => {
+                self.apply_each(items, |it, item| it.consumers().create_pool(item))
+            }
+            Batch::AckEvents(items) => {
+                self.apply_each(items, |it, item| it.consumers().ack_in_pool(item))
+            }
 
             // The ledger as a whole.
-            Batch::RaiseLimits(items) => self.apply_each(items, Self::raise_limits),
-            Batch::ForgetPurchases(counts) => {
-                self.apply_each(counts, |applier, count| applier.shed_purchases(count.to_native()))
+            Batch::RaiseLimits(items) => {
+                self.apply_each(items, |it, item| it.holds().raise_limits(item))
             }
+            Batch::ForgetPurchases(counts) => self.apply_each(counts, |applier, count| {
+                applier.filing().shed_purchases(count.to_native())
+            }),
             Batch::RecordCatalogue(items) => {
-                self.apply_each(items, |applier, _| applier.record_catalogue())
+                self.apply_each(items, |applier, _| applier.journal().record_catalogue())
             }
             Batch::TakeOver(items) => self.apply_takeover(items),
             Batch::Resume(items) => {
@@ -212,11 +235,11 @@ impl<'a> EntryApplier<'a> {
 
             // Batches without commands.
             Batch::Texts(texts) => {
-                self.later_texts = texts;
+                self.entry.later_texts = texts;
                 0
             }
             Batch::HandOver(refusals) => {
-                self.effects.on_hand_over(refusals);
+                self.entry.effects.on_hand_over(refusals);
                 0
             }
             // `step_lines` has read it.
@@ -244,20 +267,20 @@ impl<'a> EntryApplier<'a> {
         mut prefetch: impl FnMut(&mut Self, &[T]),
         mut execute: impl FnMut(&mut Self, &T) -> Decision,
     ) -> u32 {
-        let has_texts = !self.later_texts.is_empty();
+        let has_texts = !self.entry.later_texts.is_empty();
         for chunk in items.chunks(PREFETCH_BATCH) {
             prefetch(self, chunk);
             for item in chunk {
                 if has_texts {
-                    (self.texts, self.later_texts) =
-                        TextFields::decode(self.later_texts).unwrap_or_default();
+                    (self.entry.texts, self.entry.later_texts) =
+                        TextFields::decode(self.entry.later_texts).unwrap_or_default();
                 }
-                let answer = execute(self, item).to_answer(self.at);
-                self.effects.on_answer(answer);
+                let answer = execute(self, item).to_answer(self.log.at);
+                self.entry.effects.on_answer(answer);
             }
         }
-        self.texts = TextFields::NONE;
-        self.later_texts = &[];
+        self.entry.texts = TextFields::NONE;
+        self.entry.later_texts = &[];
         items.len() as u32
     }
 }

@@ -16,7 +16,7 @@
 //! The rules, in the order of reading:
 //!
 //! - `entry_steps`: applies one entry: commands in order, then sweeps
-//! - `entry_applier`: the state, checks and events that all commands of an entry share
+//! - `entry_state`: the state, checks and events that all commands of an entry share
 //! - [`admission`]: whether a user may have units; [`demand`]: what a request wants of each product
 //! - `orders`: the requests of buyers, from a reserve to a return; `payment`: a confirm under way
 //! - `carts`: makes the hold of a cart equal to its items
@@ -46,6 +46,8 @@
 //! This crate is internal to Sluice. Its Rust API promises nothing, and can change in any release.
 
 pub mod admission;
+mod applied_log;
+mod borrower;
 mod buyers;
 mod carts;
 mod catalogue;
@@ -53,7 +55,7 @@ pub mod command;
 pub mod demand;
 mod drops;
 pub mod effect;
-mod entry_applier;
+mod entry_state;
 mod entry_steps;
 pub mod fault;
 pub mod formats;
@@ -79,36 +81,24 @@ mod tables;
 mod tests;
 
 use std::fmt;
-use std::sync::Arc;
 
-use sluice_protocol::response::LedgerPosition;
-
-use buyers::bans::BanTable;
-use buyers::sale_sums::SaleSums;
-use buyers::unit_counts::UnitCounts;
-use catalogue::grace::GracePeriod;
-use catalogue::product_table::ProductTable;
-use catalogue::sales::SaleTable;
+use applied_log::AppliedLog;
+use borrower::{borrower, part};
+use buyers::Limits;
+use catalogue::product_table::Stock;
+use catalogue::sales::Sales;
 use command::{EntryError, EntryPayload};
 use effect::EffectSink;
-use entry_applier::EntryApplier;
+use entry_state::EntryState;
 use groups::ConsumerGroups;
-use keys::KeyState;
-use lifetime::expiry::DeadlineIndex;
-use lifetime::purchases::PurchaseIndex;
-use lines::LineTable;
-use management::count::SoldHistory;
-use orders::extension::EarlierHoldTimes;
-use records::id_horizon::IdHorizon;
-use records::table::OutcomeRecords;
-use restore::state::RestoreState;
+use lifetime::expiry::Deadlines;
+use lines::Rooms;
+use records::table::Orders;
 use settings::LedgerSettings;
 
-use self::buyers::tallies::Tallies;
-use self::drops::DropTable;
+use self::drops::Drops;
 use crate::fault::mutant;
-use crate::formats::{Formats, Rules};
-use crate::records::forgotten::ForgottenOrders;
+use crate::formats::Rules;
 use crate::tables::hash_key::HashKey;
 
 pub use buyers::padded_users::PaddedUsers;
@@ -136,36 +126,105 @@ pub use tables::{bulk_load, hash_key, join, prefetch_batch};
 /// steps. If the ledger changes data that a frozen image still uses, it copies only the affected
 /// chunk.
 pub struct Ledger {
-    settings: LedgerSettings,
-    index: u64,
-    now_ms: u64,
-    grace: GracePeriod,
-    horizon: IdHorizon,
-    /// `None` before the first entry with [`Rules::lasting_orders`].
-    forgotten: Option<ForgottenOrders>,
-    /// The oldest format whose rules can continue from this state. An image keeps it as its format.
-    format_min: u8,
-    /// The rules of the present or the last entry, which are the same on all replicas. An image
-    /// lacks them, so a loaded ledger has the oldest ones until its first entry.
-    rules: Rules,
-    sequence: u64,
-    records: OutcomeRecords,
-    products: ProductTable,
-    unit_counts: UnitCounts,
-    sale_sums: SaleSums,
-    deadlines: DeadlineIndex,
-    earlier_hold_times: EarlierHoldTimes,
-    sold_history: SoldHistory,
-    purchases: PurchaseIndex,
+    log: AppliedLog,
+    stock: Stock,
+    orders: Orders,
+    deadlines: Deadlines,
+    sales: Sales,
+    drops: Drops,
+    limits: Limits,
+    rooms: Rooms,
     groups: ConsumerGroups,
-    sales: SaleTable,
-    bans: BanTable,
-    keys: KeyState,
-    lines: LineTable,
-    drops: DropTable,
-    tallies: Tallies,
-    restore: RestoreState,
-    padded_users: Option<Arc<PaddedUsers>>,
+}
+
+borrower! {
+    /// Says what is on offer.
+    Shelf reads [log, stock, sales, drops];
+    fn shelf of LimitCheck<'_>, Market<'_>, Waves<'_>, Offering<'_>, Reception<'_, '_>,
+        Holds<'_, '_>, Warehouse<'_, '_>, Checkout<'_, '_>, Planning<'_, '_>, Ledger,
+        EntryApplier<'_, '_>
+}
+borrower! {
+    /// Says what has become of an id, an order or a cart.
+    OrderBook reads [log, stock, orders, deadlines];
+    fn book of OrderCheck<'_>, Filing<'_>, Counting<'_, '_>, Holds<'_, '_>, Warehouse<'_, '_>,
+        Consumers<'_, '_>, Checkout<'_, '_>, Planning<'_, '_>, Ledger, EntryApplier<'_, '_>
+}
+borrower! {
+    /// Says in which round an order counts, and what its buyer may still have.
+    LimitCheck reads [log, stock, orders, sales, drops, limits];
+    fn limit_check of OrderCheck<'_>, Market<'_>, Offering<'_>, Counting<'_, '_>, Reception<'_, '_>,
+        Holds<'_, '_>, Checkout<'_, '_>, Planning<'_, '_>, Ledger, EntryApplier<'_, '_>
+}
+borrower! {
+    /// Says what a request may do with an order that exists.
+    OrderCheck reads [log, stock, orders, deadlines, sales, drops, limits];
+    fn order_check of Holds<'_, '_>, Warehouse<'_, '_>, Checkout<'_, '_>, Planning<'_, '_>, Ledger
+}
+borrower! {
+    /// Says who may have which units now.
+    Market reads [log, stock, orders, sales, drops, limits, rooms, groups];
+    fn market of Waves<'_>, Reception<'_, '_>, Checkout<'_, '_>, Planning<'_, '_>, Ledger
+}
+borrower! {
+    /// Keeps records in their lists, and frees them.
+    Filing changes [stock, orders, deadlines] reads [log];
+    fn filing of Holds<'_, '_>, Checkout<'_, '_>, Ledger, EntryApplier<'_, '_>
+}
+borrower! {
+    /// Advances the lines.
+    Waves changes [rooms] reads [log, stock, orders, sales, drops, limits, groups];
+    fn waves of Reception<'_, '_>, Planning<'_, '_>, Ledger, EntryApplier<'_, '_>
+}
+borrower! {
+    /// Gives products their offers, and counts the results of rounds.
+    Offering changes [stock, sales, drops, limits] reads [log, orders];
+    fn offering of Holds<'_, '_>, Warehouse<'_, '_>, Checkout<'_, '_>, Planning<'_, '_>, Ledger,
+        EntryApplier<'_, '_>
+}
+borrower! {
+    /// Emits events.
+    Journal<'e> changes [log, stock] reads [orders, sales, drops];
+    fn journal of Reception, Holds, Warehouse, Checkout, Planning, EntryApplier
+}
+borrower! {
+    /// Counts the units of buyers, and stores, folds and forgets their records.
+    Counting<'e> changes [stock, orders, deadlines, limits] reads [log, sales, drops];
+    fn counting of Holds, Warehouse, Checkout, EntryApplier
+}
+borrower! {
+    /// Serves the buyers in a waiting room.
+    Reception<'e> changes [log, stock, limits, rooms] reads [orders, sales, drops, groups];
+    fn reception of Checkout, EntryApplier
+}
+borrower! {
+    /// Begins and ends holds, and takes sold units back.
+    Holds<'e> changes [log, stock, orders, deadlines, sales, drops, limits] reads [];
+    fn holds of Warehouse, Consumers, Checkout, Planning, EntryApplier
+}
+borrower! {
+    /// Executes the commands of the staff for products and their stock.
+    Warehouse<'e> changes [log, stock, orders, deadlines, sales, drops, limits] reads [groups];
+    fn warehouse of Planning, EntryApplier
+}
+borrower! {
+    /// Executes the commands of consumer groups. A dead letter can cancel its hold.
+    Consumers<'e> changes [log, stock, orders, deadlines, sales, drops, limits, groups] reads [];
+    fn consumers of EntryApplier
+}
+borrower! {
+    /// Decides the requests of buyers. It cannot borrow `Planning`, which removes drops.
+    Checkout<'e> changes [log, stock, orders, deadlines, sales, drops, limits, rooms] reads [groups];
+    fn checkout of EntryApplier
+}
+borrower! {
+    /// Creates, changes and removes sales, drops and their rooms.
+    Planning<'e> changes [log, stock, orders, deadlines, sales, drops, limits, rooms] reads [groups];
+    fn planning of EntryApplier
+}
+borrower! {
+    /// Applies one entry, and lends each command its parts.
+    EntryApplier<'e> changes [log, stock, orders, deadlines, sales, drops, limits, rooms, groups] reads []
 }
 
 /// The result of applying one entry.
@@ -182,7 +241,7 @@ impl fmt::Debug for Ledger {
     fn fmt(&self, f: &mut fmt::Formatter<'_>) -> fmt::Result {
         f.debug_struct("Ledger")
             .field("at", &self.position())
-            .field("sequence", &self.sequence)
+            .field("sequence", &self.sequence())
             .finish_non_exhaustive()
     }
 }
@@ -197,32 +256,15 @@ impl Ledger {
     /// there are more records than this.
     pub fn with_capacity(settings: LedgerSettings, hash_key: HashKey, records: usize) -> Self {
         Self {
-            settings,
-            index: 0,
-            now_ms: 0,
-            grace: GracePeriod::default(),
-            horizon: IdHorizon::default(),
-            forgotten: None,
-            format_min: Formats::OLDEST.entries,
-            rules: Rules::default(),
-            sequence: 0,
-            records: OutcomeRecords::with_capacity(records, hash_key),
-            products: ProductTable::new(hash_key),
-            unit_counts: UnitCounts::with_capacity(records, hash_key),
-            sale_sums: SaleSums::new(hash_key),
-            deadlines: DeadlineIndex::default(),
-            earlier_hold_times: EarlierHoldTimes::default(),
-            sold_history: SoldHistory::default(),
-            purchases: PurchaseIndex::default(),
+            log: AppliedLog::new(settings),
+            stock: Stock::new(hash_key),
+            orders: Orders::with_capacity(records, hash_key),
+            deadlines: Deadlines::default(),
+            sales: Sales::default(),
+            drops: Drops::default(),
+            limits: Limits::with_capacity(records, hash_key),
+            rooms: Rooms::default(),
             groups: ConsumerGroups::default(),
-            sales: SaleTable::default(),
-            bans: BanTable::new(hash_key),
-            keys: KeyState::default(),
-            lines: LineTable::default(),
-            drops: DropTable::default(),
-            tallies: Tallies::new(hash_key),
-            restore: RestoreState::default(),
-            padded_users: None,
         }
     }
 
@@ -251,95 +293,55 @@ impl Ledger {
         effects: &mut dyn EffectSink,
     ) -> Result<ApplyResult, EntryError> {
         assert!(
-            index > self.index,
+            index > self.log.index,
             "entry {index} follows entry {}, but log indexes must increase",
-            self.index
+            self.log.index
         );
         if data.is_empty() {
-            self.index = index;
+            self.log.index = index;
             return Ok(ApplyResult::default());
         }
         let payload = EntryPayload::decode(data)?;
-        self.index = index;
+        self.log.index = index;
         let rules = Rules::of(data[0]);
-        self.settle_padded_users(&rules);
-        self.require_format(data[0]);
+        self.offering().settle_padded_users(&rules);
+        self.log.require_format(data[0]);
         if payload.proposer_term.to_native() != term {
             return Ok(ApplyResult { voided: true, commands: 0 });
         }
         self.adopt_rules(rules);
         self.advance_time(payload.proposer_time_ms.to_native(), payload.grace_ms.to_native());
-        let commands = EntryApplier::new(self, effects).apply(payload);
+        let commands =
+            self.with_entry(&mut EntryState::new(&self.log, effects)).apply_entry(payload);
         Ok(ApplyResult { voided: false, commands })
     }
 
-    /// Records that an entry or an image of this format has contributed to the state.
-    fn require_format(&mut self, format: u8) {
-        self.format_min = self.format_min.max(format.min(Formats::LATEST_RULES));
-    }
-
-    /// The oldest format of entries and snapshots that a node with this state may write.
-    pub fn format_min(&self) -> u8 {
-        self.format_min
+    fn with_entry<'p, 'e>(&'p mut self, entry: &'p mut EntryState<'e>) -> EntryApplier<'p, 'e> {
+        let Self { log, stock, orders, deadlines, sales, drops, limits, rooms, groups } = self;
+        log.at = log.position();
+        EntryApplier { entry, log, stock, orders, deadlines, sales, drops, limits, rooms, groups }
     }
 
     /// Moves ledger time forward to the proposer's time, and starts a grace period unless
     /// `grace_ms` is 0.
     fn advance_time(&mut self, proposer_time_ms: u64, grace_ms: u32) {
-        let before_ms = self.now_ms;
-        mutant!(TimeGoesBack => self.now_ms = proposer_time_ms);
+        let before_ms = self.log.now_ms;
+        mutant!(TimeGoesBack => self.log.now_ms = proposer_time_ms);
         if proposer_time_ms > before_ms {
-            self.now_ms = proposer_time_ms;
+            self.log.now_ms = proposer_time_ms;
         }
-        if self.restore.is_paused {
+        if self.log.restore.is_paused {
             self.keep_holds();
         } else if grace_ms > 0 {
-            self.grace.start(before_ms, self.now_ms.saturating_add(grace_ms.into()));
+            self.log.grace.start(before_ms, self.log.now_ms.saturating_add(grace_ms.into()));
             // The published state of a product says when its first hold expires. The grace period
             // may delay this, so these products must be published again.
-            self.deadlines.products_with_holds().for_each(|slot| self.products.mark_changed(slot));
+            self.deadlines.products_with_holds().for_each(|slot| self.stock.mark_changed(slot));
         }
-    }
-
-    /// The latest deadline that counts as passed. It is the ledger time. In a grace period, it
-    /// stays at the ledger time before the outage.
-    #[inline]
-    fn cutoff_ms(&self) -> u64 {
-        self.grace.cutoff_ms(self.now_ms)
-    }
-
-    /// The remaining time of the grace period, in milliseconds. 0 if there is none.
-    pub fn grace_left_ms(&self) -> u64 {
-        self.grace.until_ms.saturating_sub(self.now_ms)
-    }
-
-    /// The index of the last applied entry.
-    pub fn index(&self) -> u64 {
-        self.index
-    }
-
-    /// Ledger time, milliseconds since 1970. 0 before the first entry.
-    pub fn now_ms(&self) -> u64 {
-        self.now_ms
-    }
-
-    /// The index and the ledger time that answers contain.
-    pub fn position(&self) -> LedgerPosition {
-        LedgerPosition { index: self.index, time_ms: self.now_ms }
-    }
-
-    /// The sequence of the last event. 0 if there is none.
-    pub fn sequence(&self) -> u64 {
-        self.sequence
     }
 
     /// The consumer groups.
     pub fn groups(&self) -> &ConsumerGroups {
         &self.groups
-    }
-
-    /// The settings that all replicas share.
-    pub fn settings(&self) -> LedgerSettings {
-        self.settings
     }
 }

@@ -2,15 +2,47 @@
 //!
 //! Deliberately not here: which format has which rule (`formats::rules`).
 
-use crate::Ledger;
 use crate::admission::ledger_view::Promises;
 use crate::command::ReserveCommand;
-use crate::entry_applier::EntryApplier;
 use crate::formats::{Formats, LastingRules, Rules};
 use crate::outcome::Refusal;
 use crate::records::forgotten::ForgottenOrders;
+use crate::{Checkout, Ledger, Orders};
 
-impl EntryApplier<'_> {
+impl Ledger {
+    /// Sets the rules of an entry, and adds the state that they need and older ones have left out.
+    pub(crate) fn adopt_rules(&mut self, rules: Rules) {
+        self.log.rules = rules;
+        if rules.dated_folding && !self.stock.sold_history.is_dated {
+            self.date_folded_orders();
+        }
+        if rules.lasting_orders && self.orders.forgotten.is_none() {
+            let has_unlisted = self.deadlines.purchases.has_forgotten_orders;
+            let unlisted_ms =
+                if has_unlisted { self.order_check().remembers_all_from_ms() } else { 0 };
+            self.orders.forgotten = Some(ForgottenOrders::new(unlisted_ms));
+        }
+    }
+
+    /// Gives a time to the paid orders that an older format has folded without one. None of them is
+    /// newer than a paid order that still has a record.
+    #[cold]
+    pub(crate) fn date_folded_orders(&mut self) {
+        let oldest = self.orders.list_heads.confirmed.first(&self.orders.rows);
+        let unfolded_ms = oldest.map_or(self.log.now_ms, |paid| paid.time_ms).saturating_add(1);
+        for slot in 0..self.stock.len() {
+            let product = self.stock.get(slot);
+            let has_time = product.extras.as_ref().is_some_and(|extras| extras.unfolded_ms > 0);
+            if product.folded.units > 0 && !has_time {
+                let product = self.stock.rows.get_mut(slot);
+                product.extras.get_or_insert_default().unfolded_ms = unfolded_ms;
+            }
+        }
+        self.stock.sold_history.is_dated = true;
+    }
+}
+
+impl Checkout<'_, '_> {
     /// In formats 1 and 2, the promises of a line are the last check of a reserve, and no hold
     /// expires for them.
     #[inline(never)]
@@ -20,43 +52,13 @@ impl EntryApplier<'_> {
         slot: u32,
     ) -> Result<(), Refusal> {
         self.sweep_product(slot, |it| it.check_reserve(command, slot, Promises::Skipped))?;
-        self.ledger.check_reserve(command, slot, Promises::Checked)
+        self.market().check_reserve(command, slot, Promises::Checked)
     }
 }
 
-impl Ledger {
-    /// Sets the rules of an entry, and adds the state that they need and older ones have left out.
-    pub(crate) fn adopt_rules(&mut self, rules: Rules) {
-        self.rules = rules;
-        if rules.dated_folding && !self.sold_history.is_dated {
-            self.date_folded_orders();
-        }
-        if rules.lasting_orders && self.forgotten.is_none() {
-            let has_unlisted = self.purchases.has_forgotten_orders;
-            let unlisted_ms = if has_unlisted { self.remembers_all_from_ms() } else { 0 };
-            self.forgotten = Some(ForgottenOrders::new(unlisted_ms));
-        }
-    }
-
+impl Orders {
     #[inline]
     pub(crate) fn lasting_rules(&self) -> LastingRules {
         LastingRules::of(if self.forgotten.is_some() { Formats::LASTING_ORDERS_FROM } else { 1 })
-    }
-
-    /// Gives a time to the paid orders that an older format has folded without one. None of them is
-    /// newer than a paid order that still has a record.
-    #[cold]
-    pub(crate) fn date_folded_orders(&mut self) {
-        let oldest = self.records.list_heads.confirmed.first(&self.records.rows);
-        let unfolded_ms = oldest.map_or(self.now_ms, |paid| paid.time_ms).saturating_add(1);
-        for slot in 0..self.products.len() {
-            let product = self.products.get(slot);
-            let has_time = product.extras.as_ref().is_some_and(|extras| extras.unfolded_ms > 0);
-            if product.folded.units > 0 && !has_time {
-                let product = self.products.rows.get_mut(slot);
-                product.extras.get_or_insert_default().unfolded_ms = unfolded_ms;
-            }
-        }
-        self.sold_history.is_dated = true;
     }
 }

@@ -8,7 +8,6 @@ use sluice_protocol::text::BuyerKey;
 use super::LimitScope;
 use super::ledger_view::LedgerView;
 use super::rule::{NO_COMPONENTS, check_basket, check_units};
-use crate::Ledger;
 use crate::catalogue::sales::NO_SALE;
 use crate::command::{BasketCommand, TicketVerdict};
 use crate::demand::{BasketDemand, ProductDemand};
@@ -17,6 +16,7 @@ use crate::formats::Rules;
 use crate::outcome::Refusal;
 use crate::records::order::Portion;
 use crate::records::row::OutcomeRecord;
+use crate::{LimitCheck, Market};
 
 /// A portion that a request replaces: of the hold in a change or a move, or of a paid order.
 #[derive(Clone, Copy)]
@@ -48,55 +48,15 @@ pub(crate) fn ticket_units(demand: &BasketDemand, old: &[OldPortion], sale: u64)
     demand.ordered_in(sale).saturating_sub(covered).try_into().unwrap_or(u32::MAX)
 }
 
-impl Ledger {
+impl Market<'_> {
     /// The portions that a basket replaces. Empty unless it is a change.
     #[inline]
     pub(crate) fn old_portions(&self, first: &BasketCommand) -> Vec<OldPortion> {
         if first.version == 1 {
             return Vec::new();
         }
-        let slot = self.records.find(first.reserve.id).expect("a change has found its hold");
-        self.held_portions(self.records.head_of(slot), first.reserve.user)
-    }
-
-    /// The portions of a hold that a request of this user replaces.
-    pub(crate) fn held_portions(&self, head: u32, user: u64) -> Vec<OldPortion> {
-        let old_portion = |portion: Portion<'_>| {
-            let Portion { slot, row, .. } = portion;
-            let round = self.round_of(slot);
-            OldPortion {
-                slot,
-                product: row.product,
-                sale: self.sale_for(round, row.product),
-                round,
-                is_paid: false,
-                units: row.quantity.into(),
-                is_component: portion.is_component(),
-                tier: portion.tier(),
-                frees_units: true,
-                frees_limits: row.user == user,
-                keys_slot: head,
-                frees_keys: true,
-                passes_keys: true,
-            }
-        };
-        self.records.order(head).portions().map(old_portion).collect()
-    }
-
-    /// Sets the slot and the sale of each product, and may add its components.
-    pub(crate) fn find_products(&self, demand: &mut BasketDemand, adds_components: bool) {
-        let mut nth = 0;
-        while let Some(wanted) = demand.products.get_mut(nth) {
-            wanted.slot = self.products.find(wanted.product);
-            if let Some(product) = wanted.slot.map(|slot| self.products.get(slot)) {
-                wanted.sale = product.sale;
-                let components = if adds_components { product.components() } else { &[] };
-                for (source, units) in components {
-                    demand.add_component(nth, self.products.get(*source).id, *units);
-                }
-            }
-            nth += 1;
-        }
+        let slot = self.orders.find(first.reserve.id).expect("a change has found its hold");
+        self.limit_check().held_portions(self.orders.head_of(slot), first.reserve.user)
     }
 
     /// Decides a basket or a change under these rules. The refusals of its items are in
@@ -111,24 +71,28 @@ impl Ledger {
         let user = items[0].reserve.user;
         let reserves = items.iter().map(|item| &item.reserve);
         demand.begin(reserves.map(|reserve| (reserve.product, reserve.quantity, reserve.ticket)));
-        self.find_products(demand, true);
-        self.choose_rounds(demand, old);
+        self.limit_check().find_products(demand, true);
+        self.shelf().choose_rounds(demand, old);
         demand.check_quantities()?;
         let mut key_refusals = Vec::new();
-        if !keys.is_empty() || self.uses_keys() {
+        if !keys.is_empty() || self.limit_check().uses_keys() {
             let passed = old.first().filter(|portion| portion.passes_keys);
-            let earlier = passed.map_or(&[][..], |portion| self.records.keys_of(portion.keys_slot));
-            let earlier = self.keys_to_pass(demand, old, earlier);
-            self.collect_keys(demand, user, keys, &earlier)?;
-            key_refusals = self.key_refusals(demand, user, old);
+            let earlier = passed.map_or(&[][..], |portion| self.orders.keys_of(portion.keys_slot));
+            let earlier = self.limit_check().keys_to_pass(demand, old, earlier);
+            self.limit_check().collect_keys(demand, user, keys, &earlier)?;
+            key_refusals = self.limit_check().key_refusals(demand, user, old);
         }
         if !items[0].confirms && !old.iter().any(|portion| portion.is_paid) {
             for wanted in demand.products.iter().filter(|wanted| wanted.begins_hold) {
-                key_refusals
-                    .extend(self.unpaid_refusal(wanted, user).map(|it| (wanted.scope(), it)));
+                key_refusals.extend(
+                    self.limit_check().unpaid_refusal(wanted, user).map(|it| (wanted.scope(), it)),
+                );
             }
         }
-        let ban = self.ban_answer(user).or_else(|| self.key_ban(&demand.keys));
+        let ban = self
+            .limit_check()
+            .ban_refusal(user)
+            .or_else(|| self.limit_check().key_ban(&demand.keys));
         // In format 2, a ban precedes `UnknownProduct`.
         if !rules.one_admission
             && let Some(banned) = ban
@@ -153,7 +117,7 @@ impl Ledger {
         let ticket_sales = &ticket_sales[..];
         let key_refusals = &key_refusals[..];
         let lent_ticket = demand.lent_ticket;
-        let view = LedgerView { ledger: self, user, lent_ticket, ban, ticket_sales, key_refusals };
+        let view = LedgerView { market: self, user, lent_ticket, ban, ticket_sales, key_refusals };
         check_basket(&view, demand)
     }
 
@@ -167,15 +131,15 @@ impl Ledger {
     ) {
         demand.begin(portions.iter().map(|portion| {
             (
-                self.products.get(portion.product).id,
+                self.stock.get(portion.product).id,
                 portion.quantity,
                 TicketVerdict::Valid(portion.tier()),
             )
         }));
-        self.find_products(demand, false);
-        self.keep_rounds(demand, head);
-        demand.keys.extend(self.records.keys_of(head));
-        let key_refusals = &self.key_refusals(demand, portions[0].user, &[]);
+        self.limit_check().find_products(demand, false);
+        self.limit_check().keep_rounds(demand, head);
+        demand.keys.extend(self.orders.keys_of(head));
+        let key_refusals = &self.limit_check().key_refusals(demand, portions[0].user, &[]);
         let view =
             LedgerView { key_refusals, ..LedgerView::of_late_confirm(self, portions[0].user) };
         for nth in 0..demand.products.len() {
@@ -196,9 +160,10 @@ impl Ledger {
         wanted.replaced = units_where(old, |it| it.product == slot && it.frees_units);
         wanted.released = units_where(old, |it| is_same(it) && it.frees_limits);
         wanted.ordered_before = units_where(old, |it| is_same(it) && !it.is_component);
-        let mut offer = self.offer_for(wanted, user, old);
+        let mut offer = self.limit_check().offer_for(wanted, user, old);
         if offer.sale_limit != 0 {
-            let growth = self.growth_in(scope, demand, old, |portion| portion.frees_limits);
+            let growth =
+                self.limit_check().growth_in(scope, demand, old, |portion| portion.frees_limits);
             mutant!(BasketSlipsLimit => let growth = demand.products[nth].units());
             demand.products[nth].sale_growth = growth;
         }
@@ -208,28 +173,9 @@ impl Ledger {
         demand.products[nth].offer = Some(offer);
     }
 
-    /// The further units that would count towards a limit of a sale. `leaves` says which old
-    /// portions no longer count.
-    pub(crate) fn sale_growth(
-        &self,
-        demand: &BasketDemand,
-        sale: u64,
-        old: &[OldPortion],
-        leaves: impl Fn(&OldPortion) -> bool,
-    ) -> u64 {
-        // The demand of a late confirm has no components, so the products must say what counts.
-        let counts = |slot| !self.products.get(slot).counts_by_components;
-        let counted = demand.all_in_sale(sale).filter(|wanted| counts(wanted.known_slot()));
-        let units: u64 = counted.map(ProductDemand::units).sum();
-        let is_released = |portion: &OldPortion| {
-            portion.sale == sale && leaves(portion) && counts(portion.product)
-        };
-        units.saturating_sub(units_where(old, is_released))
-    }
-
     /// The sales of the ordered products, unless no line can have promised any units.
     fn sales_to_protect(&self, demand: &BasketDemand) -> BTreeSet<u64> {
-        if !self.has_lines() {
+        if !self.rooms.has_lines() {
             return BTreeSet::new();
         }
         demand.ordered().iter().map(|wanted| wanted.sale).filter(|sale| *sale != NO_SALE).collect()
@@ -246,6 +192,67 @@ impl Ledger {
             offer.state.free -= units;
             offer.state.held += units;
         }
+    }
+}
+
+impl LimitCheck<'_> {
+    /// The portions of a hold that a request of this user replaces.
+    pub(crate) fn held_portions(&self, head: u32, user: u64) -> Vec<OldPortion> {
+        let old_portion = |portion: Portion<'_>| {
+            let Portion { slot, row, .. } = portion;
+            let round = self.round_of(slot);
+            OldPortion {
+                slot,
+                product: row.product,
+                sale: self.shelf().sale_for(round, row.product),
+                round,
+                is_paid: false,
+                units: row.quantity.into(),
+                is_component: portion.is_component(),
+                tier: portion.tier(),
+                frees_units: true,
+                frees_limits: row.user == user,
+                keys_slot: head,
+                frees_keys: true,
+                passes_keys: true,
+            }
+        };
+        self.orders.order(head).portions().map(old_portion).collect()
+    }
+
+    /// Sets the slot and the sale of each product, and may add its components.
+    pub(crate) fn find_products(&self, demand: &mut BasketDemand, adds_components: bool) {
+        let mut nth = 0;
+        while let Some(wanted) = demand.products.get_mut(nth) {
+            wanted.slot = self.stock.find(wanted.product);
+            if let Some(product) = wanted.slot.map(|slot| self.stock.get(slot)) {
+                wanted.sale = product.sale;
+                let components = if adds_components { product.components() } else { &[] };
+                for (source, units) in components {
+                    demand.add_component(nth, self.stock.get(*source).id, *units);
+                }
+            }
+            nth += 1;
+        }
+    }
+
+    /// The further units that would count towards a limit of a sale. `leaves` says which old
+    /// portions no longer count.
+    pub(crate) fn sale_growth(
+        &self,
+        demand: &BasketDemand,
+        sale: u64,
+        old: &[OldPortion],
+        leaves: impl Fn(&OldPortion) -> bool,
+    ) -> u64 {
+        // The demand of a late confirm has no components, so the products must say what counts.
+        let counts = |slot| !self.stock.get(slot).counts_by_components;
+        let counted = demand.all_in_sale(sale).filter(|wanted| counts(wanted.known_slot()));
+        let units: u64 = counted.map(ProductDemand::units).sum();
+        let is_released = |portion: &OldPortion| {
+            portion.sale == sale && leaves(portion) && counts(portion.product)
+        };
+        units.saturating_sub(units_where(old, is_released))
     }
 }
 

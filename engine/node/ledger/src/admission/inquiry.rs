@@ -21,13 +21,11 @@ impl Ledger {
         let at = self.position();
         let user = item.user().0;
         let product = item.product();
-        let sale = self
-            .products
-            .find(product.0)
-            .map_or(NO_SALE, |it| self.products.get(it).selling_sale());
+        let sale =
+            self.stock.find(product.0).map_or(NO_SALE, |it| self.stock.get(it).selling_sale());
         let ticket = match sale {
             NO_SALE => TicketVerdict::Absent,
-            _ => TicketVerdict::Valid(self.lines.ticket_tier(sale, user).unwrap_or(item.tier())),
+            _ => TicketVerdict::Valid(self.rooms.ticket_tier(sale, user).unwrap_or(item.tier())),
         };
         let reply = |verdict: Decision, part: ProductId| {
             let mut reply = PurchaseReply::new(at, verdict.to_answer(at), part, ticket.tier());
@@ -42,11 +40,14 @@ impl Ledger {
         }
         let mut demand = BasketDemand::default();
         let items = [command.into()];
-        if let Err(whole) = self.assess_basket((&items, &[]), &[], &Rules::LATEST, &mut demand) {
+        if let Err(whole) =
+            self.market().assess_basket((&items, &[]), &[], &Rules::LATEST, &mut demand)
+        {
             return Some(reply(Err(whole), product));
         }
 
-        let view = LedgerView::of_late_confirm(self, user);
+        let market = self.market();
+        let view = LedgerView::of_late_confirm(&market, user);
         let first = demand.products[0].refusal;
         let line_fault = match first {
             Some(Refusal::BadTicket { fault }) => Some(fault),
@@ -73,9 +74,9 @@ impl Ledger {
 
     /// The checks that a basket meets after it has passed the rule.
     fn verdict_after_rule(&self, demand: &BasketDemand) -> Decision {
-        demand.products.iter().try_for_each(|it| self.check_lag(it.product))?;
-        if self.records.len() as usize + demand.portions().len()
-            > self.settings.records_max as usize
+        demand.products.iter().try_for_each(|it| self.market().check_lag(it.product))?;
+        if self.orders.len() as usize + demand.portions().len()
+            > self.log.settings.records_max as usize
         {
             return Err(Refusal::Full);
         }

@@ -6,17 +6,17 @@ use sluice_protocol::ticket::TicketFault;
 
 use super::LimitScope;
 use super::rule::{AdmissionView, NO_COMPONENTS, check_item, check_units};
-use crate::Ledger;
 use crate::catalogue::product::LedgerProduct;
 use crate::command::{ReserveCommand, TicketVerdict};
 use crate::demand::{LentTicket, ProductDemand, TierOffer};
 use crate::fault::mutant;
 use crate::outcome::Refusal;
 use crate::records::row::OutcomeRecord;
+use crate::{LimitCheck, Market};
 
 /// The ledger as the request of one user meets it. It knows all facts.
 pub(super) struct LedgerView<'a> {
-    pub(super) ledger: &'a Ledger,
+    pub(super) market: &'a Market<'a>,
     pub(super) user: u64,
     pub(super) lent_ticket: Option<LentTicket>,
     /// It is looked up once for all items.
@@ -29,20 +29,20 @@ pub(super) struct LedgerView<'a> {
 
 impl<'a> LedgerView<'a> {
     /// The view for [`check_units`], which asks about no ban and no line.
-    pub(super) fn of_late_confirm(ledger: &'a Ledger, user: u64) -> Self {
-        Self { ledger, user, lent_ticket: None, ban: None, ticket_sales: &[], key_refusals: &[] }
+    pub(super) fn of_late_confirm(market: &'a Market<'a>, user: u64) -> Self {
+        Self { market, user, lent_ticket: None, ban: None, ticket_sales: &[], key_refusals: &[] }
     }
 }
 
 impl AdmissionView for LedgerView<'_> {
     #[inline]
     fn position(&self) -> LedgerPosition {
-        self.ledger.position()
+        self.market.log.position()
     }
 
     #[inline]
     fn clock_ms(&self) -> u64 {
-        self.ledger.now_ms
+        self.market.log.now_ms
     }
 
     #[inline]
@@ -53,18 +53,18 @@ impl AdmissionView for LedgerView<'_> {
     #[inline]
     fn line_fault(&self, item: &ProductDemand) -> Option<TicketFault> {
         let holder = LentTicket::holder_in(self.lent_ticket, item.sale, self.user);
-        let fault = self.ledger.lines.ticket_fault(
+        let fault = self.market.rooms.ticket_fault(
             item.sale,
             holder,
             item.ticket.tier(),
             item.ticket_units,
         );
-        fault.filter(|_| !self.ledger.is_room_off(item.sale))
+        fault.filter(|_| !self.market.sales.is_room_off(item.sale))
     }
 
     #[inline(always)]
     fn takes_promised_units(&self, part: &ProductDemand) -> bool {
-        if !self.ledger.has_lines() {
+        if !self.market.rooms.has_lines() {
             return false;
         }
         let product = (part.known_slot(), part.tier);
@@ -72,21 +72,21 @@ impl AdmissionView for LedgerView<'_> {
         let mut sales = self.ticket_sales.iter();
         sales.any(|sale| {
             let holder = LentTicket::holder_in(self.lent_ticket, *sale, self.user);
-            self.ledger.takes_promised(*sale, product, growth, Some(holder))
-                && !self.ledger.is_room_off(*sale)
+            self.market.takes_promised(*sale, product, growth, Some(holder))
+                && !self.market.sales.is_room_off(*sale)
         })
     }
 
     #[inline]
     fn product_units(&self, part: &ProductDemand) -> u64 {
         mutant!(RoundKeepsBuyers =>
-            return self.ledger.unit_counts.units(self.user, part.known_slot()));
-        self.ledger.product_units_in(part.round, self.user, part.known_slot())
+            return self.market.limits.unit_counts.units(self.user, part.known_slot()));
+        self.market.limit_check().product_units_in(part.round, self.user, part.known_slot())
     }
 
     #[inline]
     fn sale_units(&self, part: &ProductDemand) -> u64 {
-        self.ledger.units_in(part.scope(), self.user)
+        self.market.limit_check().units_in(part.scope(), self.user)
     }
 
     #[inline]
@@ -106,19 +106,12 @@ pub(crate) enum Promises {
     Skipped,
 }
 
-impl Ledger {
-    /// The refusal `Banned`, if the user has a ban.
-    #[inline]
-    pub(crate) fn ban_answer(&self, user: u64) -> Option<Refusal> {
-        let ban = self.bans.in_force(user, self.now_ms)?;
-        Some(Refusal::Banned { terms: ban.terms, key: None })
-    }
-
+impl Market<'_> {
     /// Returns `Queueing` while a consumer group of the product lags too much. It tells a buyer to
     /// try again, which is useless if any item is refused. So this check follows the rule.
     #[inline]
     pub(crate) fn check_lag(&self, product: u64) -> Result<(), Refusal> {
-        if self.groups.any_exceeds_lag_limit(ProductId(product), self.sequence) {
+        if self.groups.any_exceeds_lag_limit(ProductId(product), self.log.sequence) {
             return Err(Refusal::GroupLags);
         }
         Ok(())
@@ -139,9 +132,9 @@ impl Ledger {
             Promises::Checked => &own_sale,
             Promises::Skipped => &[],
         };
-        let ban = self.ban_answer(user);
+        let ban = self.limit_check().ban_refusal(user);
         let view = LedgerView {
-            ledger: self,
+            market: self,
             user,
             lent_ticket: None,
             ban,
@@ -158,6 +151,22 @@ impl Ledger {
         check_units(&LedgerView::of_late_confirm(self, hold.user), &item, NO_COMPONENTS)
     }
 
+    #[inline(always)]
+    fn single_demand(&self, slot: u32, quantity: u32, ticket: TicketVerdict) -> ProductDemand {
+        let product = self.stock.get(slot);
+        let offer = self.limit_check().offer_of(product, ticket.tier());
+        ProductDemand::single(slot, product.sale, offer, quantity, ticket)
+    }
+}
+
+impl LimitCheck<'_> {
+    /// The refusal `Banned`, if the user has a ban.
+    #[inline]
+    pub(crate) fn ban_refusal(&self, user: u64) -> Option<Refusal> {
+        let ban = self.limits.bans.in_force(user, self.log.now_ms)?;
+        Some(Refusal::Banned { terms: ban.terms, key: None })
+    }
+
     /// What the own terms of a product offer.
     #[inline(always)]
     pub(super) fn offer_of(&self, product: &LedgerProduct, tier: u8) -> TierOffer {
@@ -165,19 +174,16 @@ impl Ledger {
         let sale = own_sale.map(|sale| sale.settings());
         let limits = own_sale.filter(|_| product.is_sale_limited);
         TierOffer {
-            state: product.own_state(self.grace, sale).for_tier(&product.tiers, tier, self.now_ms),
+            state: product.own_state(self.log.grace, sale).for_tier(
+                &product.tiers,
+                tier,
+                self.log.now_ms,
+            ),
             is_retired: product.retired,
             is_paused: own_sale.is_some_and(|sale| sale.pause.is_some()),
             requires_ticket: sale.is_some_and(|sale| sale.requires_ticket),
             sale_limit: limits.map_or(0, |sale| sale.per_user_limit()),
             key_limit: limits.map_or(0, |sale| sale.lowest_key_limit()),
         }
-    }
-
-    #[inline(always)]
-    fn single_demand(&self, slot: u32, quantity: u32, ticket: TicketVerdict) -> ProductDemand {
-        let product = self.products.get(slot);
-        let offer = self.offer_of(product, ticket.tier());
-        ProductDemand::single(slot, product.sale, offer, quantity, ticket)
     }
 }

@@ -2,7 +2,7 @@
 //! product and its sale. The rules ask here, and so need not tell the two apart.
 
 use super::{OldPortion, round_growth};
-use crate::Ledger;
+use crate::LimitCheck;
 use crate::catalogue::offer::NO_ROUND;
 use crate::catalogue::sales::NO_SALE;
 use crate::demand::{BasketDemand, ProductDemand, TierOffer};
@@ -31,7 +31,7 @@ impl LimitScope {
     }
 }
 
-impl Ledger {
+impl LimitCheck<'_> {
     /// The offer for a known product of a demand, whose tier is set.
     #[inline]
     pub(crate) fn offer_for(
@@ -42,14 +42,14 @@ impl Ledger {
     ) -> TierOffer {
         match wanted.round {
             NO_ROUND => self.own_offer(wanted),
-            _ => self.round_offer(wanted, user, old),
+            _ => self.shelf().round_offer(wanted, user, old),
         }
     }
 
     /// What its own terms offer to a product of a demand, with the units that the request replaces.
     #[inline]
     fn own_offer(&self, wanted: &ProductDemand) -> TierOffer {
-        let product = self.products.get(wanted.known_slot());
+        let product = self.stock.get(wanted.known_slot());
         let mut offer = self.offer_of(product, wanted.tier);
         // What a round keeps can become free again, so it counts as held.
         let kept = offer.state.free.saturating_sub(product.free_stock_for(NO_ROUND));
@@ -60,19 +60,19 @@ impl Ledger {
 
     /// The longest time from the start of the held portion in this slot to its deadline.
     pub(crate) fn hold_age_of(&self, slot: u32) -> u32 {
-        let product_slot = self.records.get(slot).product;
-        let product = self.products.get(product_slot);
+        let product_slot = self.orders.get(slot).product;
+        let product = self.stock.get(product_slot);
         product.hold_age_ms_for(match self.round_of(slot) {
             NO_ROUND => product.terms().hold_ms,
-            round => self.offer_of_round(round, product_slot).hold_ms,
+            round => self.shelf().offer_of_round(round, product_slot).hold_ms,
         })
     }
 
     #[inline]
     pub(crate) fn allows_late_confirm_of(&self, wanted: &ProductDemand) -> bool {
         match wanted.round {
-            NO_ROUND => self.products.get(wanted.known_slot()).allows_late_confirms(),
-            round => self.offer_of_round(round, wanted.known_slot()).allows_late_confirms,
+            NO_ROUND => self.stock.get(wanted.known_slot()).allows_late_confirms(),
+            round => self.shelf().offer_of_round(round, wanted.known_slot()).allows_late_confirms,
         }
     }
 
@@ -80,8 +80,8 @@ impl Ledger {
     #[inline]
     pub(crate) fn product_units_in(&self, round: u32, user: u64, product: u32) -> u64 {
         match round {
-            NO_ROUND => self.unit_counts.units(user, product),
-            round => self.tallies.product_units(round, user, product),
+            NO_ROUND => self.limits.unit_counts.units(user, product),
+            round => self.limits.tallies.product_units(round, user, product),
         }
     }
 
@@ -90,7 +90,7 @@ impl Ledger {
     pub(crate) fn units_in(&self, scope: LimitScope, user: u64) -> u64 {
         match scope.round {
             NO_ROUND => self.sale_units(scope.sale, user),
-            round => self.tallies.get(round, user).units,
+            round => self.limits.tallies.get(round, user).units,
         }
     }
 

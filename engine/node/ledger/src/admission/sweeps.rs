@@ -9,16 +9,15 @@ use sluice_protocol::text::BuyerKey;
 
 use super::basket::OldPortion;
 use super::ledger_view::Promises;
-use crate::Ledger;
 use crate::command::{BasketCommand, ReserveCommand};
 use crate::demand::BasketDemand;
-use crate::entry_applier::EntryApplier;
 use crate::fault::mutant;
 use crate::lifetime::expiry::ExpireOutcome;
 use crate::outcome::{Refusal, ensure};
 use crate::records::row::OutcomeRecord;
+use crate::{Checkout, Market};
 
-impl EntryApplier<'_> {
+impl Checkout<'_, '_> {
     /// Admits a reserve of the product in this slot, which is not compound.
     #[inline(always)]
     pub(crate) fn admit_reserve(
@@ -26,23 +25,23 @@ impl EntryApplier<'_> {
         command: &ReserveCommand,
         slot: u32,
     ) -> Result<(), Refusal> {
-        mutant!(QueueingBeforeStock => self.ledger.check_lag(command.product)?);
-        if !self.ledger.rules.one_admission && self.ledger.has_lines() {
+        mutant!(QueueingBeforeStock => self.market().check_lag(command.product)?);
+        if !self.log.rules.one_admission && self.rooms.has_lines() {
             self.admit_with_promises_last(command, slot)?;
         } else {
             self.sweep_product(slot, |it| it.check_reserve(command, slot, Promises::Checked))?;
         }
-        if self.ledger.has_lines() {
-            let sale = self.ledger.products.get(slot).sale;
+        if self.rooms.has_lines() {
+            let sale = self.stock.get(slot).sale;
             let part = std::iter::once(((slot, command.ticket.tier()), command.quantity.into()));
-            self.ledger.spare_admitted_buyers(sale, (command.user, command.quantity), part)?;
+            self.spare_admitted_buyers(sale, (command.user, command.quantity), part)?;
         }
-        self.ledger.check_lag(command.product)
+        self.market().check_lag(command.product)
     }
 
     /// Admits the late confirm of a hold with one portion, whose product is not compound.
     pub(crate) fn admit_expired_hold(&mut self, hold: &OutcomeRecord) -> Result<(), Refusal> {
-        self.sweep_product(hold.product, |ledger| ledger.check_expired_hold(hold))
+        self.sweep_product(hold.product, |market| market.check_expired_hold(hold))
     }
 
     /// Decides a basket or a change. The refusals of its items are in `demand`. The error is the
@@ -55,7 +54,7 @@ impl EntryApplier<'_> {
         demand: &mut BasketDemand,
     ) -> Result<(), Refusal> {
         loop {
-            self.ledger.assess_basket(request, old, &self.ledger.rules, demand)?;
+            self.market().assess_basket(request, old, &self.log.rules, demand)?;
             if !self.sweep_for(demand)? {
                 return Ok(());
             }
@@ -70,7 +69,7 @@ impl EntryApplier<'_> {
         demand: &mut BasketDemand,
     ) -> Result<(), Refusal> {
         loop {
-            self.ledger.assess_expired_order(head, portions, demand);
+            self.market().assess_expired_order(head, portions, demand);
             if !self.sweep_for(demand)? {
                 return Ok(());
             }
@@ -82,10 +81,10 @@ impl EntryApplier<'_> {
     pub(crate) fn sweep_product(
         &mut self,
         slot: u32,
-        check: impl Fn(&Ledger) -> Result<(), Refusal>,
+        check: impl Fn(&Market<'_>) -> Result<(), Refusal>,
     ) -> Result<(), Refusal> {
         let mut swept = 0;
-        while let Err(refusal) = check(self.ledger) {
+        while let Err(refusal) = check(&self.market()) {
             mutant!(RefuseBeforeSweep => return Err(refusal));
             if !refusal.depends_on_holds() {
                 return Err(refusal);
@@ -94,7 +93,7 @@ impl EntryApplier<'_> {
             if let Refusal::LimitReached { units: 0, .. } = refusal {
                 return Err(refusal);
             }
-            match self.expire_first_due_of(slot, &mut swept) {
+            match self.holds().expire_first_due_of(slot, &mut swept) {
                 ExpireOutcome::Expired => {}
                 ExpireOutcome::NothingDue => return Err(refusal),
                 ExpireOutcome::SweepLimitReached => return Err(Refusal::EntryExhausted),
@@ -109,14 +108,15 @@ impl EntryApplier<'_> {
     fn sweep_for(&mut self, demand: &BasketDemand) -> Result<bool, Refusal> {
         let may_pass = |refusal: Refusal| match refusal {
             // In format 2, no hold expires for promised units.
-            Refusal::UnitsPromised => self.ledger.rules.one_admission,
+            Refusal::UnitsPromised => self.log.rules.one_admission,
             _ => refusal.depends_on_holds(),
         };
-        if !demand.refusals().any(may_pass) || !self.ledger.has_due_holds() {
+        if !demand.refusals().any(may_pass) || !self.order_check().has_due_holds() {
             return Ok(false);
         }
-        ensure(self.sweeps_left != 0, Refusal::EntryExhausted)?;
-        self.sweeps_left = self.expire_due(self.sweeps_left);
+        ensure(self.entry.sweeps_left != 0, Refusal::EntryExhausted)?;
+        let left = self.entry.sweeps_left;
+        self.entry.sweeps_left = self.holds().expire_due(left);
         Ok(true)
     }
 }

@@ -24,15 +24,17 @@ impl Ledger {
         clock_ms: u64,
         demand: &mut BasketDemand,
     ) -> Option<Answer> {
-        let Some(slot) = self.products.find(command.product) else {
+        let Some(slot) = self.stock.find(command.product) else {
             return Some(Refusal::UnknownProduct.to_answer(self.position()));
         };
-        let product = self.products.get(slot);
+        let product = self.stock.get(slot);
         if product.is_compound() || !keys.is_empty() {
             return self.refusal_of_basket(&[(*command).into()], keys, clock_ms, demand);
         }
-        let refusal = self.check_reserve(command, slot, Promises::Checked).err()?;
-        if refusal.depends_on_holds() && !self.state_of(product).has_no_due_holds(self.now_ms) {
+        let refusal = self.market().check_reserve(command, slot, Promises::Checked).err()?;
+        if refusal.depends_on_holds()
+            && !self.shelf().state_of(product).has_no_due_holds(self.log.now_ms)
+        {
             return None;
         }
         self.outlasts_clock(refusal, command.user, clock_ms)
@@ -49,14 +51,14 @@ impl Ledger {
         demand: &mut BasketDemand,
     ) -> Option<Answer> {
         let outlasts_clock = |answer| self.outlasts_clock(answer, items[0].reserve.user, clock_ms);
-        let old = self.old_portions(&items[0]);
-        let result = self.assess_basket((items, keys), &old, &Rules::LATEST, demand);
+        let old = self.market().old_portions(&items[0]);
+        let result = self.market().assess_basket((items, keys), &old, &Rules::LATEST, demand);
         // The log answers this first, and does not store the answer.
-        self.check_secret(keys).ok()?;
+        self.limit_check().check_secret(keys).ok()?;
         if let Err(whole) = result {
             return outlasts_clock(whole).then(|| whole.to_answer(self.position()));
         }
-        if !demand.keys.is_empty() && self.renews_until(demand, clock_ms) {
+        if !demand.keys.is_empty() && self.limit_check().renews_until(demand, clock_ms) {
             return None;
         }
         if demand.refusals().any(Refusal::depends_on_holds) && self.has_due_holds() {
@@ -72,7 +74,9 @@ impl Ledger {
     fn outlasts_clock(&self, refusal: Refusal, user: u64, clock_ms: u64) -> bool {
         match refusal {
             Refusal::Banned { terms, key: Some(_) } => !(1..=clock_ms).contains(&terms.until_ms),
-            Refusal::Banned { key: None, .. } => self.bans.in_force(user, clock_ms).is_some(),
+            Refusal::Banned { key: None, .. } => {
+                self.limits.bans.in_force(user, clock_ms).is_some()
+            }
             Refusal::NotOpen { opens_ms } => clock_ms < opens_ms,
             // The ticket may have expired only by the ledger clock, and not yet by ledger time.
             Refusal::BadTicket { fault } => fault != TicketFault::Expired,

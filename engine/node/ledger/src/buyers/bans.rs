@@ -19,7 +19,7 @@ use sluice_protocol::response::LedgerPosition;
 use sluice_protocol::stock::REASON_CALLED_OFF;
 use sluice_protocol::{Texts, UserId};
 
-use crate::Ledger;
+use crate::LimitCheck;
 use crate::command::wire_bytes::WireBytes;
 use crate::tables::chunked_table::ChunkedTable;
 use crate::tables::hash_key::HashKey;
@@ -182,34 +182,38 @@ impl BanTable {
     }
 }
 
-impl Ledger {
+impl LimitCheck<'_> {
     /// The reason, if a ban of its user or of a key has revoked the hold in this slot, or the end
     /// of its drop has. A round that was called off has holds only until the sweep has ended.
     #[inline]
     pub(crate) fn revocation_reason(&self, slot: u32) -> Option<u32> {
-        if self.bans.sweep.is_running() && self.has_lost_round(slot) {
+        if self.limits.bans.sweep.is_running() && self.has_lost_round(slot) {
             return Some(REASON_CALLED_OFF);
         }
-        if self.bans.rows.len() == 0 {
+        if self.limits.bans.rows.len() == 0 {
             return None;
         }
-        let keys = self.records.keys_of(slot).iter().map(|key| key.number().0);
-        let mut numbers = std::iter::once(self.records.get(slot).user).chain(keys);
-        numbers.find_map(|number| self.bans.revocation_reason(number, self.now_ms))
+        let keys = self.orders.keys_of(slot).iter().map(|key| key.number().0);
+        let mut numbers = std::iter::once(self.orders.get(slot).user).chain(keys);
+        numbers.find_map(|number| self.limits.bans.revocation_reason(number, self.log.now_ms))
     }
 
     /// The ban of a user, if it is in force.
-    pub fn ban(&self, user: UserId) -> Option<BanView> {
-        self.bans.in_force(user.0, self.now_ms)
+    pub(crate) fn ban(&self, user: UserId) -> Option<BanView> {
+        self.limits.bans.in_force(user.0, self.log.now_ms)
     }
 
     /// The bans in force from this user on, sorted by user.
-    pub fn bans_from(&self, from: UserId) -> impl Iterator<Item = BanView> {
-        self.bans.sorted_users.range(from.0..).filter_map(|user| self.ban(UserId(*user)))
+    pub(crate) fn bans_from(self, from: UserId) -> impl Iterator<Item = BanView> {
+        self.limits
+            .bans
+            .sorted_users
+            .range(from.0..)
+            .filter_map(move |user| self.ban(UserId(*user)))
     }
 
     /// All stored bans in no particular order, including some that have ended.
-    pub fn stored_bans(&self) -> impl Iterator<Item = BanView> {
-        self.bans.rows.iter().map(BanRow::view)
+    pub(crate) fn stored_bans(self) -> impl Iterator<Item = BanView> {
+        self.limits.bans.rows.iter().map(BanRow::view)
     }
 }

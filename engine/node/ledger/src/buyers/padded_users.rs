@@ -11,10 +11,10 @@ use std::sync::Arc;
 use sluice_protocol::stock::UserSpelling;
 use sluice_protocol::{UserId, UserKey};
 
-use crate::Ledger;
 use crate::formats::{Formats, Rules};
 use crate::records::row::IdUse;
 use crate::tables::image_parts::{ArchivedRowSection, ImageError, check_section_position};
+use crate::{LimitCheck, Offering, Stock};
 
 /// One hash in 16 million is lower than this. The numbers of most shops are.
 const HASH_MIN: u64 = 1 << 40;
@@ -89,33 +89,32 @@ impl PaddedUserRows {
     }
 }
 
-impl Ledger {
-    /// Whether a release without names has created the first product.
-    #[inline]
-    pub fn is_older_than_names(&self) -> bool {
-        self.products.len() > 0 && self.products.get(0).predates_names()
-    }
-
-    /// `None` if the ledger is not older than names. Until an entry of format 3 has settled the
-    /// names, each call may read all records.
-    pub fn padded_users(&self) -> Option<Arc<PaddedUsers>> {
-        if let Some(padded) = &self.padded_users {
-            return Some(Arc::clone(padded));
-        }
-        self.is_older_than_names().then(|| Arc::new(self.find_padded_users()))
-    }
-
-    /// Like [`Self::padded_users`], but `None` until the names are settled.
-    pub fn settled_padded_users(&self) -> Option<&Arc<PaddedUsers>> {
-        self.padded_users.as_ref()
-    }
-
+impl Offering<'_> {
     /// Call it before an entry with these rules changes anything.
     #[inline]
     pub(crate) fn settle_padded_users(&mut self, rules: &Rules) {
-        if self.is_older_than_names() && self.padded_users.is_none() && rules.padded_numbers {
-            self.padded_users = self.padded_users();
+        if self.stock.is_older_than_names()
+            && self.limits.padded_users.is_none()
+            && rules.padded_numbers
+        {
+            self.limits.padded_users = self.limit_check().padded_users();
         }
+    }
+}
+
+impl<'p> LimitCheck<'p> {
+    /// `None` if the ledger is not older than names. Until an entry of format 3 has settled the
+    /// names, each call may read all records.
+    pub(crate) fn padded_users(&self) -> Option<Arc<PaddedUsers>> {
+        if let Some(padded) = &self.limits.padded_users {
+            return Some(Arc::clone(padded));
+        }
+        self.stock.is_older_than_names().then(|| Arc::new(self.find_padded_users()))
+    }
+
+    /// Like [`Self::padded_users`], but `None` until the names are settled.
+    pub(crate) fn settled_padded_users(self) -> Option<&'p Arc<PaddedUsers>> {
+        self.limits.padded_users.as_ref()
     }
 
     /// How the ledger reads the text of a user.
@@ -130,21 +129,31 @@ impl Ledger {
     #[cold]
     fn find_padded_users(&self) -> PaddedUsers {
         let mut names = Vec::new();
-        if self.format_min < Formats::TEXTS_FROM {
+        if self.log.format_min < Formats::TEXTS_FROM {
             return PaddedUsers { names };
         }
         let is_padded = |text| UserKey::padded_number(text).is_some();
-        for (record, slot) in self.records.rows.iter().zip(0..) {
+        for (record, slot) in self.orders.rows.iter().zip(0..) {
             // A buyer total has no text, so each hash may be that of such a name.
             let may_be_name = record.kind() == IdUse::BuyerTotal && record.user >= HASH_MIN;
-            if may_be_name || is_padded(self.records.texts.get(slot).user) {
+            if may_be_name || is_padded(self.orders.texts.get(slot).user) {
                 names.push(record.user);
             }
         }
         let banned = self.stored_bans().map(|ban| ban.user);
-        names.extend(banned.filter(|user| is_padded(self.banned_name(*user))).map(|user| user.0));
+        names.extend(
+            banned.filter(|user| is_padded(self.limits.banned_name(*user))).map(|user| user.0),
+        );
         names.sort_unstable();
         names.dedup();
         PaddedUsers { names }
+    }
+}
+
+impl Stock {
+    /// Whether a release without names has created the first product.
+    #[inline]
+    pub(crate) fn is_older_than_names(&self) -> bool {
+        self.len() > 0 && self.get(0).predates_names()
     }
 }

@@ -12,12 +12,12 @@
 use std::collections::{BTreeMap, BTreeSet};
 use std::mem::take;
 
-use crate::Ledger;
 use crate::buyers::unit_counts::{COUNT_SHARDS, UnitCounts};
 use crate::catalogue::product::LedgerProduct;
 use crate::catalogue::sales::NO_SALE;
 use crate::settings::PRODUCTS_MAX;
 use crate::tables::hash_key::HashKey;
+use crate::{LimitCheck, Offering};
 
 /// The key of no sum. Under it, the table has the number of strays of each sale, with the id of
 /// the sale in the place of a user. So the net threads see which sums are incomplete.
@@ -106,78 +106,39 @@ impl SaleSums {
     }
 }
 
-impl Ledger {
-    /// The units that count towards the limit of a sale for this user.
-    pub fn sale_units(&self, sale: u64, user: u64) -> u64 {
-        if let Some(drop) = self.drops.drops.get(&sale) {
-            return self.tallies.get(drop.front_round(), user).units;
-        }
-        let mut units = self.sale_sums.units(user, sum_key(sale));
-        if self.sale_sums.strays.is_empty() {
-            return units;
-        }
-        for slot in self.sale_sums.strays_of(sale) {
-            let counts = self.products.get(slot).limiting_sale() == sale;
-            let is_summed = u64::from(self.sum_with(user, slot)) == sale;
-            if counts && !is_summed {
-                units += self.unit_counts.units(user, slot);
-            } else if is_summed && !counts {
-                units -= self.unit_counts.units(user, slot);
-            }
-        }
-        units
-    }
-
-    /// The number of products that [`Self::sale_units`] reads, for tests of its cost.
-    pub fn products_read_by_limit(&self, sale: u64) -> usize {
-        self.sale_sums.strays_of(sale).count()
-    }
-
-    /// Whether units must move between the sums of sales. If so, the leader should propose a time
-    /// entry, which continues this work.
-    pub fn has_units_to_move(&self) -> bool {
-        !self.sale_sums.moving.is_empty() || !self.sale_sums.waiting.is_empty()
-    }
-
-    /// The key of the sum that has this user's units of a product.
-    pub(crate) fn sum_with(&self, user: u64, slot: u32) -> u32 {
-        let LedgerProduct { summed_sale, next_summed_sale, .. } = *self.products.get(slot);
-        let has_moved = summed_sale != next_summed_sale
-            && self.unit_counts.shard_of(user, slot) < self.sale_sums.next_shard;
-        if has_moved { next_summed_sale } else { summed_sale }
-    }
-
+impl Offering<'_> {
     /// Makes a change that can affect which sums a product has, or should have.
     pub(crate) fn change_summed(&mut self, slot: u32, change: impl FnOnce(&mut LedgerProduct)) {
-        let product = self.products.rows.get_mut(slot);
+        let product = self.stock.rows.get_mut(slot);
         let before = stray_sales(product);
         change(product);
-        self.sale_sums.replace_stray(slot, before, stray_sales(product));
+        self.limits.sale_sums.replace_stray(slot, before, stray_sales(product));
         if sum_key(product.limiting_sale()) == product.next_summed_sale {
-            self.sale_sums.waiting.remove(&slot);
+            self.limits.sale_sums.waiting.remove(&slot);
         } else {
-            self.sale_sums.waiting.insert(slot);
+            self.limits.sale_sums.waiting.insert(slot);
         }
     }
 
     /// Continues the pass, or starts one if products wait. Call it after each entry.
     pub(crate) fn move_sale_units(&mut self) {
-        if !self.has_units_to_move() {
+        if !self.limit_check().has_units_to_move() {
             return;
         }
-        if self.sale_sums.moving.is_empty() {
-            for slot in take(&mut self.sale_sums.waiting) {
+        if self.limits.sale_sums.moving.is_empty() {
+            for slot in take(&mut self.limits.sale_sums.waiting) {
                 self.change_summed(slot, |it| it.next_summed_sale = sum_key(it.limiting_sale()));
-                self.sale_sums.moving.push(slot);
+                self.limits.sale_sums.moving.push(slot);
             }
         }
-        let mut counts_left = COUNTS_PER_ENTRY + COUNTS_PER_STRAY * self.sale_sums.moving.len();
-        while counts_left > 0 && self.sale_sums.next_shard < COUNT_SHARDS {
+        let mut counts_left =
+            COUNTS_PER_ENTRY + COUNTS_PER_STRAY * self.limits.sale_sums.moving.len();
+        while counts_left > 0 && self.limits.sale_sums.next_shard < COUNT_SHARDS {
             counts_left = counts_left.saturating_sub(self.move_next_shard());
         }
-        if self.sale_sums.next_shard == COUNT_SHARDS {
-            self.sale_sums.next_shard = 0;
-            for slot in take(&mut self.sale_sums.moving) {
+        if self.limits.sale_sums.next_shard == COUNT_SHARDS {
+            self.limits.sale_sums.next_shard = 0;
+            for slot in take(&mut self.limits.sale_sums.moving) {
                 self.change_summed(slot, |it| it.summed_sale = it.next_summed_sale);
             }
         }
@@ -185,23 +146,24 @@ impl Ledger {
 
     /// Builds the sums from the unit counts of a loaded image, whose products have their keys.
     pub(crate) fn build_sale_sums(&mut self) {
-        if self.products.rows.iter().all(|product| product.summed_sale == NO_SUM) {
+        if self.stock.rows.iter().all(|product| product.summed_sale == NO_SUM) {
             return;
         }
-        let summed = |(user, slot, units)| (user, self.products.get(slot).summed_sale, units);
-        let amounts = self.unit_counts.iter().map(summed).filter(|(_, key, _)| *key != NO_SUM);
-        let too_large = self.sale_sums.table.add_all(amounts).err().unwrap_or_default();
+        let summed = |(user, slot, units)| (user, self.stock.get(slot).summed_sale, units);
+        let amounts =
+            self.limits.unit_counts.iter().map(summed).filter(|(_, key, _)| *key != NO_SUM);
+        let too_large = self.limits.sale_sums.table.add_all(amounts).err().unwrap_or_default();
         for (user, key, units) in too_large {
-            self.sale_sums.add(user, key, units);
+            self.limits.sale_sums.add(user, key, units);
         }
     }
 
     /// Returns the number of unit counts that it has read.
     fn move_next_shard(&mut self) -> usize {
-        let sums = &mut self.sale_sums;
+        let sums = &mut self.limits.sale_sums;
         let mut read = 0;
-        for (user, slot, units) in self.unit_counts.iter_shard(sums.next_shard) {
-            let product = self.products.get(slot);
+        for (user, slot, units) in self.limits.unit_counts.iter_shard(sums.next_shard) {
+            let product = self.stock.get(slot);
             if product.summed_sale != product.next_summed_sale {
                 sums.add(user, product.next_summed_sale, units);
                 sums.release(user, product.summed_sale, units);
@@ -210,6 +172,48 @@ impl Ledger {
         }
         sums.next_shard += 1;
         read
+    }
+}
+
+impl LimitCheck<'_> {
+    /// The units that count towards the limit of a sale for this user.
+    pub(crate) fn sale_units(&self, sale: u64, user: u64) -> u64 {
+        if let Some(drop) = self.drops.drops.get(&sale) {
+            return self.limits.tallies.get(drop.front_round(), user).units;
+        }
+        let mut units = self.limits.sale_sums.units(user, sum_key(sale));
+        if self.limits.sale_sums.strays.is_empty() {
+            return units;
+        }
+        for slot in self.limits.sale_sums.strays_of(sale) {
+            let counts = self.stock.get(slot).limiting_sale() == sale;
+            let is_summed = u64::from(self.sum_with(user, slot)) == sale;
+            if counts && !is_summed {
+                units += self.limits.unit_counts.units(user, slot);
+            } else if is_summed && !counts {
+                units -= self.limits.unit_counts.units(user, slot);
+            }
+        }
+        units
+    }
+
+    /// The number of products that [`Self::sale_units`] reads, for tests of its cost.
+    pub(crate) fn products_read_by_limit(&self, sale: u64) -> usize {
+        self.limits.sale_sums.strays_of(sale).count()
+    }
+
+    /// Whether units must move between the sums of sales. If so, the leader should propose a time
+    /// entry, which continues this work.
+    pub(crate) fn has_units_to_move(&self) -> bool {
+        !self.limits.sale_sums.moving.is_empty() || !self.limits.sale_sums.waiting.is_empty()
+    }
+
+    /// The key of the sum that has this user's units of a product.
+    pub(crate) fn sum_with(&self, user: u64, slot: u32) -> u32 {
+        let LedgerProduct { summed_sale, next_summed_sale, .. } = *self.stock.get(slot);
+        let has_moved = summed_sale != next_summed_sale
+            && self.limits.unit_counts.shard_of(user, slot) < self.limits.sale_sums.next_shard;
+        if has_moved { next_summed_sale } else { summed_sale }
     }
 }
 

@@ -10,9 +10,9 @@ use sluice_protocol::text::TextFields;
 use super::plan::{CartRequest, CartStep};
 use super::search::{CartOrderId, FoundCart};
 use super::single_use::TICKET_RECORDS;
+use crate::Checkout;
 use crate::command::{BasketCommand, CartCommand};
 use crate::demand::BasketDemand;
-use crate::entry_applier::EntryApplier;
 use crate::fault::mutant;
 use crate::orders::basket::BasketFailure;
 use crate::orders::texts_of;
@@ -26,17 +26,17 @@ struct CartScratch {
     demand: BasketDemand,
 }
 
-impl EntryApplier<'_> {
+impl Checkout<'_, '_> {
     pub(crate) fn apply_carts(&mut self, items: &[CartCommand]) -> u32 {
-        let texts = self.take_texts(items.len());
-        let mut scratch = CartScratch { basket: Vec::new(), demand: take(&mut self.demand) };
+        let texts = self.counting().take_texts(items.len());
+        let mut scratch = CartScratch { basket: Vec::new(), demand: take(&mut self.entry.demand) };
         let mut start = 0;
         let mut prefetched = 0;
         while start < items.len() {
-            let run = match split_run(&items[start..], self.at, CartCommand::shared) {
+            let run = match split_run(&items[start..], self.log.at, CartCommand::shared) {
                 Ok((run, _)) => run,
                 Err(invalid) => {
-                    (start..items.len()).for_each(|_| self.effects.on_answer(invalid));
+                    (start..items.len()).for_each(|_| self.entry.effects.on_answer(invalid));
                     break;
                 }
             };
@@ -44,18 +44,18 @@ impl EntryApplier<'_> {
                 prefetched = start + PREFETCH_BATCH;
                 scratch.basket.clear();
                 scratch.basket.extend(items[start..].iter().take(PREFETCH_BATCH).map(|it| it.item));
-                self.prefetch_baskets(&scratch.basket);
+                self.limit_check().prefetch_baskets(&scratch.basket);
             }
             let TextFields { keys, trace, .. } = texts_of(&texts, start);
-            self.texts = TextFields { keys, trace, ..TextFields::NONE };
+            self.entry.texts = TextFields { keys, trace, ..TextFields::NONE };
             let request = CartRequest { items: run, texts: texts.get(start..).unwrap_or_default() };
             let result = self.apply_cart(request, &mut scratch);
             self.answer_basket(&run[0].item, result, &scratch.demand);
             start += run.len();
         }
-        self.texts = TextFields::NONE;
+        self.entry.texts = TextFields::NONE;
         scratch.demand.lent_ticket = None;
-        self.demand = scratch.demand;
+        self.entry.demand = scratch.demand;
         items.len() as u32
     }
 
@@ -64,27 +64,29 @@ impl EntryApplier<'_> {
         request: CartRequest<'_>,
         scratch: &mut CartScratch,
     ) -> Result<CartOutcome, BasketFailure> {
-        self.check_event_limit()?;
+        self.journal().check_event_limit()?;
         let place = CartCommand::checked_place(request.items, |nth| texts_of(request.texts, nth))?;
         let named_id = request.first().reserve.id;
-        let mut cart = self.ledger.find_cart(named_id, request.own_texts().id, place)?;
-        while let Some(order) = cart.last.as_ref().filter(|it| self.ledger.is_ending(it.head)) {
-            self.find_current(order.id.id);
-            cart = self.ledger.find_cart(named_id, request.own_texts().id, place)?;
+        let mut cart = self.orders.find_cart(named_id, request.own_texts().id, place)?;
+        while let Some(order) =
+            cart.last.as_ref().filter(|it| self.order_check().is_ending(it.head))
+        {
+            self.holds().find_current(order.id.id);
+            cart = self.orders.find_cart(named_id, request.own_texts().id, place)?;
         }
         if request.first().confirms {
             return Ok(self.confirm_cart(request, &cart)?);
         }
-        match self.ledger.plan_cart(request, &cart)? {
+        match self.book().plan_cart(request, &cart)? {
             CartStep::Unchanged(outcome) => Ok(outcome),
-            CartStep::Keep(_) if cart.row_slot.is_none() && !self.has_capacity() => {
+            CartStep::Keep(_) if cart.row_slot.is_none() && !self.book().has_capacity() => {
                 Err(Refusal::Full.into())
             }
             CartStep::Keep(order) => {
                 let row = self.stamped(request, &cart, order.id.number, cart.row_slot.is_none());
-                self.ledger.store_cart(cart.row_slot, row);
-                let decision = Err(self.ledger.outcome_answer(self.ledger.records.get(order.head)));
-                let version = self.ledger.records.order(order.head).version();
+                self.orders.store_cart(cart.row_slot, row);
+                let decision = Err(self.book().earlier_outcome(self.orders.get(order.head)));
+                let version = self.orders.order(order.head).version();
                 Ok(CartOutcome { decision, number: row.number, version, revision: row.revision })
             }
             CartStep::Empty => Ok(self.empty_cart(request, &cart)?),
@@ -103,36 +105,36 @@ impl EntryApplier<'_> {
         CartScratch { basket, demand }: &mut CartScratch,
     ) -> Result<CartOutcome, BasketFailure> {
         let texts = TextFields { id: &id.text, ..request.own_texts() };
-        let old = self.ledger.old_portions(&basket[0]);
-        self.ledger.check_secret(texts.keys)?;
+        let old = self.market().old_portions(&basket[0]);
+        self.limit_check().check_secret(texts.keys)?;
         let ticket_id = request.terms().ticket_id;
-        let uses_ticket = self.ledger.judge_single_use(ticket_id, basket);
-        demand.lent_ticket = self.ledger.lent_ticket(request);
+        let uses_ticket = self.orders.judge_single_use(ticket_id, basket);
+        demand.lent_ticket = self.market().lent_ticket(request);
         self.admit_basket((basket, texts.keys), &old, demand)?;
         if let Some((_, refusal)) = demand.first_failure() {
-            mutant!(RefusedCartChanged if !old.is_empty() => self.cancel_hold(old[0].slot, 0));
+            mutant!(RefusedCartChanged if !old.is_empty() => self.holds().cancel_hold(old[0].slot, 0));
             return Err(BasketFailure::Items(refusal));
         }
         let terms = self.check_new_portions(basket, &old, demand)?;
         let records = demand.records() + usize::from(cart.row_slot.is_none());
-        if !self.has_capacity_for(records + if uses_ticket { TICKET_RECORDS } else { 0 }) {
+        if !self.book().has_capacity_for(records + if uses_ticket { TICKET_RECORDS } else { 0 }) {
             return Err(Refusal::Full.into());
         }
         match &cart.last {
             // A late payment would otherwise sell it beside the new hold.
-            Some(order) if order.state == Expired => self.forbid_confirm(order.head),
+            Some(order) if order.state == Expired => self.orders.forbid_confirm(order.head),
             Some(order) if order.state == Confirmed => {
-                self.ledger.hide_effect(cart.row.key, self.ledger.records.get(order.head).time_ms);
+                self.orders.hide_effect(cart.row.key, self.orders.get(order.head).time_ms);
             }
             _ => {}
         }
         let (_, reserved) = self.store_basket(&basket[0], texts, demand, &terms, &old);
         self.report_taken(demand, 0);
         let row = self.stamped(request, cart, id.number, true);
-        self.ledger.store_cart(cart.row_slot, row);
+        self.orders.store_cart(cart.row_slot, row);
         if uses_ticket {
-            self.use_up_ticket(ticket_id, id.id);
-            self.announce_ticket_use(ticket_id, id.id);
+            self.counting().use_up_ticket(ticket_id, id.id);
+            self.journal().announce_ticket_use(ticket_id, id.id);
         }
         let decision = Ok(reserved);
         let version = basket[0].version;
@@ -146,19 +148,22 @@ impl EntryApplier<'_> {
     ) -> Result<CartOutcome, Refusal> {
         let last = cart.last.as_ref();
         // An order that an older format has folded lacks its name, so it could not free the row.
-        let owner = last.filter(|order| !self.ledger.records.order_name(order.head).is_empty());
+        let owner = last.filter(|order| !self.orders.order_name(order.head).is_empty());
         let is_stored = cart.row_slot.is_some() || request.terms().stamp != 0;
-        let has_space =
-            if owner.is_some() { self.has_capacity() } else { self.has_tombstone_capacity() };
+        let has_space = if owner.is_some() {
+            self.book().has_capacity()
+        } else {
+            self.has_tombstone_capacity()
+        };
         if is_stored && cart.row_slot.is_none() && !has_space {
             return Err(Refusal::Full);
         }
         let mut outcome = Outcome::CartWasEmpty;
         match last {
             Some(order) if order.state == Held => {
-                outcome = Outcome::Cancelled { sequence: self.cancel_hold(order.head, 0) };
+                outcome = Outcome::Cancelled { sequence: self.holds().cancel_hold(order.head, 0) };
             }
-            Some(order) if order.state == Expired => self.forbid_confirm(order.head),
+            Some(order) if order.state == Expired => self.orders.forbid_confirm(order.head),
             _ => {}
         }
         let next = match (&cart.next, last) {
@@ -176,7 +181,7 @@ impl EntryApplier<'_> {
         let number = last.map_or(next, |order| order.id.number);
         let row = self.stamped(request, cart, number, !cart.row.is_emptied);
         let row = CartRow { is_emptied: true, is_alone: owner.is_none(), ..row };
-        self.ledger.store_cart(cart.row_slot, row);
+        self.orders.store_cart(cart.row_slot, row);
         Ok(CartOutcome { decision: Ok(outcome), number: next, version: 0, revision: row.revision })
     }
 
@@ -186,8 +191,8 @@ impl EntryApplier<'_> {
         request: CartRequest<'_>,
         cart: &FoundCart<'_>,
     ) -> Result<CartOutcome, Refusal> {
-        let Some(order) = &cart.last else { return Err(self.ledger.unknown_answer(cart.row.key)) };
-        let decision = if self.ledger.is_order_of(order, request) {
+        let Some(order) = &cart.last else { return Err(self.book().unknown_id(cart.row.key)) };
+        let decision = if self.book().is_order_of(order, request) {
             self.confirm(order.id.id)
         } else {
             Err(Refusal::OtherVersion { state: order.state, version: 0 })
@@ -196,7 +201,7 @@ impl EntryApplier<'_> {
             Ok(_)
             | Err(Refusal::Already(_) | Refusal::OtherVersion { .. })
             | Err(Refusal::HoldExpired { .. }) => {
-                Ok(self.ledger.answer_about(cart, order, decision))
+                Ok(self.book().answer_about(cart, order, decision))
             }
             Err(refusal) => Err(refusal),
         }
@@ -218,7 +223,7 @@ impl EntryApplier<'_> {
             number,
             revision: if terms.is_time || terms.stamp == 0 { counted } else { terms.stamp },
             sent_us: cart.row.sent_us.max(if terms.is_time { terms.stamp } else { 0 }),
-            changed_ms: self.at.time_ms,
+            changed_ms: self.log.at.time_ms,
             is_emptied: false,
             is_alone: false,
         }

@@ -8,7 +8,6 @@ use sluice_protocol::ReservationState::{Confirmed, Held};
 use sluice_protocol::text::TextFields;
 
 use super::search::{CartOrder, CartOrderId, FoundCart};
-use crate::Ledger;
 use crate::command::{BasketCommand, CartCommand, CartTerms, TicketVerdict};
 use crate::demand::{BasketDemand, LentTicket};
 use crate::fault::mutant;
@@ -17,6 +16,7 @@ use crate::outcome::{CartOutcome, Decision, Refusal, ToAnswer};
 use crate::records::cart_row::CartPlace;
 use crate::records::cart_row::CartRow;
 use crate::records::row::OutcomeRecord;
+use crate::{Ledger, Market, OrderBook};
 
 /// The valid items of one request, with their texts.
 #[derive(Clone, Copy)]
@@ -89,22 +89,22 @@ impl Ledger {
         demand.begin(std::iter::empty());
         let text = request.own_texts().id;
         let place = CartPlace::parse(text).expect("the request was checked");
-        let cart = match self.find_cart(request.first().reserve.id, text, place) {
+        let cart = match self.orders.find_cart(request.first().reserve.id, text, place) {
             Ok(cart) => cart,
             Err(refusal) => return CartCheck::Answer(refusal.to_answer(at)),
         };
-        if cart.last.as_ref().is_some_and(|order| self.is_ending(order.head)) {
+        if cart.last.as_ref().is_some_and(|order| self.order_check().is_ending(order.head)) {
             return CartCheck::NeedsLog;
         }
         let mut basket = Vec::new();
-        match self.plan_cart(request, &cart) {
+        match self.book().plan_cart(request, &cart) {
             Err(refusal) => return CartCheck::Answer(refusal.to_answer(at)),
             Ok(CartStep::Unchanged(outcome)) => return CartCheck::Answer(outcome.to_answer(at)),
             Ok(CartStep::Keep(_) | CartStep::Empty) => return CartCheck::NeedsLog,
             Ok(CartStep::Hold { id, version }) => request.write_basket(id.id, version, &mut basket),
         }
-        self.judge_single_use(request.terms().ticket_id, &mut basket);
-        demand.lent_ticket = self.lent_ticket(request);
+        self.orders.judge_single_use(request.terms().ticket_id, &mut basket);
+        demand.lent_ticket = self.market().lent_ticket(request);
         let refusal = self.refusal_of_basket(&basket, request.own_texts().keys, clock_ms, demand);
         demand.lent_ticket = None;
         let of_item = demand.first_failure().map(|(_, first)| first.to_answer(at));
@@ -114,7 +114,24 @@ impl Ledger {
             Some(whole) => CartCheck::Answer(whole),
         }
     }
+}
 
+impl Market<'_> {
+    /// The ticket that a line has given to another user, such as the visitor before the login.
+    #[inline]
+    pub(super) fn lent_ticket(&self, request: CartRequest<'_>) -> Option<LentTicket> {
+        let holder = request.terms().ticket_holder;
+        if holder == request.first().reserve.user {
+            return None;
+        }
+        let mut reserves = request.items.iter().map(|it| it.item.reserve);
+        let signed = reserves.find(|it| matches!(it.ticket, TicketVerdict::Valid(_)))?;
+        let sale = self.stock.get(self.stock.find(signed.product)?).selling_sale();
+        self.rooms.ticket_tier(sale, holder).map(|_| LentTicket { sale, holder })
+    }
+}
+
+impl OrderBook<'_> {
     /// The last order of the cart must not be a hold that is due or revoked.
     #[inline]
     pub(super) fn plan_cart<'a>(
@@ -122,7 +139,7 @@ impl Ledger {
         request: CartRequest<'_>,
         cart: &'a FoundCart<'a>,
     ) -> Result<CartStep<'a>, Refusal> {
-        if let Some(refusal) = self.closed_answer(request, cart) {
+        if let Some(refusal) = self.closed_outcome(request, cart) {
             return Ok(CartStep::Unchanged(refusal));
         }
         let CartTerms { stamp, is_time, .. } = request.terms();
@@ -132,21 +149,21 @@ impl Ledger {
             _ if stamp == 0 => false,
             Ordering::Greater => false,
             Ordering::Equal if self.has_asked_for(cart, request) => true,
-            _ => return Ok(CartStep::Unchanged(self.outdated_answer(cart))),
+            _ => return Ok(CartStep::Unchanged(self.outdated(cart))),
         };
         Ok(match (&cart.last, &cart.next) {
             (Some(order), _) if order.state == Confirmed && is_repeat && !request.is_empty() => {
-                let sold = self.sold_answer(order.head);
+                let sold = self.orders.already_sold(order.head);
                 CartStep::Unchanged(self.answer_about(cart, order, Err(sold)))
             }
             (Some(order), None) if order.state == Confirmed => {
-                let sold = self.paid_answer(order, request);
+                let sold = self.paid_outcome(order, request);
                 CartStep::Unchanged(self.answer_about(cart, order, Err(sold)))
             }
             _ if request.is_empty() => CartStep::Empty,
             (Some(order), None) if self.holds_all_of(order, request) => {
                 if is_repeat || (stamp == 0 && cart.row_slot.is_some()) {
-                    let held = self.outcome_answer(self.records.get(order.head));
+                    let held = self.earlier_outcome(self.orders.get(order.head));
                     return Ok(CartStep::Unchanged(self.answer_about(cart, order, Err(held))));
                 }
                 CartStep::Keep(order)
@@ -165,15 +182,19 @@ impl Ledger {
     /// The answer of a paid cart, unless the time of the request may begin another purchase. It
     /// does not depend on the stored stamps, because a restore loses them.
     #[inline]
-    fn closed_answer(&self, request: CartRequest<'_>, cart: &FoundCart<'_>) -> Option<CartOutcome> {
+    fn closed_outcome(
+        &self,
+        request: CartRequest<'_>,
+        cart: &FoundCart<'_>,
+    ) -> Option<CartOutcome> {
         let order = cart.last.as_ref().filter(|order| order.state == Confirmed)?;
         let CartTerms { stamp, is_time, .. } = request.terms();
-        if is_time && !self.records.order(order.head).is_sold_after(stamp / 1000) {
+        if is_time && !self.orders.order(order.head).is_sold_after(stamp / 1000) {
             return None;
         }
         let refusal = match self.is_order_of(order, request) {
-            true => self.sold_answer(order.head),
-            false => self.too_late_answer(order.head),
+            true => self.orders.already_sold(order.head),
+            false => self.orders.too_late(order.head),
         };
         Some(self.answer_about(cart, order, Err(refusal)))
     }
@@ -181,7 +202,7 @@ impl Ledger {
     /// Whether an order has the user and the items of a request.
     pub(super) fn is_order_of(&self, order: &CartOrder<'_>, request: CartRequest<'_>) -> bool {
         let items = named_items(request.items.iter().map(|it| &it.item), request.texts);
-        self.records.get(order.head).user == request.first().reserve.user
+        self.orders.get(order.head).user == request.first().reserve.user
             && self.has_portions_for(order.head, &items)
     }
 
@@ -192,21 +213,8 @@ impl Ledger {
         order: &CartOrder<'_>,
         decision: Decision,
     ) -> CartOutcome {
-        let version = self.records.order(order.head).version();
+        let version = self.orders.order(order.head).version();
         CartOutcome { decision, number: order.id.number, version, revision: cart.row.revision }
-    }
-
-    /// The ticket that a line has given to another user, such as the visitor before the login.
-    #[inline]
-    pub(super) fn lent_ticket(&self, request: CartRequest<'_>) -> Option<LentTicket> {
-        let holder = request.terms().ticket_holder;
-        if holder == request.first().reserve.user {
-            return None;
-        }
-        let mut reserves = request.items.iter().map(|it| it.item.reserve);
-        let signed = reserves.find(|it| matches!(it.ticket, TicketVerdict::Valid(_)))?;
-        let sale = self.products.get(self.products.find(signed.product)?).selling_sale();
-        self.lines.ticket_tier(sale, holder).map(|_| LentTicket { sale, holder })
     }
 
     /// Whether the last request that the cart has accepted can have been this one.
@@ -222,7 +230,7 @@ impl Ledger {
     /// A request without a note or keys keeps those of the hold.
     fn holds_all_of(&self, order: &CartOrder<'_>, request: CartRequest<'_>) -> bool {
         let given = request.own_texts();
-        let stored = self.records.texts.get(order.head);
+        let stored = self.orders.texts.get(order.head);
         self.is_order_of(order, request)
             && (given.note.is_empty() || given.note == stored.note)
             && given.keys.iter().all(|key| stored.keys.contains(key))
@@ -230,19 +238,19 @@ impl Ledger {
 
     fn has_current_numbers(&self, request: CartRequest<'_>) -> bool {
         let mut items = named_items(request.items.iter().map(|it| &it.item), request.texts);
-        items.all(|(product, name, _)| self.is_current_number(product, name))
+        items.all(|(product, name, _)| self.stock.is_current_number(product, name))
     }
 
     /// A paid cart is a success only if the units that are still sold are those of the request.
-    fn paid_answer(&self, order: &CartOrder<'_>, request: CartRequest<'_>) -> Refusal {
+    fn paid_outcome(&self, order: &CartOrder<'_>, request: CartRequest<'_>) -> Refusal {
         let items = named_items(request.items.iter().map(|it| &it.item), request.texts);
         if self.has_units_for(order.head, &items, OutcomeRecord::sold_units) {
-            return self.sold_answer(order.head);
+            return self.orders.already_sold(order.head);
         }
-        self.too_late_answer(order.head)
+        self.orders.too_late(order.head)
     }
 
-    fn outdated_answer(&self, cart: &FoundCart<'_>) -> CartOutcome {
+    fn outdated(&self, cart: &FoundCart<'_>) -> CartOutcome {
         let CartRow { number, revision, sent_us, .. } = cart.row;
         let outdated = Err(Refusal::CartOutdated { sent_us });
         match &cart.last {

@@ -5,51 +5,36 @@
 //! among the ended records, like a tombstone.
 
 use super::search::CartOrderId;
-use crate::Ledger;
 use crate::records::cart_row::{CartPlace, CartRow};
+use crate::{Filing, Orders};
 
-impl Ledger {
-    /// Adds the row of a cart, or replaces the one in a slot.
-    #[inline]
-    pub(super) fn store_cart(&mut self, slot: Option<u32>, row: CartRow) {
-        let records = &mut self.records;
-        let slot = match slot {
-            Some(slot) => {
-                if CartRow::from(records.get(slot)).is_alone {
-                    records.remove_ended(slot);
-                }
-                records.replace(slot, row.into());
-                slot
-            }
-            None => records.insert(row.into()),
-        };
-        if row.is_alone {
-            records.push_ended(slot);
-        }
-    }
-
+impl Filing<'_> {
     /// Call it after the record with this place in a cart was freed. `sold_ms` is the time of its
     /// payment, if it was paid.
     pub(crate) fn release_cart(&mut self, place: Option<CartPlace<String>>, sold_ms: Option<u64>) {
         let Some(CartPlace { cart, number }) = place else { return };
         let name = cart.as_str();
-        if number == u16::MAX || !self.lasting_rules().carts || self.knows_order(name, number) {
+        if number == u16::MAX
+            || !self.orders.lasting_rules().carts
+            || self.orders.knows_order(name, number)
+        {
             return;
         }
         let key = CartOrderId::new(name, 1).id;
-        let slot = self.records.find_cart(key);
-        let stored = slot.map(|slot| CartRow::from(self.records.get(slot)));
+        let slot = self.orders.find_cart_row(key);
+        let stored = slot.map(|slot| CartRow::from(self.orders.get(slot)));
         if stored.is_some_and(|row| row.number > number) {
             return;
         }
         if let Some(sold_ms) = sold_ms.filter(|_| stored.is_some()) {
-            self.hide_effect(key, sold_ms);
+            self.orders.hide_effect(key, sold_ms);
         }
         let next = CartRow { key, number: number + 1, ..stored.unwrap_or_default() };
         // A client or a catch-up has made the next order. A search must not end at the gap.
-        if self.knows_order(name, next.number) {
-            if slot.is_some() || self.records.len() < self.settings.records_max {
-                self.store_cart(slot, CartRow { is_emptied: false, is_alone: false, ..next });
+        if self.orders.knows_order(name, next.number) {
+            if slot.is_some() || self.orders.len() < self.log.settings.records_max {
+                self.orders
+                    .store_cart(slot, CartRow { is_emptied: false, is_alone: false, ..next });
             }
             return;
         }
@@ -57,13 +42,13 @@ impl Ledger {
         if row.is_alone || row.number < number {
             return;
         }
-        if row.changed_ms.saturating_add(self.settings.retention_ms) > self.cutoff_ms() {
-            self.store_cart(
+        if row.changed_ms.saturating_add(self.log.settings.retention_ms) > self.log.cutoff_ms() {
+            self.orders.store_cart(
                 Some(slot),
-                CartRow { is_alone: true, changed_ms: self.now_ms, ..next },
+                CartRow { is_alone: true, changed_ms: self.log.now_ms, ..next },
             );
         } else {
-            self.records.free(slot);
+            self.orders.free(slot);
         }
     }
 
@@ -72,34 +57,56 @@ impl Ledger {
     /// have forgotten the cart and begun with 1 again. The cart had the order at `held_ms`.
     pub(crate) fn point_cart_at(&mut self, place: CartPlace<&str>, sequence: u64, held_ms: u64) {
         let CartPlace { cart: name, number } = place;
-        if number == u16::MAX || !self.lasting_rules().carts || !self.knows_order(name, number) {
+        if number == u16::MAX
+            || !self.orders.lasting_rules().carts
+            || !self.orders.knows_order(name, number)
+        {
             return;
         }
         let key = CartOrderId::new(name, 1).id;
-        let slot = self.records.find_cart(key);
-        let stored = slot.map(|slot| CartRow::from(self.records.get(slot)));
+        let slot = self.orders.find_cart_row(key);
+        let stored = slot.map(|slot| CartRow::from(self.orders.get(slot)));
         let row = stored.unwrap_or(CartRow { key, number: 1, ..CartRow::default() });
         if row.number != number
-            && let Some(last) = self.find_cart_order(name, row.number)
+            && let Some(last) = self.orders.find_cart_order(name, row.number)
         {
-            let last = self.records.order(self.records.head_of(last));
+            let last = self.orders.order(self.orders.head_of(last));
             if last.outranks(sequence) {
                 return;
             }
             if last.head.is_paid() {
-                self.hide_effect(key, last.head.row.time_ms);
+                self.orders.hide_effect(key, last.head.row.time_ms);
             }
         }
-        if slot.is_some() || self.records.len() < self.settings.records_max {
+        if slot.is_some() || self.orders.len() < self.log.settings.records_max {
             let row = CartRow { number, changed_ms: row.changed_ms.max(held_ms), ..row };
-            self.store_cart(slot, CartRow { is_emptied: false, is_alone: false, ..row });
+            self.orders.store_cart(slot, CartRow { is_emptied: false, is_alone: false, ..row });
+        }
+    }
+}
+
+impl Orders {
+    /// Adds the row of a cart, or replaces the one in a slot.
+    #[inline]
+    pub(super) fn store_cart(&mut self, slot: Option<u32>, row: CartRow) {
+        let slot = match slot {
+            Some(slot) => {
+                if CartRow::from(self.get(slot)).is_alone {
+                    self.remove_ended(slot);
+                }
+                self.replace(slot, row.into());
+                slot
+            }
+            None => self.insert(row.into()),
+        };
+        if row.is_alone {
+            self.push_ended(slot);
         }
     }
 
-    /// Whether this id of a cart has a record that will call [`Self::release_cart`].
+    /// Whether this id of a cart has a record that will call [`crate::Filing::release_cart`].
     fn knows_order(&self, name: &str, number: u16) -> bool {
-        self.find_cart_order(name, number)
-            .is_some_and(|slot| !self.records.order_name(slot).is_empty())
+        self.find_cart_order(name, number).is_some_and(|slot| !self.order_name(slot).is_empty())
     }
 
     fn find_cart_order(&self, name: &str, number: u16) -> Option<u32> {

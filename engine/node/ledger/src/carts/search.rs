@@ -5,7 +5,7 @@ use std::borrow::Cow;
 use sluice_protocol::cart::cart_order_id;
 use sluice_protocol::{InvalidCause, ReservationState};
 
-use crate::Ledger;
+use crate::Orders;
 use crate::outcome::Refusal;
 use crate::records::cart_row::{CartPlace, CartRow};
 
@@ -44,7 +44,7 @@ pub(super) struct FoundCart<'a> {
     pub(super) next: Option<CartOrderId<'a>>,
 }
 
-impl Ledger {
+impl Orders {
     /// Finds the cart of which a request names one id. This id says where to look only if the cart
     /// has no row, because a client has made its holds.
     #[inline]
@@ -60,9 +60,9 @@ impl Ledger {
             false => CartOrderId::new(name, number),
         };
         let key = id_of(1).id;
-        let row_slot = self.records.find_cart(key);
+        let row_slot = self.find_cart_row(key);
         let row = match row_slot {
-            Some(slot) => CartRow::from(self.records.get(slot)),
+            Some(slot) => CartRow::from(self.get(slot)),
             None => CartRow { key, number: named_number, ..CartRow::default() },
         };
         let mut cart = FoundCart { row, row_slot, last: None, next: None };
@@ -71,8 +71,8 @@ impl Ledger {
             let Some(slot) = self.find_lasting(id.id, |_| true) else {
                 return Ok(FoundCart { next: Some(id), ..cart });
             };
-            let head = self.records.head_of(slot);
-            let order = self.records.order(head);
+            let head = self.head_of(slot);
+            let order = self.order(head);
             let state = order.head.state();
             // The number in a request can be that of another order's portion, whatever its text is.
             if !order.head.has_taken_units() || order.id() != id.id {

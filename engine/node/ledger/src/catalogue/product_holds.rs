@@ -5,7 +5,7 @@
 use rkyv::with::Skip;
 use rkyv::{Archive, Deserialize, Serialize};
 
-use crate::records::table::OutcomeRecords;
+use crate::records::table::Orders;
 use crate::tables::chunked_table::NO_ROW;
 
 /// The largest number of hold times that one product can use at the same time. Each change of the
@@ -71,7 +71,7 @@ impl ProductHolds {
 
     /// Adds a record whose deadline is already set.
     #[inline]
-    pub(crate) fn push(&mut self, records: &mut OutcomeRecords, hold_ms: u32, slot: u32) {
+    pub(crate) fn push(&mut self, records: &mut Orders, hold_ms: u32, slot: u32) {
         let deadline_ms = records.get(slot).time_ms;
         match self.queues.binary_search_by_key(&hold_ms, |queue| queue.hold_ms) {
             Ok(queue_index) => {
@@ -90,7 +90,7 @@ impl ProductHolds {
 
     /// Removes a record from its queue, at any position.
     #[inline]
-    pub(crate) fn remove(&mut self, records: &mut OutcomeRecords, slot: u32) {
+    pub(crate) fn remove(&mut self, records: &mut Orders, slot: u32) {
         let (prev, next) = records.rows.unlink(slot);
         if prev != NO_ROW && next != NO_ROW {
             return;

@@ -3,6 +3,7 @@
 use std::collections::BTreeMap;
 
 use crate::catalogue::product::LedgerProduct;
+use crate::management::count::SoldHistory;
 use crate::tables::chunked_table::ChunkedTable;
 use crate::tables::hash_key::{HashKey, HashMemo};
 use crate::tables::sharded_table::{KeySlot, ShardedTable};
@@ -21,7 +22,7 @@ pub(crate) const PRODUCTS_PER_CHUNK: usize = 2;
 const SHARD_BITS: u32 = 9;
 
 /// All products. They can be found by slot (the order of creation), by id, and in the order of ids.
-pub(crate) struct ProductTable {
+pub(crate) struct Stock {
     pub(crate) rows: ChunkedTable<LedgerProduct, PRODUCTS_PER_CHUNK>,
     ids: ShardedTable<KeySlot, 4>,
     hashes: HashMemo<u64>,
@@ -35,9 +36,10 @@ pub(crate) struct ProductTable {
     /// Each occurs once.
     changed: Vec<u32>,
     is_changed: Vec<bool>,
+    pub(crate) sold_history: SoldHistory,
 }
 
-impl ProductTable {
+impl Stock {
     pub(crate) fn new(hash_key: HashKey) -> Self {
         Self {
             rows: ChunkedTable::new(),
@@ -48,6 +50,7 @@ impl ProductTable {
             predecessors: BTreeMap::new(),
             changed: Vec::new(),
             is_changed: Vec::new(),
+            sold_history: SoldHistory::default(),
         }
     }
 
@@ -87,7 +90,7 @@ impl ProductTable {
         !self.slots_by_name.is_empty()
     }
 
-    pub(crate) fn find_name(&self, name: &[u8]) -> Option<u32> {
+    pub(crate) fn slot_named(&self, name: &[u8]) -> Option<u32> {
         self.slots_by_name.get(name).copied()
     }
 

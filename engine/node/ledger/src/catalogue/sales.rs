@@ -281,7 +281,7 @@ struct SaleEntry {
 /// All sales. A sale is never changed in place: [`Self::put`] replaces it. So images and the
 /// publisher can share it with the ledger.
 #[derive(Default)]
-pub(crate) struct SaleTable {
+pub(crate) struct Sales {
     entries: BTreeMap<u64, SaleEntry>,
     ids: BTreeMap<SaleName, u64>,
     /// The opening and closing times, each with the id of its sale.
@@ -294,7 +294,7 @@ pub(crate) struct SaleTable {
     pub(crate) changed: BTreeSet<SaleName>,
 }
 
-impl SaleTable {
+impl Sales {
     pub(crate) fn len(&self) -> usize {
         self.entries.len()
     }

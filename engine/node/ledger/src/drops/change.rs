@@ -14,33 +14,36 @@ use sluice_protocol::ticket::SECRET_LEN;
 
 use super::products::never_opening;
 use super::table::{DropOffers, LedgerDrop};
+use crate::Planning;
 use crate::catalogue::offer::NO_ROUND;
 use crate::catalogue::sales::LedgerSale;
-use crate::entry_applier::EntryApplier;
 use crate::outcome::{Decision, Outcome, Refusal, ensure};
 
 /// A drop recognises the repeats of this many changes.
 const CHANGES_MAX: usize = 16;
 
-impl EntryApplier<'_> {
+impl Planning<'_, '_> {
     pub(crate) fn commit_drop(&mut self, item: &CommitDropItem) -> Decision {
-        let changes = self.ledger.drop_named(item.name).map_or(&[][..], |drop| &drop.changes);
+        let changes = self.shelf().drop_named(item.name).map_or(&[][..], |drop| &drop.changes);
         if let Some((_, revision)) = changes.iter().find(|(change, _)| *change == item.change()) {
             return Ok(Outcome::DropRevised { revision: *revision });
         }
         // Its work grows with the products of the drop, and a second would delay the buyers.
-        ensure(!std::mem::replace(&mut self.has_changed_drop, true), Refusal::EntryExhausted)?;
+        ensure(
+            !std::mem::replace(&mut self.entry.has_changed_drop, true),
+            Refusal::EntryExhausted,
+        )?;
         let decision = self.make_change(item);
         if !matches!(decision, Err(Refusal::Full)) {
-            self.ledger.end_draft(item.change());
+            self.offering().end_draft(item.change());
         }
         decision
     }
 
     fn make_change(&mut self, item: &CommitDropItem) -> Decision {
         let name = item.name;
-        self.ledger.check_revision(name, item.revision())?;
-        let change = self.ledger.read_draft(item)?;
+        self.market().check_revision(name, item.revision())?;
+        let change = self.drops.read_draft(item)?;
         if item.secret.0 == [0; SECRET_LEN] || change.summary.len() > SUMMARY_MAX {
             return Err(DropFault::Malformed.into());
         }
@@ -48,26 +51,27 @@ impl EntryApplier<'_> {
         {
             return Err(DropFault::TooMany.into());
         }
-        let products = self.plan_products(&change.products).map_err(|(nth, fault)| {
-            DropRefusal { subject: (change.offers.len() + nth + 1) as u64, ..fault.into() }
-        })?;
-        let offers = self.ledger.changed_offers(name, &change, &products)?;
-        self.ledger.check_terms(name, &change.terms, &offers)?;
-        let titles = self.ledger.changed_titles(&change.titles, &products)?;
-        ensure(self.has_capacity_for(products.records()), Refusal::Full)?;
+        let products =
+            self.order_check().plan_products(&change.products).map_err(|(nth, fault)| {
+                DropRefusal { subject: (change.offers.len() + nth + 1) as u64, ..fault.into() }
+            })?;
+        let offers = self.shelf().changed_offers(name, &change, &products)?;
+        self.shelf().check_terms(name, &change.terms, &offers)?;
+        let titles = self.market().changed_titles(&change.titles, &products)?;
+        ensure(self.book().has_capacity_for(products.records()), Refusal::Full)?;
         if item.is_preview() {
             return Ok(Outcome::DropRevised { revision: item.revision() });
         }
 
         if !change.products.is_empty() {
-            self.announce_notice(name, &DropNotice::Beginning);
+            self.journal().announce_notice(name, &DropNotice::Beginning);
         }
-        self.change_products(&products);
+        self.warehouse().change_products(&products);
         for (slot, title) in titles {
-            self.ledger.drops.titles.set(slot, title);
+            self.drops.titles.set(slot, title);
         }
         let sale = self.find_or_add_drop(name, &change.terms);
-        let drop = self.ledger.drops.drop_mut(sale);
+        let drop = self.drops.drop_mut(sale);
         let is_same = drop.secret.is_some() && drop.terms == change.terms && drop.offers == offers;
         let memo = change.memo.map(Arc::new).filter(|memo| *memo != drop.memo);
         let has_new_memo = memo.is_some();
@@ -85,44 +89,41 @@ impl EntryApplier<'_> {
                 true => EditKind::of_terms(&drop.terms, &change.terms),
                 false => EditKind::Summary(change.summary),
             };
-            self.ledger.record_edit(sale, item.author(), kind);
+            self.offering().record_edit(sale, item.author(), kind);
         }
         if !is_same {
             self.set_drop_terms(sale, change.terms, offers);
         }
         if is_revised {
-            self.announce_revision(sale, &earlier, has_new_memo);
+            self.journal().announce_revision(sale, &earlier, has_new_memo);
         }
         Ok(done)
     }
 
     /// Gives a drop terms and offers that have passed their checks.
     pub(crate) fn set_drop_terms(&mut self, sale: u64, terms: DropTerms, offers: Arc<DropOffers>) {
-        self.ledger.drops.drop_mut(sale).terms = terms;
-        self.ledger.replace_offers(sale, offers);
-        self.ledger.advance_drop(sale);
+        self.drops.drop_mut(sale).terms = terms;
+        self.holds().replace_offers(sale, offers);
+        self.advance_drop(sale);
     }
 
     /// Returns the id of its sale. A new drop needs [`Self::set_drop_terms`] next.
     pub(crate) fn find_or_add_drop(&mut self, name: SaleName, terms: &DropTerms) -> u64 {
-        if let Some(drop) = self.ledger.drop_named(name) {
+        if let Some(drop) = self.shelf().drop_named(name) {
             return drop.sale;
         }
-        let sale = match self.ledger.sales.by_name(name) {
+        let sale = match self.sales.by_name(name) {
             Some(sale) => self.empty_sale(sale.id),
             None => {
-                let sales = &mut self.ledger.sales;
+                let sales = &mut self.sales;
                 sales.last_id += 1;
                 sales.put(LedgerSale::new(sales.last_id, name, SaleSettings::default()));
                 sales.last_id
             }
         };
         // A takeover can still bring its orders.
-        let after_sequence = if self.ledger.is_paused() {
-            self.ledger.restore.last_known
-        } else {
-            self.ledger.sequence
-        };
+        let after_sequence =
+            if self.log.is_paused() { self.log.restore.last_known } else { self.log.sequence };
         let drop = LedgerDrop {
             sale,
             name,
@@ -136,30 +137,31 @@ impl EntryApplier<'_> {
             changes: Vec::new(),
             secret: None,
             called_off_ms: None,
-            round: self.ledger.drops.find_or_add_round(sale, DropRound::new(name, 0, false)),
+            round: self.drops.find_or_add_round(sale, DropRound::new(name, 0, false)),
             trial: NO_ROUND,
             testers: Vec::new(),
             draws: Vec::new(),
             draw_count: 0,
             periods: Vec::new(),
             earlier_results: Arc::default(),
-            advanced_ms: self.ledger.now_ms,
+            advanced_ms: self.log.now_ms,
             wakes_ms: NEVER,
         };
-        self.ledger.drops.drops.insert(sale, Arc::new(drop));
+        self.drops.drops.insert(sale, Arc::new(drop));
         sale
     }
 
     /// Takes the line and the products from a sale that becomes a drop, and returns its id. They
     /// never open by themselves, because everybody could buy them otherwise.
     fn empty_sale(&mut self, sale: u64) -> u64 {
-        self.ledger.lines.remove(sale);
-        for (id, slot) in self.ledger.sales.products(sale).clone() {
-            let product = self.ledger.products.get(slot);
+        self.rooms.remove(sale);
+        for (id, slot) in self.sales.products(sale).clone() {
+            let product = self.stock.get(slot);
             if !product.retired {
-                _ = self.change_terms(slot, None, &never_opening(id, product.terms()), None);
+                let put = never_opening(id, product.terms());
+                _ = self.warehouse().change_terms(slot, None, &put, None);
             }
-            _ = self.remove_product(sale, id);
+            _ = self.holds().remove_product(sale, id);
         }
         sale
     }

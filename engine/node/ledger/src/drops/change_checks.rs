@@ -12,11 +12,11 @@ use sluice_protocol::sale::{SaleName, SaleSettings};
 
 use super::products::ProductPlan;
 use super::table::{DropOffers, LedgerDrop, leads_of};
-use crate::Ledger;
 use crate::catalogue::offer::NO_ROUND;
 use crate::catalogue::sales::{self, NO_SALE};
 use crate::lines;
 use crate::outcome::Refusal;
+use crate::{Market, Shelf};
 
 /// The least time in which the early list of a slot is open, in milliseconds. Without any, the
 /// slot would serve those first who come first.
@@ -31,20 +31,16 @@ pub(super) fn fault_of(terms: &DropTerms) -> Option<DropFault> {
     terms.fault().or(of_rates).or(of_room.map(|_| DropFault::BadRoom))
 }
 
-impl Ledger {
-    pub(crate) fn drop_named(&self, name: SaleName) -> Option<&LedgerDrop> {
-        self.drops.drops.get(&self.sales.by_name(name)?.id).map(Arc::as_ref)
-    }
-
+impl Market<'_> {
     /// Checks that a name is that of a drop with this revision, or is free for a new one. A sale
     /// that nobody has used can become a drop.
     pub(super) fn check_revision(&self, name: SaleName, revision: u64) -> Result<(), DropFault> {
-        let drop = self.drop_named(name);
+        let drop = self.shelf().drop_named(name);
         if revision != drop.map_or(0, |drop| drop.revision) {
             return Err(DropFault::Outdated);
         }
         let is_used = |sale: u64| {
-            self.sales.products(sale).values().any(|slot| self.products.get(*slot).has_buyers())
+            self.sales.products(sale).values().any(|slot| self.stock.get(*slot).has_buyers())
                 || self.line_of(sale).is_some_and(|line| line.early_joins + line.late_joins > 0)
         };
         match (drop, self.sales.by_name(name)) {
@@ -54,6 +50,26 @@ impl Ledger {
             (None, None) if self.sales.len() == SALES_MAX => Err(DropFault::TooMany),
             _ => Ok(()),
         }
+    }
+
+    /// The titles of a change, each with the slot of its product.
+    pub(super) fn changed_titles<'c>(
+        &self,
+        titles: &'c [(ProductKey, String)],
+        products: &ProductPlan<'_>,
+    ) -> Result<Vec<(u32, &'c str)>, DropFault> {
+        if titles.len() > SALE_PRODUCTS_MAX || titles.iter().any(|(_, it)| it.len() > TITLE_MAX) {
+            return Err(DropFault::Malformed);
+        }
+        let found =
+            titles.iter().map(|(key, it)| Some((products.slot_of(self.stock, key)?, it.as_str())));
+        found.collect::<Option<_>>().ok_or(DropFault::UnknownProduct)
+    }
+}
+
+impl<'p> Shelf<'p> {
+    pub(crate) fn drop_named(self, name: SaleName) -> Option<&'p LedgerDrop> {
+        self.drops.drops.get(&self.sales.by_name(name)?.id).map(Arc::as_ref)
     }
 
     /// The offers of a drop after a change.
@@ -67,8 +83,11 @@ impl Ledger {
         let mut seen = BTreeSet::new();
         for ((key, terms), subject) in change.offers.iter().zip(1..) {
             let refusal = |fault: DropFault| Refusal::Drop(DropRefusal { subject, ..fault.into() });
-            let slot =
-                if terms.is_some() { products.slot_of(self, key) } else { self.slot_of(key) };
+            let slot = if terms.is_some() {
+                products.slot_of(self.stock, key)
+            } else {
+                self.stock.slot_of(key)
+            };
             let slot = slot.ok_or(refusal(DropFault::UnknownProduct))?;
             if !seen.insert(slot) {
                 return Err(refusal(DropFault::Twice));
@@ -87,20 +106,6 @@ impl Ledger {
         Ok(offers)
     }
 
-    /// The titles of a change, each with the slot of its product.
-    pub(super) fn changed_titles<'c>(
-        &self,
-        titles: &'c [(ProductKey, String)],
-        products: &ProductPlan<'_>,
-    ) -> Result<Vec<(u32, &'c str)>, DropFault> {
-        if titles.len() > SALE_PRODUCTS_MAX || titles.iter().any(|(_, it)| it.len() > TITLE_MAX) {
-            return Err(DropFault::Malformed);
-        }
-        let found =
-            titles.iter().map(|(key, it)| Some((products.slot_of(self, key)?, it.as_str())));
-        found.collect::<Option<_>>().ok_or(DropFault::UnknownProduct)
-    }
-
     /// Checks the terms, and that each product is in one round at a time.
     pub(super) fn check_terms(
         &self,
@@ -111,10 +116,13 @@ impl Ledger {
         fault_of(terms).map_or(Ok(()), Err)?;
         let before = self.drop_named(name);
         let calendar = &terms.calendar;
-        if calendar.round_at(self.now_ms).is_none() {
+        if calendar.round_at(self.log.now_ms).is_none() {
             return before.map(|_| ()).ok_or(DropFault::Ended.into());
         }
-        if offers.keys().any(|slot| self.existing(*slot).is_some_and(|product| product.retired)) {
+        if offers
+            .keys()
+            .any(|slot| self.stock.existing(*slot).is_some_and(|product| product.retired))
+        {
             return Err(DropFault::UnknownProduct.into());
         }
         let leads_ms: BTreeSet<u64> = leads_of(offers).into_values().collect();
@@ -125,7 +133,7 @@ impl Ledger {
         let lead_ms = leads_ms.last().copied().unwrap_or(0);
         let list_ms = terms.room.map_or(0, |it| it.list_lead_ms.saturating_add(GATHERING_MS_MIN));
         let gap_ms = lead_ms.saturating_add(list_ms);
-        if let Some(time_ms) = calendar.first_crowded_slot(gap_ms, self.now_ms) {
+        if let Some(time_ms) = calendar.first_crowded_slot(gap_ms, self.log.now_ms) {
             return Err(DropRefusal { time_ms, ..DropFault::SlotsOverlap.into() }.into());
         }
         // A sale can have moved into the times of the drop, which must not stop its other changes.
@@ -135,7 +143,7 @@ impl Ledger {
 
         // A trial that runs gets the new offers too.
         let Some(drop) = before.filter(|drop| drop.trial != NO_ROUND) else { return Ok(()) };
-        let trial = DropCalendar::once(self.now_ms, self.drops.rounds[&drop.trial].closes_ms);
+        let trial = DropCalendar::once(self.log.now_ms, self.drops.rounds[&drop.trial].closes_ms);
         let added = offers.keys().copied().filter(|slot| !drop.offers.contains_key(slot));
         self.check_overlaps(name, (&trial, 0), added)
     }
@@ -149,7 +157,7 @@ impl Ledger {
         slots: impl Iterator<Item = u32>,
     ) -> Result<(), Refusal> {
         let mut others = BTreeMap::new();
-        for (slot, product) in slots.filter_map(|slot| Some((slot, self.existing(slot)?))) {
+        for (slot, product) in slots.filter_map(|slot| Some((slot, self.stock.existing(slot)?))) {
             for sale in self.drops.offering(slot).map(|drop| drop.sale).chain([product.sale]) {
                 others.entry(sale).or_insert(product.id);
             }
@@ -158,7 +166,8 @@ impl Ledger {
         others.remove(&self.sales.by_name(name).map_or(NO_SALE, |sale| sale.id));
         for (other_sale, subject) in others {
             for (calendar, lead_ms) in self.calendars_of(other_sale) {
-                let overlap = DropCalendar::first_overlap([own, (&calendar, lead_ms)], self.now_ms);
+                let overlap =
+                    DropCalendar::first_overlap([own, (&calendar, lead_ms)], self.log.now_ms);
                 if let Some(time_ms) = overlap {
                     let fault = DropFault::Overlap;
                     return Err(DropRefusal { fault, subject, other_sale, time_ms }.into());

@@ -7,11 +7,10 @@ use sluice_protocol::drops::{DropResults, DropUnits};
 use sluice_protocol::text::{BuyerKey, KeyKind};
 
 use super::table::UsedPeriod;
-use crate::Ledger;
 use crate::catalogue::offer::is_of_drop;
-use crate::entry_applier::EntryApplier;
 use crate::keys::key_holder;
 use crate::payment::OrderPayment;
+use crate::{Holds, Offering, Orders};
 
 /// A drop remembers this many periods of each limit, in case the limit gets longer ones.
 const PERIODS_MAX: usize = 64;
@@ -50,20 +49,20 @@ impl UnitsDelta {
     }
 }
 
-impl EntryApplier<'_> {
+impl Holds<'_, '_> {
     /// Counts the new hold in this slot, whose texts are stored. `begins_hold` is true for one
     /// portion of each round that is new to the order.
     #[inline]
     pub(crate) fn count_hold(&mut self, slot: u32, round: u32, begins_hold: bool) {
-        let ledger = &mut *self.ledger;
-        let Some(portion) = ledger.round_portion(slot, round) else { return };
-        ledger.count_results(portion, UnitsDelta { held: portion.quantity, ..UnitsDelta::NONE });
+        let Some(portion) = self.orders.round_portion(slot, round) else { return };
+        self.offering()
+            .count_results(portion, UnitsDelta { held: portion.quantity, ..UnitsDelta::NONE });
         // Without a limit, a user whose carts have all ended needs no tally.
-        let counts_hold = begins_hold && ledger.drops.owner(round).terms.unpaid_holds > 0;
-        ledger.count_buyer(portion, portion.quantity, counts_hold);
+        let counts_hold = begins_hold && self.drops.owner(round).terms.unpaid_holds > 0;
+        self.offering().count_buyer(portion, portion.quantity, counts_hold);
         // A round takes no notice of the units that the product's own tiers have set aside.
-        if !ledger.products.get(portion.product).tiers.views().is_empty() {
-            self.unfitted_tiers.insert(portion.product);
+        if !self.stock.get(portion.product).tiers.views().is_empty() {
+            self.entry.unfitted_tiers.insert(portion.product);
         }
     }
 
@@ -75,34 +74,40 @@ impl EntryApplier<'_> {
         has_expired: bool,
         payment: &mut OrderPayment,
     ) {
-        let round = self.ledger.round_of(slot);
-        let Some(portion) = self.ledger.round_portion(slot, round) else { return };
+        let round = self.limit_check().round_of(slot);
+        let Some(portion) = self.orders.round_portion(slot, round) else { return };
         if has_expired {
             self.count_hold(slot, round, false);
         }
         let delta = UnitsDelta { held: -portion.quantity, sold: portion.quantity, returned: 0 };
-        self.ledger.count_results(portion, delta);
-        let order = self.ledger.records.link_of(slot).order().0;
+        self.offering().count_results(portion, delta);
+        let order = self.orders.link_of(slot).order().0;
         if payment.part_of.is_none() && payment.add_round(order, round) {
-            self.ledger.tallies.change(round, portion.user, |tally| {
+            self.limits.tallies.change(round, portion.user, |tally| {
                 tally.unpaid_holds = tally.unpaid_holds.saturating_sub(1);
             });
         }
     }
 }
 
-impl Ledger {
+impl Offering<'_> {
     /// Counts that the held portion in this slot ends unpaid.
     #[inline]
     pub(crate) fn count_release(&mut self, slot: u32) {
-        let Some(portion) = self.round_portion(slot, self.round_of(slot)) else { return };
+        let Some(portion) = self.orders.round_portion(slot, self.limit_check().round_of(slot))
+        else {
+            return;
+        };
         self.count_results(portion, UnitsDelta { held: -portion.quantity, ..UnitsDelta::NONE });
         self.count_buyer(portion, -portion.quantity, false);
     }
 
     /// Counts that units of the sold portion in this slot come back.
     pub(crate) fn count_return(&mut self, slot: u32, units: u32, keeps_limit: bool) {
-        let Some(portion) = self.round_portion(slot, self.round_of(slot)) else { return };
+        let Some(portion) = self.orders.round_portion(slot, self.limit_check().round_of(slot))
+        else {
+            return;
+        };
         let units = i64::from(units);
         self.count_results(portion, UnitsDelta { held: 0, sold: -units, returned: units });
         if !keeps_limit {
@@ -118,23 +123,9 @@ impl Ledger {
         units: i64,
         counts: impl Fn(&Self, u32, &BuyerKey) -> bool,
     ) {
-        if let Some(portion) = self.round_portion(slot, self.round_of(slot)) {
+        if let Some(portion) = self.orders.round_portion(slot, self.limit_check().round_of(slot)) {
             self.count_keys(portion, units, counts);
         }
-    }
-
-    #[inline]
-    fn round_portion(&self, slot: u32, round: u32) -> Option<RoundPortion> {
-        let portion = is_of_drop(round).then(|| self.records.portion(slot))?;
-        Some(RoundPortion {
-            slot,
-            round,
-            product: portion.row.product,
-            user: portion.row.user,
-            tier: portion.tier(),
-            quantity: portion.row.quantity.into(),
-            is_component: !portion.is_plain() && portion.is_component(),
-        })
     }
 
     fn count_results(&mut self, portion: RoundPortion, delta: UnitsDelta) {
@@ -146,7 +137,7 @@ impl Ledger {
             let taken = units.of_tiers.entry(portion.tier).or_default();
             *taken = taken.saturating_add_signed(delta.held + delta.sold);
         }
-        let present = self.products.get_mut(portion.product).offer.as_mut();
+        let present = self.stock.get_mut(portion.product).offer.as_mut();
         if let Some(offer) = present.filter(|offer| offer.round == portion.round) {
             offer.held = units.results.held();
             offer.sold = units.results.sold();
@@ -159,11 +150,11 @@ impl Ledger {
     fn count_buyer(&mut self, portion: RoundPortion, units: i64, begins_hold: bool) {
         let ordered = if portion.is_component { 0 } else { units };
         let owner = (portion.round, portion.user);
-        self.tallies.add_product_units(owner, portion.product, units, |tally| {
+        self.limits.tallies.add_product_units(owner, portion.product, units, |tally| {
             tally.units = tally.units.saturating_add_signed(ordered);
             tally.unpaid_holds += u64::from(begins_hold);
         });
-        if self.records.may_have_keys(portion.slot) {
+        if self.orders.may_have_keys(portion.slot) {
             self.count_keys(portion, units, |_, _, _| true);
         }
     }
@@ -178,7 +169,7 @@ impl Ledger {
         if portion.is_component || units == 0 {
             return;
         }
-        let keys = self.records.portion(slot).keys().to_vec();
+        let keys = self.orders.portion(slot).keys().to_vec();
         for key in &keys {
             let scope = match key.period_start_ms() {
                 _ if !counts(self, round, key) => None,
@@ -186,7 +177,7 @@ impl Ledger {
                 None => Some(round),
             };
             if let Some((scope, holder)) = scope.zip(key_holder(key.kind, user, &keys)) {
-                self.tallies.add(scope, holder.0, units);
+                self.limits.tallies.add(scope, holder.0, units);
             }
         }
     }
@@ -209,7 +200,7 @@ impl Ledger {
         let Some((_, end_ms)) = period.filter(|(own_ms, _)| *own_ms == start_ms) else {
             return known.map(|nth| drop.periods[nth].scope);
         };
-        let last_ms = self.now_ms.min(end_ms - 1).max(start_ms);
+        let last_ms = self.log.now_ms.min(end_ms - 1).max(start_ms);
         if let Some(nth) = known {
             let period = &mut self.drops.drop_mut(sale).periods[nth];
             period.last_ms = period.last_ms.max(last_ms);
@@ -229,9 +220,25 @@ impl Ledger {
         let earliest_ms = new.start_ms.saturating_sub(u32::MAX.into());
         periods.retain(|period| Some(*period) != oldest && period.last_ms >= earliest_ms);
         if periods.len() < before {
-            self.tallies.restart_sweep();
+            self.limits.tallies.restart_sweep();
         }
         periods.push(new);
         self.mirror_sale(sale);
+    }
+}
+
+impl Orders {
+    #[inline]
+    fn round_portion(&self, slot: u32, round: u32) -> Option<RoundPortion> {
+        let portion = is_of_drop(round).then(|| self.portion(slot))?;
+        Some(RoundPortion {
+            slot,
+            round,
+            product: portion.row.product,
+            user: portion.row.user,
+            tier: portion.tier(),
+            quantity: portion.row.quantity.into(),
+            is_component: !portion.is_plain() && portion.is_component(),
+        })
     }
 }

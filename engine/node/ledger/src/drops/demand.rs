@@ -8,13 +8,13 @@ use std::borrow::Cow;
 
 use sluice_protocol::DropRound;
 
-use crate::Ledger;
 use crate::admission::{OldPortion, units_where};
 use crate::catalogue::offer::{NO_ROUND, ProductOffer};
 use crate::catalogue::sales::NO_SALE;
 use crate::demand::{BasketDemand, ProductDemand, TierOffer};
+use crate::{LimitCheck, Shelf};
 
-impl Ledger {
+impl LimitCheck<'_> {
     /// The round of the portion in this slot. [`NO_ROUND`] if it has none, or that is forgotten.
     #[inline]
     pub(crate) fn round_of(&self, slot: u32) -> u32 {
@@ -22,19 +22,49 @@ impl Ledger {
     }
 
     fn find_round(&self, slot: u32) -> Option<u32> {
-        let name = DropRound::from_text(self.records.texts.get(slot).round)?;
+        let name = DropRound::from_text(self.orders.texts.get(slot).round)?;
         let round = *self.drops.rounds_by_name.get(&name)?;
-        (self.records.get(slot).sequence > self.drops.owner(round).after_sequence).then_some(round)
+        (self.orders.get(slot).sequence > self.drops.owner(round).after_sequence).then_some(round)
     }
 
+    /// Like [`crate::Shelf::choose_rounds`], for a demand whose items are the portions of an order.
+    pub(crate) fn keep_rounds(&self, demand: &mut BasketDemand, head: u32) {
+        if self.drops.is_empty() {
+            return;
+        }
+        for slot in self.orders.portions_of(head) {
+            let round = self.round_of(slot);
+            let portion = self.orders.get(slot);
+            let own = demand.products.iter_mut().find(|it| it.slot == Some(portion.product));
+            let Some(wanted) = own.filter(|_| round != NO_ROUND) else { continue };
+            wanted.round = round;
+            wanted.sale = self.shelf().sale_for(round, portion.product);
+            if self.orders.portion(slot).is_component() {
+                wanted.ordered -= u64::from(portion.quantity);
+                wanted.as_component += u64::from(portion.quantity);
+            }
+        }
+    }
+
+    /// Whether the order with this portion has units of a round that was called off or forgotten.
+    pub(crate) fn has_lost_round(&self, slot: u32) -> bool {
+        let is_lost = |portion| match self.round_of(portion) {
+            NO_ROUND => !self.orders.texts.get(portion).round.is_empty(),
+            round => self.drops.rounds[&round].is_called_off,
+        };
+        self.drops.last_scope > 0 && self.orders.portions_of(slot).into_iter().any(is_lost)
+    }
+}
+
+impl<'p> Shelf<'p> {
     /// The sale whose tickets and line apply to units that an order has of a product in a round. A
     /// round that does not run has none, so its orders are no ticket for another round.
     #[inline]
     pub(crate) fn sale_for(&self, round: u32, product: u32) -> u64 {
         match self.drops.rounds.get(&round) {
-            Some(round) if round.is_running_at(self.now_ms) => round.sale,
+            Some(round) if round.is_running_at(self.log.now_ms) => round.sale,
             Some(_) => NO_SALE,
-            None => self.products.get(product).sale,
+            None => self.stock.get(product).sale,
         }
     }
 
@@ -48,7 +78,7 @@ impl Ledger {
             let wanted = &demand.products[nth];
             let Some(slot) = wanted.slot else { continue };
             // The times of a component do not stop its bundle, so only a running round claims it.
-            let present = self.products.get(slot).offer.as_ref().filter(|offer| {
+            let present = self.stock.get(slot).offer.as_ref().filter(|offer| {
                 let is_ordered = || demand.ordered().iter().any(|it| it.round == offer.round);
                 wanted.ordered > 0 || offer.is_running || is_ordered()
             });
@@ -66,25 +96,6 @@ impl Ledger {
         }
     }
 
-    /// Like [`Self::choose_rounds`], for a demand whose items are the portions of an order.
-    pub(crate) fn keep_rounds(&self, demand: &mut BasketDemand, head: u32) {
-        if self.drops.is_empty() {
-            return;
-        }
-        for slot in self.records.portions_of(head) {
-            let round = self.round_of(slot);
-            let portion = self.records.get(slot);
-            let own = demand.products.iter_mut().find(|it| it.slot == Some(portion.product));
-            let Some(wanted) = own.filter(|_| round != NO_ROUND) else { continue };
-            wanted.round = round;
-            wanted.sale = self.sale_for(round, portion.product);
-            if self.records.portion(slot).is_component() {
-                wanted.ordered -= u64::from(portion.quantity);
-                wanted.as_component += u64::from(portion.quantity);
-            }
-        }
-    }
-
     /// What its round offers to a product of a demand, with the units that the request replaces.
     #[inline]
     pub(crate) fn round_offer(
@@ -94,11 +105,11 @@ impl Ledger {
         old: &[OldPortion],
     ) -> TierOffer {
         let slot = wanted.known_slot();
-        let product = self.products.get(slot);
+        let product = self.stock.get(slot);
         let offer = self.offer_of_round(wanted.round, slot);
         let sale = self.sales.get(offer.sale).expect("each drop has a sale");
-        let whole = product.state_under(&offer, self.grace);
-        let mut state = whole.for_tier(&offer.tiers, wanted.tier, self.now_ms);
+        let whole = product.state_under(&offer, self.log.grace);
+        let mut state = whole.for_tier(&offer.tiers, wanted.tier, self.log.now_ms);
         if !old.is_empty() && !state.unlimited {
             let own = units_where(old, |it| (it.product, it.round) == (slot, wanted.round));
             let stock = product.free_stock_for(wanted.round) + wanted.replaced;
@@ -118,18 +129,9 @@ impl Ledger {
         result
     }
 
-    /// Whether the order with this portion has units of a round that was called off or forgotten.
-    pub(crate) fn has_lost_round(&self, slot: u32) -> bool {
-        let is_lost = |portion| match self.round_of(portion) {
-            NO_ROUND => !self.records.texts.get(portion).round.is_empty(),
-            round => self.drops.rounds[&round].is_called_off,
-        };
-        self.drops.last_scope > 0 && self.records.portions_of(slot).into_iter().any(is_lost)
-    }
-
     #[inline]
-    pub(crate) fn offer_of_round(&self, round: u32, slot: u32) -> Cow<'_, ProductOffer> {
-        match self.products.get(slot).offer.as_deref() {
+    pub(crate) fn offer_of_round(self, round: u32, slot: u32) -> Cow<'p, ProductOffer> {
+        match self.stock.get(slot).offer.as_deref() {
             Some(offer) if offer.round == round => Cow::Borrowed(offer),
             _ => Cow::Owned(self.offer_in(round, slot)),
         }

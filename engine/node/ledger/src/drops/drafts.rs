@@ -8,8 +8,8 @@ use sluice_protocol::drops::{
 };
 
 use super::table::DropDraft;
-use crate::Ledger;
 use crate::outcome::{Decision, Outcome};
+use crate::{Drops, Offering};
 
 /// A further draft ends the one that has waited longest. So do more bytes than four full drafts.
 const DRAFTS_MAX: usize = 64;
@@ -18,10 +18,10 @@ const ALL_BYTES_MAX: usize = 4 * CHANGE_BYTES_MAX;
 /// A draft ends this long after its last part, in milliseconds.
 const DRAFT_MS: u64 = 10 * 60_000;
 
-impl Ledger {
+impl Offering<'_> {
     /// A repeated part changes nothing.
     pub(crate) fn stage_part(&mut self, item: &DropPartItem) -> Decision {
-        let at = self.position();
+        let at = self.log.position();
         let drafts = &mut self.drops.drafts;
         let known = drafts.iter().position(|draft| draft.change == item.change());
         let len = known.map_or(0, |nth| drafts[nth].bytes.len());
@@ -48,14 +48,6 @@ impl Ledger {
         Ok(Outcome::Stored { has_changed: true })
     }
 
-    /// The change that a commit names.
-    pub(super) fn read_draft(&self, item: &CommitDropItem) -> Result<DropChange, DropFault> {
-        let draft = self.drops.drafts.iter().find(|draft| draft.change == item.change());
-        let whole = draft.filter(|draft| draft.bytes.len() == item.size() as usize);
-        DropChange::from_packed(&whole.ok_or(DropFault::Incomplete)?.bytes)
-            .ok_or(DropFault::Malformed)
-    }
-
     /// After this, no late copy of a commit can make the change.
     pub(super) fn end_draft(&mut self, change: u64) {
         self.drops.drafts.retain(|draft| draft.change != change);
@@ -63,6 +55,18 @@ impl Ledger {
 
     #[inline]
     pub(super) fn expire_drafts(&mut self) {
-        self.drops.drafts.retain(|draft| draft.touched_ms.saturating_add(DRAFT_MS) > self.now_ms);
+        self.drops
+            .drafts
+            .retain(|draft| draft.touched_ms.saturating_add(DRAFT_MS) > self.log.now_ms);
+    }
+}
+
+impl Drops {
+    /// The change that a commit names.
+    pub(super) fn read_draft(&self, item: &CommitDropItem) -> Result<DropChange, DropFault> {
+        let draft = self.drafts.iter().find(|draft| draft.change == item.change());
+        let whole = draft.filter(|draft| draft.bytes.len() == item.size() as usize);
+        DropChange::from_packed(&whole.ok_or(DropFault::Incomplete)?.bytes)
+            .ok_or(DropFault::Malformed)
     }
 }

@@ -14,8 +14,8 @@ use sluice_protocol::line::LineReply;
 use sluice_protocol::ticket::KeySecret;
 
 use super::table::{DropDraw, LedgerDrop};
-use crate::Ledger;
 use crate::catalogue::sales::{LedgerSale, LineKey};
+use crate::{Drops, Market, Planning};
 
 impl DropDraw {
     fn key(&self, secret: &KeySecret, kind: &[u8]) -> KeySecret {
@@ -46,11 +46,11 @@ impl LedgerDrop {
     }
 }
 
-impl Ledger {
+impl Planning<'_, '_> {
     /// Ends the draws that are over, and creates or moves the others. Returns when the next early
     /// list closes.
     pub(super) fn arrange_draws(&mut self, sale: u64) -> u64 {
-        let now_ms = self.now_ms;
+        let now_ms = self.log.now_ms;
         let mut draws = self.wanted_draws(sale);
         let drop = self.drops.drop_mut(sale);
         let mut earlier = std::mem::take(&mut drop.draws);
@@ -59,13 +59,13 @@ impl Ledger {
         let room = drop.terms.room.unwrap_or_default();
         let tiers: Vec<u8> = draws.iter().map(|draw| draw.tier).collect();
         let mut lists_ms = NEVER;
-        self.lines.set_aside(sale);
+        self.rooms.set_aside(sale);
         for draw in &mut draws {
             // A key that is public cannot order those who join for a later start.
             let is_usable = |it: &DropDraw| {
                 draw.continues(it, &tiers)
                     && (draw.start_ms <= now_ms
-                        || !(self.lines.is_later_drawn(it.line_id)
+                        || !(self.rooms.is_later_drawn(it.line_id)
                             || self.was_due_before_restore(it.start_ms)))
             };
             match earlier.iter().position(is_usable) {
@@ -80,72 +80,21 @@ impl Ledger {
             let list_lead_ms =
                 if draw.round == trial || draw.is_hurried { 0 } else { room.list_lead_ms };
             let settings = RoomTerms { list_lead_ms, ..room }.line_settings(draw.start_ms);
-            let list_ms = self.lines.plan_later(draw.line_id, settings, draw.start_ms, now_ms);
+            let list_ms = self.rooms.plan_later(draw.line_id, settings, draw.start_ms, now_ms);
             lists_ms = lists_ms.min(list_ms);
         }
         for draw in earlier {
-            let view = self.lines.end_later(draw.line_id, name);
+            let view = self.rooms.end_later(draw.line_id, name);
             if view.early_joins + view.late_joins > 0 {
-                let last_state = LineReply::new(Answer::done(self.position(), 0), Some(&view));
+                let last_state = LineReply::new(Answer::done(self.log.position(), 0), Some(&view));
                 self.drops.round_mut(draw.round).draws.push(last_state);
             }
         }
         if let Some(first) = draws.first() {
-            self.lines.bring_forward(first.line_id);
+            self.rooms.bring_forward(first.line_id);
         }
         self.drops.drop_mut(sale).draws = draws;
         lists_ms
-    }
-
-    /// `None` unless this sale is a drop with a waiting room.
-    pub(crate) fn room_terms(&self, sale: u64) -> Option<&RoomTerms> {
-        self.drops.drops.get(&sale)?.terms.room.as_ref()
-    }
-
-    /// The draws of a drop that are not over, and the pause and the room of any sale.
-    pub fn drop_draws(&self, sale: &LedgerSale) -> DropDraws {
-        let pause = sale.pause.clone();
-        let room = self.room(sale);
-        let Some(drop) = self.drops.drops.get(&sale.id) else {
-            return DropDraws { pause, room, ..DropDraws::default() };
-        };
-        let view = |draw: &DropDraw| {
-            let is_member = |tier: &u8| draw.tier != 0 && drop.is_for(draw, *tier);
-            let line = self.lines.view_of(sale.id, draw.line_id, sale.name);
-            DrawView {
-                is_trial: draw.round == drop.trial,
-                tiers: drop.leads_ms.keys().copied().filter(is_member).collect(),
-                line: LineReply::new(Answer::done(self.position(), 0), line.as_ref()),
-            }
-        };
-        let products = self.sales.products(sale.id).iter().take(LISTED_OFFERS_MAX);
-        let offers = products
-            .filter(|(_, slot)| !self.products.get(**slot).is_capacity())
-            .map(|(id, slot)| (*id, self.offer_stock(drop.front_round(), *slot)));
-        DropDraws {
-            pause,
-            draws: drop.draws.iter().map(view).collect(),
-            testers: drop.testers.clone(),
-            offers: offers.collect(),
-            room,
-        }
-    }
-
-    fn offer_stock(&self, round: u32, slot: u32) -> OfferStock {
-        let offer = self.offer_in(round, slot);
-        let product = self.products.get(slot);
-        let state = product.state_under(&offer, self.grace);
-        let parts =
-            || product.components().iter().map(|it| (self.products.get(it.0), u64::from(it.1)));
-        let mut tiers = offer.tiers.views().iter().map(|view| view.tier).chain([0]);
-        OfferStock {
-            has_free: state.has_free(1) && parts().all(|(part, each)| part.selling_free() >= each),
-            has_held: offer.held > 0 || parts().any(|(part, _)| part.held() > 0),
-            has_unsold: (state.has_free(1) || state.held > 0)
-                && parts().all(|(part, each)| part.selling_unsold() >= each),
-            has_opened: tiers.any(|tier| offer.tiers.opens_ms(tier, state.opens_ms) <= self.now_ms),
-            has_closed: offer.schedule.has_closed(self.now_ms),
-        }
     }
 
     /// The draws that a drop must have now, without their lines. After its end, it keeps the last.
@@ -168,7 +117,7 @@ impl Ledger {
         let mut draws = Vec::new();
         for (lead_ms, tier) in by_lead {
             draws.push(draw(drop.round, tier, times.start_ms(lead_ms)));
-            if times.start_ms(lead_ms).min(times.closes_ms) <= self.now_ms {
+            if times.start_ms(lead_ms).min(times.closes_ms) <= self.log.now_ms {
                 break;
             }
         }
@@ -187,6 +136,62 @@ impl Ledger {
         let number = if round.is_trial { draw.line_id } else { drop.draw_count };
         draw.purpose = (round, number).to_packed();
         let ordering_key = draw.key(&drop.secret.expect("a draw is wanted"), b"order");
-        self.lines.add_later(draw.line_id, sale, ordering_key, self.now_ms);
+        self.rooms.add_later(draw.line_id, sale, ordering_key, self.log.now_ms);
+    }
+}
+
+impl Market<'_> {
+    /// The draws of a drop that are not over, and the pause and the room of any sale.
+    pub(crate) fn drop_draws(&self, sale: &LedgerSale) -> DropDraws {
+        let pause = sale.pause.clone();
+        let room = self.room(sale);
+        let Some(drop) = self.drops.drops.get(&sale.id) else {
+            return DropDraws { pause, room, ..DropDraws::default() };
+        };
+        let view = |draw: &DropDraw| {
+            let is_member = |tier: &u8| draw.tier != 0 && drop.is_for(draw, *tier);
+            let line = self.rooms.view_of(sale.id, draw.line_id, sale.name);
+            DrawView {
+                is_trial: draw.round == drop.trial,
+                tiers: drop.leads_ms.keys().copied().filter(is_member).collect(),
+                line: LineReply::new(Answer::done(self.log.position(), 0), line.as_ref()),
+            }
+        };
+        let products = self.sales.products(sale.id).iter().take(LISTED_OFFERS_MAX);
+        let offers = products
+            .filter(|(_, slot)| !self.stock.get(**slot).is_capacity())
+            .map(|(id, slot)| (*id, self.offer_stock(drop.front_round(), *slot)));
+        DropDraws {
+            pause,
+            draws: drop.draws.iter().map(view).collect(),
+            testers: drop.testers.clone(),
+            offers: offers.collect(),
+            room,
+        }
+    }
+
+    fn offer_stock(&self, round: u32, slot: u32) -> OfferStock {
+        let offer = self.shelf().offer_in(round, slot);
+        let product = self.stock.get(slot);
+        let state = product.state_under(&offer, self.log.grace);
+        let parts =
+            || product.components().iter().map(|it| (self.stock.get(it.0), u64::from(it.1)));
+        let mut tiers = offer.tiers.views().iter().map(|view| view.tier).chain([0]);
+        OfferStock {
+            has_free: state.has_free(1) && parts().all(|(part, each)| part.selling_free() >= each),
+            has_held: offer.held > 0 || parts().any(|(part, _)| part.held() > 0),
+            has_unsold: (state.has_free(1) || state.held > 0)
+                && parts().all(|(part, each)| part.selling_unsold() >= each),
+            has_opened: tiers
+                .any(|tier| offer.tiers.opens_ms(tier, state.opens_ms) <= self.log.now_ms),
+            has_closed: offer.schedule.has_closed(self.log.now_ms),
+        }
+    }
+}
+
+impl Drops {
+    /// `None` unless this sale is a drop with a waiting room.
+    pub(crate) fn room_terms(&self, sale: u64) -> Option<&RoomTerms> {
+        self.drops.get(&sale)?.terms.room.as_ref()
     }
 }

@@ -8,7 +8,7 @@ use sluice_protocol::key_limit::KeyLimit;
 use sluice_protocol::text::{BuyerKey, KeyKind};
 
 use super::table::{LedgerDrop, UsedPeriod};
-use crate::Ledger;
+use crate::LimitCheck;
 use crate::admission::{OldPortion, check_limit, round_growth};
 use crate::catalogue::offer::NO_ROUND;
 use crate::demand::{BasketDemand, ProductDemand};
@@ -28,12 +28,12 @@ impl LedgerDrop {
     }
 }
 
-impl Ledger {
+impl<'p> LimitCheck<'p> {
     /// The limits for keys that apply to a product of a demand.
     #[inline]
-    pub(crate) fn key_limits_for(&self, wanted: &ProductDemand) -> &[KeyLimit] {
+    pub(crate) fn key_limits_for(self, wanted: &ProductDemand) -> &'p [KeyLimit] {
         match wanted.round {
-            NO_ROUND => self.key_limits(wanted.sale),
+            NO_ROUND => self.sales.key_limits(wanted.sale),
             round => &self.drops.owner(round).terms.key_limits,
         }
     }
@@ -62,7 +62,8 @@ impl Ledger {
     #[inline]
     pub(crate) fn unpaid_refusal(&self, wanted: &ProductDemand, user: u64) -> Option<Refusal> {
         let limit = self.drops.owner(wanted.round).terms.unpaid_holds;
-        let holds = (limit > 0).then(|| self.tallies.get(wanted.round, user).unpaid_holds)?;
+        let holds =
+            (limit > 0).then(|| self.limits.tallies.get(wanted.round, user).unpaid_holds)?;
         (holds >= limit.into()).then_some(Refusal::TooManyUnpaid { limit, holds, component: 0 })
     }
 
@@ -76,21 +77,22 @@ impl Ledger {
     ) -> Result<(), Refusal> {
         let drop = self.drops.owner(round);
         let began_ms = demand.keys.iter().filter_map(BuyerKey::period_start_ms).max();
-        let old_keys = old.first().map_or(&[][..], |it| self.records.keys_of(it.keys_slot));
+        let old_keys = old.first().map_or(&[][..], |it| self.orders.keys_of(it.keys_slot));
         let had = |number: UserId| old_keys.iter().any(|key| key.number() == number);
         for limit in &drop.terms.key_limits {
             let Some(holder) = key_holder(limit.kind, user, &demand.keys) else { continue };
             let key_of = |start_ms| BuyerKey::of_period(limit.kind, holder, start_ms).number();
-            let period = limit.renewal.period_at(began_ms.unwrap_or(self.now_ms));
+            let period = limit.renewal.period_at(began_ms.unwrap_or(self.log.now_ms));
             let (had_key, units) = match period {
-                None => (had(holder), self.tallies.get(round, holder.0).units),
+                None => (had(holder), self.limits.tallies.get(round, holder.0).units),
                 // A trial spends no period, so its round counts for one.
                 Some((start_ms, _)) if self.drops.rounds[&round].name().is_trial => {
-                    (had(key_of(start_ms)), self.tallies.get(round, holder.0).units)
+                    (had(key_of(start_ms)), self.limits.tallies.get(round, holder.0).units)
                 }
                 Some(period) => {
                     let used = drop.periods_within(limit.kind, period);
-                    let units = used.clone().map(|it| self.tallies.get(it.scope, holder.0).units);
+                    let units =
+                        used.clone().map(|it| self.limits.tallies.get(it.scope, holder.0).units);
                     (used.map(|it| key_of(it.start_ms)).any(had), units.sum())
                 }
             };

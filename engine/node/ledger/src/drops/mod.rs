@@ -41,4 +41,4 @@ mod titles;
 mod turns;
 
 pub(crate) use sections::{DropLoader, FrozenDrops};
-pub(crate) use table::DropTable;
+pub(crate) use table::Drops;

@@ -12,9 +12,9 @@ use sluice_protocol::schedule::Schedule;
 use sluice_protocol::tier::{TierTerms, TierView};
 
 use super::table::{DropOffers, LedgerDrop, RoundUnits, leads_of};
-use crate::Ledger;
 use crate::catalogue::offer::ProductOffer;
 use crate::catalogue::sales::{DropMarks, LedgerSale};
+use crate::{Drops, Holds, Offering, Shelf};
 
 /// The rounds of a product, in the order in which they count.
 #[derive(Clone, Copy, PartialEq, Eq, PartialOrd, Ord)]
@@ -30,15 +30,16 @@ fn schedule(opens_ms: u64, closes_ms: u64) -> Schedule {
     Schedule::from_fields(opens_ms, if closes_ms == NEVER { 0 } else { closes_ms.max(1) })
 }
 
-impl Ledger {
+impl Holds<'_, '_> {
     /// Gives a product the offer that it must have. Call it after any change of its own schedule.
     #[inline]
     pub(crate) fn attach_offer(&mut self, slot: u32) {
         if self.drops.is_empty() {
             return;
         }
-        let offer = self.present_round(slot).map(|round| self.offer_in(round, slot));
-        let product = self.products.get(slot);
+        let offer =
+            self.shelf().present_round(slot).map(|round| self.shelf().offer_in(round, slot));
+        let product = self.stock.get(slot);
         if offer.as_ref() == product.offer.as_deref() {
             return;
         }
@@ -46,21 +47,66 @@ impl Ledger {
         if hold_ms != product.selling_hold_ms() {
             self.end_hold_time(slot);
         }
-        self.products.get_mut(slot).offer = offer.map(Box::new);
+        self.stock.get_mut(slot).offer = offer.map(Box::new);
     }
 
-    /// Whether any drop has followed its calendar after `since_ms`, or will until `until_ms`.
-    #[inline]
-    pub fn advances_drops(&self, since_ms: u64, until_ms: u64) -> bool {
-        self.drops.advanced_ms > since_ms
-            || self.drops.next_wake_ms().is_some_and(|wake_ms| wake_ms <= until_ms)
+    /// The caller advances the drop afterwards.
+    pub(super) fn replace_offers(&mut self, sale: u64, offers: Arc<DropOffers>) {
+        let drop = self.drops.drop_mut(sale);
+        drop.leads_ms = leads_of(&offers);
+        let earlier = std::mem::replace(&mut drop.offers, offers);
+        let offers = Arc::clone(&drop.offers);
+        for slot in earlier.keys().filter(|slot| !offers.contains_key(slot)) {
+            self.drops.offered.remove(&(*slot, sale));
+            self.sales.withdraw_offer(sale, self.stock.get(*slot));
+            self.attach_offer(*slot);
+        }
+        for slot in offers.keys().filter(|slot| !earlier.contains_key(slot)) {
+            self.offering().index_offer(sale, *slot);
+        }
+    }
+}
+
+impl Offering<'_> {
+    pub(super) fn index_offer(&mut self, sale: u64, slot: u32) {
+        self.drops.offered.insert((slot, sale));
+        self.sales.add_offer(sale, self.stock.get(slot), slot);
     }
 
+    /// Gives the sale of a drop the terms, the times and the line of its present round.
+    pub(super) fn mirror_sale(&mut self, id: u64) {
+        let drop = &self.drops.drops[&id];
+        let round = &self.drops.rounds[&drop.front_round()];
+        let opens_ms = if round.opens_ms < round.closes_ms { round.opens_ms } else { NEVER };
+        let (opens_ms, closes_ms) = schedule(opens_ms, round.closes_ms).to_fields();
+        let has_room = drop.terms.room.is_some();
+        let settings = SaleSettings {
+            opens_ms,
+            closes_ms,
+            requires_ticket: if has_room {
+                !self.sales.is_room_off(id)
+            } else {
+                drop.terms.needs_ticket
+            },
+            user_rate: drop.terms.user_rate,
+            sale_rate: drop.terms.sale_rate,
+        };
+        let mut sale = LedgerSale::clone(self.sales.get(id).expect("each drop has a sale"));
+        sale.set_settings(settings, false);
+        sale.set_per_user_limit(drop.terms.limit);
+        sale.key_limits.clone_from(&drop.terms.key_limits);
+        sale.line_key = drop.line_keys().next();
+        sale.marks = Some(self.shelf().marks_of(drop));
+        self.publish_sale(sale);
+    }
+}
+
+impl Shelf<'_> {
     /// Whether the calendars may give a product to another sale between these times. Drops do not
     /// overlap, so one of them must end a round, unless the product has a sale of its own.
-    pub fn may_change_sale(&self, product: u64, since_ms: u64, until_ms: u64) -> bool {
-        let Some(slot) = self.products.find(product) else { return false };
-        let own = self.sale_settings(self.products.get(slot));
+    pub(crate) fn may_change_sale(&self, product: u64, since_ms: u64, until_ms: u64) -> bool {
+        let Some(slot) = self.stock.find(product) else { return false };
+        let own = self.sale_settings(self.stock.get(slot));
         let has_own = own.is_some_and(|sale| !sale.schedule().has_closed(since_ms));
         let is_shared = self.drops.offering(slot).nth(1).is_some();
         self.drops.offering(slot).any(|drop| {
@@ -71,11 +117,6 @@ impl Ledger {
             (drop.advanced_ms > since_ms || drop.wakes_ms <= until_ms)
                 && (has_own || (is_shared && ends_round()))
         })
-    }
-
-    /// Whether a drop that has not ended offers the product in this slot.
-    pub(crate) fn is_scheduled(&self, slot: u32) -> bool {
-        self.drops.offering(slot).any(|drop| !matches!(self.rank_of(drop), RoundRank::Ended(_)))
     }
 
     /// What a round offers of a product. One that has left the drop has no quota, and is closed.
@@ -111,7 +152,7 @@ impl Ledger {
             sale: round.sale,
             is_running: round.is_running_at(drop.advanced_ms),
             schedule: schedule(
-                if self.products.get(slot).is_capacity() { NEVER } else { opens_ms },
+                if self.stock.get(slot).is_capacity() { NEVER } else { opens_ms },
                 after(terms.closes_after_ms).unwrap_or(NEVER).min(end_ms),
             ),
             quota: terms.quota,
@@ -126,53 +167,9 @@ impl Ledger {
         }
     }
 
-    /// The caller advances the drop afterwards.
-    pub(super) fn replace_offers(&mut self, sale: u64, offers: Arc<DropOffers>) {
-        let drop = self.drops.drop_mut(sale);
-        drop.leads_ms = leads_of(&offers);
-        let earlier = std::mem::replace(&mut drop.offers, offers);
-        let offers = Arc::clone(&drop.offers);
-        for slot in earlier.keys().filter(|slot| !offers.contains_key(slot)) {
-            self.drops.offered.remove(&(*slot, sale));
-            self.sales.withdraw_offer(sale, self.products.get(*slot));
-            self.attach_offer(*slot);
-        }
-        for slot in offers.keys().filter(|slot| !earlier.contains_key(slot)) {
-            self.index_offer(sale, *slot);
-        }
-    }
-
-    pub(super) fn index_offer(&mut self, sale: u64, slot: u32) {
-        self.drops.offered.insert((slot, sale));
-        self.sales.add_offer(sale, self.products.get(slot), slot);
-    }
-
-    /// Gives the sale of a drop the terms, the times and the line of its present round.
-    pub(super) fn mirror_sale(&mut self, id: u64) {
-        let drop = &self.drops.drops[&id];
-        let round = &self.drops.rounds[&drop.front_round()];
-        let opens_ms = if round.opens_ms < round.closes_ms { round.opens_ms } else { NEVER };
-        let (opens_ms, closes_ms) = schedule(opens_ms, round.closes_ms).to_fields();
-        let has_room = drop.terms.room.is_some();
-        let settings = SaleSettings {
-            opens_ms,
-            closes_ms,
-            requires_ticket: if has_room { !self.is_room_off(id) } else { drop.terms.needs_ticket },
-            user_rate: drop.terms.user_rate,
-            sale_rate: drop.terms.sale_rate,
-        };
-        let mut sale = LedgerSale::clone(self.sales.get(id).expect("each drop has a sale"));
-        sale.set_settings(settings, false);
-        sale.set_per_user_limit(drop.terms.limit);
-        sale.key_limits.clone_from(&drop.terms.key_limits);
-        sale.line_key = drop.line_keys().next();
-        sale.marks = Some(self.marks_of(drop));
-        self.publish_sale(sale);
-    }
-
     pub(super) fn marks_of(&self, drop: &LedgerDrop) -> DropMarks {
         let present_periods = drop.terms.key_limits.iter().flat_map(|limit| {
-            let period = limit.renewal.period_at(self.now_ms);
+            let period = limit.renewal.period_at(self.log.now_ms);
             period.into_iter().flat_map(|period| drop.periods_within(limit.kind, period))
         });
         let beacon = drop.terms.room.and_then(|room| room.beacon);
@@ -191,18 +188,32 @@ impl Ledger {
     }
 
     pub(super) fn present_round(&self, slot: u32) -> Option<u32> {
-        let product = self.products.get(slot);
-        let drop = self.drops.offering(slot).min_by_key(|drop| self.rank_of(drop))?;
+        let product = self.stock.get(slot);
+        let drop = self.drops.offering(slot).min_by_key(|drop| self.drops.rank_of(drop))?;
         let own = product.schedule(self.sale_settings(product));
-        let is_in_force = match self.rank_of(drop) {
+        let is_in_force = match self.drops.rank_of(drop) {
             RoundRank::Running(_) => true,
             _ => own.is_unscheduled() || own.has_closed(drop.advanced_ms),
         };
         (is_in_force && !product.retired).then(|| drop.front_round())
     }
+}
+
+impl Drops {
+    /// Whether any drop has followed its calendar after `since_ms`, or will until `until_ms`.
+    #[inline]
+    pub(crate) fn advances_drops(&self, since_ms: u64, until_ms: u64) -> bool {
+        self.advanced_ms > since_ms
+            || self.next_wake_ms().is_some_and(|wake_ms| wake_ms <= until_ms)
+    }
+
+    /// Whether a drop that has not ended offers the product in this slot.
+    pub(crate) fn is_scheduled(&self, slot: u32) -> bool {
+        self.offering(slot).any(|drop| !matches!(self.rank_of(drop), RoundRank::Ended(_)))
+    }
 
     fn rank_of(&self, drop: &LedgerDrop) -> RoundRank {
-        match &self.drops.rounds[&drop.front_round()] {
+        match &self.rounds[&drop.front_round()] {
             round if round.closes_ms <= drop.advanced_ms => {
                 RoundRank::Ended(Reverse(round.closes_ms))
             }

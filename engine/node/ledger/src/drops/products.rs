@@ -12,12 +12,11 @@ use sluice_protocol::schedule::NOT_SCHEDULED;
 use sluice_protocol::text::TextFields;
 use sluice_protocol::{ProductId, ProductKey};
 
-use crate::Ledger;
 use crate::catalogue::product::LedgerProduct;
 use crate::command::ArchivedPutProductCommand;
-use crate::entry_applier::EntryApplier;
 use crate::records::row::{IdPayload, IdUse};
 use crate::settings::PRODUCTS_MAX;
+use crate::{OrderCheck, Stock, Warehouse};
 
 /// A fault, with the position of its product in the change.
 type ProductFault = (usize, DropFault);
@@ -36,8 +35,8 @@ pub(super) struct ProductPlan<'c> {
 
 impl ProductPlan<'_> {
     /// The slot of a product that is not retired, or that the plan creates.
-    pub(super) fn slot_of(&self, ledger: &Ledger, key: &ProductKey) -> Option<u32> {
-        let existing = ledger.slot_of(key).filter(|slot| !ledger.products.get(*slot).retired);
+    pub(super) fn slot_of(&self, stock: &Stock, key: &ProductKey) -> Option<u32> {
+        let existing = stock.slot_of(key).filter(|slot| !stock.get(*slot).retired);
         existing.or_else(|| self.new_slots.get(&(key.text(), key.id().0)).copied())
     }
 
@@ -60,15 +59,133 @@ pub(super) fn never_opening(product: u64, terms: ProductTerms) -> ArchivedPutPro
     }
 }
 
-impl Ledger {
+impl Warehouse<'_, '_> {
+    pub(super) fn change_products(&mut self, plan: &ProductPlan<'_>) {
+        for (key, stock) in &plan.created {
+            let name = key.text().unwrap_or_default().as_bytes();
+            let terms = ProductTerms { unlimited: stock.is_none(), ..ProductTerms::default() };
+            let put = never_opening(key.id().0, terms);
+            let number = self.stock.new_padded_number(name);
+            let created = self.create_product((name, number), stock.unwrap_or(0), &put, 0);
+            created.expect("the product was checked");
+        }
+        self.entry.texts = TextFields::NONE;
+        for (change, slot) in plan.changes.iter().zip(plan.slots.iter().copied()) {
+            self.change_stock_of(slot, change.stock);
+            let product = self.stock.get_mut(slot);
+            if let Some(is_capacity) = change.is_capacity.filter(|it| *it != product.is_capacity())
+            {
+                product.set_capacity(is_capacity);
+                self.holds().announce_product(slot);
+            }
+        }
+        // A former bundle can become a component, so all old components end first.
+        let emptied = plan.contents.keys().map(|slot| (*slot, &[][..]));
+        for (slot, components) in emptied.chain(plan.contents.iter().map(|it| (*it.0, &it.1[..]))) {
+            let id_of = |slot| ProductId(self.stock.get(slot).id);
+            let sources: Vec<_> = components.iter().map(|it| (id_of(it.0), it.1)).collect();
+            let item = DrawsItem::new(id_of(slot), &sources).expect("their number was checked");
+            self.holds().set_components(&item).expect("the components were checked");
+        }
+    }
+
+    fn change_stock_of(&mut self, slot: u32, change: Option<StockChange>) {
+        let payload = |applier: &Self, kind, user, quantity| {
+            let product = applier.stock.get(slot).id;
+            IdPayload { kind, id: applier.unused_id(), product, user, quantity }
+        };
+        match change {
+            Some(StockChange::Total { from, to }) if from != to => {
+                let units = to.cast_signed() - from.cast_signed();
+                self.apply_stock_change(&payload(self, IdUse::Stock, 0, 0), slot, units);
+                self.holds().replace_added_units(slot);
+            }
+            Some(StockChange::Count { units, taken_ms }) => {
+                let checked = self.order_check().check_count(slot, units, taken_ms);
+                let (moment_ms, effect) = checked.expect("the count was checked");
+                let count = payload(self, IdUse::Count, taken_ms, units);
+                self.holds().apply_count(&count, slot, moment_ms, effect);
+            }
+            _ => {}
+        }
+    }
+
+    /// An id for the next event. It is a UUID of version 8, which has no time.
+    fn unused_id(&self) -> u128 {
+        let id = |attempt| hash_words(&[self.log.sequence, attempt]) & !(0xF << 76) | 8 << 76;
+        let unused = (0..u64::MAX).map(id).find(|id| self.orders.find(*id).is_none());
+        unused.expect("the records are limited")
+    }
+}
+
+impl OrderCheck<'_> {
+    pub(super) fn plan_products<'c>(
+        &self,
+        changes: &'c [ProductChange],
+    ) -> Result<ProductPlan<'c>, ProductFault> {
+        let mut plan = ProductPlan {
+            changes,
+            slots: Vec::new(),
+            created: Vec::new(),
+            new_slots: BTreeMap::new(),
+            contents: BTreeMap::new(),
+        };
+        self.stock.plan_creations(&mut plan)?;
+        let mut seen = BTreeSet::new();
+        for (nth, change) in changes.iter().enumerate() {
+            let slot = plan.slot_of(self.stock, &change.product);
+            let slot = slot.ok_or((nth, DropFault::UnknownProduct))?;
+            if !seen.insert(slot) {
+                return Err((nth, DropFault::Twice));
+            }
+            plan.slots.push(slot);
+            self.check_stock(slot, change.stock).map_err(|fault| (nth, fault))?;
+            self.stock.plan_contents(&mut plan, nth).map_err(|fault| (nth, fault))?;
+        }
+        match self.stock.first_nested_bundle(&plan) {
+            Some(nth) => Err((nth, DropFault::BadContents)),
+            None => Ok(plan),
+        }
+    }
+
+    fn check_stock(&self, slot: u32, change: Option<StockChange>) -> Result<(), DropFault> {
+        let Some((product, change)) = self.stock.existing(slot).zip(change) else { return Ok(()) };
+        match change {
+            StockChange::Total { from, to } if !product.is_unlimited() => {
+                if from != product.stock() - product.shortfall() {
+                    return Err(DropFault::StockChanged);
+                }
+                if from.abs_diff(to) > QUANTITY_MAX.into()
+                    || (to > from && (product.sealed || to + product.shortfall() > STOCK_MAX))
+                {
+                    return Err(DropFault::BadStock);
+                }
+                let is_free = to >= from || product.has_free(0, self.log.at.time_ms, from - to);
+                is_free.then_some(()).ok_or(DropFault::UnitsInUse)
+            }
+            StockChange::Count { units, taken_ms }
+                if !product.is_unlimited() && units <= QUANTITY_MAX =>
+            {
+                match self.check_count(slot, units, taken_ms) {
+                    Ok(_) => Ok(()),
+                    Err(_) if self.is_count_moment(slot, taken_ms) => Err(DropFault::BadStock),
+                    Err(_) => Err(DropFault::BadMoment),
+                }
+            }
+            _ => Err(DropFault::BadStock),
+        }
+    }
+}
+
+impl Stock {
     pub(super) fn slot_of(&self, key: &ProductKey) -> Option<u32> {
         let id = key.text().map_or(Some(key.id()), |name| self.find_name(name.as_bytes()))?;
-        self.products.find(id.0)
+        self.find(id.0)
     }
 
     /// `None` if the product in this slot is yet to be created.
     pub(super) fn existing(&self, slot: u32) -> Option<&LedgerProduct> {
-        (slot < self.products.len()).then(|| self.products.get(slot))
+        (slot < self.len()).then(|| self.get(slot))
     }
 
     /// Numbers come first, because the ledger could give one of them to a new name.
@@ -78,8 +195,8 @@ impl Ledger {
             changes.partition(|(_, change)| change.product.text().is_some());
         for (nth, ProductChange { product: key, stock, .. }) in numbered.into_iter().chain(named) {
             let Some(StockChange::Create(stock)) = *stock else { continue };
-            let slot = self.products.len() + plan.created.len() as u32;
-            let known = self.slot_of(key).map(|slot| self.products.get(slot));
+            let slot = self.len() + plan.created.len() as u32;
+            let known = self.slot_of(key).map(|slot| self.get(slot));
             if known.is_some_and(|product| !product.retired) {
                 return Err((nth, DropFault::StockChanged));
             }
@@ -117,7 +234,7 @@ impl Ledger {
             {
                 return Ok(());
             }
-            let is_sealed = present.iter().any(|(source, _)| self.products.get(*source).sealed);
+            let is_sealed = present.iter().any(|(source, _)| self.get(*source).sealed);
             if product.held() + product.sold() > 0 || is_sealed {
                 return Err(DropFault::ContentsInUse);
             }
@@ -140,121 +257,5 @@ impl Ledger {
             let mut components = plan.contents.get(slot).into_iter().flatten();
             components.any(|(source, _)| stays_component || is_bundle(*source))
         })
-    }
-}
-
-impl EntryApplier<'_> {
-    pub(super) fn plan_products<'c>(
-        &self,
-        changes: &'c [ProductChange],
-    ) -> Result<ProductPlan<'c>, ProductFault> {
-        let mut plan = ProductPlan {
-            changes,
-            slots: Vec::new(),
-            created: Vec::new(),
-            new_slots: BTreeMap::new(),
-            contents: BTreeMap::new(),
-        };
-        self.ledger.plan_creations(&mut plan)?;
-        let mut seen = BTreeSet::new();
-        for (nth, change) in changes.iter().enumerate() {
-            let slot = plan.slot_of(self.ledger, &change.product);
-            let slot = slot.ok_or((nth, DropFault::UnknownProduct))?;
-            if !seen.insert(slot) {
-                return Err((nth, DropFault::Twice));
-            }
-            plan.slots.push(slot);
-            self.check_stock(slot, change.stock).map_err(|fault| (nth, fault))?;
-            self.ledger.plan_contents(&mut plan, nth).map_err(|fault| (nth, fault))?;
-        }
-        match self.ledger.first_nested_bundle(&plan) {
-            Some(nth) => Err((nth, DropFault::BadContents)),
-            None => Ok(plan),
-        }
-    }
-
-    pub(super) fn change_products(&mut self, plan: &ProductPlan<'_>) {
-        for (key, stock) in &plan.created {
-            let name = key.text().unwrap_or_default().as_bytes();
-            let terms = ProductTerms { unlimited: stock.is_none(), ..ProductTerms::default() };
-            let put = never_opening(key.id().0, terms);
-            let number = self.ledger.new_padded_number(name);
-            let created = self.create_product((name, number), stock.unwrap_or(0), &put, 0);
-            created.expect("the product was checked");
-        }
-        self.texts = TextFields::NONE;
-        for (change, slot) in plan.changes.iter().zip(plan.slots.iter().copied()) {
-            self.change_stock_of(slot, change.stock);
-            let product = self.ledger.products.get_mut(slot);
-            if let Some(is_capacity) = change.is_capacity.filter(|it| *it != product.is_capacity())
-            {
-                product.set_capacity(is_capacity);
-                self.announce_product(slot);
-            }
-        }
-        // A former bundle can become a component, so all old components end first.
-        let emptied = plan.contents.keys().map(|slot| (*slot, &[][..]));
-        for (slot, components) in emptied.chain(plan.contents.iter().map(|it| (*it.0, &it.1[..]))) {
-            let id_of = |slot| ProductId(self.ledger.products.get(slot).id);
-            let sources: Vec<_> = components.iter().map(|it| (id_of(it.0), it.1)).collect();
-            let item = DrawsItem::new(id_of(slot), &sources).expect("their number was checked");
-            self.set_components(&item).expect("the components were checked");
-        }
-    }
-
-    fn check_stock(&self, slot: u32, change: Option<StockChange>) -> Result<(), DropFault> {
-        let Some((product, change)) = self.ledger.existing(slot).zip(change) else { return Ok(()) };
-        match change {
-            StockChange::Total { from, to } if !product.is_unlimited() => {
-                if from != product.stock() - product.shortfall() {
-                    return Err(DropFault::StockChanged);
-                }
-                if from.abs_diff(to) > QUANTITY_MAX.into()
-                    || (to > from && (product.sealed || to + product.shortfall() > STOCK_MAX))
-                {
-                    return Err(DropFault::BadStock);
-                }
-                let is_free = to >= from || product.has_free(0, self.at.time_ms, from - to);
-                is_free.then_some(()).ok_or(DropFault::UnitsInUse)
-            }
-            StockChange::Count { units, taken_ms }
-                if !product.is_unlimited() && units <= QUANTITY_MAX =>
-            {
-                match self.check_count(slot, units, taken_ms) {
-                    Ok(_) => Ok(()),
-                    Err(_) if self.is_count_moment(slot, taken_ms) => Err(DropFault::BadStock),
-                    Err(_) => Err(DropFault::BadMoment),
-                }
-            }
-            _ => Err(DropFault::BadStock),
-        }
-    }
-
-    fn change_stock_of(&mut self, slot: u32, change: Option<StockChange>) {
-        let payload = |applier: &Self, kind, user, quantity| {
-            let product = applier.ledger.products.get(slot).id;
-            IdPayload { kind, id: applier.unused_id(), product, user, quantity }
-        };
-        match change {
-            Some(StockChange::Total { from, to }) if from != to => {
-                let units = to.cast_signed() - from.cast_signed();
-                self.apply_stock_change(&payload(self, IdUse::Stock, 0, 0), slot, units);
-                self.replace_added_units(slot);
-            }
-            Some(StockChange::Count { units, taken_ms }) => {
-                let checked = self.check_count(slot, units, taken_ms);
-                let (moment_ms, effect) = checked.expect("the count was checked");
-                let count = payload(self, IdUse::Count, taken_ms, units);
-                self.apply_count(&count, slot, moment_ms, effect);
-            }
-            _ => {}
-        }
-    }
-
-    /// An id for the next event. It is a UUID of version 8, which has no time.
-    fn unused_id(&self) -> u128 {
-        let id = |attempt| hash_words(&[self.ledger.sequence, attempt]) & !(0xF << 76) | 8 << 76;
-        let unused = (0..u64::MAX).map(id).find(|id| self.ledger.records.find(*id).is_none());
-        unused.expect("the records are limited")
     }
 }

@@ -10,7 +10,7 @@ use sluice_protocol::line::LineReply;
 use sluice_protocol::{Answer, DropRound, ProductKey, Status};
 
 use super::table::{LedgerDrop, LedgerRound};
-use crate::Ledger;
+use crate::Market;
 use crate::catalogue::sales::LedgerSale;
 
 /// A page ends after this many bytes. The rest of a reply is enough for its last element.
@@ -22,19 +22,23 @@ const PAGE_PRODUCTS: usize = 512;
 /// A round lists only its last draws, so that it fits into a page.
 const LISTED_DRAWS_MAX: usize = 32;
 
-impl Ledger {
+impl Market<'_> {
     /// The answer to ReadDrop, and its packed value.
     ///
     /// # Errors
     /// The answer, if there is no such value.
-    pub fn read_drop(&self, item: &ReadDropItem) -> Result<(Answer, Vec<u8>), Answer> {
-        let at = self.position();
+    pub(crate) fn read_drop(&self, item: &ReadDropItem) -> Result<(Answer, Vec<u8>), Answer> {
+        let at = self.log.position();
         let from = item.from();
         if item.subject() == Some(DropSubject::Titles) {
             let page = self.title_page(from.try_into().unwrap_or(u32::MAX));
             return Ok((Answer::drop_revision(at, 0), page.to_packed()));
         }
-        let sale = if item.name.is_valid() { self.sale_named(item.name) } else { self.sale(from) };
+        let sale = if item.name.is_valid() {
+            self.shelf().sale_named(item.name)
+        } else {
+            self.shelf().sale(from)
+        };
         if item.subject() == Some(DropSubject::Ended)
             && sale.is_none()
             && let Some(ended) = self.drops.ended.get(item.name)
@@ -65,7 +69,7 @@ impl Ledger {
     }
 
     /// The state of a drop, or the pause of another sale.
-    pub fn drop_status(&self, sale: &LedgerSale) -> DropStatus {
+    pub(crate) fn drop_status(&self, sale: &LedgerSale) -> DropStatus {
         let drop = self.drops.drops.get(&sale.id);
         let round = drop.map(|drop| round_view(&self.drops.rounds[&drop.round]));
         let going = drop.filter(|drop| drop.called_off_ms.is_none()).zip(round.as_ref());
@@ -77,7 +81,7 @@ impl Ledger {
             terms: drop.map(|drop| drop.terms.clone()),
             called_off_ms: drop.and_then(|drop| drop.called_off_ms),
             following: going.and_then(|(drop, round)| {
-                drop.terms.calendar.round_at(round.closes_ms.max(self.now_ms))
+                drop.terms.calendar.round_at(round.closes_ms.max(self.log.now_ms))
             }),
             round,
             trial: drop
@@ -91,7 +95,7 @@ impl Ledger {
     /// The position of a round is twice its slot, plus 1 for a trial.
     fn round_page(&self, drop: &LedgerDrop, from: u64) -> RoundPage {
         let position = |name: DropRound| name.slot_ms.saturating_mul(2) | u64::from(name.is_trial);
-        let done = Answer::done(self.position(), 0);
+        let done = Answer::done(self.log.position(), 0);
         let mut page = RoundPage { rounds: Vec::new(), next: None };
         let mut bytes = 0;
         let rounds = self.drops.rounds_from(drop.name, from / 2);
@@ -101,7 +105,7 @@ impl Ledger {
             }
             let mut draws = round.draws.clone();
             for draw in drop.draws.iter().filter(|draw| draw.round == round.number) {
-                let view = self.lines.view_of(drop.sale, draw.line_id, drop.name);
+                let view = self.rooms.view_of(drop.sale, draw.line_id, drop.name);
                 draws.push(LineReply::new(done, view.as_ref()));
             }
             draws.drain(..draws.len().saturating_sub(LISTED_DRAWS_MAX));
@@ -150,7 +154,7 @@ impl Ledger {
             let entry = (self.key_in_slot(*slot), title.clone());
             bytes += entry.to_packed().len();
             // Another product can have taken the name of a retired one.
-            if self.slot_of(&entry.0) == Some(*slot) {
+            if self.stock.slot_of(&entry.0) == Some(*slot) {
                 page.titles.push(entry);
             }
         }
@@ -158,13 +162,13 @@ impl Ledger {
     }
 
     fn key_in_slot(&self, slot: u32) -> ProductKey {
-        let product = self.products.get(slot);
+        let product = self.stock.get(slot);
         let name = str::from_utf8(product.name()).ok().filter(|name| !name.is_empty());
         ProductKey::from_parts(product.id.into(), name)
     }
 
     fn drop_product(&self, drop: &LedgerDrop, slot: u32, results: DropResults) -> DropProduct {
-        let product = self.products.get(slot);
+        let product = self.stock.get(slot);
         DropProduct {
             product: self.key_in_slot(slot),
             id: product.id.into(),

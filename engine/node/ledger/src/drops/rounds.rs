@@ -8,52 +8,56 @@ use sluice_protocol::DropRound;
 use sluice_protocol::drops::{NEVER, RoundTimes};
 
 use super::table::{DropOffers, LedgerRound};
-use crate::Ledger;
 use crate::catalogue::offer::NO_ROUND;
+use crate::{Offering, Planning};
 
 /// How long a round waits that is due to be forgotten, but cannot be yet, in milliseconds.
 const FORGET_RETRY_MS: u64 = 60_000;
 
-impl Ledger {
+impl Planning<'_, '_> {
     /// Does all for the drops that depends only on time.
     #[inline]
     pub(crate) fn advance_drops(&mut self) {
-        if self.drops.next_wake_ms().is_some_and(|time_ms| time_ms <= self.now_ms)
-            && !self.is_paused()
+        if self.drops.next_wake_ms().is_some_and(|time_ms| time_ms <= self.log.now_ms)
+            && !self.log.is_paused()
         {
-            let due = self.drops.wakes.range(..=(self.now_ms, u64::MAX));
+            let due = self.drops.wakes.range(..=(self.log.now_ms, u64::MAX));
             for sale in due.map(|(_, sale)| *sale).collect::<Vec<_>>() {
                 self.advance_drop(sale);
             }
         }
-        self.expire_drafts();
-        if self.tallies.unswept > 0 {
+        self.offering().expire_drafts();
+        if self.limits.tallies.unswept > 0 {
             let periods = self.drops.drops.values().flat_map(|drop| &drop.periods);
             let periods: BTreeSet<u32> = periods.map(|period| period.scope).collect();
-            self.tallies.sweep(|it| self.drops.rounds.contains_key(&it) || periods.contains(&it));
+            self.limits
+                .tallies
+                .sweep(|it| self.drops.rounds.contains_key(&it) || periods.contains(&it));
         }
     }
 
     /// Makes the rounds, the sale, the lines and the offers of a drop follow its terms and the
     /// time. It removes a drop whose last round is forgotten.
     pub(crate) fn advance_drop(&mut self, sale: u64) {
-        let now_ms = self.now_ms;
+        let now_ms = self.log.now_ms;
         let drop = self.drops.drop_mut(sale);
         drop.advanced_ms = now_ms;
         let earlier = [drop.round, drop.trial];
         let wakes_ms = drop.wakes_ms;
         self.drops.wakes.remove(&(wakes_ms, sale));
         self.drops.advanced_ms = now_ms;
-        self.follow_calendar(sale);
-        self.end_trial_if_due(sale);
+        self.offering().follow_calendar(sale);
+        self.offering().end_trial_if_due(sale);
         let lists_ms = self.arrange_draws(sale);
         earlier.into_iter().for_each(|round| self.forget_if_unused(round));
-        let Some(forget_ms) = self.forget_old_rounds(sale) else { return self.remove_drop(sale) };
-        self.mirror_sale(sale);
+        let Some(forget_ms) = self.offering().forget_old_rounds(sale) else {
+            return self.remove_drop(sale);
+        };
+        self.offering().mirror_sale(sale);
         for slot in Arc::clone(&self.drops.drops[&sale].offers).keys() {
-            self.attach_offer(*slot);
+            self.holds().attach_offer(*slot);
         }
-        self.step_line_of(sale);
+        self.waves().step_line_of(sale);
 
         let drop = &self.drops.drops[&sale];
         let rounds = [drop.round, drop.front_round()].map(|it| &self.drops.rounds[&it]);
@@ -67,34 +71,46 @@ impl Ledger {
 
     /// Removes a drop with its results. Its orders keep their labels.
     pub(crate) fn remove_drop(&mut self, sale: u64) {
-        self.replace_offers(sale, Arc::new(DropOffers::new()));
+        self.holds().replace_offers(sale, Arc::new(DropOffers::new()));
         let drop = self.drops.drops.remove(&sale).expect("the sale is a drop");
-        if self.rules.ended_drops {
-            let is_room_off = self.is_room_off(sale);
+        if self.log.rules.ended_drops {
+            let is_room_off = self.sales.is_room_off(sale);
             self.drops.ended.add(drop.name, &drop.terms, is_room_off);
         }
         self.drops.wakes.remove(&(drop.wakes_ms, sale));
         self.drops.rounds.retain(|_, round| round.sale != sale);
         self.drops.rounds_by_name.retain(|name, _| name.drop != drop.name);
-        self.lines.set_aside(sale);
+        self.rooms.set_aside(sale);
         for draw in &drop.draws {
-            self.lines.end_later(draw.line_id, drop.name);
+            self.rooms.end_later(draw.line_id, drop.name);
         }
         self.sales.remove(sale);
-        self.tallies.restart_sweep();
+        self.limits.tallies.restart_sweep();
     }
 
+    fn forget_if_unused(&mut self, number: u32) {
+        let Some(round) = self.drops.rounds.get(&number) else { return };
+        let drop = self.drops.owner(number);
+        let is_unused = round.units.is_empty() && round.draws.is_empty();
+        if is_unused && ![drop.round, drop.trial].contains(&number) {
+            self.drops.rounds_by_name.remove(&round.name());
+            self.drops.rounds.remove(&number);
+        }
+    }
+}
+
+impl Offering<'_> {
     /// Revokes the holds of a round. The ban sweep cancels them.
     pub(super) fn revoke_holds(&mut self, round: u32) {
         let round = self.drops.round_mut(round);
         round.is_called_off = true;
         if round.results.held() > 0 {
-            self.bans.sweep.restart();
+            self.limits.bans.sweep.restart();
         }
     }
 
     fn follow_calendar(&mut self, sale: u64) {
-        let now_ms = self.now_ms;
+        let now_ms = self.log.now_ms;
         let drop = &self.drops.drops[&sale];
         let present = drop.round;
         let lead_ms = drop.lead_ms();
@@ -121,7 +137,7 @@ impl Ledger {
         let present = &self.drops.rounds[&drop.round];
         let number = present.number;
         let earlier_name = present.name();
-        if present.closes_ms > self.now_ms && !self.drops.rounds_by_name.contains_key(&name) {
+        if present.closes_ms > self.log.now_ms && !self.drops.rounds_by_name.contains_key(&name) {
             if !present.has_begun {
                 self.drops.rounds_by_name.remove(&earlier_name);
                 self.drops.rounds_by_name.insert(name, number);
@@ -139,23 +155,13 @@ impl Ledger {
         let Some(trial) = self.drops.rounds.get(&drop.trial) else { return };
         let real = &self.drops.rounds[&drop.round];
         let ends_ms = trial.closes_ms.min(real.begins_ms).min(real.closes_ms);
-        if ends_ms <= self.now_ms {
+        if ends_ms <= self.log.now_ms {
             let drop = self.drops.drop_mut(sale);
             let trial = std::mem::replace(&mut drop.trial, NO_ROUND);
             drop.testers.clear();
             self.revoke_holds(trial);
             let trial = self.drops.round_mut(trial);
-            trial.closes_ms = trial.closes_ms.min(self.now_ms);
-        }
-    }
-
-    fn forget_if_unused(&mut self, number: u32) {
-        let Some(round) = self.drops.rounds.get(&number) else { return };
-        let drop = self.drops.owner(number);
-        let is_unused = round.units.is_empty() && round.draws.is_empty();
-        if is_unused && ![drop.round, drop.trial].contains(&number) {
-            self.drops.rounds_by_name.remove(&round.name());
-            self.drops.rounds.remove(&number);
+            trial.closes_ms = trial.closes_ms.min(self.log.now_ms);
         }
     }
 
@@ -163,26 +169,27 @@ impl Ledger {
     /// drop is due.
     fn forget_old_rounds(&mut self, sale: u64) -> Option<u64> {
         let drop = &self.drops.drops[&sale];
-        let periods = drop.offers.keys().map(|slot| self.products.get(*slot).returns().period_ms);
-        let keep_ms = periods.fold(drop.terms.keep_ms.max(self.settings.retention_ms), u64::max);
+        let periods = drop.offers.keys().map(|slot| self.stock.get(*slot).returns().period_ms);
+        let keep_ms =
+            periods.fold(drop.terms.keep_ms.max(self.log.settings.retention_ms), u64::max);
         let is_past = |round: &&LedgerRound| ![drop.round, drop.trial].contains(&round.number);
         let past = self.drops.rounds_from(drop.name, 0).find(is_past);
         let oldest = past.unwrap_or(&self.drops.rounds[&drop.round]);
         let due_ms = oldest.closes_ms.saturating_add(keep_ms);
-        if due_ms > self.now_ms {
+        if due_ms > self.log.now_ms {
             return Some(due_ms);
         }
-        if oldest.results.held() > 0 || self.is_paused() {
-            return Some(self.now_ms.saturating_add(FORGET_RETRY_MS));
+        if oldest.results.held() > 0 || self.log.is_paused() {
+            return Some(self.log.now_ms.saturating_add(FORGET_RETRY_MS));
         }
         self.forget_round(past?.number);
-        Some(self.now_ms.saturating_add(1))
+        Some(self.log.now_ms.saturating_add(1))
     }
 
     fn forget_round(&mut self, number: u32) {
         let round = self.drops.rounds.remove(&number).expect("the round was found");
         self.drops.rounds_by_name.remove(&round.name());
-        self.tallies.restart_sweep();
+        self.limits.tallies.restart_sweep();
         if !round.name().is_trial {
             let sums = Arc::make_mut(&mut self.drops.drop_mut(round.sale).earlier_results);
             for (slot, units) in &round.units {

@@ -9,20 +9,20 @@ use sluice_protocol::line::{LineSettings, PutLineItem};
 use sluice_protocol::sale::PutSaleItem;
 use sluice_protocol::{InvalidCause, RefusedField};
 
+use crate::Planning;
 use crate::catalogue::sales::{self, LedgerSale};
 use crate::command::SaleCommand;
-use crate::entry_applier::EntryApplier;
 use crate::lines;
 use crate::outcome::{Decision, Outcome, Refusal, check_ranges, ensure};
 
-impl EntryApplier<'_> {
+impl Planning<'_, '_> {
     /// `None` if the command is the same as for any sale.
     pub(crate) fn command_drop(
         &mut self,
         sale: &LedgerSale,
         command: &SaleCommand,
     ) -> Option<Decision> {
-        let now_ms = self.at.time_ms;
+        let now_ms = self.log.at.time_ms;
         Some(match command {
             SaleCommand::AddKey(_) | SaleCommand::RemoveKey(_) => return None,
             SaleCommand::Put(item) => self.put_drop_settings(sale, item),
@@ -44,9 +44,9 @@ impl EntryApplier<'_> {
     }
 
     pub(crate) fn put_drop_room(&mut self, sale: u64, item: &PutLineItem) -> Decision {
-        let drop = &self.ledger.drops.drops[&sale];
+        let drop = &self.drops.drops[&sale];
         let room = drop.terms.room.unwrap_or_default();
-        let old = self.ledger.line_of(sale).map_or(room.line_settings(NEVER), |it| it.settings);
+        let old = self.market().line_of(sale).map_or(room.line_settings(NEVER), |it| it.settings);
         let new = item.change().settings(&old);
         check_ranges(lines::first_out_of_range(&new))?;
         if new.announcement != old.announcement || drop.secret.is_none() {
@@ -59,7 +59,7 @@ impl EntryApplier<'_> {
 
     /// Like any sale, the drop still requires tickets afterwards, unless the room was off.
     pub(crate) fn remove_drop_room(&mut self, sale: u64) -> Decision {
-        let is_on = !self.ledger.is_room_off(sale);
+        let is_on = !self.sales.is_room_off(sale);
         self.edit_drop(sale, |terms| {
             if terms.room.take().is_some() {
                 terms.needs_ticket = is_on;
@@ -69,21 +69,21 @@ impl EntryApplier<'_> {
 
     /// Afterwards, the drop and its sale may be gone: a change removes a drop that is overdue.
     pub(crate) fn edit_drop(&mut self, sale: u64, edit: impl FnOnce(&mut DropTerms)) -> Decision {
-        let drop = &self.ledger.drops.drops[&sale];
+        let drop = &self.drops.drops[&sale];
         let offers = Arc::clone(&drop.offers);
         let mut terms = drop.terms.clone();
         edit(&mut terms);
         if terms == drop.terms {
             return Ok(Outcome::Stored { has_changed: false });
         }
-        if self.ledger.check_terms(drop.name, &terms, &offers).is_err() {
+        if self.shelf().check_terms(drop.name, &terms, &offers).is_err() {
             return Err(Refusal::invalid(InvalidCause::SaleIsDrop, 0));
         }
         let kind = EditKind::of_terms(&drop.terms, &terms);
-        self.ledger.record_edit(sale, "", kind);
-        self.ledger.drops.drop_mut(sale).revision += 1;
+        self.offering().record_edit(sale, "", kind);
+        self.drops.drop_mut(sale).revision += 1;
         self.set_drop_terms(sale, terms, Arc::clone(&offers));
-        self.announce_revision(sale, &offers, false);
+        self.journal().announce_revision(sale, &offers, false);
         Ok(Outcome::Stored { has_changed: true })
     }
 
@@ -93,7 +93,7 @@ impl EntryApplier<'_> {
             return Err(Refusal::invalid(InvalidCause::SaleIsDrop, 0));
         }
         check_ranges(sales::first_out_of_range(&new))?;
-        if self.ledger.drops.drops[&sale.id].terms.room.is_some()
+        if self.drops.drops[&sale.id].terms.room.is_some()
             && !new.requires_ticket
             && !sale.is_room_off()
         {
@@ -109,17 +109,16 @@ impl EntryApplier<'_> {
 
     /// A drop whose orders can still come back stays, until its rounds are forgotten.
     fn remove_unused_drop(&mut self, sale: &LedgerSale) -> Decision {
-        ensure(!self.ledger.is_paused(), Refusal::Restoring)?;
-        let is_in_use = self.ledger.drops.rounds_from(sale.name, 0).any(|round| {
-            round.is_running_at(self.at.time_ms) || round.results.held() | round.results.sold() > 0
+        ensure(!self.log.is_paused(), Refusal::Restoring)?;
+        let is_in_use = self.drops.rounds_from(sale.name, 0).any(|round| {
+            round.is_running_at(self.log.at.time_ms)
+                || round.results.held() | round.results.sold() > 0
         });
         if is_in_use {
-            return Err(Refusal::SaleInUse {
-                products: self.ledger.sales.index(sale.id).len() as u64,
-            });
+            return Err(Refusal::SaleInUse { products: self.sales.index(sale.id).len() as u64 });
         }
-        self.announce_notice(sale.name, &DropNotice::Removal);
-        self.ledger.remove_drop(sale.id);
+        self.journal().announce_notice(sale.name, &DropNotice::Removal);
+        self.remove_drop(sale.id);
         Ok(Outcome::Stored { has_changed: true })
     }
 }

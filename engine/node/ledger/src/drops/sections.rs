@@ -116,19 +116,19 @@ impl Ledger {
     pub(crate) fn freeze_drops(&self) -> FrozenDrops {
         let table = &self.drops;
         let sales = self.sales.freeze();
-        let rooms = self.lines.freeze_rooms();
+        let rooms = self.rooms.freeze_rooms();
         let titles = table.titles.freeze();
         let summary = DropSummary {
             drops: table.drops.len() as u32,
             rounds: table.rounds.len() as u32,
             drafts: table.drafts.len() as u32,
-            later_lines: self.lines.later_len() as u32,
+            later_lines: self.rooms.later_len() as u32,
             rooms: rooms.len() as u32,
             title_chunks: titles.len() as u32,
             title_version: table.titles.version,
             last_scope: table.last_scope,
-            tallies: self.tallies.rows.len(),
-            unswept_tallies: self.tallies.unswept,
+            tallies: self.limits.tallies.rows.len(),
+            unswept_tallies: self.limits.tallies.unswept,
             pauses: sales.iter().filter_map(|sale| Some((sale.id, sale.pause.clone()?))).collect(),
         };
         FrozenDrops {
@@ -136,7 +136,7 @@ impl Ledger {
             drops: table.drops.values().cloned().collect(),
             rounds: table.rounds.values().cloned().collect(),
             drafts: table.drafts.clone(),
-            later_lines: self.lines.freeze_later(),
+            later_lines: self.rooms.freeze_later(),
             rooms,
             titles,
             ended: table.ended.clone(),
@@ -147,10 +147,12 @@ impl Ledger {
         &mut self,
         section: &ArchivedRowSection<'_, Tally>,
     ) -> Result<(), ImageError> {
-        let len = self.tallies.rows.len();
-        check_section_position(self.index, len, section.index.into(), section.first.into())?;
+        let len = self.limits.tallies.rows.len();
+        check_section_position(self.log.index, len, section.index.into(), section.first.into())?;
         let mut rows = section.rows.iter().map(rkyv::deserialize::<Tally, Failure>);
-        rows.all(|row| row.is_ok_and(|row| self.tallies.load(row))).then_some(()).ok_or(INVALID)
+        rows.all(|row| row.is_ok_and(|row| self.limits.tallies.load(row)))
+            .then_some(())
+            .ok_or(INVALID)
     }
 
     /// Call it after all sections are loaded.
@@ -160,17 +162,18 @@ impl Ledger {
         let lines = table.drops.values().flat_map(|drop| drop.draws.iter().skip(1));
         let is_valid = table.drops.values().all(|drop| self.is_valid_drop(drop))
             && table.rounds.values().all(|round| self.is_valid_round(round))
-            && lines.count() == self.lines.later_len();
+            && lines.count() == self.rooms.later_len();
         is_valid.then_some(()).ok_or(INVALID)?;
         for drop in table.drops.values().cloned().collect::<Vec<_>>() {
             self.drops.wakes.insert((drop.wakes_ms, drop.sale));
-            drop.offers.keys().for_each(|slot| self.index_offer(drop.sale, *slot));
+            drop.offers.keys().for_each(|slot| self.offering().index_offer(drop.sale, *slot));
             let sale = LedgerSale::clone(self.sales.get(drop.sale).ok_or(INVALID)?);
-            self.sales.put(LedgerSale { marks: Some(self.marks_of(&drop)), ..sale });
+            self.sales.put(LedgerSale { marks: Some(self.shelf().marks_of(&drop)), ..sale });
         }
         for slot in self.drops.offered.iter().map(|(slot, _)| *slot).collect::<BTreeSet<_>>() {
-            let offer = self.present_round(slot).map(|round| self.offer_in(round, slot));
-            self.products.get_mut(slot).offer = offer.map(Box::new);
+            let offer =
+                self.shelf().present_round(slot).map(|round| self.shelf().offer_in(round, slot));
+            self.stock.get_mut(slot).offer = offer.map(Box::new);
         }
         Ok(())
     }
@@ -193,15 +196,15 @@ impl Ledger {
         }
         for _ in 0..summary.later_lines {
             let row = rkyv::from_bytes::<_, Failure>(values.next()?).ok()?;
-            self.lines.load_later(row, self.now_ms)?;
+            self.rooms.load_later(row, self.log.now_ms)?;
         }
         for _ in 0..summary.rooms {
             let (ids, room) = Packed::from_packed(values.next()?)?;
-            self.lines.load_room(ids, room)?;
+            self.rooms.load_room(ids, room)?;
         }
         for _ in 0..summary.title_chunks {
             for (slot, title) in TitleChunk::from_packed(values.next()?)?.iter() {
-                if *slot >= self.products.len() || title.len() > TITLE_MAX {
+                if *slot >= self.stock.len() || title.len() > TITLE_MAX {
                     return None;
                 }
                 table.titles.set(*slot, title);
@@ -216,11 +219,11 @@ impl Ledger {
             self.sales.put(LedgerSale { pause: Some(pause), ..sale });
         }
         table.last_scope = summary.last_scope;
-        self.tallies.unswept = summary.unswept_tallies;
+        self.limits.tallies.unswept = summary.unswept_tallies;
         let lens = [table.drops.len(), table.rounds.len(), table.rounds_by_name.len()];
         let is_whole = lens
             == [summary.drops, summary.rounds, summary.rounds].map(|it| it as usize)
-            && summary.tallies == self.tallies.rows.len()
+            && summary.tallies == self.limits.tallies.rows.len()
             && summary.last_scope < u32::MAX / 2
             && values.next().is_none();
         is_whole.then_some(())
@@ -229,18 +232,18 @@ impl Ledger {
     fn is_valid_drop(&self, drop: &LedgerDrop) -> bool {
         let Some(sale) = self.sales.get(drop.sale) else { return false };
         let is_own = |round| self.drops.rounds.get(&round).is_some_and(|it| it.sale == drop.sale);
-        let has_line = |line_id| self.lines.view_of(drop.sale, line_id, drop.name).is_some();
+        let has_line = |line_id| self.rooms.view_of(drop.sale, line_id, drop.name).is_some();
         let lines: BTreeSet<u64> = drop.draws.iter().map(|draw| draw.line_id).collect();
         let mut slots = drop.offers.keys().chain(drop.earlier_results.keys());
         sale.name == drop.name
             && self.sales.products(drop.sale).is_empty()
             && drop.revision <= IMAGE_COUNTER_MAX
-            && drop.advanced_ms <= self.now_ms
+            && drop.advanced_ms <= self.log.now_ms
             && drop.history.is_valid()
             && fault_of(&drop.terms).is_none()
             && drop.offers.values().all(|offer| offer.fault().is_none())
             && drop.leads_ms == leads_of(&drop.offers)
-            && slots.all(|slot| *slot < self.products.len())
+            && slots.all(|slot| *slot < self.stock.len())
             && is_own(drop.round)
             && (drop.trial == NO_ROUND || is_own(drop.trial))
             && drop.draws.iter().all(|draw| is_own(draw.round) && has_line(draw.line_id))
@@ -251,6 +254,6 @@ impl Ledger {
     fn is_valid_round(&self, round: &LedgerRound) -> bool {
         self.drops.drops.get(&round.sale).is_some_and(|drop| drop.name == round.name().drop)
             && (1..=self.drops.last_scope).contains(&round.number)
-            && round.units.keys().all(|slot| *slot < self.products.len())
+            && round.units.keys().all(|slot| *slot < self.stock.len())
     }
 }

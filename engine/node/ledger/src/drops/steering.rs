@@ -8,34 +8,32 @@ use sluice_protocol::drops::{
 use sluice_protocol::limits::LINE_ABSENCE_MS_MAX;
 use sluice_protocol::{DropRound, InvalidCause, UserId};
 
-use crate::Ledger;
+use crate::Planning;
 use crate::catalogue::offer::NO_ROUND;
 use crate::catalogue::sales::LedgerSale;
-use crate::entry_applier::EntryApplier;
 use crate::outcome::{Decision, Outcome, Refusal};
 
-impl EntryApplier<'_> {
+impl Planning<'_, '_> {
     pub(crate) fn steer_sale(&mut self, item: &SteerSaleItem) -> Decision {
-        let ledger = &*self.ledger;
-        let sale = ledger.sales.by_name(item.name).ok_or(Refusal::UnknownSale)?.id;
+        let sale = self.sales.by_name(item.name).ok_or(Refusal::UnknownSale)?.id;
         let action = item.action().ok_or(DropFault::Malformed)?;
-        if ledger.is_paused() && matches!(action, SteerAction::BeginTrial { .. }) {
+        if self.log.is_paused() && matches!(action, SteerAction::BeginTrial { .. }) {
             return Err(Refusal::Restoring);
         }
         if let Some(decision) = self.check_room_action(sale, &action) {
             return decision;
         }
-        let has_changed = self.ledger.steer(sale, action.clone())?;
+        let has_changed = self.steer(sale, action.clone())?;
         if has_changed {
-            self.ledger.record_edit(sale, item.author(), EditKind::of_steering(action.clone()));
-            self.announce_notice(item.name, &DropNotice::Steering(action));
+            self.offering().record_edit(sale, item.author(), EditKind::of_steering(action.clone()));
+            self.journal().announce_notice(item.name, &DropNotice::Steering(action));
         }
         Ok(Outcome::Stored { has_changed })
     }
 
     /// The answer to an action about a room that is refused, or that changes the terms of a drop.
     fn check_room_action(&mut self, sale: u64, action: &SteerAction) -> Option<Decision> {
-        let has_line = self.ledger.sales.get(sale)?.line_key.is_some();
+        let has_line = self.sales.get(sale)?.line_key.is_some();
         match *action {
             SteerAction::RoomOff | SteerAction::RoomOn | SteerAction::SetAbsence { .. }
                 if !has_line =>
@@ -46,16 +44,13 @@ impl EntryApplier<'_> {
                 Some(Err(Refusal::invalid(InvalidCause::Absence, absence_ms.into())))
             }
             SteerAction::SetAbsence { absence_ms } => {
-                let room = RoomTerms { absence_ms, ..*self.ledger.room_terms(sale)? };
+                let room = RoomTerms { absence_ms, ..*self.drops.room_terms(sale)? };
                 Some(self.edit_drop(sale, |terms| terms.room = Some(room)))
             }
             _ => None,
         }
     }
-}
 
-/// Each method returns whether it has changed anything.
-impl Ledger {
     pub(super) fn steer(&mut self, sale: u64, action: SteerAction) -> Result<bool, Refusal> {
         match action {
             SteerAction::Pause { message } => Ok(self.set_pause(sale, Some(message))),
@@ -66,7 +61,7 @@ impl Ledger {
             _ if !self.drops.has(sale) => Err(DropFault::NotADrop.into()),
             SteerAction::CallOff => Ok(self.call_off(sale)),
             SteerAction::BeginTrial { testers, wait_ms, length_ms } => {
-                let opens_ms = self.now_ms.saturating_add(wait_ms.into());
+                let opens_ms = self.log.now_ms.saturating_add(wait_ms.into());
                 self.begin_trial(sale, testers, opens_ms..opens_ms.saturating_add(length_ms.into()))
             }
             SteerAction::EndTrial => Ok(self.end_trial(sale)),
@@ -75,9 +70,9 @@ impl Ledger {
 
     pub(crate) fn set_pause(&mut self, id: u64, message: Option<String>) -> bool {
         let mut sale = LedgerSale::clone(self.sales.get(id).expect("the sale was found"));
-        let since_ms = sale.pause.as_ref().map_or(self.now_ms, |pause| pause.since_ms);
+        let since_ms = sale.pause.as_ref().map_or(self.log.now_ms, |pause| pause.since_ms);
         sale.pause = message.map(|message| SalePause { since_ms, message });
-        self.publish_sale(sale)
+        self.offering().publish_sale(sale)
     }
 
     pub(crate) fn call_off(&mut self, sale: u64) -> bool {
@@ -86,8 +81,8 @@ impl Ledger {
             return false;
         }
         let rounds: Vec<u32> = self.drops.rounds_from(drop.name, 0).map(|it| it.number).collect();
-        rounds.into_iter().for_each(|round| self.revoke_holds(round));
-        self.drops.drop_mut(sale).called_off_ms = Some(self.now_ms);
+        rounds.into_iter().for_each(|round| self.offering().revoke_holds(round));
+        self.drops.drop_mut(sale).called_off_ms = Some(self.log.now_ms);
         self.advance_drop(sale);
         true
     }
@@ -99,7 +94,7 @@ impl Ledger {
         testers: Vec<UserId>,
         open_ms: std::ops::Range<u64>,
     ) -> Result<bool, Refusal> {
-        let now_ms = self.now_ms;
+        let now_ms = self.log.now_ms;
         let drop = &self.drops.drops[&sale];
         let real = &self.drops.rounds[&drop.round];
         if drop.trial != NO_ROUND {
@@ -114,7 +109,7 @@ impl Ledger {
             return Err(DropRefusal { time_ms, ..DropFault::TrialTooLate.into() }.into());
         }
         let calendar = DropCalendar::once(now_ms, open_ms.end);
-        self.check_overlaps(drop.name, (&calendar, 0), drop.offers.keys().copied())?;
+        self.shelf().check_overlaps(drop.name, (&calendar, 0), drop.offers.keys().copied())?;
         let mut names = (now_ms..u64::MAX).map(|slot_ms| DropRound::new(drop.name, slot_ms, true));
         let name = names.find(|name| !self.drops.rounds_by_name.contains_key(name));
         let number = self.drops.find_or_add_round(sale, name.ok_or(DropFault::Ended)?);
@@ -135,8 +130,8 @@ impl Ledger {
         if trial != NO_ROUND {
             // Its end can have passed during the pause of a restored ledger.
             let round = self.drops.round_mut(trial);
-            if self.now_ms < round.closes_ms || !self.rules.keeps_trial_ends {
-                round.closes_ms = self.now_ms;
+            if self.log.now_ms < round.closes_ms || !self.log.rules.keeps_trial_ends {
+                round.closes_ms = self.log.now_ms;
             }
             self.advance_drop(sale);
         }

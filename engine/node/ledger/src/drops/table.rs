@@ -114,7 +114,7 @@ packed! {
 
 /// All drops. The fields after `last_scope` are indexes, and not part of an image.
 #[derive(Default)]
-pub(crate) struct DropTable {
+pub(crate) struct Drops {
     /// By the id of their sale.
     pub(crate) drops: BTreeMap<u64, Arc<LedgerDrop>>,
     pub(crate) rounds: BTreeMap<u32, Arc<LedgerRound>>,
@@ -184,7 +184,7 @@ impl LedgerRound {
     }
 }
 
-impl DropTable {
+impl Drops {
     #[inline]
     pub(crate) fn is_empty(&self) -> bool {
         self.drops.is_empty()

@@ -3,16 +3,16 @@
 use sluice_protocol::line::JoinLineItem;
 
 use super::table::DropDraw;
+use crate::Reception;
 use crate::buyers::tallies::alias;
-use crate::entry_applier::EntryApplier;
 use crate::outcome::{Decision, Outcome, Refusal};
 
-impl EntryApplier<'_> {
+impl Reception<'_, '_> {
     /// Adds a user to the first draw that is for this user, and returns the answer. A member also
     /// enters the early lists of the later draws, and gets that place by joining again then.
     pub(crate) fn join_draws(&mut self, sale: u64, item: &JoinLineItem, product: u32) -> Decision {
         let user = item.user();
-        let drop = &self.ledger.drops.drops[&sale];
+        let drop = &self.drops.drops[&sale];
         let is_tester = drop.testers.is_empty() || drop.testers.contains(&user);
         let round = if is_tester { drop.front_round() } else { drop.round };
         let is_own = |draw: &&DropDraw| draw.round == round && drop.is_for(draw, item.tier);
@@ -20,19 +20,20 @@ impl EntryApplier<'_> {
         let Some((&line_id, later)) = own.split_first() else {
             return Err(Refusal::UnknownLine);
         };
-        let number = self.ledger.tallies.get(round, entry_holder(item, line_id)).units;
-        let decision = match number > 0 && !self.ledger.is_early_place_spent(sale, line_id, item) {
+        let number = self.limits.tallies.get(round, entry_holder(item, line_id)).units;
+        let decision = match number > 0 && !self.market().is_early_place_spent(sale, line_id, item)
+        {
             true => Ok(Outcome::JoinedLine { line_id, number, is_late: false }),
             false => self.enter_line((sale, line_id), item, product),
         };
         for &line_id in later {
             let holder = entry_holder(item, line_id);
-            if self.ledger.tallies.get(round, holder).units == 0
-                && self.ledger.lines.is_gathering(sale, line_id)
+            if self.limits.tallies.get(round, holder).units == 0
+                && self.rooms.is_gathering(sale, line_id)
                 && let Ok(Outcome::JoinedLine { number, .. }) =
                     self.enter_line((sale, line_id), item, product)
             {
-                self.ledger.tallies.add(round, holder, number.cast_signed());
+                self.limits.tallies.add(round, holder, number.cast_signed());
             }
         }
         decision

@@ -7,11 +7,10 @@ use sluice_protocol::group::GroupName;
 use sluice_protocol::{Answer, Status, pool};
 use zerocopy::{FromBytes, IntoBytes};
 
-use crate::Ledger;
-use crate::entry_applier::EntryApplier;
 use crate::formats::Formats;
 use crate::outcome::{Decision, Outcome, Refusal, ensure};
 use crate::tables::image_parts::IMAGE_COUNTER_MAX;
+use crate::{Consumers, Market};
 
 /// Starts the appendix of a group with a binding. No text is as long as the first byte says, and
 /// the appendix of a pool starts with a letter.
@@ -45,24 +44,9 @@ impl GroupBinding {
     }
 }
 
-impl Ledger {
-    /// The reply to QueryBinding.
-    pub fn binding_reply(&self, name: GroupName) -> BindingReply {
-        let Some(group) = self.groups.by_name(name) else {
-            let answer = Answer::status_only(self.position(), Status::UnknownGroup);
-            return BindingReply { answer, destination: DestinationRecord::default() };
-        };
-        let GroupBinding { version, destination } = group.binding;
-        let can_bind = self.format_min() >= Formats::BINDINGS_FROM;
-        let numbers = [version, group.members.len() as u64, can_bind.into()];
-        let answer = pool::done(self.position(), numbers).with_consent(group.accepts_replacements);
-        BindingReply { answer, destination }
-    }
-}
-
-impl EntryApplier<'_> {
+impl Consumers<'_, '_> {
     pub(crate) fn bind_group(&mut self, item: &BindGroupItem) -> Decision {
-        let group = self.ledger.groups.by_name(item.name).ok_or(Refusal::UnknownGroup)?;
+        let group = self.groups.by_name(item.name).ok_or(Refusal::UnknownGroup)?;
         if group.binding.destination == item.destination {
             return Ok(Outcome::Done { sequence: 0 });
         }
@@ -72,8 +56,23 @@ impl EntryApplier<'_> {
         }
         let id = group.id();
         let version = group.binding.version + 1;
-        self.ledger.groups.get_mut(id).binding =
-            GroupBinding { version, destination: item.destination };
+        self.groups.get_mut(id).binding = GroupBinding { version, destination: item.destination };
         Ok(Outcome::Done { sequence: 0 })
+    }
+}
+
+impl Market<'_> {
+    /// The reply to QueryBinding.
+    pub(crate) fn binding_reply(&self, name: GroupName) -> BindingReply {
+        let Some(group) = self.groups.by_name(name) else {
+            let answer = Answer::status_only(self.log.position(), Status::UnknownGroup);
+            return BindingReply { answer, destination: DestinationRecord::default() };
+        };
+        let GroupBinding { version, destination } = group.binding;
+        let can_bind = self.log.format_min() >= Formats::BINDINGS_FROM;
+        let numbers = [version, group.members.len() as u64, can_bind.into()];
+        let answer =
+            pool::done(self.log.position(), numbers).with_consent(group.accepts_replacements);
+        BindingReply { answer, destination }
     }
 }

@@ -25,15 +25,15 @@ use super::acked_ranges::AckedRanges;
 use super::dead_letters::GroupDeadLetter;
 use super::group::{ConsumerGroup, FailingDelivery};
 use super::settings_rules;
+use crate::Consumers;
 use crate::command::{
     ArchivedAckCommand, ArchivedConsumerGroupCommand, ArchivedGroupByName, ArchivedNakCommand,
     ArchivedPoolAckCommand, ArchivedPutGroupCommand,
 };
-use crate::entry_applier::EntryApplier;
 use crate::fault::mutant;
 use crate::outcome::{Decision, Outcome, Refusal, check_range, check_ranges, ensure};
 
-impl EntryApplier<'_> {
+impl Consumers<'_, '_> {
     pub(crate) fn apply_group_command(
         &mut self,
         command: &ArchivedConsumerGroupCommand,
@@ -69,11 +69,7 @@ impl EntryApplier<'_> {
 
     /// The mask of the kinds of events that every reader of this entry knows.
     fn known_kinds(&self) -> u32 {
-        if self.ledger.rules.all_event_types {
-            EventType::all_bits()
-        } else {
-            EventKind::all_bits()
-        }
+        if self.log.rules.all_event_types { EventType::all_bits() } else { EventKind::all_bits() }
     }
 
     fn put_group(&mut self, put: &ArchivedPutGroupCommand) -> Decision {
@@ -81,8 +77,7 @@ impl EntryApplier<'_> {
         let requested = GroupSettings::from(&put.settings);
         ensure(name.is_valid(), Refusal::out_of_range(RefusedField::GroupName, 0, 0, 0))?;
         let keep = u32::from(put.keep.to_native());
-        let existing =
-            self.ledger.groups.by_name(name).map(|group| (group.id(), *group.settings()));
+        let existing = self.groups.by_name(name).map(|group| (group.id(), *group.settings()));
         let settings = match &existing {
             Some((_, old_settings)) => {
                 GroupSettingsChange::new(&requested, keep).settings(old_settings)
@@ -92,7 +87,7 @@ impl EntryApplier<'_> {
         };
         mutant!(TermsReset => let settings = requested);
         check_ranges(settings_rules::first_out_of_range(&settings, self.known_kinds()))?;
-        let groups = &mut self.ledger.groups;
+        let groups = &mut self.groups;
         let id = match existing {
             Some((id, old_settings)) => {
                 if old_settings != settings {
@@ -103,20 +98,20 @@ impl EntryApplier<'_> {
             }
             None => {
                 let id = groups.next_id().ok_or(Refusal::Full)?;
-                let cursor = put.start_after.to_native().min(self.ledger.sequence);
+                let cursor = put.start_after.to_native().min(self.log.sequence);
                 groups.insert(ConsumerGroup::new(id, name, settings, cursor));
                 id
             }
         };
-        self.group_answer(id)
+        self.group_outcome(id)
     }
 
     pub(crate) fn create_pool(&mut self, put: &ArchivedPutGroupCommand) -> Decision {
         let name = GroupName::from(put.name);
-        ensure(self.ledger.groups.by_name(name).is_none(), Refusal::IdConflict)?;
+        ensure(self.groups.by_name(name).is_none(), Refusal::IdConflict)?;
         let decision = self.put_group(put);
-        if let Some(id) = self.ledger.groups.by_name(name).map(|group| group.id()) {
-            self.ledger.groups.get_mut(id).acked = Some(AckedRanges::default());
+        if let Some(id) = self.groups.by_name(name).map(|group| group.id()) {
+            self.groups.get_mut(id).acked = Some(AckedRanges::default());
         }
         decision
     }
@@ -126,9 +121,9 @@ impl EntryApplier<'_> {
         let sequence = command.sequence.to_native();
         let after = command.after.to_native();
         let last = command.last.to_native();
-        let group = self.ledger.groups.get(id).ok_or(Refusal::UnknownGroup)?;
+        let group = self.groups.get(id).ok_or(Refusal::UnknownGroup)?;
         ensure(group.is_pool(), Refusal::NotAPool)?;
-        check_range(RefusedField::Sequence, last, 0, self.ledger.sequence)?;
+        check_range(RefusedField::Sequence, last, 0, self.log.sequence)?;
         if group.epoch() != command.epoch.to_native() {
             return Ok(Outcome::Done { sequence: 0 });
         }
@@ -138,17 +133,17 @@ impl EntryApplier<'_> {
             return Ok(Outcome::Done { sequence: 0 });
         }
         let is_new = sequence > group.min_cursor() && !group.is_acked_alone(sequence);
-        self.ledger.groups.get_mut(id).ack_range((after, last)).ok_or(Refusal::Full)?;
+        self.groups.get_mut(id).ack_range((after, last)).ok_or(Refusal::Full)?;
         Ok(Outcome::AckedInPool { is_new })
     }
 
     /// Remembers that a pool has delivered this event, and therefore all earlier ones.
     fn record_delivery(&mut self, id: u32, sequence: u64) {
         let known = self.existing_group(id).delivered_upto();
-        if self.ledger.rules.pool_deliveries
+        if self.log.rules.pool_deliveries
             && known < sequence
-            && sequence <= self.ledger.sequence
-            && let Some(acked) = &mut self.ledger.groups.get_mut(id).acked
+            && sequence <= self.log.sequence
+            && let Some(acked) = &mut self.groups.get_mut(id).acked
         {
             acked.delivered_upto = sequence;
         }
@@ -160,19 +155,19 @@ impl EntryApplier<'_> {
         command: &ArchivedGroupByName,
         execute: fn(&mut Self, u32, u64) -> Decision,
     ) -> Decision {
-        let group = self.ledger.groups.by_name(GroupName::from(command.name));
+        let group = self.groups.by_name(GroupName::from(command.name));
         execute(self, group.ok_or(Refusal::UnknownGroup)?.id(), command.argument.to_native())
     }
 
     fn remove_group(&mut self, id: u32, _: u64) -> Decision {
-        self.ledger.groups.remove(id);
+        self.groups.remove(id);
         Ok(Outcome::Done { sequence: 0 })
     }
 
     fn seek_group(&mut self, id: u32, after: u64) -> Decision {
-        check_range(RefusedField::Sequence, after, 0, self.ledger.sequence)?;
-        self.ledger.groups.get_mut(id).seek(after);
-        self.group_answer(id)
+        check_range(RefusedField::Sequence, after, 0, self.log.sequence)?;
+        self.groups.get_mut(id).seek(after);
+        self.group_outcome(id)
     }
 
     fn join_group(&mut self, id: u32, member: u64) -> Decision {
@@ -181,7 +176,7 @@ impl EntryApplier<'_> {
         ensure(!group.is_pool(), Refusal::invalid(InvalidCause::MemberOfPool, member))?;
         if !group.has_member(member) {
             ensure(group.members().len() != GROUP_MEMBERS_MAX, Refusal::Full)?;
-            self.ledger.groups.get_mut(id).add_member(member);
+            self.groups.get_mut(id).add_member(member);
         }
         let group = self.existing_group(id);
         Ok(Outcome::JoinedGroup {
@@ -192,9 +187,9 @@ impl EntryApplier<'_> {
     }
 
     fn leave_group(&mut self, id: u32, member: u64) -> Decision {
-        let group = self.ledger.groups.get(id).ok_or(Refusal::UnknownGroup)?;
+        let group = self.groups.get(id).ok_or(Refusal::UnknownGroup)?;
         if group.has_member(member) {
-            self.ledger.groups.get_mut(id).remove_member(member);
+            self.groups.get_mut(id).remove_member(member);
         }
         Ok(Outcome::Done { sequence: 0 })
     }
@@ -204,8 +199,8 @@ impl EntryApplier<'_> {
         let upto = command.upto.to_native();
         let member = command.member_id.to_native();
         let epoch = command.epoch.to_native();
-        let group = self.ledger.groups.get(id).ok_or(Refusal::UnknownGroup)?;
-        check_range(RefusedField::Sequence, upto, 0, self.ledger.sequence)?;
+        let group = self.groups.get(id).ok_or(Refusal::UnknownGroup)?;
+        check_range(RefusedField::Sequence, upto, 0, self.log.sequence)?;
         let requested = command.partitions.to_native();
         let owned = group.partitions_owned_since(member, epoch);
         if requested == 0 {
@@ -215,12 +210,12 @@ impl EntryApplier<'_> {
         // the other partitions counts nevertheless.
         let decision = match requested & !owned {
             0 => Ok(Outcome::Done { sequence: 0 }),
-            _ => Err(self.not_member_answer(group, member)),
+            _ => Err(self.not_member(group, member)),
         };
         let acknowledged = requested & owned;
         // `get_mut` may copy the group, so call it only if a cursor moves.
         if group.would_advance(acknowledged, upto) {
-            self.ledger.groups.get_mut(id).advance_cursors(acknowledged, upto);
+            self.groups.get_mut(id).advance_cursors(acknowledged, upto);
         }
         decision
     }
@@ -234,20 +229,20 @@ impl EntryApplier<'_> {
             return Err(Refusal::UnknownDeadLetter);
         };
         if owned >> partition_of(dead_letter.event.product()) & 1 == 0 {
-            return Err(self.not_member_answer(group, member));
+            return Err(self.not_member(group, member));
         }
-        self.ledger.groups.get_mut(id).drop_dead_letter(sequence);
+        self.groups.get_mut(id).drop_dead_letter(sequence);
         Ok(Outcome::Done { sequence: 0 })
     }
 
     /// Handles a failed delivery: the event is delivered again later, or becomes a dead letter.
     fn nak(&mut self, command: &ArchivedNakCommand) -> Decision {
         let id = command.group_id.to_native();
-        let group = self.ledger.groups.get(id).ok_or(Refusal::UnknownGroup)?;
+        let group = self.groups.get(id).ok_or(Refusal::UnknownGroup)?;
         let event = EventRecord::read_from_bytes(&command.event)
             .expect("the logged event has the size of an event record");
         let sequence = event.sequence();
-        let last = self.ledger.sequence;
+        let last = self.log.sequence;
         let is_possible =
             (1..=last).contains(&sequence) && event.kind_bit() & self.known_kinds() != 0;
         let Some(reported) = event.event().filter(|_| is_possible) else {
@@ -261,7 +256,7 @@ impl EntryApplier<'_> {
         let member = command.member_id.to_native();
         let partition = partition_of(event.product());
         if group.partitions_owned_since(member, command.epoch.to_native()) >> partition & 1 == 0 {
-            return Err(self.not_member_answer(group, member));
+            return Err(self.not_member(group, member));
         }
         // A redrive is a single attempt: if it fails, the event is parked again.
         if let Some(dead_letter) = dead_letter.filter(|dead_letter| dead_letter.redrive != 0) {
@@ -291,9 +286,8 @@ impl EntryApplier<'_> {
             0 => settings_rules::backoff_ms(group.settings(), attempts),
             delay_ms => u64::from(delay_ms.min(RETRY_DELAY_MS_MAX)),
         };
-        let retry_at_ms = self.at.time_ms.saturating_add(delay_ms);
-        self.ledger
-            .groups
+        let retry_at_ms = self.log.at.time_ms.saturating_add(delay_ms);
+        self.groups
             .get_mut(id)
             .record_failure(partition, FailingDelivery { sequence, attempts, retry_at_ms });
         Ok(Outcome::Retried { attempts, retry_at_ms })
@@ -306,11 +300,11 @@ impl EntryApplier<'_> {
             event: *event,
             texts: self.dead_letter_texts(id, event),
             attempts,
-            parked_ms: self.at.time_ms,
+            parked_ms: self.log.at.time_ms,
             cause,
             redrive: 0,
         };
-        let group = self.ledger.groups.get_mut(id);
+        let group = self.groups.get_mut(id);
         group.park(dead_letter);
         let reason = group.settings().dead_letter_cancel_reason;
         if let (Some(reason), Some(event)) = (reason, event.view()) {
@@ -326,31 +320,31 @@ impl EntryApplier<'_> {
             return Arc::clone(&dead_letter.texts);
         }
         let remembered = || TextFields {
-            product: self.ledger.product_name(event.product()),
-            ..event.event().map_or(TextFields::NONE, |it| self.ledger.reservation_texts(it.id))
+            product: self.stock.product_name(event.product()),
+            ..event.event().map_or(TextFields::NONE, |it| self.book().reservation_texts(it.id))
         };
-        let texts = if self.texts.is_empty() { remembered() } else { self.texts };
-        let is_forgotten = self.ledger.rules.forgets_in_dead_letters
-            && event.event().is_some_and(|event| self.ledger.was_forgotten_since(&event, texts));
+        let texts = if self.entry.texts.is_empty() { remembered() } else { self.entry.texts };
+        let is_forgotten = self.log.rules.forgets_in_dead_letters
+            && event.event().is_some_and(|event| self.orders.was_forgotten_since(&event, texts));
         Arc::new(if is_forgotten { texts.without_person() } else { texts }.into())
     }
 
     /// Cancels the reservation of an event, as a client would, if it is still held.
     fn cancel_for_dead_letter(&mut self, event: &EventView, reason: u32) {
-        if event.kind != EventKind::Reserved || self.ledger.is_paused() {
+        if event.kind != EventKind::Reserved || self.log.is_paused() {
             return;
         }
-        let Some(slot) = self.ledger.records.find(event.id.0) else { return };
-        let record = self.ledger.records.get(slot);
-        if !record.is_held_at(self.ledger.cutoff_ms()) {
+        let Some(slot) = self.orders.find(event.id.0) else { return };
+        let record = self.orders.get(slot);
+        if !record.is_held_at(self.log.cutoff_ms()) {
             return;
         }
-        let product = self.ledger.products.get(record.product).id;
+        let product = self.stock.get(record.product).id;
         // The event comes from the consumer, and the id may belong to another reservation now. So
         // compare all fields.
         let reported = (event.sequence, event.product.0, event.user.0, event.quantity);
         if reported == (record.sequence, product, record.user, u64::from(record.quantity)) {
-            self.cancel_hold(slot, reason);
+            self.holds().cancel_hold(slot, reason);
         }
     }
 
@@ -361,23 +355,23 @@ impl EntryApplier<'_> {
         sequence: u64,
         change: fn(&mut ConsumerGroup, u64),
     ) -> Decision {
-        let group = self.ledger.groups.get(id).ok_or(Refusal::UnknownGroup)?;
+        let group = self.groups.get(id).ok_or(Refusal::UnknownGroup)?;
         ensure(group.dead_letter(sequence).is_some(), Refusal::UnknownDeadLetter)?;
-        change(self.ledger.groups.get_mut(id), sequence);
+        change(self.groups.get_mut(id), sequence);
         Ok(Outcome::Done { sequence: 0 })
     }
 
     /// Returns the group with this id. The caller has already checked that it exists.
     fn existing_group(&self, id: u32) -> &ConsumerGroup {
-        self.ledger.groups.get(id).expect("the group was found before")
+        self.groups.get(id).expect("the group was found before")
     }
 
     /// The answer after a group was created or changed, or after its cursors were set.
-    fn group_answer(&self, id: u32) -> Decision {
+    fn group_outcome(&self, id: u32) -> Decision {
         Ok(Outcome::GroupStored { group: id, cursor: self.existing_group(id).min_cursor() })
     }
 
-    fn not_member_answer(&self, group: &ConsumerGroup, member: u64) -> Refusal {
+    fn not_member(&self, group: &ConsumerGroup, member: u64) -> Refusal {
         Refusal::NotMember { epoch: group.epoch(), partitions: group.partitions_of(member) }
     }
 }

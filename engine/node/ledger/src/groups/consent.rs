@@ -7,7 +7,7 @@ use sluice_protocol::event::EventType;
 use sluice_protocol::replacement::AcceptReplacementsItem;
 
 use super::ConsumerGroups;
-use crate::entry_applier::EntryApplier;
+use crate::Consumers;
 use crate::outcome::{Decision, Outcome, Refusal};
 
 /// Follows the binding in the appendix of a group that has accepted them.
@@ -24,11 +24,11 @@ impl ConsumerGroups {
     }
 }
 
-impl EntryApplier<'_> {
+impl Consumers<'_, '_> {
     pub(crate) fn accept_replacements(&mut self, item: &AcceptReplacementsItem) -> Decision {
-        let group = self.ledger.groups.by_name(item.name).ok_or(Refusal::UnknownGroup)?;
+        let group = self.groups.by_name(item.name).ok_or(Refusal::UnknownGroup)?;
         let id = group.id();
-        self.ledger.groups.get_mut(id).accepts_replacements = item.accepts();
+        self.groups.get_mut(id).accepts_replacements = item.accepts();
         Ok(Outcome::Done { sequence: 0 })
     }
 }

@@ -7,13 +7,14 @@ use std::collections::BTreeMap;
 use rkyv::{deserialize, rancor};
 use sluice_protocol::limits::SALE_PRODUCTS_MAX;
 
-use crate::Ledger;
 use crate::buyers::bans::BanRow;
 use crate::catalogue::sales::{LedgerSale, NO_SALE};
 use crate::image::ImageHeader;
 use crate::tables::image_parts::{ArchivedRowSection, ImageError, check_section_position};
 
 use ImageError::Damaged;
+
+use crate::Ledger;
 
 impl Ledger {
     pub(crate) fn load_sales(
@@ -22,9 +23,9 @@ impl Ledger {
     ) -> Result<(), ImageError> {
         let index = section.index.to_native();
         let first = section.first.to_native();
-        check_section_position(self.index, self.sales.len() as u32, index, first)?;
+        check_section_position(self.log.index, self.sales.len() as u32, index, first)?;
         let mut sales = section.rows.iter().map(deserialize::<LedgerSale, rancor::Failure>);
-        if sales.all(|sale| sale.is_ok_and(|sale| self.sales.load(sale, self.now_ms))) {
+        if sales.all(|sale| sale.is_ok_and(|sale| self.sales.load(sale, self.log.now_ms))) {
             Ok(())
         } else {
             Err(Damaged("a sale is invalid"))
@@ -38,13 +39,13 @@ impl Ledger {
     ) -> Result<(), ImageError> {
         let index = section.index.to_native();
         let first = section.first.to_native();
-        check_section_position(self.index, self.bans.rows.len(), index, first)?;
-        if !self.bans.texts.load(first, section.rows.len(), appendix) {
+        check_section_position(self.log.index, self.limits.bans.rows.len(), index, first)?;
+        if !self.limits.bans.texts.load(first, section.rows.len(), appendix) {
             return Err(Damaged("the texts of bans are invalid"));
         }
         let at = self.position();
         let mut bans = section.rows.iter().map(deserialize::<BanRow, rancor::Failure>);
-        if bans.all(|ban| ban.is_ok_and(|ban| self.bans.load(ban, at))) {
+        if bans.all(|ban| ban.is_ok_and(|ban| self.limits.bans.load(ban, at))) {
             Ok(())
         } else {
             Err(Damaged("a ban is invalid"))
@@ -53,8 +54,8 @@ impl Ledger {
 
     /// Checks the tiers of a loaded product, and adds the product to its sale.
     pub(crate) fn load_product_rules(&mut self, slot: u32) -> Result<(), ImageError> {
-        let product = self.products.get(slot);
-        if !product.tiers.is_valid(product, self.now_ms) {
+        let product = self.stock.get(slot);
+        if !product.tiers.is_valid(product, self.log.now_ms) {
             return Err(Damaged("the tiers of a product are invalid"));
         }
         if product.sale == NO_SALE {
@@ -73,18 +74,20 @@ impl Ledger {
 
     /// Makes the last checks of sales, bans and tiers, after all sections are loaded.
     pub(crate) fn finish_access_rules(&mut self, header: &ImageHeader) -> Result<(), ImageError> {
-        if (self.sales.len() as u32, self.bans.rows.len()) != (header.sales_len, header.bans_len) {
+        if (self.sales.len() as u32, self.limits.bans.rows.len())
+            != (header.sales_len, header.bans_len)
+        {
             return Err(Damaged("sales or bans are missing"));
         }
-        if [self.lines.len(), self.sales.lines_len()] != [header.lines_len; 2] {
+        if [self.rooms.len(), self.sales.lines_len()] != [header.lines_len; 2] {
             return Err(Damaged("lines are missing"));
         }
-        if header.bans_len > self.settings.records_max
+        if header.bans_len > self.log.settings.records_max
             || !header.ban_sweep.is_valid(header.records_len)
         {
             return Err(Damaged("the bans contradict its header"));
         }
-        self.bans.sweep = header.ban_sweep;
+        self.limits.bans.sweep = header.ban_sweep;
         self.check_set_aside_holds()
     }
 
@@ -92,12 +95,12 @@ impl Ledger {
     /// Otherwise it would underflow when these holds end.
     fn check_set_aside_holds(&self) -> Result<(), ImageError> {
         let mut held: BTreeMap<(u32, u8), u64> = BTreeMap::new();
-        for hold in self.records.rows.iter().filter(|row| row.set_aside_units() > 0) {
+        for hold in self.orders.rows.iter().filter(|row| row.set_aside_units() > 0) {
             *held.entry((hold.product, hold.tier())).or_default() +=
                 u64::from(hold.set_aside_units());
         }
         let is_covered = |((product, tier), units): ((u32, u8), u64)| {
-            let tiers = self.products.get(product).tiers.views();
+            let tiers = self.stock.get(product).tiers.views();
             tiers.iter().any(|view| view.tier == tier && view.taken >= units)
         };
         if held.into_iter().all(is_covered) {

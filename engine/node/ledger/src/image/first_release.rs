@@ -11,7 +11,6 @@ use rkyv::{Archive, Deserialize, deserialize, rancor};
 use sluice_protocol::ReservationState;
 use sluice_protocol::request::ProductTerms;
 
-use crate::Ledger;
 use crate::catalogue::product::LedgerProduct;
 use crate::catalogue::product_holds::ProductHolds;
 use crate::groups::{ArchivedGroupSection, ImageBounds};
@@ -25,6 +24,8 @@ use crate::tables::hash_key::HashKey;
 use crate::tables::image_parts::{ArchivedRowSection, ImageError, check_section_position};
 
 use ImageError::Damaged;
+
+use crate::Ledger;
 
 /// The version and the kind with which the sections start. An image has sections for groups only if
 /// a group has ever existed, and its header says so.
@@ -85,9 +86,9 @@ pub fn convert_image<'a>(sections: impl Iterator<Item = &'a [u8]>) -> Result<Ima
             .map_err(|_| Damaged("its header is invalid"))?;
     // An image contains only rows. So the hash tables of this ledger stay empty.
     let mut ledger = Ledger::new(header.settings, HashKey::new(0));
-    ledger.index = header.index;
-    ledger.now_ms = header.now_ms;
-    ledger.sequence = header.sequence;
+    ledger.log.index = header.index;
+    ledger.log.now_ms = header.now_ms;
+    ledger.log.sequence = header.sequence;
     let mut counters = Vec::new();
     let mut groups_len = None;
     for section in sections {
@@ -99,12 +100,12 @@ pub fn convert_image<'a>(sections: impl Iterator<Item = &'a [u8]>) -> Result<Ima
         }
     }
     let expected_groups_len = (header_kind == HEADER_WITH_GROUPS).then_some(ledger.groups.len());
-    if (ledger.products.len(), ledger.records.rows.len(), groups_len)
+    if (ledger.stock.len(), ledger.orders.rows.len(), groups_len)
         != (header.products_len, header.records_len, expected_groups_len)
     {
         return Err(Damaged("rows are missing"));
     }
-    let products = ledger.products.rows.iter();
+    let products = ledger.stock.rows.iter();
     if !products.map(|product| [product.free(), product.held(), product.sold()]).eq(counters) {
         return Err(WRONG_COUNTERS);
     }
@@ -135,7 +136,7 @@ fn add_products(
     let section: &ArchivedRowSection<'_, OldProduct> = access_archive(archive)?;
     let index = section.index.to_native();
     let first = section.first.to_native();
-    check_section_position(ledger.index, ledger.products.len(), index, first)?;
+    check_section_position(ledger.log.index, ledger.stock.len(), index, first)?;
     for row in section.rows.iter() {
         let old: OldProduct =
             deserialize::<_, rancor::Failure>(row).map_err(|_| Damaged("a product is invalid"))?;
@@ -150,8 +151,8 @@ fn add_products(
         product.holds = old.holds;
         // The last event of the product is unknown. With this value, the product can be retired
         // only after its groups have acknowledged all events of the first release.
-        product.last_sequence = ledger.sequence;
-        ledger.products.rows.push(product);
+        product.last_sequence = ledger.log.sequence;
+        ledger.stock.rows.push(product);
         counters.push(old.counters);
     }
     Ok(())
@@ -163,17 +164,17 @@ fn add_records(ledger: &mut Ledger, archive: &[u8]) -> Result<(), ImageError> {
     let section: &ArchivedRowSection<'_, OutcomeRecord> = access_archive(archive)?;
     let index = section.index.to_native();
     let first = section.first.to_native();
-    check_section_position(ledger.index, ledger.records.rows.len(), index, first)?;
+    check_section_position(ledger.log.index, ledger.orders.rows.len(), index, first)?;
     for row in section.rows.iter() {
         let mut record =
             OutcomeRecord::from_archived(row).ok_or(Damaged("a record has an unknown state"))?;
         match record.state() {
-            Held | Confirmed | Applied if record.product >= ledger.products.len() => {
+            Held | Confirmed | Applied if record.product >= ledger.stock.len() => {
                 return Err(Damaged("a record refers to a product that does not exist"));
             }
             state @ (Held | Confirmed) => {
-                let product = ledger.products.rows.get_mut(record.product);
-                if !product.has_free(0, ledger.now_ms, record.quantity.into()) {
+                let product = ledger.stock.rows.get_mut(record.product);
+                if !product.has_free(0, ledger.log.now_ms, record.quantity.into()) {
                     return Err(WRONG_COUNTERS);
                 }
                 product.hold(record.quantity);
@@ -186,7 +187,7 @@ fn add_records(ledger: &mut Ledger, archive: &[u8]) -> Result<(), ImageError> {
             Refused => record.is_final = 1,
             _ => {}
         }
-        ledger.records.rows.push(record);
+        ledger.orders.rows.push(record);
     }
     Ok(())
 }
@@ -196,11 +197,11 @@ fn add_group(ledger: &mut Ledger, archive: &[u8]) -> Result<u32, ImageError> {
     let section: &ArchivedGroupSection = access_archive(archive)?;
     let index = section.index.to_native();
     let first = section.first.to_native();
-    check_section_position(ledger.index, ledger.groups.len(), index, first)?;
+    check_section_position(ledger.log.index, ledger.groups.len(), index, first)?;
     ledger.groups.load(
         section,
         &[],
-        ImageBounds { sequence: ledger.sequence, now_ms: ledger.now_ms },
+        ImageBounds { sequence: ledger.log.sequence, now_ms: ledger.log.now_ms },
     )?;
     Ok(section.len())
 }
@@ -208,8 +209,8 @@ fn add_group(ledger: &mut Ledger, archive: &[u8]) -> Result<u32, ImageError> {
 /// Moves stock changes to the lists of their products, and links the confirmed reservations, which
 /// were in no list. All records keep their slots, so the hold queues and the free rows stay valid.
 fn link_records(ledger: &mut Ledger, header: &OldImageHeader) -> Result<(), ImageError> {
-    let rows = &mut ledger.records.rows;
-    let heads = &mut ledger.records.list_heads;
+    let rows = &mut ledger.orders.rows;
+    let heads = &mut ledger.orders.list_heads;
     heads.free = header.free;
     heads.free_len = header.free_len;
     let mut slot = header.ended.head;
@@ -220,7 +221,7 @@ fn link_records(ledger: &mut Ledger, header: &OldImageHeader) -> Result<(), Imag
         let record = rows.get_mut(slot);
         let list = match record.state() {
             ReservationState::Applied => {
-                &mut ledger.products.rows.get_mut(record.product).stock_changes
+                &mut ledger.stock.rows.get_mut(record.product).stock_changes
             }
             _ => &mut heads.ended,
         };

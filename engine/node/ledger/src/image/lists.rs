@@ -5,25 +5,25 @@ use std::collections::BTreeSet;
 use sluice_protocol::ReservationState;
 use sluice_protocol::limits::HOLD_MS_MAX;
 
-use crate::Ledger;
+use crate::OrderBook;
 use crate::catalogue::product_holds::HoldQueue;
 use crate::records::list::RecordList;
 use crate::records::row::{IdUse, OutcomeRecord};
 use crate::tables::chunked_table::NO_ROW;
 use crate::tables::image_parts::ImageError::{self, Damaged};
 
-impl Ledger {
+impl<'p> OrderBook<'p> {
     /// Checks that each record is in the list that belongs to its state, and in no other list. No
     /// record is valid in two lists. So each record is in exactly one list if the lengths of the
     /// lists add up to the number of rows.
     pub(crate) fn check_lists(&self) -> Result<(), ImageError> {
         use ReservationState::{Applied, Cancelled, Confirmed, Expired};
-        let list_heads = self.records.list_heads;
+        let list_heads = self.orders.list_heads;
         let mut free = 0;
         let mut free_slot = list_heads.free;
         while free_slot != NO_ROW {
             let row = self.checked_row(free_slot)?;
-            if !row.has_state(ReservationState::None) || free == self.records.rows.len() {
+            if !row.has_state(ReservationState::None) || free == self.orders.rows.len() {
                 return Err(Damaged("the list of free rows is damaged"));
             }
             free += 1;
@@ -32,7 +32,7 @@ impl Ledger {
         if free != list_heads.free_len {
             return Err(Damaged("a list has the wrong length"));
         }
-        let is_retired = |row: &OutcomeRecord| self.products.get(row.product).retired;
+        let is_retired = |row: &OutcomeRecord| self.stock.get(row.product).retired;
         let is_stock_change = |row: &OutcomeRecord| {
             row.has_state(Applied)
                 && matches!(row.kind(), IdUse::Restock | IdUse::WriteOff | IdUse::Return)
@@ -46,7 +46,7 @@ impl Ledger {
         let is_unlisted = |row: &&OutcomeRecord| {
             row.anchored_head().is_some() || (row.is_cart() && !row.counts_as_tombstone())
         };
-        let unlisted = self.records.rows.iter().filter(is_unlisted).count();
+        let unlisted = self.orders.rows.iter().filter(is_unlisted).count();
         let mut listed = free
             + unlisted as u32
             + self.check_list(list_heads.ended, has_ended)?
@@ -55,7 +55,7 @@ impl Ledger {
             + self.check_list(list_heads.retired_totals, |row| {
                 row.is_buyer_total() && is_retired(row)
             })?;
-        for (slot, product) in (0..).zip(self.products.rows.iter()) {
+        for (slot, product) in (0..).zip(self.stock.rows.iter()) {
             listed += self.deadlines.own_holds(slot).count() as u32;
             for queue in &product.holds.queues {
                 listed += self.check_hold_queue(slot, queue)?;
@@ -67,11 +67,11 @@ impl Ledger {
                 self.check_list(product.buyer_totals, |row| is_own(row) && row.is_buyer_total())?;
         }
         listed += self.check_purchase_queues()?;
-        if listed != self.records.rows.len() {
+        if listed != self.orders.rows.len() {
             return Err(Damaged("a record is in no list"));
         }
-        if self.records.len() > self.settings.records_max
-            || list_heads.refused.len > self.settings.refusals_max()
+        if self.orders.len() > self.log.settings.records_max
+            || list_heads.refused.len > self.log.settings.refusals_max()
         {
             return Err(Damaged("it has more records than its settings allow"));
         }
@@ -82,7 +82,7 @@ impl Ledger {
     fn check_purchase_queues(&self) -> Result<u32, ImageError> {
         let mut heads = BTreeSet::new();
         let mut listed = 0;
-        for queue in self.products.rows.iter().map(|product| product.returns().queue) {
+        for queue in self.stock.rows.iter().map(|product| product.returns().queue) {
             let continues_order = |row: &OutcomeRecord| {
                 let before = self.checked_row(row.prev);
                 before.is_ok_and(|before| (before.id, before.user) == (row.id, row.user))
@@ -105,7 +105,7 @@ impl Ledger {
         is_expected: impl Fn(&OutcomeRecord) -> bool,
     ) -> Result<u32, ImageError> {
         let len = self.walk_list(list.head, list.tail, |row| {
-            is_expected(row) && row.time_ms <= self.now_ms
+            is_expected(row) && row.time_ms <= self.log.now_ms
         })?;
         if len == list.len { Ok(len) } else { Err(Damaged("a list has the wrong length")) }
     }
@@ -118,7 +118,7 @@ impl Ledger {
         if hold_ms == 0 || queue.hold_ms > HOLD_MS_MAX {
             return Err(Damaged("a hold time is out of range"));
         }
-        let deadlines = hold_ms..=self.now_ms.saturating_add(hold_ms);
+        let deadlines = hold_ms..=self.log.now_ms.saturating_add(hold_ms);
         let mut last_ms = queue.first_deadline_ms;
         let held = self.walk_list(queue.head, queue.tail, |row| {
             let is_in_order = row.time_ms >= last_ms && deadlines.contains(&row.time_ms);
@@ -143,7 +143,7 @@ impl Ledger {
         let mut len = 0;
         while slot != NO_ROW {
             let row = self.checked_row(slot)?;
-            if row.prev != prev || len == self.records.rows.len() || !is_expected(row) {
+            if row.prev != prev || len == self.orders.rows.len() || !is_expected(row) {
                 return Err(Damaged("the links between records are damaged"));
             }
             len += 1;
@@ -156,17 +156,17 @@ impl Ledger {
         Ok(len)
     }
 
-    fn checked_row(&self, slot: u32) -> Result<&OutcomeRecord, ImageError> {
-        if slot >= self.records.rows.len() {
+    fn checked_row(self, slot: u32) -> Result<&'p OutcomeRecord, ImageError> {
+        if slot >= self.orders.rows.len() {
             return Err(Damaged("a list refers to a record that does not exist"));
         }
-        Ok(self.records.get(slot))
+        Ok(self.orders.get(slot))
     }
 
     /// Checks that the counters of each product match its reservations.
     pub(crate) fn check_counters(&self) -> Result<(), ImageError> {
-        let mut sums = vec![(0_u64, 0_u64, 0_u64); self.products.len() as usize];
-        for row in self.records.rows.iter() {
+        let mut sums = vec![(0_u64, 0_u64, 0_u64); self.stock.len() as usize];
+        for row in self.orders.rows.iter() {
             match row.state() {
                 ReservationState::Held => sums[row.product as usize].0 += u64::from(row.quantity),
                 ReservationState::Confirmed => {
@@ -176,7 +176,7 @@ impl Ledger {
                 _ => {}
             }
         }
-        let mut products = self.products.rows.iter().zip(sums);
+        let mut products = self.stock.rows.iter().zip(sums);
         if products.any(|(product, (held, confirmed, sold))| {
             product.held() != held
                 || product.ever_sold().checked_sub(product.folded.units) != Some(confirmed)
@@ -188,12 +188,12 @@ impl Ledger {
     }
 
     fn check_purchase_sums(&self) -> Result<(), ImageError> {
-        let mut sums = vec![(0_u64, 0_u64); self.products.len() as usize];
-        for row in self.records.rows.iter().filter(|row| row.is_purchase()) {
+        let mut sums = vec![(0_u64, 0_u64); self.stock.len() as usize];
+        for row in self.orders.rows.iter().filter(|row| row.is_purchase()) {
             sums[row.product as usize].0 += u64::from(row.quantity);
             sums[row.product as usize].1 += u64::from(row.purchased_units());
         }
-        let mut products = self.products.rows.iter().zip(sums);
+        let mut products = self.stock.rows.iter().zip(sums);
         if products.any(|(product, (units, sold))| {
             (product.returns().recorded_units, product.returns().recorded_sold) != (units, sold)
                 || units > product.folded.units

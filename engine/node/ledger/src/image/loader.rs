@@ -11,7 +11,6 @@ use rkyv::{deserialize, rancor};
 use sluice_protocol::limits::{NAME_MAX, QUANTITY_MAX, RETURN_PERIOD_MS_MAX, STOCK_MAX};
 use sluice_protocol::{ReservationState, Status};
 
-use crate::Ledger;
 use crate::buyers::padded_users::PaddedUserRows;
 use crate::catalogue::product::LedgerProduct;
 use crate::catalogue::product_returns::ProductReturns;
@@ -32,6 +31,8 @@ use crate::tables::image_parts::{
 use crate::tables::join::{Join, in_sequence};
 
 use ImageError::Damaged;
+
+use crate::Ledger;
 
 impl Ledger {
     /// Loads an image. The tables have space for `capacity` records before they grow, and use
@@ -66,7 +67,7 @@ impl Ledger {
         let mut sections = sections.map(open_section);
         let (header, restore) = read_header(sections.next().ok_or(Damaged("it is empty"))??)?;
         let mut ledger = Self::from_header(&header, capacity, hash_key);
-        ledger.require_format(format.expect("the header was read from this section"));
+        ledger.log.require_format(format.expect("the header was read from this section"));
         let mut groups_len = None;
         let mut forgotten = ForgottenLoader::new(ledger.format_min());
         let mut drops = DropLoader::default();
@@ -89,16 +90,22 @@ impl Ledger {
                     return Err(Damaged("another section follows the consumer groups"));
                 }
                 SectionKind::PaddedUsers => padded.load(header.index, access_archive(archive)?)?,
-                SectionKind::Forgotten if ledger.records.rows.len() < header.records_len => {
+                SectionKind::Forgotten if ledger.orders.rows.len() < header.records_len => {
                     return Err(Damaged("rows are missing"));
                 }
                 SectionKind::Forgotten => forgotten.load(header.index, access_archive(archive)?)?,
                 SectionKind::Drops => drops.load(header.index, access_archive(archive)?)?,
                 SectionKind::Tallies => ledger.load_tallies(access_archive(archive)?)?,
                 SectionKind::Sales => ledger.load_sales(access_archive(archive)?)?,
-                SectionKind::Keys => ledger.load_key_section(access_archive(archive)?)?,
-                SectionKind::MovedPlaces => ledger.load_moved_places(access_archive(archive)?)?,
-                SectionKind::Lines => ledger.load_lines(access_archive(archive)?, appendix)?,
+                SectionKind::Keys => {
+                    ledger.offering().load_key_section(access_archive(archive)?)?;
+                }
+                SectionKind::MovedPlaces => {
+                    ledger.waves().load_moved_places(access_archive(archive)?)?;
+                }
+                SectionKind::Lines => {
+                    ledger.waves().load_lines(access_archive(archive)?, appendix)?;
+                }
                 SectionKind::Bans => ledger.load_bans(access_archive(archive)?, appendix)?,
                 SectionKind::Products => {
                     ledger.load_products(access_archive(archive)?, appendix)?;
@@ -108,19 +115,19 @@ impl Ledger {
                 SectionKind::Records => ledger.load_records(access_archive(archive)?, appendix)?,
             }
         }
-        let rows = (ledger.products.len(), ledger.records.rows.len());
+        let rows = (ledger.stock.len(), ledger.orders.rows.len());
         if rows != (header.products_len, header.records_len) {
             return Err(Damaged("rows are missing"));
         }
         if groups_len != Some(ledger.groups.len()) {
             return Err(Damaged("consumer groups are missing"));
         }
-        ledger.forgotten = forgotten.finish()?;
+        ledger.orders.forgotten = forgotten.finish()?;
         ledger.load_drops(&drops)?;
         ledger.derive_and_check(&header, join)?;
         ledger.groups.set_skipped(&restore.skipped);
-        ledger.restore = restore;
-        ledger.padded_users = padded.finish()?;
+        ledger.log.restore = restore;
+        ledger.limits.padded_users = padded.finish()?;
         Ok(ledger)
     }
 
@@ -129,29 +136,29 @@ impl Ledger {
         // The tables are not allocated with the sizes in the header. They grow as rows are loaded,
         // so a damaged header cannot cause a huge allocation.
         let mut ledger = Self::with_capacity(header.settings, hash_key, capacity);
-        ledger.index = header.index;
-        ledger.now_ms = header.now_ms;
-        ledger.grace = header.grace;
-        ledger.horizon = header.horizon;
-        ledger.sequence = header.sequence;
+        ledger.log.index = header.index;
+        ledger.log.now_ms = header.now_ms;
+        ledger.log.grace = header.grace;
+        ledger.orders.horizon = header.horizon;
+        ledger.log.sequence = header.sequence;
         ledger.sales.last_id = header.last_sale_id;
         ledger
     }
 
     /// Builds all that an image does not store, and checks that the rows agree with each other.
     fn derive_and_check(&mut self, header: &ImageHeader, join: Join) -> Result<(), ImageError> {
-        self.records.list_heads = header.list_heads;
+        self.orders.list_heads = header.list_heads;
         self.build_tables(join)?;
-        if !self.load_keys() {
+        if !self.offering().load_keys() {
             return Err(Damaged("a key has more units than can be counted"));
         }
-        self.check_lists()?;
-        self.check_counters()?;
+        self.book().check_lists()?;
+        self.book().check_counters()?;
         self.finish_products()?;
-        self.load_sold_history();
-        self.load_purchases();
+        self.filing().load_sold_history();
+        self.filing().load_purchases();
         self.finish_access_rules(header)?;
-        self.load_sale_sums();
+        self.offering().load_sale_sums();
         Ok(())
     }
 
@@ -161,8 +168,8 @@ impl Ledger {
         appendix: &[u8],
     ) -> Result<(), ImageError> {
         check_section_position(
-            self.index,
-            self.products.len(),
+            self.log.index,
+            self.stock.len(),
             section.index.to_native(),
             section.first.to_native(),
         )?;
@@ -170,10 +177,10 @@ impl Ledger {
             if !self.has_valid_extras(&product) {
                 return Err(Damaged("the name or the count of a product is invalid"));
             }
-            if product.id == 0 || self.products.find(product.id).is_some() {
+            if product.id == 0 || self.stock.find(product.id).is_some() {
                 return Err(Damaged("a product id is 0 or occurs twice"));
             }
-            if self.products.len() as usize == PRODUCTS_MAX {
+            if self.stock.len() as usize == PRODUCTS_MAX {
                 return Err(Damaged("it has too many products"));
             }
             if !product.is_balanced() {
@@ -196,9 +203,9 @@ impl Ledger {
                 return Err(Damaged("the hold times of a product are not in order"));
             }
             let deadline_ms = product.holds.first_deadline_ms();
-            let slot = self.products.insert(product);
+            let slot = self.stock.insert(product);
             self.deadlines.move_deadline(slot, 0, deadline_ms);
-            self.deadlines.add_windows(slot, self.products.get(slot));
+            self.deadlines.add_windows(slot, self.stock.get(slot));
             self.load_product_rules(slot)?;
         }
         Ok(())
@@ -206,10 +213,10 @@ impl Ledger {
 
     fn has_valid_extras(&self, product: &LedgerProduct) -> bool {
         let Some(extras) = &product.extras else { return true };
-        let earlier_owner = self.products.find_name(&extras.name);
+        let earlier_owner = self.stock.slot_named(&extras.name);
         extras.name.len() <= NAME_MAX
-            && earlier_owner.is_none_or(|slot| self.products.get(slot).retired)
-            && extras.counted_ms.max(extras.unfolded_ms.saturating_sub(1)) <= self.now_ms
+            && earlier_owner.is_none_or(|slot| self.stock.get(slot).retired)
+            && extras.counted_ms.max(extras.unfolded_ms.saturating_sub(1)) <= self.log.now_ms
             && extras.returned <= IMAGE_COUNTER_MAX / 2
             && extras.returned_folded <= product.folded.units
             && extras.shortfall <= product.held()
@@ -220,9 +227,9 @@ impl Ledger {
     fn load_hold_ages(&mut self, section: &ArchivedRowSection<'_, u32>) -> Result<(), ImageError> {
         let first = section.first.to_native();
         let end = first.saturating_add(section.rows.len() as u32);
-        check_section_position(self.index, self.products.len(), section.index.to_native(), end)?;
+        check_section_position(self.log.index, self.stock.len(), section.index.to_native(), end)?;
         for (slot, age_ms) in (first..).zip(section.rows.iter()) {
-            let product = self.products.get_mut(slot);
+            let product = self.stock.get_mut(slot);
             if product.hold_age_setting_ms != 0
                 || check_product_terms(0, &product.terms(), age_ms.to_native()).is_err()
             {
@@ -240,11 +247,11 @@ impl Ledger {
     ) -> Result<(), ImageError> {
         let first = section.first.to_native();
         let end = first.saturating_add(section.rows.len() as u32);
-        check_section_position(self.index, self.products.len(), section.index.to_native(), end)?;
+        check_section_position(self.log.index, self.stock.len(), section.index.to_native(), end)?;
         for (slot, row) in (first..).zip(section.rows.iter()) {
             let returns = deserialize::<Option<ProductReturns>, rancor::Failure>(row)
                 .map_err(|_| Damaged("the return terms of a product are invalid"))?;
-            let product = self.products.get_mut(slot);
+            let product = self.stock.get_mut(slot);
             if product.stored_returns.is_some()
                 || returns.is_some_and(|it| it.period_ms > RETURN_PERIOD_MS_MAX)
             {
@@ -256,15 +263,15 @@ impl Ledger {
     }
 
     fn finish_products(&mut self) -> Result<(), ImageError> {
-        if !self.products.rows.iter().all(LedgerProduct::has_valid_flags) {
+        if !self.stock.rows.iter().all(LedgerProduct::has_valid_flags) {
             return Err(Damaged("the flags of a product are invalid"));
         }
-        if !self.has_valid_components() || !self.records.has_whole_orders() {
+        if !self.stock.has_valid_components() || !self.orders.has_whole_orders() {
             return Err(Damaged(
                 "an order lacks a portion, or the components of a product are invalid",
             ));
         }
-        (0..self.products.len()).for_each(|slot| self.load_hold_times(slot));
+        (0..self.stock.len()).for_each(|slot| self.filing().load_hold_times(slot));
         Ok(())
     }
 
@@ -274,12 +281,12 @@ impl Ledger {
         appendix: &[u8],
     ) -> Result<(), ImageError> {
         check_section_position(
-            self.index,
-            self.records.rows.len(),
+            self.log.index,
+            self.orders.rows.len(),
             section.index.to_native(),
             section.first.to_native(),
         )?;
-        if !self.records.texts.load(self.records.rows.len(), section.rows.len(), appendix) {
+        if !self.orders.texts.load(self.orders.rows.len(), section.rows.len(), appendix) {
             return Err(Damaged("the texts of records are invalid"));
         }
         for row in section.rows.iter() {
@@ -288,36 +295,36 @@ impl Ledger {
             if !self.is_valid_record(&record) {
                 return Err(Damaged("the fields of a record contradict its state"));
             }
-            if self.records.rows.len() == self.settings.rows_max() {
+            if self.orders.rows.len() == self.log.settings.rows_max() {
                 return Err(Damaged("it has more records than its settings allow"));
             }
             if let Some(length_ms) = record.own_length_ms() {
                 let began_ms = record.time_ms.checked_sub(length_ms.into());
                 if !record.has_state(ReservationState::Held)
                     || record.next != NO_ROW
-                    || began_ms.is_none_or(|began_ms| began_ms > self.now_ms)
+                    || began_ms.is_none_or(|began_ms| began_ms > self.log.now_ms)
                 {
                     return Err(Damaged("the own deadline of a hold is invalid"));
                 }
-                let product = self.products.get_mut(record.product);
-                let slot = self.records.rows.len();
+                let product = self.stock.get_mut(record.product);
+                let slot = self.orders.rows.len();
                 self.deadlines.add_own_hold(product, (&mut record, slot), length_ms);
             }
-            let keys = self.records.keys_of(self.records.rows.len()).len() as u32;
+            let keys = self.orders.keys_of(self.orders.rows.len()).len() as u32;
             match record.is_purchase() {
-                true => self.records.purchases += 1,
-                false if keys == 0 || record.has_taken_units() => self.records.key_rows += keys,
+                true => self.orders.purchases += 1,
+                false if keys == 0 || record.has_taken_units() => self.orders.key_rows += keys,
                 false => return Err(Damaged("a record has keys, but is no order")),
             }
-            self.records.rows.push(record);
+            self.orders.rows.push(record);
         }
         Ok(())
     }
 
     /// Builds the id table and the unit counts from the loaded rows.
     fn build_tables(&mut self, join: Join) -> Result<(), ImageError> {
-        let unit_counts = &mut self.unit_counts;
-        let (rows, mut index_ids) = self.records.rows_and_index_job();
+        let unit_counts = &mut self.limits.unit_counts;
+        let (rows, mut index_ids) = self.orders.rows_and_index_job();
         let mut are_ids_unique = false;
         let mut has_overflow = false;
         join(&mut || are_ids_unique = index_ids(), &mut || {
@@ -337,18 +344,18 @@ impl Ledger {
         appendix: &[u8],
     ) -> Result<(), ImageError> {
         check_section_position(
-            self.index,
+            self.log.index,
             self.groups.len(),
             section.index.to_native(),
             section.first.to_native(),
         )?;
-        let bounds = ImageBounds { sequence: self.sequence, now_ms: self.now_ms };
+        let bounds = ImageBounds { sequence: self.log.sequence, now_ms: self.log.now_ms };
         self.groups.load(section, appendix, bounds)
     }
 
     /// Whether the fields of the next record are consistent with each other and with its product.
     fn is_valid_record(&self, record: &OutcomeRecord) -> bool {
-        let texts = self.records.texts.get(self.records.rows.len());
+        let texts = self.orders.texts.get(self.orders.rows.len());
         if record.has_state(ReservationState::None) {
             return *record == OutcomeRecord::free_row(record.next) && texts.is_empty();
         }
@@ -358,7 +365,7 @@ impl Ledger {
         if record.is_purchase() {
             let first_product = PurchaseExtras::from_text(texts.order).first_product.get();
             return record.is_valid_purchase()
-                && record.product.max(first_product) < self.products.len();
+                && record.product.max(first_product) < self.stock.len();
         }
         if record.is_key_total() {
             let mut expected = OutcomeRecord::key_total(record.product, record.user);
@@ -366,7 +373,7 @@ impl Ledger {
             expected.time_ms = record.time_ms;
             expected.quantity = record.quantity;
             (expected.next, expected.prev) = (record.next, record.prev);
-            return *record == expected && record.product < self.products.len();
+            return *record == expected && record.product < self.stock.len();
         }
         if record.is_buyer_total() {
             let mut expected = OutcomeRecord::buyer_total(record.product, record.user);
@@ -378,33 +385,33 @@ impl Ledger {
             expected.prev = record.prev;
             return *record == expected
                 && record.sequence >= (u64::from(record.quantity) + u64::from(imported)).max(1)
-                && record.product < self.products.len()
-                && (imported == 0 || self.products.get(record.product).has_buyers());
+                && record.product < self.stock.len()
+                && (imported == 0 || self.stock.get(record.product).has_buyers());
         }
         self.is_valid_outcome(record)
     }
 
     /// The same for a record that has an id.
     fn is_valid_outcome(&self, record: &OutcomeRecord) -> bool {
-        let texts = self.records.texts.get(self.records.rows.len());
+        let texts = self.orders.texts.get(self.orders.rows.len());
         let state = record.state();
         let kind = record.kind();
-        let has_event = (1..=self.sequence).contains(&record.sequence);
-        let has_product_and_event = record.product < self.products.len() && has_event;
+        let has_event = (1..=self.log.sequence).contains(&record.sequence);
+        let has_product_and_event = record.product < self.stock.len() && has_event;
         let has_no_product = record.product == NO_ROW;
         let matches_state = match (state, kind) {
             (ReservationState::Tombstone, IdUse::None) => {
                 has_no_product && (record.user, record.sequence, record.quantity) == (0, 0, 0)
             }
             (ReservationState::Confirmed, IdUse::Reserve) => {
-                has_product_and_event && record.time_ms <= self.now_ms
+                has_product_and_event && record.time_ms <= self.log.now_ms
             }
             (
                 ReservationState::Held | ReservationState::Cancelled | ReservationState::Expired,
                 IdUse::Reserve,
             ) => has_product_and_event,
             (ReservationState::Applied, IdUse::Restock | IdUse::WriteOff | IdUse::Count) => {
-                has_product_and_event && !self.products.get(record.product).is_unlimited()
+                has_product_and_event && !self.stock.get(record.product).is_unlimited()
             }
             (
                 ReservationState::Refused,
@@ -414,7 +421,7 @@ impl Ledger {
                     && (record.sequence != 0 || !texts.product.is_empty())
                     && is_remembered_refusal(record.refusal_status())
             }
-            (ReservationState::Applied, IdUse::Stock) => record.product < self.products.len(),
+            (ReservationState::Applied, IdUse::Stock) => record.product < self.stock.len(),
             (ReservationState::Applied, IdUse::Return) => has_product_and_event,
             (ReservationState::Refused, IdUse::Return) => has_no_product,
             _ => false,

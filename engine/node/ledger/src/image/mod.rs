@@ -59,7 +59,7 @@ use rkyv::api::high::{HighSerializer, to_bytes_in};
 use rkyv::ser::allocator::ArenaHandle;
 use rkyv::{Archive, Deserialize, Serialize, rancor};
 
-use super::Ledger;
+use crate::Ledger;
 use crate::buyers::bans::{BANS_PER_CHUNK, BanRow, BanSweep};
 use crate::buyers::padded_users::{PADDED_USERS_PER_SECTION, PaddedUsers};
 use crate::buyers::tallies::Tally;
@@ -246,22 +246,22 @@ impl Ledger {
         Image {
             format: IMAGE_FORMAT,
             header: self.header(),
-            header_appendix: self.restore.to_appendix(),
+            header_appendix: self.log.restore.to_appendix(),
             is_paused: self.is_paused(),
-            products: self.products.rows.freeze(),
-            records: self.records.rows.freeze(),
-            record_texts: self.records.texts.clone(),
-            ban_texts: self.bans.texts.clone(),
+            products: self.stock.rows.freeze(),
+            records: self.orders.rows.freeze(),
+            record_texts: self.orders.texts.clone(),
+            ban_texts: self.limits.bans.texts.clone(),
             groups: self.groups.clone(),
             sales: self.sales.freeze(),
-            bans: self.bans.rows.freeze(),
-            lines: self.lines.freeze(),
-            keys: self.key_section(),
-            forgotten: self.forgotten.clone(),
-            moved_places: self.moved_places(),
+            bans: self.limits.bans.rows.freeze(),
+            lines: self.rooms.freeze(),
+            keys: self.limit_check().key_section(),
+            forgotten: self.orders.forgotten.clone(),
+            moved_places: self.rooms.moved_places(),
             drops: self.freeze_drops(),
-            tallies: self.tallies.rows.freeze(),
-            padded_users: self.padded_users.clone(),
+            tallies: self.limits.tallies.rows.freeze(),
+            padded_users: self.limits.padded_users.clone(),
         }
     }
 
@@ -270,54 +270,67 @@ impl Ledger {
     pub fn digest(&self) -> u64 {
         let mut sales: Vec<_> = self.sales.freeze().into_iter().map(Arc::unwrap_or_clone).collect();
         sales.iter_mut().for_each(LedgerSale::hide_secrets);
-        let mut lines = self.lines.freeze();
-        let products = self.products.rows.slices();
+        let mut lines = self.rooms.freeze();
+        let products = self.stock.rows.slices();
         lines.iter_mut().for_each(LineRow::hide_secrets);
-        let records = self.records.rows.slices();
-        let bans = self.bans.rows.slices();
-        let restores = self.restore.to_appendix();
-        let tallies = self.tallies.rows.slices();
+        let records = self.orders.rows.slices();
+        let bans = self.limits.bans.rows.slices();
+        let restores = self.log.restore.to_appendix();
+        let tallies = self.limits.tallies.rows.slices();
         let mut drops = self.freeze_drops();
         drops.hide_secrets();
         std::iter::once(encode_with(SectionKind::Header, DIGEST_FORMAT, &self.header(), &restores))
-            .chain(sale_section(DIGEST_FORMAT, self.index, &sales))
+            .chain(sale_section(DIGEST_FORMAT, self.log.index, &sales))
             .chain(
-                self.key_section().map(|it| encode_section(SectionKind::Keys, DIGEST_FORMAT, &it)),
+                self.limit_check()
+                    .key_section()
+                    .map(|it| encode_section(SectionKind::Keys, DIGEST_FORMAT, &it)),
             )
-            .chain(line_sections(DIGEST_FORMAT, self.index, lines))
-            .chain(moved_place_section(DIGEST_FORMAT, self.index, &self.moved_places()))
-            .chain(padded_user_sections(DIGEST_FORMAT, self.index, self.padded_users.as_deref()))
-            .chain(products.flat_map(|chunk| product_sections(DIGEST_FORMAT, self.index, chunk)))
+            .chain(line_sections(DIGEST_FORMAT, self.log.index, lines))
+            .chain(moved_place_section(DIGEST_FORMAT, self.log.index, &self.rooms.moved_places()))
+            .chain(padded_user_sections(
+                DIGEST_FORMAT,
+                self.log.index,
+                self.limits.padded_users.as_deref(),
+            ))
+            .chain(
+                products.flat_map(|chunk| product_sections(DIGEST_FORMAT, self.log.index, chunk)),
+            )
             .chain(table_sections(
                 SectionKind::Records,
-                self.index,
+                self.log.index,
                 records,
-                self.records.texts.clone(),
+                self.orders.texts.clone(),
             ))
-            .chain(forgotten_sections(DIGEST_FORMAT, self.index, self.forgotten.clone()))
-            .chain(table_sections(SectionKind::Bans, self.index, bans, self.bans.texts.clone()))
-            .chain(drop_sections(DIGEST_FORMAT, self.index, drops))
-            .chain(table_sections(SectionKind::Tallies, self.index, tallies, no_texts()))
-            .chain(group_sections(DIGEST_FORMAT, self.index, self.groups.clone()))
+            .chain(forgotten_sections(DIGEST_FORMAT, self.log.index, self.orders.forgotten.clone()))
+            .chain(table_sections(
+                SectionKind::Bans,
+                self.log.index,
+                bans,
+                self.limits.bans.texts.clone(),
+            ))
+            .chain(drop_sections(DIGEST_FORMAT, self.log.index, drops))
+            .chain(table_sections(SectionKind::Tallies, self.log.index, tallies, no_texts()))
+            .chain(group_sections(DIGEST_FORMAT, self.log.index, self.groups.clone()))
             .fold(0, |digest, section| fold_digest(digest, &section))
     }
 
     fn header(&self) -> ImageHeader {
         ImageHeader {
-            settings: self.settings,
-            index: self.index,
-            now_ms: self.now_ms,
-            grace: self.grace,
-            horizon: self.horizon,
-            sequence: self.sequence,
-            products_len: self.products.len(),
-            records_len: self.records.rows.len(),
-            list_heads: self.records.list_heads,
+            settings: self.log.settings,
+            index: self.log.index,
+            now_ms: self.log.now_ms,
+            grace: self.log.grace,
+            horizon: self.orders.horizon,
+            sequence: self.log.sequence,
+            products_len: self.stock.len(),
+            records_len: self.orders.rows.len(),
+            list_heads: self.orders.list_heads,
             sales_len: self.sales.len() as u32,
             last_sale_id: self.sales.last_id,
-            bans_len: self.bans.rows.len(),
-            ban_sweep: self.bans.sweep,
-            lines_len: self.lines.len(),
+            bans_len: self.limits.bans.rows.len(),
+            ban_sweep: self.limits.bans.sweep,
+            lines_len: self.rooms.len(),
         }
     }
 }

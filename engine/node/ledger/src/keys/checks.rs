@@ -5,16 +5,16 @@ use sluice_protocol::limits::ORDER_KEYS_MAX;
 use sluice_protocol::text::{BuyerKey, KeyKind, STORED_KEYS_MAX};
 use sluice_protocol::{InvalidCause, UserId};
 
-use crate::Ledger;
+use crate::LimitCheck;
 use crate::admission::{LimitScope, OldPortion, check_limit};
 use crate::demand::BasketDemand;
 use crate::outcome::{Refusal, ensure};
 
-impl Ledger {
+impl LimitCheck<'_> {
     /// Whether an order without keys in its request can have any, or lack a required one.
     #[inline]
     pub(crate) fn uses_keys(&self) -> bool {
-        self.keys.secret_id != 0 || self.records.key_rows > 0 || self.sales.has_key_limits()
+        self.limits.keys.secret_id != 0 || self.orders.key_rows > 0 || self.sales.has_key_limits()
     }
 
     /// Refuses if a key was made with another secret than the earlier ones. All limits
@@ -22,7 +22,7 @@ impl Ledger {
     #[inline]
     pub(crate) fn check_secret(&self, given: &[BuyerKey]) -> Result<(), Refusal> {
         for key in given {
-            let known = match self.keys.secret_id {
+            let known = match self.limits.keys.secret_id {
                 0 => given[0].secret_id(),
                 known => known,
             };
@@ -54,7 +54,7 @@ impl Ledger {
         let own = keys.len();
         // This time lies in each period in which the first hold of the order began.
         let began_ms = earlier.iter().filter_map(BuyerKey::period_start_ms).max();
-        let began_ms = began_ms.unwrap_or(self.now_ms);
+        let began_ms = began_ms.unwrap_or(self.log.now_ms);
         for limit in products.iter().flat_map(|wanted| self.key_limits_for(wanted)) {
             if let Some((start_ms, _)) = limit.renewal.period_at(began_ms)
                 && let Some(holder) = key_holder(limit.kind, user, keys)
@@ -75,7 +75,7 @@ impl Ledger {
     /// The refusal `Banned`, if one of these keys has a ban.
     #[inline]
     pub(crate) fn key_ban(&self, keys: &[BuyerKey]) -> Option<Refusal> {
-        keys.iter().find_map(|key| Some(self.ban_answer(key.number().0)?.of_key(key.kind, 0)))
+        keys.iter().find_map(|key| Some(self.ban_refusal(key.number().0)?.of_key(key.kind, 0)))
     }
 
     /// The refusal for each sale and round of a demand in which its keys would have too many units.
@@ -105,8 +105,8 @@ impl Ledger {
     ) -> Result<(), Refusal> {
         let began_ms = demand.keys.iter().filter_map(BuyerKey::period_start_ms).max();
         let old_keys =
-            old.first().map_or(&[][..], |portion| self.records.keys_of(portion.keys_slot));
-        for limit in self.key_limits(sale) {
+            old.first().map_or(&[][..], |portion| self.orders.keys_of(portion.keys_slot));
+        for limit in self.sales.key_limits(sale) {
             let Some(mut number) = key_holder(limit.kind, user, &demand.keys) else { continue };
             let period = began_ms.and_then(|it| limit.renewal.period_at(it));
             if let Some((start_ms, _)) = period {
@@ -117,7 +117,7 @@ impl Ledger {
             let had_key = old_keys.iter().any(|key| key.number() == number);
             let growth =
                 self.sale_growth(demand, sale, old, |portion| had_key && portion.frees_keys);
-            let told = period.filter(|_| self.lasting_rules().tells_renewals);
+            let told = period.filter(|_| self.orders.lasting_rules().tells_renewals);
             let renews_ms = told.map_or(0, |(_, end_ms)| end_ms);
             check_limit(limit.units(), growth, || self.sale_units(sale, number.0))
                 .map_err(|refusal| refusal.of_key(limit.kind, renews_ms))?;
@@ -147,7 +147,7 @@ impl Ledger {
     /// Whether a limit of a sale of this demand renews between ledger time and the ledger clock.
     pub(crate) fn renews_until(&self, demand: &BasketDemand, clock_ms: u64) -> bool {
         let limits = demand.products.iter().flat_map(|wanted| self.key_limits_for(wanted));
-        let mut periods = limits.filter_map(|limit| limit.renewal.period_at(self.now_ms));
+        let mut periods = limits.filter_map(|limit| limit.renewal.period_at(self.log.now_ms));
         periods.any(|(_, end_ms)| end_ms <= clock_ms)
     }
 }

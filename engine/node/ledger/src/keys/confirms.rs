@@ -11,20 +11,20 @@ use sluice_protocol::folded::hash_words;
 use sluice_protocol::text::{BuyerKey, KeyKind, TextFields};
 use sluice_protocol::{ReservationState, Status, Texts};
 
+use crate::Holds;
 use crate::command::TicketVerdict;
 use crate::demand::{BasketDemand, ProductDemand};
-use crate::entry_applier::EntryApplier;
 use crate::outcome::{Refusal, ensure};
 use crate::records::row::{IdPayload, IdUse, OutcomeRecord};
 
-impl EntryApplier<'_> {
+impl Holds<'_, '_> {
     /// Gives the keys of the present confirm to the order with this head, which is held or expired.
     /// The error is the answer if the order must not be sold with the keys that it would have.
     #[inline(never)]
     pub(crate) fn settle_keys(&mut self, head: u32) -> Result<(), Refusal> {
-        let mut demand = take(&mut self.demand);
+        let mut demand = take(&mut self.entry.demand);
         let result = self.check_and_store_keys(head, &mut demand);
-        self.demand = demand;
+        self.entry.demand = demand;
         result
     }
 
@@ -33,25 +33,24 @@ impl EntryApplier<'_> {
         head: u32,
         demand: &mut BasketDemand,
     ) -> Result<(), Refusal> {
-        let given = self.texts.keys;
-        let ledger = &*self.ledger;
-        let user = ledger.records.get(head).user;
-        let portions = ledger.records.portions_of(head);
-        ledger.check_secret(given)?;
+        let given = self.entry.texts.keys;
+        let user = self.orders.get(head).user;
+        let portions = self.orders.portions_of(head);
+        self.limit_check().check_secret(given)?;
         demand.begin(portions.iter().map(|slot| {
-            let portion = ledger.records.get(*slot);
-            (ledger.products.get(portion.product).id, portion.quantity, TicketVerdict::Absent)
+            let portion = self.orders.get(*slot);
+            (self.stock.get(portion.product).id, portion.quantity, TicketVerdict::Absent)
         }));
-        ledger.find_products(demand, false);
-        ledger.keep_rounds(demand, head);
-        ledger.collect_keys(demand, user, given, ledger.records.keys_of(head))?;
-        ledger.check_required_keys(demand)?;
+        self.limit_check().find_products(demand, false);
+        self.limit_check().keep_rounds(demand, head);
+        self.limit_check().collect_keys(demand, user, given, self.orders.keys_of(head))?;
+        self.limit_check().check_required_keys(demand)?;
         if given.is_empty() {
             return Ok(());
         }
 
-        let refusal_id = refusal_id(ledger.records.get(head).id, given);
-        let earlier = ledger.records.find(refusal_id).map(|slot| *ledger.records.get(slot));
+        let refusal_id = refusal_id(self.orders.get(head).id, given);
+        let earlier = self.orders.find(refusal_id).map(|slot| *self.orders.get(slot));
         if let Some(refusal) = self.refusal_of_keys(head, demand)? {
             if earlier.is_none() {
                 self.remember_refusal(refusal_id, demand.products[0].product, refusal);
@@ -61,11 +60,11 @@ impl EntryApplier<'_> {
         if let Some(earlier) = earlier.filter(|it| it.has_state(ReservationState::Refused)) {
             return Err(self.earlier_refusal(&earlier));
         }
-        let further = demand.keys.len().saturating_sub(self.ledger.records.keys_of(head).len());
+        let further = demand.keys.len().saturating_sub(self.orders.keys_of(head).len());
         let can_count = |wanted: &ProductDemand| {
-            self.ledger.can_add_key_units(&demand.keys, wanted.known_slot(), wanted.units())
+            self.limits.can_add_key_units(&demand.keys, wanted.known_slot(), wanted.units())
         };
-        if !self.has_capacity_for(portions.len() * further)
+        if !self.book().has_capacity_for(portions.len() * further)
             || !demand.products.iter().all(can_count)
         {
             return Err(Refusal::Full);
@@ -80,19 +79,21 @@ impl EntryApplier<'_> {
         head: u32,
         demand: &BasketDemand,
     ) -> Result<Option<Refusal>, Refusal> {
-        if let Some(banned) = self.ledger.key_ban(self.texts.keys) {
+        if let Some(banned) = self.limit_check().key_ban(self.entry.texts.keys) {
             return Ok(Some(banned));
         }
-        let order = *self.ledger.records.get(head);
+        let order = *self.orders.get(head);
         let is_held = order.has_state(ReservationState::Held);
-        let old = if is_held { self.ledger.held_portions(head, order.user) } else { Vec::new() };
+        let old =
+            if is_held { self.limit_check().held_portions(head, order.user) } else { Vec::new() };
         loop {
-            let refusal = self.ledger.key_refusals(demand, order.user, &old).first().copied();
-            if refusal.is_none() || !self.ledger.has_due_holds() {
+            let refusal =
+                self.limit_check().key_refusals(demand, order.user, &old).first().copied();
+            if refusal.is_none() || !self.order_check().has_due_holds() {
                 return Ok(refusal.map(|(_, reason)| reason));
             }
-            ensure(self.sweeps_left != 0, Refusal::EntryExhausted)?;
-            self.sweeps_left = self.expire_due(self.sweeps_left);
+            ensure(self.entry.sweeps_left != 0, Refusal::EntryExhausted)?;
+            self.entry.sweeps_left = self.expire_due(self.entry.sweeps_left);
         }
     }
 
@@ -103,7 +104,7 @@ impl EntryApplier<'_> {
             Refusal::Banned { key: Some(kind), .. } => (kind.to_bits(), 1),
             _ => (0, 1),
         };
-        self.texts = TextFields::NONE;
+        self.entry.texts = TextFields::NONE;
         self.refuse(&IdPayload { kind: IdUse::Reserve, id, product, user, quantity }, refusal);
     }
 
@@ -118,13 +119,13 @@ impl EntryApplier<'_> {
 
     /// Gives one portion other keys, and moves its units to them.
     pub(crate) fn replace_keys(&mut self, slot: u32, keys: &[BuyerKey]) {
-        let stored = Texts::from(self.ledger.records.texts.get(slot));
-        let units = self.ledger.records.get(slot).user_units();
+        let stored = Texts::from(self.orders.texts.get(slot));
+        let units = self.orders.get(slot).user_units();
         self.release_key_units(slot, units);
-        self.ledger.count_for_keys(slot, -units.cast_signed(), |_, _, _| true);
+        self.offering().count_for_keys(slot, -units.cast_signed(), |_, _, _| true);
         self.store_texts(slot, TextFields { keys, ..stored.fields() });
         self.add_key_units(slot, units);
-        self.ledger.count_for_keys(slot, units.cast_signed(), |_, _, _| true);
+        self.offering().count_for_keys(slot, units.cast_signed(), |_, _, _| true);
     }
 }
 

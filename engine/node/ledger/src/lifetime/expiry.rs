@@ -4,7 +4,7 @@
 //! Ledger time never goes back. So the holds of a product that have the same hold time end in the
 //! order in which they began, and a FIFO queue is sufficient. When the hold time of a product
 //! changes, a second queue is created, and the first one becomes empty over time. The
-//! [`DeadlineIndex`] contains the earliest deadline of each product with holds. So the next hold to
+//! [`Deadlines`] contains the earliest deadline of each product with holds. So the next hold to
 //! expire depends only on the state, and a ledger that was loaded from an image sweeps in the same
 //! order as the original.
 //!
@@ -24,34 +24,38 @@ use std::collections::BTreeSet;
 
 use sluice_protocol::{ProductId, ReservationState};
 
+use super::purchases::PurchaseIndex;
 use crate::catalogue::product::LedgerProduct;
 use crate::effect::LedgerChange;
-use crate::entry_applier::EntryApplier;
 use crate::fault::mutant;
+use crate::orders::extension::EarlierHoldTimes;
 use crate::records::row::OutcomeRecord;
-use crate::records::table::OutcomeRecords;
+use crate::records::table::Orders;
 use crate::settings::SWEEPS_PER_COMMAND_MIN;
 use crate::tables::chunked_table::NO_ROW;
 use crate::tables::prefetch_batch::PREFETCH_BATCH;
+use crate::{Holds, OrderBook};
 
 /// The times at which the state changes without a command: the earliest deadline of each product,
 /// its opening and closing times, and the times until which units are set aside. The time from
 /// opening to closing is the *window* of a product.
 #[derive(Default)]
-pub(crate) struct DeadlineIndex {
+pub(crate) struct Deadlines {
     /// The earliest deadline of each product with holds, and the slot of the product.
     hold_deadlines: BTreeSet<(u64, u32)>,
     /// The times of windows and tiers, each with the slot of its product.
     windows: BTreeSet<(u64, u32)>,
     /// The holds with their own deadlines, as [`own_deadline_key`] describes them.
     own_deadlines: BTreeSet<(u32, u64, u64, u32)>,
+    pub(crate) earlier_hold_times: EarlierHoldTimes,
+    pub(crate) purchases: PurchaseIndex,
 }
 
 fn own_deadline_key(hold: &OutcomeRecord, slot: u32) -> (u32, u64, u64, u32) {
     (hold.product, hold.time_ms, hold.sequence, slot)
 }
 
-impl DeadlineIndex {
+impl Deadlines {
     /// The earliest deadline, and the slot of its product.
     pub(crate) fn first_deadline(&self) -> Option<(u64, u32)> {
         self.hold_deadlines.first().copied()
@@ -116,7 +120,7 @@ impl DeadlineIndex {
         self.windows.extend(product.window_times().map(|time_ms| (time_ms, product_slot)));
     }
 
-    /// Reverses [`DeadlineIndex::add_windows`].
+    /// Reverses [`Deadlines::add_windows`].
     pub(crate) fn remove_windows(&mut self, product_slot: u32, product: &LedgerProduct) {
         for time_ms in product.window_times() {
             self.windows.remove(&(time_ms, product_slot));
@@ -128,8 +132,8 @@ impl DeadlineIndex {
 /// hold's record.
 #[inline]
 pub(crate) fn remove_hold(
-    records: &mut OutcomeRecords,
-    deadlines: &mut DeadlineIndex,
+    records: &mut Orders,
+    deadlines: &mut Deadlines,
     product: &mut LedgerProduct,
     slot: u32,
 ) {
@@ -156,7 +160,7 @@ pub(crate) enum ExpireOutcome {
     SweepLimitReached,
 }
 
-impl EntryApplier<'_> {
+impl Holds<'_, '_> {
     /// Adds a new hold to the queue of its product, or to those with their own deadlines.
     #[inline(always)]
     pub(crate) fn schedule_hold(
@@ -166,9 +170,9 @@ impl EntryApplier<'_> {
         length_ms: u32,
         is_queued: bool,
     ) {
-        let product = self.ledger.products.rows.get_mut(product_slot);
-        let records = &mut self.ledger.records;
-        let deadlines = &mut self.ledger.deadlines;
+        let product = self.stock.rows.get_mut(product_slot);
+        let records = &mut self.orders;
+        let deadlines = &mut self.deadlines;
         if is_queued {
             let previous_ms = product.holds.first_deadline_ms();
             product.holds.push(records, length_ms, slot);
@@ -185,12 +189,11 @@ impl EntryApplier<'_> {
         let mut prefetched = 0;
         while portions_left > 0 {
             let due = self
-                .ledger
                 .deadlines
                 .first_deadline()
-                .filter(|(due_ms, _)| *due_ms <= self.ledger.cutoff_ms());
+                .filter(|(due_ms, _)| *due_ms <= self.log.cutoff_ms());
             let Some((_, product_slot)) = due else { break };
-            let first = self.first_hold_of(product_slot);
+            let first = self.book().first_hold_of(product_slot);
             // If two holds of the same product expire in a row, more of its holds usually follow.
             // So the ledger prefetches these. `prefetched` is the number of the following holds
             // that are already prefetched.
@@ -198,7 +201,7 @@ impl EntryApplier<'_> {
                 last_product_slot = product_slot;
                 prefetched = 0;
             } else if prefetched == 0 {
-                self.ledger.prefetch_holds(first);
+                self.limit_check().prefetch_holds(first);
                 prefetched = PREFETCH_BATCH - 1;
             } else {
                 prefetched -= 1;
@@ -216,7 +219,7 @@ impl EntryApplier<'_> {
         is_enough: impl Fn(&LedgerProduct) -> bool,
     ) -> Result<(), ExpireOutcome> {
         let mut swept = 0;
-        while !is_enough(self.ledger.products.get(product_slot)) {
+        while !is_enough(self.stock.get(product_slot)) {
             match self.expire_first_due_of(product_slot, &mut swept) {
                 ExpireOutcome::Expired => {}
                 outcome => return Err(outcome),
@@ -232,38 +235,29 @@ impl EntryApplier<'_> {
         product_slot: u32,
         swept: &mut usize,
     ) -> ExpireOutcome {
-        let due_ms = self.ledger.products.get(product_slot).holds.first_deadline_ms();
-        if due_ms == 0 || due_ms > self.ledger.cutoff_ms() {
+        let due_ms = self.stock.get(product_slot).holds.first_deadline_ms();
+        if due_ms == 0 || due_ms > self.log.cutoff_ms() {
             return ExpireOutcome::NothingDue;
         }
         if *swept >= SWEEPS_PER_COMMAND_MIN {
-            let Some(left) = self.sweeps_left.checked_sub(1) else {
+            let Some(left) = self.entry.sweeps_left.checked_sub(1) else {
                 return ExpireOutcome::SweepLimitReached;
             };
-            self.sweeps_left = left;
+            self.entry.sweeps_left = left;
         }
         *swept += 1;
-        let portions = self.expire_hold(self.first_hold_of(product_slot));
-        self.sweeps_left = self.sweeps_left.saturating_sub(portions - 1);
+        let portions = self.expire_hold(self.book().first_hold_of(product_slot));
+        self.entry.sweeps_left = self.entry.sweeps_left.saturating_sub(portions - 1);
         ExpireOutcome::Expired
-    }
-
-    pub(crate) fn first_hold_of(&self, product_slot: u32) -> u32 {
-        if let Some(slot) = self.ledger.products.get(product_slot).holds.first_to_expire() {
-            return slot;
-        }
-        let own = self.ledger.deadlines.own_holds(product_slot).next();
-        let (_, slot) = own.expect("a product in the deadline index has a hold");
-        slot
     }
 
     /// Ends a hold because its deadline has passed. Returns the number of its portions.
     pub(crate) fn expire_hold(&mut self, slot: u32) -> usize {
-        let ended_before = self.ledger.records.list_heads.ended.len;
+        let ended_before = self.orders.list_heads.ended.len;
         // The record keeps the deadline as its end time, independent of the time of the sweep.
-        let deadline_ms = self.ledger.records.get(slot).time_ms;
+        let deadline_ms = self.orders.get(slot).time_ms;
         self.end_hold(slot, ReservationState::Expired, LedgerChange::Expired, deadline_ms);
-        (self.ledger.records.list_heads.ended.len - ended_before) as usize
+        (self.orders.list_heads.ended.len - ended_before) as usize
     }
 
     /// Ends a hold with all its portions. Returns the sequence of the first event.
@@ -275,7 +269,7 @@ impl EntryApplier<'_> {
         change: LedgerChange,
         ended_ms: u64,
     ) -> u64 {
-        let record = self.ledger.records.get(slot);
+        let record = self.orders.get(slot);
         if record.is_portion() {
             return self.end_order(slot, state, change, ended_ms);
         }
@@ -294,10 +288,10 @@ impl EntryApplier<'_> {
         change: LedgerChange,
         ended_ms: u64,
     ) -> u64 {
-        let record = *self.ledger.records.get(slot);
-        let product = self.ledger.products.get_mut(record.product);
+        let record = *self.orders.get(slot);
+        let product = self.stock.get_mut(record.product);
         let product_id = ProductId(product.id);
-        remove_hold(&mut self.ledger.records, &mut self.ledger.deadlines, product, slot);
+        remove_hold(self.orders, self.deadlines, product, slot);
         product.release(record.quantity);
         product.tiers.give_back(record.tier(), record.set_aside_units());
         let has_stock_limit = !product.is_unlimited();
@@ -306,14 +300,25 @@ impl EntryApplier<'_> {
         mutant!(LimitNotReleased => let user_units = 0);
         self.release_user_units(record.user, record.product, user_units);
         self.release_key_units(slot, record.quantity.into());
-        self.ledger.count_release(slot);
-        let sequence = self.emit_about(change, slot);
+        self.offering().count_release(slot);
+        let sequence = self.journal().emit_about(change, slot);
         if has_stock_limit {
-            self.effects.on_available_change(product_id, i64::from(record.quantity));
+            self.entry.effects.on_available_change(product_id, i64::from(record.quantity));
         }
         let reason = if let LedgerChange::Cancelled { reason } = change { reason } else { 0 };
-        self.ledger.records.set_state(slot, (state, reason), sequence, ended_ms);
-        self.ledger.records.push_ended(slot);
+        self.orders.set_state(slot, (state, reason), sequence, ended_ms);
+        self.orders.push_ended(slot);
         sequence
+    }
+}
+
+impl OrderBook<'_> {
+    pub(crate) fn first_hold_of(&self, product_slot: u32) -> u32 {
+        if let Some(slot) = self.stock.get(product_slot).holds.first_to_expire() {
+            return slot;
+        }
+        let own = self.deadlines.own_holds(product_slot).next();
+        let (_, slot) = own.expect("a product in the deadline index has a hold");
+        slot
     }
 }

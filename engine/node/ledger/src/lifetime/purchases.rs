@@ -20,13 +20,12 @@ use sluice_protocol::returns::ReturnTermsItem;
 use sluice_protocol::text::TextFields;
 use sluice_protocol::{Answer, InvalidCause, ProductId, Status, Texts};
 
-use crate::Ledger;
 use crate::catalogue::product::LedgerProduct;
-use crate::entry_applier::EntryApplier;
 use crate::outcome::{Decision, Outcome, Refusal};
 use crate::records::purchase_rows::PurchaseExtras;
 use crate::records::row::{OutcomeRecord, PurchasePortion};
 use crate::settings::FORGOTTEN_PER_ENTRY_MAX;
+use crate::{Filing, Holds, OrderBook, Orders};
 
 /// The least memory that forgetting one portion of a purchase record frees, in bytes.
 pub const PURCHASE_BYTES: u64 = size_of::<OutcomeRecord>() as u64;
@@ -51,10 +50,10 @@ pub(crate) struct NewPurchase {
     queue: u32,
 }
 
-impl EntryApplier<'_> {
+impl Holds<'_, '_> {
     pub(crate) fn set_return_terms(&mut self, item: &ReturnTermsItem) -> Decision {
-        let slot = self.find_changeable_product(item.product().0)?;
-        let current = self.ledger.products.get(slot).returns();
+        let slot = self.stock.find_changeable_product(item.product().0)?;
+        let current = self.stock.get(slot).returns();
         let period_ms = item.period_ms().unwrap_or(current.period_ms);
         let allows_unverified = item.allows_unverified().unwrap_or(current.allows_unverified);
         if period_ms > RETURN_PERIOD_MS_MAX {
@@ -63,19 +62,21 @@ impl EntryApplier<'_> {
         if (period_ms, allows_unverified) == (current.period_ms, current.allows_unverified) {
             return Ok(Outcome::Done { sequence: 0 });
         }
-        self.ledger.change_queue(slot, |ledger| {
-            let terms = ledger.products.rows.get_mut(slot).returns_mut();
+        self.filing().change_queue(slot, |ledger| {
+            let terms = ledger.stock.rows.get_mut(slot).returns_mut();
             terms.period_ms = period_ms;
             terms.allows_unverified = allows_unverified;
         });
         let terms = ReturnTermsItem::new(item.product(), Some(period_ms), Some(allows_unverified));
         Ok(Outcome::Done { sequence: self.announce_terms(slot, &Definition::ReturnTerms(terms)) })
     }
+}
 
+impl Filing<'_> {
     /// Forgets this many portions early, and the rest of the last order.
     pub(crate) fn shed_purchases(&mut self, portions: u32) -> Decision {
         let portions = portions.min(FORGOTTEN_PER_ENTRY_MAX as u32);
-        self.ledger.forget_purchases_beyond(self.ledger.records.purchases.saturating_sub(portions));
+        self.forget_purchases_beyond(self.orders.purchases.saturating_sub(portions));
         Ok(Outcome::Done { sequence: 0 })
     }
 
@@ -87,92 +88,54 @@ impl EntryApplier<'_> {
         slot: u32,
         folding_into: &mut Option<u32>,
     ) -> Option<NewPurchase> {
-        let ledger = &mut *self.ledger;
-        let paid = *ledger.records.get(slot);
-        let link = ledger.records.link_of(slot);
+        let paid = *self.orders.get(slot);
+        let link = self.orders.link_of(slot);
         if link.line() == 1 {
-            let keeps_records = ledger.rules.purchase_records;
-            let queue = ledger.queue_of_sold(slot);
-            let has_time_left = ledger.period_end_ms(queue, &paid) > ledger.cutoff_ms();
+            let keeps_records = self.log.rules.purchase_records;
+            let queue = self.book().queue_of_sold(slot);
+            let has_time_left = self.book().period_end_ms(queue, &paid) > self.log.cutoff_ms();
             *folding_into = (keeps_records && has_time_left).then_some(queue);
         }
         let Some(queue) = *folding_into else {
-            ledger.purchases.has_forgotten_orders = true;
+            self.deadlines.purchases.has_forgotten_orders = true;
             return None;
         };
         let portion = PurchasePortion {
             is_first: link.line() == 1,
             is_component: link.is_drawn(),
-            is_in_total: ledger.products.get(paid.product).keeps_buyers(),
+            is_in_total: self.stock.get(paid.product).keeps_buyers(),
             is_superseded: false,
             version: link.version().try_into().unwrap_or(0),
         };
-        let stored =
-            if portion.is_first { ledger.records.texts.get(slot) } else { TextFields::NONE };
+        let stored = if portion.is_first { self.orders.texts.get(slot) } else { TextFields::NONE };
         let mut texts = TextFields { user: stored.user, keys: stored.keys, ..TextFields::NONE };
-        let extras = ledger.extras_of_sold(slot, link.version());
-        if ledger.answers_for_folded_orders() {
-            texts.id = if portion.is_first { ledger.records.order_name(slot) } else { &[] };
+        let extras = self.orders.extras_of_sold(slot, link.version());
+        if self.orders.answers_for_folded_orders() {
+            texts.id = if portion.is_first { self.orders.order_name(slot) } else { &[] };
             texts.note = stored.note;
-            texts.round = ledger.records.texts.get(slot).round;
+            texts.round = self.orders.texts.get(slot).round;
             texts.order = extras.as_text();
         }
         let row = paid.to_purchase(link.order().0, portion);
         Some(NewPurchase { number: link.line(), row, texts: texts.into(), queue })
-    }
-}
-
-impl Ledger {
-    /// The answer to a query for the return terms of a product.
-    pub fn return_terms(&self, product: ProductId) -> Answer {
-        let Some(slot) = self.products.find(product.0) else {
-            return Answer::status_only(self.position(), Status::UnknownProduct);
-        };
-        let product = self.products.get(slot);
-        let terms = product.returns();
-        let unverifiable = product.unverifiable_units();
-        let at = self.position();
-        let verifiable = product.sold() - unverifiable;
-        Answer::return_terms(at, terms.period_ms, terms.allows_unverified, verifiable, unverifiable)
-    }
-
-    /// Whether the ledger has any purchase record.
-    pub fn has_purchases(&self) -> bool {
-        self.records.purchases > 0
-    }
-
-    fn extras_of_sold(&self, slot: u32, version: u16) -> PurchaseExtras {
-        let mut extras = PurchaseExtras::default();
-        extras.tier = self.records.get(slot).tier();
-        if u8::try_from(version).is_err() {
-            extras.version.set(version);
-        }
-        if let Some(anchor) = self.records.anchor_of(slot) {
-            let first = self.records.get(anchor);
-            extras.first_user.set(first.user);
-            extras.first_product.set(first.product);
-            extras.first_quantity.set(first.quantity);
-            extras.first_portions.set(self.records.link_of(anchor).lines());
-        }
-        extras
     }
 
     /// Stores a portion whose reservation has just been folded. It takes over `own_slot` with its
     /// entries in the id table, unless an older format has freed this row.
     pub(crate) fn keep_purchase(&mut self, purchase: NewPurchase, own_slot: Option<u32>) {
         let NewPurchase { number, row, texts, queue } = purchase;
-        let slot = own_slot.unwrap_or_else(|| self.records.insert(row));
-        self.records.replace(slot, row);
-        self.records.texts.insert(slot, texts.fields());
-        self.records.purchases += 1;
+        let slot = own_slot.unwrap_or_else(|| self.orders.insert(row));
+        self.orders.replace(slot, row);
+        self.orders.texts.insert(slot, texts.fields());
+        self.orders.purchases += 1;
         self.append_to_queue(queue, slot);
         if own_slot.is_none() {
-            self.records
+            self.orders
                 .purchase_ids(slot, number)
-                .for_each(|id| self.records.add_to_index(id, slot));
-            self.records.list_purchase(slot);
+                .for_each(|id| self.orders.add_to_index(id, slot));
+            self.orders.list_purchase(slot);
         }
-        let sums = self.products.rows.get_mut(row.product).returns_mut();
+        let sums = self.stock.rows.get_mut(row.product).returns_mut();
         sums.recorded_units += u64::from(row.quantity);
         sums.recorded_sold += u64::from(row.purchased_units());
         if row.purchase_portion().is_in_total {
@@ -180,75 +143,57 @@ impl Ledger {
         }
     }
 
-    /// Notes that a later reservation has had this id. Requests then no longer mean its purchases.
-    pub(crate) fn supersede_purchases(&mut self, id: u128) {
-        let Some(forgotten) = self.forgotten.as_mut().filter(|_| self.records.purchases > 0) else {
-            return;
-        };
-        for first in self.records.find_purchases(id) {
-            let row = self.records.get_mut(first);
-            row.set_purchase_portion(PurchasePortion {
-                is_superseded: true,
-                ..row.purchase_portion()
-            });
-            forgotten.add_hidden(id, row.time_ms);
-        }
-    }
-
     /// Takes units out of the sold ones of a portion. Its buyer total still has them.
     pub(crate) fn take_from_purchase(&mut self, slot: u32, units: u32) {
-        let row = *self.records.get(slot);
-        self.records.get_mut(slot).add_returned(units);
-        self.products.rows.get_mut(row.product).returns_mut().recorded_sold -= u64::from(units);
+        let row = *self.orders.get(slot);
+        self.orders.get_mut(slot).add_returned(units);
+        self.stock.rows.get_mut(row.product).returns_mut().recorded_sold -= u64::from(units);
         // The totals of a retired product are being freed.
-        if row.purchase_portion().is_in_total && !self.products.get(row.product).retired {
+        if row.purchase_portion().is_in_total && !self.stock.get(row.product).retired {
             let key = OutcomeRecord::buyer_total(row.product, row.user).id;
-            if let Some(total) = self.records.find_key(key, true) {
-                let total = self.records.get_mut(total);
+            if let Some(total) = self.orders.find_key(key, true) {
+                let total = self.orders.get_mut(total);
                 total.quantity = total.quantity.saturating_sub(units);
             }
         }
-    }
-
-    /// Whether the return period of a purchase record has passed.
-    pub(crate) fn has_due_purchases(&self) -> bool {
-        self.purchases.queue_ends.first().is_some_and(|(end_ms, _)| *end_ms <= self.cutoff_ms())
     }
 
     /// Forgets a limited number of purchases whose period has passed, and then all that exceed the
     /// space which `records_max` leaves. These are at most as many as the entry has added records.
     pub(crate) fn forget_old_purchases(&mut self) {
         let mut portions = 0;
-        while portions < FORGOTTEN_PER_ENTRY_MAX && self.has_due_purchases() {
+        while portions < FORGOTTEN_PER_ENTRY_MAX && self.book().has_due_purchases() {
             portions += self.end_first_period();
         }
-        self.forget_purchases_beyond(self.settings.records_max.saturating_sub(self.records.len()));
+        self.forget_purchases_beyond(
+            self.log.settings.records_max.saturating_sub(self.orders.len()),
+        );
     }
 
     /// Builds the index from the loaded products, whose queues must be valid.
     pub(crate) fn load_purchases(&mut self) {
-        for slot in 0..self.products.len() {
-            self.purchases.queue_ends.extend(self.queue_end(slot));
+        for slot in 0..self.stock.len() {
+            self.deadlines.purchases.queue_ends.extend(self.book().queue_end(slot));
         }
-        for slot in 0..self.records.rows.len() {
-            let row = self.records.get(slot);
+        for slot in 0..self.orders.rows.len() {
+            let row = self.orders.get(slot);
             if row.is_purchase() && row.purchase_portion().is_first {
-                self.records.index_loaded_purchase(slot);
+                self.orders.index_loaded_purchase(slot);
             }
         }
-        self.purchases.has_forgotten_orders =
-            self.products.rows.iter().any(LedgerProduct::has_forgotten_orders);
+        self.deadlines.purchases.has_forgotten_orders =
+            self.stock.rows.iter().any(LedgerProduct::has_forgotten_orders);
     }
 
     /// Forgets the order whose period has ended first, unless another of its products has got a
     /// longer period since. Returns the number of its portions.
     fn end_first_period(&mut self) -> usize {
         let portions = self.take_first_order();
-        let rows = portions.iter().map(|slot| self.records.get(*slot));
+        let rows = portions.iter().map(|slot| self.orders.get(*slot));
         let ordered = rows
             .filter(|row| row.purchase_portion().is_first || !row.purchase_portion().is_component);
-        let queue = self.with_longest_period(ordered.map(|row| row.product));
-        if self.period_end_ms(queue, self.records.get(portions[0])) > self.cutoff_ms() {
+        let queue = self.book().with_longest_period(ordered.map(|row| row.product));
+        if self.book().period_end_ms(queue, self.orders.get(portions[0])) > self.log.cutoff_ms() {
             portions.iter().for_each(|slot| self.append_to_queue(queue, *slot));
         } else {
             self.forget_order(&portions);
@@ -257,41 +202,155 @@ impl Ledger {
     }
 
     fn forget_purchases_beyond(&mut self, portions_max: u32) {
-        while self.records.purchases > portions_max {
+        while self.orders.purchases > portions_max {
             if let Some((forgotten, (end_ms, _))) =
-                self.forgotten.as_mut().zip(self.purchases.queue_ends.first())
+                self.orders.forgotten.as_mut().zip(self.deadlines.purchases.queue_ends.first())
             {
                 forgotten.early_until_ms = forgotten.early_until_ms.max(*end_ms);
             }
             let portions = self.take_first_order();
             self.forget_order(&portions);
-            self.purchases.forgotten_early += portions.len() as u64;
+            self.deadlines.purchases.forgotten_early += portions.len() as u64;
         }
     }
 
     /// Removes the order whose period ends first from its queue, and returns its portions.
     fn take_first_order(&mut self) -> Vec<u32> {
-        let (_, queue) = *self.purchases.queue_ends.first().expect("there is a purchase");
-        let portions = self.records.portions_of(self.products.get(queue).returns().queue.head);
+        let (_, queue) = *self.deadlines.purchases.queue_ends.first().expect("there is a purchase");
+        let portions = self.orders.portions_of(self.stock.get(queue).returns().queue.head);
         self.change_queue(queue, |ledger| {
-            let list = &mut ledger.products.rows.get_mut(queue).returns_mut().queue;
-            portions.iter().for_each(|slot| list.remove(&mut ledger.records.rows, *slot));
+            let list = &mut ledger.stock.rows.get_mut(queue).returns_mut().queue;
+            portions.iter().for_each(|slot| list.remove(&mut ledger.orders.rows, *slot));
         });
         portions
     }
 
     /// Frees all portions of an order that is in no queue.
     fn forget_order(&mut self, portions: &[u32]) {
-        let cart_order = self.records.order(portions[0]).cart_place();
-        let sold_ms = self.records.get(portions[0]).time_ms;
+        let cart_order = self.orders.order(portions[0]).cart_place();
+        let sold_ms = self.orders.get(portions[0]).time_ms;
         for (slot, number) in portions.iter().copied().zip(1..=u16::MAX) {
-            for id in self.records.purchase_ids(slot, number) {
-                self.forget_sold(id, sold_ms);
-                self.records.remove_from_index(id, slot);
+            for id in self.orders.purchase_ids(slot, number) {
+                self.orders.forget_sold(id, sold_ms);
+                self.orders.remove_from_index(id, slot);
             }
             self.forget_purchase(slot);
         }
         self.release_cart(cart_order, Some(sold_ms));
+    }
+
+    /// Frees a portion that is in no queue. From now on, its units can only come back unverified.
+    fn forget_purchase(&mut self, slot: u32) {
+        self.take_from_purchase(slot, self.orders.get(slot).purchased_units());
+        let row = self.orders.free(slot);
+        self.orders.purchases -= 1;
+        self.stock.rows.get_mut(row.product).returns_mut().recorded_units -=
+            u64::from(row.quantity);
+        self.deadlines.purchases.has_forgotten_orders = true;
+    }
+
+    fn append_to_queue(&mut self, queue: u32, slot: u32) {
+        let list = &mut self.stock.rows.get_mut(queue).returns_mut().queue;
+        list.push(&mut self.orders.rows, slot);
+        if list.len == 1 {
+            self.deadlines.purchases.queue_ends.extend(self.book().queue_end(queue));
+        }
+    }
+
+    /// Changes the first order or the period of a queue.
+    fn change_queue(&mut self, queue: u32, change: impl FnOnce(&mut Self)) {
+        if let Some(end) = self.book().queue_end(queue) {
+            self.deadlines.purchases.queue_ends.remove(&end);
+        }
+        change(self);
+        self.deadlines.purchases.queue_ends.extend(self.book().queue_end(queue));
+    }
+}
+
+impl OrderBook<'_> {
+    /// The answer to a query for the return terms of a product.
+    pub(crate) fn return_terms(&self, product: ProductId) -> Answer {
+        let Some(slot) = self.stock.find(product.0) else {
+            return Answer::status_only(self.log.position(), Status::UnknownProduct);
+        };
+        let product = self.stock.get(slot);
+        let terms = product.returns();
+        let unverifiable = product.unverifiable_units();
+        let at = self.log.position();
+        let verifiable = product.sold() - unverifiable;
+        Answer::return_terms(at, terms.period_ms, terms.allows_unverified, verifiable, unverifiable)
+    }
+
+    /// Whether the return period of a purchase record has passed.
+    pub(crate) fn has_due_purchases(&self) -> bool {
+        self.deadlines
+            .purchases
+            .queue_ends
+            .first()
+            .is_some_and(|(end_ms, _)| *end_ms <= self.log.cutoff_ms())
+    }
+
+    fn queue_end(&self, queue: u32) -> Option<(u64, u32)> {
+        let first = self.stock.get(queue).returns().queue.first(&self.orders.rows)?;
+        Some((self.period_end_ms(queue, first), queue))
+    }
+
+    fn period_end_ms(&self, product: u32, paid: &OutcomeRecord) -> u64 {
+        paid.time_ms.saturating_add(self.stock.get(product).returns().period_ms)
+    }
+
+    /// The product in whose queue the confirmed order with this head belongs.
+    fn queue_of_sold(&self, head: u32) -> u32 {
+        if !self.orders.get(head).is_portion() {
+            return self.orders.get(head).product;
+        }
+        let is_ordered = |slot: &u32| *slot == head || !self.orders.portion(*slot).is_component();
+        let ordered = self.orders.portions_of(head).into_iter().filter(is_ordered);
+        self.with_longest_period(ordered.map(|slot| self.orders.get(slot).product))
+    }
+
+    /// The first of these products with the longest return period.
+    fn with_longest_period(&self, products: impl Iterator<Item = u32>) -> u32 {
+        let period_ms = |slot: &u32| std::cmp::Reverse(self.stock.get(*slot).returns().period_ms);
+        products.min_by_key(period_ms).expect("an order has a first portion")
+    }
+}
+
+impl Orders {
+    /// Whether the ledger has any purchase record.
+    pub(crate) fn has_purchases(&self) -> bool {
+        self.purchases > 0
+    }
+
+    fn extras_of_sold(&self, slot: u32, version: u16) -> PurchaseExtras {
+        let mut extras = PurchaseExtras::default();
+        extras.tier = self.get(slot).tier();
+        if u8::try_from(version).is_err() {
+            extras.version.set(version);
+        }
+        if let Some(anchor) = self.anchor_of(slot) {
+            let first = self.get(anchor);
+            extras.first_user.set(first.user);
+            extras.first_product.set(first.product);
+            extras.first_quantity.set(first.quantity);
+            extras.first_portions.set(self.link_of(anchor).lines());
+        }
+        extras
+    }
+
+    /// Notes that a later reservation has had this id. Requests then no longer mean its purchases.
+    pub(crate) fn supersede_purchases(&mut self, id: u128) {
+        if self.forgotten.is_none() || self.purchases == 0 {
+            return;
+        }
+        for first in self.find_purchases(id) {
+            let row = self.get_mut(first);
+            row.set_purchase_portion(PurchasePortion {
+                is_superseded: true,
+                ..row.purchase_portion()
+            });
+            self.hide_effect(id, self.get(first).time_ms);
+        }
     }
 
     /// Notes that an id has changed stock or named a sold cart, and no longer leads to that record.
@@ -306,58 +365,5 @@ impl Ledger {
         if let Some(forgotten) = &mut self.forgotten {
             forgotten.add(id, sold_ms);
         }
-    }
-
-    /// Frees a portion that is in no queue. From now on, its units can only come back unverified.
-    fn forget_purchase(&mut self, slot: u32) {
-        self.take_from_purchase(slot, self.records.get(slot).purchased_units());
-        let row = self.records.free(slot);
-        self.records.purchases -= 1;
-        self.products.rows.get_mut(row.product).returns_mut().recorded_units -=
-            u64::from(row.quantity);
-        self.purchases.has_forgotten_orders = true;
-    }
-
-    fn append_to_queue(&mut self, queue: u32, slot: u32) {
-        let list = &mut self.products.rows.get_mut(queue).returns_mut().queue;
-        list.push(&mut self.records.rows, slot);
-        if list.len == 1 {
-            self.purchases.queue_ends.extend(self.queue_end(queue));
-        }
-    }
-
-    /// Changes the first order or the period of a queue.
-    fn change_queue(&mut self, queue: u32, change: impl FnOnce(&mut Self)) {
-        if let Some(end) = self.queue_end(queue) {
-            self.purchases.queue_ends.remove(&end);
-        }
-        change(self);
-        self.purchases.queue_ends.extend(self.queue_end(queue));
-    }
-
-    fn queue_end(&self, queue: u32) -> Option<(u64, u32)> {
-        let first = self.products.get(queue).returns().queue.first(&self.records.rows)?;
-        Some((self.period_end_ms(queue, first), queue))
-    }
-
-    fn period_end_ms(&self, product: u32, paid: &OutcomeRecord) -> u64 {
-        paid.time_ms.saturating_add(self.products.get(product).returns().period_ms)
-    }
-
-    /// The product in whose queue the confirmed order with this head belongs.
-    fn queue_of_sold(&self, head: u32) -> u32 {
-        if !self.records.get(head).is_portion() {
-            return self.records.get(head).product;
-        }
-        let is_ordered = |slot: &u32| *slot == head || !self.records.portion(*slot).is_component();
-        let ordered = self.records.portions_of(head).into_iter().filter(is_ordered);
-        self.with_longest_period(ordered.map(|slot| self.records.get(slot).product))
-    }
-
-    /// The first of these products with the longest return period.
-    fn with_longest_period(&self, products: impl Iterator<Item = u32>) -> u32 {
-        let period_ms =
-            |slot: &u32| std::cmp::Reverse(self.products.get(*slot).returns().period_ms);
-        products.min_by_key(period_ms).expect("an order has a first portion")
     }
 }

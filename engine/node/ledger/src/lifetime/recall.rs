@@ -3,33 +3,24 @@
 
 use sluice_protocol::{RefusedField, ReservationState};
 
-use crate::Ledger;
 use crate::catalogue::product::LedgerProduct;
-use crate::entry_applier::EntryApplier;
 use crate::outcome::Refusal;
 use crate::records::lookup_index::FilterProbe;
 use crate::records::row::PurchasePortion;
+use crate::{Holds, Orders};
 
-impl Ledger {
-    /// Whether a limit would miss buyers of this product, whom no purchase record names.
-    pub(crate) fn has_lost_buyers(&self, product: &LedgerProduct) -> bool {
-        product.has_forgotten_buyers
-            && (product.has_forgotten_orders() || !self.answers_for_folded_orders())
-    }
-}
-
-impl EntryApplier<'_> {
+impl Holds<'_, '_> {
     /// Lets all buyers of a product count, before it comes under a limit. A limit of 0 is none.
     /// Refuses if they cannot.
     pub(crate) fn recall_buyers(&mut self, slot: u32, limit: u32) -> Result<(), Refusal> {
-        let product = self.ledger.products.get(slot);
+        let product = self.stock.get(slot);
         if limit == 0 || !product.has_forgotten_buyers || product.retired {
             return Ok(());
         }
-        if self.ledger.has_lost_buyers(product) {
+        if self.orders.has_lost_buyers(product) {
             return Err(Refusal::out_of_range(RefusedField::PerUserLimit, limit.into(), 0, 0));
         }
-        let records = &self.ledger.records;
+        let records = &self.orders;
         let is_uncounted = |portion: &u32| {
             records.get(*portion).product == slot
                 && !records.portion(*portion).counts_towards_limits()
@@ -37,34 +28,44 @@ impl EntryApplier<'_> {
         let candidates = records.slots_for(FilterProbe::product(slot, ReservationState::Confirmed));
         let portions: Vec<u32> = candidates.filter(is_uncounted).collect();
         let totals = portions.iter().map(|it| 1 + records.portion(*it).keys().len());
-        if !self.has_capacity_for(totals.sum()) || !portions.iter().all(|it| self.recall(*it)) {
+        if !self.book().has_capacity_for(totals.sum())
+            || !portions.iter().all(|it| self.recall(*it))
+        {
             return Err(Refusal::Full);
         }
-        self.ledger.products.get_mut(slot).has_forgotten_buyers = false;
+        self.stock.get_mut(slot).has_forgotten_buyers = false;
         Ok(())
     }
 
     /// Returns `false`, and changes nothing, if the units are too many to count.
     fn recall(&mut self, slot: u32) -> bool {
-        let row = *self.ledger.records.get(slot);
+        let row = *self.orders.get(slot);
         let units = row.purchased_units();
-        let mut keys = self.ledger.records.portion(slot).keys().to_vec();
+        let mut keys = self.orders.portion(slot).keys().to_vec();
         keys.retain(|key| key.period_start_ms().is_none());
         if units > 0 {
-            if !self.ledger.can_add_key_units(&keys, row.product, units.into())
+            if !self.limits.can_add_key_units(&keys, row.product, units.into())
                 || !self.add_user_units(row.user, row.product, units.into())
             {
                 return false;
             }
-            self.ledger.change_buyer_total(row.product, row.user, units.into(), units);
+            self.filing().change_buyer_total(row.product, row.user, units.into(), units);
             for key in keys.iter().map(|key| key.number().0) {
                 let fits = self.add_user_units(key, row.product, units.into());
                 assert!(fits, "the unit counts were checked");
-                self.ledger.add_to_key_total(key, row.product, units.into(), 0);
+                self.add_to_key_total(key, row.product, units.into(), 0);
             }
         }
         let portion = PurchasePortion { is_in_total: true, ..row.purchase_portion() };
-        self.ledger.records.get_mut(slot).set_purchase_portion(portion);
+        self.orders.get_mut(slot).set_purchase_portion(portion);
         true
+    }
+}
+
+impl Orders {
+    /// Whether a limit would miss buyers of this product, whom no purchase record names.
+    pub(crate) fn has_lost_buyers(&self, product: &LedgerProduct) -> bool {
+        product.has_forgotten_buyers
+            && (product.has_forgotten_orders() || !self.answers_for_folded_orders())
     }
 }

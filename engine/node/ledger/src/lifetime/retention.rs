@@ -17,79 +17,48 @@ use sluice_protocol::basket::REASON_CHANGED;
 use sluice_protocol::limits::{RECORDS_MAX, RETENTION_MS_MAX};
 use sluice_protocol::{RefusedField, ReservationId, ReservationState};
 
-use crate::Ledger;
 use crate::command::ArchivedRaiseLimitsCommand;
-use crate::entry_applier::EntryApplier;
 use crate::outcome::{Decision, Outcome, Refusal};
 use crate::records::list::RecordList;
 use crate::records::row::OutcomeRecord;
 use crate::records::table::ListHeads;
 use crate::settings::{FORGOTTEN_PER_ENTRY_MAX, LedgerSettings};
 use crate::tables::prefetch_batch::PREFETCH_BATCH;
+use crate::{Holds, OrderBook};
 
-impl Ledger {
-    /// Whether records remain that can be freed now, or that the ban sweep must read. If so, the
-    /// leader should propose a time entry, which continues this work.
-    pub fn has_due_records(&self) -> bool {
-        let lists = &self.records.list_heads;
-        lists.retired_totals.len > 0
-            || self.tallies.unswept > 0
-            || self.has_due_purchases()
-            || self.first_ended_total().is_some()
-            || (self.bans.sweep.is_running() && !self.is_paused())
-            || self.is_first_due(lists.ended, u64::MAX)
-            || self.is_first_due(lists.refused, u64::MAX)
-            || self.is_first_due(lists.confirmed, self.groups.last_unneeded(self.sequence))
-    }
-
-    /// Whether the first record of the list can be freed: its retention time has passed, and the
-    /// sequences of the events of all its portions are at most `last_sequence`.
-    #[inline]
-    fn is_first_due(&self, list: RecordList, last_sequence: u64) -> bool {
-        list.first(&self.records.rows).is_some_and(|record| {
-            let age_ms = self.cutoff_ms().checked_sub(record.time_ms);
-            let link = record.is_portion().then(|| self.records.link_of(list.head));
-            let later_portions = link.map_or(0, |link| u64::from(link.lines() - link.line()));
-            age_ms >= Some(self.settings.retention_ms)
-                && record.sequence + later_portions <= last_sequence
-        })
-    }
-}
-
-impl EntryApplier<'_> {
+impl Holds<'_, '_> {
     /// Frees the records that are due, up to a fixed number from each list.
-    pub(crate) fn forget_old_outcomes(&mut self) {
+    pub(crate) fn forget_old_outcomes(&mut self, last_unneeded: u64) {
         self.forget_due(|lists| &mut lists.ended, u64::MAX);
         self.forget_due(|lists| &mut lists.refused, u64::MAX);
-        let last_unneeded = self.ledger.groups.last_unneeded(self.ledger.sequence);
         self.forget_due(|lists| &mut lists.confirmed, last_unneeded);
-        let retired_totals = self.ledger.records.list_heads.retired_totals.len as usize;
+        let retired_totals = self.orders.list_heads.retired_totals.len as usize;
         for number in 0..FORGOTTEN_PER_ENTRY_MAX.min(retired_totals) {
             if number % PREFETCH_BATCH == 0 {
-                self.prefetch_freed(self.ledger.records.list_heads.retired_totals.head);
+                self.limit_check().prefetch_freed(self.orders.list_heads.retired_totals.head);
             }
-            let total = self.ledger.records.pop(|lists| &mut lists.retired_totals);
+            let total = self.orders.pop(|lists| &mut lists.retired_totals);
             self.release_user_units(total.user, total.product, total.user_units());
         }
         self.forget_ended_periods();
-        self.ledger.forget_old_purchases();
+        self.filing().forget_old_purchases();
     }
 
     /// Stores a refusal. Evicts the oldest one if there are too many.
     pub(crate) fn insert_refusal(&mut self, refusal: OutcomeRecord) {
-        if self.ledger.records.list_heads.refused.len >= self.ledger.settings.refusals_max() {
-            let oldest = self.ledger.records.pop(|lists| &mut lists.refused);
-            self.ledger.horizon.record_evicted(&oldest, self.stored_id_time_ms(&oldest));
-            self.effects.on_known_id(ReservationId(oldest.id), false);
+        if self.orders.list_heads.refused.len >= self.log.settings.refusals_max() {
+            let oldest = self.orders.pop(|lists| &mut lists.refused);
+            self.orders.horizon.record_evicted(&oldest, self.stored_id_time_ms(&oldest));
+            self.entry.effects.on_known_id(ReservationId(oldest.id), false);
         }
-        let slot = self.insert_record(refusal);
-        let records = &mut self.ledger.records;
+        let slot = self.counting().insert_record(refusal);
+        let records = &mut self.orders;
         records.list_heads.refused.push(&mut records.rows, slot);
-        self.effects.on_known_id(ReservationId(refusal.id), true);
+        self.entry.effects.on_known_id(ReservationId(refusal.id), true);
     }
 
     pub(crate) fn raise_limits(&mut self, command: &ArchivedRaiseLimitsCommand) -> Decision {
-        let current = self.ledger.settings;
+        let current = self.log.settings;
         let records_max = command.records_max.to_native();
         let retention_ms = command.retention_ms.to_native();
         for (field, value, low, high) in [
@@ -102,8 +71,8 @@ impl EntryApplier<'_> {
         }
         let records_max = current.records_max.max(records_max as u32);
         let retention_ms = current.retention_ms.max(retention_ms);
-        self.ledger.settings = LedgerSettings { records_max, retention_ms };
-        Ok(Outcome::LimitsRaised { records: self.ledger.records.len(), records_max, retention_ms })
+        self.log.settings = LedgerSettings { records_max, retention_ms };
+        Ok(Outcome::LimitsRaised { records: self.orders.len(), records_max, retention_ms })
     }
 
     /// Folds the confirmed portion in this slot at once. Counts rely on the order of the folding,
@@ -111,7 +80,7 @@ impl EntryApplier<'_> {
     pub(crate) fn fold_sold_through(&mut self, last: u32) {
         let mut folding_into = None;
         loop {
-            let records = &mut self.ledger.records;
+            let records = &mut self.orders;
             let first = records.list_heads.confirmed.head;
             records.list_heads.confirmed.remove(&mut records.rows, first);
             self.forget_record(first, &mut folding_into);
@@ -125,25 +94,24 @@ impl EntryApplier<'_> {
     fn forget_due(&mut self, list: impl Fn(&mut ListHeads) -> &mut RecordList, last_sequence: u64) {
         let mut folding_into = None;
         for number in 0.. {
-            let remaining = *list(&mut self.ledger.records.list_heads);
-            if !self.ledger.is_first_due(remaining, last_sequence) {
+            let remaining = *list(&mut self.orders.list_heads);
+            if !self.book().is_first_due(remaining, last_sequence) {
                 break;
             }
-            let is_portion = self.ledger.records.get(remaining.head).is_portion();
+            let is_portion = self.orders.get(remaining.head).is_portion();
             // Portion 1 decides for the other portions of an order. Replaced ones may lack it.
             let must_follow = || {
-                let is_replaced =
-                    self.ledger.records.get(remaining.head).reason() == REASON_CHANGED;
-                is_portion && !is_replaced && self.ledger.records.link_of(remaining.head).line() > 1
+                let is_replaced = self.orders.get(remaining.head).reason() == REASON_CHANGED;
+                is_portion && !is_replaced && self.orders.link_of(remaining.head).line() > 1
             };
             if number >= FORGOTTEN_PER_ENTRY_MAX && !must_follow() {
                 break;
             }
 
             if number % PREFETCH_BATCH == 0 {
-                self.prefetch_freed(remaining.head);
+                self.limit_check().prefetch_freed(remaining.head);
             }
-            let records = &mut self.ledger.records;
+            let records = &mut self.orders;
             list(&mut records.list_heads).remove(&mut records.rows, remaining.head);
             self.forget_record(remaining.head, &mut folding_into);
         }
@@ -151,53 +119,52 @@ impl EntryApplier<'_> {
 
     /// Forgets or folds a record that has left its list.
     fn forget_record(&mut self, slot: u32, folding_into: &mut Option<u32>) {
-        let record = *self.ledger.records.get(slot);
+        let record = *self.orders.get(slot);
         if record.is_cart() {
-            self.ledger.records.free(slot);
+            self.orders.free(slot);
             return;
         }
         if record.has_state(ReservationState::Confirmed) {
             return self.fold_sold(slot, &record, folding_into);
         }
         if record.has_state(ReservationState::Applied) {
-            self.ledger.hide_effect(record.id, record.time_ms);
+            self.orders.hide_effect(record.id, record.time_ms);
         }
-        let cart_order = self.ledger.records.order(slot).cart_place();
+        let cart_order = self.orders.order(slot).cart_place();
         if record.is_portion() {
             self.forget_anchor(slot);
         }
         self.report_forgotten(&record);
-        self.ledger.records.free(slot);
-        self.ledger.release_cart(cart_order, None);
+        self.orders.free(slot);
+        self.filing().release_cart(cart_order, None);
     }
 
     /// From format 4 on, the purchase takes the row of its reservation. So its ids never leave the
     /// id table, and it keeps its position in lookups.
     fn fold_sold(&mut self, slot: u32, paid: &OutcomeRecord, folding_into: &mut Option<u32>) {
-        let purchase = self.purchase_of(slot, folding_into);
-        let keeps_row = purchase.is_some() && self.ledger.answers_for_folded_orders();
-        let order = self.ledger.records.link_of(slot).order().0;
-        let cart_order =
-            if keeps_row { None } else { self.ledger.records.order(slot).cart_place() };
-        let keys = self.ledger.records.keys_of(slot).to_vec();
-        if keeps_row && self.ledger.records.link_of(slot).line() == 1 && paid.id != order {
-            self.ledger.records.add_to_index(order, slot);
+        let purchase = self.filing().purchase_of(slot, folding_into);
+        let keeps_row = purchase.is_some() && self.orders.answers_for_folded_orders();
+        let order = self.orders.link_of(slot).order().0;
+        let cart_order = if keeps_row { None } else { self.orders.order(slot).cart_place() };
+        let keys = self.orders.keys_of(slot).to_vec();
+        if keeps_row && self.orders.link_of(slot).line() == 1 && paid.id != order {
+            self.orders.add_to_index(order, slot);
         }
         if paid.is_portion() {
             self.forget_anchor(slot);
         }
         self.report_forgotten(paid);
         if !keeps_row {
-            self.ledger.records.free(slot);
+            self.orders.free(slot);
         }
         self.fold(paid);
         self.keep_key_units(&keys, paid.product, paid.sold_units().into());
         match purchase {
-            Some(purchase) => self.ledger.keep_purchase(purchase, keeps_row.then_some(slot)),
+            Some(purchase) => self.filing().keep_purchase(purchase, keeps_row.then_some(slot)),
             None => {
-                self.ledger.forget_sold(order, paid.time_ms);
-                self.ledger.forget_sold(paid.id, paid.time_ms);
-                self.ledger.release_cart(cart_order, Some(paid.time_ms));
+                self.orders.forget_sold(order, paid.time_ms);
+                self.orders.forget_sold(paid.id, paid.time_ms);
+                self.filing().release_cart(cart_order, Some(paid.time_ms));
             }
         }
     }
@@ -205,12 +172,12 @@ impl EntryApplier<'_> {
     /// Call it before the record is freed, so that other threads see the id or the new horizon.
     #[inline]
     pub(crate) fn report_forgotten(&mut self, record: &OutcomeRecord) {
-        self.ledger.horizon.record_forgotten(record, self.stored_id_time_ms(record));
+        self.orders.horizon.record_forgotten(record, self.stored_id_time_ms(record));
         if record.has_taken_units() {
-            self.ledger.supersede_purchases(record.id);
+            self.orders.supersede_purchases(record.id);
         }
-        self.effects.on_id_horizon(self.ledger.horizon.timed_ms);
-        self.effects.on_known_id(ReservationId(record.id), false);
+        self.entry.effects.on_id_horizon(self.orders.horizon.timed_ms);
+        self.entry.effects.on_known_id(ReservationId(record.id), false);
     }
 
     /// The time in the id of a record that leaves the ledger. An id that was too far ahead for its
@@ -218,25 +185,40 @@ impl EntryApplier<'_> {
     /// is: its time would move the horizon beyond the ids of all other clients.
     #[inline]
     fn stored_id_time_ms(&self, record: &OutcomeRecord) -> Option<u64> {
-        let latest_ms = record.time_ms.saturating_add(self.ledger.settings.id_lead_ms_max());
-        self.id_time_ms(record.id).filter(|created_ms| *created_ms <= latest_ms)
+        let latest_ms = record.time_ms.saturating_add(self.log.settings.id_lead_ms_max());
+        self.book().id_time_ms(record.id).filter(|created_ms| *created_ms <= latest_ms)
     }
 
     /// Adds a confirmed reservation to the sums of its product.
     fn fold(&mut self, paid: &OutcomeRecord) {
-        let product = self.ledger.products.rows.get_mut(paid.product);
+        let product = self.stock.rows.get_mut(paid.product);
         product.fold(paid);
-        self.ledger.sold_history.forget(paid.product, paid.time_ms);
-        if self.ledger.rules.dated_folding {
+        self.stock.sold_history.forget(paid.product, paid.time_ms);
+        if self.log.rules.dated_folding {
             product.extras.get_or_insert_default().unfolded_ms = paid.time_ms.saturating_add(1);
         } else {
-            self.ledger.sold_history.is_dated = false;
+            self.stock.sold_history.is_dated = false;
         }
         if !product.keeps_buyers() {
             product.has_forgotten_buyers = true;
             return self.release_user_units(paid.user, paid.product, paid.user_units());
         }
         let units = paid.sold_units().into();
-        self.ledger.change_buyer_total(paid.product, paid.user, units, 0);
+        self.filing().change_buyer_total(paid.product, paid.user, units, 0);
+    }
+}
+
+impl OrderBook<'_> {
+    /// Whether the first record of the list can be freed: its retention time has passed, and the
+    /// sequences of the events of all its portions are at most `last_sequence`.
+    #[inline]
+    pub(crate) fn is_first_due(&self, list: RecordList, last_sequence: u64) -> bool {
+        list.first(&self.orders.rows).is_some_and(|record| {
+            let age_ms = self.log.cutoff_ms().checked_sub(record.time_ms);
+            let link = record.is_portion().then(|| self.orders.link_of(list.head));
+            let later_portions = link.map_or(0, |link| u64::from(link.lines() - link.line()));
+            age_ms >= Some(self.log.settings.retention_ms)
+                && record.sequence + later_portions <= last_sequence
+        })
     }
 }

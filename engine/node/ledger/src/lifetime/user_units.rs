@@ -6,32 +6,62 @@ use sluice_protocol::limits::SALE_USER_LIMIT_MAX;
 use sluice_protocol::sale::SaleName;
 use sluice_protocol::{InvalidCause, UserId};
 
-use crate::Ledger;
 use crate::buyers::sale_sums::sum_key;
 use crate::catalogue::sales::LedgerSale;
-use crate::entry_applier::EntryApplier;
 use crate::outcome::{Decision, Refusal};
 use crate::records::row::OutcomeRecord;
+use crate::{Filing, Holds, Offering, Sales};
 
-impl Ledger {
-    /// The limit for each user of the sale with this name. 0 = none.
-    pub fn limit_of_sale(&self, name: SaleName) -> u32 {
-        self.sales.by_name(name).map_or(0, |sale| sale.per_user_limit())
+impl Holds<'_, '_> {
+    /// Returns `false`, and changes nothing, if the user would have too many units to count.
+    #[inline(always)]
+    pub(crate) fn add_user_units(&mut self, user: u64, product_slot: u32, units: u64) -> bool {
+        let Ok(is_first) = self.limits.unit_counts.add(user, product_slot, units) else {
+            return false;
+        };
+        let product = self.stock.get(product_slot);
+        if is_first {
+            self.entry.effects.on_buyer(product.id.into(), UserId(user), true);
+        }
+        if product.is_summed() {
+            self.offering().change_sale_sum(user, product_slot, units, true);
+        }
+        true
     }
 
-    pub(crate) fn sale_limit(&self, sale: u64) -> u32 {
-        self.sales.get(sale).map_or(0, |sale| sale.per_user_limit())
+    #[inline]
+    pub(crate) fn release_user_units(&mut self, user: u64, product_slot: u32, units: u64) {
+        if units == 0 {
+            return;
+        }
+        let product = self.stock.get(product_slot);
+        if self.limits.unit_counts.release(user, product_slot, units) {
+            self.entry.effects.on_buyer(product.id.into(), UserId(user), false);
+        }
+        if product.is_summed() {
+            self.offering().change_sale_sum(user, product_slot, units, false);
+        }
     }
 
-    /// Whether the ledger needs the units of each user and each key in a sale.
-    fn has_sums(&self, sale: u64) -> bool {
-        self.sale_limit(sale) != 0 || !self.key_limits(sale).is_empty()
+    pub(crate) fn set_sale_limit(&mut self, mut sale: LedgerSale, limit: u32) -> Decision {
+        let id = sale.id;
+        let slots: Vec<u32> = self.sales.products(id).values().copied().collect();
+        if limit > SALE_USER_LIMIT_MAX {
+            return Err(Refusal::invalid(InvalidCause::SaleUserLimit, limit.into()));
+        }
+        slots.iter().try_for_each(|slot| self.recall_buyers(*slot, limit))?;
+        sale.set_per_user_limit(limit);
+        let decision = self.store_sale(sale);
+        slots.into_iter().for_each(|slot| self.offering().assign_sale(slot, id));
+        Ok(decision)
     }
+}
 
+impl Offering<'_> {
     /// Puts a product into a sale, or applies a new limit, new components, new tiers or its
     /// retirement.
     pub(crate) fn assign_sale(&mut self, slot: u32, sale: u64) {
-        let product = self.products.get(slot);
+        let product = self.stock.get(slot);
         let earlier = product.sale;
         let is_source = product.bundle_count() > 0;
         self.assign_product(slot, sale, !product.has_buyers());
@@ -43,15 +73,15 @@ impl Ledger {
 
     /// Builds the indexes and the sums of the sales of a loaded image.
     pub(crate) fn load_sale_sums(&mut self) {
-        for slot in 0..self.products.len() {
-            self.assign_product(slot, self.products.get(slot).sale, true);
+        for slot in 0..self.stock.len() {
+            self.assign_product(slot, self.stock.get(slot).sale, true);
         }
         self.build_sale_sums();
     }
 
     /// Updates the bundles of a sale whose component has joined or left it.
     fn reassign_bundles(&mut self, sale: u64, source: u32) {
-        if !self.has_sums(sale) {
+        if !self.sales.has_sums(sale) {
             return;
         }
         for slot in self.sales.index(sale).bundles_with(source).collect::<Vec<_>>() {
@@ -61,13 +91,12 @@ impl Ledger {
 
     /// `is_unsummed` says that no sum has units of the product, so that none must move.
     fn assign_product(&mut self, slot: u32, sale: u64, is_unsummed: bool) {
-        let product = self.products.get(slot);
-        let is_limited = self.has_sums(sale);
+        let product = self.stock.get(slot);
+        let is_limited = self.sales.has_sums(sale);
         let mut sources = product.components().iter();
-        let has_component_in_sale =
-            sources.any(|(source, _)| self.products.get(*source).sale == sale);
+        let has_component_in_sale = sources.any(|(source, _)| self.stock.get(*source).sale == sale);
         self.sales.index_product(product, slot, sale);
-        self.products.mark_changed(slot);
+        self.stock.mark_changed(slot);
         self.change_summed(slot, |product| {
             product.sale = sale;
             product.is_sale_limited = is_limited && !product.retired;
@@ -80,6 +109,18 @@ impl Ledger {
         });
     }
 
+    #[inline(never)]
+    fn change_sale_sum(&mut self, user: u64, product_slot: u32, units: u64, adds: bool) {
+        let key = self.limit_check().sum_with(user, product_slot);
+        if adds {
+            self.limits.sale_sums.add(user, key, units);
+        } else {
+            self.limits.sale_sums.release(user, key, units);
+        }
+    }
+}
+
+impl Filing<'_> {
     /// Adds units to a buyer total, and marks `returned` of its units as having come back.
     pub(crate) fn change_buyer_total(
         &mut self,
@@ -91,12 +132,12 @@ impl Ledger {
         if (units, returned) == (0, 0) {
             return;
         }
-        let totals = &mut self.products.rows.get_mut(product).buyer_totals;
-        let records = &mut self.records;
+        let totals = &mut self.stock.rows.get_mut(product).buyer_totals;
+        let records = &mut self.orders;
         let mut empty = OutcomeRecord::buyer_total(product, user);
         let slot = records.find_key(empty.id, true).unwrap_or_else(|| {
             // The last total tells an import when the newest one has started.
-            if self.rules.dated_totals && totals.len > 0 {
+            if self.log.rules.dated_totals && totals.len > 0 {
                 empty.set_imported(0, records.get(totals.tail).time_ms);
             }
             let slot = records.insert(empty);
@@ -113,57 +154,18 @@ impl Ledger {
     }
 }
 
-impl EntryApplier<'_> {
-    /// Returns `false`, and changes nothing, if the user would have too many units to count.
-    #[inline(always)]
-    pub(crate) fn add_user_units(&mut self, user: u64, product_slot: u32, units: u64) -> bool {
-        let Ok(is_first) = self.ledger.unit_counts.add(user, product_slot, units) else {
-            return false;
-        };
-        let product = self.ledger.products.get(product_slot);
-        if is_first {
-            self.effects.on_buyer(product.id.into(), UserId(user), true);
-        }
-        if product.is_summed() {
-            self.change_sale_sum(user, product_slot, units, true);
-        }
-        true
+impl Sales {
+    /// The limit for each user of the sale with this name. 0 = none.
+    pub(crate) fn limit_of_sale(&self, name: SaleName) -> u32 {
+        self.by_name(name).map_or(0, |sale| sale.per_user_limit())
     }
 
-    #[inline]
-    pub(crate) fn release_user_units(&mut self, user: u64, product_slot: u32, units: u64) {
-        if units == 0 {
-            return;
-        }
-        let product = self.ledger.products.get(product_slot);
-        if self.ledger.unit_counts.release(user, product_slot, units) {
-            self.effects.on_buyer(product.id.into(), UserId(user), false);
-        }
-        if product.is_summed() {
-            self.change_sale_sum(user, product_slot, units, false);
-        }
+    pub(crate) fn sale_limit(&self, sale: u64) -> u32 {
+        self.get(sale).map_or(0, |sale| sale.per_user_limit())
     }
 
-    #[inline(never)]
-    fn change_sale_sum(&mut self, user: u64, product_slot: u32, units: u64, adds: bool) {
-        let key = self.ledger.sum_with(user, product_slot);
-        if adds {
-            self.ledger.sale_sums.add(user, key, units);
-        } else {
-            self.ledger.sale_sums.release(user, key, units);
-        }
-    }
-
-    pub(crate) fn set_sale_limit(&mut self, mut sale: LedgerSale, limit: u32) -> Decision {
-        let id = sale.id;
-        let slots: Vec<u32> = self.ledger.sales.products(id).values().copied().collect();
-        if limit > SALE_USER_LIMIT_MAX {
-            return Err(Refusal::invalid(InvalidCause::SaleUserLimit, limit.into()));
-        }
-        slots.iter().try_for_each(|slot| self.recall_buyers(*slot, limit))?;
-        sale.set_per_user_limit(limit);
-        let decision = self.store_sale(sale);
-        slots.into_iter().for_each(|slot| self.ledger.assign_sale(slot, id));
-        Ok(decision)
+    /// Whether the ledger needs the units of each user and each key in a sale.
+    fn has_sums(&self, sale: u64) -> bool {
+        self.sale_limit(sale) != 0 || !self.key_limits(sale).is_empty()
     }
 }

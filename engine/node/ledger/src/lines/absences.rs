@@ -9,20 +9,34 @@ use sluice_protocol::limits::LINE_ABSENCE_MS_DEFAULT;
 
 use super::admissions::LineAdmission;
 use super::line::LedgerLine;
-use crate::Ledger;
 use crate::command::ClaimCommand;
 use crate::settings::LINE_REACTION_MS;
+use crate::{Shelf, Waves};
 
-impl Ledger {
+impl Waves<'_> {
+    /// Keeps the passed place of a user who returns in time.
+    pub(super) fn welcome_back(&mut self, sale: u64, claim: &ClaimCommand) {
+        let ClaimCommand { user, tier, position, .. } = *claim;
+        let line = &self.rooms.lines[&sale];
+        if line.has_passed(tier, position)
+            && line.position_of(user).is_none()
+            && self.shelf().has_turn_left(line, user, tier, position)
+        {
+            self.change_line(sale, |it, _| it.keep_place(user, tier, position, it.line_ms()));
+        }
+    }
+}
+
+impl Shelf<'_> {
     /// The setting of a line, in milliseconds.
     pub(super) fn absence_setting(&self, line: &LedgerLine) -> u32 {
-        let of_drop = self.room_terms(line.state.sale).map(|room| room.absence_ms);
+        let of_drop = self.drops.room_terms(line.state.sale).map(|room| room.absence_ms);
         of_drop.or(line.room.absence_ms).unwrap_or(LINE_ABSENCE_MS_DEFAULT)
     }
 
     /// The absence that a line forgives in this entry. 0 = none.
     pub(super) fn absence_ms(&self, line: &LedgerLine) -> u64 {
-        if self.rules.forgives_absences { self.absence_setting(line).into() } else { 0 }
+        if self.log.rules.forgives_absences { self.absence_setting(line).into() } else { 0 }
     }
 
     /// Whether a place of which the line has no record can still get a ticket.
@@ -36,18 +50,6 @@ impl Ledger {
         let turns = &line.room.turns;
         let is_forgiven = || self.absence_ms(line) > 0 && turns.is_in_time(tier, position);
         !turns.is_spent(user, position) && (!line.has_passed(tier, position) || is_forgiven())
-    }
-
-    /// Keeps the passed place of a user who returns in time.
-    pub(super) fn welcome_back(&mut self, sale: u64, claim: &ClaimCommand) {
-        let ClaimCommand { user, tier, position, .. } = *claim;
-        let line = &self.lines.lines[&sale];
-        if line.has_passed(tier, position)
-            && line.position_of(user).is_none()
-            && self.has_turn_left(line, user, tier, position)
-        {
-            self.change_line(sale, |it, _| it.keep_place(user, tier, position, it.line_ms()));
-        }
     }
 }
 

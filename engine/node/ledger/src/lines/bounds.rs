@@ -7,7 +7,7 @@ use sluice_protocol::limits::QUANTITY_MAX;
 use super::admissions::ProductPromise;
 use super::line::LedgerLine;
 use super::wishes::LineWish;
-use crate::Ledger;
+use crate::Market;
 use crate::catalogue::product::LedgerProduct;
 use crate::catalogue::selling::UNLIMITED_UNITS;
 use crate::fault::mutant;
@@ -45,7 +45,7 @@ impl UserAllowance {
     }
 }
 
-impl Ledger {
+impl<'p> Market<'p> {
     /// The free units of a product that a user of this tier must leave, because the line of `sale`
     /// has promised them to other tickets, or has gone past users who wait for them. `holder` is
     /// the user, if the request uses a ticket.
@@ -55,10 +55,10 @@ impl Ledger {
         (slot, tier): (u32, u8),
         holder: Option<u64>,
     ) -> u64 {
-        let Some(line) = self.lines.lines.get(&sale).filter(|it| self.keeps_promises(it)) else {
+        let Some(line) = self.rooms.lines.get(&sale).filter(|it| self.keeps_promises(it)) else {
             return 0;
         };
-        let product = self.products.get(slot);
+        let product = self.stock.get(slot);
         self.free_for(product, tier) - self.takeable_units(line, product, tier, holder)
     }
 
@@ -90,18 +90,18 @@ impl Ledger {
         units: u64,
         holder: Option<u64>,
     ) -> bool {
-        let left = self.free_for(self.products.get(slot), tier).checked_sub(units);
+        let left = self.free_for(self.stock.get(slot), tier).checked_sub(units);
         left.is_some_and(|left| left < self.promised_to_others(sale, (slot, tier), holder))
     }
 
     /// A product, and its components. The tier applies only within its sale.
-    pub(super) fn parts_of<'a>(
-        &'a self,
-        product: &'a LedgerProduct,
+    pub(super) fn parts_of(
+        self,
+        product: &'p LedgerProduct,
         tier: u8,
-    ) -> impl Iterator<Item = ProductPart<'a>> {
+    ) -> impl Iterator<Item = ProductPart<'p>> {
         let components =
-            product.components().iter().map(|(slot, each)| (self.products.get(*slot), *each));
+            product.components().iter().map(|(slot, each)| (self.stock.get(*slot), *each));
         std::iter::once((product, 1)).chain(components).map(move |(part, each)| ProductPart {
             product: part,
             each: each.into(),
@@ -109,21 +109,21 @@ impl Ledger {
         })
     }
 
-    pub(super) fn product_in_sale(&self, sale: u64, id: ProductId) -> Option<&LedgerProduct> {
-        self.lines.count_reads(1);
-        Some(self.products.get(self.products.find(id.0)?))
+    pub(super) fn product_in_sale(self, sale: u64, id: ProductId) -> Option<&'p LedgerProduct> {
+        self.rooms.count_reads(1);
+        Some(self.stock.get(self.stock.find(id.0)?))
             .filter(|product| product.selling_sale() == sale)
     }
 
-    pub(super) fn unclosed_product(&self, sale: u64, id: ProductId) -> Option<&LedgerProduct> {
+    pub(super) fn unclosed_product(self, sale: u64, id: ProductId) -> Option<&'p LedgerProduct> {
         self.product_in_sale(sale, id)
             .filter(|it| !self.has_closed(it, self.settings_of_sale(sale)))
     }
 
     /// The limits of a product, of its components, and of its sale.
-    pub(super) fn allowances<'a>(
-        &'a self,
-        product: &'a LedgerProduct,
+    pub(super) fn allowances(
+        self,
+        product: &'p LedgerProduct,
         user: u64,
         tier: u8,
     ) -> impl Iterator<Item = UserAllowance> {
@@ -133,11 +133,12 @@ impl Ledger {
             if limit == 0 {
                 return None;
             }
-            let slot = self.products.find(key)?;
-            let used = self.product_units_in(part.product.selling_round(), user, slot);
+            let slot = self.stock.find(key)?;
+            let used =
+                self.limit_check().product_units_in(part.product.selling_round(), user, slot);
             Some(UserAllowance { key, each: part.each, limit, used })
         });
-        let limit = self.sale_limit(product.selling_sale());
+        let limit = self.sales.sale_limit(product.selling_sale());
         of_parts.chain((limit != 0).then(|| {
             let parts = self
                 .parts_of(product, tier)
@@ -148,7 +149,7 @@ impl Ledger {
                 key: WHOLE_SALE,
                 each,
                 limit,
-                used: self.sale_units(product.selling_sale(), user),
+                used: self.limit_check().sale_units(product.selling_sale(), user),
             }
         }))
     }
@@ -214,12 +215,12 @@ impl Ledger {
         let mut promises = Vec::new();
         for (id, wanted) in wish.wanted.items() {
             let granted = wanted.min(units);
-            let Some(slot) = self.products.find(id.0) else { break };
+            let Some(slot) = self.stock.find(id.0) else { break };
             if granted == 0 {
                 break;
             }
             units -= granted;
-            promises.extend(self.parts_of(self.products.get(slot), wish.tier).map(|part| {
+            promises.extend(self.parts_of(self.stock.get(slot), wish.tier).map(|part| {
                 let product = part.product.id;
                 let units = granted * part.each as u32;
                 ProductPromise { user: wish.user, product, units, tier: part.tier }
@@ -234,7 +235,7 @@ impl Ledger {
         } else {
             product
                 .selling_free()
-                .saturating_sub(product.selling_tiers().set_aside_for_others(tier, self.now_ms))
+                .saturating_sub(product.selling_tiers().set_aside_for_others(tier, self.log.now_ms))
         }
     }
 

@@ -10,18 +10,17 @@ use super::admissions::{LineAdmission, NO_TICKET_YET};
 use super::line::LedgerLine;
 use super::supply::SaleSupply;
 use super::wishes::LineWish;
-use crate::Ledger;
 use crate::command::{ClaimCommand, WishCommand};
-use crate::entry_applier::EntryApplier;
 use crate::outcome::{Decision, Outcome, Refusal, check_quantity, check_ranges, ensure};
 use crate::settings::{LINE_REACTION_MS, blocked_poll_ms, line_poll_ms};
+use crate::{Reception, Shelf};
 
 /// The supply of the line that the last claim of a batch has named. Claims change no stock, so the
 /// next claim for this line can use it too, unless a lost place has added a tier.
 #[derive(Default)]
 pub(crate) struct SupplyMemo(Option<(u64, SaleSupply)>);
 
-impl EntryApplier<'_> {
+impl Reception<'_, '_> {
     pub(crate) fn claim(&mut self, claim: &ClaimCommand, memo: &mut SupplyMemo) -> Decision {
         self.present_place(claim, |applier, sale| applier.decide_claim(sale, claim, memo))
     }
@@ -40,40 +39,40 @@ impl EntryApplier<'_> {
             Ok(sale) => sale,
             Err(decision) => return self.report_answer(claim.name, claim.user, Err(decision)),
         };
-        self.ledger.count_lost_place(sale, claim);
-        self.ledger.welcome_back(sale, claim);
+        self.waves().count_lost_place(sale, claim);
+        self.waves().welcome_back(sale, claim);
         let mut decision = decide(self, sale);
         if matches!(decision, Err(Refusal::Waiting { .. } | Refusal::WishBlocked { .. }))
-            && self.ledger.hurry_wave(sale, claim)
+            && self.waves().hurry_wave(sale, claim)
         {
             decision = decide(self, sale);
         }
-        self.ledger.lines.find_mut(sale, claim.line_id).room.unfetched_ms.remove(&claim.user);
+        self.rooms.find_mut(sale, claim.line_id).room.unfetched_ms.remove(&claim.user);
         self.report_answer(claim.name, claim.user, decision)
     }
 
     fn decide_claim(&mut self, sale: u64, claim: &ClaimCommand, memo: &mut SupplyMemo) -> Decision {
-        let at = self.at;
+        let at = self.log.at;
         check_quantity(claim.quantity.into(), 1)?;
-        let line = &self.ledger.lines.lines[&sale];
-        if let Some(decision) = self.ledger.answer_without_applying(line, claim) {
+        let line = &self.rooms.lines[&sale];
+        if let Some(decision) = self.shelf().answer_without_applying(line, claim) {
             return self.renew_kept_place(sale, claim).and(decision);
         }
         let ClaimCommand { user, tier, position, .. } = *claim;
-        let units = self.ledger.units_for_user(line, claim)?;
+        let units = self.market().units_for_user(line, claim)?;
         let applicant = LineAdmission { tier, expires_ms: NO_TICKET_YET, position, user, units };
-        self.ledger.change_line(sale, |line, ledger| {
+        self.waves().change_line(sale, |line, market| {
             memo.0.take_if(|(memo_sale, supply)| {
                 *memo_sale != sale || supply.tiers.len() != line.state.tiers.len()
             });
-            let (_, supply) = memo.0.get_or_insert_with(|| (sale, ledger.supply_for_claims(line)));
+            let (_, supply) = memo.0.get_or_insert_with(|| (sale, market.supply_for_claims(line)));
             line.wishes.remove(user);
             line.apply(applicant, supply, at.time_ms);
-            let decision = ledger.answer_without_applying(line, claim);
+            let decision = market.shelf().answer_without_applying(line, claim);
             decision.unwrap_or_else(|| {
                 // The sale was postponed, and the line has not noticed it yet.
-                let is_counted = ledger.rules.protects_buyers;
-                let ahead = if is_counted { ledger.places_ahead(line, claim) } else { 0 };
+                let is_counted = market.log.rules.protects_buyers;
+                let ahead = if is_counted { market.shelf().places_ahead(line, claim) } else { 0 };
                 let poll_ms = line_poll_ms(&line.settings());
                 Err(Refusal::Waiting { stage: WaitStage::NotCalled, ahead, poll_ms })
             })
@@ -81,9 +80,9 @@ impl EntryApplier<'_> {
     }
 
     fn decide_wish(&mut self, sale: u64, &WishCommand { claim, wanted }: &WishCommand) -> Decision {
-        let at = self.at;
+        let at = self.log.at;
         let ClaimCommand { user, quantity: units_min, .. } = claim;
-        let line = &self.ledger.lines.lines[&sale];
+        let line = &self.rooms.lines[&sale];
         let ticket = line.admissions.ticket(user).copied();
         // Like an applicant, a user with two places keeps the one that was presented first.
         let old = match line.wishes.get(user) {
@@ -92,7 +91,7 @@ impl EntryApplier<'_> {
         };
         check_ranges(wanted.invalid_answer(at, units_min).and_then(|it| it.refused_field()))?;
         if old.is_none()
-            && let Some(decision) = self.ledger.answer_without_applying(line, &claim)
+            && let Some(decision) = self.shelf().answer_without_applying(line, &claim)
         {
             return decision;
         }
@@ -101,19 +100,20 @@ impl EntryApplier<'_> {
         let seen_ms = line.line_ms();
         let is_overtaken = position < line.cursor(tier).passed_below;
         let wish = LineWish { user, position, seen_ms, wanted, units_min, tier, is_overtaken };
-        if let Some(decision) = self.ledger.refusal_of_wish(sale, &wish, blocked_ms) {
-            if ticket.is_none() && self.ledger.rules.keeps_places {
-                self.ledger.change_line(sale, |it, _| it.keep_place(user, tier, position, seen_ms));
+        if let Some(decision) = self.refusal_of_wish(sale, &wish, blocked_ms) {
+            if ticket.is_none() && self.log.rules.keeps_places {
+                self.waves()
+                    .change_line(sale, |it, _| it.keep_place(user, tier, position, seen_ms));
             }
             return Err(decision);
         }
         let blocked = |obstacle| Refusal::WishBlocked { obstacle, poll_ms: blocked_ms };
-        self.ledger.change_line(sale, |line, ledger| {
+        self.waves().change_line(sale, |line, market| {
             let Some(ticket) = ticket else {
-                line.put_wish(wish, ledger).map_err(blocked)?;
-                return Err(ledger.applicant_answer(line, &claim));
+                line.put_wish(wish, market).map_err(blocked)?;
+                return Err(market.shelf().applicant_wait(line, &claim));
             };
-            let units = line.exchange(ticket, &wish, ledger).map_err(blocked)?;
+            let units = line.exchange(ticket, &wish, market).map_err(blocked)?;
             let latest_ms = line.to_ledger_ms(ticket.expires_ms);
             Ok(Outcome::Admitted { line_id: line.state.id, tier, units, latest_ms })
         })
@@ -122,17 +122,17 @@ impl EntryApplier<'_> {
     /// If the line has passed the place of a plain claim and still keeps it, makes it an open wish.
     /// An error is the refusal of the claim.
     fn renew_kept_place(&mut self, sale: u64, claim: &ClaimCommand) -> Result<(), Refusal> {
-        let line = &self.ledger.lines.lines[&sale];
-        let rules = self.ledger.rules;
+        let line = &self.rooms.lines[&sale];
+        let rules = self.log.rules;
         let Some(&LineWish { tier, position, .. }) = line.wishes.get(claim.user) else {
             return Ok(());
         };
         if !rules.keeps_places || position >= line.cursor(tier).passed_below {
             return Ok(());
         }
-        let units = self.ledger.units_for_user(line, &ClaimCommand { tier, ..*claim })?;
+        let units = self.market().units_for_user(line, &ClaimCommand { tier, ..*claim })?;
         let wish = LineWish::without_items(claim.user, (tier, position), units, line.line_ms());
-        self.ledger.change_line(sale, |line, ledger| line.put_open_wish(wish, ledger));
+        self.waves().change_line(sale, |line, market| line.put_open_wish(wish, market));
         Ok(())
     }
 
@@ -140,7 +140,7 @@ impl EntryApplier<'_> {
     fn find_line_of_claim(&self, claim: &ClaimCommand) -> Result<u64, Refusal> {
         let (sale, key) = self.find_line_for(claim.name, claim.user)?;
         self.check_line_id(claim, key.line_id)?;
-        let line = &self.ledger.lines.lines[&sale];
+        let line = &self.rooms.lines[&sale];
         ensure(!line.is_void(claim), Refusal::BadTicket { fault: TicketFault::WrongUser })?;
         if line.room.turns.is_spent(claim.user, claim.position)
             && line.admissions.get(claim.user).is_none()
@@ -150,32 +150,33 @@ impl EntryApplier<'_> {
         }
         Ok(sale)
     }
-}
 
-impl Ledger {
     /// The answer to a wish whose user may not have its products.
     fn refusal_of_wish(&self, sale: u64, wish: &LineWish, blocked_ms: u32) -> Option<Refusal> {
-        if wish.wanted.items().any(|(id, _)| self.product_in_sale(sale, id).is_none()) {
+        if wish.wanted.items().any(|(id, _)| self.market().product_in_sale(sale, id).is_none()) {
             return Some(Refusal::WishBlocked {
                 obstacle: WishObstacle::NotInSale,
                 poll_ms: blocked_ms,
             });
         }
-        (self.allowed_units(sale, wish) < wish.units_min).then_some(Refusal::limit_reached(0, 0))
+        (self.market().allowed_units(sale, wish) < wish.units_min)
+            .then_some(Refusal::limit_reached(0, 0))
     }
+}
 
+impl Shelf<'_> {
     /// The estimated number of places before that of a claim. It counts like `LineView::front`.
     fn places_ahead(&self, line: &LedgerLine, claim: &ClaimCommand) -> u64 {
         let counted = line.state.tiers.iter().filter(|cursor| {
-            cursor.tier == claim.tier || cursor.called_below > 0 && self.rules.protects_buyers
+            cursor.tier == claim.tier || cursor.called_below > 0 && self.log.rules.protects_buyers
         });
         let front = counted.map(|cursor| cursor.passed_below).min().unwrap_or(0);
         places_between(front, claim.position, line.state.early_list.crowd())
     }
 
-    fn applicant_answer(&self, line: &LedgerLine, claim: &ClaimCommand) -> Refusal {
+    fn applicant_wait(&self, line: &LedgerLine, claim: &ClaimCommand) -> Refusal {
         let poll_ms = line_poll_ms(&line.settings());
-        let wait_ms = line.to_ledger_ms(line.state.wave.ends_ms).saturating_sub(self.now_ms);
+        let wait_ms = line.to_ledger_ms(line.state.wave.ends_ms).saturating_sub(self.log.now_ms);
         let longest_ms = if self.may_hurry(line, claim) { poll_ms } else { LINE_REACTION_MS };
         let wait_ms = wait_ms.clamp((poll_ms / 2).into(), longest_ms.into()) as u32;
         let ahead = self.places_ahead(line, claim);
@@ -194,7 +195,7 @@ impl Ledger {
         let ahead = self.places_ahead(line, claim);
         let is_passed = claim.position < cursor.passed_below;
         match line.admissions.get(claim.user) {
-            Some(it) if it.is_applicant() => Some(Err(self.applicant_answer(line, claim))),
+            Some(it) if it.is_applicant() => Some(Err(self.applicant_wait(line, claim))),
             Some(&LineAdmission { tier, units, expires_ms, .. }) => {
                 let latest_ms = line.to_ledger_ms(expires_ms);
                 Some(Ok(Outcome::Admitted { line_id: state.id, tier, units, latest_ms }))

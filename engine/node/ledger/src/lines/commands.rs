@@ -19,16 +19,17 @@ use crate::LedgerSale;
 use crate::catalogue::sales::LineKey;
 use crate::command::{BindCommand, ClaimCommand, LineCommand};
 use crate::effect::{LedgerChange, LineVisit};
-use crate::entry_applier::{EntryApplier, TextSource};
+use crate::entry_state::TextSource;
 use crate::fault::mutant;
 use crate::formats::Rules;
 use crate::outcome::{Decision, Outcome, Refusal, check_ranges, ensure};
+use crate::{Planning, Reception};
 
-impl EntryApplier<'_> {
+impl Planning<'_, '_> {
     pub(crate) fn apply_line_command(&mut self, command: &LineCommand) -> Decision {
-        let sale = self.ledger.sales.by_name(command.name()).ok_or(Refusal::UnknownSale)?;
+        let sale = self.sales.by_name(command.name()).ok_or(Refusal::UnknownSale)?;
         let sale = LedgerSale::clone(sale);
-        let is_drop = self.ledger.drops.has(sale.id);
+        let is_drop = self.drops.has(sale.id);
         match command {
             LineCommand::Put(item) => {
                 let decision = match is_drop {
@@ -39,8 +40,8 @@ impl EntryApplier<'_> {
             }
             LineCommand::Remove(_) if is_drop => self.remove_drop_room(sale.id),
             LineCommand::Remove(_) => {
-                self.ledger.lines.remove(sale.id);
-                Ok(self.store_sale(LedgerSale { line_key: None, ..sale }))
+                self.rooms.remove(sale.id);
+                Ok(self.holds().store_sale(LedgerSale { line_key: None, ..sale }))
             }
             LineCommand::BeaconValue(item) => self.put_beacon_value(&sale, item),
             LineCommand::Outage(item) => self.report_outage(sale.id, item),
@@ -49,8 +50,8 @@ impl EntryApplier<'_> {
 
     fn put_line(&mut self, sale: LedgerSale, item: &PutLineItem) -> Decision {
         let sale_id = sale.id;
-        let now_ms = self.at.time_ms;
-        let line = self.ledger.lines.lines.get(&sale_id);
+        let now_ms = self.log.at.time_ms;
+        let line = self.rooms.lines.get(&sale_id);
         let old = line.map_or_else(LineSettings::default, LedgerLine::settings);
         let new = item.change().settings(&old);
         check_ranges(first_out_of_range(&new))?;
@@ -73,9 +74,9 @@ impl EntryApplier<'_> {
         if is_new {
             self.create_line(sale, item)?;
         }
-        self.ledger.change_line(sale_id, |line, ledger| {
+        self.waves().change_line(sale_id, |line, market| {
             line.set_settings(new);
-            line.step(ledger);
+            line.step(market);
         });
         Ok(Outcome::Stored { has_changed: is_new || new != old })
     }
@@ -86,25 +87,19 @@ impl EntryApplier<'_> {
             return Err(Refusal::missing(RefusedField::KeySecret));
         }
         // Lines and sales take their ids from the same counter.
-        self.ledger.sales.last_id += 1;
-        let line_id = self.ledger.sales.last_id;
-        self.ledger.lines.put(LedgerLine::new(
-            line_id,
-            sale.id,
-            item.ordering_key,
-            self.at.time_ms,
-        ));
+        self.sales.last_id += 1;
+        let line_id = self.sales.last_id;
+        self.rooms.put(LedgerLine::new(line_id, sale.id, item.ordering_key, self.log.at.time_ms));
         let settings = SaleSettings { requires_ticket: true, ..sale.settings() };
         sale.set_settings(settings, sale.keeps_opening());
         let line_key = Some(LineKey { line_id, secret: item.signing_key });
-        self.store_sale(LedgerSale { line_key, ..sale });
+        self.holds().store_sale(LedgerSale { line_key, ..sale });
         Ok(())
     }
 
     /// In a drop, the value is for the first draw that is still to come.
     fn put_beacon_value(&mut self, sale: &LedgerSale, item: &BeaconValueItem) -> Decision {
-        let lines =
-            || sale.line_keys().filter_map(|key| self.ledger.lines.find(sale.id, key.line_id));
+        let lines = || sale.line_keys().filter_map(|key| self.rooms.find(sale.id, key.line_id));
         let is_meant = |line: &&LedgerLine| {
             !line.state.is_drawn || line.state.beacon_value == Some(item.value.0)
         };
@@ -124,21 +119,23 @@ impl EntryApplier<'_> {
             return Err(Refusal::WrongLinePhase { phase: line.phase() });
         }
         let line_id = line.state.id;
-        self.ledger.lines.find_mut(sale.id, line_id).state.beacon_value = Some(item.value.0);
-        self.ledger.lines.changed.insert(sale.id);
+        self.rooms.find_mut(sale.id, line_id).state.beacon_value = Some(item.value.0);
+        self.rooms.changed.insert(sale.id);
         Ok(Outcome::Stored { has_changed: true })
     }
+}
 
+impl Reception<'_, '_> {
     pub(crate) fn join_line(&mut self, item: &JoinLineItem) -> Decision {
         let user = item.user();
         let (sale, key) = match self.find_line_for(item.name, user.0) {
             Ok(found) => found,
             Err(refusal) => return self.report_answer(item.name, user.0, Err(refusal)),
         };
-        let Some(slot) = self.ledger.sales.index(sale).slots().next() else {
+        let Some(slot) = self.sales.index(sale).slots().next() else {
             return Err(Refusal::Closed { closes_ms: 0 });
         };
-        if self.ledger.drops.has(sale) {
+        if self.drops.has(sale) {
             return self.join_draws(sale, item, slot);
         }
         self.enter_line((sale, key.line_id), item, slot)
@@ -148,9 +145,9 @@ impl EntryApplier<'_> {
     pub(crate) fn join_line_once(&mut self, once: &JoinOnceItem) -> Decision {
         let item = &once.join;
         let user = item.user().0;
-        let has_had_turn = self.ledger.sales.by_name(item.name).is_some_and(|sale| {
+        let has_had_turn = self.sales.by_name(item.name).is_some_and(|sale| {
             let mut lines =
-                sale.line_keys().filter_map(|key| self.ledger.lines.find(sale.id, key.line_id));
+                sale.line_keys().filter_map(|key| self.rooms.find(sale.id, key.line_id));
             lines.any(|it| {
                 it.moved.get(user).is_some()
                     || it.room.turns.served_at_ms(user) >= Some(once.since_ms())
@@ -168,11 +165,11 @@ impl EntryApplier<'_> {
         slot: u32,
     ) -> Decision {
         let user = item.user();
-        let keys = self.ledger.sales.get(sale).expect("the sale was found").line_keys();
+        let keys = self.sales.get(sale).expect("the sale was found").line_keys();
         let key = keys.copied().find(|key| key.line_id == line_id).expect("each line has a key");
         // A join changes no time of the line, and the next step publishes its new length.
-        let Rules { protects_buyers, keeps_places, .. } = self.ledger.rules;
-        let line = self.ledger.lines.find_mut(sale, line_id);
+        let Rules { protects_buyers, keeps_places, .. } = self.log.rules;
+        let line = self.rooms.find_mut(sale, line_id);
         let is_new_tier = line.state.tiers.iter().all(|cursor| cursor.tier != item.tier);
         if is_new_tier && line.state.tiers.len() == LINE_TIERS_MAX && !keeps_places {
             return Err(Refusal::too_many(RefusedField::LineTiers, LINE_TIERS_MAX));
@@ -188,20 +185,20 @@ impl EntryApplier<'_> {
             line.room.turns.allow_from(user.0, position);
             line.state.late_joins += 1;
             let number = line.state.late_joins;
-            if line.state.is_drawn && !self.ledger.lines.is_later(sale, line_id) {
-                self.ledger.call_newcomer(sale, item.tier, is_new_tier);
+            if line.state.is_drawn && !self.rooms.is_later(sale, line_id) {
+                self.waves().call_newcomer(sale, item.tier, is_new_tier);
             }
             let visit = self.visit(sale, line_id, VisitStep::JoinedLate);
-            self.effects.on_visit(user, LineVisit { number, tier: item.tier, ..visit });
+            self.entry.effects.on_visit(user, LineVisit { number, tier: item.tier, ..visit });
             return Ok(Outcome::JoinedLine { line_id: key.line_id, number, is_late: true });
         }
         line.state.tiers[index].early_joins += 1;
-        line.state.early_list.push(user, self.ledger.sequence + 1, &key.secret.0);
+        line.state.early_list.push(user, self.log.sequence + 1, &key.secret.0);
         let number = line.state.early_list.len;
         let change = LedgerChange::Joined { line_id: key.line_id };
-        self.emit(change, slot, (user, 0, ReservationId(0)), TextSource::Command);
+        self.journal().emit(change, slot, (user, 0, ReservationId(0)), TextSource::Command);
         let visit = self.visit(sale, line_id, VisitStep::JoinedEarly);
-        self.effects.on_visit(user, LineVisit { number: user.0, tier: item.tier, ..visit });
+        self.entry.effects.on_visit(user, LineVisit { number: user.0, tier: item.tier, ..visit });
         Ok(Outcome::JoinedLine { line_id: key.line_id, number, is_late: false })
     }
 
@@ -209,22 +206,22 @@ impl EntryApplier<'_> {
     /// repetition changes nothing. The limits of the user are checked by the reserve.
     pub(crate) fn bind_ticket(&mut self, command: &BindCommand) -> Decision {
         let BindCommand { name, line_id, owner, user } = *command;
-        let has_ticket = self.ledger.sales.by_name(name).is_some_and(|sale| {
-            [owner, user].iter().any(|it| self.ledger.lines.ticket_tier(sale.id, *it).is_some())
+        let has_ticket = self.sales.by_name(name).is_some_and(|sale| {
+            [owner, user].iter().any(|it| self.rooms.ticket_tier(sale.id, *it).is_some())
         });
         let (sale, key) = self.find_line(name, user, has_ticket)?;
         // The net thread has not checked the ticket against this line, because the line is new.
         ensure(line_id == key.line_id, Refusal::StaleLine)?;
-        let admissions = &self.ledger.lines.lines[&sale].admissions;
+        let admissions = &self.rooms.lines[&sale].admissions;
         if admissions.ticket(user).is_none() && admissions.ticket(owner).is_some() {
-            self.ledger.change_line(sale, |line, _| {
+            self.waves().change_line(sale, |line, _| {
                 line.withdraw(user);
                 line.admissions.hand_over(owner, user);
             });
-            self.announce_ticket_move(sale, owner, user);
+            self.journal().announce_ticket_move(sale, owner, user);
             self.report_step(sale, owner, VisitStep::GaveAway, 0);
         }
-        let line = &self.ledger.lines.lines[&sale];
+        let line = &self.rooms.lines[&sale];
         let Some(ticket) = line.admissions.ticket(user) else {
             return Err(Refusal::BadTicket { fault: TicketFault::NotAdmitted });
         };
@@ -236,11 +233,11 @@ impl EntryApplier<'_> {
 
     /// Ends what the line keeps for one place. So a late copy cannot end the ticket of a newer one.
     pub(crate) fn leave_line(&mut self, claim: &ClaimCommand) -> Decision {
-        let sale = self.ledger.sales.by_name(claim.name);
-        let Some(line) = sale.and_then(|sale| self.ledger.lines.lines.get(&sale.id)) else {
+        let sale = self.sales.by_name(claim.name);
+        let Some(line) = sale.and_then(|sale| self.rooms.lines.get(&sale.id)) else {
             return Err(Refusal::UnknownLine);
         };
-        if self.ledger.lines.is_later(line.state.sale, claim.line_id) {
+        if self.rooms.is_later(line.state.sale, claim.line_id) {
             return Ok(Outcome::Stored { has_changed: false });
         }
         self.check_line_id(claim, line.state.id)?;
@@ -251,17 +248,17 @@ impl EntryApplier<'_> {
         let sale = line.state.sale;
         let has_changed = line.position_of(user) == Some(position);
         // A user who has left is not absent.
-        if self.ledger.rules.forgives_absences
+        if self.log.rules.forgives_absences
             && line.has_passed(tier, position)
             && !line.is_void(claim)
         {
-            self.ledger.change_line(sale, |line, _| {
+            self.waves().change_line(sale, |line, _| {
                 line.room.turns.close(position);
                 line.serve(user, position + 1);
             });
         }
         if has_changed {
-            self.ledger.change_line(sale, |line, _| line.withdraw(claim.user));
+            self.waves().change_line(sale, |line, _| line.withdraw(claim.user));
             self.report_step(sale, user, VisitStep::Left, 0);
         }
         Ok(Outcome::Stored { has_changed })
@@ -292,15 +289,15 @@ impl EntryApplier<'_> {
         user: u64,
         has_ticket: bool,
     ) -> Result<(u64, LineKey), Refusal> {
-        let sale = self.ledger.sales.by_name(name).filter(|sale| has_ticket || !sale.is_room_off());
+        let sale = self.sales.by_name(name).filter(|sale| has_ticket || !sale.is_room_off());
         let Some((sale, key)) = sale.and_then(|sale| Some((sale, sale.line_key?))) else {
             return Err(Refusal::UnknownLine);
         };
-        if let Some(banned) = self.ledger.ban_answer(user) {
+        if let Some(banned) = self.limit_check().ban_refusal(user) {
             return Err(banned);
         }
         let settings = sale.settings();
-        if settings.schedule().has_closed(self.at.time_ms) {
+        if settings.schedule().has_closed(self.log.at.time_ms) {
             return Err(Refusal::Closed { closes_ms: settings.closes_ms });
         }
         Ok((sale.id, key))

@@ -7,40 +7,34 @@
 use std::collections::{BTreeMap, BTreeSet};
 
 use super::line::LedgerLine;
-use crate::Ledger;
-use crate::entry_applier::EntryApplier;
+use crate::Checkout;
 use crate::fault::mutant;
 use crate::lifetime::expiry::ExpireOutcome;
 use crate::outcome::Refusal;
 use crate::records::row::OutcomeRecord;
 
-impl EntryApplier<'_> {
+impl Checkout<'_, '_> {
     /// Checks that no line needs the free units that the expired holds of one order would take
     /// again. Before it refuses, it expires the due holds of their products, because these units
     /// may be enough for all.
     pub(crate) fn ensure_unpromised(&mut self, holds: &[OutcomeRecord]) -> Result<(), Refusal> {
         mutant!(LateConfirmTakesPromisedUnits => return Ok(()));
-        if !self.ledger.rules.protects_buyers || !self.ledger.breaks_promise(holds) {
+        if !self.log.rules.protects_buyers || !self.breaks_promise(holds) {
             return Ok(());
         }
         for hold in holds {
-            let outcome = self.sweep_until(hold.product, |_| false);
+            let outcome = self.holds().sweep_until(hold.product, |_| false);
             if matches!(outcome, Err(ExpireOutcome::SweepLimitReached)) {
                 return Err(Refusal::EntryExhausted);
             }
         }
-        if self.ledger.breaks_promise(holds) {
+        if self.breaks_promise(holds) {
             Err(Refusal::HoldExpired { sequence: holds[0].sequence })
         } else {
             Ok(())
         }
     }
-}
 
-/// For each product id: its slot and the tier of the order, and the units that the order takes.
-type TakenUnits = BTreeMap<u64, ((u32, u8), u64)>;
-
-impl Ledger {
     /// Returns `Queueing` if the room of a sale is off, and a buyer would take units that are still
     /// promised to others. Each part has a slot, a tier, and its further units.
     #[inline(never)]
@@ -50,11 +44,13 @@ impl Ledger {
         (holder, ordered): (u64, u32),
         parts: impl Iterator<Item = ((u32, u8), u64)>,
     ) -> Result<(), Refusal> {
-        let line = self.lines.lines.get(&sale).filter(|_| self.is_room_off(sale));
-        let Some(line) = line.filter(|line| self.keeps_promises(line)) else { return Ok(()) };
+        let line = self.rooms.lines.get(&sale).filter(|_| self.sales.is_room_off(sale));
+        let Some(line) = line.filter(|line| self.market().keeps_promises(line)) else {
+            return Ok(());
+        };
         let mut taken = TakenUnits::new();
         for part @ ((slot, _), units) in parts {
-            let product = self.products.get(slot);
+            let product = self.stock.get(slot);
             if units > 0 && !product.sells_unlimited() {
                 taken.insert(product.id, part);
             }
@@ -69,22 +65,24 @@ impl Ledger {
     fn breaks_promise(&self, holds: &[OutcomeRecord]) -> bool {
         let mut taken = TakenUnits::new();
         let mut sales = BTreeSet::new();
-        for hold in holds.iter().filter(|_| self.has_lines()) {
-            let product = self.products.get(hold.product);
+        for hold in holds.iter().filter(|_| self.rooms.has_lines()) {
+            let product = self.stock.get(hold.product);
             sales.insert(product.selling_sale());
             if !product.sells_unlimited() {
                 taken.entry(product.id).or_insert(((hold.product, hold.tier()), 0)).1 +=
                     u64::from(hold.quantity);
             }
         }
-        let mut lines = sales.iter().filter_map(|sale| self.lines.lines.get(sale));
-        lines.any(|line| self.keeps_promises(line) && self.needs_units(line, &taken, None))
+        let mut lines = sales.iter().filter_map(|sale| self.rooms.lines.get(sale));
+        lines.any(|line| self.market().keeps_promises(line) && self.needs_units(line, &taken, None))
     }
 
     /// Whether a line needs any of the taken units. `holder` is the user whose ticket covers them.
     fn needs_units(&self, line: &LedgerLine, taken: &TakenUnits, holder: Option<u64>) -> bool {
         let sale = line.state.sale;
-        taken.values().any(|(part, units)| self.takes_promised(sale, *part, *units, holder))
+        taken
+            .values()
+            .any(|(part, units)| self.market().takes_promised(sale, *part, *units, holder))
             || holder.is_none()
                 && line.admissions.iter().next().is_some()
                 && self.would_lack_more(line, taken)
@@ -94,23 +92,29 @@ impl Ledger {
     fn would_lack_more(&self, line: &LedgerLine, taken: &TakenUnits) -> bool {
         let promised = line.state.tiers.iter().map(|it| line.admissions.units_of(it.tier));
         let needed = promised.chain(taken.values().map(|(_, units)| *units)).sum();
-        if self.has_common_units(line.state.sale, needed) {
+        if self.market().has_common_units(line.state.sale, needed) {
             return false;
         }
-        let mut settings = self.settings_of_sale(line.state.sale);
-        let mut supply = self.supply_of(line);
+        let mut settings = self.market().settings_of_sale(line.state.sale);
+        let mut supply = self.market().supply_of(line);
         let is_shut = supply.is_shut;
         if is_shut {
             // The tickets outlast the pause, and then need their units.
             settings.closes_ms = 0;
-            supply = self.supply_under(line, settings, true, |it, tier| self.free_for(it, tier));
+            supply = self
+                .market()
+                .supply_under(line, settings, true, |it, tier| self.market().free_for(it, tier));
         }
-        let rest = self.supply_under(line, settings, is_shut, |product, tier| {
-            let free = self.free_for(product, tier);
+        let rest = self.market().supply_under(line, settings, is_shut, |product, tier| {
+            let free = self.market().free_for(product, tier);
             let Some(&((_, taker), units)) = taken.get(&product.id) else { return free };
-            let set_aside = self.free_for(product, taker) - self.free_for(product, 0);
+            let set_aside =
+                self.market().free_for(product, taker) - self.market().free_for(product, 0);
             free.saturating_sub(if tier == taker { units } else { units.saturating_sub(set_aside) })
         });
         line.lacking_units(&rest) > line.lacking_units(&supply)
     }
 }
+
+/// For each product id: its slot and the tier of the order, and the units that the order takes.
+type TakenUnits = BTreeMap<u64, ((u32, u8), u64)>;

@@ -7,10 +7,10 @@ use sluice_protocol::line::{JoinLineItem, LinePhase, LineReply, LineSettings, Li
 use sluice_protocol::sale::SaleName;
 use sluice_protocol::ticket::KeySecret;
 
-use super::LineTable;
+use super::Rooms;
 use super::givers::MovedPlace;
 use super::line::{LedgerLine, LineRow};
-use crate::Ledger;
+use crate::{Market, Waves};
 
 /// A later line in an image.
 #[derive(Archive, Serialize, Deserialize, Clone, Debug)]
@@ -19,7 +19,7 @@ pub(crate) struct LaterLineRow {
     moved: Vec<MovedPlace>,
 }
 
-impl LineTable {
+impl Rooms {
     /// Makes the line of a sale a later one, if it has a line.
     pub(crate) fn set_aside(&mut self, sale: u64) {
         if let Some(line) = self.take(sale) {
@@ -131,11 +131,20 @@ impl LineTable {
     }
 }
 
-impl Ledger {
+impl Waves<'_> {
+    /// Lets the line of a sale take a step, if it has a line.
+    pub(crate) fn step_line_of(&mut self, sale: u64) {
+        if self.rooms.lines.contains_key(&sale) {
+            self.change_line(sale, LedgerLine::step);
+        }
+    }
+}
+
+impl Market<'_> {
     /// The first event in the early lists of all draws that start after this time, or have not
     /// started yet. It reads all rounds.
-    pub fn first_early_join(&self, after_ms: u64) -> Option<u64> {
-        let lines = self.lines.lines.values().chain(self.lines.later.values());
+    pub(crate) fn first_early_join(&self, after_ms: u64) -> Option<u64> {
+        let lines = self.rooms.lines.values().chain(self.rooms.later.values());
         let present = lines.filter_map(|it| Some(it.view(self.sales.get(it.state.sale)?.name)));
         let present = present.filter(|it| it.ordering_key.is_none() || it.start_ms > after_ms);
         let ended = self.drops.rounds.values().flat_map(|round| &round.draws);
@@ -151,18 +160,11 @@ impl Ledger {
         line_id: u64,
         item: &JoinLineItem,
     ) -> bool {
-        let line = self.lines.find(sale, line_id).expect("each draw has a line");
+        let line = self.rooms.find(sale, line_id).expect("each draw has a line");
         if line.moved.get(item.user().0).is_some() {
             return true;
         }
         let Some(draw) = line.view(item.name).draw() else { return false };
-        !self.has_turn_left(line, item.user().0, item.tier, draw.position(item.user()))
-    }
-
-    /// Lets the line of a sale take a step, if it has a line.
-    pub(crate) fn step_line_of(&mut self, sale: u64) {
-        if self.lines.lines.contains_key(&sale) {
-            self.change_line(sale, LedgerLine::step);
-        }
+        !self.shelf().has_turn_left(line, item.user().0, item.tier, draw.position(item.user()))
     }
 }

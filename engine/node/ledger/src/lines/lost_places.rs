@@ -6,17 +6,17 @@
 use sluice_protocol::line::order::EARLY_END;
 
 use super::line::LedgerLine;
-use crate::Ledger;
+use crate::Waves;
 use crate::command::ClaimCommand;
 
-impl Ledger {
+impl Waves<'_> {
     /// Call it when the pause has ended. In a line that seems empty, the first newcomer would
     /// otherwise begin at the end, and so pass all early places for good.
     pub(crate) fn expect_lost_places(&mut self) {
-        if !self.rules.takes_lost_places {
+        if !self.log.rules.takes_lost_places {
             return;
         }
-        let drawn = self.lines.lines.values().filter(|line| line.state.is_drawn);
+        let drawn = self.rooms.lines.values().filter(|line| line.state.is_drawn);
         let empty = drawn.filter(|line| line.state.tiers.is_empty());
         for sale in empty.map(|line| line.state.sale).collect::<Vec<_>>() {
             self.change_line(sale, |line, _| line.add_uncalled_tier(0));
@@ -25,11 +25,11 @@ impl Ledger {
 
     /// Makes a restored line reach as far as a genuine place, and gives it the place's tier.
     pub(super) fn count_lost_place(&mut self, sale: u64, claim: &ClaimCommand) {
-        if self.restore.skipped.is_empty() || !self.rules.takes_lost_places {
+        if self.log.restore.skipped.is_empty() || !self.log.rules.takes_lost_places {
             return;
         }
         let ClaimCommand { tier, position, .. } = *claim;
-        let line = &self.lines.lines[&sale];
+        let line = &self.rooms.lines[&sale];
         let late_joins = position.saturating_add(1).saturating_sub(EARLY_END);
         // The highest numbers say that the place has no position.
         if !line.state.is_drawn || late_joins >= EARLY_END {

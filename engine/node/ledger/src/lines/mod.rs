@@ -52,7 +52,6 @@ use sluice_protocol::line::LineView;
 use sluice_protocol::sale::SaleName;
 use sluice_protocol::ticket::TicketFault;
 
-use super::Ledger;
 use crate::command::{ArchivedCommandBatch, ArchivedEntryPayload};
 use crate::fault::mutant;
 use crate::formats::Rules;
@@ -62,6 +61,8 @@ pub(super) use givers::MovedPlace;
 pub use givers::PlaceGivers;
 pub(super) use later::LaterLineRow;
 use line::LedgerLine;
+
+use crate::{Market, Planning, Waves};
 pub(super) use line::{LineRow, RoomState, first_out_of_range};
 
 /// The shortest time between two regular steps of the lines, in milliseconds. An idle leader
@@ -70,7 +71,7 @@ const STEP_MS: u64 = 250;
 
 /// All lines, by the id of their sale.
 #[derive(Default)]
-pub(super) struct LineTable {
+pub(super) struct Rooms {
     lines: BTreeMap<u64, LedgerLine>,
     /// The lines of later draws, by their own id.
     later: BTreeMap<u64, LedgerLine>,
@@ -88,7 +89,7 @@ pub(super) struct LineTable {
     products_read: AtomicU64,
 }
 
-impl LineTable {
+impl Rooms {
     pub(super) fn len(&self) -> u32 {
         self.lines.len() as u32
     }
@@ -203,50 +204,19 @@ impl LineTable {
     }
 }
 
-impl Ledger {
-    /// The public state of the line of a sale.
-    pub fn line(&self, name: SaleName) -> Option<LineView> {
-        self.line_of(self.sales.by_name(name)?.id)
-    }
-
-    /// The public state of the line of the sale with this id.
-    pub fn line_of(&self, sale: u64) -> Option<LineView> {
-        Some(self.lines.lines.get(&sale)?.view(self.sales.get(sale)?.name))
-    }
-
-    /// Whether any sale has a line.
-    #[inline]
-    pub fn has_lines(&self) -> bool {
-        !self.lines.lines.is_empty()
-    }
-
-    /// An upper bound of the products that the lines have read, for tests of their cost.
-    pub fn products_read_by_lines(&self) -> u64 {
-        self.lines.products_read.load(Ordering::Relaxed)
-    }
-
-    /// Whether any line has started, and is not paused.
-    pub fn has_running_line(&self) -> bool {
-        self.lines.lines.values().any(|line| line.state.is_drawn && !line.state.is_paused)
-    }
-
-    /// The ids of the sales whose lines have changed since the last call.
-    pub fn take_changed_lines(&mut self) -> BTreeSet<u64> {
-        std::mem::take(&mut self.lines.changed)
-    }
-
+impl Planning<'_, '_> {
     /// Advances the drops, and the lines whose step is due. It runs before the commands, so that no
     /// join enters an early list after its end.
     pub(super) fn step_lines(&mut self, payload: &ArchivedEntryPayload) {
-        let is_disk_full = self.rules.protects_buyers
-            && (self.is_paused()
+        let is_disk_full = self.log.rules.protects_buyers
+            && (self.log.is_paused()
                 || matches!(payload.batches.last(), Some(ArchivedCommandBatch::PauseLines)));
         mutant!(LineIgnoresFullDisk => let is_disk_full = false);
-        self.lines.is_disk_full = is_disk_full;
+        self.rooms.is_disk_full = is_disk_full;
         self.advance_drops();
-        let due = self.lines.steps.range(..=(self.now_ms, u64::MAX));
+        let due = self.rooms.steps.range(..=(self.log.now_ms, u64::MAX));
         for sale in due.map(|(_, sale)| *sale).collect::<Vec<_>>() {
-            self.change_line(sale, LedgerLine::step);
+            self.waves().change_line(sale, LedgerLine::step);
         }
     }
 
@@ -254,22 +224,28 @@ impl Ledger {
     /// the old start until its next step, and would accept early joins after the new one.
     pub(super) fn reschedule_line(&mut self, sale: u64) {
         mutant!(LineKeepsOldStart => return);
-        let is_waiting = self.lines.lines.get(&sale).is_some_and(|line| !line.state.is_drawn);
+        let is_waiting = self.rooms.lines.get(&sale).is_some_and(|line| !line.state.is_drawn);
         if is_waiting {
-            self.change_line(sale, |line, ledger| {
+            self.waves().change_line(sale, |line, market| {
                 // The leader writes a time entry only for a deadline after the ledger time.
-                let earliest_ms = ledger.now_ms.saturating_add(1);
-                let start_ms = ledger.start_ms(sale, ledger.settings_of_sale(sale));
+                let earliest_ms = market.log.now_ms.saturating_add(1);
+                let start_ms = market.start_ms(sale, market.settings_of_sale(sale));
                 line.state.start_ms = start_ms.max(earliest_ms);
             });
         }
     }
+}
 
+impl Waves<'_> {
     /// Changes the line of a sale. The closure can read the other parts of the ledger.
-    fn change_line<T>(&mut self, sale: u64, change: impl FnOnce(&mut LedgerLine, &Self) -> T) -> T {
-        let mut line = self.lines.take(sale).expect("the sale has a line");
-        let result = change(&mut line, self);
-        self.lines.put(line);
+    fn change_line<T>(
+        &mut self,
+        sale: u64,
+        change: impl FnOnce(&mut LedgerLine, &Market<'_>) -> T,
+    ) -> T {
+        let mut line = self.rooms.take(sale).expect("the sale has a line");
+        let result = change(&mut line, &self.market());
+        self.rooms.put(line);
         result
     }
 
@@ -281,7 +257,7 @@ impl Ledger {
     ) -> Result<(), ImageError> {
         let index = section.index.to_native();
         let first = section.first.to_native();
-        check_section_position(self.index, self.lines.len(), index, first)?;
+        check_section_position(self.log.index, self.rooms.len(), index, first)?;
         for row in section.rows.iter() {
             let row = rkyv::deserialize::<LineRow, rkyv::rancor::Failure>(row).ok();
             let row = row.and_then(|mut row| {
@@ -290,13 +266,50 @@ impl Ledger {
                 }
                 (row.extras.is_empty() == appendix.is_empty()).then_some(row)
             });
-            let line = row.and_then(|row| LedgerLine::from_row(row, self.now_ms)).filter(|line| {
-                let previous = self.lines.lines.last_key_value().map_or(0, |(sale, _)| *sale);
-                let key = self.sales.get(line.state.sale).and_then(|sale| sale.line_key);
-                line.state.sale > previous && key.is_some_and(|key| key.line_id == line.state.id)
-            });
-            self.lines.put(line.ok_or(ImageError::Damaged("a line is invalid"))?);
+            let line =
+                row.and_then(|row| LedgerLine::from_row(row, self.log.now_ms)).filter(|line| {
+                    let previous = self.rooms.lines.last_key_value().map_or(0, |(sale, _)| *sale);
+                    let key = self.sales.get(line.state.sale).and_then(|sale| sale.line_key);
+                    line.state.sale > previous
+                        && key.is_some_and(|key| key.line_id == line.state.id)
+                });
+            self.rooms.put(line.ok_or(ImageError::Damaged("a line is invalid"))?);
         }
         Ok(())
+    }
+}
+
+impl Market<'_> {
+    /// The public state of the line of a sale.
+    pub(crate) fn line(&self, name: SaleName) -> Option<LineView> {
+        self.line_of(self.sales.by_name(name)?.id)
+    }
+
+    /// The public state of the line of the sale with this id.
+    pub(crate) fn line_of(&self, sale: u64) -> Option<LineView> {
+        Some(self.rooms.lines.get(&sale)?.view(self.sales.get(sale)?.name))
+    }
+}
+
+impl Rooms {
+    /// Whether any sale has a line.
+    #[inline]
+    pub(crate) fn has_lines(&self) -> bool {
+        !self.lines.is_empty()
+    }
+
+    /// An upper bound of the products that the lines have read, for tests of their cost.
+    pub(crate) fn products_read_by_lines(&self) -> u64 {
+        self.products_read.load(Ordering::Relaxed)
+    }
+
+    /// Whether any line has started, and is not paused.
+    pub(crate) fn has_running_line(&self) -> bool {
+        self.lines.values().any(|line| line.state.is_drawn && !line.state.is_paused)
+    }
+
+    /// The ids of the sales whose lines have changed since the last call.
+    pub(crate) fn take_changed_lines(&mut self) -> BTreeSet<u64> {
+        std::mem::take(&mut self.changed)
     }
 }

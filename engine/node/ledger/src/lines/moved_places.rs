@@ -15,19 +15,18 @@ use super::line::LedgerLine;
 use super::wishes::LineWish;
 use crate::command::{ClaimCommand, MovePlaceCommand};
 use crate::effect::LineVisit;
-use crate::entry_applier::EntryApplier;
 use crate::outcome::{Decision, Outcome, Refusal, ensure};
 use crate::tables::image_parts::{ArchivedRowSection, ImageError, check_section_position};
-use crate::{Ledger, LedgerSale};
+use crate::{LedgerSale, Reception, Rooms, Waves};
 
-impl EntryApplier<'_> {
+impl Reception<'_, '_> {
     /// The command has the position of a late place, and 0 for an early one.
     pub(crate) fn move_place(&mut self, command: &MovePlaceCommand) -> Decision {
         let done = self.change_holder(command)?;
         let tier = command.place.claims().tier;
-        if self.ledger.rules.forgives_absences && tier != command.claim.tier {
+        if self.log.rules.forgives_absences && tier != command.claim.tier {
             let claim = ClaimCommand { user: command.place.holder().0, ..command.claim };
-            self.ledger.change_tier(&claim, tier);
+            self.change_tier(&claim, tier);
         }
         Ok(done)
     }
@@ -37,11 +36,11 @@ impl EntryApplier<'_> {
         let giver = claim.user;
         let receiver = command.place.holder().0;
         let (sale, key) = self.find_line_for(claim.name, receiver)?;
-        let is_later = self.ledger.lines.is_later(sale, claim.line_id);
+        let is_later = self.rooms.is_later(sale, claim.line_id);
         self.check_line_id(&claim, if is_later { claim.line_id } else { key.line_id })?;
         let done = Outcome::JoinedLine { line_id: claim.line_id, number: 0, is_late: false };
         let wrong_user = Refusal::BadTicket { fault: TicketFault::WrongUser };
-        let line = self.ledger.lines.find(sale, claim.line_id).expect("the line was checked");
+        let line = self.rooms.find(sale, claim.line_id).expect("the line was checked");
         if line.is_void(&ClaimCommand { user: receiver, ..claim }) {
             return Err(wrong_user);
         }
@@ -53,24 +52,24 @@ impl EntryApplier<'_> {
         if giver == receiver {
             return Ok(done);
         }
-        if let Some(banned) = self.ledger.ban_answer(giver) {
+        if let Some(banned) = self.limit_check().ban_refusal(giver) {
             return Err(banned);
         }
         let wanted = ClaimCommand { user: receiver, ..claim };
         // The limits that apply now can be those of a trial.
         if !is_later {
-            self.ledger.check_limits_of_newcomer(line, &wanted)?;
+            self.market().check_limits_of_newcomer(line, &wanted)?;
         }
         ensure(line.moved.len() < LINE_TICKETS_MAX, Refusal::Full)?;
         if line.admissions.ticket(giver).is_some() {
-            self.announce_ticket_move(sale, giver, receiver);
+            self.journal().announce_ticket_move(sale, giver, receiver);
         }
         if is_later {
-            self.ledger.lines.find_mut(sale, claim.line_id).hand_over(&claim, receiver);
-            self.ledger.lines.changed.insert(sale);
+            self.rooms.find_mut(sale, claim.line_id).hand_over(&claim, receiver);
+            self.rooms.changed.insert(sale);
         } else {
-            self.ledger.count_lost_place(sale, &claim);
-            self.ledger.change_line(sale, |line, _| line.hand_over(&claim, receiver));
+            self.waves().count_lost_place(sale, &claim);
+            self.waves().change_line(sale, |line, _| line.hand_over(&claim, receiver));
         }
         self.report_move(sale, command);
         Ok(done)
@@ -84,8 +83,62 @@ impl EntryApplier<'_> {
             false => (VisitStep::GotEarlyPlace, place.user.0),
         };
         let received = LineVisit { step, number, tier: place.tier, ..given };
-        self.effects.on_visit(UserId(command.claim.user), given);
-        self.effects.on_visit(command.place.holder(), received);
+        self.entry.effects.on_visit(UserId(command.claim.user), given);
+        self.entry.effects.on_visit(command.place.holder(), received);
+    }
+
+    /// Lets a late place claim in another tier. The two tiers can have other thresholds, which must
+    /// neither cost the place its turn nor give it a second one. A ticket keeps its tier.
+    fn change_tier(&mut self, claim: &ClaimCommand, tier: u8) {
+        let ClaimCommand { user, position, .. } = *claim;
+        let sale = self.sales.by_name(claim.name).expect("the place has moved").id;
+        let line = self.rooms.find_mut(sale, claim.line_id);
+        line.add_uncalled_tier(tier);
+        if !line.state.is_drawn || self.rooms.is_later(sale, claim.line_id) {
+            return;
+        }
+        self.waves().change_line(sale, |line, market| {
+            let known = line.position_of(user);
+            let has_claimed = known == Some(position) && line.admissions.ticket(user).is_none();
+            if !has_claimed && !market.shelf().has_turn_left(line, user, claim.tier, position) {
+                line.serve(user, position.saturating_add(1));
+            } else if has_claimed || known.is_none() && line.has_passed(tier, position) {
+                line.withdraw(user);
+                line.keep_place(user, tier, position, line.line_ms());
+            }
+        });
+    }
+}
+
+impl Waves<'_> {
+    /// Call it after the lines are loaded.
+    pub(crate) fn load_moved_places(
+        &mut self,
+        section: &ArchivedRowSection<'_, MovedPlace>,
+    ) -> Result<(), ImageError> {
+        const INVALID: ImageError = ImageError::Damaged("a moved place is invalid");
+        check_section_position(self.log.index, 0, section.index.into(), section.first.into())?;
+        for row in section.rows.iter() {
+            let moved: MovedPlace = rkyv::deserialize(row).map_err(|_: rancor::Failure| INVALID)?;
+            let line = self.rooms.lines.get_mut(&moved.sale).ok_or(INVALID)?;
+            if !line.moved.put(moved) {
+                return Err(INVALID);
+            }
+        }
+        Ok(())
+    }
+}
+
+impl Rooms {
+    /// The givers of each line of a sale, with the id of the line.
+    pub(crate) fn place_givers(&self, sale: &LedgerSale) -> Vec<(u64, PlaceGivers)> {
+        let lines = sale.line_keys().filter_map(|key| self.find(sale.id, key.line_id));
+        lines.map(|line| (line.state.id, line.moved.clone())).collect()
+    }
+
+    /// The moves of all lines, for an image.
+    pub(crate) fn moved_places(&self) -> Vec<MovedPlace> {
+        self.lines.values().flat_map(|line| line.moved.to_rows()).collect()
     }
 }
 
@@ -116,57 +169,5 @@ impl LedgerLine {
         let void_below = self.end();
         let moved = MovedPlace { sale: self.state.sale, giver, receiver, position, void_below };
         self.moved.put(moved);
-    }
-}
-
-impl Ledger {
-    /// The givers of each line of a sale, with the id of the line.
-    pub fn place_givers(&self, sale: &LedgerSale) -> Vec<(u64, PlaceGivers)> {
-        let lines = sale.line_keys().filter_map(|key| self.lines.find(sale.id, key.line_id));
-        lines.map(|line| (line.state.id, line.moved.clone())).collect()
-    }
-
-    /// Lets a late place claim in another tier. The two tiers can have other thresholds, which must
-    /// neither cost the place its turn nor give it a second one. A ticket keeps its tier.
-    fn change_tier(&mut self, claim: &ClaimCommand, tier: u8) {
-        let ClaimCommand { user, position, .. } = *claim;
-        let sale = self.sales.by_name(claim.name).expect("the place has moved").id;
-        let line = self.lines.find_mut(sale, claim.line_id);
-        line.add_uncalled_tier(tier);
-        if !line.state.is_drawn || self.lines.is_later(sale, claim.line_id) {
-            return;
-        }
-        self.change_line(sale, |line, ledger| {
-            let known = line.position_of(user);
-            let has_claimed = known == Some(position) && line.admissions.ticket(user).is_none();
-            if !has_claimed && !ledger.has_turn_left(line, user, claim.tier, position) {
-                line.serve(user, position.saturating_add(1));
-            } else if has_claimed || known.is_none() && line.has_passed(tier, position) {
-                line.withdraw(user);
-                line.keep_place(user, tier, position, line.line_ms());
-            }
-        });
-    }
-
-    /// The moves of all lines, for an image.
-    pub(crate) fn moved_places(&self) -> Vec<MovedPlace> {
-        self.lines.lines.values().flat_map(|line| line.moved.to_rows()).collect()
-    }
-
-    /// Call it after the lines are loaded.
-    pub(crate) fn load_moved_places(
-        &mut self,
-        section: &ArchivedRowSection<'_, MovedPlace>,
-    ) -> Result<(), ImageError> {
-        const INVALID: ImageError = ImageError::Damaged("a moved place is invalid");
-        check_section_position(self.index, 0, section.index.into(), section.first.into())?;
-        for row in section.rows.iter() {
-            let moved: MovedPlace = rkyv::deserialize(row).map_err(|_: rancor::Failure| INVALID)?;
-            let line = self.lines.lines.get_mut(&moved.sale).ok_or(INVALID)?;
-            if !line.moved.put(moved) {
-                return Err(INVALID);
-            }
-        }
-        Ok(())
     }
 }

@@ -11,14 +11,14 @@ use sluice_protocol::line::order::{EARLY_END, places_between};
 
 use super::STEP_MS;
 use super::line::LedgerLine;
-use crate::Ledger;
 use crate::command::ClaimCommand;
+use crate::{Shelf, Waves};
 
-impl Ledger {
+impl Waves<'_> {
     /// Calls the place of the late join that has just happened, if all others are called.
     pub(super) fn call_newcomer(&mut self, sale: u64, tier: u8, is_new_tier: bool) {
-        let line = &self.lines.lines[&sale];
-        if self.absence_ms(line) == 0 || line.state.is_paused {
+        let line = &self.rooms.lines[&sale];
+        if self.shelf().absence_ms(line) == 0 || line.state.is_paused {
             return;
         }
         // Only a step counts the units of a tier.
@@ -38,20 +38,12 @@ impl Ledger {
         }
     }
 
-    /// Whether the wave may end at any moment for the place of this claim.
-    pub(super) fn may_hurry(&self, line: &LedgerLine, claim: &ClaimCommand) -> bool {
-        (claim.position >= EARLY_END || line.has_passed(claim.tier, claim.position))
-            && !line.state.is_paused
-            && line.is_short()
-            && self.absence_ms(line) > 0
-    }
-
     /// Ends the wave after a claim, if it waits for nobody. Returns whether this has given the user
     /// a ticket.
     pub(super) fn hurry_wave(&mut self, sale: u64, claim: &ClaimCommand) -> bool {
-        let line = &self.lines.lines[&sale];
-        let line_ms = self.now_ms.saturating_sub(line.state.paused_ms);
-        if line.state.wave.ends_ms == 0 || !self.may_hurry(line, claim) {
+        let line = &self.rooms.lines[&sale];
+        let line_ms = self.log.now_ms.saturating_sub(line.state.paused_ms);
+        if line.state.wave.ends_ms == 0 || !self.shelf().may_hurry(line, claim) {
             return false;
         }
         let tickets = line.admissions.applicants() + line.wishes.len() as u64;
@@ -59,7 +51,7 @@ impl Ledger {
         if line.rate_used_ms(tickets, line_ms) > line_ms || !line.has_heard_everybody() {
             return false;
         }
-        self.change_line(sale, |line, ledger| {
+        self.change_line(sale, |line, market| {
             // A step reads all products and wishes, so a large line takes none for a claim.
             if line.survey.is_some() || line.wishes.users() > SHORT_LINE_PLACES_MAX {
                 let ends_ms = &mut line.state.wave.ends_ms;
@@ -67,9 +59,19 @@ impl Ledger {
                 return false;
             }
             line.state.wave.ends_ms = line_ms;
-            line.step(ledger);
+            line.step(market);
             line.admissions.ticket(claim.user).is_some()
         })
+    }
+}
+
+impl Shelf<'_> {
+    /// Whether the wave may end at any moment for the place of this claim.
+    pub(super) fn may_hurry(&self, line: &LedgerLine, claim: &ClaimCommand) -> bool {
+        (claim.position >= EARLY_END || line.has_passed(claim.tier, claim.position))
+            && !line.state.is_paused
+            && line.is_short()
+            && self.absence_ms(line) > 0
     }
 }
 

@@ -14,7 +14,7 @@ use sluice_protocol::sale::SaleSettings;
 
 use super::bounds::{ProductPart, UserAllowance};
 use super::line::{LedgerLine, SaleSurvey, TierSupply};
-use crate::Ledger;
+use crate::Market;
 use crate::catalogue::product::LedgerProduct;
 use crate::command::ClaimCommand;
 use crate::formats::Rules;
@@ -57,7 +57,7 @@ impl SaleSupply {
     }
 }
 
-impl Ledger {
+impl<'p> Market<'p> {
     /// Reads the supply of a line. Its time grows with the number of products in the sale.
     pub(super) fn supply_of(&self, line: &LedgerLine) -> SaleSupply {
         let settings = self.settings_of_sale(line.state.sale);
@@ -70,7 +70,7 @@ impl Ledger {
             return self.supply_of(line);
         };
         let tiers = tiers.iter().map(|(units, _)| *units).collect();
-        SaleSupply { rules: self.rules, is_shut: *is_shut, tiers, ..SaleSupply::default() }
+        SaleSupply { rules: self.log.rules, is_shut: *is_shut, tiers, ..SaleSupply::default() }
     }
 
     /// `None` if claims can read all products of the sale.
@@ -119,7 +119,7 @@ impl Ledger {
         for product in self.unclosed_products(sale, settings) {
             supply.have_products_closed = false;
             supply.must_wait |=
-                self.groups.any_exceeds_lag_limit(ProductId(product.id), self.sequence);
+                self.groups.any_exceeds_lag_limit(ProductId(product.id), self.log.sequence);
             if !product.components().is_empty() {
                 supply.has_stock |=
                     self.parts_of(product, 0).all(|it| it.product.selling_unsold() >= it.each);
@@ -152,13 +152,13 @@ impl Ledger {
         let is_postponed = |tier: u8| {
             line.admissions.last_of(tier).is_some()
                 && (!self.has_opened_for(sale, settings, tier)
-                    || self.rules.protects_buyers && self.awaits_products(sale, settings, tier))
+                    || self.log.rules.protects_buyers && self.awaits_products(sale, settings, tier))
         };
         supply.is_shut = supply.is_closed
             || supply.is_paused
             || supply.is_off
-            || self.now_ms < line.room.outage_until_ms
-            || self.now_ms < supply.start_ms
+            || self.log.now_ms < line.room.outage_until_ms
+            || self.log.now_ms < supply.start_ms
             || line.state.tiers.iter().any(|cursor| is_postponed(cursor.tier));
         supply
     }
@@ -166,9 +166,9 @@ impl Ledger {
     fn supply_without_products(&self, line: &LedgerLine, settings: SaleSettings) -> SaleSupply {
         let sale = self.sales.get(line.state.sale).expect("each line has a sale");
         SaleSupply {
-            rules: self.rules,
-            must_wait: self.rules.protects_buyers
-                && self.records.len() >= self.settings.records_max,
+            rules: self.log.rules,
+            must_wait: self.log.rules.protects_buyers
+                && self.orders.len() >= self.log.settings.records_max,
             start_ms: self.start_ms(sale.id, settings),
             have_products_closed: !self.sales.products(sale.id).is_empty(),
             is_closed: self.has_sale_closed(settings),
@@ -198,7 +198,7 @@ impl Ledger {
             let best = ids.iter().filter_map(|id| self.unclosed_product(sale, ProductId(*id)));
             let units = self.most_units(best, settings, claim);
             // Only all products, or the limit of the sale, can justify a refusal.
-            if units.is_ok() || self.rules.keeps_places && self.is_at_limit(sale, claim.user) {
+            if units.is_ok() || self.log.rules.keeps_places && self.is_at_limit(sale, claim.user) {
                 return units;
             }
         }
@@ -214,8 +214,8 @@ impl Ledger {
     ) -> Result<(), Refusal> {
         let sale = line.state.sale;
         if self.is_at_limit(sale, claim.user) {
-            let units = self.sale_units(sale, claim.user);
-            return Err(Refusal::limit_reached(self.sale_limit(sale), units));
+            let units = self.limit_check().sale_units(sale, claim.user);
+            return Err(Refusal::limit_reached(self.sales.sale_limit(sale), units));
         }
         if line.survey().is_none() {
             self.units_for_user(line, claim)?;
@@ -232,8 +232,8 @@ impl Ledger {
             return settings.opens_ms;
         }
         let longest = self.sales.index(sale).early_accesses().find(|(_, slot)| {
-            self.lines.count_reads(1);
-            !self.has_closed(self.products.get(*slot), settings)
+            self.rooms.count_reads(1);
+            !self.has_closed(self.stock.get(*slot), settings)
         });
         settings.opens_ms.saturating_sub(longest.map_or(0, |(early_ms, _)| early_ms))
     }
@@ -243,8 +243,8 @@ impl Ledger {
     pub(super) fn has_common_units(&self, sale: u64, mut units: u64) -> bool {
         let settings = self.settings_of_sale(sale);
         for slot in self.sales.index(sale).slots() {
-            self.lines.count_reads(1);
-            let product = self.products.get(slot);
+            self.rooms.count_reads(1);
+            let product = self.stock.get(slot);
             if product.selling_sale() == sale
                 && product.components().is_empty()
                 && !self.has_closed(product, settings)
@@ -259,8 +259,8 @@ impl Ledger {
     }
 
     fn is_at_limit(&self, sale: u64, user: u64) -> bool {
-        let limit = u64::from(self.sale_limit(sale));
-        limit != 0 && self.sale_units(sale, user) >= limit
+        let limit = u64::from(self.sales.sale_limit(sale));
+        limit != 0 && self.limit_check().sale_units(sale, user) >= limit
     }
 
     /// The units of a product that a user of this tier could take now.
@@ -306,33 +306,33 @@ impl Ledger {
 
     /// The products of a sale that are open, or will open.
     fn unclosed_products(
-        &self,
+        self,
         sale: u64,
         settings: SaleSettings,
-    ) -> impl Iterator<Item = &LedgerProduct> {
+    ) -> impl Iterator<Item = &'p LedgerProduct> {
         let index = self.sales.index(sale);
         let len = if self.has_sale_closed(settings) { 0 } else { index.len() };
-        self.lines.count_reads(len);
-        let products = index.slots().take(len).map(|slot| self.products.get(slot));
+        self.rooms.count_reads(len);
+        let products = index.slots().take(len).map(|slot| self.stock.get(slot));
         products.filter(move |product| {
             product.selling_sale() == sale && !self.has_closed(product, settings)
         })
     }
 
     fn has_sale_closed(&self, settings: SaleSettings) -> bool {
-        settings.schedule().has_closed(self.now_ms)
+        settings.schedule().has_closed(self.log.now_ms)
     }
 
     pub(super) fn has_closed(&self, product: &LedgerProduct, sale: SaleSettings) -> bool {
-        product.retired || product.selling_schedule(sale).has_closed(self.now_ms)
+        product.retired || product.selling_schedule(sale).has_closed(self.log.now_ms)
     }
 
     /// Whether the schedule of a sale lets a tier buy now. The times of its products do not count.
     fn has_opened_for(&self, sale: u64, settings: SaleSettings, tier: u8) -> bool {
         let is_early = |product: &LedgerProduct| {
-            product.selling_tiers().opens_ms(tier, settings.opens_ms) <= self.now_ms
+            product.selling_tiers().opens_ms(tier, settings.opens_ms) <= self.log.now_ms
         };
-        settings.schedule().has_opened(self.now_ms)
+        settings.schedule().has_opened(self.log.now_ms)
             || self.unclosed_products(sale, settings).any(is_early)
     }
 
@@ -349,7 +349,7 @@ impl Ledger {
         tier: u8,
     ) -> bool {
         product.selling_tiers().opens_ms(tier, product.selling_schedule(sale).opening().to_field())
-            <= self.now_ms
+            <= self.log.now_ms
     }
 }
 

@@ -12,21 +12,20 @@ use sluice_protocol::sale::SaleName;
 use sluice_protocol::staff::{USER_VISITS_MAX, VisitReply, VisitStep};
 
 use super::line::LedgerLine;
-use crate::Ledger;
 use crate::effect::LineVisit;
-use crate::entry_applier::EntryApplier;
 use crate::outcome::{Decision, Outcome, Refusal};
+use crate::{Market, Reception};
 
-impl EntryApplier<'_> {
+impl Reception<'_, '_> {
     pub(super) fn visit(&self, sale: u64, line_id: u64, step: VisitStep) -> LineVisit {
-        LineVisit { sale, line_id, step, number: 0, tier: 0, time_ms: self.at.time_ms }
+        LineVisit { sale, line_id, step, number: 0, tier: 0, time_ms: self.log.at.time_ms }
     }
 
     /// Reports a step in the present line of a sale.
     pub(super) fn report_step(&mut self, sale: u64, user: u64, step: VisitStep, number: u64) {
-        if let Some(line) = self.ledger.lines.lines.get(&sale) {
+        if let Some(line) = self.rooms.lines.get(&sale) {
             let visit = LineVisit { number, ..self.visit(sale, line.state.id, step) };
-            self.effects.on_visit(UserId(user), visit);
+            self.entry.effects.on_visit(UserId(user), visit);
         }
     }
 
@@ -45,7 +44,7 @@ impl EntryApplier<'_> {
             }
             _ => return decision,
         };
-        if let Some(sale) = self.ledger.sales.by_name(name).map(|sale| sale.id) {
+        if let Some(sale) = self.sales.by_name(name).map(|sale| sale.id) {
             self.report_step(sale, user, step, number);
         }
         decision
@@ -56,26 +55,28 @@ impl EntryApplier<'_> {
     }
 }
 
-impl Ledger {
+impl Market<'_> {
     /// The reply to ListVisits: for each line, the newest first, the steps that the node has kept,
     /// and then where the user stands.
-    pub fn visit_rows(&self, user: UserId, mut visits: Vec<LineVisit>) -> Vec<VisitReply> {
+    pub(crate) fn visit_rows(&self, user: UserId, mut visits: Vec<LineVisit>) -> Vec<VisitReply> {
         visits.sort_by_key(|visit| (visit.time_ms, visit.step));
         let mut lines: BTreeSet<_> = visits.iter().map(|it| (it.line_id, it.sale)).collect();
-        let occupied = self.lines.occupied.iter().map(|sale| &self.lines.lines[sale]);
+        let occupied = self.rooms.occupied.iter().map(|sale| &self.rooms.lines[sale]);
         let with_user = occupied.filter(|line| line.position_of(user.0).is_some());
         lines.extend(with_user.map(|line| (line.state.id, line.state.sale)));
         let mut rows = Vec::new();
         for (line_id, sale) in lines.into_iter().rev() {
             let name = self.sales.get(sale).map_or(SaleName::NONE, |sale| sale.name);
-            let row = VisitReply::new(self.position(), name, line_id);
+            let row = VisitReply::new(self.log.position(), name, line_id);
             let own: Vec<_> = visits.iter().copied().filter(|it| it.line_id == line_id).collect();
             rows.extend(own.iter().map(|it| row.with_step(it.step, it.time_ms, it.number)));
-            let standing = match self.lines.find(sale, line_id) {
+            let standing = match self.rooms.find(sale, line_id) {
                 Some(line) => self.standing(line, user.0, &own),
                 None => Some((VisitStep::LineEnded, 0)),
             };
-            rows.extend(standing.map(|(step, number)| row.with_step(step, self.now_ms, number)));
+            rows.extend(
+                standing.map(|(step, number)| row.with_step(step, self.log.now_ms, number)),
+            );
         }
         rows.truncate(USER_VISITS_MAX);
         rows
@@ -118,7 +119,7 @@ impl Ledger {
             return Some((VisitStep::AwaitsDraw, view.start_ms));
         }
         let is_open =
-            |&(position, tier): &(u64, u8)| self.has_turn_left(line, user, tier, position);
+            |&(position, tier): &(u64, u8)| self.shelf().has_turn_left(line, user, tier, position);
         let Some((position, tier)) = places.into_iter().find(is_open) else {
             return Some((VisitStep::IsPassed, 0));
         };
@@ -128,6 +129,6 @@ impl Ledger {
         if view.tier(tier).is_some_and(|progress| position < progress.called_below) {
             return Some((VisitStep::IsCalled, 0));
         }
-        Some((VisitStep::Waits, view.estimate_position(position, tier, self.now_ms).ahead?))
+        Some((VisitStep::Waits, view.estimate_position(position, tier, self.log.now_ms).ahead?))
     }
 }

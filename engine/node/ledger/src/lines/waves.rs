@@ -21,7 +21,7 @@ use sluice_protocol::line::{FULL_TURNOUT_PPM, LinePhase, LineSettings};
 use super::admissions::LineAdmission;
 use super::line::{LedgerLine, LineState, TierCursor, WIDENINGS_MAX, Wave};
 use super::supply::SaleSupply;
-use crate::Ledger;
+use crate::Market;
 use crate::fault::mutant;
 use crate::settings::LINE_REACTION_MS;
 
@@ -39,18 +39,18 @@ const WIDENING_FACTOR: u32 = 8;
 
 impl LedgerLine {
     /// Does everything that depends on time and on the stock.
-    pub(super) fn step(&mut self, ledger: &Ledger) {
-        let supply = &ledger.supply_of(self);
-        let now_ms = ledger.now_ms;
-        self.survey = ledger.survey(self, supply);
+    pub(super) fn step(&mut self, market: &Market<'_>) {
+        let supply = &market.supply_of(self);
+        let now_ms = market.log.now_ms;
+        self.survey = market.survey(self, supply);
         let gap_ms = now_ms.saturating_sub(self.state.stepped_ms);
         // The disk can have filled up at any time since the last step.
-        let is_outage = gap_ms > STEP_GAP_MS_MAX || ledger.lines.is_disk_full;
+        let is_outage = gap_ms > STEP_GAP_MS_MAX || market.rooms.is_disk_full;
         self.state.stepped_ms += gap_ms;
         if is_outage || self.state.is_paused {
             self.state.paused_ms += gap_ms;
         }
-        if !self.state.is_drawn && !ledger.is_drop_halted(self.state.sale) {
+        if !self.state.is_drawn && !market.shelf().is_drop_halted(self.state.sale) {
             self.prepare_draw(supply, now_ms);
         }
         let line_ms = self.line_ms();
@@ -64,7 +64,7 @@ impl LedgerLine {
         if (is_outage || supply.is_shut) && supply.rules.protects_buyers {
             self.extend_tickets(line_ms);
         }
-        let absence_ms = ledger.absence_ms(self);
+        let absence_ms = market.shelf().absence_ms(self);
         let forgives = supply.rules.forgives_absences && self.state.is_drawn;
         let was_stopped = is_outage || supply.is_shut || self.state.is_paused;
         if forgives {
@@ -78,12 +78,12 @@ impl LedgerLine {
         }
         let must_wait = supply.must_wait && supply.has_stock;
         let is_paused =
-            self.state.is_drawn && (supply.is_shut || must_wait || ledger.lines.is_disk_full);
+            self.state.is_drawn && (supply.is_shut || must_wait || market.rooms.is_disk_full);
         self.state.is_paused = is_paused;
         if !is_paused && (1..=line_ms).contains(&self.state.wave.ends_ms) {
             let tickets = match self.wishes.len() {
                 0 => self.end_wave(line_ms),
-                _ => self.end_wave_with_wishes(ledger, supply),
+                _ => self.end_wave_with_wishes(market, supply),
             };
             if forgives {
                 self.note_wave(&tickets);
@@ -301,8 +301,12 @@ impl LedgerLine {
         (units.own.saturating_sub(promised), common.min(open_common))
     }
 
-    fn end_wave_with_wishes(&mut self, ledger: &Ledger, supply: &SaleSupply) -> Vec<LineAdmission> {
-        self.grant_wishes(ledger, supply);
+    fn end_wave_with_wishes(
+        &mut self,
+        market: &Market<'_>,
+        supply: &SaleSupply,
+    ) -> Vec<LineAdmission> {
+        self.grant_wishes(market, supply);
         let is_full = self.admissions.applicants() >= self.applicants_max();
         let tickets = self.end_wave(self.line_ms());
         self.settle_wishes();

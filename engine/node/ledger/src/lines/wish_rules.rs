@@ -10,7 +10,7 @@ use super::admissions::{LineAdmission, NO_TICKET_YET, ProductPromise};
 use super::line::LedgerLine;
 use super::supply::SaleSupply;
 use super::wishes::LineWish;
-use crate::Ledger;
+use crate::Market;
 use crate::settings::LINE_REACTION_MS;
 
 /// A line keeps this many equal wishes for each unsold unit, and [`EXTRA_WISHES`] more. That is
@@ -20,27 +20,31 @@ const EXTRA_WISHES: u64 = 16;
 
 impl LedgerLine {
     /// Stores the wish of a called user, and starts a wave if the line could grant it now.
-    pub(super) fn put_wish(&mut self, wish: LineWish, ledger: &Ledger) -> Result<(), WishObstacle> {
+    pub(super) fn put_wish(
+        &mut self,
+        wish: LineWish,
+        market: &Market<'_>,
+    ) -> Result<(), WishObstacle> {
         let sale = self.state.sale;
-        let is_stored = self.store_wish(wish, ledger);
-        if wish.wanted.count_within(|id| ledger.unsold_bounds(sale, id)) < wish.units_min {
+        let is_stored = self.store_wish(wish, market);
+        if wish.wanted.count_within(|id| market.unsold_bounds(sale, id)) < wish.units_min {
             return Err(WishObstacle::NoStock);
         }
         if !is_stored {
             return Err(WishObstacle::Outnumbered);
         }
-        if ledger.grantable_units(self, &wish) < wish.units_min {
+        if market.grantable_units(self, &wish) < wish.units_min {
             return Err(WishObstacle::AllTaken);
         }
-        self.start_wave_if_open(ledger.now_ms);
+        self.start_wave_if_open(market.log.now_ms);
         Ok(())
     }
 
     /// Stores the plain claim of a passed user, and starts a wave if the line has units for it.
-    pub(super) fn put_open_wish(&mut self, wish: LineWish, ledger: &Ledger) {
-        self.add_wish(wish, ledger);
+    pub(super) fn put_open_wish(&mut self, wish: LineWish, market: &Market<'_>) {
+        self.add_wish(wish, market);
         if self.cursor(wish.tier).spare_units > 0 {
-            self.start_wave_if_open(ledger.now_ms);
+            self.start_wave_if_open(market.log.now_ms);
         }
     }
 
@@ -56,10 +60,10 @@ impl LedgerLine {
         &mut self,
         ticket: LineAdmission,
         wish: &LineWish,
-        ledger: &Ledger,
+        market: &Market<'_>,
     ) -> Result<u32, WishObstacle> {
-        let units = ledger.exchangeable_units(self, wish).min(ticket.units);
-        let promises = ledger.promises_for(wish, units);
+        let units = market.exchangeable_units(self, wish).min(ticket.units);
+        let promises = market.promises_for(wish, units);
         let is_new = |it: &ProductPromise| self.admissions.promised_to(it.user, it.product) == 0;
         if units < wish.units_min || self.has_too_many_promises() && promises.iter().any(is_new) {
             return Err(WishObstacle::OtherTicket);
@@ -84,7 +88,7 @@ impl LedgerLine {
     }
 
     /// Chooses the applicants of a wave that ends anew, from its applicants and the wishes.
-    pub(super) fn grant_wishes(&mut self, ledger: &Ledger, supply: &SaleSupply) {
+    pub(super) fn grant_wishes(&mut self, market: &Market<'_>, supply: &SaleSupply) {
         let since_ms = self.present_since_ms();
         let applicants = self.admissions.iter().filter(|it| it.is_applicant());
         let mut candidates: Vec<_> = applicants.copied().collect();
@@ -102,7 +106,7 @@ impl LedgerLine {
         for candidate in candidates {
             if candidate.position < self.cursor(candidate.tier).called_below {
                 match self.wishes.get(candidate.user).copied() {
-                    Some(wish) => self.grant(candidate, &wish, ledger, supply),
+                    Some(wish) => self.grant(candidate, &wish, market, supply),
                     None => self.admissions.put(candidate),
                 }
                 self.trim(supply);
@@ -123,39 +127,39 @@ impl LedgerLine {
     }
 
     /// Returns `false` if too many earlier users have the same wish.
-    fn store_wish(&mut self, wish: LineWish, ledger: &Ledger) -> bool {
+    fn store_wish(&mut self, wish: LineWish, market: &Market<'_>) -> bool {
         let first = wish.wanted.items().take(1);
-        let bounds = first.flat_map(|(id, _)| ledger.unsold_bounds(self.state.sale, id));
+        let bounds = first.flat_map(|(id, _)| market.unsold_bounds(self.state.sale, id));
         let unsold = bounds.map(|(_, each, room)| room / each).min().unwrap_or(0);
         match self.wishes.last_of_full_queue(&wish, WISHES_PER_UNIT * unsold + EXTRA_WISHES) {
             Some(last) if last < wish.rank() => {
-                if ledger.rules.keeps_places {
-                    self.drop_wish(&wish, ledger);
+                if market.log.rules.keeps_places {
+                    self.drop_wish(&wish, market);
                 }
                 return false;
             }
             Some((_, user)) => {
                 let last = *self.wishes.get(user).expect("each rank in a queue has its wish");
-                self.drop_wish(&last, ledger);
+                self.drop_wish(&last, market);
             }
             None => {}
         }
-        self.add_wish(wish, ledger);
+        self.add_wish(wish, market);
         true
     }
 
-    fn add_wish(&mut self, wish: LineWish, ledger: &Ledger) {
+    fn add_wish(&mut self, wish: LineWish, market: &Market<'_>) {
         self.wishes.put(wish);
         if self.wishes.len() > LINE_WISHES_MAX {
             let last = *self.wishes.iter().next_back().expect("the line has wishes");
-            self.drop_wish(&last, ledger);
+            self.drop_wish(&last, market);
             self.stop_calling_at(last.tier, last.position);
         }
     }
 
     /// Ends a wish that the line cannot store. Its user keeps the place.
-    fn drop_wish(&mut self, wish: &LineWish, ledger: &Ledger) {
-        if ledger.rules.keeps_places {
+    fn drop_wish(&mut self, wish: &LineWish, market: &Market<'_>) {
+        if market.log.rules.keeps_places {
             self.keep_place(wish.user, wish.tier, wish.position, wish.seen_ms);
         } else {
             self.wishes.remove(wish.user);
@@ -168,7 +172,13 @@ impl LedgerLine {
         }
     }
 
-    fn grant(&mut self, user: LineAdmission, wish: &LineWish, ledger: &Ledger, all: &SaleSupply) {
+    fn grant(
+        &mut self,
+        user: LineAdmission,
+        wish: &LineWish,
+        market: &Market<'_>,
+        all: &SaleSupply,
+    ) {
         let (own, common) = self.spare_units(all, self.tier_index(wish.tier));
         let spare = own.saturating_add(common);
         if spare == 0 || self.has_too_many_promises() {
@@ -178,10 +188,10 @@ impl LedgerLine {
             let units = spare.min(wish.units_min.into()) as u32;
             return self.admissions.put(LineAdmission { units, ..user });
         }
-        let units = spare.min(ledger.grantable_units(self, wish).into()) as u32;
+        let units = spare.min(market.grantable_units(self, wish).into()) as u32;
         if units >= wish.units_min {
             self.admissions
-                .put_named(LineAdmission { units, ..user }, ledger.promises_for(wish, units));
+                .put_named(LineAdmission { units, ..user }, market.promises_for(wish, units));
         }
     }
 

@@ -6,9 +6,8 @@ use sluice_protocol::ban::{AddBanItem, BanTerms, UserIdItem};
 use sluice_protocol::definition::Definition;
 use sluice_protocol::{RefusedField, Texts, UserId};
 
-use crate::Ledger;
+use crate::Planning;
 use crate::buyers::bans::{BanRow, BanSweep};
-use crate::entry_applier::EntryApplier;
 use crate::outcome::{Decision, Outcome, Refusal};
 use crate::settings::{BAN_SWEEP_ROWS_PER_ENTRY, FORGOTTEN_PER_ENTRY_MAX};
 
@@ -16,13 +15,13 @@ use crate::settings::{BAN_SWEEP_ROWS_PER_ENTRY, FORGOTTEN_PER_ENTRY_MAX};
 /// them. Most banned users have none, and then no sweep is necessary.
 const PRODUCTS_CHECKED_MAX: usize = 64;
 
-impl EntryApplier<'_> {
+impl Planning<'_, '_> {
     /// The ban of a key of another secret would stop nobody.
     pub(crate) fn request_ban(&mut self, item: &AddBanItem) -> Decision {
-        if self.ledger.rules.bans_check_secret
-            && let Ok(Ok(key)) = str::from_utf8(self.texts.user).map(str::parse)
+        if self.log.rules.bans_check_secret
+            && let Ok(Ok(key)) = str::from_utf8(self.entry.texts.user).map(str::parse)
         {
-            self.ledger.check_secret(&[key])?;
+            self.limit_check().check_secret(&[key])?;
         }
         self.add_ban(item)
     }
@@ -30,7 +29,7 @@ impl EntryApplier<'_> {
     pub(crate) fn add_ban(&mut self, item: &AddBanItem) -> Decision {
         let user = item.user();
         let terms = item.terms();
-        let now_ms = self.at.time_ms;
+        let now_ms = self.log.at.time_ms;
         if !terms.is_in_force(now_ms) {
             let low = now_ms.saturating_add(1);
             return Err(Refusal::out_of_range(
@@ -40,35 +39,37 @@ impl EntryApplier<'_> {
                 u64::MAX,
             ));
         }
-        if self.ledger.ban(user).is_some_and(|ban| ban.terms == terms) {
+        if self.limit_check().ban(user).is_some_and(|ban| ban.terms == terms) {
             return Ok(Outcome::Stored { has_changed: false });
         }
-        let bans = &mut self.ledger.bans;
-        if bans.find(user.0).is_none() && bans.rows.len() >= self.ledger.settings.records_max {
+        let bans = &mut self.limits.bans;
+        if bans.find(user.0).is_none() && bans.rows.len() >= self.log.settings.records_max {
             return Err(Refusal::Full);
         }
         // A ban that is changed by its number keeps its name.
         let earlier = match bans.find(user.0) {
-            Some(slot) if self.texts.is_empty() => Some(Texts::from(bans.texts.get(slot))),
+            Some(slot) if self.entry.texts.is_empty() => Some(Texts::from(bans.texts.get(slot))),
             _ => None,
         };
         bans.remove(user.0);
-        bans.texts.insert(bans.rows.len(), earlier.as_ref().map_or(self.texts, Texts::fields));
+        bans.texts
+            .insert(bans.rows.len(), earlier.as_ref().map_or(self.entry.texts, Texts::fields));
         let item = AddBanItem::new(user, terms);
-        bans.insert(BanRow { item, since_index: self.at.index, since_ms: now_ms });
-        self.ledger.lines.withdraw_user(user.0);
-        self.effects.on_ban_change(user);
+        bans.insert(BanRow { item, since_index: self.log.at.index, since_ms: now_ms });
+        self.rooms.withdraw_user(user.0);
+        self.entry.effects.on_ban_change(user);
         self.request_sweep(user, terms);
-        self.announce_ban(&Definition::Ban(item, self.texts.user));
+        let ban = Definition::Ban(item, self.entry.texts.user);
+        self.journal().announce_ban(&ban);
         Ok(Outcome::Stored { has_changed: true })
     }
 
     pub(crate) fn remove_ban(&mut self, user: UserId) -> Outcome {
-        let was_banned = self.ledger.ban(user).is_some();
-        self.ledger.bans.remove(user.0);
-        self.effects.on_ban_change(user);
+        let was_banned = self.limit_check().ban(user).is_some();
+        self.limits.bans.remove(user.0);
+        self.entry.effects.on_ban_change(user);
         if was_banned {
-            self.announce_ban(&Definition::NoBan(UserIdItem::new(user)));
+            self.journal().announce_ban(&Definition::NoBan(UserIdItem::new(user)));
         }
         Outcome::Stored { has_changed: was_banned }
     }
@@ -76,13 +77,13 @@ impl EntryApplier<'_> {
     /// Deletes bans that have ended, and continues the ban sweep.
     pub(crate) fn sweep_bans(&mut self) {
         for _ in 0..FORGOTTEN_PER_ENTRY_MAX {
-            let first = self.ledger.bans.ends.first().copied();
-            let ended = first.filter(|(until_ms, _)| *until_ms <= self.at.time_ms);
+            let first = self.limits.bans.ends.first().copied();
+            let ended = first.filter(|(until_ms, _)| *until_ms <= self.log.at.time_ms);
             let Some((_, user)) = ended else { break };
-            self.ledger.bans.remove(user);
-            self.effects.on_ban_change(UserId(user));
+            self.limits.bans.remove(user);
+            self.entry.effects.on_ban_change(UserId(user));
         }
-        if self.ledger.bans.sweep.is_running() && !self.ledger.is_paused() {
+        if self.limits.bans.sweep.is_running() && !self.log.is_paused() {
             self.cancel_revoked_holds();
         }
     }
@@ -93,38 +94,37 @@ impl EntryApplier<'_> {
             return;
         }
         let may_have_holds = |(number, product): (usize, u32)| {
-            number == PRODUCTS_CHECKED_MAX || self.ledger.unit_counts.units(user.0, product) > 0
+            number == PRODUCTS_CHECKED_MAX || self.limits.unit_counts.units(user.0, product) > 0
         };
-        if self.ledger.deadlines.products_with_holds().enumerate().any(may_have_holds) {
-            self.ledger.bans.sweep.restart();
+        if self.deadlines.products_with_holds().enumerate().any(may_have_holds) {
+            self.limits.bans.sweep.restart();
         }
     }
 
     /// Cancels the revoked holds among the next records, in the order of their events.
     fn cancel_revoked_holds(&mut self) {
-        let Ledger { bans, records, .. } = &*self.ledger;
-        let first = bans.sweep.next_slot;
-        let cutoff_ms = self.ledger.cutoff_ms();
-        let end = first.saturating_add(BAN_SWEEP_ROWS_PER_ENTRY).min(records.rows.len());
-        let rows = (first..end).map(|slot| (slot, records.get(slot)));
+        let first = self.limits.bans.sweep.next_slot;
+        let cutoff_ms = self.log.cutoff_ms();
+        let end = first.saturating_add(BAN_SWEEP_ROWS_PER_ENTRY).min(self.orders.rows.len());
+        let rows = (first..end).map(|slot| (slot, self.orders.get(slot)));
         let mut revoked: Vec<(u64, u32, u32)> = rows
             .filter(|(_, record)| record.is_held_at(cutoff_ms))
             .filter_map(|(slot, record)| {
-                let reason = self.ledger.revocation_reason(slot)?;
+                let reason = self.limit_check().revocation_reason(slot)?;
                 Some((record.sequence, slot, reason))
             })
             .collect();
         revoked.sort_unstable();
-        let passes_left = bans.sweep.passes_left;
-        self.ledger.bans.sweep = if end == records.rows.len() {
+        let passes_left = self.limits.bans.sweep.passes_left;
+        self.limits.bans.sweep = if end == self.orders.rows.len() {
             BanSweep { next_slot: 0, passes_left: passes_left - 1 }
         } else {
             BanSweep { next_slot: end, passes_left }
         };
         for (_, slot, reason) in revoked {
             // An earlier portion of its order may have ended it.
-            if self.ledger.records.get(slot).is_held_at(cutoff_ms) {
-                self.cancel_hold(slot, reason);
+            if self.orders.get(slot).is_held_at(cutoff_ms) {
+                self.holds().cancel_hold(slot, reason);
             }
         }
     }

@@ -17,14 +17,14 @@ use sluice_protocol::limits::STOCK_MAX;
 use sluice_protocol::stock::{CountEffect, CountItem};
 use sluice_protocol::{ProductId, RefusedField, ReservationId, ReservationState, UserId};
 
-use crate::Ledger;
 use crate::effect::LedgerChange;
-use crate::entry_applier::{EntryApplier, TextSource};
+use crate::entry_state::TextSource;
 use crate::fault::mutant;
 use crate::outcome::{Decision, Outcome, Refusal, check_range, ensure};
 use crate::records::row::{IdPayload, IdUse, OutcomeRecord};
 use crate::settings::COUNT_LEAD_MS_MAX;
 use crate::tables::chunked_table::NO_ROW;
+use crate::{Filing, Holds, OrderCheck, Warehouse};
 
 /// For each product, the milliseconds in which it has sold, each with its sold units before them.
 /// It covers the confirmed records, and is rebuilt from them when an image is loaded.
@@ -68,39 +68,146 @@ impl SoldHistory {
     }
 }
 
-impl Ledger {
+impl Warehouse<'_, '_> {
+    pub(crate) fn set_count(&mut self, item: &CountItem) -> Decision {
+        if let Some(units) = item.previewed_units() {
+            return self.order_check().preview_count(item, units);
+        }
+        let id = item.id().0;
+        let product = item.product().0;
+        let taken_ms = item.taken_ms();
+        let payload =
+            IdPayload { kind: IdUse::Count, id, product, user: taken_ms, quantity: item.units() };
+        let slot = self.find_for_stock_change(&payload)?;
+        match self.order_check().check_count(slot, item.units(), taken_ms) {
+            Ok((moment_ms, effect)) => {
+                self.book().check_new_record(id)?;
+                Ok(self.holds().apply_count(&payload, slot, moment_ms, effect))
+            }
+            Err(Refusal::Sealed) => Err(self.holds().refuse(&payload, Refusal::Sealed)),
+            Err(refusal) => Err(refusal),
+        }
+    }
+}
+
+impl Holds<'_, '_> {
+    pub(crate) fn apply_count(
+        &mut self,
+        count: &IdPayload,
+        slot: u32,
+        moment_ms: u64,
+        effect: CountEffect,
+    ) -> Outcome {
+        self.log.restore.added_units.remove(&slot);
+        let product = self.stock.get_mut(slot);
+        let change = effect.free as i64 - product.free() as i64;
+        let shortfall = effect.shortfall;
+        product.change_stock(change);
+        let extras = product.extras.get_or_insert_default();
+        extras.shortfall = shortfall;
+        extras.counted_ms = moment_ms;
+
+        let id = ReservationId(count.id);
+        let source = TextSource::Command;
+        let counted = LedgerChange::Counted { moment_ms };
+        let units = count.quantity.into();
+        let sequence = self.journal().emit(counted, slot, (UserId(shortfall), units, id), source);
+        if change != 0 {
+            let kind = if change > 0 { LedgerChange::Restocked } else { LedgerChange::WrittenOff };
+            self.journal().emit(kind, slot, (UserId(0), change.unsigned_abs(), id), source);
+            self.entry.effects.on_available_change(ProductId(count.product), change);
+        }
+        self.fit_tiers(slot);
+        // Unlike a restock, a count is forgotten after the retention time, because shops send many.
+        let record = OutcomeRecord::new(
+            count,
+            ReservationState::Applied,
+            slot,
+            sequence,
+            self.log.at.time_ms,
+        );
+        let record_slot = self.counting().insert_record(record);
+        self.orders.push_ended(record_slot);
+        self.entry.effects.on_known_id(id, true);
+        Outcome::Counted { sequence, effect }
+    }
+
+    /// Writes off the units that have just become free, as far as the product has a shortfall.
+    #[inline]
+    pub(crate) fn pay_shortfall(&mut self, slot: u32) {
+        if self.stock.get(slot).shortfall() > 0 {
+            self.write_off_shortfall(slot);
+        }
+    }
+
+    #[cold]
+    fn write_off_shortfall(&mut self, slot: u32) {
+        let product = self.stock.get_mut(slot);
+        let paid = product.shortfall().min(product.free());
+        // Another portion of the same order can have paid, or a change has taken the units again.
+        if paid == 0 {
+            return;
+        }
+        product.change_stock(-(paid as i64));
+        product.extras.get_or_insert_default().shortfall -= paid;
+        self.entry.effects.on_available_change(ProductId(product.id), -(paid as i64));
+        self.journal().emit_event(
+            LedgerChange::WrittenOff,
+            slot,
+            UserId(0),
+            paid,
+            ReservationId(0),
+        );
+        self.fit_tiers(slot);
+    }
+
+    /// Lowers the set-aside units of the tiers to the free units, the highest tier first.
+    pub(crate) fn fit_tiers(&mut self, slot: u32) {
+        let product = self.stock.get_mut(slot);
+        let now_ms = self.log.at.time_ms;
+        let excess = product.tiers.set_aside_for_others(0, now_ms).saturating_sub(product.free());
+        if excess > 0 {
+            product.tiers.lower_set_aside(excess, now_ms);
+            self.announce_product(slot);
+        }
+    }
+}
+
+impl Filing<'_> {
     /// Rebuilds the history from the confirmed records. Their list must be valid.
     pub(crate) fn load_sold_history(&mut self) {
-        let mut sold: Vec<u64> = self.products.rows.iter().map(|it| it.folded.units).collect();
-        let mut slot = self.records.list_heads.confirmed.head;
+        let mut sold: Vec<u64> = self.stock.rows.iter().map(|it| it.folded.units).collect();
+        let mut slot = self.orders.list_heads.confirmed.head;
         while slot != NO_ROW {
-            let paid = self.records.get(slot);
-            self.sold_history.add(paid.product, paid.time_ms, sold[paid.product as usize]);
+            let paid = self.orders.get(slot);
+            self.stock.sold_history.add(paid.product, paid.time_ms, sold[paid.product as usize]);
             sold[paid.product as usize] += u64::from(paid.quantity);
             slot = paid.next;
         }
     }
+}
 
+impl OrderCheck<'_> {
     /// The earliest moment that a count of this product may name.
     fn earliest_count_ms(&self, product_slot: u32) -> u64 {
-        let Some(extras) = &self.products.get(product_slot).extras else { return 0 };
+        let Some(extras) = &self.stock.get(product_slot).extras else { return 0 };
         extras.unfolded_ms.max(extras.counted_ms)
     }
 
     /// The unsold units now, if there were `units` at this moment.
     fn unsold_after(&self, product_slot: u32, units: u32, moment_ms: u64) -> u64 {
-        let product = self.products.get(product_slot);
-        let sold_before = self.sold_history.sold_before(product_slot, moment_ms);
+        let product = self.stock.get(product_slot);
+        let sold_before = self.stock.sold_history.sold_before(product_slot, moment_ms);
         mutant!(CountIgnoresSales => let sold_before = None);
         let mut removed = product.ever_sold() - sold_before.unwrap_or(product.ever_sold());
         let mut added = u64::from(units);
         let mut slot = product.stock_changes.tail;
         // A takeover appends old changes to those of the pause.
         let may_follow_newer = |change: &OutcomeRecord| {
-            self.rules.settled_takeovers && self.restore.has_skipped(change.sequence)
+            self.log.rules.settled_takeovers && self.log.restore.has_skipped(change.sequence)
         };
         while slot != NO_ROW {
-            let change = self.records.get(slot);
+            let change = self.orders.get(slot);
             match change.kind() {
                 _ if change.time_ms < moment_ms && may_follow_newer(change) => {}
                 _ if change.time_ms < moment_ms => break,
@@ -117,49 +224,27 @@ impl Ledger {
 
     /// What a count does that leaves these unsold units.
     fn count_effect(&self, product_slot: u32, unsold: u64, now_ms: u64) -> CountEffect {
-        let product = self.products.get(product_slot);
+        let product = self.stock.get(product_slot);
         let before = product.free() + product.held() - product.shortfall();
         let mut effect = CountEffect::new(product.held(), before, unsold);
         effect.lowers_set_aside = product.tiers.set_aside_for_others(0, now_ms) > effect.free;
         effect
     }
-}
-
-impl EntryApplier<'_> {
-    pub(crate) fn set_count(&mut self, item: &CountItem) -> Decision {
-        if let Some(units) = item.previewed_units() {
-            return self.preview_count(item, units);
-        }
-        let id = item.id().0;
-        let product = item.product().0;
-        let taken_ms = item.taken_ms();
-        let payload =
-            IdPayload { kind: IdUse::Count, id, product, user: taken_ms, quantity: item.units() };
-        let slot = self.find_for_stock_change(&payload)?;
-        match self.check_count(slot, item.units(), taken_ms) {
-            Ok((moment_ms, effect)) => {
-                self.check_new_record(id)?;
-                Ok(self.apply_count(&payload, slot, moment_ms, effect))
-            }
-            Err(Refusal::Sealed) => Err(self.refuse(&payload, Refusal::Sealed)),
-            Err(refusal) => Err(refusal),
-        }
-    }
 
     fn preview_count(&self, item: &CountItem, units: u32) -> Decision {
-        let slot = self.find_changeable_product(item.product().0)?;
-        if self.ledger.products.get(slot).is_unlimited() {
+        let slot = self.stock.find_changeable_product(item.product().0)?;
+        if self.stock.get(slot).is_unlimited() {
             return Err(Refusal::out_of_range(RefusedField::Unlimited, units.into(), 0, 0));
         }
         let (_, effect) = self.check_count(slot, units, item.taken_ms())?;
-        ensure(self.has_capacity(), Refusal::Full)?;
+        ensure(self.book().has_capacity(), Refusal::Full)?;
         Ok(Outcome::Counted { sequence: 0, effect })
     }
 
     /// Whether a count of this product may name this moment. 0 = now.
     pub(crate) fn is_count_moment(&self, slot: u32, taken_ms: u64) -> bool {
-        let now_ms = self.at.time_ms;
-        let is_known = taken_ms.min(now_ms) >= self.ledger.earliest_count_ms(slot);
+        let now_ms = self.log.at.time_ms;
+        let is_known = taken_ms.min(now_ms) >= self.earliest_count_ms(slot);
         taken_ms == 0 || (is_known && taken_ms <= now_ms.saturating_add(COUNT_LEAD_MS_MAX))
     }
 
@@ -170,8 +255,8 @@ impl EntryApplier<'_> {
         units: u32,
         taken_ms: u64,
     ) -> Result<(u64, CountEffect), Refusal> {
-        let now_ms = self.at.time_ms;
-        let earliest_ms = self.ledger.earliest_count_ms(slot);
+        let now_ms = self.log.at.time_ms;
+        let earliest_ms = self.earliest_count_ms(slot);
         let latest_ms = now_ms.saturating_add(COUNT_LEAD_MS_MAX);
         let (moment_ms, unsold) = match taken_ms {
             0 => (now_ms, units.into()),
@@ -180,86 +265,16 @@ impl EntryApplier<'_> {
             }
             _ => {
                 let moment_ms = taken_ms.min(now_ms);
-                (moment_ms, self.ledger.unsold_after(slot, units, moment_ms))
+                (moment_ms, self.unsold_after(slot, units, moment_ms))
             }
         };
-        let product = self.ledger.products.get(slot);
-        let effect = self.ledger.count_effect(slot, unsold, now_ms);
+        let product = self.stock.get(slot);
+        let effect = self.count_effect(slot, unsold, now_ms);
         if product.sealed && effect.change() > 0 {
             return Err(Refusal::Sealed);
         }
         let stock = unsold + product.sold();
         check_range(RefusedField::Stock, stock, 0, STOCK_MAX)?;
         Ok((moment_ms, effect))
-    }
-
-    pub(crate) fn apply_count(
-        &mut self,
-        count: &IdPayload,
-        slot: u32,
-        moment_ms: u64,
-        effect: CountEffect,
-    ) -> Outcome {
-        self.ledger.restore.added_units.remove(&slot);
-        let product = self.ledger.products.get_mut(slot);
-        let change = effect.free as i64 - product.free() as i64;
-        let shortfall = effect.shortfall;
-        product.change_stock(change);
-        let extras = product.extras.get_or_insert_default();
-        extras.shortfall = shortfall;
-        extras.counted_ms = moment_ms;
-
-        let id = ReservationId(count.id);
-        let source = TextSource::Command;
-        let counted = LedgerChange::Counted { moment_ms };
-        let units = count.quantity.into();
-        let sequence = self.emit(counted, slot, (UserId(shortfall), units, id), source);
-        if change != 0 {
-            let kind = if change > 0 { LedgerChange::Restocked } else { LedgerChange::WrittenOff };
-            self.emit(kind, slot, (UserId(0), change.unsigned_abs(), id), source);
-            self.effects.on_available_change(ProductId(count.product), change);
-        }
-        self.fit_tiers(slot);
-        // Unlike a restock, a count is forgotten after the retention time, because shops send many.
-        let record =
-            OutcomeRecord::new(count, ReservationState::Applied, slot, sequence, self.at.time_ms);
-        let record_slot = self.insert_record(record);
-        self.ledger.records.push_ended(record_slot);
-        self.effects.on_known_id(id, true);
-        Outcome::Counted { sequence, effect }
-    }
-
-    /// Writes off the units that have just become free, as far as the product has a shortfall.
-    #[inline]
-    pub(crate) fn pay_shortfall(&mut self, slot: u32) {
-        if self.ledger.products.get(slot).shortfall() > 0 {
-            self.write_off_shortfall(slot);
-        }
-    }
-
-    #[cold]
-    fn write_off_shortfall(&mut self, slot: u32) {
-        let product = self.ledger.products.get_mut(slot);
-        let paid = product.shortfall().min(product.free());
-        // Another portion of the same order can have paid, or a change has taken the units again.
-        if paid == 0 {
-            return;
-        }
-        product.change_stock(-(paid as i64));
-        product.extras.get_or_insert_default().shortfall -= paid;
-        self.effects.on_available_change(ProductId(product.id), -(paid as i64));
-        self.emit_event(LedgerChange::WrittenOff, slot, UserId(0), paid, ReservationId(0));
-        self.fit_tiers(slot);
-    }
-
-    /// Lowers the set-aside units of the tiers to the free units, the highest tier first.
-    pub(crate) fn fit_tiers(&mut self, slot: u32) {
-        let product = self.ledger.products.get_mut(slot);
-        let now_ms = self.at.time_ms;
-        let excess = product.tiers.set_aside_for_others(0, now_ms).saturating_sub(product.free());
-        if excess > 0 {
-            product.tiers.lower_set_aside(excess, now_ms);
-            self.announce_product(slot);
-        }
     }
 }

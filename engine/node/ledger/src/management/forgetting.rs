@@ -13,42 +13,45 @@ use sluice_protocol::event::{Event, EventType, partition_of};
 use sluice_protocol::text::TextFields;
 use sluice_protocol::{ReservationId, Texts, UserId};
 
-use crate::Ledger;
 use crate::effect::LedgerChange;
-use crate::entry_applier::{EntryApplier, TextSource};
+use crate::entry_state::TextSource;
 use crate::outcome::{Decision, Outcome, Refusal, ensure};
 use crate::records::lookup_index::FilterProbe;
 use crate::records::row::IdUse;
+use crate::{EntryApplier, Orders};
 
-impl EntryApplier<'_> {
+impl EntryApplier<'_, '_> {
     pub(crate) fn forget_user(&mut self, user: u64) -> Decision {
         // Further searches would delay the buyers in this entry.
-        ensure(!std::mem::replace(&mut self.has_forgotten_user, true), Refusal::EntryExhausted)?;
-        let slots = self.ledger.records_of(user);
-        let products = self.ledger.products_for_notice(&slots);
+        ensure(
+            !std::mem::replace(&mut self.entry.has_forgotten_user, true),
+            Refusal::EntryExhausted,
+        )?;
+        let slots = self.orders.records_of(user);
+        let products = self.products_for_notice(&slots);
         let first_product = products.first().copied().ok_or(Refusal::UnknownProduct)?;
-        let lasting = if self.ledger.rules.thorough_forgetting { &slots[..] } else { &[] };
-        let kept = self.prepare_kept_counts(lasting);
-        let tallies = self.ledger.keep_tallies(&slots);
+        let lasting = if self.log.rules.thorough_forgetting { &slots[..] } else { &[] };
+        let kept = self.holds().prepare_kept_counts(lasting);
+        let tallies = self.offering().keep_tallies(&slots);
         let records = self.erase_user(user, &slots);
-        let sequence = self.ledger.sequence + 1;
+        let sequence = self.log.sequence + 1;
         let notice = Definition::Forgotten(UserIdItem::new(UserId(user)));
         for slot in products {
-            self.emit_forgetting(slot, &notice, self.texts.user);
+            self.emit_forgetting(slot, &notice, self.entry.texts.user);
         }
-        for (order, version) in self.ledger.orders_moved_to(user, lasting) {
+        for (order, version) in self.orders.orders_moved_to(user, lasting) {
             let versions = Definition::ForgottenVersions(VersionItem::new(order, version));
             self.emit_forgetting(first_product, &versions, &[]);
         }
-        self.keep_counts(kept);
-        if self.is_recording() {
+        self.holds().keep_counts(kept);
+        if self.log.is_recording() {
             // In this partition, no sink stores them before it has erased the keys.
             for (kept, round) in tallies {
                 let definition = Definition::KeptTally(kept, round);
-                self.announce(LedgerChange::TermsChanged, first_product, &definition);
+                self.journal().announce(LedgerChange::TermsChanged, first_product, &definition);
             }
         }
-        let untold_group = self.ledger.first_untold_group();
+        let untold_group = self.first_untold_group();
         Ok(Outcome::UserForgotten { sequence, records, untold_group })
     }
 
@@ -56,136 +59,87 @@ impl EntryApplier<'_> {
     fn emit_forgetting(&mut self, product: u32, definition: &Definition<'_>, user: &[u8]) {
         let texts = TextFields { user, note: &definition.encode(), ..TextFields::NONE }.into();
         let fields = (UserId(0), 0, ReservationId(0));
-        self.emit(LedgerChange::TermsChanged, product, fields, TextSource::Definition(&texts));
+        self.journal().emit(
+            LedgerChange::TermsChanged,
+            product,
+            fields,
+            TextSource::Definition(&texts),
+        );
     }
 
     /// Returns the number of records, bans and dead letters that had something to remove.
     pub(crate) fn erase_user(&mut self, user: u64, slots: &[u32]) -> u64 {
-        let rows = slots.iter().map(|slot| self.ledger.records.get(*slot));
-        let moved = rows.filter(|row| row.user != user && self.ledger.rules.thorough_forgetting);
+        let rows = slots.iter().map(|slot| self.orders.get(*slot));
+        let moved = rows.filter(|row| row.user != user && self.log.rules.thorough_forgetting);
         let moved: BTreeSet<_> = moved.map(|row| (row.id, row.user)).collect();
         let is_own =
             |event: &Event| event.user.0 == user || moved.contains(&(event.id.0, event.user.0));
-        let mut erased = self.ledger.groups.erase_dead_letters(is_own);
-        if let Some(slot) = self.ledger.bans.find(user) {
-            erased += u64::from(!self.ledger.bans.texts.get(slot).is_empty());
-            self.ledger.bans.texts.remove(slot);
+        let mut erased = self.groups.erase_dead_letters(is_own);
+        if let Some(slot) = self.limits.bans.find(user) {
+            erased += u64::from(!self.limits.bans.texts.get(slot).is_empty());
+            self.limits.bans.texts.remove(slot);
         }
         for slot in slots.iter().copied() {
-            let stored = Texts::from(self.ledger.records.texts.get(slot));
+            let stored = Texts::from(self.orders.texts.get(slot));
             let texts = stored.fields();
             if texts == texts.without_person() {
                 continue;
             }
-            let record = *self.ledger.records.get(slot);
-            if self.ledger.records.portion(slot).is_folded() {
-                for portion in self.ledger.records.portions_of(slot) {
-                    self.ledger.forget_keys_in_round(portion);
-                    let portion = self.ledger.records.portion(portion);
+            let record = *self.orders.get(slot);
+            if self.orders.portion(slot).is_folded() {
+                for portion in self.orders.portions_of(slot) {
+                    self.holds().forget_keys_in_round(portion);
+                    let portion = self.orders.portion(portion);
                     if portion.counts_towards_limits() {
                         let units = portion.units();
-                        self.release_from_key_totals(texts.keys, portion.row.product, units);
+                        let product = portion.row.product;
+                        self.holds().release_from_key_totals(texts.keys, product, units);
                     }
                 }
             } else {
-                self.ledger.forget_keys_in_round(slot);
-                self.release_key_units(slot, record.user_units());
+                self.holds().forget_keys_in_round(slot);
+                self.holds().release_key_units(slot, record.user_units());
             }
-            self.ledger.records.set_texts(slot, texts.without_person());
+            self.orders.set_texts(slot, texts.without_person());
             erased += 1;
         }
         erased
-    }
-}
-
-impl Ledger {
-    /// The slots of all records that can have texts of a user. The earlier versions of a hold that
-    /// has moved to the user are among them, because they have its note and its keys.
-    pub(crate) fn records_of(&self, user: u64) -> Vec<u32> {
-        let records = &self.records;
-        let rows = records.slots_for(FilterProbe::user(user));
-        let mut slots = BTreeSet::new();
-        for slot in rows.filter(|it| records.get(*it).user == user && records.get(*it).has_buyer())
-        {
-            slots.insert(slot);
-            if records.get(slot).is_portion() && self.records.head_of(slot) == slot {
-                slots.extend(self.earlier_versions(slot));
-            }
-        }
-        slots.into_iter().collect()
-    }
-
-    /// Whether the record of an event shows that its user was forgotten since it had these texts.
-    pub(crate) fn was_forgotten_since(&self, event: &Event, earlier: TextFields<'_>) -> bool {
-        let Some(slot) = self.records.find(event.id.0) else { return false };
-        let texts = self.records.texts.get(slot);
-        // A confirm can have brought new keys, but no name or note.
-        let has_lost_words = self.lasting_rules().sees_lost_words
-            && texts.without_keys() == texts.without_person()
-            && earlier.without_keys() != earlier.without_person();
-        event.kind.has_user()
-            && self.records.get(slot).user == event.user.0
-            && (texts == texts.without_person() || has_lost_words)
-    }
-
-    /// The id and the version of each order among these records that another user has begun. A sink
-    /// with several databases has its first versions in that user's database.
-    fn orders_moved_to(&self, user: u64, slots: &[u32]) -> BTreeSet<(ReservationId, u16)> {
-        let orders = slots.iter().map(|slot| self.records.order(*slot));
-        let moved = orders.filter(|order| order.first_user().is_some_and(|first| first != user));
-        moved.map(|order| (order.id().into(), order.version())).collect()
     }
 
     /// Erases the versions of an order before this one, and returns whether they had anything. A
     /// takeover needs this, because it stores the current version only at its last event.
     pub(crate) fn erase_versions(&mut self, order: &VersionItem) -> bool {
         let mut has_changed = false;
-        for slot in self.versions_before(order.id(), order.version()) {
-            let record = self.records.get(slot);
-            let is_replaced = record.reason() == REASON_CHANGED && record.sequence <= self.sequence;
-            let stored = Texts::from(self.records.texts.get(slot));
+        for slot in self.orders.versions_before(order.id(), order.version()) {
+            let record = self.orders.get(slot);
+            let is_replaced =
+                record.reason() == REASON_CHANGED && record.sequence <= self.log.sequence;
+            let stored = Texts::from(self.orders.texts.get(slot));
             if is_replaced && stored.fields() != stored.fields().without_person() {
-                self.records.set_texts(slot, stored.fields().without_person());
+                self.orders.set_texts(slot, stored.fields().without_person());
                 has_changed = true;
             }
         }
         has_changed
     }
 
-    fn earlier_versions(&self, head: u32) -> Vec<u32> {
-        let link = self.records.link_of(head);
-        let is_current = self.records.get(head).reason() != REASON_CHANGED;
-        self.versions_before(link.order(), if is_current { link.version() } else { 1 })
-    }
-
-    fn versions_before(&self, order: ReservationId, current: u16) -> Vec<u32> {
-        let mut slots = Vec::new();
-        for version in 1..current {
-            let find = |portion| self.records.find(line_id(order, version, portion).0);
-            // The anchor outlives the other portions of its version.
-            let portions = (1..=u16::MAX).map_while(find);
-            slots.extend(portions.filter(|slot| self.records.get(*slot).kind() == IdUse::Reserve));
-        }
-        slots
-    }
-
     /// The products whose events say that the user of these records is forgotten. Events are in
     /// order only within a partition, so each partition with events of the user needs one. Each
     /// consumer group that reads only some products needs one too.
     fn products_for_notice(&self, slots: &[u32]) -> BTreeSet<u32> {
-        let is_live = |slot: &u32| !self.products.get(*slot).retired;
-        let bought = slots.iter().filter_map(|slot| self.records.get(*slot).product_slot());
+        let is_live = |slot: &u32| !self.stock.get(*slot).retired;
+        let bought = slots.iter().filter_map(|slot| self.orders.get(*slot).product_slot());
         let bought: BTreeSet<u32> = bought.filter(is_live).collect();
         let mut partitions = BTreeSet::new();
         let is_first =
-            |slot: &u32| partitions.insert(partition_of(self.products.get(*slot).id.into()));
+            |slot: &u32| partitions.insert(partition_of(self.stock.get(*slot).id.into()));
         let mut products: BTreeSet<u32> = bought.iter().copied().filter(is_first).collect();
         for group in self.groups.iter() {
             let read = group.settings().products.into_iter();
-            products.extend(read.filter_map(|it| self.products.find(it.0)).filter(is_live));
+            products.extend(read.filter_map(|it| self.stock.find(it.0)).filter(is_live));
         }
         if products.is_empty() {
-            products.extend(self.newest_product());
+            products.extend(self.stock.newest_product());
         }
         products
     }
@@ -199,5 +153,59 @@ impl Ledger {
             kinds & with_user != 0 && kinds & EventType::TermsChanged.bit() == 0
         });
         untold.map_or(0, |group| group.id())
+    }
+}
+
+impl Orders {
+    /// The slots of all records that can have texts of a user. The earlier versions of a hold that
+    /// has moved to the user are among them, because they have its note and its keys.
+    pub(crate) fn records_of(&self, user: u64) -> Vec<u32> {
+        let rows = self.slots_for(FilterProbe::user(user));
+        let mut slots = BTreeSet::new();
+        for slot in rows.filter(|it| self.get(*it).user == user && self.get(*it).has_buyer()) {
+            slots.insert(slot);
+            if self.get(slot).is_portion() && self.head_of(slot) == slot {
+                slots.extend(self.earlier_versions(slot));
+            }
+        }
+        slots.into_iter().collect()
+    }
+
+    /// Whether the record of an event shows that its user was forgotten since it had these texts.
+    pub(crate) fn was_forgotten_since(&self, event: &Event, earlier: TextFields<'_>) -> bool {
+        let Some(slot) = self.find(event.id.0) else { return false };
+        let texts = self.texts.get(slot);
+        // A confirm can have brought new keys, but no name or note.
+        let has_lost_words = self.lasting_rules().sees_lost_words
+            && texts.without_keys() == texts.without_person()
+            && earlier.without_keys() != earlier.without_person();
+        event.kind.has_user()
+            && self.get(slot).user == event.user.0
+            && (texts == texts.without_person() || has_lost_words)
+    }
+
+    /// The id and the version of each order among these records that another user has begun. A sink
+    /// with several databases has its first versions in that user's database.
+    fn orders_moved_to(&self, user: u64, slots: &[u32]) -> BTreeSet<(ReservationId, u16)> {
+        let orders = slots.iter().map(|slot| self.order(*slot));
+        let moved = orders.filter(|order| order.first_user().is_some_and(|first| first != user));
+        moved.map(|order| (order.id().into(), order.version())).collect()
+    }
+
+    fn earlier_versions(&self, head: u32) -> Vec<u32> {
+        let link = self.link_of(head);
+        let is_current = self.get(head).reason() != REASON_CHANGED;
+        self.versions_before(link.order(), if is_current { link.version() } else { 1 })
+    }
+
+    fn versions_before(&self, order: ReservationId, current: u16) -> Vec<u32> {
+        let mut slots = Vec::new();
+        for version in 1..current {
+            let find = |portion| self.find(line_id(order, version, portion).0);
+            // The anchor outlives the other portions of its version.
+            let portions = (1..=u16::MAX).map_while(find);
+            slots.extend(portions.filter(|slot| self.get(*slot).kind() == IdUse::Reserve));
+        }
+        slots
     }
 }

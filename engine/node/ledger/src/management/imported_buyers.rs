@@ -7,40 +7,43 @@
 
 use sluice_protocol::stock::BuyerItem;
 
-use crate::entry_applier::EntryApplier;
+use crate::Warehouse;
 use crate::outcome::{Decision, Outcome, Refusal, check_quantity};
 use crate::records::row::OutcomeRecord;
 
-impl EntryApplier<'_> {
+impl Warehouse<'_, '_> {
     pub(crate) fn import_buyer(&mut self, item: &BuyerItem) -> Decision {
-        let slot = self.find_changeable_product(item.product().0)?;
+        let slot = self.stock.find_changeable_product(item.product().0)?;
         let user = item.user().0;
         let units = u64::from(item.units());
         let started_ms = item.started_ms();
         check_quantity(units, 0)?;
-        let product = self.ledger.products.get(slot);
-        let records = &self.ledger.records;
+        let product = self.stock.get(slot);
+        let records = &self.orders;
         if product.is_unlimited() || product.free() + product.held() > 0 {
             return Err(product.in_use(None));
         }
         let totals = product.buyer_totals;
         let newest_ms = if totals.len > 0 { records.get(totals.tail).time_ms.max(1) } else { 1 };
-        if !(newest_ms..=self.at.time_ms).contains(&started_ms) {
-            return Err(Refusal::BadMoment { earliest_ms: newest_ms, latest_ms: self.at.time_ms });
+        if !(newest_ms..=self.log.at.time_ms).contains(&started_ms) {
+            return Err(Refusal::BadMoment {
+                earliest_ms: newest_ms,
+                latest_ms: self.log.at.time_ms,
+            });
         } else if units == 0 {
-            self.announce_imported_buyers(slot);
+            self.journal().announce_imported_buyers(slot);
             return Ok(self.sweep_imports(slot, started_ms));
         }
         let empty = OutcomeRecord::buyer_total(slot, user);
         let total = records.find_key(empty.id, true);
         let earlier = total.map_or(0, |total| records.get(total).imported_units());
         // A shop that has moved back and forth names the units from this ledger too.
-        let own = self.ledger.unit_counts.units(user, slot) - u64::from(earlier);
+        let own = self.limits.unit_counts.units(user, slot) - u64::from(earlier);
         let total = match total {
             Some(total) => total,
-            None if self.has_capacity() => {
-                let product = self.ledger.products.rows.get_mut(slot);
-                let records = &mut self.ledger.records;
+            None if self.book().has_capacity() => {
+                let product = self.stock.rows.get_mut(slot);
+                let records = &mut self.orders;
                 let total = records.insert(empty);
                 product.buyer_totals.push(&mut records.rows, total);
                 total
@@ -54,23 +57,23 @@ impl EntryApplier<'_> {
     /// Removes the units of earlier imports, as far as this entry may still sweep.
     fn sweep_imports(&mut self, slot: u32, started_ms: u64) -> Outcome {
         loop {
-            let totals = self.ledger.products.get(slot).buyer_totals;
-            let first = totals.first(&self.ledger.records.rows);
+            let totals = self.stock.get(slot).buyer_totals;
+            let first = totals.first(&self.orders.rows);
             let has_more = first.is_some_and(|total| total.time_ms < started_ms);
-            if !has_more || self.sweeps_left == 0 {
+            if !has_more || self.entry.sweeps_left == 0 {
                 return Outcome::ImportSwept { has_more };
             }
-            self.sweeps_left -= 1;
+            self.entry.sweeps_left -= 1;
             self.set_imported_units(totals.head, 0, started_ms);
         }
     }
 
     fn set_imported_units(&mut self, total: u32, units: u32, started_ms: u64) {
-        let records = &mut self.ledger.records;
+        let records = &mut self.orders;
         let earlier = records.get(total).imported_units();
         records.get_mut(total).set_imported(units, started_ms);
         let OutcomeRecord { user, product: slot, .. } = *records.get(total);
-        let product = self.ledger.products.rows.get_mut(slot);
+        let product = self.stock.rows.get_mut(slot);
         product.mark_imported_buyers();
         product.buyer_totals.remove(&mut records.rows, total);
         if records.get(total).user_units() == 0 {
@@ -79,10 +82,10 @@ impl EntryApplier<'_> {
             product.buyer_totals.push(&mut records.rows, total);
         }
         if units > earlier {
-            let fits = self.add_user_units(user, slot, (units - earlier).into());
+            let fits = self.holds().add_user_units(user, slot, (units - earlier).into());
             assert!(fits, "an import raises the units of a user to at most QUANTITY_MAX");
         } else {
-            self.release_user_units(user, slot, (earlier - units).into());
+            self.holds().release_user_units(user, slot, (earlier - units).into());
         }
     }
 }

@@ -18,10 +18,11 @@ use sluice_protocol::{
     InvalidCause, ProductId, RefusedField, ReservationId, ReservationState, UserId,
 };
 
+use crate::Warehouse;
 use crate::catalogue::product::LedgerProduct;
 use crate::command::{ArchivedPutProductCommand, ArchivedStockChangeCommand};
 use crate::effect::LedgerChange;
-use crate::entry_applier::{EntryApplier, TextSource};
+use crate::entry_state::TextSource;
 use crate::fault::mutant;
 use crate::lifetime::expiry::ExpireOutcome;
 use crate::outcome::{CurrentStock, Decision, Outcome, Refusal, check_range, ensure};
@@ -34,30 +35,30 @@ const NO_USER: UserId = UserId(0);
 /// The id in the events of puts and seals, which have no id.
 const NO_RESERVATION: ReservationId = ReservationId(0);
 
-impl EntryApplier<'_> {
+impl Warehouse<'_, '_> {
     /// Without `hold_age_ms`, the product keeps its maximum age of a hold.
     pub(crate) fn put_product(
         &mut self,
         put: &ArchivedPutProductCommand,
         hold_age_ms: Option<u32>,
     ) -> Decision {
-        let id = match self.texts.product {
+        let id = match self.entry.texts.product {
             [] if put.product == 0 => return Err(Refusal::missing(RefusedField::Product)),
             [] => put.product.to_native(),
-            name => self.ledger.find_name(name).unwrap_or_default().0,
+            name => self.stock.find_name(name).unwrap_or_default().0,
         };
-        if self.ledger.rules.padded_numbers
-            && let Some(number) = self.ledger.new_padded_number(self.texts.product)
+        if self.log.rules.padded_numbers
+            && let Some(number) = self.stock.new_padded_number(self.entry.texts.product)
             && let Some(stock) = put.stock.as_ref().map(|stock| stock.to_native())
         {
             return self.create_product(
-                (self.texts.product, Some(number)),
+                (self.entry.texts.product, Some(number)),
                 stock,
                 put,
                 hold_age_ms.unwrap_or(0),
             );
         }
-        self.put_into(self.ledger.products.find(id), put, hold_age_ms)
+        self.put_into(self.stock.find(id), put, hold_age_ms)
     }
 
     /// A put for which neither a retired product nor an old number has the name.
@@ -66,20 +67,20 @@ impl EntryApplier<'_> {
         put: &ArchivedPutProductCommand,
         hold_age_ms: u32,
     ) -> Decision {
-        ensure(!self.texts.product.is_empty(), Refusal::missing(RefusedField::Product))?;
-        let products = &self.ledger.products;
-        let owner = products.find_name(self.texts.product);
+        ensure(!self.entry.texts.product.is_empty(), Refusal::missing(RefusedField::Product))?;
+        let products = &self.stock;
+        let owner = products.slot_named(self.entry.texts.product);
         let retired = owner.filter(|slot| products.get(*slot).retired);
         let existing = if retired.is_some() { None } else { owner };
         let decision = self.put_into(existing, put, Some(hold_age_ms));
         // An earlier count is one of the retired product.
-        let owner = self.ledger.products.find_name(self.texts.product);
+        let owner = self.stock.slot_named(self.entry.texts.product);
         if let Some(slot) = owner
             && retired.is_some()
             && owner != retired
         {
-            let extras = self.ledger.products.get_mut(slot).extras.get_or_insert_default();
-            extras.counted_ms = self.at.time_ms;
+            let extras = self.stock.get_mut(slot).extras.get_or_insert_default();
+            extras.counted_ms = self.log.at.time_ms;
         }
         decision
     }
@@ -92,17 +93,17 @@ impl EntryApplier<'_> {
         hold_age_ms: Option<u32>,
     ) -> Decision {
         match (slot, put.stock.as_ref().map(|stock| stock.to_native())) {
-            (Some(slot), _) if self.ledger.products.get(slot).retired => Err(Refusal::Retired),
+            (Some(slot), _) if self.stock.get(slot).retired => Err(Refusal::Retired),
             (Some(slot), None) => {
                 Ok(Outcome::Done { sequence: self.change_terms(slot, None, put, hold_age_ms)? })
             }
             (Some(slot), stock) => {
                 let sequence = self.change_terms(slot, stock, put, hold_age_ms)?;
-                let current = self.ledger.products.get(slot).current_stock();
+                let current = self.stock.get(slot).current_stock();
                 Ok(Outcome::ProductExisted { sequence, current })
             }
             (None, Some(stock)) => self.create_product(
-                (self.texts.product, None),
+                (self.entry.texts.product, None),
                 stock,
                 put,
                 hold_age_ms.unwrap_or(0),
@@ -114,7 +115,7 @@ impl EntryApplier<'_> {
     /// Whether a put allows late confirms. `None` if it keeps the setting.
     fn late_confirms_of(&self, put: &ArchivedPutProductCommand) -> Option<bool> {
         let flags = u32::from(put.flags) & (PUT_FORBID_LATE_CONFIRMS | PUT_ALLOW_LATE_CONFIRMS);
-        (flags != 0 && self.ledger.rules.late_confirm_setting)
+        (flags != 0 && self.log.rules.late_confirm_setting)
             .then_some(flags == PUT_ALLOW_LATE_CONFIRMS)
     }
 
@@ -128,24 +129,29 @@ impl EntryApplier<'_> {
     ) -> Decision {
         let terms = terms_of(put);
         check_product_terms(stock, &terms, hold_age_ms)?;
-        ensure(self.ledger.products.len() as usize != PRODUCTS_MAX, Refusal::Full)?;
+        ensure(self.stock.len() as usize != PRODUCTS_MAX, Refusal::Full)?;
         let id = match padded_number {
             Some(number) => number,
             None if name.is_empty() => put.product.to_native(),
-            None => self.ledger.unused_number(),
+            None => self.book().unused_number(),
         };
         let mut product = LedgerProduct::new(id, stock, terms);
-        if padded_number.is_none() && (self.ledger.rules.named_products || !name.is_empty()) {
+        if padded_number.is_none() && (self.log.rules.named_products || !name.is_empty()) {
             product.set_name(name);
         }
         product.set_late_confirms(self.late_confirms_of(put).unwrap_or(true));
         product.set_hold_age(hold_age_ms);
-        let slot = self.ledger.products.insert(product);
-        self.ledger.deadlines.add_windows(slot, self.ledger.products.get(slot));
-        let mut sequence = self.announce_new_product(slot, name);
+        let slot = self.stock.insert(product);
+        self.deadlines.add_windows(slot, self.stock.get(slot));
+        let mut sequence = self.holds().announce_new_product(slot, name);
         if stock > 0 {
-            sequence =
-                self.emit_event(LedgerChange::Restocked, slot, NO_USER, stock, NO_RESERVATION);
+            sequence = self.journal().emit_event(
+                LedgerChange::Restocked,
+                slot,
+                NO_USER,
+                stock,
+                NO_RESERVATION,
+            );
         }
         Ok(Outcome::Done { sequence })
     }
@@ -158,7 +164,7 @@ impl EntryApplier<'_> {
         put: &ArchivedPutProductCommand,
         hold_age_ms: Option<u32>,
     ) -> Result<u64, Refusal> {
-        let product = self.ledger.products.get(slot);
+        let product = self.stock.get(slot);
         let hold_age_ms = hold_age_ms.unwrap_or(product.hold_age_setting_ms);
         if stock.is_some_and(|stock| stock != product.stock_at_creation) {
             let current = product.current_stock();
@@ -176,41 +182,43 @@ impl EntryApplier<'_> {
         let terms = TermsChange::new(&requested, kept).terms(&current);
         // The stock does not change, so only the terms are checked.
         check_product_terms(0, &terms, hold_age_ms)?;
-        self.recall_buyers(slot, terms.per_user_limit)?;
-        let product = self.ledger.products.get(slot);
+        self.holds().recall_buyers(slot, terms.per_user_limit)?;
+        let product = self.stock.get(slot);
         let late_confirms = self.late_confirms_of(put).unwrap_or(product.allows_late_confirms());
         let before = (current, product.allows_late_confirms(), product.hold_age_setting_ms);
         if (terms, late_confirms, hold_age_ms) == before {
             return Ok(0);
         }
         ensure(product.holds.can_add(terms.hold_ms), Refusal::Full)?;
-        self.ledger.deadlines.remove_windows(slot, product);
+        self.deadlines.remove_windows(slot, product);
         if terms.hold_ms != current.hold_ms {
-            self.ledger.end_hold_time(slot);
+            self.holds().end_hold_time(slot);
         }
-        let product = self.ledger.products.get_mut(slot);
+        let product = self.stock.get_mut(slot);
         product.set_hold_age(hold_age_ms);
         product.set_terms(terms);
         product.set_late_confirms(late_confirms);
-        self.ledger.deadlines.add_windows(slot, product);
-        Ok(self.announce_product(slot))
+        self.deadlines.add_windows(slot, product);
+        Ok(self.holds().announce_product(slot))
     }
 
     pub(crate) fn restock(&mut self, command: &ArchivedStockChangeCommand) -> Decision {
         let payload = id_payload(IdUse::Restock, command);
         let slot = self.find_for_stock_change(&payload)?;
-        let product = self.ledger.products.get(slot);
+        let product = self.stock.get(slot);
         if product.sealed {
-            return Err(self.refuse(&payload, Refusal::Sealed));
+            return Err(self.holds().refuse(&payload, Refusal::Sealed));
         }
         let stock = product.stock() + u64::from(payload.quantity);
         check_range(RefusedField::Stock, stock, 0, STOCK_MAX)?;
-        self.check_new_record(payload.id)?;
-        self.ledger.products.get_mut(slot).change_stock(payload.quantity.into());
-        self.effects.on_available_change(ProductId(payload.product), i64::from(payload.quantity));
+        self.book().check_new_record(payload.id)?;
+        self.stock.get_mut(slot).change_stock(payload.quantity.into());
+        self.entry
+            .effects
+            .on_available_change(ProductId(payload.product), i64::from(payload.quantity));
         let sequence = self.record_stock_change(&payload, slot, LedgerChange::Restocked);
-        self.replace_added_units(slot);
-        self.pay_shortfall(slot);
+        self.holds().replace_added_units(slot);
+        self.holds().pay_shortfall(slot);
         Ok(Outcome::Done { sequence })
     }
 
@@ -218,45 +226,45 @@ impl EntryApplier<'_> {
         let payload = id_payload(IdUse::WriteOff, command);
         let slot = self.find_for_stock_change(&payload)?;
         // A write-off takes no set-aside units, like a user without a tier.
-        let now_ms = self.at.time_ms;
-        match self.sweep_until(slot, |it| it.has_free(0, now_ms, payload.quantity.into())) {
+        let now_ms = self.log.at.time_ms;
+        match self.holds().sweep_until(slot, |it| it.has_free(0, now_ms, payload.quantity.into())) {
             Ok(()) => {}
             Err(ExpireOutcome::SweepLimitReached) => return Err(Refusal::EntryExhausted),
             Err(_) => {
-                let refusal = self.ledger.state_for_tier(slot, 0).insufficient();
-                return Err(self.refuse(&payload, refusal));
+                let refusal = self.shelf().state_for_tier(slot, 0).insufficient();
+                return Err(self.holds().refuse(&payload, refusal));
             }
         }
-        self.check_new_record(payload.id)?;
-        self.ledger.products.get_mut(slot).change_stock(-i64::from(payload.quantity));
+        self.book().check_new_record(payload.id)?;
+        self.stock.get_mut(slot).change_stock(-i64::from(payload.quantity));
         let sequence = self.record_stock_change(&payload, slot, LedgerChange::WrittenOff);
         Ok(Outcome::Done { sequence })
     }
 
     pub(crate) fn seal(&mut self, id: u64) -> Decision {
-        let slot = self.find_product(id)?;
-        if self.ledger.products.get(slot).sealed {
+        let slot = self.stock.find_product(id)?;
+        if self.stock.get(slot).sealed {
             return Ok(Outcome::Done { sequence: 0 });
         }
-        self.ledger.products.get_mut(slot).sealed = true;
-        let sequence = self.announce(LedgerChange::Sealed, slot, &Definition::Seal);
+        self.stock.get_mut(slot).sealed = true;
+        let sequence = self.journal().announce(LedgerChange::Sealed, slot, &Definition::Seal);
         Ok(Outcome::Done { sequence })
     }
 
     pub(crate) fn retire(&mut self, id: u64) -> Decision {
-        let slot = self.find_product(id)?;
-        let product = self.ledger.products.get(slot);
+        let slot = self.stock.find_product(id)?;
+        let product = self.stock.get(slot);
         if product.retired {
             return Ok(Outcome::Done { sequence: 0 });
         }
-        let group = self.ledger.groups.first_without_ack(ProductId(id), product.last_sequence);
+        let group = self.groups.first_without_ack(ProductId(id), product.last_sequence);
         // A retired product forgets its buyers, who could then buy its siblings again.
-        let sale = self.ledger.sale_settings(product);
+        let sale = self.shelf().sale_settings(product);
         let limits_buyers = product.is_sale_limited
             && product.has_buyers()
-            && !sale.is_some_and(|sale| sale.schedule().has_closed(self.at.time_ms));
+            && !sale.is_some_and(|sale| sale.schedule().has_closed(self.log.at.time_ms));
         let is_needed =
-            product.bundle_count() > 0 || limits_buyers || self.ledger.is_scheduled(slot);
+            product.bundle_count() > 0 || limits_buyers || self.drops.is_scheduled(slot);
         if product.held() > 0 || group.is_some() || is_needed {
             return Err(product.in_use(group));
         }
@@ -265,33 +273,33 @@ impl EntryApplier<'_> {
 
     /// Retires a product that has no holds, and is no component of another. Returns the sequence.
     pub(crate) fn retire_unused(&mut self, slot: u32) -> u64 {
-        let product = self.ledger.products.get(slot);
-        self.changed_sales.insert(product.sale);
-        self.ledger.deadlines.remove_windows(slot, product);
-        let product = self.ledger.products.get_mut(slot);
-        let records = &mut self.ledger.records;
-        product.retire(self.at.time_ms);
+        let product = self.stock.get(slot);
+        self.entry.changed_sales.insert(product.sale);
+        self.deadlines.remove_windows(slot, product);
+        let product = self.stock.get_mut(slot);
+        let records = &mut self.orders;
+        product.retire(self.log.at.time_ms);
         records.list_heads.ended.append(&mut records.rows, take(&mut product.stock_changes));
         let buyer_totals = take(&mut product.buyer_totals);
         records.list_heads.retired_totals.append(&mut records.rows, buyer_totals);
         let sale = product.sale;
-        self.ledger.unlist_key_totals(slot);
-        self.ledger.assign_sale(slot, sale);
-        self.ledger.replace_components(slot, Vec::new());
-        self.ledger.attach_offer(slot);
-        self.announce(LedgerChange::Retired, slot, &Definition::Retire)
+        self.holds().unlist_key_totals(slot);
+        self.offering().assign_sale(slot, sale);
+        self.stock.replace_components(slot, Vec::new());
+        self.holds().attach_offer(slot);
+        self.journal().announce(LedgerChange::Retired, slot, &Definition::Retire)
     }
 
     /// Finds the product for a change of stock, if the id is unused and the change is allowed.
     pub(crate) fn find_for_stock_change(&mut self, payload: &IdPayload) -> Result<u32, Refusal> {
-        self.check_request(payload)?;
-        let Some(slot) = self.ledger.products.find(payload.product) else {
-            return Err(self.refuse(payload, Refusal::UnknownProduct));
+        self.holds().check_request(payload)?;
+        let Some(slot) = self.stock.find(payload.product) else {
+            return Err(self.holds().refuse(payload, Refusal::UnknownProduct));
         };
-        if self.ledger.products.get(slot).retired {
-            return Err(self.refuse(payload, Refusal::Retired));
+        if self.stock.get(slot).retired {
+            return Err(self.holds().refuse(payload, Refusal::Retired));
         }
-        if self.ledger.products.get(slot).is_unlimited() {
+        if self.stock.get(slot).is_unlimited() {
             let quantity = u64::from(payload.quantity);
             return Err(Refusal::out_of_range(RefusedField::Unlimited, quantity, 0, 0));
         }
@@ -309,20 +317,21 @@ impl EntryApplier<'_> {
         let fields = (NO_USER, payload.quantity.into(), id);
         let is_restock = change == LedgerChange::Restocked;
         let definition = if is_restock { Definition::Restock } else { Definition::WriteOff };
-        let texts = self.add_definition(self.texts, &definition);
+        let texts = self.log.add_definition(self.entry.texts, &definition);
         let source = texts.as_ref().map_or(TextSource::Command, TextSource::Definition);
-        let sequence = self.emit(change, slot, fields, source);
+        let sequence = self.journal().emit(change, slot, fields, source);
         mutant!(RestockForgotten => return sequence);
-        let record_slot = self.insert_record(OutcomeRecord::new(
+        let record = OutcomeRecord::new(
             payload,
             ReservationState::Applied,
             slot,
             sequence,
-            self.at.time_ms,
-        ));
-        let rows = &mut self.ledger.records.rows;
-        self.ledger.products.get_mut(slot).stock_changes.push(rows, record_slot);
-        self.effects.on_known_id(id, true);
+            self.log.at.time_ms,
+        );
+        let record_slot = self.counting().insert_record(record);
+        let rows = &mut self.orders.rows;
+        self.stock.get_mut(slot).stock_changes.push(rows, record_slot);
+        self.entry.effects.on_known_id(id, true);
         sequence
     }
 }

@@ -11,61 +11,54 @@ use sluice_protocol::schedule::Opening;
 use sluice_protocol::ticket::SECRET_LEN;
 use sluice_protocol::{InvalidCause, RefusedField};
 
-use crate::Ledger;
 use crate::catalogue::sales::{LedgerSale, NO_SALE, SaleKey, first_out_of_range};
 use crate::command::SaleCommand;
-use crate::entry_applier::EntryApplier;
 use crate::fault::mutant;
 use crate::outcome::{Decision, Outcome, Refusal, check_ranges, ensure};
+use crate::{Holds, Offering, Planning};
 
-impl EntryApplier<'_> {
+impl Planning<'_, '_> {
     pub(crate) fn apply_sale_command(&mut self, command: &SaleCommand) -> Decision {
         let name = command.name();
         ensure(name.is_valid(), Refusal::invalid(InvalidCause::SaleNameForm, 0))?;
-        let Some(sale) = self.ledger.sales.by_name(name).map(|sale| LedgerSale::clone(sale)) else {
+        let Some(sale) = self.sales.by_name(name).map(|sale| LedgerSale::clone(sale)) else {
             return match command {
-                SaleCommand::Put(item) => self.create_sale(item),
+                SaleCommand::Put(item) => self.holds().create_sale(item),
                 _ => Err(Refusal::UnknownSale),
             };
         };
-        if self.ledger.drops.has(sale.id)
+        if self.drops.has(sale.id)
             && let Some(decision) = self.command_drop(&sale, command)
         {
             return decision;
         }
         let settings = sale.settings();
-        let now_ms = self.at.time_ms;
+        let now_ms = self.log.at.time_ms;
         match command {
-            SaleCommand::Put(item) => self.set_settings(sale, item.change().settings(&settings)),
+            SaleCommand::Put(item) => {
+                self.holds().set_settings(sale, item.change().settings(&settings))
+            }
             SaleCommand::Open(_) => {
                 let latest_ms = if sale.keeps_opening() { settings.opens_ms } else { now_ms };
                 let opens_ms = settings.opens_ms.min(latest_ms);
-                self.set_settings(sale, SaleSettings { opens_ms, ..unclosed(settings, now_ms) })
+                self.holds()
+                    .set_settings(sale, SaleSettings { opens_ms, ..unclosed(settings, now_ms) })
             }
             SaleCommand::Close(_) if self.is_open_only_for_tiers(&sale) => {
                 let mut sale = sale;
                 sale.set_settings(SaleSettings { closes_ms: now_ms, ..settings }, true);
-                Ok(self.store_sale(sale))
+                Ok(self.holds().store_sale(sale))
             }
-            SaleCommand::Close(_) => self.set_settings(sale, closed(settings, now_ms)),
+            SaleCommand::Close(_) => self.holds().set_settings(sale, closed(settings, now_ms)),
             SaleCommand::Remove(_) => self.remove_sale(&sale),
-            SaleCommand::AddProduct(item) => self.add_product(sale.id, item.product().0),
-            SaleCommand::RemoveProduct(item) => self.remove_product(sale.id, item.product().0),
-            SaleCommand::SetLimit(item) => self.set_sale_limit(sale, item.limit()),
-            SaleCommand::AddKey(item) => self.add_key(sale, item),
-            SaleCommand::RemoveKey(item) => self.remove_key(sale, item.key_id()),
+            SaleCommand::AddProduct(item) => self.holds().add_product(sale.id, item.product().0),
+            SaleCommand::RemoveProduct(item) => {
+                self.holds().remove_product(sale.id, item.product().0)
+            }
+            SaleCommand::SetLimit(item) => self.holds().set_sale_limit(sale, item.limit()),
+            SaleCommand::AddKey(item) => self.holds().add_key(sale, item),
+            SaleCommand::RemoveKey(item) => self.holds().remove_key(sale, item.key_id()),
         }
-    }
-
-    fn create_sale(&mut self, item: &PutSaleItem) -> Decision {
-        let settings = item.change().settings(&SaleSettings::default());
-        check_ranges(first_out_of_range(&settings))?;
-        if self.ledger.sales.len() == SALES_MAX {
-            return Err(Refusal::too_many(RefusedField::Sales, SALES_MAX));
-        }
-        self.ledger.sales.last_id += 1;
-        let id = self.ledger.sales.last_id;
-        Ok(self.store_sale(LedgerSale::new(id, item.name, settings)))
     }
 
     /// Whether the early access of a tier has begun, and the sale has neither opened for the other
@@ -74,20 +67,47 @@ impl EntryApplier<'_> {
         mutant!(CloseForgetsOpening => return false);
         let schedule = sale.settings().schedule();
         let opens_ms = sale.settings().opens_ms;
-        let now_ms = self.at.time_ms;
-        let longest = self.ledger.sales.index(sale.id).early_accesses().next();
-        self.ledger.rules.protects_buyers
+        let now_ms = self.log.at.time_ms;
+        let longest = self.sales.index(sale.id).early_accesses().next();
+        self.log.rules.protects_buyers
             && !schedule.is_unscheduled()
             && now_ms <= opens_ms
             && !schedule.has_closed(now_ms)
             && longest.is_some_and(|(early_ms, _)| early_ms >= opens_ms - now_ms)
     }
 
+    /// Removes a sale whose products are all retired. A product that is not retired would otherwise
+    /// be open to all users, without the schedule and the tickets of the sale.
+    fn remove_sale(&mut self, sale: &LedgerSale) -> Decision {
+        let id = sale.id;
+        let in_use = self.sales.index(id).len();
+        ensure(in_use == 0, Refusal::SaleInUse { products: in_use as u64 })?;
+        self.drops.ended.remove(sale.name);
+        self.rooms.remove(id);
+        for slot in self.sales.remove(id).into_values() {
+            self.offering().assign_sale(slot, NO_SALE);
+        }
+        Ok(Outcome::Stored { has_changed: true })
+    }
+}
+
+impl Holds<'_, '_> {
+    fn create_sale(&mut self, item: &PutSaleItem) -> Decision {
+        let settings = item.change().settings(&SaleSettings::default());
+        check_ranges(first_out_of_range(&settings))?;
+        if self.sales.len() == SALES_MAX {
+            return Err(Refusal::too_many(RefusedField::Sales, SALES_MAX));
+        }
+        self.sales.last_id += 1;
+        let id = self.sales.last_id;
+        Ok(self.store_sale(LedgerSale::new(id, item.name, settings)))
+    }
+
     fn set_settings(&mut self, mut sale: LedgerSale, settings: SaleSettings) -> Decision {
         let keeps_opening = sale.keeps_opening() && settings.opens_ms == sale.settings().opens_ms;
         let was_off = sale.is_room_off();
         sale.set_settings(settings, keeps_opening);
-        check_ranges(sale.first_invalid_setting(self.at.time_ms))?;
+        check_ranges(sale.first_invalid_setting(self.log.at.time_ms))?;
         if sale.is_room_off() && !was_off {
             return Err(Refusal::out_of_range(RefusedField::RequiresTicket, 0, 1, 1));
         }
@@ -116,80 +136,52 @@ impl EntryApplier<'_> {
     /// Stores a new or changed sale.
     pub(crate) fn store_sale(&mut self, sale: LedgerSale) -> Outcome {
         let id = sale.id;
-        if !self.ledger.publish_sale(sale) {
+        if !self.offering().publish_sale(sale) {
             return Outcome::Stored { has_changed: false };
         }
-        if self.ledger.drops.has(id) {
-            self.announce_drop_keys(id);
+        if self.drops.has(id) {
+            self.journal().announce_drop_keys(id);
         } else {
-            self.changed_sales.insert(id);
-            self.ledger.attach_offers_in(id);
+            self.entry.changed_sales.insert(id);
+            self.attach_offers_in(id);
             self.announce_sale(id);
         }
         Outcome::Stored { has_changed: true }
     }
 
-    /// Removes a sale whose products are all retired. A product that is not retired would otherwise
-    /// be open to all users, without the schedule and the tickets of the sale.
-    fn remove_sale(&mut self, sale: &LedgerSale) -> Decision {
-        let id = sale.id;
-        let in_use = self.ledger.sales.index(id).len();
-        ensure(in_use == 0, Refusal::SaleInUse { products: in_use as u64 })?;
-        self.ledger.drops.ended.remove(sale.name);
-        self.ledger.lines.remove(id);
-        for slot in self.ledger.sales.remove(id).into_values() {
-            self.ledger.assign_sale(slot, NO_SALE);
-        }
-        Ok(Outcome::Stored { has_changed: true })
-    }
-
     pub(crate) fn add_product(&mut self, id: u64, product: u64) -> Decision {
-        let slot = self.find_changeable_product(product)?;
-        match self.ledger.products.get(slot).sale {
+        let slot = self.stock.find_changeable_product(product)?;
+        match self.stock.get(slot).sale {
             NO_SALE => {}
             current if current == id => return Ok(Outcome::Done { sequence: 0 }),
             _ => return Err(Refusal::InOtherSale),
         }
-        if self.ledger.sales.products(id).len() == SALE_PRODUCTS_MAX {
+        if self.sales.products(id).len() == SALE_PRODUCTS_MAX {
             return Err(Refusal::too_many(RefusedField::SaleProducts, SALE_PRODUCTS_MAX));
         }
-        let limit = self.ledger.sales.get(id).map_or(0, |sale| sale.lasting_limit());
+        let limit = self.sales.get(id).map_or(0, |sale| sale.lasting_limit());
         self.recall_buyers(slot, limit)?;
-        self.ledger.sales.products_mut(id).insert(product, slot);
-        self.ledger.assign_sale(slot, id);
+        self.sales.products_mut(id).insert(product, slot);
+        self.offering().assign_sale(slot, id);
         let sequence = self.announce_membership(slot);
         self.announce_earlier_key_limits(id);
         Ok(Outcome::Done { sequence })
     }
 
     pub(crate) fn remove_product(&mut self, id: u64, product: u64) -> Decision {
-        let slot = self.find_product(product)?;
-        match self.ledger.products.get(slot).sale {
+        let slot = self.stock.find_product(product)?;
+        match self.stock.get(slot).sale {
             NO_SALE => return Ok(Outcome::Done { sequence: 0 }),
             current if current == id => {}
             _ => return Err(Refusal::InOtherSale),
         }
-        self.ledger.sales.products_mut(id).remove(&product);
-        self.changed_sales.insert(id);
-        self.ledger.assign_sale(slot, NO_SALE);
-        let product = self.ledger.products.get(slot);
+        self.sales.products_mut(id).remove(&product);
+        self.entry.changed_sales.insert(id);
+        self.offering().assign_sale(slot, NO_SALE);
+        let product = self.stock.get(slot);
         // No event may follow the event `Retired`.
         let sequence = if product.retired { 0 } else { self.announce_membership(slot) };
         Ok(Outcome::Done { sequence })
-    }
-}
-
-impl Ledger {
-    /// Stores a sale, and returns whether it has changed. The published state of a product contains
-    /// its sale, so all products of the sale must be published again.
-    pub(crate) fn publish_sale(&mut self, sale: LedgerSale) -> bool {
-        let id = sale.id;
-        if self.sales.get(id).is_some_and(|stored| **stored == sale) {
-            return false;
-        }
-        self.sales.put(sale);
-        self.sales.products(id).values().for_each(|slot| self.products.mark_changed(*slot));
-        true
     }
 
     /// The schedule of a sale decides whether its products wait for a drop.
@@ -198,6 +190,20 @@ impl Ledger {
             let slots: Vec<u32> = self.sales.products(sale).values().copied().collect();
             slots.into_iter().for_each(|slot| self.attach_offer(slot));
         }
+    }
+}
+
+impl Offering<'_> {
+    /// Stores a sale, and returns whether it has changed. The published state of a product contains
+    /// its sale, so all products of the sale must be published again.
+    pub(crate) fn publish_sale(&mut self, sale: LedgerSale) -> bool {
+        let id = sale.id;
+        if self.sales.get(id).is_some_and(|stored| **stored == sale) {
+            return false;
+        }
+        self.sales.put(sale);
+        self.sales.products(id).values().for_each(|slot| self.stock.mark_changed(*slot));
+        true
     }
 }
 

@@ -8,8 +8,8 @@ use sluice_protocol::limits::STOCK_MAX;
 use sluice_protocol::stock::SetStockItem;
 use sluice_protocol::{RefusedField, ReservationState};
 
+use crate::Warehouse;
 use crate::effect::LedgerChange;
-use crate::entry_applier::EntryApplier;
 use crate::lifetime::expiry::ExpireOutcome;
 use crate::outcome::{Decision, Outcome, Refusal, check_quantity, check_range};
 use crate::records::row::{IdPayload, IdUse, OutcomeRecord};
@@ -26,11 +26,11 @@ impl OutcomeRecord {
     }
 }
 
-impl EntryApplier<'_> {
+impl Warehouse<'_, '_> {
     pub(crate) fn set_stock(&mut self, item: &SetStockItem) -> Decision {
         let target = item.stock();
         check_range(RefusedField::Stock, target, 0, STOCK_MAX)?;
-        if let Some(refusal) = self.repeated_stock_answer(item) {
+        if let Some(refusal) = self.repeated_stock(item) {
             return Ok(refusal);
         }
         let id = item.id().0;
@@ -38,10 +38,10 @@ impl EntryApplier<'_> {
         let mut payload =
             IdPayload { kind: IdUse::Stock, id, product, user: target | HAS_TARGET, quantity: 0 };
         let slot = self.find_for_stock_change(&payload)?;
-        let before = self.ledger.products.get(slot);
+        let before = self.stock.get(slot);
         let stock = before.stock();
         if target > stock && before.sealed {
-            return Err(self.refuse(&payload, Refusal::Sealed));
+            return Err(self.holds().refuse(&payload, Refusal::Sealed));
         }
 
         let change = match target > stock {
@@ -53,25 +53,24 @@ impl EntryApplier<'_> {
         if units > 0 {
             check_quantity(units, 1)?;
         }
-        self.check_new_record(id)?;
-        let is_unmet = self.ledger.products.get(slot).stock() > target + units;
+        self.book().check_new_record(id)?;
+        let is_unmet = self.stock.get(slot).stock() > target + units;
         payload.user |= if is_unmet { IS_UNMET } else { 0 };
         let sequence = self.apply_stock_change(&payload, slot, change);
-        let stock = self.ledger.products.get(slot).stock();
+        let stock = self.stock.get(slot).stock();
         Ok(Outcome::StockSet { sequence, stock, is_unmet, is_repeat: false })
     }
 
     /// The answer if the same request was executed earlier.
-    fn repeated_stock_answer(&self, item: &SetStockItem) -> Option<Outcome> {
-        let ledger = &*self.ledger;
-        let record = ledger.records.get(ledger.records.find(item.id().0)?);
-        let product = ledger.products.get(record.product_slot()?);
+    fn repeated_stock(&self, item: &SetStockItem) -> Option<Outcome> {
+        let record = self.orders.get(self.orders.find(item.id().0)?);
+        let product = self.stock.get(record.product_slot()?);
         // No event has the target. So after a catch-up, only the stock can show that it was met.
         let is_taken_over = matches!(record.kind(), IdUse::Restock | IdUse::WriteOff)
-            && ledger.restore.has_skipped(record.sequence);
+            && self.log.restore.has_skipped(record.sequence);
         let target = record.stock_target().or(is_taken_over.then(|| product.stock()))?;
         if (product.id, target) != (item.product().0, item.stock())
-            || ledger.belongs_to_other_text(record.id, self.texts.id)
+            || self.orders.belongs_to_other_text(record.id, self.entry.texts.id)
         {
             return None;
         }
@@ -84,16 +83,16 @@ impl EntryApplier<'_> {
     fn free_units_above(&mut self, slot: u32, target: u64) -> Result<u64, Refusal> {
         // During a shortfall, an expiry lowers the stock itself, perhaps below the target. So such
         // holds are left to the end of the entry.
-        let product = self.ledger.products.get(slot);
+        let product = self.stock.get(slot);
         if product.shortfall() > 0 {
             return Ok(0);
         }
         let excess = product.stock() - target;
-        let now_ms = self.at.time_ms;
-        match self.sweep_until(slot, |it| it.has_free(0, now_ms, excess)) {
+        let now_ms = self.log.at.time_ms;
+        match self.holds().sweep_until(slot, |it| it.has_free(0, now_ms, excess)) {
             Ok(()) => Ok(excess),
             Err(ExpireOutcome::SweepLimitReached) => Err(Refusal::EntryExhausted),
-            Err(_) => Ok(self.ledger.state_for_tier(slot, 0).free),
+            Err(_) => Ok(self.shelf().state_for_tier(slot, 0).free),
         }
     }
 
@@ -106,21 +105,21 @@ impl EntryApplier<'_> {
     ) -> u64 {
         if change == 0 {
             let state = ReservationState::Applied;
-            let record = OutcomeRecord::new(request, state, slot, 0, self.at.time_ms);
-            let record_slot = self.insert_record(record);
-            self.ledger.records.push_ended(record_slot);
-            self.effects.on_known_id(request.id.into(), true);
+            let record = OutcomeRecord::new(request, state, slot, 0, self.log.at.time_ms);
+            let record_slot = self.counting().insert_record(record);
+            self.orders.push_ended(record_slot);
+            self.entry.effects.on_known_id(request.id.into(), true);
             return 0;
         }
         let (kind, event) = match change > 0 {
             true => (IdUse::Restock, LedgerChange::Restocked),
             false => (IdUse::WriteOff, LedgerChange::WrittenOff),
         };
-        self.ledger.products.get_mut(slot).change_stock(change);
-        self.effects.on_available_change(request.product.into(), change);
+        self.stock.get_mut(slot).change_stock(change);
+        self.entry.effects.on_available_change(request.product.into(), change);
         let payload = IdPayload { kind, quantity: change.unsigned_abs() as u32, ..*request };
         let sequence = self.record_stock_change(&payload, slot, event);
-        self.pay_shortfall(slot);
+        self.holds().pay_shortfall(slot);
         sequence
     }
 }

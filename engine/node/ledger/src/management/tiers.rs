@@ -9,23 +9,23 @@ use sluice_protocol::tier::{PutTierItem, TierTerms, TierView};
 
 use crate::catalogue::product::LedgerProduct;
 use crate::catalogue::tiers::{ProductTiers, is_in_use};
-use crate::entry_applier::EntryApplier;
 use crate::lifetime::expiry::ExpireOutcome;
 use crate::outcome::{Decision, Outcome, Refusal, check_ranges};
+use crate::{Holds, Stock};
 
-impl EntryApplier<'_> {
+impl Holds<'_, '_> {
     pub(crate) fn put_tier(&mut self, item: &PutTierItem) -> Decision {
         let tier = item.tier;
         let terms = item.terms();
         let Some(slot) = self.check_tier(item)? else { return Ok(Outcome::Done { sequence: 0 }) };
-        let time_ms = self.at.time_ms;
+        let time_ms = self.log.at.time_ms;
         let has_units = |product: &LedgerProduct| {
             product.has_free(tier, time_ms, product.tiers.with_terms(tier, terms).free(time_ms))
         };
         match self.sweep_until(slot, has_units) {
             Ok(()) => Ok(Outcome::Done { sequence: self.store_tier(slot, item) }),
             Err(ExpireOutcome::SweepLimitReached) => Err(Refusal::EntryExhausted),
-            Err(_) => Err(self.ledger.state_for_tier(slot, tier).insufficient()),
+            Err(_) => Err(self.shelf().state_for_tier(slot, tier).insufficient()),
         }
     }
 
@@ -33,11 +33,11 @@ impl EntryApplier<'_> {
     pub(crate) fn check_tier(&mut self, item: &PutTierItem) -> Result<Option<u32>, Refusal> {
         let tier = item.tier;
         let terms = item.terms();
-        let slot = self.find_changeable_product(item.product().0)?;
-        if !self.ledger.has_lost_buyers(self.ledger.products.get(slot)) {
+        let slot = self.stock.find_changeable_product(item.product().0)?;
+        if !self.orders.has_lost_buyers(self.stock.get(slot)) {
             self.recall_buyers(slot, terms.per_user_limit)?;
         }
-        let product = self.ledger.products.get(slot);
+        let product = self.stock.get(slot);
         check_ranges(first_out_of_range(product, tier, &terms))?;
         let current = product.tiers.get(tier);
         if current.map(|view| view.terms).unwrap_or_default() == terms {
@@ -51,19 +51,21 @@ impl EntryApplier<'_> {
 
     /// Returns the sequence of the event.
     pub(crate) fn store_tier(&mut self, slot: u32, item: &PutTierItem) -> u64 {
-        let product = self.ledger.products.get_mut(slot);
-        self.ledger.deadlines.remove_windows(slot, product);
+        let product = self.stock.get_mut(slot);
+        self.deadlines.remove_windows(slot, product);
         product.tiers.set_terms(item.tier, item.terms());
-        self.ledger.deadlines.add_windows(slot, product);
+        self.deadlines.add_windows(slot, product);
         let sale = product.sale;
-        self.ledger.assign_sale(slot, sale);
+        self.offering().assign_sale(slot, sale);
         self.announce_terms(slot, &Definition::Tier(*item))
     }
+}
 
+impl Stock {
     /// Finds a product that is not retired.
     pub(crate) fn find_changeable_product(&self, id: u64) -> Result<u32, Refusal> {
         let slot = self.find_product(id)?;
-        if self.ledger.products.get(slot).retired { Err(Refusal::Retired) } else { Ok(slot) }
+        if self.get(slot).retired { Err(Refusal::Retired) } else { Ok(slot) }
     }
 }
 

@@ -10,12 +10,12 @@ use sluice_protocol::text::TextFields;
 
 use super::hold_terms::HoldTerms;
 use super::texts_of;
+use crate::Checkout;
 use crate::admission::{OldPortion, ticket_units};
 use crate::catalogue::sales::NO_SALE;
 use crate::command::{ArchivedBasketCommand, BasketCommand, ReserveCommand};
 use crate::demand::ProductDemand;
 use crate::demand::{BasketDemand, LentTicket};
-use crate::entry_applier::EntryApplier;
 use crate::fault::mutant;
 use crate::outcome::{Decision, Outcome, Refusal, ToAnswer, ensure};
 use crate::records::row::IdPayload;
@@ -46,30 +46,30 @@ impl From<Refusal> for BasketFailure {
     }
 }
 
-impl<'a> EntryApplier<'a> {
+impl<'a> Checkout<'_, 'a> {
     pub(crate) fn apply_baskets(&mut self, stored: &[ArchivedBasketCommand]) -> u32 {
         let items: Vec<BasketCommand> = stored.iter().map(BasketCommand::from).collect();
-        let texts = self.take_texts(items.len());
-        let mut demand = take(&mut self.demand);
+        let texts = self.counting().take_texts(items.len());
+        let mut demand = take(&mut self.entry.demand);
         let mut start = 0;
         let mut prefetched = 0;
         while start < items.len() {
-            let run = match split_run(&items[start..], self.at, BasketCommand::shared) {
+            let run = match split_run(&items[start..], self.log.at, BasketCommand::shared) {
                 Ok((run, _)) => run,
                 Err(invalid) => {
-                    (start..items.len()).for_each(|_| self.effects.on_answer(invalid));
+                    (start..items.len()).for_each(|_| self.entry.effects.on_answer(invalid));
                     break;
                 }
             };
             if start + run.len() > prefetched {
                 prefetched = start + PREFETCH_BATCH;
-                self.prefetch_baskets(&items[start..prefetched.min(items.len())]);
+                self.limit_check().prefetch_baskets(&items[start..prefetched.min(items.len())]);
             }
             self.apply_basket(run, texts.get(start..).unwrap_or_default(), &mut demand);
             start += run.len();
         }
-        self.texts = TextFields::NONE;
-        self.demand = demand;
+        self.entry.texts = TextFields::NONE;
+        self.entry.demand = demand;
         items.len() as u32
     }
 
@@ -77,8 +77,8 @@ impl<'a> EntryApplier<'a> {
     /// with a limit.
     #[inline(never)]
     pub(crate) fn reserve_compound(&mut self, command: ReserveCommand) -> Decision {
-        let mut demand = take(&mut self.demand);
-        let texts = [self.texts];
+        let mut demand = take(&mut self.entry.demand);
+        let texts = [self.entry.texts];
         let decision = match self.hold_basket(&[command.into()], &texts, &mut demand) {
             Ok((_, reserved)) => {
                 self.report_taken(&demand, 1);
@@ -86,7 +86,7 @@ impl<'a> EntryApplier<'a> {
             }
             Err(failure) => Err(failure.refusal()),
         };
-        self.demand = demand;
+        self.entry.demand = demand;
         decision
     }
 
@@ -98,7 +98,7 @@ impl<'a> EntryApplier<'a> {
         portions: usize,
     ) -> Result<(), Refusal> {
         let mut ids = (2..=portions as u16).map(|portion| line_id(id.into(), version, portion).0);
-        ensure(!ids.any(|id| self.ledger.records.find(id).is_some()), Refusal::IdConflict)
+        ensure(!ids.any(|id| self.orders.find(id).is_some()), Refusal::IdConflict)
     }
 
     /// Executes one basket, and answers each of its items.
@@ -108,7 +108,7 @@ impl<'a> EntryApplier<'a> {
         texts: &[TextFields<'a>],
         demand: &mut BasketDemand,
     ) {
-        self.texts.trace = texts_of(texts, 0).trace;
+        self.entry.texts.trace = texts_of(texts, 0).trace;
         let result = self.reserve_basket(items, texts, demand);
         self.answer_basket(&items[0], result, demand);
     }
@@ -130,7 +130,9 @@ impl<'a> EntryApplier<'a> {
             }
             Err(BasketFailure::HoldTime(_)) => {
                 let items = demand.answers(|nth| {
-                    self.check_hold_time(demand.products[nth].known_slot(), first.hold_ms).err()
+                    self.book()
+                        .check_hold_time(demand.products[nth].known_slot(), first.hold_ms)
+                        .err()
                 });
                 items.collect::<Vec<_>>().iter().for_each(|item| self.answer_items(item, 1));
             }
@@ -138,8 +140,8 @@ impl<'a> EntryApplier<'a> {
     }
 
     pub(crate) fn answer_items(&mut self, result: &impl ToAnswer, count: usize) {
-        let answer = result.to_answer(self.at);
-        (0..count).for_each(|_| self.effects.on_answer(answer));
+        let answer = result.to_answer(self.log.at);
+        (0..count).for_each(|_| self.entry.effects.on_answer(answer));
     }
 
     fn reserve_basket(
@@ -148,7 +150,7 @@ impl<'a> EntryApplier<'a> {
         texts: &[TextFields<'a>],
         demand: &mut BasketDemand,
     ) -> Result<Outcome, BasketFailure> {
-        self.check_event_limit()?;
+        self.journal().check_event_limit()?;
         for (nth, item) in items.iter().enumerate() {
             let has_name = !texts_of(texts, nth).product.is_empty();
             item.check_fields(has_name)?;
@@ -156,7 +158,7 @@ impl<'a> EntryApplier<'a> {
         self.answer_from_id(items, texts)?;
         for (nth, item) in items.iter().enumerate() {
             // The name has got a new product since a net thread took tokens for the request.
-            if !self.ledger.is_current_number(item.reserve.product, texts_of(texts, nth).product) {
+            if !self.stock.is_current_number(item.reserve.product, texts_of(texts, nth).product) {
                 return Err(Refusal::StaleProductNumber.into());
             }
         }
@@ -164,7 +166,7 @@ impl<'a> EntryApplier<'a> {
         self.report_taken(demand, 0);
         if items[0].confirms {
             let sold = self.confirm_held_order(head, None);
-            return Ok(self.ledger.with_early_warning(sold, items[0].reserve.id)?);
+            return Ok(self.book().with_early_warning(sold, items[0].reserve.id)?);
         }
         Ok(reserved)
     }
@@ -176,19 +178,19 @@ impl<'a> EntryApplier<'a> {
         texts: &[TextFields<'a>],
     ) -> Result<(), Refusal> {
         let id = items[0].reserve.id;
-        if self.ledger.has_purchases()
-            && let Some(refusal) = self.ledger.folded_answer(items, texts)
+        if self.orders.has_purchases()
+            && let Some(refusal) = self.book().folded_outcome(items, texts)
         {
             return Err(refusal);
         }
-        if self.find_current(id).is_some() {
-            let slot = self.ledger.records.find(id).expect("the id has a record");
-            return self.ledger.order_answer(slot, items, texts).map_or(Ok(()), Err);
+        if self.holds().find_current(id).is_some() {
+            let slot = self.orders.find(id).expect("the id has a record");
+            return self.book().order_outcome(slot, items, texts).map_or(Ok(()), Err);
         }
         if items[0].version > 1 {
-            return Err(self.ledger.unknown_answer(id));
+            return Err(self.book().unknown_id(id));
         }
-        self.check_id_time(id)
+        self.book().check_id_time(id)
     }
 
     /// Returns the slot of the new head, and the answer.
@@ -199,9 +201,9 @@ impl<'a> EntryApplier<'a> {
         demand: &mut BasketDemand,
     ) -> Result<(u32, Outcome), BasketFailure> {
         let first = &items[0];
-        let old = self.ledger.old_portions(first);
+        let old = self.market().old_portions(first);
         let keys = texts_of(texts, 0).keys;
-        self.ledger.check_secret(keys)?;
+        self.limit_check().check_secret(keys)?;
         if let Err(refusal) = self.admit_basket((items, keys), &old, demand) {
             return Err(BasketFailure::Whole(self.refuse_item(items, texts, 0, refusal)));
         }
@@ -224,26 +226,24 @@ impl<'a> EntryApplier<'a> {
         old: &[OldPortion],
     ) -> (u32, Outcome) {
         let head = if old.is_empty() {
-            self.insert_portions(first, texts, demand, terms, None)
+            self.holds().insert_portions(first, texts, demand, terms, None)
         } else {
-            self.replace_portions(first, texts, demand, terms, old)
+            self.holds().replace_portions(first, texts, demand, terms, old)
         };
         for sale in demand.products.iter().map(|product| product.sale) {
             if sale != NO_SALE && ticket_units(demand, old, sale) > 0 {
                 let holder = LentTicket::holder_in(demand.lent_ticket, sale, first.reserve.user);
-                if holder != first.reserve.user
-                    && self.ledger.lines.ticket_tier(sale, holder).is_some()
-                {
-                    self.announce_ticket_move(sale, holder, holder);
+                if holder != first.reserve.user && self.rooms.ticket_tier(sale, holder).is_some() {
+                    self.journal().announce_ticket_move(sale, holder, holder);
                 }
-                if self.ledger.lines.use_ticket(sale, holder) {
-                    self.report_used_ticket(sale, holder);
-                    self.report_used_ticket(sale, first.reserve.user);
+                if self.rooms.use_ticket(sale, holder) {
+                    self.reception().report_used_ticket(sale, holder);
+                    self.reception().report_used_ticket(sale, first.reserve.user);
                 }
             }
         }
-        let sequence = self.ledger.records.get(head).sequence;
-        let is_forgotten_early = self.ledger.may_be_forgotten_early(first.reserve.id);
+        let sequence = self.orders.get(head).sequence;
+        let is_forgotten_early = self.book().may_be_forgotten_early(first.reserve.id);
         (head, Outcome::Reserved { sequence, deadline_ms: terms.deadline_ms, is_forgotten_early })
     }
 
@@ -261,9 +261,9 @@ impl<'a> EntryApplier<'a> {
         }
         let own = texts_of(texts, 0);
         let product = texts_of(texts, item).product;
-        self.texts = TextFields { product, id: if is_new { own.id } else { &[] }, ..own };
+        self.entry.texts = TextFields { product, id: if is_new { own.id } else { &[] }, ..own };
         let payload = IdPayload { id: items[0].refusal_id(), ..items[item].reserve.payload() };
-        self.refuse(&payload, refusal)
+        self.holds().refuse(&payload, refusal)
     }
 
     /// The last checks of a basket whose units are available. Their answers are no outcomes.
@@ -275,40 +275,41 @@ impl<'a> EntryApplier<'a> {
     ) -> Result<HoldTerms, BasketFailure> {
         let first = &items[0];
         for wanted in demand.products.iter().filter(|wanted| wanted.growth() > 0) {
-            self.ledger.check_lag(wanted.product)?;
+            self.market().check_lag(wanted.product)?;
         }
-        for item in
-            demand.ordered().iter().filter(|it| self.ledger.has_lines() && it.needs_ticket())
+        for item in demand.ordered().iter().filter(|it| self.rooms.has_lines() && it.needs_ticket())
         {
             let holder = LentTicket::holder_in(demand.lent_ticket, item.sale, first.reserve.user);
             let parts = demand.products.iter().map(|it| ((it.known_slot(), it.tier), it.growth()));
-            self.ledger.spare_admitted_buyers(item.sale, (holder, item.ticket_units), parts)?;
+            self.spare_admitted_buyers(item.sale, (holder, item.ticket_units), parts)?;
         }
-        if first.confirms && self.ledger.sales.has_key_limits() {
-            self.ledger.check_required_keys(demand)?;
+        if first.confirms && self.sales.has_key_limits() {
+            self.limit_check().check_required_keys(demand)?;
         }
         let terms = match old.first() {
-            None => self.new_hold_terms(first, demand).map_err(BasketFailure::HoldTime)?,
-            Some(head) => self.changed_hold_terms(head.slot, demand)?,
+            None => {
+                self.order_check().new_hold_terms(first, demand).map_err(BasketFailure::HoldTime)?
+            }
+            Some(head) => self.order_check().changed_hold_terms(head.slot, demand)?,
         };
         self.check_portion_ids(first.reserve.id, first.version, demand.portions().len())?;
-        let is_single_use = items.iter().any(|item| self.is_single_use(item.reserve.ticket));
+        let is_single_use = items.iter().any(|item| self.book().is_single_use(item.reserve.ticket));
         if old.is_empty() {
-            self.check_new_hold(first.reserve.id, is_single_use)?;
+            self.book().check_new_hold(first.reserve.id, is_single_use)?;
         }
         // Only the units of an unlimited product can exceed what a unit count can have.
         let has_keys = !demand.keys.is_empty();
         let growing = demand.products.iter().filter(|wanted| wanted.user_growth() > 0 || has_keys);
         for wanted in growing.filter(|wanted| self.is_unlimited(wanted)) {
-            ensure(self.ledger.can_count(first.reserve.user, demand, wanted), Refusal::Full)?;
+            ensure(self.limits.can_count(first.reserve.user, demand, wanted), Refusal::Full)?;
         }
-        ensure(self.has_capacity_for(demand.records()), Refusal::Full)?;
+        ensure(self.book().has_capacity_for(demand.records()), Refusal::Full)?;
         Ok(terms)
     }
 
     #[inline]
     fn is_unlimited(&self, wanted: &ProductDemand) -> bool {
-        self.ledger.products.get(wanted.known_slot()).is_unlimited()
+        self.stock.get(wanted.known_slot()).is_unlimited()
     }
 
     /// Reports the units that the portions have taken, except those of the first `skipped`
@@ -316,7 +317,7 @@ impl<'a> EntryApplier<'a> {
     pub(crate) fn report_taken(&mut self, demand: &BasketDemand, skipped: usize) {
         for (wanted, units, _) in demand.portions().skip(skipped) {
             if !self.is_unlimited(wanted) {
-                self.effects.on_available_change(wanted.product.into(), -i64::from(units));
+                self.entry.effects.on_available_change(wanted.product.into(), -i64::from(units));
             }
         }
     }

@@ -9,21 +9,20 @@ use sluice_protocol::basket::DrawsItem;
 use sluice_protocol::definition::Definition;
 use sluice_protocol::limits::{PRODUCT_DRAWS_MAX, QUANTITY_MAX};
 
-use crate::Ledger;
-use crate::entry_applier::EntryApplier;
 use crate::outcome::{Decision, Outcome, Refusal, check_quantity};
+use crate::{Holds, Stock};
 
-impl EntryApplier<'_> {
+impl Holds<'_, '_> {
     pub(crate) fn set_components(&mut self, item: &DrawsItem) -> Decision {
-        let slot = self.find_changeable_product(item.product().0)?;
-        let product = self.ledger.products.get(slot);
+        let slot = self.stock.find_changeable_product(item.product().0)?;
+        let product = self.stock.get(slot);
         let mut components = Vec::new();
         for (source, units) in item.draws() {
-            let source = self.find_changeable_product(source.0)?;
+            let source = self.stock.find_changeable_product(source.0)?;
             check_quantity(units.into(), 1)?;
             if source == slot
                 || product.bundle_count() > 0
-                || !self.ledger.products.get(source).components().is_empty()
+                || !self.stock.get(source).components().is_empty()
                 || components.iter().any(|(earlier, _)| *earlier == source)
             {
                 return Err(Refusal::IdConflict);
@@ -34,34 +33,37 @@ impl EntryApplier<'_> {
             return Ok(Outcome::Done { sequence: 0 });
         }
         // A sealed source may have caused `SoldOut`, which is final.
-        let is_sealed = |(source, _): &(u32, u32)| self.ledger.products.get(*source).sealed;
+        let is_sealed = |(source, _): &(u32, u32)| self.stock.get(*source).sealed;
         // After a restore, the orders can come back before the components with which they were
         // made.
-        let is_repair = self.ledger.is_paused() && self.ledger.rules.repeats_changes;
+        let is_repair = self.log.is_paused() && self.log.rules.repeats_changes;
         let in_use =
             if is_repair { product.folded_sold() } else { product.held() + product.sold() };
         if in_use > 0 || product.components().iter().any(is_sealed) {
             return Err(product.in_use(None));
         }
         let sequence = self.announce_terms(slot, &Definition::Draws(*item));
-        self.ledger.replace_components(slot, components);
-        self.ledger.assign_sale(slot, self.ledger.products.get(slot).sale);
-        self.ledger.products.get_mut(slot).extras.get_or_insert_default().components_sequence =
-            sequence;
+        self.stock.replace_components(slot, components);
+        let sale = self.stock.get(slot).sale;
+        self.offering().assign_sale(slot, sale);
+        self.stock.get_mut(slot).extras.get_or_insert_default().components_sequence = sequence;
         Ok(Outcome::Done { sequence })
     }
 }
 
-impl Ledger {
+impl Stock {
     /// The components of a product, with the units for each of its own.
-    pub fn components_of(&self, product: ProductId) -> impl Iterator<Item = (ProductId, u32)> {
-        let slot = self.products.find(product.0);
-        let components = slot.map_or(&[][..], |slot| self.products.get(slot).components());
-        components.iter().map(|(source, units)| (self.products.get(*source).id.into(), *units))
+    pub(crate) fn components_of(
+        &self,
+        product: ProductId,
+    ) -> impl Iterator<Item = (ProductId, u32)> {
+        let slot = self.find(product.0);
+        let components = slot.map_or(&[][..], |slot| self.get(slot).components());
+        components.iter().map(|(source, units)| (self.get(*source).id.into(), *units))
     }
 
     pub(crate) fn replace_components(&mut self, slot: u32, components: Vec<(u32, u32)>) {
-        let rows = &mut self.products.rows;
+        let rows = &mut self.rows;
         if rows.get(slot).components() == components {
             return;
         }
@@ -76,8 +78,8 @@ impl Ledger {
 
     /// Whether the components of a loaded image could have been set.
     pub(crate) fn has_valid_components(&self) -> bool {
-        let rows = &self.products.rows;
-        let mut bundle_count = vec![0; self.products.len() as usize];
+        let rows = &self.rows;
+        let mut bundle_count = vec![0; self.len() as usize];
         for (source, units) in rows.iter().flat_map(|product| product.components()) {
             match bundle_count.get_mut(*source as usize) {
                 Some(count) if (1..=QUANTITY_MAX).contains(units) => *count += 1,

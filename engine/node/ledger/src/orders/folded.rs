@@ -8,106 +8,57 @@ use sluice_protocol::text::TextFields;
 use sluice_protocol::{ReservationState, Texts};
 
 use super::named_items;
-use crate::Ledger;
 use crate::command::BasketCommand;
-use crate::entry_applier::EntryApplier;
 use crate::fault::mutant;
 use crate::outcome::{EarlierOutcome, Refusal};
 use crate::records::row::{IdUse, OutcomeRecord};
+use crate::{Holds, OrderBook, Orders};
 
-impl EntryApplier<'_> {
+impl Holds<'_, '_> {
     /// Like [`Self::find_current`], and finds a folded order as the paid one that it was.
     #[inline]
     pub(crate) fn find_order(&mut self, id: u128) -> Option<(u32, OutcomeRecord)> {
-        match self.ledger.folded_order(id) {
-            Some(head) => Some((head, self.ledger.records.get(head).to_sold(id))),
+        match self.orders.folded_order(id) {
+            Some(head) => Some((head, self.orders.get(head).to_sold(id))),
             None => self.find_current(id),
         }
     }
 }
 
-impl Ledger {
-    /// Whether an entry of format 4 or later was applied. Before, only returns find a folded order.
-    #[inline]
-    pub fn answers_for_folded_orders(&self) -> bool {
-        self.forgotten.is_some()
-    }
-
-    /// The newest folded portion that this id finds.
-    #[inline]
-    pub(crate) fn newest_purchase(&self, id: u128) -> Option<u32> {
-        if self.records.purchases == 0 || !self.answers_for_folded_orders() {
-            return None;
-        }
-        self.records.find_purchased_portions(id).first().copied()
-    }
-
-    /// The record of an id if it `counts`, and else the newest folded portion with this id.
-    #[inline]
-    pub(crate) fn find_lasting(
-        &self,
-        id: u128,
-        counts: impl Fn(&OutcomeRecord) -> bool,
-    ) -> Option<u32> {
-        let record = self.records.find(id).filter(|slot| counts(self.records.get(*slot)));
-        record.or_else(|| self.newest_purchase(id))
-    }
-
-    /// The head of the folded order that a request without items means. `None` if a later
-    /// reservation has or had the id: the old paid order must not pass for the payment of that one.
-    #[inline]
-    pub(crate) fn folded_order(&self, id: u128) -> Option<u32> {
-        let head = self.records.head_of(self.newest_purchase(id)?);
-        let later = self.records.find(id).map(|slot| self.records.get(slot).kind());
-        let is_superseded = self.records.get(head).purchase_portion().is_superseded;
-        (later != Some(IdUse::Reserve) && !is_superseded).then_some(head)
-    }
-
-    /// The answer to a repeated request for the sold order with this head, which may be folded.
-    pub(crate) fn sold_answer(&self, head: u32) -> Refusal {
-        let (returned, still_sold) = self.records.order(head).returned_and_sold();
-        let sequence = self.records.get(head).sequence;
-        Refusal::Already(EarlierOutcome::Sold { sequence, returned, still_sold })
-    }
-
-    /// The answer to a request that comes too late, because the order with this head is sold.
-    pub(crate) fn too_late_answer(&self, head: u32) -> Refusal {
-        Refusal::HoldConfirmed { sequence: self.records.get(head).sequence }
-    }
-
+impl OrderBook<'_> {
     /// The answer to a reserve, a basket or a change that means a folded order.
     #[inline(never)]
-    pub(crate) fn folded_answer(
+    pub(crate) fn folded_outcome(
         &self,
         items: &[BasketCommand],
         texts: &[TextFields<'_>],
     ) -> Option<Refusal> {
         mutant!(FoldedOrderSellsAgain => return None);
         let first = &items[0];
-        let head = self.newest_purchase(first.reserve.id)?;
-        let order = self.records.get(head);
-        let later = self.records.find(first.reserve.id).map(|slot| self.records.get(slot));
+        let head = self.orders.newest_purchase(first.reserve.id)?;
+        let order = self.orders.get(head);
+        let later = self.orders.find(first.reserve.id).map(|slot| self.orders.get(slot));
         if order.purchased_order() != first.reserve.id
             || order.purchase_portion().is_superseded
             || later.is_some_and(|record| record.has_taken_units())
         {
             return None;
         }
-        let version = self.records.order(head).version();
+        let version = self.orders.order(head).version();
         let is_owner = order.user == first.reserve.user;
         let is_same = is_owner && self.has_portions_for(head, &named_items(items.iter(), texts));
-        let extras = self.records.purchase_extras(head);
+        let extras = self.orders.purchase_extras(head);
         let knows_first_version = extras.first_portions > 0;
         let was_owner = knows_first_version && extras.first_user == first.reserve.user;
         let changed = Refusal::OtherVersion { state: ReservationState::Confirmed, version };
         match first.version {
-            given if given == version && is_same => Some(self.sold_answer(head)),
+            given if given == version && is_same => Some(self.orders.already_sold(head)),
             1 if knows_first_version => {
                 (was_owner && self.may_be_first_version(head, items, texts)).then_some(changed)
             }
             1 => is_same.then_some(changed),
             given if given < version && (is_owner || was_owner) => Some(changed),
-            given if given > version && is_owner => Some(self.too_late_answer(head)),
+            given if given > version && is_owner => Some(self.orders.too_late(head)),
             _ => Some(Refusal::IdConflict),
         }
     }
@@ -119,8 +70,8 @@ impl Ledger {
         items: &[BasketCommand],
         texts: &[TextFields<'_>],
     ) -> bool {
-        let extras = self.records.purchase_extras(head);
-        let product = self.products.get(extras.first_product.get());
+        let extras = self.orders.purchase_extras(head);
+        let product = self.stock.get(extras.first_product.get());
         let mut units = 0;
         let mut has_others = false;
         for (number, name, quantity) in named_items(items.iter(), texts) {
@@ -141,23 +92,73 @@ impl Ledger {
         slot: u32,
         name: &[u8],
     ) -> (ReservationReply, Texts) {
-        let link = self.records.link_of(slot);
-        let id = self.records.purchase_id(slot, link.line());
-        let paid = self.records.get(slot).to_sold(id);
-        let stored = self.records.texts.get(self.records.head_of(slot));
+        let link = self.orders.link_of(slot);
+        let id = self.orders.purchase_id(slot, link.line());
+        let paid = self.orders.get(slot).to_sold(id);
+        let stored = self.orders.texts.get(self.orders.head_of(slot));
         let name = if stored.id.is_empty() { name } else { stored.id };
         let mut order = Vec::new();
         if (link.version(), link.lines()) != (1, 1) {
             link.write(name, &mut order);
         }
         let texts = TextFields {
-            product: self.products.get(paid.product).name(),
+            product: self.stock.get(paid.product).name(),
             id: if id == link.order().0 { name } else { &[] },
             order: &order,
-            round: self.records.texts.get(slot).round,
+            round: self.orders.texts.get(slot).round,
             ..stored
         };
         let reply = self.record_reply(&paid);
         (ReservationReply { answer: reply.answer.with_folded(), ..reply }, texts.into())
+    }
+}
+
+impl Orders {
+    /// Whether an entry of format 4 or later was applied. Before, only returns find a folded order.
+    #[inline]
+    pub(crate) fn answers_for_folded_orders(&self) -> bool {
+        self.forgotten.is_some()
+    }
+
+    /// The newest folded portion that this id finds.
+    #[inline]
+    pub(crate) fn newest_purchase(&self, id: u128) -> Option<u32> {
+        if self.purchases == 0 || !self.answers_for_folded_orders() {
+            return None;
+        }
+        self.find_purchased_portions(id).first().copied()
+    }
+
+    /// The record of an id if it `counts`, and else the newest folded portion with this id.
+    #[inline]
+    pub(crate) fn find_lasting(
+        &self,
+        id: u128,
+        counts: impl Fn(&OutcomeRecord) -> bool,
+    ) -> Option<u32> {
+        let record = self.find(id).filter(|slot| counts(self.get(*slot)));
+        record.or_else(|| self.newest_purchase(id))
+    }
+
+    /// The head of the folded order that a request without items means. `None` if a later
+    /// reservation has or had the id: the old paid order must not pass for the payment of that one.
+    #[inline]
+    pub(crate) fn folded_order(&self, id: u128) -> Option<u32> {
+        let head = self.head_of(self.newest_purchase(id)?);
+        let later = self.find(id).map(|slot| self.get(slot).kind());
+        let is_superseded = self.get(head).purchase_portion().is_superseded;
+        (later != Some(IdUse::Reserve) && !is_superseded).then_some(head)
+    }
+
+    /// The answer to a repeated request for the sold order with this head, which may be folded.
+    pub(crate) fn already_sold(&self, head: u32) -> Refusal {
+        let (returned, still_sold) = self.order(head).returned_and_sold();
+        let sequence = self.get(head).sequence;
+        Refusal::Already(EarlierOutcome::Sold { sequence, returned, still_sold })
+    }
+
+    /// The answer to a request that comes too late, because the order with this head is sold.
+    pub(crate) fn too_late(&self, head: u32) -> Refusal {
+        Refusal::HoldConfirmed { sequence: self.get(head).sequence }
     }
 }

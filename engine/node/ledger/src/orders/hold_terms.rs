@@ -2,10 +2,10 @@
 
 use sluice_protocol::InvalidCause;
 
+use crate::OrderCheck;
 use crate::catalogue::product::LedgerProduct;
 use crate::command::BasketCommand;
 use crate::demand::{BasketDemand, ProductDemand};
-use crate::entry_applier::EntryApplier;
 use crate::outcome::Refusal;
 
 /// What all new portions of an order have in common.
@@ -15,7 +15,7 @@ pub(crate) struct HoldTerms {
     pub(super) allows_late_confirm: bool,
 }
 
-impl EntryApplier<'_> {
+impl<'p> OrderCheck<'p> {
     /// A new basket has the strictest terms of its ordered products. The error is the answer if it
     /// names a hold time that one of them does not allow.
     pub(super) fn new_hold_terms(
@@ -28,7 +28,7 @@ impl EntryApplier<'_> {
             Some(own_ms) => {
                 let strictest = ordered.min_by_key(|it| self.product_of(it).hold_age_ms_max());
                 let strictest = strictest.expect("a basket has an item");
-                self.check_hold_time(strictest.known_slot(), own_ms)?;
+                self.book().check_hold_time(strictest.known_slot(), own_ms)?;
                 own_ms
             }
             None => {
@@ -38,7 +38,7 @@ impl EntryApplier<'_> {
         };
         Ok(HoldTerms {
             length_ms,
-            deadline_ms: self.at.time_ms.saturating_add(length_ms.into()),
+            deadline_ms: self.log.at.time_ms.saturating_add(length_ms.into()),
             allows_late_confirm: self.allows_late_confirm(demand),
         })
     }
@@ -51,19 +51,19 @@ impl EntryApplier<'_> {
         head: u32,
         demand: &BasketDemand,
     ) -> Result<HoldTerms, Refusal> {
-        let head = self.ledger.records.get(head);
+        let head = self.orders.get(head);
         let kept = HoldTerms {
-            length_ms: self.ledger.length_ms(head),
+            length_ms: self.book().length_ms(head),
             deadline_ms: head.time_ms,
             allows_late_confirm: self.allows_late_confirm(demand),
         };
-        let left_ms = kept.deadline_ms.saturating_sub(self.at.time_ms);
+        let left_ms = kept.deadline_ms.saturating_sub(self.log.at.time_ms);
         let left_ms = left_ms.clamp(1, kept.length_ms.into()) as u32;
         let growing = demand.ordered().iter().filter(|wanted| wanted.growth() > 0);
         let products = growing.map(|wanted| self.product_of(wanted));
         let mut too_short = products.filter(|product| product.hold_age_ms_max() < left_ms);
         let Some(first) = too_short.next() else { return Ok(kept) };
-        if !self.ledger.rules.shortening_changes {
+        if !self.log.rules.shortening_changes {
             let high = first.hold_age_ms_max().into();
             return Err(Refusal::invalid(
                 InvalidCause::HoldTimeForProduct { high },
@@ -74,16 +74,16 @@ impl EntryApplier<'_> {
             too_short.map(|it| it.selling_hold_ms()).fold(first.selling_hold_ms(), u32::min);
         Ok(HoldTerms {
             length_ms: kept.length_ms - left_ms + hold_ms,
-            deadline_ms: self.at.time_ms + u64::from(hold_ms),
+            deadline_ms: self.log.at.time_ms + u64::from(hold_ms),
             ..kept
         })
     }
 
     fn allows_late_confirm(&self, demand: &BasketDemand) -> bool {
-        demand.ordered().iter().all(|wanted| self.ledger.allows_late_confirm_of(wanted))
+        demand.ordered().iter().all(|wanted| self.limit_check().allows_late_confirm_of(wanted))
     }
 
-    fn product_of(&self, wanted: &ProductDemand) -> &LedgerProduct {
-        self.ledger.products.get(wanted.known_slot())
+    fn product_of(self, wanted: &ProductDemand) -> &'p LedgerProduct {
+        self.stock.get(wanted.known_slot())
     }
 }

@@ -33,7 +33,7 @@ mod sold_order;
 
 use sluice_protocol::text::TextFields;
 
-use super::Ledger;
+use crate::Limits;
 use crate::command::BasketCommand;
 use crate::demand::{BasketDemand, ProductDemand};
 
@@ -62,7 +62,7 @@ pub(crate) fn named_items<'a>(
     })
 }
 
-impl Ledger {
+impl Limits {
     /// Whether the unit counts of a user and of the keys of a demand can count one of its products.
     fn can_count(&self, user: u64, demand: &BasketDemand, wanted: &ProductDemand) -> bool {
         self.unit_counts.can_add(user, wanted.known_slot(), wanted.units())

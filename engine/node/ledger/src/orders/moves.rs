@@ -12,46 +12,45 @@ use sluice_protocol::text::TextFields;
 use sluice_protocol::{InvalidCause, ReservationState, Texts};
 
 use super::basket::BasketFailure;
-use crate::Ledger;
 use crate::command::{BasketCommand, ReserveCommand, TicketVerdict};
 use crate::demand::BasketDemand;
-use crate::entry_applier::EntryApplier;
 use crate::orders::reservation::is_stock_change;
 use crate::outcome::{Decision, EarlierOutcome, IdDoubt, Outcome, Refusal, ensure};
+use crate::{Checkout, OrderBook};
 
-impl EntryApplier<'_> {
+impl Checkout<'_, '_> {
     pub(crate) fn move_hold(&mut self, item: &MoveHoldItem) -> Decision {
         let id = item.id().0;
         let user = item.user().0;
-        self.check_event_limit()?;
-        self.check_id(id)?;
-        let Some((head, hold)) = self.find_order(id) else {
-            return Err(self.ledger.unknown_answer(id));
+        self.journal().check_event_limit()?;
+        self.journal().check_id(id)?;
+        let Some((head, hold)) = self.holds().find_order(id) else {
+            return Err(self.book().unknown_id(id));
         };
         ensure(!is_stock_change(&hold), Refusal::IdConflict)?;
         if !hold.has_taken_units() {
-            return Err(self.ledger.outcome_answer(&hold));
+            return Err(self.book().earlier_outcome(&hold));
         }
         if hold.user != user && hold.user != item.from().0 {
             return Err(Refusal::UnknownOrder { doubt: IdDoubt::default() });
         }
         if hold.has_state(ReservationState::Confirmed) {
-            let too_late = self.ledger.too_late_answer(head);
-            return Err(if hold.user == user { self.ledger.sold_answer(head) } else { too_late });
+            let too_late = self.orders.too_late(head);
+            return Err(if hold.user == user { self.orders.already_sold(head) } else { too_late });
         }
         if !hold.has_state(ReservationState::Held) {
-            return Err(self.ledger.outcome_answer(&hold));
+            return Err(self.book().earlier_outcome(&hold));
         }
         if hold.user == user {
-            let version = self.ledger.records.order(head).version();
+            let version = self.orders.order(head).version();
             let sequence = hold.sequence;
             let moved = EarlierOutcome::Moved { sequence, deadline_ms: hold.time_ms, version };
             return Err(Refusal::Already(moved));
         }
-        let items = self.ledger.next_version(head, user)?;
-        let mut demand = take(&mut self.demand);
+        let items = self.next_version(head, user)?;
+        let mut demand = take(&mut self.entry.demand);
         let decision = self.hold_for_new_owner(&items, &mut demand);
-        self.demand = demand;
+        self.entry.demand = demand;
         decision
     }
 
@@ -61,41 +60,30 @@ impl EntryApplier<'_> {
         demand: &mut BasketDemand,
     ) -> Decision {
         let first = &items[0];
-        let old = self.ledger.old_portions(first);
+        let old = self.market().old_portions(first);
         self.admit_basket((items, &[]), &old, demand)?;
         demand.first_failure().map_or(Ok(()), |(_, refusal)| Err(refusal))?;
         let terms = self.check_new_portions(items, &old, demand).map_err(BasketFailure::refusal)?;
-        let anchor = self.ledger.records.find(first.reserve.id).expect("the hold has its id");
-        let stored = Texts::from(self.ledger.records.texts.get(anchor));
+        let anchor = self.orders.find(first.reserve.id).expect("the hold has its id");
+        let stored = Texts::from(self.orders.texts.get(anchor));
         let texts =
-            TextFields { id: stored.fields().id, user: self.texts.user, ..TextFields::NONE };
-        let head = self.replace_portions(first, texts, demand, &terms, &old);
+            TextFields { id: stored.fields().id, user: self.entry.texts.user, ..TextFields::NONE };
+        let head = self.holds().replace_portions(first, texts, demand, &terms, &old);
         self.report_taken(demand, 0);
-        let sequence = self.ledger.records.get(head).sequence;
+        let sequence = self.orders.get(head).sequence;
         Ok(Outcome::Moved { sequence, deadline_ms: terms.deadline_ms, version: first.version })
-    }
-}
-
-impl Ledger {
-    /// The next version for the hold with this head. It skips the versions that have a refusal.
-    pub(crate) fn unused_version(&self, head: u32) -> Result<u16, Refusal> {
-        let link = self.records.link_of(head);
-        let is_unused =
-            |version: &u16| self.records.find(line_id(link.order(), *version, 1).0).is_none();
-        let version = (link.version()..=u16::MAX).skip(1).find(is_unused);
-        version.ok_or(Refusal::invalid(InvalidCause::TooManyMoves, u64::from(u16::MAX) + 1))
     }
 
     /// The items of a change that gives the portions of this head to a user.
     fn next_version(&self, head: u32, user: u64) -> Result<Vec<BasketCommand>, Refusal> {
-        let id = self.records.link_of(head).order();
-        let version = self.unused_version(head)?;
-        let ordered = self.records.order(head).ordered_portions().map(|portion| portion.slot);
+        let id = self.orders.link_of(head).order();
+        let version = self.book().unused_version(head)?;
+        let ordered = self.orders.order(head).ordered_portions().map(|portion| portion.slot);
         let item = |slot| {
-            let portion = self.records.get(slot);
+            let portion = self.orders.get(slot);
             let reserve = ReserveCommand {
                 id: id.0,
-                product: self.products.get(portion.product).id,
+                product: self.stock.get(portion.product).id,
                 user,
                 quantity: portion.quantity,
                 ticket: TicketVerdict::Absent,
@@ -104,5 +92,16 @@ impl Ledger {
             BasketCommand { version, ..reserve.into() }
         };
         Ok(ordered.map(item).collect())
+    }
+}
+
+impl OrderBook<'_> {
+    /// The next version for the hold with this head. It skips the versions that have a refusal.
+    pub(crate) fn unused_version(&self, head: u32) -> Result<u16, Refusal> {
+        let link = self.orders.link_of(head);
+        let is_unused =
+            |version: &u16| self.orders.find(line_id(link.order(), *version, 1).0).is_none();
+        let version = (link.version()..=u16::MAX).skip(1).find(is_unused);
+        version.ok_or(Refusal::invalid(InvalidCause::TooManyMoves, u64::from(u16::MAX) + 1))
     }
 }

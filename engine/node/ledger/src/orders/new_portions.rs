@@ -8,15 +8,15 @@ use sluice_protocol::text::TextFields;
 use sluice_protocol::{ReservationState, Texts};
 
 use super::hold_terms::HoldTerms;
+use crate::Holds;
 use crate::admission::OldPortion;
 use crate::catalogue::offer::own_tier;
 use crate::command::BasketCommand;
 use crate::demand::BasketDemand;
 use crate::effect::LedgerChange;
-use crate::entry_applier::EntryApplier;
 use crate::records::row::{IdPayload, OutcomeRecord};
 
-impl EntryApplier<'_> {
+impl Holds<'_, '_> {
     /// Cancels the old portions and holds the new ones. Returns the slot of the first. A shortfall
     /// is paid last, so that the hold can keep the units that it had.
     pub(super) fn replace_portions(
@@ -27,14 +27,19 @@ impl EntryApplier<'_> {
         terms: &HoldTerms,
         old: &[OldPortion],
     ) -> u32 {
-        let earlier = Texts::from(self.ledger.records.texts.get(old[0].slot));
+        let earlier = Texts::from(self.orders.texts.get(old[0].slot));
         let note = if texts.note.is_empty() { earlier.fields().note } else { texts.note };
         let change = LedgerChange::Cancelled { reason: REASON_CHANGED };
         for portion in old {
-            self.end_portion(portion.slot, ReservationState::Cancelled, change, self.at.time_ms);
+            self.end_portion(
+                portion.slot,
+                ReservationState::Cancelled,
+                change,
+                self.log.at.time_ms,
+            );
         }
         let head = self.insert_portions(first, TextFields { note, ..texts }, demand, terms, None);
-        let records = &mut self.ledger.records;
+        let records = &mut self.orders;
         let anchor = records.find(first.reserve.id).expect("a change has found its hold");
         if records.get(anchor).anchored_head().is_none() {
             records.remove_ended(anchor);
@@ -58,23 +63,23 @@ impl EntryApplier<'_> {
         let version = first.version;
         let portions = demand.portions().len() as u16;
         let deadline_ms = terms.deadline_ms;
-        let mut link = take(&mut self.link_buffer);
+        let mut link = take(&mut self.entry.link_buffer);
         let mut head = None;
         for ((wanted, quantity, is_component), portion) in demand.portions().zip(1..) {
             let id = line_id(order, version, portion);
             let product_slot = wanted.known_slot();
             let is_counted = self.add_user_units(user, product_slot, quantity.into());
             assert!(is_counted, "the unit counts were checked");
-            let product = self.ledger.products.get_mut(product_slot);
+            let product = self.stock.get_mut(product_slot);
             product.hold(quantity);
             let own_tier = own_tier(wanted.round, wanted.tier);
-            let set_aside_units = product.tiers.take(own_tier, self.at.time_ms, quantity);
+            let set_aside_units = product.tiers.take(own_tier, self.log.at.time_ms, quantity);
             let is_queued = version == 1 && product.queues_holds_of(terms.length_ms);
 
             let payload =
                 IdPayload { id: id.0, product: product.id, quantity, ..first.reserve.payload() };
             let state = ReservationState::Held;
-            let sequence = self.ledger.sequence + 1;
+            let sequence = self.log.sequence + 1;
             let mut record =
                 OutcomeRecord::new(&payload, state, product_slot, sequence, deadline_ms)
                     .with_tier(wanted.tier, set_aside_units);
@@ -85,10 +90,10 @@ impl EntryApplier<'_> {
                     .write(texts.id, &mut link);
                 record.mark_as_portion();
             }
-            let slot = self.ledger.records.insert(record);
+            let slot = self.orders.insert(record);
             let name = if id == order { texts.id } else { &[] };
             let link_len = link.len();
-            if let Some(round) = self.ledger.drops.rounds.get(&wanted.round) {
+            if let Some(round) = self.drops.rounds.get(&wanted.round) {
                 link.extend_from_slice(&round.label);
             }
             let (order, round) = link.split_at(link_len);
@@ -99,14 +104,14 @@ impl EntryApplier<'_> {
             let is_first = !is_component && part_of.is_none();
             self.count_hold(slot, wanted.round, wanted.begins_hold && is_first);
             self.schedule_hold(product_slot, slot, terms.length_ms, is_queued);
-            self.emit_about(LedgerChange::Reserved { deadline_ms }, slot);
-            self.effects.on_known_id(id, true);
+            self.journal().emit_about(LedgerChange::Reserved { deadline_ms }, slot);
+            self.entry.effects.on_known_id(id, true);
             head.get_or_insert(slot);
         }
-        self.link_buffer = link;
+        self.entry.link_buffer = link;
         let head = head.expect("a basket has a portion");
         if demand.products.iter().any(|wanted| wanted.tier != 0) {
-            self.announce_tiers(head);
+            self.journal().announce_tiers(head);
         }
         head
     }

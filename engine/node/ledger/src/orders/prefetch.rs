@@ -16,23 +16,50 @@ use rkyv::rend::unaligned::u128_ule;
 use sluice_protocol::basket::line_id;
 use sluice_protocol::text::TextFields;
 
-use crate::Ledger;
 use crate::command::{
     ArchivedCancelCommand, ArchivedReserveCommand, BasketCommand, ReserveCommand,
 };
-use crate::entry_applier::EntryApplier;
 use crate::tables::chunked_table::NO_ROW;
 use crate::tables::prefetch_batch::{PREFETCH_BATCH, prefetch_all};
+use crate::{Counting, LimitCheck, Orders};
 
-impl Ledger {
+impl Counting<'_, '_> {
+    /// Prefetches what reserve commands need.
+    pub(crate) fn prefetch_stored(&self, commands: &[ArchivedReserveCommand]) {
+        self.limit_check().prefetch_reserves(commands.iter().map(ReserveCommand::from));
+        self.prefetch_keys(commands.iter().map(|command| command.product.to_native()));
+    }
+
+    /// Prefetches the units of the buyer keys of the next commands, which have these products.
+    pub(crate) fn prefetch_keys(&self, products: impl Iterator<Item = u64>) {
+        if self.orders.key_rows == 0 {
+            return;
+        }
+        let mut keys = Vec::with_capacity(2 * PREFETCH_BATCH);
+        let mut later_texts = self.entry.later_texts;
+        for product in products {
+            let Some((texts, rest)) = TextFields::decode(later_texts) else { break };
+            later_texts = rest;
+            if let Some(slot) = self.stock.find(product) {
+                keys.extend(texts.keys.iter().map(|key| (key.number().0, slot)));
+            }
+        }
+        let hashes = keys.iter().map(|(key, slot)| self.limits.unit_counts.hash(*key, *slot));
+        prefetch_all(hashes, |hash| self.limits.unit_counts.prefetch(hash));
+        if let Some((_, slot)) = keys.last() {
+            self.limit_check().prefetch_sums(*slot, keys.iter().map(|(key, _)| *key));
+        }
+    }
+}
+
+impl LimitCheck<'_> {
     /// Prefetches the memory for reserve commands: the entries of their ids in the id table, and
     /// the bans and unit counts of their users.
-    pub fn prefetch_reserves(&self, commands: impl Iterator<Item = ReserveCommand> + Clone) {
-        let Self { records, unit_counts, products, .. } = self;
-        prefetch_all(commands.clone().map(|command| records.hash(command.id)), |hash| {
-            records.prefetch(hash);
+    pub(crate) fn prefetch_reserves(&self, commands: impl Iterator<Item = ReserveCommand> + Clone) {
+        prefetch_all(commands.clone().map(|command| self.orders.hash(command.id)), |hash| {
+            self.orders.prefetch(hash);
         });
-        self.bans.prefetch(commands.clone().map(|command| command.user));
+        self.limits.bans.prefetch(commands.clone().map(|command| command.user));
         // Consecutive commands usually reserve the same product, so its slot is reused.
         let mut product = 0;
         let mut slot = NO_ROW;
@@ -40,11 +67,11 @@ impl Ledger {
         let hashes = commands.clone().map(|command| {
             if command.product != product {
                 product = command.product;
-                slot = products.find(command.product).unwrap_or(NO_ROW);
+                slot = self.stock.find(command.product).unwrap_or(NO_ROW);
             }
-            unit_counts.hash(command.user, slot)
+            self.limits.unit_counts.hash(command.user, slot)
         });
-        prefetch_all(hashes, |hash| unit_counts.prefetch(hash));
+        prefetch_all(hashes, |hash| self.limits.unit_counts.prefetch(hash));
         // Most products of a rush are in one sale or round, so the last stands for all.
         if slot != NO_ROW {
             self.prefetch_sums(slot, commands.map(|command| command.user));
@@ -54,80 +81,33 @@ impl Ledger {
     /// Prefetches the units of users or keys in the sale or the round of a product.
     #[inline]
     fn prefetch_sums(&self, slot: u32, holders: impl Iterator<Item = u64> + Clone) {
-        let product = self.products.get(slot);
+        let product = self.stock.get(slot);
         if let Some(offer) = &product.offer {
-            self.tallies.prefetch(offer.round, holders.clone());
+            self.limits.tallies.prefetch(offer.round, holders.clone());
         }
         if product.is_summed() {
-            let sums = &self.sale_sums.table;
+            let sums = &self.limits.sale_sums.table;
             let hashes = holders.map(|holder| sums.hash(holder, product.summed_sale));
             prefetch_all(hashes, |hash| sums.prefetch(hash));
         }
     }
 
-    /// Prefetches the entries of these ids in the id table, and then their records. A lookup reads
-    /// the record, and `black_box` keeps the compiler from removing the unused lookups.
-    fn prefetch_records(&self, ids: impl Iterator<Item = u128> + Clone) {
-        prefetch_all(ids.clone().map(|id| self.records.hash(id)), |hash| {
-            self.records.prefetch(hash);
-        });
-        black_box(ids.fold(0, |sum, id| sum ^ self.records.find(id).unwrap_or(0)));
-    }
-
     /// Prefetches the unit counts of the users of these records.
     fn prefetch_unit_counts(&self, slots: impl Iterator<Item = u32>) {
         let hashes = slots
-            .map(|slot| self.records.get(slot))
-            .map(|record| self.unit_counts.hash(record.user, record.product));
-        prefetch_all(hashes, |hash| self.unit_counts.prefetch(hash));
-    }
-
-    /// Iterates over a linked list of records, starting at `first`.
-    pub(crate) fn iter_list(&self, first: u32) -> impl Iterator<Item = u32> {
-        std::iter::successors(Some(first), |slot| {
-            let next = self.records.get(*slot).next;
-            (next != NO_ROW).then_some(next)
-        })
+            .map(|slot| self.orders.get(slot))
+            .map(|record| self.limits.unit_counts.hash(record.user, record.product));
+        prefetch_all(hashes, |hash| self.limits.unit_counts.prefetch(hash));
     }
 
     /// Prefetches the unit counts that change when the next holds of a product expire. `first` is
     /// the product's oldest hold.
     pub(crate) fn prefetch_holds(&self, first: u32) {
-        self.prefetch_unit_counts(self.iter_list(first).take(PREFETCH_BATCH));
-    }
-}
-
-impl EntryApplier<'_> {
-    /// Prefetches what reserve commands need.
-    pub(crate) fn prefetch_reserves(&mut self, commands: &[ArchivedReserveCommand]) {
-        self.ledger.prefetch_reserves(commands.iter().map(ReserveCommand::from));
-        self.prefetch_keys(commands.iter().map(|command| command.product.to_native()));
-    }
-
-    /// Prefetches the units of the buyer keys of the next commands, which have these products.
-    pub(crate) fn prefetch_keys(&self, products: impl Iterator<Item = u64>) {
-        let ledger = &*self.ledger;
-        if ledger.records.key_rows == 0 {
-            return;
-        }
-        let mut keys = Vec::with_capacity(2 * PREFETCH_BATCH);
-        let mut later_texts = self.later_texts;
-        for product in products {
-            let Some((texts, rest)) = TextFields::decode(later_texts) else { break };
-            later_texts = rest;
-            if let Some(slot) = ledger.products.find(product) {
-                keys.extend(texts.keys.iter().map(|key| (key.number().0, slot)));
-            }
-        }
-        let hashes = keys.iter().map(|(key, slot)| ledger.unit_counts.hash(*key, *slot));
-        prefetch_all(hashes, |hash| ledger.unit_counts.prefetch(hash));
-        if let Some((_, slot)) = keys.last() {
-            ledger.prefetch_sums(*slot, keys.iter().map(|(key, _)| *key));
-        }
+        self.prefetch_unit_counts(self.orders.iter_list(first).take(PREFETCH_BATCH));
     }
 
     /// The same for the items of baskets, of which each usually becomes one portion.
-    pub(crate) fn prefetch_baskets(&mut self, items: &[BasketCommand]) {
+    pub(crate) fn prefetch_baskets(&self, items: &[BasketCommand]) {
         let mut commands = [items[0].reserve; PREFETCH_BATCH];
         let mut portion = 0;
         for (command, item) in commands.iter_mut().zip(items) {
@@ -135,31 +115,49 @@ impl EntryApplier<'_> {
             *command = ReserveCommand { id, ..item.reserve };
             portion = if portion + 1 < item.item_count.into() { portion + 1 } else { 0 };
         }
-        self.ledger.prefetch_reserves(commands.iter().take(items.len()).copied());
+        self.prefetch_reserves(commands.iter().take(items.len()).copied());
     }
 
     /// Prefetches what changes when the records from `first` on are freed.
-    pub(crate) fn prefetch_freed(&mut self, first: u32) {
-        let ledger = &*self.ledger;
+    pub(crate) fn prefetch_freed(&self, first: u32) {
         let records =
-            || ledger.iter_list(first).take(PREFETCH_BATCH).map(|slot| ledger.records.get(slot));
-        prefetch_all(records().map(|record| ledger.records.hash(record.id)), |hash| {
-            ledger.records.prefetch(hash);
+            || self.orders.iter_list(first).take(PREFETCH_BATCH).map(|slot| self.orders.get(slot));
+        prefetch_all(records().map(|record| self.orders.hash(record.id)), |hash| {
+            self.orders.prefetch(hash);
         });
-        if ledger.records.get(first).user_units() > 0 {
-            ledger.prefetch_holds(first);
+        if self.orders.get(first).user_units() > 0 {
+            self.prefetch_holds(first);
         }
     }
 
-    /// Prefetches the records with these ids.
-    pub(crate) fn prefetch_ids(&mut self, ids: &[u128_ule]) {
-        self.ledger.prefetch_records(ids.iter().map(|id| id.to_native()));
+    /// Prefetches what cancel commands need: the records, and the unit counts of their users.
+    pub(crate) fn prefetch_cancels(&self, commands: &[ArchivedCancelCommand]) {
+        let ids = commands.iter().map(|command| command.id.to_native());
+        self.orders.prefetch_records(ids.clone());
+        self.prefetch_unit_counts(ids.filter_map(|id| self.orders.find(id)));
+    }
+}
+
+impl Orders {
+    /// Prefetches the entries of these ids in the id table, and then their records. A lookup reads
+    /// the record, and `black_box` keeps the compiler from removing the unused lookups.
+    fn prefetch_records(&self, ids: impl Iterator<Item = u128> + Clone) {
+        prefetch_all(ids.clone().map(|id| self.hash(id)), |hash| {
+            self.prefetch(hash);
+        });
+        black_box(ids.fold(0, |sum, id| sum ^ self.find(id).unwrap_or(0)));
     }
 
-    /// Prefetches what cancel commands need: the records, and the unit counts of their users.
-    pub(crate) fn prefetch_cancels(&mut self, commands: &[ArchivedCancelCommand]) {
-        let ids = commands.iter().map(|command| command.id.to_native());
-        self.ledger.prefetch_records(ids.clone());
-        self.ledger.prefetch_unit_counts(ids.filter_map(|id| self.ledger.records.find(id)));
+    /// Iterates over a linked list of records, starting at `first`.
+    pub(crate) fn iter_list(&self, first: u32) -> impl Iterator<Item = u32> {
+        std::iter::successors(Some(first), |slot| {
+            let next = self.get(*slot).next;
+            (next != NO_ROW).then_some(next)
+        })
+    }
+
+    /// Prefetches the records with these ids.
+    pub(crate) fn prefetch_ids(&self, ids: &[u128_ule]) {
+        self.prefetch_records(ids.iter().map(|id| id.to_native()));
     }
 }

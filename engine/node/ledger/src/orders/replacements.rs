@@ -18,13 +18,12 @@ use super::hold_terms::HoldTerms;
 use super::returns::RunRefusal;
 use super::sold_order::{Evidence, NamedUnits, ReturnPlan};
 use super::texts_of;
-use crate::Ledger;
+use crate::Checkout;
 use crate::admission::OldPortion;
 use crate::catalogue::offer::is_of_drop;
 use crate::command::wire_bytes::read_item;
 use crate::command::{BasketCommand, ReserveCommand, TicketVerdict};
 use crate::demand::{BasketDemand, ProductDemand};
-use crate::entry_applier::EntryApplier;
 use crate::outcome::{IdDoubt, Outcome, Refusal, RefusedItem, ensure};
 use crate::records::row::{IdPayload, IdUse};
 
@@ -65,7 +64,7 @@ impl ReplaceRequest<'_> {
     }
 }
 
-impl<'a> EntryApplier<'a> {
+impl<'a> Checkout<'_, 'a> {
     pub(crate) fn apply_replacements(&mut self, stored: &[[u8; size_of::<ReplaceItem>()]]) -> u32 {
         let items: Vec<ReplaceItem> = stored.iter().map(read_item).collect();
         self.apply_runs(&items, ReplaceItem::shared, Self::replace_order)
@@ -76,18 +75,18 @@ impl<'a> EntryApplier<'a> {
         items: &[ReplaceItem],
         texts: &[TextFields<'a>],
     ) -> Result<Outcome, RunRefusal> {
-        self.check_event_limit()?;
+        self.journal().check_event_limit()?;
         let request = self.read_replacement(items, texts)?;
-        if let Some(reason) = self.ledger.repeated_replacement_answer(&request) {
+        if let Some(reason) = self.repeated_replacement(&request) {
             return Err(reason.into());
         }
-        self.check_id_time(request.id())?;
-        if let Some(group) = self.ledger.groups.first_without_consent() {
+        self.book().check_id_time(request.id())?;
+        if let Some(group) = self.groups.first_without_consent() {
             return Err(Refusal::NoConsent { group }.into());
         }
         let own = request.texts;
-        self.ledger.check_secret(own.keys)?;
-        self.texts = TextFields { id: own.id, trace: own.trace, ..TextFields::NONE };
+        self.limit_check().check_secret(own.keys)?;
+        self.entry.texts = TextFields { id: own.id, trace: own.trace, ..TextFields::NONE };
         let plan = self.plan_old_order(&request)?;
         if let Some(refusal) = plan.refusal() {
             self.refuse_replacement(&request, refusal);
@@ -95,11 +94,11 @@ impl<'a> EntryApplier<'a> {
             return Err(refuse_items(items, 0, request.old_units.len(), failures, refusal));
         }
         let basket = new_items(&request, &plan);
-        let mut old = self.ledger.returned_portions(&request, &plan);
+        let mut old = self.returned_portions(&request, &plan);
         let grown_limits = self.limits_of_grown_sales(&request, &basket, &old);
         let mut keys = own.keys.to_vec();
         if grown_limits.iter().any(KeyLimit::renews) {
-            self.ledger.leave_old_periods(&mut old, &mut keys);
+            self.leave_old_periods(&mut old, &mut keys);
         }
         let mut demand = BasketDemand::default();
         demand.ignores_closing = request.first.is_after_closing();
@@ -112,17 +111,19 @@ impl<'a> EntryApplier<'a> {
             let named = request.new_units.len();
             return Err(refuse_items(items, request.old_items, named, failures, refusal));
         }
-        self.ledger.check_keys_for(grown_limits.iter(), &demand.keys)?;
+        self.limit_check().check_keys_for(grown_limits.iter(), &demand.keys)?;
         let terms =
             self.check_new_portions(&basket, &[], &demand).map_err(BasketFailure::refusal)?;
         self.check_portion_ids(request.return_id.id().0, 1, plan.portions().len())?;
-        if !self.has_capacity_for(plan.records(request.first.line.keeps_limit()) + demand.records())
+        if !self
+            .book()
+            .has_capacity_for(plan.records(request.first.line.keeps_limit()) + demand.records())
         {
             return Err(Refusal::Full.into());
         }
         let units = plan.demand.products.iter().map(|product| product.ordered).sum();
         let done =
-            Outcome::Returned { sequence: self.ledger.sequence + 1, units, is_unverified: false };
+            Outcome::Returned { sequence: self.log.sequence + 1, units, is_unverified: false };
         self.execute_replacement(&request, &plan, &NewOrder { first: basket[0], demand, terms });
         Ok(done)
     }
@@ -136,7 +137,7 @@ impl<'a> EntryApplier<'a> {
         let old_items = items.iter().take_while(|item| !item.is_new_line()).count();
         let has_new_portions = old_items < items.len();
         let is_in_order = old_items > 0 && items[old_items..].iter().all(ReplaceItem::is_new_line);
-        let has_keys = !texts_of(texts, 0).keys.is_empty() && self.ledger.rules.exchanges_need_keys;
+        let has_keys = !texts_of(texts, 0).keys.is_empty() && self.log.rules.exchanges_need_keys;
         let needs_exchange = has_new_portions || first.line.writes_off() || has_keys;
         if !is_in_order || (first.kind() == ReplacementKind::Transfer && needs_exchange) {
             return Err(Refusal::invalid(InvalidCause::ReplacementItems, items.len() as u64));
@@ -178,19 +179,20 @@ impl<'a> EntryApplier<'a> {
         basket: &[BasketCommand],
         old: &[OldPortion],
     ) -> Vec<KeyLimit> {
-        if !self.ledger.rules.exchanges_need_keys || request.new_units.is_empty() {
+        if !self.log.rules.exchanges_need_keys || request.new_units.is_empty() {
             return Vec::new();
         }
         let mut demand = BasketDemand::default();
         demand.begin(
             basket.iter().map(|it| (it.reserve.product, it.reserve.quantity, it.reserve.ticket)),
         );
-        self.ledger.find_products(&mut demand, true);
-        self.ledger.choose_rounds(&mut demand, old);
+        self.limit_check().find_products(&mut demand, true);
+        self.shelf().choose_rounds(&mut demand, old);
         let mut limits = Vec::new();
         for wanted in &demand.products {
-            let own = self.ledger.key_limits_for(wanted);
-            if !own.is_empty() && self.ledger.growth_in(wanted.scope(), &demand, old, |_| true) > 0
+            let own = self.limit_check().key_limits_for(wanted);
+            if !own.is_empty()
+                && self.limit_check().growth_in(wanted.scope(), &demand, old, |_| true) > 0
             {
                 limits.extend_from_slice(own);
             }
@@ -201,7 +203,7 @@ impl<'a> EntryApplier<'a> {
     /// Stores a refusal as the outcome of the new order's id.
     fn refuse_replacement(&mut self, request: &ReplaceRequest<'_>, refusal: Refusal) -> Refusal {
         let id = request.id();
-        self.refuse(
+        self.holds().refuse(
             &IdPayload { kind: IdUse::Return, id, product: 0, user: 0, quantity: 0 },
             refusal,
         )
@@ -215,7 +217,7 @@ impl<'a> EntryApplier<'a> {
     ) {
         let item = request.return_item();
         let kind = request.first.kind();
-        let old_texts = self.ledger.texts_of_old_order(plan);
+        let old_texts = self.texts_of_old_order(plan);
         let TextFields { user, note, .. } = match kind {
             ReplacementKind::Transfer => TextFields { note: &[], ..request.texts },
             _ => old_texts.fields(),
@@ -231,50 +233,50 @@ impl<'a> EntryApplier<'a> {
             self.sell_again(&item, &plan.demand, Some(kind));
         }
         let texts = TextFields { id: request.texts.id, user, note, ..TextFields::NONE };
-        let head = self.insert_portions(&new.first, texts, &new.demand, &new.terms, Some(kind));
+        let head =
+            self.holds().insert_portions(&new.first, texts, &new.demand, &new.terms, Some(kind));
         self.report_taken(&new.demand, 0);
         self.confirm_held_order(head, Some(kind)).expect("a shortfall lacks no new unit");
-        plan.portions().for_each(|(wanted, _, _)| self.pay_shortfall(wanted.known_slot()));
+        plan.portions().for_each(|(wanted, _, _)| self.holds().pay_shortfall(wanted.known_slot()));
     }
-}
 
-impl Ledger {
     /// The answer if one of the two ids of a request has a record.
-    fn repeated_replacement_answer(&self, request: &ReplaceRequest<'_>) -> Option<Refusal> {
+    fn repeated_replacement(&self, request: &ReplaceRequest<'_>) -> Option<Refusal> {
         let conflict = Refusal::IdConflict;
-        let own = self.records.find(request.id());
-        if self.belongs_to_other_text(request.id(), request.texts.id) {
+        let own = self.orders.find(request.id());
+        if self.orders.belongs_to_other_text(request.id(), request.texts.id) {
             return Some(conflict);
         }
-        let Some(returned) = self.records.find(request.return_id.id().0) else {
-            let record = self.records.get(own?);
+        let Some(returned) = self.orders.find(request.return_id.id().0) else {
+            let record = self.orders.get(own?);
             let is_outcome = matches!(record.kind(), IdUse::None | IdUse::Return)
                 && record.state().took_nothing();
-            return Some(if is_outcome { self.repeated_outcome(record) } else { conflict });
+            return Some(if is_outcome { self.book().repeated_outcome(record) } else { conflict });
         };
-        if self.records.get(returned).state().took_nothing() {
+        if self.orders.get(returned).state().took_nothing() {
             return Some(conflict);
         }
         // A forgotten order can no longer be compared, and its id can have a late tombstone.
-        let paid = self.find_lasting(request.id(), |record| record.has_taken_units());
+        let paid = self.orders.find_lasting(request.id(), |record| record.has_taken_units());
         // A catch-up can have had the return without the new order.
         if paid.is_none()
-            && self.restore.has_skipped(self.records.get(returned).sequence)
-            && self.records.find_purchases(request.id()).is_empty()
+            && self.log.restore.has_skipped(self.orders.get(returned).sequence)
+            && self.orders.find_purchases(request.id()).is_empty()
         {
             return Some(Refusal::OrderForgotten);
         }
         if let Some(head) = paid {
             let new = &request.new_units;
-            let owner = request.owner(self.records.get(returned).user);
-            let has_portions = new.is_empty() || self.has_portions_for(head, &new.iter().copied());
-            if self.records.get(head).user != owner || !has_portions {
+            let owner = request.owner(self.orders.get(returned).user);
+            let has_portions =
+                new.is_empty() || self.book().has_portions_for(head, &new.iter().copied());
+            if self.orders.get(head).user != owner || !has_portions {
                 return Some(conflict);
             }
         }
         let texts = TextFields { id: request.return_name(), ..TextFields::NONE };
         let item = request.return_item();
-        Some(self.repeated_return_answer(returned, &item, texts, &request.old_units))
+        Some(self.repeated_return(returned, &item, texts, &request.old_units))
     }
 
     /// The portions that come back, as the rule of admission sees them.
@@ -291,13 +293,13 @@ impl Ledger {
                 .order
                 .portion(product, is_component || plan.is_part(wanted))
                 .expect("the order has the units");
-            let portion = self.records.portion(sold.slot);
-            let round = self.round_of(sold.slot);
+            let portion = self.orders.portion(sold.slot);
+            let round = self.limit_check().round_of(sold.slot);
             let is_counted = is_of_drop(round) || portion.counts_towards_limits();
             OldPortion {
                 slot: sold.slot,
                 product,
-                sale: self.sale_for(round, product),
+                sale: self.shelf().sale_for(round, product),
                 round,
                 is_paid: true,
                 units: units.into(),
@@ -317,7 +319,7 @@ impl Ledger {
     /// Lets the new order count in the present period: it gets the own keys of the old order as if
     /// its request had them. The total of an ended period is gone once its orders are folded.
     fn leave_old_periods(&self, old: &mut [OldPortion], keys: &mut Vec<BuyerKey>) {
-        for key in self.records.keys_of(old[0].keys_slot) {
+        for key in self.orders.keys_of(old[0].keys_slot) {
             if key.period_start_ms().is_none() && keys.iter().all(|new| new.kind != key.kind) {
                 keys.push(*key);
             }
@@ -327,7 +329,7 @@ impl Ledger {
 
     /// The name of the user and the note.
     fn texts_of_old_order(&self, plan: &ReturnPlan) -> Texts {
-        let note = self.records.texts.get(plan.order.first_slot()).note;
+        let note = self.orders.texts.get(plan.order.first_slot()).note;
         TextFields { user: plan.order.names.fields().user, note, ..TextFields::NONE }.into()
     }
 }

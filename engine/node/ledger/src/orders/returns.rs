@@ -13,11 +13,11 @@ use sluice_protocol::{RefusedField, ReservationState, UserId};
 
 use super::sold_order::{Evidence, NamedUnits, ReturnPlan, SoldPortion};
 use super::texts_of;
-use crate::Ledger;
+use crate::Checkout;
 use crate::command::wire_bytes::read_item;
 use crate::demand::BasketDemand;
 use crate::effect::LedgerChange;
-use crate::entry_applier::{EntryApplier, TextSource};
+use crate::entry_state::TextSource;
 use crate::outcome::{IdDoubt, Outcome, Refusal, RefusedItem, check_quantity, ensure};
 use crate::records::row::{IdPayload, IdUse, OutcomeRecord};
 
@@ -33,7 +33,7 @@ impl From<Refusal> for RunRefusal {
     }
 }
 
-impl<'a> EntryApplier<'a> {
+impl<'a> Checkout<'_, 'a> {
     pub(crate) fn apply_returns(&mut self, stored: &[[u8; size_of::<ReturnItem>()]]) -> u32 {
         let items: Vec<ReturnItem> = stored.iter().map(read_item).collect();
         self.apply_runs(&items, ReturnItem::shared, Self::take_back)
@@ -46,13 +46,13 @@ impl<'a> EntryApplier<'a> {
         shared: fn(&T) -> (u8, T),
         execute: impl Fn(&mut Self, &[T], &[TextFields<'a>]) -> Result<Outcome, RunRefusal>,
     ) -> u32 {
-        let texts = self.take_texts(items.len());
+        let texts = self.counting().take_texts(items.len());
         let mut start = 0;
         while start < items.len() {
-            let run = match split_run(&items[start..], self.at, shared) {
+            let run = match split_run(&items[start..], self.log.at, shared) {
                 Ok((run, _)) => run,
                 Err(invalid) => {
-                    (start..items.len()).for_each(|_| self.effects.on_answer(invalid));
+                    (start..items.len()).for_each(|_| self.entry.effects.on_answer(invalid));
                     break;
                 }
             };
@@ -63,7 +63,7 @@ impl<'a> EntryApplier<'a> {
             }
             start += run.len();
         }
-        self.texts = TextFields::NONE;
+        self.entry.texts = TextFields::NONE;
         items.len() as u32
     }
 
@@ -72,30 +72,30 @@ impl<'a> EntryApplier<'a> {
         items: &[ReturnItem],
         texts: &[TextFields<'a>],
     ) -> Result<Outcome, RunRefusal> {
-        self.check_event_limit()?;
+        self.journal().check_event_limit()?;
         let first = &items[0];
         let own = texts_of(texts, 0);
         let id = first.id().0;
         let named = self.named_units(items, texts)?;
-        if let Some(slot) = self.ledger.records.find(id) {
-            return Err(self.ledger.repeated_return_answer(slot, first, own, &named).into());
+        if let Some(slot) = self.orders.find(id) {
+            return Err(self.repeated_return(slot, first, own, &named).into());
         }
-        self.check_id_time(id)?;
-        self.texts = TextFields { id: own.id, trace: own.trace, ..TextFields::NONE };
+        self.book().check_id_time(id)?;
+        self.entry.texts = TextFields { id: own.id, trace: own.trace, ..TextFields::NONE };
         let refused = IdPayload { kind: IdUse::Return, id, product: 0, user: 0, quantity: 0 };
         // A takeover repeats a transfer as a return, and then as a paid order.
-        let repeats_transfer = self.ledger.is_paused()
-            && self.ledger.rules.repeats_new_owners
+        let repeats_transfer = self.log.is_paused()
+            && self.log.rules.repeats_new_owners
             && ReplacementKind::of_return_id(own.id) == Some(ReplacementKind::Transfer);
         let adds_stock = !first.writes_off() && !repeats_transfer;
         let Some(plan) = self.choose_plan(first, own, &named, adds_stock)? else {
             let unknown = Refusal::UnknownOrder { doubt: IdDoubt::default() };
-            return Err(self.refuse(&refused, unknown).into());
+            return Err(self.holds().refuse(&refused, unknown).into());
         };
         if let Some(refusal) = plan.refusal() {
             // The operator may allow the return, and send it again.
             if refusal != Refusal::Unverifiable {
-                self.refuse(&refused, refusal);
+                self.holds().refuse(&refused, refusal);
             }
             let failures = plan.demand.answers(|nth| plan.failures[nth]);
             let refused = if named.is_empty() { vec![refusal.into()] } else { failures.collect() };
@@ -103,12 +103,12 @@ impl<'a> EntryApplier<'a> {
         }
         let ReturnPlan { order, demand, .. } = &plan;
         self.check_portion_ids(id, 1, demand.portions().len())?;
-        self.check_new_record(id)?;
-        ensure(self.has_capacity_for(plan.records(first.keeps_limit())), Refusal::Full)?;
+        self.book().check_new_record(id)?;
+        ensure(self.book().has_capacity_for(plan.records(first.keeps_limit())), Refusal::Full)?;
         let units = demand.products.iter().map(|product| product.ordered).sum();
         let is_unverified = order.evidence == Evidence::Forgotten;
-        let done = Outcome::Returned { sequence: self.ledger.sequence + 1, units, is_unverified };
-        self.record_return(first, self.texts.id, &plan, named.is_empty(), None);
+        let done = Outcome::Returned { sequence: self.log.sequence + 1, units, is_unverified };
+        self.record_return(first, self.entry.texts.id, &plan, named.is_empty(), None);
         if !first.writes_off() {
             self.sell_again(first, demand, None);
         }
@@ -125,12 +125,12 @@ impl<'a> EntryApplier<'a> {
         adds_stock: bool,
     ) -> Result<Option<ReturnPlan>, Refusal> {
         let mut refused = Vec::new();
-        for order in self.ledger.find_sold_orders(item, texts) {
+        for order in self.book().find_sold_orders(item, texts) {
             if order.evidence == Evidence::Forgotten && (named.is_empty() || item.user().is_none())
             {
                 return Err(Refusal::OrderForgotten);
             }
-            let plan = self.ledger.plan_return(order, named, adds_stock);
+            let plan = self.order_check().plan_return(order, named, adds_stock);
             plan.demand.check_quantities()?;
             if plan.refusal().is_none() {
                 return Ok(Some(plan));
@@ -161,7 +161,7 @@ impl<'a> EntryApplier<'a> {
             check_quantity(units.into(), 1)?;
             let product = match name {
                 [] => item.product(),
-                _ => self.ledger.find_name(name).unwrap_or_default(),
+                _ => self.stock.find_name(name).unwrap_or_default(),
             };
             named.push((product.0, name, units));
         }
@@ -192,10 +192,10 @@ impl<'a> EntryApplier<'a> {
             let kind = IdUse::Return;
             let state = ReservationState::Applied;
             let payload = IdPayload { kind, id: id.0, product: wanted.product, user, quantity };
-            let sequence = self.ledger.sequence + 1;
+            let sequence = self.log.sequence + 1;
             let record =
-                OutcomeRecord::new(&payload, state, product_slot, sequence, self.at.time_ms);
-            let records = &mut self.ledger.records;
+                OutcomeRecord::new(&payload, state, product_slot, sequence, self.log.at.time_ms);
+            let records = &mut self.orders;
             let slot = records.insert(record.with_return(units, is_whole));
             OrderLink::new(item.order(), order.version, portion, portions, is_component)
                 .write(names.id, &mut link);
@@ -203,11 +203,11 @@ impl<'a> EntryApplier<'a> {
             let round = &sold.map_or(Vec::new(), |it| records.texts.get(it.slot).round.to_vec());
             let texts = TextFields { id: name, order: &link, keys: &[], round, ..names };
             records.texts.insert(slot, texts);
-            let product = self.ledger.products.get_mut(product_slot);
+            let product = self.stock.get_mut(product_slot);
             product.stock_changes.push(&mut records.rows, slot);
             units.part_of = part_of;
-            self.emit_about(LedgerChange::Returned(units), slot);
-            self.effects.on_known_id(id, true);
+            self.journal().emit_about(LedgerChange::Returned(units), slot);
+            self.entry.effects.on_known_id(id, true);
         }
     }
 
@@ -220,16 +220,16 @@ impl<'a> EntryApplier<'a> {
         part_of: Option<ReplacementKind>,
     ) {
         for ((wanted, quantity, _), portion) in demand.portions().zip(1..) {
-            let product = self.ledger.products.get_mut(wanted.known_slot());
+            let product = self.stock.get_mut(wanted.known_slot());
             if !product.is_unlimited() {
                 product.change_stock(quantity.into());
-                self.effects.on_available_change(wanted.product.into(), quantity.into());
+                self.entry.effects.on_available_change(wanted.product.into(), quantity.into());
                 let fields = (UserId(0), quantity.into(), line_id(item.id(), 1, portion));
                 let has_name = portion == 1 && part_of.is_none();
                 let texts = if has_name { TextSource::Command } else { TextSource::None };
-                self.emit(LedgerChange::Restocked, wanted.known_slot(), fields, texts);
+                self.journal().emit(LedgerChange::Restocked, wanted.known_slot(), fields, texts);
                 if part_of.is_none() {
-                    self.pay_shortfall(wanted.known_slot());
+                    self.holds().pay_shortfall(wanted.known_slot());
                 }
             }
         }
@@ -244,32 +244,31 @@ impl<'a> EntryApplier<'a> {
         units: u32,
         portion: Option<SoldPortion>,
     ) {
-        let is_folded =
-            portion.is_none_or(|portion| self.ledger.records.portion(portion.slot).is_folded());
-        self.ledger.products.get_mut(product).take_back(units, is_folded);
+        let is_folded = portion.is_none_or(|portion| self.orders.portion(portion.slot).is_folded());
+        self.stock.get_mut(product).take_back(units, is_folded);
         if let Some(portion) = portion {
-            self.ledger.count_return(portion.slot, units, item.keeps_limit());
+            self.offering().count_return(portion.slot, units, item.keeps_limit());
         }
         // The units that count towards the limits of the user.
         let counted = match portion {
             Some(portion) if is_folded => {
-                self.ledger.take_from_purchase(portion.slot, units);
-                let is_in_total = self.ledger.records.portion(portion.slot).counts_towards_limits();
+                self.filing().take_from_purchase(portion.slot, units);
+                let is_in_total = self.orders.portion(portion.slot).counts_towards_limits();
                 // A later limit finds only the sold units of a purchase record.
                 if !is_in_total
                     && item.keeps_limit()
-                    && self.ledger.answers_for_folded_orders()
-                    && self.add_user_units(user, product, units.into())
+                    && self.orders.answers_for_folded_orders()
+                    && self.holds().add_user_units(user, product, units.into())
                 {
-                    self.ledger.change_buyer_total(product, user, units.into(), units);
+                    self.filing().change_buyer_total(product, user, units.into(), units);
                 }
                 if is_in_total { units } else { 0 }
             }
             Some(portion) => {
-                self.ledger.records.get_mut(portion.slot).add_returned(units);
+                self.orders.get_mut(portion.slot).add_returned(units);
                 units
             }
-            None => self.ledger.folded_units(product, user).min(units.into()) as u32,
+            None => self.book().folded_units(product, user).min(units.into()) as u32,
         };
         // The units of a folded order are in the buyer total already.
         let (added, kept) = match (is_folded, item.keeps_limit()) {
@@ -278,40 +277,39 @@ impl<'a> EntryApplier<'a> {
             (true, true) => (0, counted),
             (true, false) => (-i64::from(counted), 0),
         };
-        self.ledger.change_buyer_total(product, user, added, kept);
-        self.release_user_units(user, product, (counted - kept).into());
+        self.filing().change_buyer_total(product, user, added, kept);
+        self.holds().release_user_units(user, product, (counted - kept).into());
         match (is_folded, item.keeps_limit()) {
-            (false, true) => self.keep_key_units(keys, product, units.into()),
+            (false, true) => self.holds().keep_key_units(keys, product, units.into()),
             (false, false) => {
-                keys.iter()
-                    .for_each(|it| self.release_user_units(it.number().0, product, units.into()));
+                keys.iter().for_each(|it| {
+                    self.holds().release_user_units(it.number().0, product, units.into());
+                });
             }
             (true, true) => {}
-            (true, false) => self.release_from_key_totals(keys, product, counted.into()),
+            (true, false) => self.holds().release_from_key_totals(keys, product, counted.into()),
         }
     }
-}
 
-impl Ledger {
-    pub(super) fn repeated_return_answer(
+    pub(super) fn repeated_return(
         &self,
         slot: u32,
         item: &ReturnItem,
         texts: TextFields<'_>,
         named: &NamedUnits<'_>,
     ) -> Refusal {
-        let record = self.records.get(slot);
-        let link = self.records.link_of(slot);
+        let record = self.orders.get(slot);
+        let link = self.orders.link_of(slot);
         let is_same_return = || {
             let stored = ReturnedUnits::from_detail(record.return_detail());
             let mut units = ReturnedUnits::new(item, stored.order_line);
             units.is_unverified = stored.is_unverified;
             // The portion of a retired product may be forgotten, and then cannot be compared.
-            let has_all = self.records.portions_of(slot).len() == usize::from(link.lines());
+            let has_all = self.orders.portions_of(slot).len() == usize::from(link.lines());
             // No event says whether a return has named its items.
             let may_be_whole = named.is_empty()
-                && self.rules.repeats_changes
-                && self.restore.has_skipped(record.sequence);
+                && self.log.rules.repeats_changes
+                && self.log.restore.has_skipped(record.sequence);
             let has_terms = *record == record.with_return(units, named.is_empty())
                 || (may_be_whole && *record == record.with_return(units, false));
             has_terms
@@ -319,14 +317,14 @@ impl Ledger {
                 && item.user().is_none_or(|user| user.0 == record.user)
                 && (named.is_empty()
                     || !has_all
-                    || self.has_portions_for(slot, &named.iter().copied()))
+                    || self.book().has_portions_for(slot, &named.iter().copied()))
         };
         let is_repeat = match (record.kind(), record.state()) {
             (IdUse::None, _) | (IdUse::Return, ReservationState::Refused) => true,
             (kind, _) => kind == IdUse::Return && is_same_return(),
         };
-        if is_repeat && !self.belongs_to_other_text(record.id, texts.id) {
-            self.repeated_outcome(record)
+        if is_repeat && !self.orders.belongs_to_other_text(record.id, texts.id) {
+            self.book().repeated_outcome(record)
         } else {
             Refusal::IdConflict
         }

@@ -8,13 +8,13 @@ use sluice_protocol::Texts;
 use sluice_protocol::basket::ReturnItem;
 use sluice_protocol::text::TextFields;
 
-use crate::Ledger;
 use crate::catalogue::product::LedgerProduct;
 use crate::command::TicketVerdict;
 use crate::demand::{BasketDemand, ProductDemand};
 use crate::outcome::{IdDoubt, Refusal};
 use crate::records::order::Portion;
 use crate::records::row::OutcomeRecord;
+use crate::{OrderBook, OrderCheck};
 
 /// The product, its name and the quantity of each item. Empty if all units come back.
 pub(super) type NamedUnits<'a> = [(u64, &'a [u8], u32)];
@@ -131,80 +131,7 @@ fn names(TextFields { user, keys, .. }: TextFields<'_>, id: &[u8]) -> Texts {
     Texts::from(TextFields { user, id, keys, ..TextFields::NONE })
 }
 
-impl Ledger {
-    /// All orders that a return can mean, the newest first. There are several only if the shop has
-    /// sent a request with the id of a folded order. Empty if the user has certainly had none.
-    pub(super) fn find_sold_orders(
-        &self,
-        item: &ReturnItem,
-        texts: TextFields<'_>,
-    ) -> Vec<SoldOrder> {
-        let id = item.order().0;
-        let name = texts.link().map_or(&[][..], |(_, name)| name);
-        // A late cancel or reserve can have left a tombstone or a refusal for a folded order.
-        let record =
-            self.records.find(id).filter(|it| !self.records.get(*it).state().took_nothing());
-        let purchases = self.records.find_purchases(id);
-        if record.is_none() && purchases.is_empty() {
-            return Vec::from_iter(self.forgotten_order(item, names(texts.without_keys(), name)));
-        }
-        let is_order = |slot: &u32| {
-            self.records.get(*slot).has_taken_units()
-                && self.records.link_of(*slot).order().0 == id
-                && !self.belongs_to_other_text(id, name)
-        };
-        let slots = record.filter(is_order).into_iter().chain(purchases);
-        let is_own = |order: &SoldOrder| item.user().is_none_or(|user| user.0 == order.user);
-        slots.map(|slot| self.sold_order(slot, name)).filter(is_own).collect()
-    }
-
-    /// The order whose id finds this slot. `name` is the text of the id in the request.
-    fn sold_order(&self, slot: u32, name: &[u8]) -> SoldOrder {
-        let order = self.records.order(self.records.head_of(slot));
-        let head = order.head;
-        // With the version and the line, an order system would find a later order with this id.
-        let has_id = order.keeps_its_id() || self.folded_order(order.id()) == Some(slot);
-        let version = if has_id { order.version() } else { 0 };
-        let portion = |(portion, number): (Portion<'_>, u16)| SoldPortion {
-            slot: portion.slot,
-            number: if version == 0 { 0 } else { number },
-            product: portion.row.product,
-            is_component: portion.is_component(),
-            units: portion.sold_units(),
-        };
-        SoldOrder {
-            evidence: if head.is_paid() { Evidence::Paid } else { Evidence::Unpaid },
-            // A move has given the head another user.
-            user: order.user(),
-            names: names(
-                self.records.texts.get(head.slot),
-                self.records.portion(slot).id_text(name),
-            ),
-            version,
-            portions: order.portions().zip(1..).map(portion).collect(),
-        }
-    }
-
-    /// `None` if the ledger cannot have forgotten a sold order with this id.
-    fn forgotten_order(&self, item: &ReturnItem, names: Texts) -> Option<SoldOrder> {
-        if let Refusal::UnknownOrder { doubt } = self.unknown_payment_answer(item.order().0)
-            && doubt.horizon_ms == 0
-        {
-            return None;
-        }
-        if self.rules.purchase_records && !self.purchases.has_forgotten_orders {
-            return None;
-        }
-        let user = item.user().unwrap_or_default().0;
-        Some(SoldOrder {
-            evidence: Evidence::Forgotten,
-            user,
-            names,
-            version: 0,
-            portions: Vec::new(),
-        })
-    }
-
+impl OrderCheck<'_> {
     /// `adds_stock` says that the units become free, which a sealed product forbids.
     pub(super) fn plan_return(
         &self,
@@ -215,11 +142,11 @@ impl Ledger {
         let demand = self.returned_demand(&order, named);
         let mut plan =
             ReturnPlan { order, demand, parts: vec![], lacks_parts: false, failures: vec![] };
-        if self.rules.returns_parts {
-            plan.fit_to_parts(self.rules.mixed_returns);
+        if self.log.rules.returns_parts {
+            plan.fit_to_parts(self.log.rules.mixed_returns);
         }
         let ordered = 0..plan.demand.ordered().len();
-        let failure = |nth| self.return_failure(&plan, nth, adds_stock);
+        let failure = |nth| self.book().return_failure(&plan, nth, adds_stock);
         plan.failures = match plan.demand.products.len() {
             0 => vec![Some(Refusal::NotSold { returnable: 0 })],
             _ => ordered.map(failure).collect(),
@@ -229,10 +156,10 @@ impl Ledger {
 
     fn returned_demand(&self, order: &SoldOrder, named: &NamedUnits<'_>) -> BasketDemand {
         let ordered = order.portions.iter().filter(|portion| !portion.is_component);
-        let bought = ordered.map(|portion| (self.products.get(portion.product), portion.units));
+        let bought = ordered.map(|portion| (self.stock.get(portion.product), portion.units));
         // A name means the product that the order has bought, even if it has a new one since.
         let number_of = |number, name: &[u8]| {
-            if self.rules.purchase_records
+            if self.log.rules.purchase_records
                 && !name.is_empty()
                 && let Some((product, _)) = bought.clone().find(|(it, _)| it.name() == name)
             {
@@ -250,8 +177,79 @@ impl Ledger {
         let items = items.into_iter().filter(|(_, units)| *units > 0);
         let mut demand = BasketDemand::default();
         demand.begin(items.map(|(product, units)| (product, units, TicketVerdict::Absent)));
-        self.find_products(&mut demand, true);
+        self.limit_check().find_products(&mut demand, true);
         demand
+    }
+}
+
+impl OrderBook<'_> {
+    /// All orders that a return can mean, the newest first. There are several only if the shop has
+    /// sent a request with the id of a folded order. Empty if the user has certainly had none.
+    pub(super) fn find_sold_orders(
+        &self,
+        item: &ReturnItem,
+        texts: TextFields<'_>,
+    ) -> Vec<SoldOrder> {
+        let id = item.order().0;
+        let name = texts.link().map_or(&[][..], |(_, name)| name);
+        // A late cancel or reserve can have left a tombstone or a refusal for a folded order.
+        let record = self.orders.find(id).filter(|it| !self.orders.get(*it).state().took_nothing());
+        let purchases = self.orders.find_purchases(id);
+        if record.is_none() && purchases.is_empty() {
+            return Vec::from_iter(self.forgotten_order(item, names(texts.without_keys(), name)));
+        }
+        let is_order = |slot: &u32| {
+            self.orders.get(*slot).has_taken_units()
+                && self.orders.link_of(*slot).order().0 == id
+                && !self.orders.belongs_to_other_text(id, name)
+        };
+        let slots = record.filter(is_order).into_iter().chain(purchases);
+        let is_own = |order: &SoldOrder| item.user().is_none_or(|user| user.0 == order.user);
+        slots.map(|slot| self.sold_order(slot, name)).filter(is_own).collect()
+    }
+
+    /// The order whose id finds this slot. `name` is the text of the id in the request.
+    fn sold_order(&self, slot: u32, name: &[u8]) -> SoldOrder {
+        let order = self.orders.order(self.orders.head_of(slot));
+        let head = order.head;
+        // With the version and the line, an order system would find a later order with this id.
+        let has_id = order.keeps_its_id() || self.orders.folded_order(order.id()) == Some(slot);
+        let version = if has_id { order.version() } else { 0 };
+        let portion = |(portion, number): (Portion<'_>, u16)| SoldPortion {
+            slot: portion.slot,
+            number: if version == 0 { 0 } else { number },
+            product: portion.row.product,
+            is_component: portion.is_component(),
+            units: portion.sold_units(),
+        };
+        SoldOrder {
+            evidence: if head.is_paid() { Evidence::Paid } else { Evidence::Unpaid },
+            // A move has given the head another user.
+            user: order.user(),
+            names: names(self.orders.texts.get(head.slot), self.orders.portion(slot).id_text(name)),
+            version,
+            portions: order.portions().zip(1..).map(portion).collect(),
+        }
+    }
+
+    /// `None` if the ledger cannot have forgotten a sold order with this id.
+    fn forgotten_order(&self, item: &ReturnItem, names: Texts) -> Option<SoldOrder> {
+        if let Refusal::UnknownOrder { doubt } = self.unknown_payment(item.order().0)
+            && doubt.horizon_ms == 0
+        {
+            return None;
+        }
+        if self.log.rules.purchase_records && !self.deadlines.purchases.has_forgotten_orders {
+            return None;
+        }
+        let user = item.user().unwrap_or_default().0;
+        Some(SoldOrder {
+            evidence: Evidence::Forgotten,
+            user,
+            names,
+            version: 0,
+            portions: Vec::new(),
+        })
     }
 
     /// Why the units of the ordered product at this position cannot come back.
@@ -262,17 +260,17 @@ impl Ledger {
             return Some(Refusal::UnknownProduct);
         };
         if order.evidence == Evidence::Forgotten
-            && self.rules.purchase_records
-            && !self.products.get(slot).has_forgotten_orders()
+            && self.log.rules.purchase_records
+            && !self.stock.get(slot).has_forgotten_orders()
         {
             let may_be_older =
-                self.products.predecessors(slot).any(LedgerProduct::has_forgotten_orders);
+                self.stock.predecessors(slot).any(LedgerProduct::has_forgotten_orders);
             let unknown = Refusal::UnknownOrder { doubt: IdDoubt::default() };
             return Some(if may_be_older { Refusal::Retired } else { unknown });
         }
         // Its place would be sold again, while the ticket for it stays valid.
         let was_ordered = order.portion(slot, false).is_some() && !plan.is_part(own);
-        if self.products.get(slot).is_capacity() && !was_ordered && !self.is_paused() {
+        if self.stock.get(slot).is_capacity() && !was_ordered && !self.log.is_paused() {
             return Some(Refusal::CapacityNotOrdered);
         }
         let mut returnable = u64::MAX;
@@ -290,7 +288,7 @@ impl Ledger {
         if !is_sold {
             return Some(Refusal::NotSold { returnable });
         }
-        let products = || demand.parts(nth).map(|(part, _)| self.products.get(part.known_slot()));
+        let products = || demand.parts(nth).map(|(part, _)| self.stock.get(part.known_slot()));
         if products().any(|product| product.retired) {
             return Some(Refusal::Retired);
         }
@@ -298,7 +296,7 @@ impl Ledger {
             return Some(Refusal::Sealed);
         }
         // The returns of a takeover have happened, so no term applies to them.
-        let is_checked = order.evidence == Evidence::Forgotten && !self.is_paused();
+        let is_checked = order.evidence == Evidence::Forgotten && !self.log.is_paused();
         let is_forbidden = products().any(|product| !product.returns().allows_unverified);
         (is_checked && is_forbidden).then_some(Refusal::Unverifiable)
     }
@@ -319,7 +317,7 @@ impl Ledger {
                 .map_or(0, |portion| portion.units);
             return (if is_source { part.as_component } else { part.ordered }, sold.into());
         }
-        let product = self.products.get(slot);
+        let product = self.stock.get(slot);
         if product.has_forgotten_buyers || product.retired {
             return (part.units(), product.unverifiable_units());
         }
@@ -329,8 +327,8 @@ impl Ledger {
     /// The units in the buyer total of a user that were sold here, have not come back, and have no
     /// purchase record.
     pub(super) fn folded_units(&self, product: u32, user: u64) -> u64 {
-        let slot = self.records.find_key(OutcomeRecord::buyer_total(product, user).id, true);
-        let total = slot.map(|slot| self.records.get(slot));
+        let slot = self.orders.find_key(OutcomeRecord::buyer_total(product, user).id, true);
+        let total = slot.map(|slot| self.orders.get(slot));
         total.map_or(0, |it| it.sequence - u64::from(it.quantity) - u64::from(it.imported_units()))
     }
 }

@@ -5,7 +5,7 @@ use sluice_protocol::availability::ProductAvailability;
 use sluice_protocol::limits::STOCK_MAX;
 use sluice_protocol::response::LedgerPosition;
 
-use crate::{Ledger, LedgerSale, ProductState, ProductTiers};
+use crate::{LedgerSale, ProductState, ProductTiers, Shelf};
 
 /// A product with the rules that a new order meets.
 #[derive(Clone, Copy, Debug)]
@@ -63,17 +63,17 @@ impl ProductOnSale<'_> {
     }
 }
 
-impl Ledger {
+impl<'p> Shelf<'p> {
     /// The answer to QueryAvailability. `None` if the product does not exist.
-    pub fn availability(&self, product: ProductId) -> Option<ProductAvailability> {
-        let mut found = self.product_on_sale(product)?.availability(self.position());
-        for (component, units) in self.components_of(product) {
+    pub(crate) fn availability(&self, product: ProductId) -> Option<ProductAvailability> {
+        let mut found = self.product_on_sale(product)?.availability(self.log.position());
+        for (component, units) in self.stock.components_of(product) {
             self.product_on_sale(component)?.limit_bundle(&mut found, units);
         }
         Some(found)
     }
 
-    fn product_on_sale(&self, product: ProductId) -> Option<ProductOnSale<'_>> {
+    fn product_on_sale(self, product: ProductId) -> Option<ProductOnSale<'p>> {
         Some(ProductOnSale {
             state: self.product_state(product)?,
             tiers: self.selling_tiers(product).map(|(tiers, _)| tiers),

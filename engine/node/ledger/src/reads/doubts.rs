@@ -5,13 +5,13 @@
 
 use sluice_protocol::{ReservationId, ReservationState};
 
-use crate::Ledger;
+use crate::OrderBook;
 use crate::outcome::{Decision, EarlierOutcome, IdDoubt, Outcome, Refusal};
 use crate::records::row::OutcomeRecord;
 
-impl Ledger {
+impl OrderBook<'_> {
     /// The answer to a query or a change for an id without a record.
-    pub(crate) fn unknown_answer(&self, id: u128) -> Refusal {
+    pub(crate) fn unknown_id(&self, id: u128) -> Refusal {
         match self.too_old_answer(id.into()) {
             Some(Refusal::TooOld { mut doubt }) => {
                 doubt.is_forgotten_early = self.may_be_forgotten_early(id);
@@ -23,24 +23,24 @@ impl Ledger {
 
     /// The answer to a confirm for an id without a record. The age of an id does not matter if it
     /// was certainly never sold.
-    pub(crate) fn unknown_payment_answer(&self, id: u128) -> Refusal {
-        if let Some(forgotten) = &self.forgotten
-            && let Some(created_ms) = ReservationId(id).plausible_created_ms(self.now_ms)
+    pub(crate) fn unknown_payment(&self, id: u128) -> Refusal {
+        if let Some(forgotten) = &self.orders.forgotten
+            && let Some(created_ms) = ReservationId(id).plausible_created_ms(self.log.now_ms)
             && created_ms >= forgotten.unlisted_ms
             && !forgotten.may_contain(id)
         {
             return Refusal::UnknownOrder { doubt: IdDoubt::default() };
         }
-        self.unknown_answer(id)
+        self.unknown_id(id)
     }
 
     /// The doubt that remains if an id in this state seems to have taken no units.
     pub(crate) fn doubt_about(&self, id: u128, state: ReservationState) -> IdDoubt {
-        let horizon_ms = match &self.forgotten {
-            _ if ReservationId(id).plausible_created_ms(self.now_ms).is_some() => {
+        let horizon_ms = match &self.orders.forgotten {
+            _ if ReservationId(id).plausible_created_ms(self.log.now_ms).is_some() => {
                 return IdDoubt::default();
             }
-            None => self.horizon.untimed_ms,
+            None => self.orders.horizon.untimed_ms,
             Some(_) if state == ReservationState::Refused => return IdDoubt::default(),
             Some(it) if it.may_contain(id) => it.listed_ms.max(it.unlisted_ms),
             Some(it) => it.unlisted_ms,
@@ -52,17 +52,20 @@ impl Ledger {
     /// it, so the paid orders that an older format has forgotten are no reason for doubt.
     pub(crate) fn repeated_outcome(&self, record: &OutcomeRecord) -> Refusal {
         if record.has_state(ReservationState::Tombstone)
-            && self.forgotten.as_ref().is_some_and(|it| !it.may_contain(record.id))
+            && self.orders.forgotten.as_ref().is_some_and(|it| !it.may_contain(record.id))
         {
             return Refusal::Already(EarlierOutcome::Tombstone { doubt: IdDoubt::default() });
         }
-        self.outcome_answer(record)
+        self.earlier_outcome(record)
     }
 
     /// Whether the order of this id may have given way before its return period ended.
     #[inline]
     pub(crate) fn may_be_forgotten_early(&self, id: u128) -> bool {
-        self.forgotten.as_ref().is_some_and(|it| self.lacks_recent_orders() && it.may_contain(id))
+        self.orders
+            .forgotten
+            .as_ref()
+            .is_some_and(|it| self.lacks_recent_orders() && it.may_contain(id))
     }
 
     /// Adds that warning to the end of an order that was held and confirmed in one step.
@@ -78,6 +81,6 @@ impl Ledger {
     /// Whether an order has given way whose return period still lasts.
     #[inline]
     pub(crate) fn lacks_recent_orders(&self) -> bool {
-        self.forgotten.as_ref().is_some_and(|it| self.now_ms < it.early_until_ms)
+        self.orders.forgotten.as_ref().is_some_and(|it| self.log.now_ms < it.early_until_ms)
     }
 }

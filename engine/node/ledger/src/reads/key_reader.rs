@@ -8,7 +8,7 @@ use std::fmt;
 
 use sluice_protocol::ProductId;
 
-use crate::Ledger;
+use crate::LimitCheck;
 use crate::buyers::sale_sums::{NO_SUM, sum_key};
 use crate::buyers::tallies::tally_key;
 use crate::buyers::unit_counts::{UnitCount, hash_buyer};
@@ -36,21 +36,21 @@ pub struct KeyReader {
     buyers: HashMemo<(u64, u32)>,
 }
 
-impl Ledger {
+impl LimitCheck<'_> {
     /// The tables of ids and buyers. They follow all later changes of this ledger.
-    pub fn keys(&self) -> LedgerKeys {
+    pub(crate) fn keys(&self) -> LedgerKeys {
         LedgerKeys {
-            ids: self.records.ids.reader(),
-            buyers: self.unit_counts.table.reader(),
-            sale_buyers: self.sale_sums.table.table.reader(),
-            tallies: self.tallies.slots.table.reader(),
-            hash_key: self.unit_counts.hash_key(),
+            ids: self.orders.ids.reader(),
+            buyers: self.limits.unit_counts.table.reader(),
+            sale_buyers: self.limits.sale_sums.table.table.reader(),
+            tallies: self.limits.tallies.slots.table.reader(),
+            hash_key: self.limits.unit_counts.hash_key(),
         }
     }
 
     /// The number under which a [`KeyReader`] knows a product. It never changes.
-    pub fn product_slot(&self, product: ProductId) -> Option<u32> {
-        self.products.find(product.0)
+    pub(crate) fn product_slot(&self, product: ProductId) -> Option<u32> {
+        self.stock.find(product.0)
     }
 }
 

@@ -11,11 +11,11 @@ use sluice_protocol::stock::ListReservationsItem;
 use sluice_protocol::text::TextList;
 use sluice_protocol::{Answer, InvalidCause, RefusedField, ReservationState, UserKey};
 
-use crate::Ledger;
 use crate::fault::mutant;
 use crate::outcome::{Refusal, ToAnswer, check_range};
 use crate::records::lookup_index::{BLOCK_ROWS, FilterProbe, LookupIndex};
 use crate::records::row::IdUse;
+use crate::{OrderCheck, Orders};
 
 /// The most blocks that one page reads. They have 4 MiB.
 const BLOCKS_PER_PAGE_MAX: u32 = 64;
@@ -57,47 +57,41 @@ impl ReservationFilter<'_> {
     }
 }
 
-impl Ledger {
-    /// Builds or drops the index that makes lookups fast. A new or loaded ledger has none.
-    pub fn set_lookup_index(&mut self, is_on: bool) {
-        let records = &mut self.records;
-        records.index = is_on.then(|| LookupIndex::build((&records.rows, &records.texts)));
-    }
-
+impl OrderCheck<'_> {
     /// The number of rows among which a lookup searches.
-    pub fn lookup_rows(&self) -> u64 {
-        self.records.rows.len().into()
+    pub(crate) fn lookup_rows(&self) -> u64 {
+        self.orders.rows.len().into()
     }
 
     /// The rows of the reply to a lookup, and their texts. The first row has only an answer.
     ///
     /// # Errors
     /// The answer if the request is invalid, or its product does not exist.
-    pub fn reservation_page(
+    pub(crate) fn reservation_page(
         &self,
         item: &ListReservationsItem,
         user_text: &[u8],
     ) -> Result<(Vec<ReservationReply>, TextList), Answer> {
         let mut filter =
-            self.check_lookup(item, user_text).map_err(|it| it.to_answer(self.position()))?;
-        let spelling = self.spelling_of(user_text, item.user().unwrap_or_default());
+            self.check_lookup(item, user_text).map_err(|it| it.to_answer(self.log.position()))?;
+        let spelling = self.limit_check().spelling_of(user_text, item.user().unwrap_or_default());
         if spelling.is_number {
             filter.user = UserKey::padded_number(user_text).map(|user| user.0);
             filter.user_text = &[];
         }
         let probes = filter.probes();
-        let end = self.records.rows.len();
+        let end = self.orders.rows.len();
         let may_match = |block| {
-            let Some(index) = &self.records.index else { return true };
+            let Some(index) = &self.orders.index else { return true };
             probes.iter().any(|(probe, is_hold)| index.may_contain(block, *probe, *is_hold))
         };
-        let from_ms = match (&self.forgotten, filter.state) {
+        let from_ms = match (&self.orders.forgotten, filter.state) {
             (Some(it), Some(ReservationState::Confirmed)) => it.orders_ms.max(it.unlisted_ms),
             _ => self.remembers_all_from_ms(),
         };
         let head = |cursor| {
-            let mut answer = Answer::reservation_page(self.position(), cursor, from_ms);
-            if self.lacks_recent_orders() {
+            let mut answer = Answer::reservation_page(self.log.position(), cursor, from_ms);
+            if self.book().lacks_recent_orders() {
                 answer = answer.with_forgotten_early();
             }
             ReservationReply::from((spelling.add_to_page(answer), None))
@@ -117,7 +111,7 @@ impl Ledger {
                     rows[0] = head(slot);
                     return Ok((rows, texts));
                 }
-                rows.push(self.listed_reply(slot, |own| texts.set(rows.len(), own)));
+                rows.push(self.book().listed_reply(slot, |own| texts.set(rows.len(), own)));
             }
         }
         Ok((rows, texts))
@@ -125,8 +119,8 @@ impl Ledger {
 
     /// The ledger remembers all reservations that have taken units and began at this time or later.
     pub(crate) fn remembers_all_from_ms(&self) -> u64 {
-        let retained_ms = self.cutoff_ms().saturating_sub(self.settings.retention_ms);
-        self.horizon.all_ms(retained_ms.saturating_add(1))
+        let retained_ms = self.log.cutoff_ms().saturating_sub(self.log.settings.retention_ms);
+        self.orders.horizon.all_ms(retained_ms.saturating_add(1))
     }
 
     fn check_lookup<'a>(
@@ -143,7 +137,7 @@ impl Ledger {
         if state.is_none() && item.state() != 0 {
             return Err(Refusal::invalid(InvalidCause::StateFilter, item.state().into()));
         }
-        let product_slot = match (self.products.find(product), product, user) {
+        let product_slot = match (self.stock.find(product), product, user) {
             (None, 0, None) => {
                 return Err(Refusal::missing(RefusedField::Product));
             }
@@ -155,21 +149,32 @@ impl Ledger {
 
     #[inline]
     fn is_listed(&self, slot: u32, filter: &ReservationFilter<'_>) -> bool {
-        let portion = self.records.portion(slot);
+        let portion = self.orders.portion(slot);
         let record = portion.row;
-        let is_order =
-            || portion.has_taken_units() && (record.has_id() || self.answers_for_folded_orders());
+        let is_order = || {
+            portion.has_taken_units()
+                && (record.has_id() || self.orders.answers_for_folded_orders())
+        };
         // A reservation under the bare number counts towards the same limit, so it is listed too.
         let is_same_text = || {
             let stored = portion.user_text();
             stored == filter.user_text || stored.is_empty() || filter.user_text.is_empty()
         };
-        let has_key =
-            |number| self.uses_keys() && portion.keys().iter().any(|key| key.number().0 == number);
+        let has_key = |number| {
+            self.limit_check().uses_keys()
+                && portion.keys().iter().any(|key| key.number().0 == number)
+        };
         let is_wanted_return = || filter.state.is_some() && record.kind() == IdUse::Return;
         filter.user.is_none_or(|user| (user == record.user && is_same_text()) || has_key(user))
             && filter.product_slot.is_none_or(|product| product == record.product)
             && (is_order() || is_wanted_return())
-            && filter.state.is_none_or(|wanted| wanted == portion.state_at(self.cutoff_ms()))
+            && filter.state.is_none_or(|wanted| wanted == portion.state_at(self.log.cutoff_ms()))
+    }
+}
+
+impl Orders {
+    /// Builds or drops the index that makes lookups fast. A new or loaded ledger has none.
+    pub(crate) fn set_lookup_index(&mut self, is_on: bool) {
+        self.index = is_on.then(|| LookupIndex::build((&self.rows, &self.texts)));
     }
 }

@@ -11,6 +11,7 @@
 pub(crate) mod availability;
 pub(crate) mod busiest;
 mod doubts;
+mod forwarded;
 pub(crate) mod hold_ages;
 pub mod key_reader;
 pub(crate) mod lookup;

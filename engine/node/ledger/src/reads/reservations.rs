@@ -4,20 +4,23 @@ use sluice_protocol::response::{ReservationReply, ReservationView};
 use sluice_protocol::text::TextFields;
 use sluice_protocol::{Answer, ProductId, ReservationId, ReservationState, Texts, UserId};
 
-use crate::Ledger;
+use crate::OrderBook;
 use crate::outcome::ToAnswer;
 use crate::records::row::OutcomeRecord;
 
-impl Ledger {
+impl OrderBook<'_> {
     /// Returns the outcome of an id. A hold whose deadline has passed is returned as expired. Its
     /// sequence is 0 until a sweep has created the expiry event. Restocks and write-offs are
     /// returned too, with user 0.
-    pub fn reservation(&self, id: ReservationId) -> Option<(ReservationState, ReservationView)> {
-        self.records.find(id.0).map(|slot| self.state_and_view(self.records.get(slot)))
+    pub(crate) fn reservation(
+        &self,
+        id: ReservationId,
+    ) -> Option<(ReservationState, ReservationView)> {
+        self.orders.find(id.0).map(|slot| self.state_and_view(self.orders.get(slot)))
     }
 
     fn state_and_view(&self, record: &OutcomeRecord) -> (ReservationState, ReservationView) {
-        let state = record.state_at(self.cutoff_ms());
+        let state = record.state_at(self.log.cutoff_ms());
         let view = self.reservation_view(record);
         let ended = ReservationView { ended_ms: record.time_ms, ..view };
         let view = match state {
@@ -29,20 +32,21 @@ impl Ledger {
     }
 
     /// The reply to a query for an id.
-    pub fn reservation_reply(&self, id: ReservationId) -> ReservationReply {
+    pub(crate) fn reservation_reply(&self, id: ReservationId) -> ReservationReply {
         self.named_reservation_reply(id, &[]).0
     }
 
     /// The reply to a query for an id that may come from a text, and the texts of the reply.
-    pub fn named_reservation_reply(
+    pub(crate) fn named_reservation_reply(
         &self,
         id: ReservationId,
         text: &[u8],
     ) -> (ReservationReply, Texts) {
-        let record = self.records.find(id.0).filter(|_| !self.belongs_to_other_text(id.0, text));
+        let record =
+            self.orders.find(id.0).filter(|_| !self.orders.belongs_to_other_text(id.0, text));
 
-        let (mut reply, texts) = match (self.newest_purchase(id.0), record) {
-            (Some(slot), _) if record.is_none() || self.folded_order(id.0).is_some() => {
+        let (mut reply, texts) = match (self.orders.newest_purchase(id.0), record) {
+            (Some(slot), _) if record.is_none() || self.orders.folded_order(id.0).is_some() => {
                 let (reply, texts) = self.purchase_reply_with_texts(slot, text);
                 let mut fields = texts.fields();
                 if let Some((_, name)) = fields.link().filter(|(link, _)| link.order() == id) {
@@ -51,13 +55,13 @@ impl Ledger {
                 (reply, fields.into())
             }
             (_, Some(slot)) => {
-                let head = self.records.get(slot).anchored_head().unwrap_or(slot);
+                let head = self.orders.get(slot).anchored_head().unwrap_or(slot);
                 let texts =
-                    TextFields { id: self.records.texts.get(slot).id, ..self.record_texts(head) };
-                (self.record_reply(self.records.get(head)), texts.into())
+                    TextFields { id: self.orders.texts.get(slot).id, ..self.record_texts(head) };
+                (self.record_reply(self.orders.get(head)), texts.into())
             }
             (_, None) => {
-                let unknown = self.unknown_answer(id.0).to_answer(self.position());
+                let unknown = self.unknown_id(id.0).to_answer(self.log.position());
                 return ((unknown, None).into(), Texts::default());
             }
         };
@@ -71,20 +75,20 @@ impl Ledger {
         slot: u32,
         keep: impl FnOnce(TextFields<'_>),
     ) -> ReservationReply {
-        if self.records.portion(slot).is_folded() {
+        if self.orders.portion(slot).is_folded() {
             let (reply, texts) = self.purchase_reply_with_texts(slot, &[]);
             keep(texts.fields());
             return reply;
         }
         keep(self.record_texts(slot));
-        self.record_reply(self.records.get(slot))
+        self.record_reply(self.orders.get(slot))
     }
 
     pub(crate) fn record_reply(&self, record: &OutcomeRecord) -> ReservationReply {
         let (state, view) = self.state_and_view(record);
         let is_final = state == ReservationState::Expired && self.forbids_late_confirm(record);
         let mut found =
-            Answer::reservation_found(self.position(), state).with_final_expiry(is_final);
+            Answer::reservation_found(self.log.position(), state).with_final_expiry(is_final);
         if state == ReservationState::Refused {
             found = found.with_refusal(record.refusal_status());
         }
@@ -100,7 +104,7 @@ impl Ledger {
         let (product, sequence) = match record.state() {
             ReservationState::Refused => (record.sequence, 0),
             ReservationState::Tombstone => (0, 0),
-            _ => (self.products.get(record.product).id, record.sequence),
+            _ => (self.stock.get(record.product).id, record.sequence),
         };
         ReservationView {
             id: ReservationId(record.id),

@@ -9,10 +9,10 @@ use sluice_protocol::basket::ReturnedUnits;
 use sluice_protocol::text::TextFields;
 use sluice_protocol::{Answer, ReservationState};
 
-use crate::Ledger;
 use crate::command::{ReserveCommand, TicketVerdict};
 use crate::outcome::{EarlierOutcome, Refusal, ToAnswer};
 use crate::records::row::{IdPayload, IdUse, OutcomeRecord};
+use crate::{OrderBook, OrderCheck};
 
 /// What the ledger knows about the id of a reserve command.
 pub enum IdLookup {
@@ -24,56 +24,62 @@ pub enum IdLookup {
     EndingHold,
 }
 
-impl Ledger {
+impl OrderCheck<'_> {
     /// Looks up the id of a reserve command whose fields are valid.
-    pub fn look_up_id(&self, command: &ReserveCommand, texts: TextFields<'_>) -> IdLookup {
+    pub(crate) fn look_up_id(&self, command: &ReserveCommand, texts: TextFields<'_>) -> IdLookup {
         let ReserveCommand { id, product, user, quantity, .. } = *command;
-        if self.has_purchases()
-            && self.records.may_know(id)
-            && let Some(refusal) = self.folded_answer(&[(*command).into()], &[texts])
+        if self.orders.has_purchases()
+            && self.orders.may_know(id)
+            && let Some(refusal) = self.book().folded_outcome(&[(*command).into()], &[texts])
         {
-            return IdLookup::Outcome(refusal.to_answer(self.position()));
+            return IdLookup::Outcome(refusal.to_answer(self.log.position()));
         }
-        let Some(slot) = self.records.find(id) else {
-            let too_old = self.too_old_answer(id.into()).map(|it| it.to_answer(self.position()));
+        let Some(slot) = self.orders.find(id) else {
+            let too_old =
+                self.book().too_old_answer(id.into()).map(|it| it.to_answer(self.log.position()));
             return too_old.map_or(IdLookup::Unused, IdLookup::Outcome);
         };
-        if self.is_ending(self.records.head_of(slot)) {
+        if self.is_ending(self.orders.head_of(slot)) {
             return IdLookup::EndingHold;
         }
         let payload = IdPayload { kind: IdUse::Reserve, id, product, user, quantity };
-        IdLookup::Outcome(self.repeat_answer(slot, &payload, texts).to_answer(self.position()))
+        IdLookup::Outcome(
+            self.outcome_of_repeat(slot, &payload, texts).to_answer(self.log.position()),
+        )
     }
 
     /// Whether this is a hold that is due or revoked.
     pub(crate) fn is_ending(&self, slot: u32) -> bool {
-        let record = self.records.get(slot);
+        let record = self.orders.get(slot);
         record.has_state(ReservationState::Held)
-            && (!record.is_held_at(self.cutoff_ms()) || self.revocation_reason(slot).is_some())
+            && (!record.is_held_at(self.log.cutoff_ms())
+                || self.limit_check().revocation_reason(slot).is_some())
     }
 
     /// The answer to a request whose id has the record in this slot: its outcome, or `IdConflict`.
     /// The note is not compared.
-    pub(crate) fn repeat_answer(
+    pub(crate) fn outcome_of_repeat(
         &self,
         slot: u32,
         payload: &IdPayload,
         texts: TextFields<'_>,
     ) -> Refusal {
-        let record = self.records.get(slot);
+        let record = self.orders.get(slot);
         if record.is_in_order() && payload.kind == IdUse::Reserve {
             let IdPayload { id, product, user, quantity, .. } = *payload;
             let ticket = TicketVerdict::Absent;
             let item = ReserveCommand { id, product, user, quantity, ticket, hold_ms: None }.into();
-            let refusal =
-                self.records.find(id).and_then(|it| self.order_answer(it, &[item], &[texts]));
+            let refusal = self
+                .orders
+                .find(id)
+                .and_then(|it| self.book().order_outcome(it, &[item], &[texts]));
             return refusal.expect("the id has an outcome, and version 1 is no change");
         }
         let outcome_applies = if record.has_state(ReservationState::Tombstone) {
-            !self.belongs_to_other_text(payload.id, texts.id)
+            !self.orders.belongs_to_other_text(payload.id, texts.id)
         } else {
             let first = self.payload_of(record);
-            let stored = self.record_texts(slot);
+            let stored = self.book().record_texts(slot);
             // A name can have got a product, or a new one, since the first request.
             let is_same_product = (payload.product == first.product && first.product != 0)
                 || (texts.product == stored.product && !texts.product.is_empty());
@@ -82,11 +88,28 @@ impl Ledger {
                 && texts.id == stored.id
                 && is_same_name(stored.user, texts.user)
         };
-        if outcome_applies { self.repeated_outcome(record) } else { Refusal::IdConflict }
+        if outcome_applies { self.book().repeated_outcome(record) } else { Refusal::IdConflict }
     }
 
+    /// The contents of the request that created a record.
+    fn payload_of(&self, record: &OutcomeRecord) -> IdPayload {
+        let product = match record.state() {
+            ReservationState::Refused => record.sequence,
+            _ => self.stock.get(record.product).id,
+        };
+        IdPayload {
+            kind: record.kind(),
+            id: record.id,
+            product,
+            user: record.user,
+            quantity: record.quantity,
+        }
+    }
+}
+
+impl OrderBook<'_> {
     /// The answer to a repeated request for an id that has an outcome.
-    pub(crate) fn outcome_answer(&self, record: &OutcomeRecord) -> Refusal {
+    pub(crate) fn earlier_outcome(&self, record: &OutcomeRecord) -> Refusal {
         let sequence = record.sequence;
         let doubt = || self.doubt_about(record.id, record.state());
         Refusal::Already(match record.state() {
@@ -98,10 +121,10 @@ impl Ledger {
                 EarlierOutcome::Held { sequence, deadline_ms: record.time_ms }
             }
             ReservationState::Confirmed => {
-                let head = self.records.find(record.id).filter(|_| record.is_portion());
+                let head = self.orders.find(record.id).filter(|_| record.is_portion());
                 let own = (record.returned_units().into(), record.sold_units().into());
                 let (returned, sold) =
-                    head.map_or(own, |it| self.records.order(it).returned_and_sold());
+                    head.map_or(own, |it| self.orders.order(it).returned_and_sold());
                 EarlierOutcome::Sold { sequence, returned, still_sold: sold }
             }
             ReservationState::Applied if record.kind() == IdUse::Return => {
@@ -118,22 +141,7 @@ impl Ledger {
     /// Whether no late confirm of this reservation can ever succeed. A ban does not count, because
     /// it can end. The record must have a product.
     pub(crate) fn forbids_late_confirm(&self, record: &OutcomeRecord) -> bool {
-        record.is_final == 1 || !self.products.get(record.product).can_resell(record)
-    }
-
-    /// The contents of the request that created a record.
-    fn payload_of(&self, record: &OutcomeRecord) -> IdPayload {
-        let product = match record.state() {
-            ReservationState::Refused => record.sequence,
-            _ => self.products.get(record.product).id,
-        };
-        IdPayload {
-            kind: record.kind(),
-            id: record.id,
-            product,
-            user: record.user,
-            quantity: record.quantity,
-        }
+        record.is_final == 1 || !self.stock.get(record.product).can_resell(record)
     }
 }
 

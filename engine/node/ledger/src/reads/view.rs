@@ -18,13 +18,13 @@ use sluice_protocol::sale::{SaleName, SaleSettings, SaleView};
 use sluice_protocol::{Answer, ProductId, ReservationId, UserId};
 
 use super::product_state::ProductState;
-use crate::Ledger;
 use crate::outcome::Refusal;
 
 use crate::catalogue::product::LedgerProduct;
 use crate::catalogue::sales::LedgerSale;
 use crate::catalogue::tiers::ProductTiers;
 use crate::reads::busiest::BusiestProducts;
+use crate::{Ledger, OrderBook, OrderCheck, Shelf};
 
 /// Totals of a ledger, for operators.
 #[derive(Clone, Copy, Debug, PartialEq, Eq, Default)]
@@ -92,22 +92,40 @@ impl LedgerMemory {
 }
 
 impl Ledger {
+    /// Whether records remain that can be freed now, or that the ban sweep must read. If so, the
+    /// leader should propose a time entry, which continues this work.
+    pub fn has_due_records(&self) -> bool {
+        let lists = &self.orders.list_heads;
+        lists.retired_totals.len > 0
+            || self.limits.tallies.unswept > 0
+            || self.book().has_due_purchases()
+            || self.limit_check().first_ended_total().is_some()
+            || (self.limits.bans.sweep.is_running() && !self.is_paused())
+            || self.book().is_first_due(lists.ended, u64::MAX)
+            || self.book().is_first_due(lists.refused, u64::MAX)
+            || self
+                .book()
+                .is_first_due(lists.confirmed, self.groups.last_unneeded(self.log.sequence))
+    }
+
     /// Returns one product.
     pub fn product(&self, product: ProductId) -> Option<ProductView> {
-        self.products.find(product.0).map(|slot| self.products.get(slot).view(self.grace))
+        self.stock.find(product.0).map(|slot| self.stock.get(slot).view(self.log.grace))
     }
 
     /// The reply to a query that has found this product.
     pub fn product_reply(&self, view: ProductView) -> ProductReply {
-        let product = self.products.find(view.product.0).map(|slot| self.products.get(slot));
+        let product = self.stock.find(view.product.0).map(|slot| self.stock.get(slot));
         let late_confirms = product.is_none_or(LedgerProduct::allows_late_confirms);
         let hold_age_ms = product.map_or(0, |product| product.hold_age_setting_ms);
         let limited = product.filter(|product| !product.retired);
         let record = ProductRecord::from(view)
             .with_late_confirms(late_confirms)
             .with_hold_age_ms(hold_age_ms)
-            .with_sale_limit(limited.map_or(0, |product| self.sale_limit(product.sale)))
-            .with_forgotten_buyers(product.is_some_and(|product| self.has_lost_buyers(product)))
+            .with_sale_limit(limited.map_or(0, |product| self.sales.sale_limit(product.sale)))
+            .with_forgotten_buyers(
+                product.is_some_and(|product| self.orders.has_lost_buyers(product)),
+            )
             .with_drawn_on(product.is_some_and(|product| product.bundle_count() > 0));
         let extras = product.and_then(|product| product.extras.as_ref());
         let (shortfall, counted_ms) = extras.map_or((0, 0), |it| (it.shortfall, it.counted_ms));
@@ -122,70 +140,34 @@ impl Ledger {
 
     /// The products from this id on, sorted by id.
     pub fn products_from(&self, from: ProductId) -> impl Iterator<Item = ProductView> {
-        self.products.starting_at(from.0).map(|product| product.view(self.grace))
-    }
-
-    /// The answer for an id without an outcome, if it is older than what the ledger remembers.
-    pub(crate) fn too_old_answer(&self, id: ReservationId) -> Option<Refusal> {
-        self.horizon.check_age(id.plausible_created_ms(self.now_ms)?).err()
+        self.stock.starting_at(from.0).map(|product| product.view(self.log.grace))
     }
 
     /// An id that was created before this time gets `TooOld`, unless the ledger still has its
     /// outcome.
     pub fn id_horizon_ms(&self) -> u64 {
-        self.horizon.timed_ms
+        self.orders.horizon.timed_ms
     }
 
     /// The sums of the sold reservations of a product that the ledger has forgotten.
     pub fn folded(&self, product: ProductId) -> FoldedSales {
-        self.products.find(product.0).map(|slot| self.products.get(slot).folded).unwrap_or_default()
+        self.stock.find(product.0).map(|slot| self.stock.get(slot).folded).unwrap_or_default()
     }
 
     /// The held and confirmed units of the product that the user has.
     pub fn user_units(&self, product: ProductId, user: UserId) -> u64 {
-        self.products.find(product.0).map_or(0, |slot| self.unit_counts.units(user.0, slot))
-    }
-
-    /// The published state of a product.
-    pub fn product_state(&self, product: ProductId) -> Option<ProductState> {
-        self.products.find(product.0).map(|slot| self.state_of(self.products.get(slot)))
-    }
-
-    pub(crate) fn state_of(&self, product: &LedgerProduct) -> ProductState {
-        product.state(self.grace, self.sale_settings(product))
-    }
-
-    /// The state of a product under its own terms, for the users of one tier.
-    pub(crate) fn state_for_tier(&self, slot: u32, tier: u8) -> ProductState {
-        let product = self.products.get(slot);
-        product.own_state(self.grace, self.sale_settings(product)).for_tier(
-            &product.tiers,
-            tier,
-            self.now_ms,
-        )
-    }
-
-    /// The settings of the product's sale, if it has one.
-    #[inline]
-    pub(crate) fn sale_settings(&self, product: &LedgerProduct) -> Option<SaleSettings> {
-        self.sales.get(product.sale).map(|sale| sale.settings())
+        self.stock.find(product.0).map_or(0, |slot| self.limits.unit_counts.units(user.0, slot))
     }
 
     /// The tiers of a product.
     pub fn tiers(&self, product: ProductId) -> Option<&ProductTiers> {
-        self.products.find(product.0).map(|slot| &self.products.get(slot).tiers)
-    }
-
-    /// The tiers that a new order meets, and the number of its round. That is 0 outside drops.
-    pub fn selling_tiers(&self, product: ProductId) -> Option<(&ProductTiers, u32)> {
-        let product = self.products.get(self.products.find(product.0)?);
-        Some((product.selling_tiers(), product.selling_round()))
+        self.stock.find(product.0).map(|slot| &self.stock.get(slot).tiers)
     }
 
     /// The free stock of a product, and the units that the quota of its drop allows. Each is `None`
     /// if it does not limit new orders.
     pub fn free_and_allowed(&self, product: ProductId) -> (Option<u64>, Option<u64>) {
-        let Some(product) = self.products.find(product.0).map(|it| self.products.get(it)) else {
+        let Some(product) = self.stock.find(product.0).map(|it| self.stock.get(it)) else {
             return (None, None);
         };
         let offer = product.offer.as_ref().filter(|offer| offer.has_quota());
@@ -194,27 +176,12 @@ impl Ledger {
 
     /// The products that [`Self::drain_changed`] will report, unless there has never been a drop.
     pub fn changed_with_drops(&self) -> impl Iterator<Item = ProductId> {
-        self.products.changed().take_while(|_| self.drops.last_scope > 0).map(|it| ProductId(it.id))
-    }
-
-    /// The sale whose rules a new order of this product meets. It can be that of a drop.
-    pub fn sale_of(&self, product: ProductId) -> Option<&Arc<LedgerSale>> {
-        self.sales.get(self.products.get(self.products.find(product.0)?).selling_sale())
+        self.stock.changed().take_while(|_| self.drops.last_scope > 0).map(|it| ProductId(it.id))
     }
 
     /// The names of the sales that were created, changed or removed since the last call.
     pub fn take_changed_sales(&mut self) -> BTreeSet<SaleName> {
         std::mem::take(&mut self.sales.changed)
-    }
-
-    /// The sale with this name.
-    pub fn sale_named(&self, name: SaleName) -> Option<&Arc<LedgerSale>> {
-        self.sales.by_name(name)
-    }
-
-    /// The sale with this id.
-    pub fn sale(&self, id: u64) -> Option<&Arc<LedgerSale>> {
-        self.sales.get(id)
     }
 
     /// All sales, with their secrets.
@@ -234,72 +201,67 @@ impl Ledger {
         from: ProductId,
     ) -> Option<impl Iterator<Item = ProductView>> {
         let slots = self.sales.products(self.sales.by_name(name)?.id).range(from.0..);
-        Some(slots.map(|(_, slot)| self.products.get(*slot).view(self.grace)))
+        Some(slots.map(|(_, slot)| self.stock.get(*slot).view(self.log.grace)))
     }
 
     /// Calls `f` for each product whose state may have changed since the last call. After an image
     /// is loaded, these are all products.
     pub fn drain_changed(&mut self, mut f: impl FnMut(ProductState)) {
-        self.products.drain_changed(|product| {
+        self.stock.drain_changed(|product| {
             let sale = self.sales.get(product.sale).map(|sale| sale.settings());
-            f(product.state(self.grace, sale));
+            f(product.state(self.log.grace, sale));
         });
     }
 
     /// The ledger time of the next change that only depends on time: a hold expires, a product or a
     /// sale opens or closes, set-aside units are released, or a line advances. `None` if there is
-    /// none. The time may already have passed (see [`Ledger::has_due_holds`]).
+    /// none. The time may already have passed (see [`crate::OrderCheck::has_due_holds`]).
     pub fn next_time_entry_ms(&self) -> Option<u64> {
-        let hold = self.deadlines.first_deadline().map(|(due_ms, _)| self.grace.expiry_ms(due_ms));
+        let hold =
+            self.deadlines.first_deadline().map(|(due_ms, _)| self.log.grace.expiry_ms(due_ms));
         // The line of a drop waits for the end of a restored ledger's pause.
         let line =
-            self.lines.next_deadline_ms().filter(|it| !self.is_paused() || *it > self.now_ms);
+            self.rooms.next_deadline_ms().filter(|it| !self.is_paused() || *it > self.log.now_ms);
         [hold, self.next_window_ms(), line].into_iter().flatten().min()
     }
 
     /// The next time at which a product or a sale opens or closes, also for a tier.
     pub fn next_window_ms(&self) -> Option<u64> {
-        let product = self.deadlines.next_window_ms(self.now_ms);
+        let product = self.deadlines.next_window_ms(self.log.now_ms);
         let drop = self.drops.next_wake_ms().filter(|_| !self.is_paused());
-        let drop = drop.map(|it| it.max(self.now_ms.saturating_add(1)));
-        [product, self.sales.next_window_ms(self.now_ms), drop].into_iter().flatten().min()
-    }
-
-    /// Whether due holds remain that were not swept yet. Then another time entry should follow at
-    /// once.
-    pub fn has_due_holds(&self) -> bool {
-        self.deadlines.first_deadline().is_some_and(|(due_ms, _)| due_ms <= self.cutoff_ms())
+        let drop = drop.map(|it| it.max(self.log.now_ms.saturating_add(1)));
+        [product, self.sales.next_window_ms(self.log.now_ms), drop].into_iter().flatten().min()
     }
 
     /// Computes the totals of all products and tables. Reads every product, so it must not be
     /// called for each entry.
     pub fn totals(&self) -> LedgerTotals {
-        let records = u64::from(self.records.len());
+        let records = u64::from(self.orders.len());
         let mut totals = LedgerTotals {
-            products: u64::from(self.products.len()),
+            products: u64::from(self.stock.len()),
             records,
-            tombstones: self.records.tombstones().into(),
-            refusals: self.records.list_heads.refused.len.into(),
-            purchases: self.records.purchases.into(),
-            purchases_forgotten_early: self.purchases.forgotten_early,
+            tombstones: self.orders.tombstones().into(),
+            refusals: self.orders.list_heads.refused.len.into(),
+            purchases: self.orders.purchases.into(),
+            purchases_forgotten_early: self.deadlines.purchases.forgotten_early,
             sales: self.sales.len() as u64,
-            bans: self.bans.rows.len().into(),
+            bans: self.limits.bans.rows.len().into(),
             memory: LedgerMemory {
-                records: self.records.rows.memory_bytes()
-                    + self.records.texts.memory_bytes()
+                records: self.orders.rows.memory_bytes()
+                    + self.orders.texts.memory_bytes()
                     + self.deadlines.own_deadlines_bytes()
-                    + self.sold_history.memory_bytes(),
-                ids: self.records.table_bytes(),
-                quotas: self.unit_counts.table_bytes()
-                    + self.sale_sums.table_bytes()
-                    + self.tallies.memory_bytes(),
-                products: self.products.memory_bytes() + self.drops.memory_bytes(),
-                bans: self.bans.memory_bytes(),
-                reusable: self.records.free_bytes(),
+                    + self.stock.sold_history.memory_bytes(),
+                ids: self.orders.table_bytes(),
+                quotas: self.limits.unit_counts.table_bytes()
+                    + self.limits.sale_sums.table_bytes()
+                    + self.limits.tallies.memory_bytes(),
+                products: self.stock.memory_bytes() + self.drops.memory_bytes(),
+                bans: self.limits.bans.memory_bytes(),
+                reusable: self.orders.free_bytes(),
             },
             ..LedgerTotals::default()
         };
-        for product in self.products.rows.iter() {
+        for product in self.stock.rows.iter() {
             totals.busiest.offer(product);
             if product.is_unlimited() {
                 totals.held_unlimited = totals.held_unlimited.saturating_add(product.held());
@@ -318,21 +280,84 @@ impl Ledger {
     /// The number of entries that the hash tables have moved while growing, since this ledger was
     /// created. Tests use it to check that one log entry moves only a limited number of them.
     pub fn moved_entries(&self) -> u64 {
-        self.records.moved_entries()
-            + self.unit_counts.moved_entries()
-            + self.products.moved_entries()
+        self.orders.moved_entries()
+            + self.limits.unit_counts.moved_entries()
+            + self.stock.moved_entries()
     }
 
     /// Each user who has units of a product, with the number of units. The order is undefined.
     pub fn buyers(&self) -> impl Iterator<Item = (ProductId, UserId, u64)> + Send {
-        let products = &self.products.rows;
-        self.unit_counts.iter().map(|(user, product, units)| {
+        let products = &self.stock.rows;
+        self.limits.unit_counts.iter().map(|(user, product, units)| {
             (ProductId(products.get(product).id), UserId(user), units)
         })
     }
 
     /// Each id that has an outcome.
     pub fn known_ids(&self) -> impl Iterator<Item = ReservationId> + Send {
-        self.records.rows.iter().filter(|row| row.has_id()).map(|record| ReservationId(record.id))
+        self.orders.rows.iter().filter(|row| row.has_id()).map(|record| ReservationId(record.id))
+    }
+}
+
+impl OrderCheck<'_> {
+    /// Whether due holds remain that were not swept yet. Then another time entry should follow at
+    /// once.
+    pub(crate) fn has_due_holds(&self) -> bool {
+        self.deadlines.first_deadline().is_some_and(|(due_ms, _)| due_ms <= self.log.cutoff_ms())
+    }
+}
+
+impl OrderBook<'_> {
+    /// The answer for an id without an outcome, if it is older than what the ledger remembers.
+    pub(crate) fn too_old_answer(&self, id: ReservationId) -> Option<Refusal> {
+        self.orders.horizon.check_age(id.plausible_created_ms(self.log.now_ms)?).err()
+    }
+}
+
+impl<'p> Shelf<'p> {
+    /// The published state of a product.
+    pub(crate) fn product_state(&self, product: ProductId) -> Option<ProductState> {
+        self.stock.find(product.0).map(|slot| self.state_of(self.stock.get(slot)))
+    }
+
+    pub(crate) fn state_of(&self, product: &LedgerProduct) -> ProductState {
+        product.state(self.log.grace, self.sale_settings(product))
+    }
+
+    /// The state of a product under its own terms, for the users of one tier.
+    pub(crate) fn state_for_tier(&self, slot: u32, tier: u8) -> ProductState {
+        let product = self.stock.get(slot);
+        product.own_state(self.log.grace, self.sale_settings(product)).for_tier(
+            &product.tiers,
+            tier,
+            self.log.now_ms,
+        )
+    }
+
+    /// The settings of the product's sale, if it has one.
+    #[inline]
+    pub(crate) fn sale_settings(&self, product: &LedgerProduct) -> Option<SaleSettings> {
+        self.sales.get(product.sale).map(|sale| sale.settings())
+    }
+
+    /// The tiers that a new order meets, and the number of its round. That is 0 outside drops.
+    pub(crate) fn selling_tiers(self, product: ProductId) -> Option<(&'p ProductTiers, u32)> {
+        let product = self.stock.get(self.stock.find(product.0)?);
+        Some((product.selling_tiers(), product.selling_round()))
+    }
+
+    /// The sale whose rules a new order of this product meets. It can be that of a drop.
+    pub(crate) fn sale_of(self, product: ProductId) -> Option<&'p Arc<LedgerSale>> {
+        self.sales.get(self.stock.get(self.stock.find(product.0)?).selling_sale())
+    }
+
+    /// The sale with this name.
+    pub(crate) fn sale_named(self, name: SaleName) -> Option<&'p Arc<LedgerSale>> {
+        self.sales.by_name(name)
+    }
+
+    /// The sale with this id.
+    pub(crate) fn sale(self, id: u64) -> Option<&'p Arc<LedgerSale>> {
+        self.sales.get(id)
     }
 }

@@ -3,10 +3,10 @@
 use sluice_protocol::basket::{OrderLink, REASON_CHANGED, line_id};
 
 use super::row::{IdUse, OutcomeRecord};
-use super::table::OutcomeRecords;
+use super::table::Orders;
 use crate::tables::chunked_table::NO_ROW;
 
-impl OutcomeRecords {
+impl Orders {
     /// The link of a record. One without a link is the only portion of its order.
     pub(crate) fn link_of(&self, slot: u32) -> OrderLink {
         if self.get(slot).is_purchase() {

@@ -6,12 +6,12 @@ use sluice_protocol::text::BuyerKey;
 
 use super::cart_row::CartPlace;
 use super::row::OutcomeRecord;
-use super::table::OutcomeRecords;
+use super::table::Orders;
 
 /// What an order has of one product.
 #[derive(Clone, Copy)]
 pub(crate) struct Portion<'a> {
-    records: &'a OutcomeRecords,
+    records: &'a Orders,
     pub(crate) slot: u32,
     /// The folding keeps its user, product, quantity, sequence and time.
     pub(crate) row: &'a OutcomeRecord,
@@ -23,7 +23,7 @@ pub(crate) struct LedgerOrder<'a> {
     pub(crate) head: Portion<'a>,
 }
 
-impl OutcomeRecords {
+impl Orders {
     #[inline]
     pub(crate) fn portion(&self, slot: u32) -> Portion<'_> {
         Portion { records: self, slot, row: self.get(slot) }

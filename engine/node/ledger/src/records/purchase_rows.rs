@@ -12,7 +12,7 @@ use zerocopy::little_endian::{U16, U32, U64};
 use zerocopy::{FromBytes, Immutable, IntoBytes};
 
 use crate::records::row::OutcomeRecord;
-use crate::records::table::OutcomeRecords;
+use crate::records::table::Orders;
 use crate::tables::chunked_table::NO_ROW;
 
 /// What only a portion with a tier and the head of a changed order need. It takes the place of the
@@ -49,7 +49,7 @@ impl PurchaseExtras {
     }
 }
 
-impl OutcomeRecords {
+impl Orders {
     pub(crate) fn purchase_extras(&self, slot: u32) -> PurchaseExtras {
         PurchaseExtras::from_text(self.texts.get(slot).order)
     }

@@ -19,6 +19,8 @@ use rkyv::{Archive, Deserialize, Serialize};
 use sluice_protocol::ReservationState;
 use sluice_protocol::text::{BuyerKey, TextFields};
 
+use super::forgotten::ForgottenOrders;
+use super::id_horizon::IdHorizon;
 use crate::fault::mutant;
 use crate::records::list::{RECORDS_PER_CHUNK, RecordList, RecordRows};
 use crate::records::lookup_index::{BLOCK_ROWS, FilterProbe, LookupIndex};
@@ -83,7 +85,7 @@ impl TableEntry for RecordSlot {
 }
 
 /// All outcome records.
-pub(crate) struct OutcomeRecords {
+pub(crate) struct Orders {
     pub(crate) rows: RecordRows,
     pub(crate) list_heads: ListHeads,
     pub(crate) texts: TextTable<RECORDS_PER_CHUNK>,
@@ -97,9 +99,12 @@ pub(crate) struct OutcomeRecords {
     pub(crate) purchases: u32,
     /// Number of keys in the texts of reservations. Each may need a row when it is folded.
     pub(crate) key_rows: u32,
+    pub(crate) horizon: IdHorizon,
+    /// `None` before the first entry with [`Rules::lasting_orders`].
+    pub(crate) forgotten: Option<ForgottenOrders>,
 }
 
-impl OutcomeRecords {
+impl Orders {
     pub(crate) fn with_capacity(capacity: usize, hash_key: HashKey) -> Self {
         Self {
             rows: ChunkedTable::new(),
@@ -111,6 +116,8 @@ impl OutcomeRecords {
             tombstones: 0,
             purchases: 0,
             key_rows: 0,
+            horizon: IdHorizon::default(),
+            forgotten: None,
         }
     }
 
@@ -204,7 +211,7 @@ impl OutcomeRecords {
 
     /// Finds the row of the cart whose first order has this id.
     #[inline]
-    pub(crate) fn find_cart(&self, key: u128) -> Option<u32> {
+    pub(crate) fn find_cart_row(&self, key: u128) -> Option<u32> {
         self.find_row(key, OutcomeRecord::is_cart)
     }
 

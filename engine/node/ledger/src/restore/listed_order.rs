@@ -15,18 +15,17 @@ use sluice_protocol::restore::listed::{ListedHead, OrderStanding};
 use sluice_protocol::{InvalidCause, ProductId, ReservationId, UserKey};
 
 use super::takeover::PORTIONS_MAX;
-use crate::Ledger;
+use crate::EntryApplier;
 use crate::catalogue::product::LedgerProduct;
 use crate::command::TicketVerdict;
 use crate::demand::BasketDemand;
-use crate::entry_applier::EntryApplier;
 use crate::lost_rounds::LostRounds;
 use crate::outcome::{Decision, Outcome, Refusal};
 
 /// The product of a portion, its units, and whether it is a component.
 type OrderPortion = (ProductId, u32, bool);
 
-impl EntryApplier<'_> {
+impl EntryApplier<'_, '_> {
     pub(super) fn take_over_listed(
         &mut self,
         run: &[TakeOverItem],
@@ -36,7 +35,7 @@ impl EntryApplier<'_> {
         let portions = self.with_components(run)?;
         let standing = self.standing_of(&order, &portions)?;
         if run[0].is_question() {
-            let forgotten_ms = self.ledger.forgotten_before_ms(&portions);
+            let forgotten_ms = self.forgotten_before_ms(&portions);
             return Ok(Outcome::Standing { standing, forgotten_ms });
         }
         match standing {
@@ -52,13 +51,12 @@ impl EntryApplier<'_> {
 
     /// Whether a list has given the ledger the payment of this order.
     pub(super) fn is_sold_by_list(&self, order: ReservationId) -> bool {
-        let ledger = &*self.ledger;
-        let Some(slot) = ledger.records.find(order.0) else { return false };
-        let head = ledger.records.get(ledger.records.head_of(slot));
-        self.ledger.rules.listed_orders
+        let Some(slot) = self.orders.find(order.0) else { return false };
+        let head = self.orders.get(self.orders.head_of(slot));
+        self.log.rules.listed_orders
             && head.has_state(Confirmed)
-            && head.sequence > ledger.restore.last_known
-            && head.sequence >= ledger.restore.gap_end().saturating_sub(PORTIONS_MAX.into())
+            && head.sequence > self.log.restore.last_known
+            && head.sequence >= self.log.restore.gap_end().saturating_sub(PORTIONS_MAX.into())
     }
 
     fn listed_head(&mut self, run: &[TakeOverItem]) -> Result<ListedHead, Refusal> {
@@ -74,25 +72,24 @@ impl EntryApplier<'_> {
         };
         // A hold comes before the paid orders, because a later list may replace it.
         let room = u64::from(PORTIONS_MAX) * if state == Held { 2 } else { 1 };
-        let sequence =
-            self.ledger.restore.gap_end().checked_sub(room).ok_or(Refusal::GapTooSmall)?;
+        let sequence = self.log.restore.gap_end().checked_sub(room).ok_or(Refusal::GapTooSmall)?;
         let mut user = first.user();
-        if self.ledger.spelling_of(self.texts.user, user).is_number {
-            user = UserKey::padded_number(self.texts.user).expect("the text is a number");
-            self.texts.user = &[];
+        if self.limit_check().spelling_of(self.entry.texts.user, user).is_number {
+            user = UserKey::padded_number(self.entry.texts.user).expect("the text is a number");
+            self.entry.texts.user = &[];
         }
         let order = ListedHead::new(first.id(), user, state);
-        Ok(ListedHead { sequence: sequence + 1, time_ms: self.ledger.now_ms, ..order })
+        Ok(ListedHead { sequence: sequence + 1, time_ms: self.log.now_ms, ..order })
     }
 
     /// The portions that a basket of these items has.
     fn with_components(&self, run: &[TakeOverItem]) -> Result<Vec<OrderPortion>, Refusal> {
         for item in run {
-            self.find_product(item.product().0)?;
+            self.stock.find_product(item.product().0)?;
         }
         let mut demand = BasketDemand::default();
         demand.begin(run.iter().map(|it| (it.product().0, it.quantity(), TicketVerdict::Absent)));
-        self.ledger.find_products(&mut demand, true);
+        self.limit_check().find_products(&mut demand, true);
         demand.check_quantities()?;
         let portions = demand.portions();
         Ok(portions
@@ -105,29 +102,28 @@ impl EntryApplier<'_> {
         order: &ListedHead,
         portions: &[OrderPortion],
     ) -> Result<OrderStanding, Refusal> {
-        let ledger = &*self.ledger;
         let is_sold = order.state == Confirmed;
         let conflict = Refusal::IdConflict;
         // A record beside a purchase is from a request that was repeated after the folding.
-        let purchases = ledger.records.find_purchases(order.id.0);
-        if purchases.iter().any(|slot| ledger.records.get(*slot).user == order.user.0) {
+        let purchases = self.orders.find_purchases(order.id.0);
+        if purchases.iter().any(|slot| self.orders.get(*slot).user == order.user.0) {
             return Ok(OrderStanding::Known);
         }
-        let Some(slot) = ledger.records.find(order.id.0) else {
+        let Some(slot) = self.orders.find(order.id.0) else {
             return if purchases.is_empty() { Ok(OrderStanding::Unknown) } else { Err(conflict) };
         };
-        let record = ledger.records.get(slot);
+        let record = self.orders.get(slot);
         if record.state().took_nothing() {
             return Ok(if is_sold { OrderStanding::Unsold } else { OrderStanding::Known });
         }
-        let is_order = record.has_taken_units() && ledger.records.link_of(slot).order() == order.id;
-        let head = ledger.records.head_of(slot);
+        let is_order = record.has_taken_units() && self.orders.link_of(slot).order() == order.id;
+        let head = self.orders.head_of(slot);
         // The lost cluster can have moved a hold to another user.
-        let may_have_moved = ledger.records.get(head).has_state(Held);
+        let may_have_moved = self.orders.get(head).has_state(Held);
         if !is_order || !(self.has_had_user(slot, order) || may_have_moved) {
             return Err(conflict);
         }
-        Ok(match (ledger.records.get(head).state(), order.state) {
+        Ok(match (self.orders.get(head).state(), order.state) {
             (Confirmed, Held) => OrderStanding::Known,
             (Confirmed, Confirmed) => self.standing_of_sold(head, order, portions),
             (Confirmed, _) => OrderStanding::Different,
@@ -141,8 +137,7 @@ impl EntryApplier<'_> {
 
     /// Whether the listed user is the first or the present owner of the order in this slot.
     fn has_had_user(&self, slot: u32, order: &ListedHead) -> bool {
-        let owners =
-            [slot, self.ledger.records.head_of(slot)].map(|it| self.ledger.records.get(it).user);
+        let owners = [slot, self.orders.head_of(slot)].map(|it| self.orders.get(it).user);
         owners.contains(&order.user.0)
     }
 
@@ -156,8 +151,8 @@ impl EntryApplier<'_> {
             return OrderStanding::Known;
         }
         // An order table can have had only some portions of the basket.
-        let sold = self.ledger.records.get(head);
-        let is_split = !sold.is_portion() && sold.sequence > self.ledger.restore.last_known;
+        let sold = self.orders.get(head);
+        let is_split = !sold.is_portion() && sold.sequence > self.log.restore.last_known;
         match self.unsold_items(order, portions) {
             Ok(items) if is_split && items.is_empty() => OrderStanding::Known,
             Ok(_) if is_split => OrderStanding::Unknown,
@@ -167,8 +162,8 @@ impl EntryApplier<'_> {
 
     fn has_ordered_portions(&self, head: u32, portions: &[OrderPortion]) -> bool {
         let ordered = portions.iter().filter(|(.., is_component)| !is_component);
-        let named = ordered.map(|(it, units, _)| (it.0, self.ledger.product_name(*it), *units));
-        self.ledger.has_portions_for(head, &named)
+        let named = ordered.map(|(it, units, _)| (it.0, self.stock.product_name(*it), *units));
+        self.book().has_portions_for(head, &named)
     }
 
     /// The items of the portions that the ledger has not sold under their own ids.
@@ -177,16 +172,15 @@ impl EntryApplier<'_> {
         order: &ListedHead,
         portions: &[OrderPortion],
     ) -> Result<Vec<TakeOverItem>, Refusal> {
-        let ledger = &*self.ledger;
         let mut unsold = Vec::new();
         for item in order.items(portions) {
-            let slot = ledger.records.find(line_id(order.id, order.version, item.line()).0);
-            let record = slot.map(|slot| ledger.records.get(slot));
+            let slot = self.orders.find(line_id(order.id, order.version, item.line()).0);
+            let record = slot.map(|slot| self.orders.get(slot));
             let Some(sold) = record.filter(|record| record.has_state(Confirmed)) else {
                 unsold.push(item);
                 continue;
             };
-            let product = ledger.products.get(sold.product).id;
+            let product = self.stock.get(sold.product).id;
             if (product, sold.quantity) != (item.product().0, item.quantity()) {
                 return Err(Refusal::IdConflict);
             }
@@ -200,20 +194,20 @@ impl EntryApplier<'_> {
         portions: &[OrderPortion],
         rounds: &mut LostRounds,
     ) -> Decision {
-        let slot = self.ledger.records.find(order.id.0).expect("the ledger has the hold");
-        let head = self.ledger.records.head_of(slot);
+        let slot = self.orders.find(order.id.0).expect("the ledger has the hold");
+        let head = self.orders.head_of(slot);
         let is_same = self.has_had_user(slot, &order) && self.has_ordered_portions(head, portions);
         if order.state == Confirmed && !is_same {
             // The buyer has changed or moved the order before paying. Only a hold can get a next
             // version.
-            let version = match self.ledger.records.get(head).state() {
-                Held => self.ledger.records.order(head).version().saturating_add(1),
+            let version = match self.orders.get(head).state() {
+                Held => self.orders.order(head).version().saturating_add(1),
                 _ => order.version,
             };
             return self.insert_listed(ListedHead { version, ..order }, portions, rounds);
         }
         let first = order.items(portions)[0];
-        let known = self.ledger.records.portions_of(head);
+        let known = self.orders.portions_of(head);
         self.end_known_portions(&first, &known, order.state, rounds)?;
         Ok(Outcome::taken_over(true, false))
     }
@@ -226,8 +220,8 @@ impl EntryApplier<'_> {
     ) -> Decision {
         if order.state == Held {
             let ordered = portions.iter().filter(|(.., is_component)| !is_component);
-            let slots = ordered.filter_map(|(product, ..)| self.ledger.products.find(product.0));
-            let hold_ms = slots.map(|slot| self.ledger.products.get(slot).selling_hold_ms());
+            let slots = ordered.filter_map(|(product, ..)| self.stock.find(product.0));
+            let hold_ms = slots.map(|slot| self.stock.get(slot).selling_hold_ms());
             order.detail = hold_ms.min().expect("an order has an item");
             order.time_ms = order.time_ms.saturating_add(order.detail.into());
         }
@@ -235,9 +229,7 @@ impl EntryApplier<'_> {
         let Some(first) = items.first() else { return Ok(Outcome::taken_over(false, false)) };
         self.insert_new_portions(first, &items, &[], order.state, rounds)
     }
-}
 
-impl Ledger {
     /// The time before which the ledger may have forgotten a paid order of these portions, or 0.
     fn forgotten_before_ms(&self, portions: &[OrderPortion]) -> u64 {
         let folded_until_ms = |product: &LedgerProduct| {
@@ -245,12 +237,12 @@ impl Ledger {
         };
         // A name in a list can mean any product that has had it.
         let of_name = |slot| {
-            let products = self.products.predecessors(slot).chain([self.products.get(slot)]);
+            let products = self.stock.predecessors(slot).chain([self.stock.get(slot)]);
             let forgetful = products.filter(|product| product.has_forgotten_orders());
             forgetful.map(folded_until_ms).max().unwrap_or(0)
         };
         let ordered = portions.iter().filter(|(.., is_component)| !is_component);
-        let slots = ordered.filter_map(|(product, ..)| self.products.find(product.0));
+        let slots = ordered.filter_map(|(product, ..)| self.stock.find(product.0));
         // All portions of an order are forgotten together.
         slots.map(of_name).min().unwrap_or(0)
     }

@@ -14,11 +14,11 @@ use sluice_protocol::tier::PutTierItem;
 use sluice_protocol::{InvalidCause, RefusedField, ReservationState};
 use zerocopy::IntoBytes;
 
+use crate::EntryApplier;
 use crate::catalogue::product::LedgerProduct;
 use crate::catalogue::sales::{LedgerSale, NO_SALE};
 use crate::command::{ArchivedPutProductCommand, ArchivedStockChangeCommand};
 use crate::effect::LedgerChange;
-use crate::entry_applier::EntryApplier;
 use crate::management::products::check_product_terms;
 use crate::outcome::{Decision, Outcome, Refusal, check_range, ensure};
 use crate::records::row::{IdPayload, IdUse};
@@ -64,23 +64,23 @@ fn subject(definition: &Definition<'_>, product: u64, sequence: u64) -> Option<(
     }
 }
 
-impl EntryApplier<'_> {
+impl EntryApplier<'_, '_> {
     /// Returns whether anything has changed.
     pub(super) fn take_over_change(&mut self, item: &TakeOverItem) -> Result<bool, Refusal> {
         let sequence = item.sequence();
-        let high = self.ledger.restore.gap_end();
+        let high = self.log.restore.gap_end();
         let is_known = |it: &Definition<'_>| match it {
-            Definition::DropPiece(..) => self.ledger.rules.repeats_drops,
-            Definition::TicketUse(_) => self.ledger.rules.repeats_ticket_uses,
-            Definition::KeptTally(..) => self.ledger.rules.announces_kept_tallies,
+            Definition::DropPiece(..) => self.log.rules.repeats_drops,
+            Definition::TicketUse(_) => self.log.rules.repeats_ticket_uses,
+            Definition::KeptTally(..) => self.log.rules.announces_kept_tallies,
             _ => true,
         };
-        let Some(definition) = Definition::decode(self.texts.note).filter(is_known) else {
+        let Some(definition) = Definition::decode(self.entry.texts.note).filter(is_known) else {
             return Err(Refusal::out_of_range(RefusedField::Event, sequence, 0, high));
         };
         check_range(RefusedField::Sequence, sequence, 0, high)?;
         let subject = subject(&definition, item.product().0, sequence);
-        let restore = &self.ledger.restore;
+        let restore = &self.log.restore;
         let last_repeated = subject.and_then(|it| restore.catalogue.repeated.get(&it));
         if sequence <= last_repeated.copied().unwrap_or(restore.last_known) {
             return Ok(false);
@@ -91,15 +91,15 @@ impl EntryApplier<'_> {
         if matches!(definition, Definition::DropPiece(head, piece) if !head.is_last(piece)) {
             return Ok(false);
         }
-        if let Some(slot) = self.ledger.products.find(item.product().0)
+        if let Some(slot) = self.stock.find(item.product().0)
             && has_changed
         {
-            self.balance(slot);
+            self.holds().balance(slot);
             // A change can take several commands, whose events would have later sequences.
-            let product = self.ledger.products.get_mut(slot);
+            let product = self.stock.get_mut(slot);
             product.last_sequence = product.last_sequence.min(sequence);
         }
-        let repeated = &mut self.ledger.restore.catalogue.repeated;
+        let repeated = &mut self.log.restore.catalogue.repeated;
         if let Some(subject) = subject
             && (repeated.len() < SUBJECTS_MAX || repeated.contains_key(&subject))
         {
@@ -114,8 +114,8 @@ impl EntryApplier<'_> {
         definition: &Definition<'_>,
     ) -> Result<bool, Refusal> {
         let product = item.product();
-        let slot = self.ledger.products.find(product.0);
-        let is_retired = slot.is_some_and(|slot| self.ledger.products.get(slot).retired);
+        let slot = self.stock.find(product.0);
+        let is_retired = slot.is_some_and(|slot| self.stock.get(slot).retired);
         if is_retired && !definition.borrows_product() {
             return Ok(false);
         }
@@ -125,44 +125,50 @@ impl EntryApplier<'_> {
             Definition::Draws(components) => {
                 let sources: Vec<_> = components.draws().collect();
                 let components = DrawsItem::new(product, &sources).expect("they come from an item");
-                Ok(self.set_components(&components)?.has_changed())
+                Ok(self.holds().set_components(&components)?.has_changed())
             }
             Definition::Tier(tier) => {
                 let tier = PutTierItem::new(product, tier.tier, tier.terms());
-                Ok(self.check_tier(&tier)?.is_some_and(|slot| self.store_tier(slot, &tier) != 0))
+                Ok(self
+                    .holds()
+                    .check_tier(&tier)?
+                    .is_some_and(|slot| self.holds().store_tier(slot, &tier) != 0))
             }
             Definition::ReturnTerms(terms) => {
                 let period_ms = terms.period_ms();
                 let unverified = terms.allows_unverified();
                 let terms = ReturnTermsItem::new(product, period_ms, unverified);
-                Ok(self.set_return_terms(&terms)?.has_changed())
+                Ok(self.holds().set_return_terms(&terms)?.has_changed())
             }
             Definition::Sale(sale) => self.repeat_membership(product.0, sale),
             Definition::EmptySale(sale) => self.repeat_sale(sale).map(|(_, changed)| changed),
             Definition::NoSale => self.leave_sale(product.0),
             Definition::Ban(ban, _) => {
-                self.texts = TextFields { user: self.texts.user, ..TextFields::NONE };
-                Ok(self.add_ban(ban)?.has_changed())
+                self.entry.texts = TextFields { user: self.entry.texts.user, ..TextFields::NONE };
+                Ok(self.planning().add_ban(ban)?.has_changed())
             }
-            Definition::NoBan(ban) => Ok(self.remove_ban(ban.user()).has_changed()),
-            Definition::KeyLimit(item) => Ok(self.set_key_limit(item)?.has_changed()),
+            Definition::NoBan(ban) => Ok(self.planning().remove_ban(ban.user()).has_changed()),
+            Definition::KeyLimit(item) => Ok(self.planning().set_key_limit(item)?.has_changed()),
             Definition::Forgotten(item) => {
-                let slots = self.ledger.records_of(item.user().0);
-                self.ledger.keep_tallies(&slots);
+                let slots = self.orders.records_of(item.user().0);
+                self.offering().keep_tallies(&slots);
                 Ok(self.erase_user(item.user().0, &slots) > 0)
             }
-            Definition::ForgottenVersions(order) => Ok(self.ledger.erase_versions(order)),
+            Definition::ForgottenVersions(order) => Ok(self.erase_versions(order)),
             Definition::KeptCount(count) => {
-                self.add_kept_count(self.find_product(product.0)?, count)
+                let slot = self.stock.find_product(product.0)?;
+                self.holds().add_kept_count(slot, count)
             }
-            Definition::KeptTally(kept, round) => Ok(self.ledger.repeat_kept_tally(kept, *round)),
+            Definition::KeptTally(kept, round) => {
+                Ok(self.offering().repeat_kept_tally(kept, *round))
+            }
             Definition::Restock => self.repeat_stock_change(item, IdUse::Restock),
             Definition::WriteOff => self.repeat_stock_change(item, IdUse::WriteOff),
-            Definition::Seal => Ok(self.seal(product.0)?.has_changed()),
-            Definition::Retire => self.repeat_retirement(self.find_product(product.0)?),
+            Definition::Seal => Ok(self.warehouse().seal(product.0)?.has_changed()),
+            Definition::Retire => self.repeat_retirement(self.stock.find_product(product.0)?),
             Definition::TicketMove(ticket) => Ok(self.repeat_ticket_move(ticket)),
-            Definition::TicketUse(used) => self.repeat_ticket_use(used),
-            Definition::DropPiece(head, piece) => self.repeat_piece(head, piece),
+            Definition::TicketUse(used) => self.counting().repeat_ticket_use(used),
+            Definition::DropPiece(head, piece) => self.planning().repeat_piece(head, piece),
             Definition::HoldTier(_) | Definition::OmittedBans | Definition::OmittedBuyers => {
                 Ok(false)
             }
@@ -175,29 +181,29 @@ impl EntryApplier<'_> {
         definition: &ProductDefinition,
     ) -> Result<bool, Refusal> {
         let id = item.product().0;
-        let name = self.texts.product;
+        let name = self.entry.texts.product;
         let stock = definition.first_stock();
         let terms = definition.terms();
         ensure(id != 0, Refusal::missing(RefusedField::Product))?;
-        if self.ledger.products.find(id).is_some() {
+        if self.stock.find(id).is_some() {
             return Ok(false);
         }
         check_product_terms(stock, &terms, definition.hold_age_ms())?;
-        ensure(self.ledger.products.len() as usize != PRODUCTS_MAX, Refusal::Full)?;
+        ensure(self.stock.len() as usize != PRODUCTS_MAX, Refusal::Full)?;
 
         let mut product = LedgerProduct::new(id, stock, terms);
         if !definition.predates_names() || !name.is_empty() {
             product.set_name(name);
         }
         if definition.reuses_name() {
-            product.extras.get_or_insert_default().counted_ms = self.at.time_ms;
+            product.extras.get_or_insert_default().counted_ms = self.log.at.time_ms;
         }
         product.set_late_confirms(definition.allows_late_confirms());
         product.set_hold_age(definition.hold_age_ms());
         product.last_sequence = item.sequence();
-        let predecessor = self.ledger.products.find_name(name);
-        let slot = self.ledger.products.insert(product);
-        self.ledger.deadlines.add_windows(slot, self.ledger.products.get(slot));
+        let predecessor = self.stock.slot_named(name);
+        let slot = self.stock.insert(product);
+        self.deadlines.add_windows(slot, self.stock.get(slot));
         if let Some(predecessor) = predecessor {
             self.give_way(predecessor, slot);
         }
@@ -207,26 +213,27 @@ impl EntryApplier<'_> {
     /// Retires a product whose name another has taken, if the record lacks this event. It then also
     /// lacks the ends of the holds, and what became of the products that drew on this one.
     fn give_way(&mut self, slot: u32, successor: u32) {
-        if self.ledger.products.get(slot).retired {
+        if self.stock.get(slot).retired {
             return;
         }
-        while self.ledger.products.get(slot).held() > 0 {
-            let head = self.ledger.records.head_of(self.first_hold_of(slot));
-            self.end_portions(&self.ledger.records.portions_of(head), ReservationState::Expired, 0);
+        while self.stock.get(slot).held() > 0 {
+            let head = self.orders.head_of(self.book().first_hold_of(slot));
+            self.end_portions(&self.orders.portions_of(head), ReservationState::Expired, 0);
         }
-        for other in 0..self.ledger.products.len() {
-            if self.ledger.products.get(slot).bundle_count() == 0 {
+        for other in 0..self.stock.len() {
+            if self.stock.get(slot).bundle_count() == 0 {
                 break;
             }
-            let mut components = self.ledger.products.get(other).components().to_vec();
+            let mut components = self.stock.get(other).components().to_vec();
             let Some(component) = components.iter_mut().find(|(source, _)| *source == slot) else {
                 continue;
             };
             component.0 = successor;
-            self.ledger.replace_components(other, components);
-            self.ledger.assign_sale(other, self.ledger.products.get(other).sale);
+            self.stock.replace_components(other, components);
+            let sale = self.stock.get(other).sale;
+            self.offering().assign_sale(other, sale);
         }
-        self.retire_unused(slot);
+        self.warehouse().retire_unused(slot);
     }
 
     fn repeat_terms(&mut self, id: u64, definition: &ProductDefinition) -> Result<bool, Refusal> {
@@ -245,87 +252,84 @@ impl EntryApplier<'_> {
             hold_ms: terms.hold_ms.into(),
             flags: flags as u8,
         };
-        let slot = self.find_product(id)?;
-        let has_changed = self.change_terms(slot, None, &put, Some(definition.hold_age_ms()))? != 0;
-        if !self.ledger.rules.repeats_drops
-            || self.ledger.products.get(slot).is_capacity() == definition.is_capacity()
+        let slot = self.stock.find_product(id)?;
+        let has_changed =
+            self.warehouse().change_terms(slot, None, &put, Some(definition.hold_age_ms()))? != 0;
+        if !self.log.rules.repeats_drops
+            || self.stock.get(slot).is_capacity() == definition.is_capacity()
         {
             return Ok(has_changed);
         }
-        self.ledger.products.get_mut(slot).set_capacity(definition.is_capacity());
-        self.announce_product(slot);
+        self.stock.get_mut(slot).set_capacity(definition.is_capacity());
+        self.holds().announce_product(slot);
         Ok(true)
     }
 
     fn repeat_retirement(&mut self, slot: u32) -> Result<bool, Refusal> {
-        let product = self.ledger.products.get(slot);
+        let product = self.stock.get(slot);
         if product.retired {
             return Ok(false);
         }
         if product.held() > 0 || product.bundle_count() > 0 {
             return Err(product.in_use(None));
         }
-        self.retire_unused(slot);
+        self.warehouse().retire_unused(slot);
         Ok(true)
     }
 
     fn leave_sale(&mut self, product: u64) -> Result<bool, Refusal> {
-        match self.ledger.products.get(self.find_product(product)?).sale {
+        match self.stock.get(self.stock.find_product(product)?).sale {
             NO_SALE => Ok(false),
-            sale => Ok(self.remove_product(sale, product)?.has_changed()),
+            sale => Ok(self.holds().remove_product(sale, product)?.has_changed()),
         }
     }
 
     fn repeat_membership(&mut self, product: u64, sale: &SaleDefinition) -> Result<bool, Refusal> {
-        let slot = self.find_product(product)?;
+        let slot = self.stock.find_product(product)?;
         let (id, has_changed) = self.repeat_sale(sale)?;
-        if self.ledger.products.get(slot).sale == id {
+        if self.stock.get(slot).sale == id {
             return Ok(has_changed);
         }
         self.leave_sale(product)?;
-        Ok(self.add_product(id, product)?.has_changed())
+        Ok(self.holds().add_product(id, product)?.has_changed())
     }
 
     /// Returns the id of the sale, and whether it has changed.
     fn repeat_sale(&mut self, definition: &SaleDefinition) -> Result<(u64, bool), Refusal> {
-        if !self.free_drop_name(definition.name) {
+        if !self.planning().free_drop_name(definition.name) {
             return Err(Refusal::invalid(InvalidCause::SaleIsDrop, 0));
         }
         let sale = self.defined_sale(definition)?;
         let id = sale.id;
-        let old_limit = self.ledger.sale_limit(sale.id);
-        self.ledger.sales.last_id = self.ledger.sales.last_id.max(id);
+        let old_limit = self.sales.sale_limit(sale.id);
+        self.sales.last_id = self.sales.last_id.max(id);
         if sale.line_key.is_none() {
-            self.ledger.lines.remove(id);
+            self.rooms.remove(id);
         }
-        let has_changed = self.store_sale(sale.clone()).has_changed();
+        let has_changed = self.holds().store_sale(sale.clone()).has_changed();
         if definition.limit() == old_limit {
             return Ok((id, has_changed));
         }
-        self.set_sale_limit(sale, definition.limit())?;
+        self.holds().set_sale_limit(sale, definition.limit())?;
         Ok((id, true))
     }
 
     /// The sale with all of the definition but its limit. It loses the keys and the line that were
     /// removed. New ones cannot come back, because they are secret.
     fn defined_sale(&self, definition: &SaleDefinition) -> Result<LedgerSale, Refusal> {
-        let mut sale = match self.ledger.sales.by_name(definition.name) {
+        let mut sale = match self.sales.by_name(definition.name) {
             Some(sale) => LedgerSale::clone(sale),
-            None if self.ledger.sales.len() == SALES_MAX => {
+            None if self.sales.len() == SALES_MAX => {
                 return Err(Refusal::too_many(RefusedField::Sales, SALES_MAX));
             }
-            None => LedgerSale::new(
-                self.ledger.sales.last_id + 1,
-                definition.name,
-                definition.settings(),
-            ),
+            None => LedgerSale::new(self.sales.last_id + 1, definition.name, definition.settings()),
         };
         sale.set_settings(definition.settings(), definition.keeps_opening());
         let kept = sale.key_views().filter(|key| definition.keys().any(|it| it == *key));
         let kept: Vec<u32> = kept.map(|key| key.id).collect();
         sale.keys.retain(|key| kept.contains(&key.id));
         sale.line_key.take_if(|_| !definition.has_line());
-        ensure(sale.is_valid(self.ledger.now_ms), Refusal::invalid(InvalidCause::RestoredSale, 0))?;
+        ensure(sale.is_valid(self.log.now_ms), Refusal::invalid(InvalidCause::RestoredSale, 0))?;
         Ok(sale)
     }
 
@@ -333,15 +337,15 @@ impl EntryApplier<'_> {
         let id = item.id().0;
         let product = item.product().0;
         let quantity = item.quantity();
-        self.find_product(product)?;
+        self.stock.find_product(product)?;
         if self.has_seen(id, item.sequence()) {
             return Ok(false);
         }
-        self.fold_earlier_order(item);
+        self.holds().fold_earlier_order(item);
         self.free_id(id)?;
-        self.texts = TextFields { id: self.texts.id, ..TextFields::NONE };
+        self.entry.texts = TextFields { id: self.entry.texts.id, ..TextFields::NONE };
         let decision = match kind {
-            IdUse::Restock => self.restock(&ArchivedStockChangeCommand {
+            IdUse::Restock => self.warehouse().restock(&ArchivedStockChangeCommand {
                 id: id.into(),
                 product: product.into(),
                 quantity: quantity.into(),
@@ -357,17 +361,18 @@ impl EntryApplier<'_> {
 
     /// A hold that was paid late may still seem to have the units.
     fn repeat_write_off(&mut self, payload: &IdPayload) -> Decision {
-        let slot = self.find_for_stock_change(payload)?;
-        let stock = self.ledger.products.get(slot).stock();
+        let slot = self.warehouse().find_for_stock_change(payload)?;
+        let stock = self.stock.get(slot).stock();
         let units = payload.quantity;
         if stock + u64::from(units) > STOCK_MAX {
-            return Err(self.ledger.state_for_tier(slot, 0).insufficient());
+            return Err(self.shelf().state_for_tier(slot, 0).insufficient());
         }
-        self.check_new_record(payload.id)?;
+        self.book().check_new_record(payload.id)?;
         self.provide(slot, units);
-        self.ledger.products.get_mut(slot).change_stock(-i64::from(units));
-        self.effects.on_available_change(payload.product.into(), -i64::from(units));
-        let sequence = self.record_stock_change(payload, slot, LedgerChange::WrittenOff);
+        self.stock.get_mut(slot).change_stock(-i64::from(units));
+        self.entry.effects.on_available_change(payload.product.into(), -i64::from(units));
+        let sequence =
+            self.warehouse().record_stock_change(payload, slot, LedgerChange::WrittenOff);
         Ok(Outcome::Done { sequence })
     }
 }

@@ -12,8 +12,8 @@ use sluice_protocol::restore::rows::UNKNOWN_DEADLINE;
 use sluice_protocol::text::TextFields;
 use sluice_protocol::{RefusedField, ReservationState};
 
+use crate::EntryApplier;
 use crate::effect::LedgerChange;
-use crate::entry_applier::EntryApplier;
 use crate::lifetime::expiry;
 use crate::lost_rounds::LostRounds;
 use crate::outcome::{Decision, Outcome, Refusal, ensure};
@@ -29,7 +29,7 @@ fn sequence_of(item: &TakeOverItem) -> u64 {
     item.sequence() + u64::from(item.line()) - 1
 }
 
-impl EntryApplier<'_> {
+impl EntryApplier<'_, '_> {
     pub(super) fn take_over_order(
         &mut self,
         run: &[TakeOverItem],
@@ -39,23 +39,23 @@ impl EntryApplier<'_> {
     ) -> Decision {
         let first = &run[0];
         // A list has no versions, so its paid order can have other ids than these portions.
-        if self.is_sold_by_list(first.id()) || self.has_folded(first) {
+        if self.is_sold_by_list(first.id()) || self.book().has_folded(first) {
             return Ok(Outcome::taken_over(false, false));
         }
-        self.fold_earlier_order(first);
+        self.holds().fold_earlier_order(first);
         let known = self.known_portions(run);
-        let known_state = known.first().map(|slot| self.ledger.records.get(*slot).state());
+        let known_state = known.first().map(|slot| self.orders.get(*slot).state());
         // A recovered ledger can have entries that were never committed. They hide no paid order.
         let is_unsold = |id| {
-            let slot = self.ledger.records.find(id);
-            slot.is_some_and(|slot| !self.ledger.records.get(slot).has_state(Confirmed))
+            let slot = self.orders.find(id);
+            slot.is_some_and(|slot| !self.orders.get(slot).has_state(Confirmed))
         };
         let is_new = |item: &&TakeOverItem| {
             !self.has_seen(id_of(item), sequence_of(item))
                 || (state == Confirmed && is_unsold(id_of(item)))
         };
         let new: Vec<TakeOverItem> = run.iter().filter(is_new).copied().collect();
-        let is_in_backup = first.sequence() <= self.ledger.restore.last_known;
+        let is_in_backup = first.sequence() <= self.log.restore.last_known;
         if is_in_backup || new.is_empty() {
             let is_held = (known_state, state) == (Some(Held), Held);
             let is_split = !is_in_backup && known.is_empty() && first.lines() > 1;
@@ -79,20 +79,24 @@ impl EntryApplier<'_> {
         state: ReservationState,
         rounds: &mut LostRounds,
     ) -> Result<(), Refusal> {
-        if self.ledger.records.get(known[0]).has_state(Expired) {
-            let portions = known.iter().map(|slot| self.ledger.records.get(*slot));
+        if self.orders.get(known[0]).has_state(Expired) {
+            let portions = known.iter().map(|slot| self.orders.get(*slot));
             self.check_units(first, portions.map(|it| (it.product, it.quantity)).collect())?;
         }
         // A card can have come with the confirm.
-        if state == Confirmed && !self.texts.keys.is_empty() {
-            ensure(self.has_capacity_for(known.len() * self.texts.keys.len()), Refusal::Full)?;
-            known.iter().for_each(|slot| self.replace_keys(*slot, self.texts.keys));
+        if state == Confirmed && !self.entry.texts.keys.is_empty() {
+            ensure(
+                self.book().has_capacity_for(known.len() * self.entry.texts.keys.len()),
+                Refusal::Full,
+            )?;
+            let keys = self.entry.texts.keys;
+            known.iter().for_each(|slot| self.holds().replace_keys(*slot, keys));
         }
         let mut ended_ms = first.time_ms();
         if (state, first.detail()) == (Expired, UNKNOWN_DEADLINE)
-            && self.ledger.rules.repeats_hold_times
+            && self.log.rules.repeats_hold_times
         {
-            ended_ms = ended_ms.min(self.ledger.records.get(known[0]).time_ms);
+            ended_ms = ended_ms.min(self.orders.get(known[0]).time_ms);
         }
         self.go_back_to(first.sequence(), ended_ms);
         self.settle_portions(known, state, first.detail(), &mut rounds.payment);
@@ -108,22 +112,27 @@ impl EntryApplier<'_> {
         state: ReservationState,
         rounds: &mut LostRounds,
     ) -> Decision {
-        let units = new.iter().map(|it| Ok((self.find_product(it.product().0)?, it.quantity())));
+        let units =
+            new.iter().map(|it| Ok((self.stock.find_product(it.product().0)?, it.quantity())));
         self.check_units(first, units.collect::<Result<_, Refusal>>()?)?;
-        ensure(self.has_capacity_for(new.len() * (1 + self.texts.keys.len())), Refusal::Full)?;
+        ensure(
+            self.book().has_capacity_for(new.len() * (1 + self.entry.texts.keys.len())),
+            Refusal::Full,
+        )?;
         new.iter().try_for_each(|item| self.free_id(id_of(item)))?;
         let is_whole = self.insert_order(first, new, tiers, state, rounds);
         if state == Confirmed && !is_whole {
             // The id of the order may lead to none of its sold portions.
-            self.ledger.hide_effect(first.id().0, self.at.time_ms);
+            self.orders.hide_effect(first.id().0, self.log.at.time_ms);
         }
         let held_ms = match state {
             _ if first.is_listed() => 0,
             Held => first.time_ms().saturating_sub(first.detail().into()),
             _ => first.time_ms(),
         };
-        if let Some(place) = CartPlace::parse(self.texts.id) {
-            self.ledger.point_cart_at(place, first.sequence(), held_ms.min(self.ledger.now_ms));
+        if let Some(place) = CartPlace::parse(self.entry.texts.id) {
+            let held_ms = held_ms.min(self.log.now_ms);
+            self.filing().point_cart_at(place, first.sequence(), held_ms);
         }
         Ok(Outcome::taken_over(true, !is_whole))
     }
@@ -143,15 +152,15 @@ impl EntryApplier<'_> {
         let portions: Vec<u32> =
             items.iter().map(|it| self.insert_hold(first, it, is_whole, rounds)).collect();
         items.iter().zip(&portions).for_each(|(item, slot)| self.repeat_tier(*slot, item, tiers));
-        self.count_lost_holds(first, &portions, is_whole);
+        self.planning().count_lost_holds(first, &portions, is_whole);
         let mut ordered = items.iter().zip(&portions).filter(|(item, _)| !item.is_drawn());
-        if ordered.any(|(_, slot)| !self.ledger.terms_allow_late_confirm(*slot)) {
-            self.forbid_confirm(portions[0]);
+        if ordered.any(|(_, slot)| !self.limit_check().terms_allow_late_confirm(*slot)) {
+            self.orders.forbid_confirm(portions[0]);
         }
         if let Some(anchor) = anchor
             && is_whole
         {
-            let records = &mut self.ledger.records;
+            let records = &mut self.orders;
             if records.get(anchor).anchored_head().is_none() {
                 records.remove_ended(anchor);
             }
@@ -159,9 +168,12 @@ impl EntryApplier<'_> {
         }
         for (item, portion) in items.iter().zip(portions) {
             match state {
-                Held if is_whole => self.balance(self.ledger.records.get(portion).product),
+                Held if is_whole => {
+                    let product = self.orders.get(portion).product;
+                    self.holds().balance(product);
+                }
                 Held => {
-                    self.go_back_to(sequence_of(item), self.ledger.now_ms);
+                    self.go_back_to(sequence_of(item), self.log.now_ms);
                     self.end_portions(&[portion], Cancelled, 0);
                 }
                 _ => {
@@ -175,16 +187,15 @@ impl EntryApplier<'_> {
 
     /// The slots of all portions, if the ledger has this version of this order. Otherwise none.
     fn known_portions(&self, run: &[TakeOverItem]) -> Vec<u32> {
-        let ledger = &*self.ledger;
         let first = &run[0];
-        let head = ledger.records.find(line_id(first.id(), first.version(), 1).0);
-        let portions = head.map(|head| ledger.records.portions_of(head)).unwrap_or_default();
+        let head = self.orders.find(line_id(first.id(), first.version(), 1).0);
+        let portions = head.map(|head| self.orders.portions_of(head)).unwrap_or_default();
         let is_same = |item: &TakeOverItem| {
-            let portion = ledger.records.get(portions[usize::from(item.line()) - 1]);
+            let portion = self.orders.get(portions[usize::from(item.line()) - 1]);
             portion.has_taken_units()
                 && (portion.id, portion.user, portion.quantity)
                     == (id_of(item), first.user().0, item.quantity())
-                && ledger.products.get(portion.product).id == item.product().0
+                && self.stock.get(portion.product).id == item.product().0
         };
         let is_known = portions.len() == usize::from(first.lines()) && run.iter().all(is_same);
         if is_known { portions } else { Vec::new() }
@@ -200,12 +211,12 @@ impl EntryApplier<'_> {
         for same in portions.chunk_by(|portion, next| portion.0 == next.0) {
             let slot = same[0].0;
             let units = same.iter().map(|it| u64::from(it.1)).sum::<u64>();
-            let product = self.ledger.products.get(slot);
+            let product = self.stock.get(slot);
             ensure(!product.retired, Refusal::Retired)?;
             if same.iter().any(|portion| !(1..=QUANTITY_MAX).contains(&portion.1))
                 || product.stock() + units.saturating_sub(product.free()) > STOCK_MAX
-                || !self.ledger.unit_counts.can_add(first.user().0, slot, units)
-                || !self.ledger.can_add_key_units(self.texts.keys, slot, units)
+                || !self.limits.unit_counts.can_add(first.user().0, slot, units)
+                || !self.limits.can_add_key_units(self.entry.texts.keys, slot, units)
             {
                 let high = QUANTITY_MAX.into();
                 return Err(Refusal::out_of_range(RefusedField::Quantity, units, 1, high));
@@ -216,12 +227,12 @@ impl EntryApplier<'_> {
 
     /// Returns the record that can point to this version, if it replaces another one.
     fn end_earlier_version(&mut self, first: &TakeOverItem) -> Option<u32> {
-        let anchor = self.ledger.records.find(first.id().0)?;
-        let head = self.ledger.records.head_of(anchor);
-        let earlier = *self.ledger.records.get(head);
-        let link = self.ledger.records.link_of(head);
+        let anchor = self.orders.find(first.id().0)?;
+        let head = self.orders.head_of(anchor);
+        let earlier = *self.orders.get(head);
+        let link = self.orders.link_of(head);
         // A move gives the next version another user.
-        let may_follow = earlier.user == first.user().0 || self.ledger.rules.repeats_new_owners;
+        let may_follow = earlier.user == first.user().0 || self.log.rules.repeats_new_owners;
         if !may_follow
             || link.order() != first.id()
             || link.version() >= first.version()
@@ -232,14 +243,14 @@ impl EntryApplier<'_> {
         if earlier.has_state(Held) {
             let sequence = first.sequence().saturating_sub(link.lines().into());
             self.go_back_to(sequence.max(earlier.sequence), first.time_ms());
-            self.end_portions(&self.ledger.records.portions_of(head), Cancelled, REASON_CHANGED);
+            self.end_portions(&self.orders.portions_of(head), Cancelled, REASON_CHANGED);
         }
-        (self.ledger.records.get(head).reason() == REASON_CHANGED).then_some(anchor)
+        (self.orders.get(head).reason() == REASON_CHANGED).then_some(anchor)
     }
 
     /// The deadline and the length of a hold, within the limits of the ledger.
     fn hold_time(&self, first: &TakeOverItem) -> (u64, u32) {
-        let now_ms = self.ledger.now_ms;
+        let now_ms = self.log.now_ms;
         let age_ms_max = u64::from(HOLD_AGE_MS_MAX);
         let deadline_ms = first.time_ms().clamp(1, now_ms.saturating_add(age_ms_max));
         let length_ms = deadline_ms.saturating_sub(now_ms).max(first.detail().into());
@@ -256,18 +267,18 @@ impl EntryApplier<'_> {
         let id = id_of(item);
         let user = first.user().0;
         let quantity = item.quantity();
-        let product_slot = self.ledger.products.find(item.product().0).expect("it was checked");
+        let product_slot = self.stock.find(item.product().0).expect("it was checked");
         let (deadline_ms, length_ms) = self.hold_time(first);
-        let round = &self.label_for(item, rounds);
+        let round = &self.planning().label_for(item, rounds);
         self.provide(product_slot, quantity);
         assert!(
-            self.add_user_units(user, product_slot, quantity.into()),
+            self.holds().add_user_units(user, product_slot, quantity.into()),
             "unit counts were checked"
         );
-        let product = self.ledger.products.get_mut(product_slot);
+        let product = self.stock.get_mut(product_slot);
         product.hold(quantity);
         if !product.is_unlimited() {
-            self.effects.on_available_change(item.product(), -i64::from(quantity));
+            self.entry.effects.on_available_change(item.product(), -i64::from(quantity));
         }
         let payload = IdPayload { kind: IdUse::Reserve, id, product: product.id, user, quantity };
         let mut record =
@@ -275,23 +286,23 @@ impl EntryApplier<'_> {
         let mut link = Vec::new();
         if is_whole && (item.version(), item.lines()) != (1, 1) {
             OrderLink::new(item.id(), item.version(), item.line(), item.lines(), item.is_drawn())
-                .write(self.texts.id, &mut link);
+                .write(self.entry.texts.id, &mut link);
             record.mark_as_portion();
         }
-        let slot = self.ledger.records.insert(record);
-        let name = if id == item.id().0 { self.texts.id } else { &[] };
-        let texts = TextFields { product: &[], id: name, order: &link, round, ..self.texts };
-        self.store_texts(slot, texts);
-        if let Some(sale) = self.ledger.sale_of_turn(slot) {
-            if self.ledger.rules.repeats_admissions {
-                self.ledger.lines.end_turn(sale, user, user, &self.ledger.rules);
+        let slot = self.orders.insert(record);
+        let name = if id == item.id().0 { self.entry.texts.id } else { &[] };
+        let texts = TextFields { product: &[], id: name, order: &link, round, ..self.entry.texts };
+        self.holds().store_texts(slot, texts);
+        if let Some(sale) = self.limit_check().sale_of_turn(slot) {
+            if self.log.rules.repeats_admissions {
+                self.rooms.end_turn(sale, user, user, &self.log.rules);
             } else {
-                self.ledger.lines.use_ticket(sale, user);
+                self.rooms.use_ticket(sale, user);
             }
         }
-        self.add_key_units(slot, quantity.into());
-        self.schedule_hold(product_slot, slot, length_ms, false);
-        self.effects.on_known_id(id.into(), true);
+        self.holds().add_key_units(slot, quantity.into());
+        self.holds().schedule_hold(product_slot, slot, length_ms, false);
+        self.entry.effects.on_known_id(id.into(), true);
         slot
     }
 
@@ -299,11 +310,11 @@ impl EntryApplier<'_> {
     /// or a change does not say when the hold began. Returns whether either has moved.
     fn move_deadline(&mut self, portions: &[u32], first: &TakeOverItem) -> bool {
         let (deadline_ms, mut length_ms) = self.hold_time(first);
-        let hold = self.ledger.records.get(portions[0]);
+        let hold = self.orders.get(portions[0]);
         let Some(added_ms) = deadline_ms.checked_sub(hold.time_ms) else { return false };
         let mut starts_earlier = false;
-        if self.ledger.rules.repeats_hold_times {
-            let known_ms = added_ms.saturating_add(self.ledger.length_ms(hold).into());
+        if self.log.rules.repeats_hold_times {
+            let known_ms = added_ms.saturating_add(self.book().length_ms(hold).into());
             let known_ms = known_ms.min(HOLD_AGE_MS_MAX.into()) as u32;
             starts_earlier = length_ms > known_ms;
             length_ms = length_ms.max(known_ms);
@@ -313,18 +324,17 @@ impl EntryApplier<'_> {
         }
         for slot in portions.iter().copied() {
             let product_slot = self.unschedule(slot);
-            self.ledger.records.get_mut(slot).time_ms = deadline_ms;
-            self.schedule_hold(product_slot, slot, length_ms, false);
+            self.orders.get_mut(slot).time_ms = deadline_ms;
+            self.holds().schedule_hold(product_slot, slot, length_ms, false);
         }
         true
     }
 
     /// Removes the deadline of a hold, and returns the slot of its product.
     fn unschedule(&mut self, slot: u32) -> u32 {
-        let ledger = &mut *self.ledger;
-        let product_slot = ledger.records.get(slot).product;
-        let product = ledger.products.get_mut(product_slot);
-        expiry::remove_hold(&mut ledger.records, &mut ledger.deadlines, product, slot);
+        let product_slot = self.orders.get(slot).product;
+        let product = self.stock.get_mut(product_slot);
+        expiry::remove_hold(self.orders, self.deadlines, product, slot);
         product_slot
     }
 
@@ -342,7 +352,7 @@ impl EntryApplier<'_> {
         payment: &mut OrderPayment,
     ) {
         for slot in portions.iter().copied() {
-            let portion = *self.ledger.records.get(slot);
+            let portion = *self.orders.get(slot);
             if state == Confirmed {
                 self.sell_portion(slot, &portion, payment);
             } else {
@@ -350,30 +360,31 @@ impl EntryApplier<'_> {
                     Cancelled => LedgerChange::Cancelled { reason },
                     _ => LedgerChange::Expired,
                 };
-                self.end_portion(slot, state, change, self.at.time_ms);
+                let ended_ms = self.log.at.time_ms;
+                self.holds().end_portion(slot, state, change, ended_ms);
                 // The lost cluster may have told the shop to refund it.
-                self.ledger.records.get_mut(slot).is_final = 1;
+                self.orders.get_mut(slot).is_final = 1;
             }
-            self.balance(portion.product);
+            self.holds().balance(portion.product);
         }
     }
 
     fn sell_portion(&mut self, slot: u32, portion: &OutcomeRecord, payment: &mut OrderPayment) {
         // Counts rely on paid orders in the order of their times.
-        let orders = self.ledger.records.list_heads.confirmed;
+        let orders = self.orders.list_heads.confirmed;
         if orders.len > 0 {
-            self.at.time_ms = self.at.time_ms.max(self.ledger.records.get(orders.tail).time_ms);
+            self.log.at.time_ms = self.log.at.time_ms.max(self.orders.get(orders.tail).time_ms);
         }
         if portion.has_state(Held) {
             self.unschedule(slot);
-            self.ledger.products.get_mut(portion.product).sell_held(portion.quantity);
-            self.record_confirmation(slot, portion, payment);
+            self.stock.get_mut(portion.product).sell_held(portion.quantity);
+            self.checkout().record_confirmation(slot, portion, payment);
         } else {
             self.provide(portion.product, portion.quantity);
             let is_counted =
-                self.add_user_units(portion.user, portion.product, portion.quantity.into());
+                self.holds().add_user_units(portion.user, portion.product, portion.quantity.into());
             assert!(is_counted, "unit counts were checked");
-            self.sell_expired(slot, portion, payment);
+            self.checkout().sell_expired(slot, portion, payment);
         }
     }
 }

@@ -15,11 +15,12 @@ use sluice_protocol::{Answer, ProductId, RefusedField, ReservationId, Reservatio
 
 use crate::command::wire_bytes::read_item;
 use crate::effect::{EffectSink, LedgerChange, LedgerEvent};
-use crate::entry_applier::EntryApplier;
+use crate::entry_state::EntryState;
 use crate::lost_rounds::LostRounds;
 use crate::orders::named_portions;
 use crate::orders::returns::RunRefusal;
 use crate::outcome::{Decision, Outcome, Refusal, RefusedItem, ToAnswer, check_range, ensure};
+use crate::{EntryApplier, Holds};
 
 /// The most portions of an order, with the components.
 pub(super) const PORTIONS_MAX: u16 = (BASKET_LINES_MAX * (1 + PRODUCT_DRAWS_MAX)) as u16;
@@ -55,80 +56,67 @@ impl EffectSink for WithoutEvents<'_> {
     }
 }
 
-impl<'a> EntryApplier<'a> {
+impl<'a> EntryApplier<'_, 'a> {
     #[cold]
     pub(crate) fn apply_takeover(&mut self, stored: &[[u8; size_of::<TakeOverItem>()]]) -> u32 {
         let items: Vec<TakeOverItem> = stored.iter().map(read_item).collect();
-        let texts = self.take_texts(items.len());
-        let mut silent = WithoutEvents(&mut *self.effects);
+        let texts = self.counting().take_texts(items.len());
+        let mut silent = WithoutEvents(&mut *self.entry.effects);
         // No change may cause more events than it has caused in the lost cluster.
-        let is_recorded = std::mem::take(&mut self.ledger.restore.catalogue.is_recorded);
-        let mut applier = EntryApplier::new(self.ledger, &mut silent);
-        applier.take_over_all(&items, &texts);
-        if applier.ledger.rules.repeats_changes {
-            self.changed_sales.append(&mut applier.changed_sales);
+        let is_recorded = std::mem::take(&mut self.log.restore.catalogue.is_recorded);
+        let entry = &mut EntryState::new(self.log, &mut silent);
+        let Self { log, stock, orders, deadlines, sales, drops, limits, rooms, groups, .. } = self;
+        EntryApplier { entry, log, stock, orders, deadlines, sales, drops, limits, rooms, groups }
+            .take_over_all(&items, &texts);
+        self.log.at = self.log.position();
+        if self.log.rules.repeats_changes {
+            self.entry.changed_sales.append(&mut entry.changed_sales);
         }
-        self.ledger.restore.catalogue.is_recorded = is_recorded;
+        self.log.restore.catalogue.is_recorded = is_recorded;
         items.len() as u32
     }
 
-    /// Writes off free units in the place of those that the takeover has added.
-    pub(crate) fn replace_added_units(&mut self, slot: u32) {
-        let Some(added) = self.ledger.restore.added_units.remove(&slot) else { return };
-        let product = self.ledger.products.get_mut(slot);
-        let units = added.min(product.free());
-        if added > units {
-            self.ledger.restore.added_units.insert(slot, added - units);
-        }
-        if units > 0 {
-            product.change_stock(-(units as i64));
-            self.effects.on_available_change(product.id.into(), -(units as i64));
-            self.emit_event(LedgerChange::WrittenOff, slot, UserId(0), units, ReservationId(0));
-            self.fit_tiers(slot);
-        }
-    }
-
     fn take_over_all(&mut self, items: &[TakeOverItem], texts: &[TextFields<'a>]) {
-        let at = self.at;
-        let sequence = self.ledger.sequence;
+        let at = self.log.at;
+        let sequence = self.log.sequence;
         let mut start = 0;
         let mut is_full = false;
         let rounds = &mut LostRounds::default();
-        let has_tiers = self.ledger.rules.repeats_admissions;
+        let has_tiers = self.log.rules.repeats_admissions;
         let is_tier = |item: &TakeOverItem| has_tiers && item.is_tier();
         for row in items.chunk_by(|item, next| item.is_followed_by(next) || is_tier(next)) {
             let (run, tiers) =
                 row.split_at(row.iter().position(is_tier).unwrap_or(row.len()).max(1));
-            self.texts = texts.get(start).copied().unwrap_or_default();
-            self.texts.round = &[];
-            if self.ledger.rules.repeats_drops {
+            self.entry.texts = texts.get(start).copied().unwrap_or_default();
+            self.entry.texts.round = &[];
+            if self.log.rules.repeats_drops {
                 rounds.begin_run(run, texts.get(start..).unwrap_or_default(), at.time_ms);
             }
-            let counted = self.counted_units(run);
+            let counted = self.shelf().counted_units(run);
             // Later rows can depend on one that has found no space.
             let mut result = if is_full {
                 Err(Refusal::Full.into())
             } else {
                 self.take_over(run, tiers, rounds)
             };
-            let row_at = std::mem::replace(&mut self.at, at);
-            self.ledger.sequence = sequence;
+            let row_at = std::mem::replace(&mut self.log.at, at);
+            self.log.sequence = sequence;
             if let Ok(Outcome::TakenOver { has_changed: true, .. }) = result {
                 for (slot, unsold) in counted {
-                    self.keep_counted_units(slot, unsold);
+                    self.warehouse().keep_counted_units(slot, unsold);
                 }
                 // Whoever has counted could not know of this.
-                self.ledger.restore.counts_from_ms = at.time_ms.saturating_add(1);
-                self.ledger.restore.is_caught_up = false;
-                self.ledger.restore.catalogue.is_complete = false;
+                self.log.restore.counts_from_ms = at.time_ms.saturating_add(1);
+                self.log.restore.is_caught_up = false;
+                self.log.restore.catalogue.is_complete = false;
             }
             if let Ok(Outcome::TakenOver { has_guessed_round, .. }) = &mut result {
                 *has_guessed_round = rounds.has_guessed;
             }
-            let has_time_of_row = result.is_err() && !self.ledger.rules.settled_takeovers;
+            let has_time_of_row = result.is_err() && !self.log.rules.settled_takeovers;
             let answer = result.to_answer(if has_time_of_row { row_at } else { at });
             is_full = result.is_err_and(|item| item.refusal == Refusal::Full);
-            row.iter().for_each(|_| self.effects.on_answer(answer));
+            row.iter().for_each(|_| self.entry.effects.on_answer(answer));
             start += row.len();
         }
     }
@@ -142,15 +130,15 @@ impl<'a> EntryApplier<'a> {
         use ReservationState::{Applied, Cancelled, Confirmed, Expired, Held};
         let first = &run[0];
         let portions = run[0].lines();
-        let high = self.ledger.restore.gap_end().saturating_sub(portions.into());
-        if !self.ledger.is_paused() {
+        let high = self.log.restore.gap_end().saturating_sub(portions.into());
+        if !self.log.is_paused() {
             return Err(Refusal::NotRestoring.into());
-        } else if first.is_change() && self.ledger.rules.repeats_changes {
+        } else if first.is_change() && self.log.rules.repeats_changes {
             let has_changed = self.take_over_change(first)?;
             return Ok(Outcome::taken_over(has_changed, false));
         } else if first.id().0 == 0 {
             return Err(Refusal::missing(RefusedField::Reservation).into());
-        } else if first.is_listed() && self.ledger.rules.listed_orders {
+        } else if first.is_listed() && self.log.rules.listed_orders {
             return Ok(self.take_over_listed(run, rounds)?);
         }
         check_range(RefusedField::Sequence, first.sequence(), 0, high)?;
@@ -170,15 +158,14 @@ impl<'a> EntryApplier<'a> {
     fn take_over_stock_change(&mut self, run: &[TakeOverItem]) -> Result<bool, RefusedItem> {
         let first = &run[0];
         let id = run[0].id().0;
-        if first.sequence() <= self.ledger.restore.last_known || self.has_seen(id, first.sequence())
-        {
+        if first.sequence() <= self.log.restore.last_known || self.has_seen(id, first.sequence()) {
             return Ok(false);
         }
         ensure(run.len() >= first.lines().into(), Refusal::PortionsMissing)?;
-        self.fold_earlier_order(first);
+        self.holds().fold_earlier_order(first);
         self.free_id(id)?;
         self.go_back_to(first.sequence(), first.time_ms());
-        let decision = match self.texts.link() {
+        let decision = match self.entry.texts.link() {
             Some((link, _)) => self.repeat_return(run, link.order()),
             None => self.repeat_count(first).map_err(RefusedItem::from),
         };
@@ -187,9 +174,10 @@ impl<'a> EntryApplier<'a> {
             self.free_id(id)?;
             return Err(refused);
         }
-        let head = self.ledger.records.find(id).expect("the change has a record");
-        for portion in self.ledger.records.portions_of(head) {
-            self.balance(self.ledger.records.get(portion).product);
+        let head = self.orders.find(id).expect("the change has a record");
+        for portion in self.orders.portions_of(head) {
+            let product = self.orders.get(portion).product;
+            self.holds().balance(product);
         }
         Ok(true)
     }
@@ -204,8 +192,8 @@ impl<'a> EntryApplier<'a> {
         let whole = ReturnItem::new(first.id(), order, Some(first.user()))
             .with_terms(terms.is_written_off, terms.keeps_limit);
         // A return of parts begins with components.
-        let has_parts = first.is_drawn() && self.ledger.rules.returns_parts;
-        let is_mixed = has_parts && self.ledger.rules.mixed_returns;
+        let has_parts = first.is_drawn() && self.log.rules.returns_parts;
+        let is_mixed = has_parts && self.log.rules.mixed_returns;
         let named = if is_mixed { named_portions(run, TakeOverItem::is_drawn) } else { run };
         let ordered = named.iter().filter(|item| is_mixed || item.is_drawn() == has_parts);
         let items: Vec<_> =
@@ -213,11 +201,12 @@ impl<'a> EntryApplier<'a> {
         if !(1..=BASKET_LINES_MAX).contains(&items.len()) {
             return Err(Refusal::missing(RefusedField::Product).into());
         }
-        self.take_back(&items, &[self.texts]).map_err(|refusal| match refusal {
+        let texts = [self.entry.texts];
+        self.checkout().take_back(&items, &texts).map_err(|refusal| match refusal {
             RunRefusal::Whole(refusal) => refusal.into(),
             RunRefusal::Items(refused) => {
                 // In every format, this refusal has the time of the entry.
-                self.at = self.ledger.position();
+                self.log.at = self.log.position();
                 refused[0]
             }
         })
@@ -226,38 +215,37 @@ impl<'a> EntryApplier<'a> {
     fn repeat_count(&mut self, item: &TakeOverItem) -> Decision {
         // Within one millisecond, only the order of the takeover tells which paid orders came
         // before.
-        let product = self.ledger.products.find(item.product().0);
-        let is_last =
-            product.is_some_and(|it| self.ledger.products.get(it).last_sequence < item.sequence());
-        let replaced = product.filter(|slot| self.is_counted_after(*slot, item.user().0));
+        let product = self.stock.find(item.product().0);
+        let is_last = product.is_some_and(|it| self.stock.get(it).last_sequence < item.sequence());
+        let replaced = product.filter(|slot| self.shelf().is_counted_after(*slot, item.user().0));
         let is_at_once = item.user().0 == item.time_ms() && (is_last || replaced.is_some());
         let taken_ms = if is_at_once { 0 } else { item.user().0 };
         let count = CountItem::new(item.id(), item.product(), item.quantity(), taken_ms);
-        self.texts = TextFields { id: self.texts.id, ..TextFields::NONE };
+        self.entry.texts = TextFields { id: self.entry.texts.id, ..TextFields::NONE };
         match replaced {
-            Some(slot) => self.remember_count(slot, &count),
-            None => self.set_count(&count),
+            Some(slot) => self.warehouse().remember_count(slot, &count),
+            None => self.warehouse().set_count(&count),
         }
     }
 
     /// Gives the next event this sequence and this time.
     pub(super) fn go_back_to(&mut self, sequence: u64, time_ms: u64) {
-        self.ledger.sequence = sequence.saturating_sub(1);
-        self.at.time_ms = time_ms.min(self.ledger.now_ms);
+        self.log.sequence = sequence.saturating_sub(1);
+        self.log.at.time_ms = time_ms.min(self.log.now_ms);
     }
 
     /// Whether the record of an id comes from the event with this sequence, or from a later one.
     pub(super) fn has_seen(&self, id: u128, sequence: u64) -> bool {
-        let record = self.ledger.records.find(id).map(|slot| self.ledger.records.get(slot));
+        let record = self.orders.find(id).map(|slot| self.orders.get(slot));
         record.is_some_and(|it| it.product_slot().is_some() && it.sequence >= sequence)
     }
 
     /// Forgets an earlier use of an id, as the lost cluster has done before it was used again.
     pub(super) fn free_id(&mut self, id: u128) -> Result<(), Refusal> {
-        while let Some(slot) = self.ledger.records.find(id) {
-            let head = self.ledger.records.head_of(slot);
-            let record = *self.ledger.records.get(head);
-            let portions = self.ledger.records.portions_of(head);
+        while let Some(slot) = self.orders.find(id) {
+            let head = self.orders.head_of(slot);
+            let record = *self.orders.get(head);
+            let portions = self.orders.portions_of(head);
             match record.state() {
                 ReservationState::Applied if record.kind().is_short_lived() => {}
                 ReservationState::Applied | ReservationState::Confirmed => {
@@ -269,8 +257,8 @@ impl<'a> EntryApplier<'a> {
                 _ => {}
             }
             for portion in portions {
-                self.forget_anchor(portion);
-                let records = &mut self.ledger.records;
+                self.holds().forget_anchor(portion);
+                let records = &mut self.orders;
                 match records.get(portion).anchored_head() {
                     Some(_) => continue,
                     None if record.is_evictable() => {
@@ -278,7 +266,7 @@ impl<'a> EntryApplier<'a> {
                     }
                     None => records.remove_ended(portion),
                 }
-                self.effects.on_known_id(records.free(portion).id.into(), false);
+                self.entry.effects.on_known_id(records.free(portion).id.into(), false);
             }
         }
         Ok(())
@@ -286,37 +274,61 @@ impl<'a> EntryApplier<'a> {
 
     /// Raises the stock of a product until these units are free.
     pub(super) fn provide(&mut self, slot: u32, units: u32) {
-        let product = self.ledger.products.get_mut(slot);
+        let product = self.stock.get_mut(slot);
         let lacking = u64::from(units).saturating_sub(product.free());
         if lacking > 0 && !product.is_unlimited() {
             product.change_stock(lacking as i64);
             match product.extras.as_mut().filter(|extras| extras.counted_ms > 0) {
                 // A hold proves no restock here: the count may not have found its units.
                 Some(extras) => extras.shortfall += lacking,
-                None => *self.ledger.restore.added_units.entry(slot).or_default() += lacking,
+                None => *self.log.restore.added_units.entry(slot).or_default() += lacking,
             }
-            self.effects.on_available_change(product.id.into(), lacking as i64);
+            self.entry.effects.on_available_change(product.id.into(), lacking as i64);
+        }
+    }
+}
+
+impl Holds<'_, '_> {
+    /// Writes off free units in the place of those that the takeover has added.
+    pub(crate) fn replace_added_units(&mut self, slot: u32) {
+        let Some(added) = self.log.restore.added_units.remove(&slot) else { return };
+        let product = self.stock.get_mut(slot);
+        let units = added.min(product.free());
+        if added > units {
+            self.log.restore.added_units.insert(slot, added - units);
+        }
+        if units > 0 {
+            product.change_stock(-(units as i64));
+            self.entry.effects.on_available_change(product.id.into(), -(units as i64));
+            self.journal().emit_event(
+                LedgerChange::WrittenOff,
+                slot,
+                UserId(0),
+                units,
+                ReservationId(0),
+            );
+            self.fit_tiers(slot);
         }
     }
 
     /// Restores the rules for shortfalls and tiers after units of a product have moved.
     pub(super) fn balance(&mut self, slot: u32) {
-        let sequence = self.ledger.sequence;
-        let at = self.at;
-        let last_sequence = self.ledger.products.get(slot).last_sequence;
-        self.at = self.ledger.position();
+        let sequence = self.log.sequence;
+        let at = self.log.at;
+        let last_sequence = self.stock.get(slot).last_sequence;
+        self.log.at = self.log.position();
         self.replace_added_units(slot);
         self.pay_shortfall(slot);
         self.fit_tiers(slot);
-        self.ledger.sequence = sequence;
-        self.at = at;
-        let product = self.ledger.products.get_mut(slot);
+        self.log.sequence = sequence;
+        self.log.at = at;
+        let product = self.stock.get_mut(slot);
         product.last_sequence = last_sequence;
         // Only a restock can have allowed the selling of units that a count had not found.
         let found = product.shortfall().saturating_sub(product.held());
         if found > 0 {
             product.extras.get_or_insert_default().shortfall -= found;
-            *self.ledger.restore.added_units.entry(slot).or_default() += found;
+            *self.log.restore.added_units.entry(slot).or_default() += found;
         }
     }
 }

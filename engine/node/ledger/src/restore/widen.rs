@@ -6,7 +6,7 @@ impl Ledger {
     /// Lets the gap start after `sequence`, which was committed by `time_ms`. Consumers may know
     /// other events under the later sequences. Call it after [`Self::mark_restored`].
     pub fn widen_gap(&mut self, sequence: u64, time_ms: u64) {
-        let state = &mut self.restore;
+        let state = &mut self.log.restore;
         let (first, _) = state.skipped.last_mut().expect("the ledger was restored");
         *first = (sequence + 1).min(*first);
         state.last_known = state.last_known.min(sequence);

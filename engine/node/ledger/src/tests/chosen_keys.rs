@@ -8,9 +8,9 @@ use sluice_protocol::request::ProductTerms;
 
 use crate::buyers::unit_counts::UnitCounts;
 use crate::catalogue::product::LedgerProduct;
-use crate::catalogue::product_table::ProductTable;
+use crate::catalogue::product_table::Stock;
 use crate::records::row::OutcomeRecord;
-use crate::records::table::OutcomeRecords;
+use crate::records::table::Orders;
 use crate::tables::hash_key::HashKey;
 
 const KEYS: u64 = 100_000;
@@ -47,7 +47,7 @@ const NUMBERS: [(&str, ChosenKey<u64>); 4] = [
 #[test]
 fn chosen_ids_do_not_make_lookups_long() {
     for (name, id) in IDS {
-        let mut records = OutcomeRecords::with_capacity(0, HashKey::new(HASH_KEY));
+        let mut records = Orders::with_capacity(0, HashKey::new(HASH_KEY));
         for n in 1..=KEYS {
             records.insert(OutcomeRecord::tombstone(id(n), 0));
         }
@@ -71,7 +71,7 @@ fn chosen_products_do_not_make_lookups_long() {
     let terms =
         ProductTerms { opens_ms: 0, closes_ms: 0, per_user_limit: 1, hold_ms: 1, unlimited: false };
     for (name, product) in NUMBERS {
-        let mut products = ProductTable::new(HashKey::new(HASH_KEY));
+        let mut products = Stock::new(HashKey::new(HASH_KEY));
         for n in 1..=KEYS {
             products.insert(LedgerProduct::new(product(n), 1, terms));
         }

@@ -11,23 +11,22 @@ use sluice_protocol::drops::{
 use sluice_protocol::limits::{SALE_PRODUCTS_MAX, SALES_MAX};
 use sluice_protocol::sale::SaleName;
 
-use crate::Ledger;
+use crate::Planning;
 use crate::catalogue::sales::LedgerSale;
 use crate::drops::change_checks::fault_of;
 use crate::drops::table::{DropOffers, LedgerDrop};
-use crate::entry_applier::EntryApplier;
 use crate::outcome::Refusal;
 
-impl EntryApplier<'_> {
+impl Planning<'_, '_> {
     /// Returns whether anything has changed.
     pub(crate) fn repeat_piece(&mut self, head: &PieceHead, piece: &[u8]) -> Result<bool, Refusal> {
-        let Some(notice) = self.ledger.collect_piece(head, piece)? else { return Ok(false) };
+        let Some(notice) = self.collect_piece(head, piece)? else { return Ok(false) };
         let name = head.name;
         match notice {
             DropNotice::Beginning => Ok(false),
             DropNotice::Revision(revision) => self.repeat_revision(name, *revision),
-            DropNotice::Removal => self.ledger.repeat_removal(name),
-            DropNotice::Keys(kept) => Ok(self.ledger.keep_ticket_keys(name, &kept)),
+            DropNotice::Removal => self.repeat_removal(name),
+            DropNotice::Keys(kept) => Ok(self.keep_ticket_keys(name, &kept)),
             DropNotice::Steering(action) => self.repeat_steering(name, &action),
         }
     }
@@ -35,40 +34,40 @@ impl EntryApplier<'_> {
     /// Removes the drop with this name if it had ended by now. The lost cluster has forgotten it,
     /// because it gives the name to another. Returns whether no drop has the name.
     pub(crate) fn free_drop_name(&mut self, name: SaleName) -> bool {
-        if let Some(drop) = self.ledger.drop_named(name).filter(|drop| self.is_over(drop)) {
-            self.ledger.remove_drop(drop.sale);
+        if let Some(drop) = self.shelf().drop_named(name).filter(|drop| self.is_over(drop)) {
+            self.remove_drop(drop.sale);
         }
-        self.ledger.drop_named(name).is_none()
+        self.shelf().drop_named(name).is_none()
     }
 
     fn is_over(&self, drop: &LedgerDrop) -> bool {
-        let time_ms = self.at.time_ms;
+        let time_ms = self.log.at.time_ms;
         let has_ended =
             drop.called_off_ms.is_some() || drop.terms.calendar.round_at(time_ms).is_none();
-        has_ended && drop.advanced_ms <= time_ms && !self.ledger.has_holds_in(drop.name)
+        has_ended && drop.advanced_ms <= time_ms && !self.has_holds_in(drop.name)
     }
 
     fn repeat_revision(&mut self, name: SaleName, new: DropRevision) -> Result<bool, Refusal> {
         let earlier =
-            self.ledger.drop_named(name).filter(|it| new.revision != 1 || !self.is_over(it));
+            self.shelf().drop_named(name).filter(|it| new.revision != 1 || !self.is_over(it));
         let is_new = earlier.is_none();
         let revision = earlier.map_or(0, |drop| drop.revision) + 1;
         if new.revision > revision {
             return Err(DropFault::Outdated.into());
         }
         fault_of(&new.terms).map_or(Ok(()), Err)?;
-        let offers = self.ledger.offers_after(earlier, &new)?;
-        if self.ledger.sales.by_name(name).is_none() && self.ledger.sales.len() == SALES_MAX {
+        let offers = self.offers_after(earlier, &new)?;
+        if self.sales.by_name(name).is_none() && self.sales.len() == SALES_MAX {
             return Err(DropFault::TooMany.into());
         }
         if is_new {
             self.free_drop_name(name);
         }
-        let sequence = self.ledger.sequence;
+        let sequence = self.log.sequence;
         self.at_time_of_change(name, |applier| {
             let sale = applier.find_or_add_drop(name, &new.terms);
-            applier.ledger.prepare_round(sale, &new);
-            let drop = applier.ledger.drops.drop_mut(sale);
+            applier.prepare_round(sale, &new);
+            let drop = applier.drops.drop_mut(sale);
             drop.revision = revision;
             if is_new {
                 drop.after_sequence = sequence;
@@ -83,12 +82,12 @@ impl EntryApplier<'_> {
 
     /// What an operator has done since the restore stays.
     fn repeat_steering(&mut self, name: SaleName, action: &SteerAction) -> Result<bool, Refusal> {
-        let time_ms = self.at.time_ms;
+        let time_ms = self.log.at.time_ms;
         let checked = SteerSaleItem::new(name, action).and_then(|item| item.action());
         let action = checked.ok_or(DropFault::Malformed)?;
-        let sale = self.ledger.sales.by_name(name).ok_or(DropFault::Outdated)?;
+        let sale = self.sales.by_name(name).ok_or(DropFault::Outdated)?;
         let id = sale.id;
-        let steer = |applier: &mut Self| applier.ledger.steer(id, action.clone());
+        let steer = |applier: &mut Self| applier.steer(id, action.clone());
         match action {
             SteerAction::Pause { .. } | SteerAction::Resume => {
                 if sale.pause.as_ref().is_some_and(|pause| pause.since_ms > time_ms) {
@@ -103,23 +102,21 @@ impl EntryApplier<'_> {
 
     /// The time of a drop never goes back.
     fn time_of_change(&self, name: SaleName) -> u64 {
-        self.ledger.drop_named(name).map_or(0, |drop| drop.advanced_ms).max(self.at.time_ms)
+        self.shelf().drop_named(name).map_or(0, |drop| drop.advanced_ms).max(self.log.at.time_ms)
     }
 
     /// Lets a drop follow its calendar until a change, and then makes this change.
     fn at_time_of_change<T>(&mut self, name: SaleName, change: impl FnOnce(&mut Self) -> T) -> T {
         let time_ms = self.time_of_change(name);
         self.at_earlier_time(time_ms, |applier| {
-            if let Some(drop) = applier.ledger.drop_named(name).filter(|it| it.wakes_ms <= time_ms)
+            if let Some(drop) = applier.shelf().drop_named(name).filter(|it| it.wakes_ms <= time_ms)
             {
-                applier.ledger.advance_drop(drop.sale);
+                applier.advance_drop(drop.sale);
             }
             change(applier)
         })
     }
-}
 
-impl Ledger {
     /// Returns the notice with its last piece.
     fn collect_piece(
         &mut self,
@@ -130,15 +127,15 @@ impl Ledger {
             return Err(DropFault::Malformed.into());
         }
         if head.offset == 0 {
-            self.end_draft(head.notice);
+            self.offering().end_draft(head.notice);
         }
-        self.stage_part(&DropPartItem::new(head.notice, head.offset, piece))?;
+        self.offering().stage_part(&DropPartItem::new(head.notice, head.offset, piece))?;
         if !head.is_last(piece) {
             return Ok(None);
         }
         let draft = self.drops.drafts.iter().find(|draft| draft.change == head.notice);
         let notice = draft.and_then(|draft| DropNotice::from_packed(&draft.bytes));
-        self.end_draft(head.notice);
+        self.offering().end_draft(head.notice);
         Ok(Some(notice.ok_or(DropFault::Malformed)?))
     }
 
@@ -149,7 +146,7 @@ impl Ledger {
     ) -> Result<Arc<DropOffers>, DropFault> {
         let mut offers = earlier.map(|drop| Arc::clone(&drop.offers)).unwrap_or_default();
         for (product, terms) in &new.offers.0 {
-            let slot = self.products.find(product.0).ok_or(DropFault::UnknownProduct)?;
+            let slot = self.stock.find(product.0).ok_or(DropFault::UnknownProduct)?;
             match terms {
                 Some(terms) => {
                     terms.fault().map_or(Ok(()), Err)?;
@@ -164,7 +161,7 @@ impl Ledger {
     /// Makes the new calendar choose the same round as in the lost cluster. A round that has begun
     /// keeps its name, unless the calendar returns to another that has orders.
     fn prepare_round(&mut self, sale: u64, new: &DropRevision) {
-        let Some(times) = new.terms.calendar.round_at(self.now_ms) else { return };
+        let Some(times) = new.terms.calendar.round_at(self.log.now_ms) else { return };
         let drop = &self.drops.drops[&sale];
         let name = DropRound::new(drop.name, new.slot_ms, false);
         let present = self.drops.round_mut(drop.round);
@@ -176,7 +173,7 @@ impl Ledger {
     }
 
     fn repeat_removal(&mut self, name: SaleName) -> Result<bool, Refusal> {
-        let Some(drop) = self.drop_named(name) else { return Ok(false) };
+        let Some(drop) = self.shelf().drop_named(name) else { return Ok(false) };
         if self.has_holds_in(name) {
             return Err(DropFault::UnitsInUse.into());
         }
@@ -195,6 +192,6 @@ impl Ledger {
         for removed in stored.key_views().filter(|key| !kept.contains(&(key.id, key.fingerprint))) {
             sale.keys.retain(|key| key.id != removed.id);
         }
-        self.publish_sale(sale)
+        self.offering().publish_sale(sale)
     }
 }

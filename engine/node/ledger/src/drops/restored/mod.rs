@@ -14,39 +14,25 @@ use std::sync::Arc;
 
 use sluice_protocol::drops::{EditKind, Packed};
 
-use crate::Ledger;
-use crate::entry_applier::EntryApplier;
+use crate::{Offering, Planning, Shelf};
 
-impl Ledger {
-    /// Gives all further draws other keys than any earlier cluster has had. Their count jumps to
-    /// the time of the restore, which no drop reaches otherwise.
-    pub(crate) fn skip_draws(&mut self) {
-        for drop in self.drops.drops.values_mut().map(Arc::make_mut) {
-            drop.draw_count = drop.draw_count.max(self.now_ms);
-        }
-    }
-
-    /// Whether this sale is a drop that stands still.
-    pub(crate) fn is_drop_halted(&self, sale: u64) -> bool {
-        self.is_paused() && self.drops.has(sale)
-    }
-
+impl Planning<'_, '_> {
     /// Whether a lost cluster may have made the draw with this start.
     pub(super) fn was_due_before_restore(&self, start_ms: u64) -> bool {
-        start_ms <= self.now_ms && start_ms < self.restore.counts_from_ms
+        start_ms <= self.log.now_ms && start_ms < self.log.restore.counts_from_ms
     }
 
     /// Call it when the pause has ended.
     pub(crate) fn resume_drops(&mut self) {
         for sale in self.drops.drops.keys().copied().collect::<Vec<_>>() {
-            if !self.restore.catalogue.is_complete {
+            if !self.log.restore.catalogue.is_complete {
                 self.replace_coming_keys(sale);
             }
-            self.record_edit(sale, "", EditKind::Restore);
+            self.offering().record_edit(sale, "", EditKind::Restore);
             self.advance_drop(sale);
         }
         if self.drops.rounds.values().any(|it| it.is_called_off && it.results.held() > 0) {
-            self.bans.sweep.restart();
+            self.limits.bans.sweep.restart();
         }
     }
 
@@ -54,20 +40,35 @@ impl Ledger {
     fn replace_coming_keys(&mut self, sale: u64) {
         let drop = &self.drops.drops[&sale];
         let Some(secret) = drop.secret else { return };
-        for draw in drop.draws.iter().filter(|draw| draw.start_ms > self.now_ms) {
-            let purpose = [b"again", &draw.purpose[..], &self.now_ms.to_packed()].concat();
-            self.lines.replace_ordering_key(sale, draw.line_id, secret.derive(&purpose));
+        for draw in drop.draws.iter().filter(|draw| draw.start_ms > self.log.now_ms) {
+            let purpose = [b"again", &draw.purpose[..], &self.log.now_ms.to_packed()].concat();
+            self.rooms.replace_ordering_key(sale, draw.line_id, secret.derive(&purpose));
+        }
+    }
+
+    /// Changes a drop as if ledger time were this earlier one.
+    fn at_earlier_time<T>(&mut self, time_ms: u64, change: impl FnOnce(&mut Self) -> T) -> T {
+        let now_ms = self.log.now_ms;
+        self.log.now_ms = time_ms.min(now_ms);
+        let result = change(self);
+        self.log.now_ms = now_ms;
+        result
+    }
+}
+
+impl Offering<'_> {
+    /// Gives all further draws other keys than any earlier cluster has had. Their count jumps to
+    /// the time of the restore, which no drop reaches otherwise.
+    pub(crate) fn skip_draws(&mut self) {
+        for drop in self.drops.drops.values_mut().map(Arc::make_mut) {
+            drop.draw_count = drop.draw_count.max(self.log.now_ms);
         }
     }
 }
 
-impl EntryApplier<'_> {
-    /// Changes a drop as if ledger time were this earlier one.
-    fn at_earlier_time<T>(&mut self, time_ms: u64, change: impl FnOnce(&mut Self) -> T) -> T {
-        let now_ms = self.ledger.now_ms;
-        self.ledger.now_ms = time_ms.min(now_ms);
-        let result = change(self);
-        self.ledger.now_ms = now_ms;
-        result
+impl Shelf<'_> {
+    /// Whether this sale is a drop that stands still.
+    pub(crate) fn is_drop_halted(&self, sale: u64) -> bool {
+        self.log.is_paused() && self.drops.has(sale)
     }
 }

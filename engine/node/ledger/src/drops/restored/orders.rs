@@ -7,23 +7,22 @@ use sluice_protocol::restore::TakeOverItem;
 use sluice_protocol::sale::SaleName;
 use sluice_protocol::{DropRound, ReservationState};
 
-use crate::Ledger;
 use crate::catalogue::offer::NO_ROUND;
 use crate::drops::table::LedgerDrop;
-use crate::entry_applier::EntryApplier;
 use crate::lost_rounds::LostRounds;
+use crate::{LimitCheck, Planning};
 
-impl EntryApplier<'_> {
+impl Planning<'_, '_> {
     /// The label of a new portion of the present run, or nothing. Adds its round if it is new.
     pub(crate) fn label_for(&mut self, item: &TakeOverItem, rounds: &mut LostRounds) -> Vec<u8> {
         let given = rounds.of_lines.get(&item.line()).copied();
         let Some(name) = given.or_else(|| self.guess_round(item, rounds)) else {
             return Vec::new();
         };
-        if self.ledger.drop_named(name.drop).is_none() {
+        if self.shelf().drop_named(name.drop).is_none() {
             self.add_stand_in(name.drop, item.sequence());
         }
-        self.ledger.begin_lost_round(name, rounds.time_ms);
+        self.begin_lost_round(name, rounds.time_ms);
         name.to_text()
     }
 
@@ -34,23 +33,22 @@ impl EntryApplier<'_> {
         portions: &[u32],
         is_whole: bool,
     ) {
-        if self.ledger.drops.is_empty() {
+        if self.drops.is_empty() {
             return;
         }
-        let own = |slot: &u32| self.ledger.records.get(*slot).user == first.user().0;
-        let earlier = self.ledger.version_before(first).filter(own);
-        let mut begun: Vec<u32> = earlier.map(|slot| self.ledger.round_of(slot)).collect();
+        let own = |slot: &u32| self.orders.get(*slot).user == first.user().0;
+        let earlier = self.version_before(first).filter(own);
+        let mut begun: Vec<u32> = earlier.map(|slot| self.limit_check().round_of(slot)).collect();
         for slot in portions.iter().copied() {
-            let round = self.ledger.round_of(slot);
-            let is_first =
-                !begun.contains(&round) && !self.ledger.records.portion(slot).is_component();
-            self.count_hold(slot, round, is_first || !is_whole);
+            let round = self.limit_check().round_of(slot);
+            let is_first = !begun.contains(&round) && !self.orders.portion(slot).is_component();
+            self.holds().count_hold(slot, round, is_first || !is_whole);
             begun.push(round);
         }
     }
 
     fn guess_round(&self, item: &TakeOverItem, rounds: &mut LostRounds) -> Option<DropRound> {
-        let name = self.ledger.likely_round(item, rounds.time_ms)?;
+        let name = self.likely_round(item, rounds.time_ms)?;
         let states = [ReservationState::Held, ReservationState::Confirmed];
         rounds.has_guessed |= states.iter().any(|state| *state as u8 == item.state());
         Some(name)
@@ -59,41 +57,19 @@ impl EntryApplier<'_> {
     /// Adds a drop of which the record has only orders. It sells nothing, but its rounds have these
     /// orders when the operator applies its file.
     fn add_stand_in(&mut self, name: SaleName, sequence: u64) {
-        if self.ledger.check_revision(name, 0).is_ok() {
-            self.ledger.sequence = sequence.saturating_sub(1);
-            self.at_earlier_time(self.ledger.restore.missing_from_ms, |applier| {
+        if self.market().check_revision(name, 0).is_ok() {
+            self.log.sequence = sequence.saturating_sub(1);
+            self.at_earlier_time(self.log.restore.missing_from_ms, |applier| {
                 let terms = DropTerms::new(DropCalendar::once(NEVER, NEVER));
                 let sale = applier.find_or_add_drop(name, &terms);
-                applier.ledger.advance_drop(sale);
+                applier.advance_drop(sale);
             });
-        }
-    }
-}
-
-impl Ledger {
-    /// The sale in whose present line the user of this portion has had a turn.
-    pub(crate) fn sale_of_turn(&self, slot: u32) -> Option<u64> {
-        match self.round_of(slot) {
-            NO_ROUND => Some(self.products.get(self.records.get(slot).product).sale),
-            round => {
-                let drop = self.drops.owner(round);
-                (drop.front_round() == round).then_some(drop.sale)
-            }
-        }
-    }
-
-    /// Whether the terms of the portion in this slot allow a late confirm.
-    pub(crate) fn terms_allow_late_confirm(&self, slot: u32) -> bool {
-        let product = self.records.get(slot).product;
-        match self.round_of(slot) {
-            NO_ROUND => self.products.get(product).allows_late_confirms(),
-            round => self.offer_in(round, product).allows_late_confirms,
         }
     }
 
     /// A round that the calendar no longer has lasts until the time of its order.
     fn begin_lost_round(&mut self, name: DropRound, time_ms: u64) {
-        let Some(drop) = self.drop_named(name.drop) else { return };
+        let Some(drop) = self.shelf().drop_named(name.drop) else { return };
         if let Some(number) = self.drops.rounds_by_name.get(&name) {
             self.drops.round_mut(*number).has_begun = true;
             return;
@@ -115,10 +91,10 @@ impl Ledger {
     /// The round of an item without a label. If its product sold nothing by itself, it had one, and
     /// its hold can have begun in a round that has ended or was postponed since.
     fn likely_round(&self, item: &TakeOverItem, time_ms: u64) -> Option<DropRound> {
-        let slot = self.products.find(item.product().0)?;
+        let slot = self.stock.find(item.product().0)?;
         self.drops.offering(slot).next()?;
-        let product = self.products.get(slot);
-        let own = product.schedule(self.sale_settings(product));
+        let product = self.stock.get(slot);
+        let own = product.schedule(self.shelf().sale_settings(product));
         if item.knows_round() && (item.is_drawn() || !own.is_unscheduled()) {
             return None;
         }
@@ -152,7 +128,29 @@ impl Ledger {
     fn version_before(&self, item: &TakeOverItem) -> impl Iterator<Item = u32> {
         let version = item.version().saturating_sub(1);
         let portions = (1..=u16::MAX).take_while(move |_| version > 0);
-        portions.map_while(move |portion| self.records.find(line_id(item.id(), version, portion).0))
+        portions.map_while(move |portion| self.orders.find(line_id(item.id(), version, portion).0))
+    }
+}
+
+impl LimitCheck<'_> {
+    /// The sale in whose present line the user of this portion has had a turn.
+    pub(crate) fn sale_of_turn(&self, slot: u32) -> Option<u64> {
+        match self.round_of(slot) {
+            NO_ROUND => Some(self.stock.get(self.orders.get(slot).product).sale),
+            round => {
+                let drop = self.drops.owner(round);
+                (drop.front_round() == round).then_some(drop.sale)
+            }
+        }
+    }
+
+    /// Whether the terms of the portion in this slot allow a late confirm.
+    pub(crate) fn terms_allow_late_confirm(&self, slot: u32) -> bool {
+        let product = self.orders.get(slot).product;
+        match self.round_of(slot) {
+            NO_ROUND => self.stock.get(product).allows_late_confirms(),
+            round => self.shelf().offer_in(round, product).allows_late_confirms,
+        }
     }
 }
 

@@ -8,7 +8,6 @@ use sluice_protocol::response::LedgerPosition;
 use sluice_protocol::text::TextFields;
 use sluice_protocol::{ProductId, RefusedField, ReservationId, Texts, UserId};
 
-use super::Ledger;
 use crate::command::TicketVerdict;
 use crate::demand::BasketDemand;
 use crate::effect::{EffectSink, LedgerChange, LedgerEvent};
@@ -16,6 +15,7 @@ use crate::fault::mutant;
 use crate::outcome::{Refusal, check_range, ensure};
 use crate::records::row::OutcomeRecord;
 use crate::settings::{COMMAND_SWEEPS_PER_ENTRY_MAX, ORDER_EVENTS_PER_ENTRY_MAX};
+use crate::{AppliedLog, Counting, Journal, OrderBook, Stock};
 
 /// Where the texts of an event come from, besides the name of its product.
 #[derive(Clone, Copy)]
@@ -28,12 +28,9 @@ pub(super) enum TextSource<'a> {
 }
 
 /// The state while one entry is applied. Create it with [`Self::new`] and call [`Self::apply`].
-pub(super) struct EntryApplier<'a> {
-    pub(super) ledger: &'a mut Ledger,
+pub(super) struct EntryState<'a> {
     /// A type parameter would compile all rules again for each kind of sink.
     pub(super) effects: &'a mut dyn EffectSink,
-    /// The index of the entry, and the ledger time of all its effects.
-    pub(super) at: LedgerPosition,
     /// How many extra holds the commands of this entry may still expire. Each command may expire
     /// `SWEEPS_PER_COMMAND_MIN` holds. Only the holds beyond that number count as extra.
     pub(super) sweeps_left: usize,
@@ -58,35 +55,32 @@ pub(super) struct EntryApplier<'a> {
     pub(super) unfitted_tiers: BTreeSet<u32>,
 }
 
-impl<'a> EntryApplier<'a> {
-    pub(super) fn new(ledger: &'a mut Ledger, effects: &'a mut dyn EffectSink) -> Self {
-        let at = ledger.position();
-
-        Self {
-            busy_sequence: ledger.sequence + ORDER_EVENTS_PER_ENTRY_MAX,
-            ledger,
-            effects,
-            at,
-            sweeps_left: COMMAND_SWEEPS_PER_ENTRY_MAX,
-            changed_sales: BTreeSet::new(),
-            texts: TextFields::NONE,
-            later_texts: &[],
-            demand: BasketDemand::default(),
-            link_buffer: Vec::new(),
-            ban_events: 0,
-            has_forgotten_user: false,
-            has_changed_drop: false,
-            unfitted_tiers: BTreeSet::new(),
-        }
-    }
-
+impl<'a> Counting<'_, 'a> {
     /// The texts of all commands in the present batch. Empty if none has any.
     pub(super) fn take_texts(&mut self, commands: usize) -> Vec<TextFields<'a>> {
-        let first = TextFields::decode(std::mem::take(&mut self.later_texts));
+        let first = TextFields::decode(std::mem::take(&mut self.entry.later_texts));
         let all = std::iter::successors(first, |(_, rest)| TextFields::decode(rest));
         all.map(|(texts, _)| texts).take(commands).collect()
     }
 
+    /// Stores the record of the present command with its texts, and returns its slot. The name of
+    /// the product is stored only if no product has it, and the note only if units were taken.
+    #[inline]
+    pub(super) fn insert_record(&mut self, record: OutcomeRecord) -> u32 {
+        let slot = self.orders.insert(record);
+        if !self.entry.texts.is_empty() {
+            let product = if record.sequence == 0 { self.entry.texts.product } else { &[] };
+            let note = if record.has_taken_units() { self.entry.texts.note } else { &[] };
+            self.orders.texts.insert(
+                slot,
+                TextFields { product, note, order: &[], keys: &[], round: &[], ..self.entry.texts },
+            );
+        }
+        slot
+    }
+}
+
+impl Journal<'_, '_> {
     /// Emits an event whose only text is the name of its product, and returns its sequence.
     pub(super) fn emit_event(
         &mut self,
@@ -102,7 +96,7 @@ impl<'a> EntryApplier<'a> {
     /// Emits an event about the reservation in this slot, and returns its sequence.
     #[inline]
     pub(super) fn emit_about(&mut self, change: LedgerChange, slot: u32) -> u64 {
-        let OutcomeRecord { product, user, quantity, id, .. } = *self.ledger.records.get(slot);
+        let OutcomeRecord { product, user, quantity, id, .. } = *self.orders.get(slot);
         let source = TextSource::Record(slot);
         mutant!(EventLosesTexts => let source = TextSource::None);
         self.emit(change, product, (user.into(), quantity.into(), id.into()), source)
@@ -118,12 +112,12 @@ impl<'a> EntryApplier<'a> {
         source: TextSource<'_>,
     ) -> u64 {
         let sequence =
-            self.ledger.sequence.checked_add(1).expect("the log cannot contain that many events");
-        self.ledger.sequence = sequence;
-        let product = self.ledger.products.rows.get_mut(product_slot);
+            self.log.sequence.checked_add(1).expect("the log cannot contain that many events");
+        self.log.sequence = sequence;
+        let product = self.stock.rows.get_mut(product_slot);
         product.last_sequence = sequence;
-        let LedgerPosition { index, time_ms } = self.at;
-        self.effects.on_event(LedgerEvent {
+        let LedgerPosition { index, time_ms } = self.log.at;
+        self.entry.effects.on_event(LedgerEvent {
             sequence,
             index,
             time_ms,
@@ -135,10 +129,10 @@ impl<'a> EntryApplier<'a> {
         });
         let may_have_texts = match source {
             TextSource::None => false,
-            TextSource::Command => !self.texts.is_empty(),
+            TextSource::Command => !self.entry.texts.is_empty(),
             TextSource::Definition(_) => true,
             TextSource::Record(_) => {
-                !self.ledger.records.texts.is_unused() || self.texts.trace.is_some()
+                !self.orders.texts.is_unused() || self.entry.texts.trace.is_some()
             }
         };
         if may_have_texts || product.extras.is_some() {
@@ -153,74 +147,54 @@ impl<'a> EntryApplier<'a> {
     fn emit_texts(&mut self, product_slot: u32, source: TextSource<'_>, is_traced: bool) {
         let others = match source {
             TextSource::None => TextFields::NONE,
-            TextSource::Command => self.texts,
+            TextSource::Command => self.entry.texts,
             TextSource::Definition(texts) => texts.fields(),
             TextSource::Record(slot) => {
-                TextFields { trace: self.texts.trace, ..self.ledger.records.texts.get(slot) }
+                TextFields { trace: self.entry.texts.trace, ..self.orders.texts.get(slot) }
             }
         };
-        let product = self.ledger.products.get(product_slot).name();
+        let product = self.stock.get(product_slot).name();
         let texts = TextFields { product, trace: others.trace.filter(|_| is_traced), ..others };
         if !texts.is_empty() {
-            self.effects.on_event_texts(texts);
+            self.entry.effects.on_event_texts(texts);
         }
-    }
-
-    /// Stores the record of the present command with its texts, and returns its slot. The name of
-    /// the product is stored only if no product has it, and the note only if units were taken.
-    #[inline]
-    pub(super) fn insert_record(&mut self, record: OutcomeRecord) -> u32 {
-        let slot = self.ledger.records.insert(record);
-        if !self.texts.is_empty() {
-            let product = if record.sequence == 0 { self.texts.product } else { &[] };
-            let note = if record.has_taken_units() { self.texts.note } else { &[] };
-            self.ledger.records.texts.insert(
-                slot,
-                TextFields { product, note, order: &[], keys: &[], round: &[], ..self.texts },
-            );
-        }
-        slot
     }
 
     /// Refuses if a command cannot be about this id.
     #[inline]
     pub(super) fn check_id(&self, id: u128) -> Result<(), Refusal> {
         ensure(id != 0, Refusal::missing(RefusedField::Reservation))?;
-        let records = &self.ledger.records;
+        let records = &self.orders;
         if let Err(busy) = self.check_event_limit()
             && records.find(id).is_some_and(|slot| records.get(slot).is_in_order())
         {
             return Err(busy);
         }
-        ensure(!self.ledger.belongs_to_other_text(id, self.texts.id), Refusal::IdConflict)
+        ensure(!self.orders.belongs_to_other_text(id, self.entry.texts.id), Refusal::IdConflict)
     }
 
     /// Returns `Busy` if the entry has too many events for a further order.
     #[inline]
     pub(super) fn check_event_limit(&self) -> Result<(), Refusal> {
-        ensure(self.ledger.sequence < self.busy_sequence, Refusal::EntryExhausted)
+        ensure(self.log.sequence < self.entry.busy_sequence, Refusal::EntryExhausted)
     }
+}
 
-    /// Returns the slot of a product.
-    pub(super) fn find_product(&self, id: u64) -> Result<u32, Refusal> {
-        ensure(id != 0, Refusal::missing(RefusedField::Product))?;
-        self.ledger.products.find(id).ok_or(Refusal::UnknownProduct)
-    }
-
+impl OrderBook<'_> {
     /// Whether the ledger has space for another outcome record.
     pub(super) fn has_capacity(&self) -> bool {
-        self.ledger.records.len() < self.ledger.settings.records_max
+        self.orders.len() < self.log.settings.records_max
     }
 
     pub(super) fn has_capacity_for(&self, records: usize) -> bool {
-        self.ledger.records.len() as usize + records <= self.ledger.settings.records_max as usize
+        self.orders.len() as usize + records <= self.log.settings.records_max as usize
     }
 
     /// The creation time in an id, as this entry understands it.
     #[inline]
     pub(super) fn id_time_ms(&self, id: u128) -> Option<u64> {
-        if self.ledger.rules.random_ids {
-            ReservationId(id).plausible_created_ms(self.at.time_ms)
+        if self.log.rules.random_ids {
+            ReservationId(id).plausible_created_ms(self.log.at.time_ms)
         } else {
             ReservationId(id).created_ms()
         }
@@ -230,9 +204,9 @@ impl<'a> EntryApplier<'a> {
     #[inline]
     pub(super) fn check_id_time(&self, id: u128) -> Result<(), Refusal> {
         let Some(created_ms) = self.id_time_ms(id) else { return Ok(()) };
-        let latest_ms = self.at.time_ms.saturating_add(self.ledger.settings.id_lead_ms_max());
+        let latest_ms = self.log.at.time_ms.saturating_add(self.log.settings.id_lead_ms_max());
         check_range(RefusedField::IdTimeMs, created_ms, 0, latest_ms)?;
-        self.ledger.horizon.check_age(created_ms)
+        self.orders.horizon.check_age(created_ms)
     }
 
     /// Refuses if this id cannot get a record. It is `TooOld` if the ledger may have
@@ -242,7 +216,7 @@ impl<'a> EntryApplier<'a> {
     #[inline]
     pub(super) fn check_new_record(&self, id: u128) -> Result<(), Refusal> {
         if let Some(created_ms) = self.id_time_ms(id) {
-            self.ledger.horizon.check_evicted(created_ms)?;
+            self.orders.horizon.check_evicted(created_ms)?;
         }
         ensure(self.has_capacity(), Refusal::Full)
     }
@@ -260,6 +234,33 @@ impl<'a> EntryApplier<'a> {
     /// Whether the ticket is valid and single-use, as this entry understands it.
     #[inline]
     pub(super) fn is_single_use(&self, ticket: TicketVerdict) -> bool {
-        matches!(ticket, TicketVerdict::SingleUse(_)) && self.ledger.rules.single_use_tickets
+        matches!(ticket, TicketVerdict::SingleUse(_)) && self.log.rules.single_use_tickets
+    }
+}
+
+impl<'a> EntryState<'a> {
+    pub(super) fn new(log: &AppliedLog, effects: &'a mut dyn EffectSink) -> Self {
+        Self {
+            busy_sequence: log.sequence + ORDER_EVENTS_PER_ENTRY_MAX,
+            effects,
+            sweeps_left: COMMAND_SWEEPS_PER_ENTRY_MAX,
+            changed_sales: BTreeSet::new(),
+            texts: TextFields::NONE,
+            later_texts: &[],
+            demand: BasketDemand::default(),
+            link_buffer: Vec::new(),
+            ban_events: 0,
+            has_forgotten_user: false,
+            has_changed_drop: false,
+            unfitted_tiers: BTreeSet::new(),
+        }
+    }
+}
+
+impl Stock {
+    /// Returns the slot of a product.
+    pub(super) fn find_product(&self, id: u64) -> Result<u32, Refusal> {
+        ensure(id != 0, Refusal::missing(RefusedField::Product))?;
+        self.find(id).ok_or(Refusal::UnknownProduct)
     }
 }

@@ -1,0 +1,155 @@
+//! The public queries that one part or one borrower answers. Their comments are with these.
+
+use std::collections::BTreeSet;
+use std::sync::Arc;
+
+use sluice_protocol::availability::ProductAvailability;
+use sluice_protocol::ban::BanView;
+use sluice_protocol::binding::BindingReply;
+use sluice_protocol::drops::{DropDraws, DropStatus, ReadDropItem};
+use sluice_protocol::group::GroupName;
+use sluice_protocol::key_limit::KeyLimit;
+use sluice_protocol::line::{LineView, RoomStatus};
+use sluice_protocol::response::{LedgerPosition, ReservationReply, ReservationView};
+use sluice_protocol::sale::SaleName;
+use sluice_protocol::staff::VisitReply;
+use sluice_protocol::stock::ListReservationsItem;
+use sluice_protocol::text::{TextFields, TextList};
+use sluice_protocol::{Answer, ProductId, ReservationId, ReservationState, Texts, UserId};
+
+use crate::command::{BasketCommand, ReserveCommand};
+use crate::key_reader::LedgerKeys;
+use crate::{
+    HoldAges, IdLookup, Ledger, LedgerSale, LedgerSettings, LineVisit, PaddedUsers, PlaceGivers,
+    ProductState, ProductTiers,
+};
+
+macro_rules! forward {
+    (to $part:ident: $($methods:tt)+) => { forward!(ledger => ledger.$part; $($methods)+); };
+    (to $lend:ident(): $($methods:tt)+) => { forward!(ledger => ledger.$lend(); $($methods)+); };
+    ($ledger:ident => $target:expr;
+        $(fn $name:ident($($argument:ident: $type:ty),*) $(-> $result:ty)?;)+) => {
+        impl Ledger {$(
+            #[doc = concat!("See this method of `", stringify!($target), "`.")]
+            #[inline]
+            pub fn $name(&self, $($argument: $type),*) $(-> $result)? {
+                let $ledger = self;
+                $target.$name($($argument),*)
+            }
+        )+}
+    };
+}
+
+forward! { to book():
+    fn return_terms(product: ProductId) -> Answer;
+    fn reservation_texts(id: ReservationId) -> TextFields<'_>;
+    fn hold_ages(now_ms: u64, holds_max: usize) -> HoldAges;
+    fn reservation(id: ReservationId) -> Option<(ReservationState, ReservationView)>;
+    fn reservation_reply(id: ReservationId) -> ReservationReply;
+    fn named_reservation_reply(id: ReservationId, text: &[u8]) -> (ReservationReply, Texts);
+}
+
+forward! { to drops:
+    fn advances_drops(since_ms: u64, until_ms: u64) -> bool;
+}
+
+forward! { to limit_check():
+    fn ban(user: UserId) -> Option<BanView>;
+    fn bans_from(from: UserId) -> impl Iterator<Item = BanView>;
+    fn stored_bans() -> impl Iterator<Item = BanView>;
+    fn padded_users() -> Option<Arc<PaddedUsers>>;
+    fn settled_padded_users() -> Option<&Arc<PaddedUsers>>;
+    fn sale_units(sale: u64, user: u64) -> u64;
+    fn products_read_by_limit(sale: u64) -> usize;
+    fn has_units_to_move() -> bool;
+    fn key_limits_of(name: SaleName) -> Option<&[KeyLimit]>;
+    fn prefetch_reserves(commands: impl Iterator<Item = ReserveCommand> + Clone);
+    fn keys() -> LedgerKeys;
+    fn product_slot(product: ProductId) -> Option<u32>;
+}
+
+forward! { to limits:
+    fn banned_name(user: UserId) -> &[u8];
+}
+
+forward! { to log:
+    fn format_min() -> u8;
+    fn grace_left_ms() -> u64;
+    fn index() -> u64;
+    fn now_ms() -> u64;
+    fn position() -> LedgerPosition;
+    fn sequence() -> u64;
+    fn settings() -> LedgerSettings;
+    fn is_paused() -> bool;
+}
+
+forward! { to market():
+    fn drop_draws(sale: &LedgerSale) -> DropDraws;
+    fn read_drop(item: &ReadDropItem) -> Result<(Answer, Vec<u8>), Answer>;
+    fn drop_status(sale: &LedgerSale) -> DropStatus;
+    fn binding_reply(name: GroupName) -> BindingReply;
+    fn first_early_join(after_ms: u64) -> Option<u64>;
+    fn line(name: SaleName) -> Option<LineView>;
+    fn line_of(sale: u64) -> Option<LineView>;
+    fn room(sale: &LedgerSale) -> Option<RoomStatus>;
+    fn earliest_ticket_end_ms(sale: &LedgerSale) -> u64;
+    fn visit_rows(user: UserId, visits: Vec<LineVisit>) -> Vec<VisitReply>;
+}
+
+forward! { to order_check():
+    fn look_up_basket(items: &[BasketCommand], texts: &[TextFields<'_>]) -> IdLookup;
+    fn lookup_rows() -> u64;
+    fn reservation_page(item: &ListReservationsItem, user_text: &[u8])
+        -> Result<(Vec<ReservationReply>, TextList), Answer>;
+    fn look_up_id(command: &ReserveCommand, texts: TextFields<'_>) -> IdLookup;
+    fn has_due_holds() -> bool;
+}
+
+forward! { to orders:
+    fn has_purchases() -> bool;
+    fn belongs_to_other_text(id: u128, text: &[u8]) -> bool;
+    fn answers_for_folded_orders() -> bool;
+}
+
+forward! { to rooms:
+    fn has_lines() -> bool;
+    fn products_read_by_lines() -> u64;
+    fn has_running_line() -> bool;
+    fn place_givers(sale: &LedgerSale) -> Vec<(u64, PlaceGivers)>;
+}
+
+forward! { to sales:
+    fn limit_of_sale(name: SaleName) -> u32;
+}
+
+forward! { to shelf():
+    fn may_change_sale(product: u64, since_ms: u64, until_ms: u64) -> bool;
+    fn availability(product: ProductId) -> Option<ProductAvailability>;
+    fn product_state(product: ProductId) -> Option<ProductState>;
+    fn selling_tiers(product: ProductId) -> Option<(&ProductTiers, u32)>;
+    fn sale_of(product: ProductId) -> Option<&Arc<LedgerSale>>;
+    fn sale_named(name: SaleName) -> Option<&Arc<LedgerSale>>;
+    fn sale(id: u64) -> Option<&Arc<LedgerSale>>;
+    fn awaits_takeover() -> bool;
+}
+
+forward! { to stock:
+    fn is_older_than_names() -> bool;
+    fn find_name(name: &[u8]) -> Option<ProductId>;
+    fn predates_names(product: ProductId) -> bool;
+    fn product_name(product: ProductId) -> &[u8];
+    fn is_current_number(product: u64, name: &[u8]) -> bool;
+    fn components_of(product: ProductId) -> impl Iterator<Item = (ProductId, u32)>;
+}
+
+impl Ledger {
+    /// Builds the index for lookups, or frees it.
+    pub fn set_lookup_index(&mut self, is_on: bool) {
+        self.orders.set_lookup_index(is_on);
+    }
+
+    /// The ids of the sales whose lines have changed since the last call.
+    pub fn take_changed_lines(&mut self) -> BTreeSet<u64> {
+        self.rooms.take_changed_lines()
+    }
+}
