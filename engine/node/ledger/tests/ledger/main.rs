@@ -42,6 +42,7 @@ mod listed_orders;
 mod model;
 mod padded_users;
 mod product_scripts;
+mod recorded_logs;
 mod replacements;
 mod reservation_scripts;
 mod reserve_or_basket;

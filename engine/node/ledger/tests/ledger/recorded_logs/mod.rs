@@ -1,0 +1,44 @@
+//! Replays stored logs of the released formats. Each step must have the effects that it had when it
+//! was recorded, or replicas of two versions would disagree.
+//!
+//! - `steps`: the layout of the logs, and what is compared
+
+mod steps;
+
+use rkyv::rancor::Failure;
+use sluice_ledger::command::EntryPayload;
+
+use self::steps::{RecordedStep, START, parse_steps};
+
+/// Describes the first step of a log whose effects have changed.
+fn first_difference(log: &[RecordedStep<'_>]) -> Option<String> {
+    let mut ledger = log[0].new_ledger();
+    let (step, effects) = log[1..]
+        .iter()
+        .map(|step| (step, step.apply(&mut ledger)))
+        .find(|(step, effects)| effects.checksum() != step.checksum)?;
+    let (index, format) = (ledger.index(), ledger.format_min());
+    let Ok(entry) = EntryPayload::decode(step.data()) else {
+        return Some(format!("the state after entry {index}, in format {format}"));
+    };
+    let entry = rkyv::deserialize::<EntryPayload, Failure>(entry).unwrap();
+    let (answers, events) = (effects.answers, effects.events);
+    Some(format!("entry {index}, in format {format}: {entry:?}\nnow gives {answers:?}\n{events:?}"))
+}
+
+#[test]
+fn logs_of_the_released_formats_keep_their_effects_digests_and_images() {
+    crate::mutants::enable_from_env();
+    let packed = include_bytes!("formats_1_to_4.zlib");
+    let bytes = miniz_oxide::inflate::decompress_to_vec_zlib(packed).unwrap();
+    let steps = parse_steps(&bytes);
+    for format in 1..=4 {
+        let entries = steps.iter().filter(|step| step.data().first() == Some(&format)).count();
+        assert!(entries > 1000, "only {entries} entries have format {format}");
+    }
+    for (nth, log) in steps.chunk_by(|_, next| next.kind != START).enumerate() {
+        if let Some(difference) = first_difference(log) {
+            panic!("log {nth} differs in {difference}");
+        }
+    }
+}
