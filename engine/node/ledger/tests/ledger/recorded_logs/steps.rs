@@ -18,9 +18,8 @@ use zerocopy::IntoBytes;
 pub(super) const START: u8 = 0;
 /// The distance from the last index, the term, and the data of the entry.
 const ENTRY: u8 = 1;
-/// The next three have the arguments of their methods.
+/// The next two have the arguments of their methods.
 const RESTORE: u8 = 2;
-const LOSSLESS_MOVE: u8 = 3;
 const WIDER_GAP: u8 = 4;
 const DIGEST: u8 = 5;
 /// Goes on with a ledger that is loaded from an image.
@@ -78,7 +77,6 @@ impl RecordedStep<'_> {
                 effects.add("result", &[result.voided.into(), result.commands.into()]);
             }
             RESTORE => _ = ledger.mark_restored(cluster(), self.number(0), self.number(1)),
-            LOSSLESS_MOVE => ledger.mark_lossless(cluster(), self.number(0), self.number(1)),
             WIDER_GAP => ledger.widen_gap(self.number(0), self.number(1)),
             DIGEST => effects.add("digest", &[ledger.digest()]),
             RELOAD => {
