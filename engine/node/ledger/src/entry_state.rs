@@ -114,7 +114,7 @@ impl Journal<'_, '_> {
         let sequence =
             self.log.sequence.checked_add(1).expect("the log cannot contain that many events");
         self.log.sequence = sequence;
-        let product = self.stock.rows.get_mut(product_slot);
+        let product = self.stock.get_mut_quietly(product_slot);
         product.last_sequence = sequence;
         let LedgerPosition { index, time_ms } = self.log.at;
         self.entry.effects.on_event(LedgerEvent {

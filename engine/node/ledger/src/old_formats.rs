@@ -13,7 +13,7 @@ impl Ledger {
     /// Sets the rules of an entry, and adds the state that they need and older ones have left out.
     pub(crate) fn adopt_rules(&mut self, rules: Rules) {
         self.log.rules = rules;
-        if rules.dated_folding && !self.stock.sold_history.is_dated {
+        if rules.dated_folding && !self.stock.has_dated_folds() {
             self.date_folded_orders();
         }
         if rules.lasting_orders && self.orders.forgotten.is_none() {
@@ -30,15 +30,7 @@ impl Ledger {
     pub(crate) fn date_folded_orders(&mut self) {
         let oldest = self.orders.list_heads.confirmed.first(&self.orders.rows);
         let unfolded_ms = oldest.map_or(self.log.now_ms, |paid| paid.time_ms).saturating_add(1);
-        for slot in 0..self.stock.len() {
-            let product = self.stock.get(slot);
-            let has_time = product.extras.as_ref().is_some_and(|extras| extras.unfolded_ms > 0);
-            if product.folded.units > 0 && !has_time {
-                let product = self.stock.rows.get_mut(slot);
-                product.extras.get_or_insert_default().unfolded_ms = unfolded_ms;
-            }
-        }
-        self.stock.sold_history.is_dated = true;
+        self.stock.date_folded_orders(unfolded_ms);
     }
 }
 

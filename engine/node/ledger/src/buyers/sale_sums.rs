@@ -109,7 +109,7 @@ impl SaleSums {
 impl Offering<'_> {
     /// Makes a change that can affect which sums a product has, or should have.
     pub(crate) fn change_summed(&mut self, slot: u32, change: impl FnOnce(&mut LedgerProduct)) {
-        let product = self.stock.rows.get_mut(slot);
+        let product = self.stock.get_mut_quietly(slot);
         let before = stray_sales(product);
         change(product);
         self.limits.sale_sums.replace_stray(slot, before, stray_sales(product));
@@ -146,7 +146,7 @@ impl Offering<'_> {
 
     /// Builds the sums from the unit counts of a loaded image, whose products have their keys.
     pub(crate) fn build_sale_sums(&mut self) {
-        if self.stock.rows.iter().all(|product| product.summed_sale == NO_SUM) {
+        if self.stock.rows().iter().all(|product| product.summed_sale == NO_SUM) {
             return;
         }
         let summed = |(user, slot, units)| (user, self.stock.get(slot).summed_sale, units);
@@ -178,7 +178,7 @@ impl Offering<'_> {
 impl LimitCheck<'_> {
     /// The units that count towards the limit of a sale for this user.
     pub(crate) fn sale_units(&self, sale: u64, user: u64) -> u64 {
-        if let Some(drop) = self.drops.drops.get(&sale) {
+        if let Some(drop) = self.drops.get(sale) {
             return self.limits.tallies.get(drop.front_round(), user).units;
         }
         let mut units = self.limits.sale_sums.units(user, sum_key(sale));

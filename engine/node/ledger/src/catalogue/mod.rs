@@ -3,6 +3,7 @@
 //! - `product`: terms and counters; `product_table`: all products
 //! - `product_holds`: its queues of holds; `grace`: delays their expiry after an outage
 //! - `product_returns`: its return terms and purchase records
+//! - `sold_history`: when it has sold its units
 //! - `tiers`: its early opening, own limits and set-aside units
 //! - `offer`: the terms that a drop gives it; `selling`: which terms a new order meets
 //! - `sales`: sets of products with a schedule, ticket keys and rate limits
@@ -17,4 +18,5 @@ pub(crate) mod product_table;
 pub(crate) mod sale_index;
 pub(crate) mod sales;
 pub(crate) mod selling;
+mod sold_history;
 pub(crate) mod tiers;

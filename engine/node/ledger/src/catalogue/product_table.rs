@@ -3,8 +3,9 @@
 use std::collections::BTreeMap;
 
 use crate::catalogue::product::LedgerProduct;
-use crate::management::count::SoldHistory;
-use crate::tables::chunked_table::ChunkedTable;
+use crate::catalogue::sold_history::SoldHistory;
+use crate::records::row::OutcomeRecord;
+use crate::tables::chunked_table::{ChunkedTable, FrozenChunk};
 use crate::tables::hash_key::{HashKey, HashMemo};
 use crate::tables::sharded_table::{KeySlot, ShardedTable};
 
@@ -23,7 +24,7 @@ const SHARD_BITS: u32 = 9;
 
 /// All products. They can be found by slot (the order of creation), by id, and in the order of ids.
 pub(crate) struct Stock {
-    pub(crate) rows: ChunkedTable<LedgerProduct, PRODUCTS_PER_CHUNK>,
+    rows: ChunkedTable<LedgerProduct, PRODUCTS_PER_CHUNK>,
     ids: ShardedTable<KeySlot, 4>,
     hashes: HashMemo<u64>,
     /// The slots in the order of the product ids.
@@ -36,7 +37,7 @@ pub(crate) struct Stock {
     /// Each occurs once.
     changed: Vec<u32>,
     is_changed: Vec<bool>,
-    pub(crate) sold_history: SoldHistory,
+    sold_history: SoldHistory,
 }
 
 impl Stock {
@@ -52,6 +53,15 @@ impl Stock {
             is_changed: Vec::new(),
             sold_history: SoldHistory::default(),
         }
+    }
+
+    #[inline]
+    pub(crate) fn rows(&self) -> &ChunkedTable<LedgerProduct, PRODUCTS_PER_CHUNK> {
+        &self.rows
+    }
+
+    pub(crate) fn freeze(&mut self) -> Vec<FrozenChunk<LedgerProduct>> {
+        self.rows.freeze()
     }
 
     pub(crate) fn len(&self) -> u32 {
@@ -112,6 +122,17 @@ impl Stock {
         self.rows.get_mut(slot)
     }
 
+    /// The same for a change that its published state does not show, such as one of its lists.
+    #[inline]
+    pub(crate) fn get_mut_quietly(&mut self, slot: u32) -> &mut LedgerProduct {
+        self.rows.get_mut(slot)
+    }
+
+    /// Adds a product that no lookup finds, to a ledger that is only written as an image.
+    pub(crate) fn push_unindexed(&mut self, product: LedgerProduct) {
+        self.rows.push(product);
+    }
+
     /// Adds a product whose id does not exist yet.
     pub(crate) fn insert(&mut self, product: LedgerProduct) -> u32 {
         let id = product.id;
@@ -153,5 +174,45 @@ impl Stock {
             *is_changed = true;
             self.changed.push(slot);
         }
+    }
+
+    pub(crate) fn sold_history(&self) -> &SoldHistory {
+        &self.sold_history
+    }
+
+    /// Remembers that a product has sold units at this time, and `sold_before` until then.
+    #[inline]
+    pub(crate) fn note_payment(&mut self, slot: u32, time_ms: u64, sold_before: u64) {
+        self.sold_history.add(slot, time_ms, sold_before);
+    }
+
+    /// Moves a paid order from the history into the sums of its product, and returns this product.
+    #[inline]
+    pub(crate) fn fold(&mut self, paid: &OutcomeRecord, is_dated: bool) -> &mut LedgerProduct {
+        let product = self.rows.get_mut(paid.product);
+        product.fold(paid);
+        self.sold_history.forget(paid.product, paid.time_ms);
+        self.sold_history.is_dated &= is_dated;
+        if is_dated {
+            product.extras.get_or_insert_default().unfolded_ms = paid.time_ms.saturating_add(1);
+        }
+        product
+    }
+
+    pub(crate) fn has_dated_folds(&self) -> bool {
+        self.sold_history.is_dated
+    }
+
+    /// Gives this time to the products whose folded orders have none.
+    pub(crate) fn date_folded_orders(&mut self, unfolded_ms: u64) {
+        for slot in 0..self.len() {
+            let product = self.get(slot);
+            let has_time = product.extras.as_ref().is_some_and(|extras| extras.unfolded_ms > 0);
+            if product.folded.units > 0 && !has_time {
+                let product = self.rows.get_mut(slot);
+                product.extras.get_or_insert_default().unfolded_ms = unfolded_ms;
+            }
+        }
+        self.sold_history.is_dated = true;
     }
 }

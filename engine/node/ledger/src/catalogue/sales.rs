@@ -289,9 +289,9 @@ pub(crate) struct Sales {
     /// The limits for keys of all sales.
     key_limits: usize,
     /// The last id that was assigned.
-    pub(crate) last_id: u64,
+    last_id: u64,
     /// The sales that must be published again. It is not part of an image.
-    pub(crate) changed: BTreeSet<SaleName>,
+    changed: BTreeSet<SaleName>,
 }
 
 impl Sales {
@@ -312,6 +312,26 @@ impl Sales {
 
     pub(crate) fn by_name(&self, name: SaleName) -> Option<&Arc<LedgerSale>> {
         self.get(*self.ids.get(&name)?)
+    }
+
+    pub(crate) fn last_id(&self) -> u64 {
+        self.last_id
+    }
+
+    /// An id for a new sale or a new line.
+    pub(crate) fn new_id(&mut self) -> u64 {
+        self.last_id += 1;
+        self.last_id
+    }
+
+    /// Makes all new ids greater than this one.
+    pub(crate) fn skip_ids(&mut self, last_id: u64) {
+        self.last_id = self.last_id.max(last_id);
+    }
+
+    /// The names of the sales that have changed since the last call.
+    pub(crate) fn take_changed(&mut self) -> BTreeSet<SaleName> {
+        std::mem::take(&mut self.changed)
     }
 
     /// Adds a sale, or replaces the sale with the same id.
@@ -359,8 +379,17 @@ impl Sales {
         &self.entries[&id].products
     }
 
-    pub(crate) fn products_mut(&mut self, id: u64) -> &mut BTreeMap<u64, u32> {
-        &mut self.entries.get_mut(&id).expect("the sale exists").products
+    /// Lists a product in an existing sale.
+    pub(crate) fn add_member(&mut self, id: u64, product: u64, slot: u32) {
+        self.entry_mut(id).products.insert(product, slot);
+    }
+
+    pub(crate) fn remove_member(&mut self, id: u64, product: u64) {
+        self.entry_mut(id).products.remove(&product);
+    }
+
+    fn entry_mut(&mut self, id: u64) -> &mut SaleEntry {
+        self.entries.get_mut(&id).expect("the sale exists")
     }
 
     /// The index of an existing sale.
@@ -382,13 +411,13 @@ impl Sales {
 
     /// Lists a product in the sale of a drop. The product keeps its own sale.
     pub(crate) fn add_offer(&mut self, id: u64, product: &LedgerProduct, slot: u32) {
-        let entry = self.entries.get_mut(&id).expect("each drop has a sale");
+        let entry = self.entry_mut(id);
         entry.products.insert(product.id, slot);
         entry.index.insert(product, slot);
     }
 
     pub(crate) fn withdraw_offer(&mut self, id: u64, product: &LedgerProduct) {
-        let entry = self.entries.get_mut(&id).expect("each drop has a sale");
+        let entry = self.entry_mut(id);
         entry.products.remove(&product.id);
         entry.index.remove(product.id);
     }

@@ -115,10 +115,9 @@ impl Planning<'_, '_> {
         let sale = match self.sales.by_name(name) {
             Some(sale) => self.empty_sale(sale.id),
             None => {
-                let sales = &mut self.sales;
-                sales.last_id += 1;
-                sales.put(LedgerSale::new(sales.last_id, name, SaleSettings::default()));
-                sales.last_id
+                let id = self.sales.new_id();
+                self.sales.put(LedgerSale::new(id, name, SaleSettings::default()));
+                id
             }
         };
         // A takeover can still bring its orders.

@@ -128,8 +128,7 @@ impl Planning<'_, '_> {
 
     fn create_draw(&mut self, sale: u64, draw: &mut DropDraw) {
         let round = self.drops.rounds[&draw.round].name();
-        self.sales.last_id += 1;
-        draw.line_id = self.sales.last_id;
+        draw.line_id = self.sales.new_id();
         // A trial must not change the keys of the real draws.
         let drop = self.drops.drop_mut(sale);
         drop.draw_count = drop.draw_count.wrapping_add((!round.is_trial).into());

@@ -11,8 +11,7 @@ use sluice_protocol::sale::SaleName;
 pub(crate) struct EndedNames(Arc<Vec<(SaleName, EndedDrop)>>);
 
 impl EndedNames {
-    /// Call it when a sale is removed: its name must not get back the meaning of an earlier drop.
-    pub(crate) fn remove(&mut self, name: SaleName) {
+    pub(super) fn remove(&mut self, name: SaleName) {
         Arc::make_mut(&mut self.0).retain(|(known, _)| *known != name);
     }
 

@@ -116,14 +116,14 @@ packed! {
 #[derive(Default)]
 pub(crate) struct Drops {
     /// By the id of their sale.
-    pub(crate) drops: BTreeMap<u64, Arc<LedgerDrop>>,
-    pub(crate) rounds: BTreeMap<u32, Arc<LedgerRound>>,
+    pub(super) drops: BTreeMap<u64, Arc<LedgerDrop>>,
+    pub(super) rounds: BTreeMap<u32, Arc<LedgerRound>>,
     /// The one that has waited longest for its next part is first.
     pub(super) drafts: Vec<Arc<DropDraft>>,
     pub(super) titles: TitleTable,
-    pub(crate) ended: EndedNames,
-    pub(crate) last_scope: u32,
-    pub(crate) rounds_by_name: BTreeMap<DropRound, u32>,
+    pub(super) ended: EndedNames,
+    pub(super) last_scope: u32,
+    pub(super) rounds_by_name: BTreeMap<DropRound, u32>,
     /// The slot of each offered product, with the id of a drop that offers it.
     pub(super) offered: BTreeSet<(u32, u64)>,
     /// The `wakes_ms` of each drop, with its id.
@@ -194,12 +194,12 @@ impl Drops {
         self.drops.contains_key(&sale)
     }
 
-    pub(crate) fn drop_mut(&mut self, sale: u64) -> &mut LedgerDrop {
+    pub(super) fn drop_mut(&mut self, sale: u64) -> &mut LedgerDrop {
         Arc::make_mut(self.drops.get_mut(&sale).expect("the sale is a drop"))
     }
 
     #[inline]
-    pub(crate) fn round_mut(&mut self, round: u32) -> &mut LedgerRound {
+    pub(super) fn round_mut(&mut self, round: u32) -> &mut LedgerRound {
         Arc::make_mut(self.rounds.get_mut(&round).expect("the round is not forgotten"))
     }
 
@@ -215,7 +215,7 @@ impl Drops {
     }
 
     /// The round with this name. A new one has no times yet.
-    pub(crate) fn find_or_add_round(&mut self, sale: u64, name: DropRound) -> u32 {
+    pub(super) fn find_or_add_round(&mut self, sale: u64, name: DropRound) -> u32 {
         if let Some(number) = self.rounds_by_name.get(&name) {
             return *number;
         }
@@ -264,5 +264,31 @@ impl Drops {
         let rounds = self.rounds.values().map(|round| round.memory_bytes());
         let drafts = self.drafts.iter().map(|draft| draft.bytes.capacity());
         (drops.chain(rounds).chain(drafts).sum::<usize>() + self.titles.memory_bytes) as u64
+    }
+
+    /// `None` for [`NO_ROUND`], and for a round that is forgotten.
+    #[inline]
+    pub(crate) fn round(&self, number: u32) -> Option<&LedgerRound> {
+        self.rounds.get(&number).map(Arc::as_ref)
+    }
+
+    /// `None` unless this sale is a drop.
+    #[inline]
+    pub(crate) fn get(&self, sale: u64) -> Option<&LedgerDrop> {
+        self.drops.get(&sale).map(Arc::as_ref)
+    }
+
+    /// Whether the ledger has ever had a drop.
+    pub(crate) fn were_used(&self) -> bool {
+        self.last_scope > 0
+    }
+
+    pub(crate) fn ended_draws(&self) -> impl Iterator<Item = &LineReply> {
+        self.rounds.values().flat_map(|round| &round.draws)
+    }
+
+    /// Call it when a sale is removed: its name must not get back the meaning of an earlier drop.
+    pub(crate) fn forget_name(&mut self, name: SaleName) {
+        self.ended.remove(name);
     }
 }

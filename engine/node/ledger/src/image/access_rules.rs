@@ -64,9 +64,8 @@ impl Ledger {
         if self.sales.get(product.sale).is_none() {
             return Err(Damaged("a product belongs to a sale that does not exist"));
         }
-        let products = self.sales.products_mut(product.sale);
-        products.insert(product.id, slot);
-        if products.len() > SALE_PRODUCTS_MAX {
+        self.sales.add_member(product.sale, product.id, slot);
+        if self.sales.products(product.sale).len() > SALE_PRODUCTS_MAX {
             return Err(Damaged("a sale has too many products"));
         }
         Ok(())

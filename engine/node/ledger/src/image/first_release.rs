@@ -105,7 +105,7 @@ pub fn convert_image<'a>(sections: impl Iterator<Item = &'a [u8]>) -> Result<Ima
     {
         return Err(Damaged("rows are missing"));
     }
-    let products = ledger.stock.rows.iter();
+    let products = ledger.stock.rows().iter();
     if !products.map(|product| [product.free(), product.held(), product.sold()]).eq(counters) {
         return Err(WRONG_COUNTERS);
     }
@@ -152,7 +152,7 @@ fn add_products(
         // The last event of the product is unknown. With this value, the product can be retired
         // only after its groups have acknowledged all events of the first release.
         product.last_sequence = ledger.log.sequence;
-        ledger.stock.rows.push(product);
+        ledger.stock.push_unindexed(product);
         counters.push(old.counters);
     }
     Ok(())
@@ -173,7 +173,7 @@ fn add_records(ledger: &mut Ledger, archive: &[u8]) -> Result<(), ImageError> {
                 return Err(Damaged("a record refers to a product that does not exist"));
             }
             state @ (Held | Confirmed) => {
-                let product = ledger.stock.rows.get_mut(record.product);
+                let product = ledger.stock.get_mut_quietly(record.product);
                 if !product.has_free(0, ledger.log.now_ms, record.quantity.into()) {
                     return Err(WRONG_COUNTERS);
                 }
@@ -221,7 +221,7 @@ fn link_records(ledger: &mut Ledger, header: &OldImageHeader) -> Result<(), Imag
         let record = rows.get_mut(slot);
         let list = match record.state() {
             ReservationState::Applied => {
-                &mut ledger.stock.rows.get_mut(record.product).stock_changes
+                &mut ledger.stock.get_mut_quietly(record.product).stock_changes
             }
             _ => &mut heads.ended,
         };

@@ -55,7 +55,7 @@ impl<'p> OrderBook<'p> {
             + self.check_list(list_heads.retired_totals, |row| {
                 row.is_buyer_total() && is_retired(row)
             })?;
-        for (slot, product) in (0..).zip(self.stock.rows.iter()) {
+        for (slot, product) in (0..).zip(self.stock.rows().iter()) {
             listed += self.deadlines.own_holds(slot).count() as u32;
             for queue in &product.holds.queues {
                 listed += self.check_hold_queue(slot, queue)?;
@@ -82,7 +82,7 @@ impl<'p> OrderBook<'p> {
     fn check_purchase_queues(&self) -> Result<u32, ImageError> {
         let mut heads = BTreeSet::new();
         let mut listed = 0;
-        for queue in self.stock.rows.iter().map(|product| product.returns().queue) {
+        for queue in self.stock.rows().iter().map(|product| product.returns().queue) {
             let continues_order = |row: &OutcomeRecord| {
                 let before = self.checked_row(row.prev);
                 before.is_ok_and(|before| (before.id, before.user) == (row.id, row.user))
@@ -176,7 +176,7 @@ impl<'p> OrderBook<'p> {
                 _ => {}
             }
         }
-        let mut products = self.stock.rows.iter().zip(sums);
+        let mut products = self.stock.rows().iter().zip(sums);
         if products.any(|(product, (held, confirmed, sold))| {
             product.held() != held
                 || product.ever_sold().checked_sub(product.folded.units) != Some(confirmed)
@@ -193,7 +193,7 @@ impl<'p> OrderBook<'p> {
             sums[row.product as usize].0 += u64::from(row.quantity);
             sums[row.product as usize].1 += u64::from(row.purchased_units());
         }
-        let mut products = self.stock.rows.iter().zip(sums);
+        let mut products = self.stock.rows().iter().zip(sums);
         if products.any(|(product, (units, sold))| {
             (product.returns().recorded_units, product.returns().recorded_sold) != (units, sold)
                 || units > product.folded.units

@@ -141,7 +141,7 @@ impl Ledger {
         ledger.log.grace = header.grace;
         ledger.orders.horizon = header.horizon;
         ledger.log.sequence = header.sequence;
-        ledger.sales.last_id = header.last_sale_id;
+        ledger.sales.skip_ids(header.last_sale_id);
         ledger
     }
 
@@ -263,7 +263,7 @@ impl Ledger {
     }
 
     fn finish_products(&mut self) -> Result<(), ImageError> {
-        if !self.stock.rows.iter().all(LedgerProduct::has_valid_flags) {
+        if !self.stock.rows().iter().all(LedgerProduct::has_valid_flags) {
             return Err(Damaged("the flags of a product are invalid"));
         }
         if !self.stock.has_valid_components() || !self.orders.has_whole_orders() {

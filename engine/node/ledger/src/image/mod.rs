@@ -248,7 +248,7 @@ impl Ledger {
             header: self.header(),
             header_appendix: self.log.restore.to_appendix(),
             is_paused: self.is_paused(),
-            products: self.stock.rows.freeze(),
+            products: self.stock.freeze(),
             records: self.orders.rows.freeze(),
             record_texts: self.orders.texts.clone(),
             ban_texts: self.limits.bans.texts.clone(),
@@ -271,7 +271,7 @@ impl Ledger {
         let mut sales: Vec<_> = self.sales.freeze().into_iter().map(Arc::unwrap_or_clone).collect();
         sales.iter_mut().for_each(LedgerSale::hide_secrets);
         let mut lines = self.rooms.freeze();
-        let products = self.stock.rows.slices();
+        let products = self.stock.rows().slices();
         lines.iter_mut().for_each(LineRow::hide_secrets);
         let records = self.orders.rows.slices();
         let bans = self.limits.bans.rows.slices();
@@ -327,7 +327,7 @@ impl Ledger {
             records_len: self.orders.rows.len(),
             list_heads: self.orders.list_heads,
             sales_len: self.sales.len() as u32,
-            last_sale_id: self.sales.last_id,
+            last_sale_id: self.sales.last_id(),
             bans_len: self.limits.bans.rows.len(),
             ban_sweep: self.limits.bans.sweep,
             lines_len: self.rooms.len(),

@@ -102,7 +102,7 @@ impl Holds<'_, '_> {
 
 impl LimitCheck<'_> {
     pub(crate) fn keeps_in_round(&self, round: u32, key: &BuyerKey, is_paid: bool) -> bool {
-        let limits = self.drops.rounds.get(&round).map(|round| self.sales.key_limits(round.sale));
+        let limits = self.drops.round(round).map(|round| self.sales.key_limits(round.sale));
         limits.into_iter().flatten().any(|limit| keeps(limit, key, is_paid))
     }
 }

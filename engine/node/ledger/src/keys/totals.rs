@@ -81,7 +81,7 @@ impl Holds<'_, '_> {
         let units = units.min(total.sequence);
         self.orders.get_mut(slot).sequence -= units;
         if units == total.sequence {
-            let totals = &mut self.stock.rows.get_mut(total.product).buyer_totals;
+            let totals = &mut self.stock.get_mut_quietly(total.product).buyer_totals;
             totals.remove(&mut self.orders.rows, slot);
             self.orders.free(slot);
             self.limits.keys.total_ends.remove(&(total.quantity, slot));
@@ -111,7 +111,7 @@ impl Holds<'_, '_> {
     }
 
     pub(crate) fn add_to_key_total(&mut self, key: u64, product: u32, units: u64, end_s: u32) {
-        let totals = &mut self.stock.rows.get_mut(product).buyer_totals;
+        let totals = &mut self.stock.get_mut_quietly(product).buyer_totals;
         let records = &mut self.orders;
         let mut empty = OutcomeRecord::key_total(product, key);
         let slot = records.find_key(empty.id, true).unwrap_or_else(|| {

@@ -170,7 +170,7 @@ impl Holds<'_, '_> {
         length_ms: u32,
         is_queued: bool,
     ) {
-        let product = self.stock.rows.get_mut(product_slot);
+        let product = self.stock.get_mut_quietly(product_slot);
         let records = &mut self.orders;
         let deadlines = &mut self.deadlines;
         if is_queued {

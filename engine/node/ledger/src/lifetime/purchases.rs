@@ -63,7 +63,7 @@ impl Holds<'_, '_> {
             return Ok(Outcome::Done { sequence: 0 });
         }
         self.filing().change_queue(slot, |ledger| {
-            let terms = ledger.stock.rows.get_mut(slot).returns_mut();
+            let terms = ledger.stock.get_mut_quietly(slot).returns_mut();
             terms.period_ms = period_ms;
             terms.allows_unverified = allows_unverified;
         });
@@ -135,7 +135,7 @@ impl Filing<'_> {
                 .for_each(|id| self.orders.add_to_index(id, slot));
             self.orders.list_purchase(slot);
         }
-        let sums = self.stock.rows.get_mut(row.product).returns_mut();
+        let sums = self.stock.get_mut_quietly(row.product).returns_mut();
         sums.recorded_units += u64::from(row.quantity);
         sums.recorded_sold += u64::from(row.purchased_units());
         if row.purchase_portion().is_in_total {
@@ -147,7 +147,7 @@ impl Filing<'_> {
     pub(crate) fn take_from_purchase(&mut self, slot: u32, units: u32) {
         let row = *self.orders.get(slot);
         self.orders.get_mut(slot).add_returned(units);
-        self.stock.rows.get_mut(row.product).returns_mut().recorded_sold -= u64::from(units);
+        self.stock.get_mut_quietly(row.product).returns_mut().recorded_sold -= u64::from(units);
         // The totals of a retired product are being freed.
         if row.purchase_portion().is_in_total && !self.stock.get(row.product).retired {
             let key = OutcomeRecord::buyer_total(row.product, row.user).id;
@@ -182,7 +182,7 @@ impl Filing<'_> {
             }
         }
         self.deadlines.purchases.has_forgotten_orders =
-            self.stock.rows.iter().any(LedgerProduct::has_forgotten_orders);
+            self.stock.rows().iter().any(LedgerProduct::has_forgotten_orders);
     }
 
     /// Forgets the order whose period has ended first, unless another of its products has got a
@@ -219,7 +219,7 @@ impl Filing<'_> {
         let (_, queue) = *self.deadlines.purchases.queue_ends.first().expect("there is a purchase");
         let portions = self.orders.portions_of(self.stock.get(queue).returns().queue.head);
         self.change_queue(queue, |ledger| {
-            let list = &mut ledger.stock.rows.get_mut(queue).returns_mut().queue;
+            let list = &mut ledger.stock.get_mut_quietly(queue).returns_mut().queue;
             portions.iter().for_each(|slot| list.remove(&mut ledger.orders.rows, *slot));
         });
         portions
@@ -244,13 +244,13 @@ impl Filing<'_> {
         self.take_from_purchase(slot, self.orders.get(slot).purchased_units());
         let row = self.orders.free(slot);
         self.orders.purchases -= 1;
-        self.stock.rows.get_mut(row.product).returns_mut().recorded_units -=
+        self.stock.get_mut_quietly(row.product).returns_mut().recorded_units -=
             u64::from(row.quantity);
         self.deadlines.purchases.has_forgotten_orders = true;
     }
 
     fn append_to_queue(&mut self, queue: u32, slot: u32) {
-        let list = &mut self.stock.rows.get_mut(queue).returns_mut().queue;
+        let list = &mut self.stock.get_mut_quietly(queue).returns_mut().queue;
         list.push(&mut self.orders.rows, slot);
         if list.len == 1 {
             self.deadlines.purchases.queue_ends.extend(self.book().queue_end(queue));

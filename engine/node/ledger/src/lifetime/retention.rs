@@ -191,14 +191,7 @@ impl Holds<'_, '_> {
 
     /// Adds a confirmed reservation to the sums of its product.
     fn fold(&mut self, paid: &OutcomeRecord) {
-        let product = self.stock.rows.get_mut(paid.product);
-        product.fold(paid);
-        self.stock.sold_history.forget(paid.product, paid.time_ms);
-        if self.log.rules.dated_folding {
-            product.extras.get_or_insert_default().unfolded_ms = paid.time_ms.saturating_add(1);
-        } else {
-            self.stock.sold_history.is_dated = false;
-        }
+        let product = self.stock.fold(paid, self.log.rules.dated_folding);
         if !product.keeps_buyers() {
             product.has_forgotten_buyers = true;
             return self.release_user_units(paid.user, paid.product, paid.user_units());

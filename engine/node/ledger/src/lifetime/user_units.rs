@@ -132,7 +132,7 @@ impl Filing<'_> {
         if (units, returned) == (0, 0) {
             return;
         }
-        let totals = &mut self.stock.rows.get_mut(product).buyer_totals;
+        let totals = &mut self.stock.get_mut_quietly(product).buyer_totals;
         let records = &mut self.orders;
         let mut empty = OutcomeRecord::buyer_total(product, user);
         let slot = records.find_key(empty.id, true).unwrap_or_else(|| {

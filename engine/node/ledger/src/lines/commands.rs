@@ -86,9 +86,7 @@ impl Planning<'_, '_> {
         if keys[0] == keys[1] || keys.contains(&[0; SECRET_LEN]) {
             return Err(Refusal::missing(RefusedField::KeySecret));
         }
-        // Lines and sales take their ids from the same counter.
-        self.sales.last_id += 1;
-        let line_id = self.sales.last_id;
+        let line_id = self.sales.new_id();
         self.rooms.put(LedgerLine::new(line_id, sale.id, item.ordering_key, self.log.at.time_ms));
         let settings = SaleSettings { requires_ticket: true, ..sale.settings() };
         sale.set_settings(settings, sale.keeps_opening());

@@ -147,8 +147,7 @@ impl Market<'_> {
         let lines = self.rooms.lines.values().chain(self.rooms.later.values());
         let present = lines.filter_map(|it| Some(it.view(self.sales.get(it.state.sale)?.name)));
         let present = present.filter(|it| it.ordering_key.is_none() || it.start_ms > after_ms);
-        let ended = self.drops.rounds.values().flat_map(|round| &round.draws);
-        let ended = ended.filter_map(LineReply::view);
+        let ended = self.drops.ended_draws().filter_map(LineReply::view);
         let drawn = ended.filter(|it| it.ordering_key.is_some() && it.start_ms > after_ms);
         present.chain(drawn).filter(|it| it.early_joins > 0).map(|it| it.first_sequence).min()
     }

@@ -10,8 +10,6 @@
 //!
 //! A *preview* passes the same checks as its count. It changes nothing, and is not remembered.
 
-use std::collections::VecDeque;
-
 use sluice_protocol::basket::ReturnedUnits;
 use sluice_protocol::limits::STOCK_MAX;
 use sluice_protocol::stock::{CountEffect, CountItem};
@@ -25,48 +23,6 @@ use crate::records::row::{IdPayload, IdUse, OutcomeRecord};
 use crate::settings::COUNT_LEAD_MS_MAX;
 use crate::tables::chunked_table::NO_ROW;
 use crate::{Filing, Holds, OrderCheck, Warehouse};
-
-/// For each product, the milliseconds in which it has sold, each with its sold units before them.
-/// It covers the confirmed records, and is rebuilt from them when an image is loaded.
-#[derive(Default)]
-pub(crate) struct SoldHistory {
-    products: Vec<VecDeque<(u64, u64)>>,
-    /// Whether [`Ledger::date_folded_orders`] would change nothing.
-    pub(crate) is_dated: bool,
-}
-
-impl SoldHistory {
-    #[inline]
-    pub(crate) fn add(&mut self, product_slot: u32, time_ms: u64, sold_before: u64) {
-        let slot = product_slot as usize;
-        if self.products.len() <= slot {
-            self.products.resize_with(slot + 1, VecDeque::new);
-        }
-        if self.products[slot].back().is_none_or(|(last_ms, _)| *last_ms < time_ms) {
-            self.products[slot].push_back((time_ms, sold_before));
-        }
-    }
-
-    /// Forgets the paid orders up to this time.
-    pub(crate) fn forget(&mut self, product_slot: u32, time_ms: u64) {
-        let Some(times) = self.products.get_mut(product_slot as usize) else { return };
-        while times.pop_front_if(|(first_ms, _)| *first_ms <= time_ms).is_some() {}
-        if times.len() <= times.capacity() / 4 {
-            times.shrink_to(2 * times.len());
-        }
-    }
-
-    /// The sold units before this time. `None` if nothing was sold since.
-    fn sold_before(&self, product_slot: u32, time_ms: u64) -> Option<u64> {
-        let times = self.products.get(product_slot as usize)?;
-        times.get(times.partition_point(|(sold_ms, _)| *sold_ms < time_ms)).map(|(_, sold)| *sold)
-    }
-
-    pub(crate) fn memory_bytes(&self) -> u64 {
-        let entries: usize = self.products.iter().map(VecDeque::capacity).sum();
-        (size_of_val(&self.products[..]) + entries * size_of::<(u64, u64)>()) as u64
-    }
-}
 
 impl Warehouse<'_, '_> {
     pub(crate) fn set_count(&mut self, item: &CountItem) -> Decision {
@@ -176,11 +132,11 @@ impl Holds<'_, '_> {
 impl Filing<'_> {
     /// Rebuilds the history from the confirmed records. Their list must be valid.
     pub(crate) fn load_sold_history(&mut self) {
-        let mut sold: Vec<u64> = self.stock.rows.iter().map(|it| it.folded.units).collect();
+        let mut sold: Vec<u64> = self.stock.rows().iter().map(|it| it.folded.units).collect();
         let mut slot = self.orders.list_heads.confirmed.head;
         while slot != NO_ROW {
             let paid = self.orders.get(slot);
-            self.stock.sold_history.add(paid.product, paid.time_ms, sold[paid.product as usize]);
+            self.stock.note_payment(paid.product, paid.time_ms, sold[paid.product as usize]);
             sold[paid.product as usize] += u64::from(paid.quantity);
             slot = paid.next;
         }
@@ -197,7 +153,7 @@ impl OrderCheck<'_> {
     /// The unsold units now, if there were `units` at this moment.
     fn unsold_after(&self, product_slot: u32, units: u32, moment_ms: u64) -> u64 {
         let product = self.stock.get(product_slot);
-        let sold_before = self.stock.sold_history.sold_before(product_slot, moment_ms);
+        let sold_before = self.stock.sold_history().sold_before(product_slot, moment_ms);
         mutant!(CountIgnoresSales => let sold_before = None);
         let mut removed = product.ever_sold() - sold_before.unwrap_or(product.ever_sold());
         let mut added = u64::from(units);

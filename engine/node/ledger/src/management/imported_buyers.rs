@@ -42,7 +42,7 @@ impl Warehouse<'_, '_> {
         let total = match total {
             Some(total) => total,
             None if self.book().has_capacity() => {
-                let product = self.stock.rows.get_mut(slot);
+                let product = self.stock.get_mut_quietly(slot);
                 let records = &mut self.orders;
                 let total = records.insert(empty);
                 product.buyer_totals.push(&mut records.rows, total);
@@ -73,7 +73,7 @@ impl Warehouse<'_, '_> {
         let earlier = records.get(total).imported_units();
         records.get_mut(total).set_imported(units, started_ms);
         let OutcomeRecord { user, product: slot, .. } = *records.get(total);
-        let product = self.stock.rows.get_mut(slot);
+        let product = self.stock.get_mut_quietly(slot);
         product.mark_imported_buyers();
         product.buyer_totals.remove(&mut records.rows, total);
         if records.get(total).user_units() == 0 {

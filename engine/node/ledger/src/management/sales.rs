@@ -82,7 +82,7 @@ impl Planning<'_, '_> {
         let id = sale.id;
         let in_use = self.sales.index(id).len();
         ensure(in_use == 0, Refusal::SaleInUse { products: in_use as u64 })?;
-        self.drops.ended.remove(sale.name);
+        self.drops.forget_name(sale.name);
         self.rooms.remove(id);
         for slot in self.sales.remove(id).into_values() {
             self.offering().assign_sale(slot, NO_SALE);
@@ -98,8 +98,7 @@ impl Holds<'_, '_> {
         if self.sales.len() == SALES_MAX {
             return Err(Refusal::too_many(RefusedField::Sales, SALES_MAX));
         }
-        self.sales.last_id += 1;
-        let id = self.sales.last_id;
+        let id = self.sales.new_id();
         Ok(self.store_sale(LedgerSale::new(id, item.name, settings)))
     }
 
@@ -161,7 +160,7 @@ impl Holds<'_, '_> {
         }
         let limit = self.sales.get(id).map_or(0, |sale| sale.lasting_limit());
         self.recall_buyers(slot, limit)?;
-        self.sales.products_mut(id).insert(product, slot);
+        self.sales.add_member(id, product, slot);
         self.offering().assign_sale(slot, id);
         let sequence = self.announce_membership(slot);
         self.announce_earlier_key_limits(id);
@@ -175,7 +174,7 @@ impl Holds<'_, '_> {
             current if current == id => {}
             _ => return Err(Refusal::InOtherSale),
         }
-        self.sales.products_mut(id).remove(&product);
+        self.sales.remove_member(id, product);
         self.entry.changed_sales.insert(id);
         self.offering().assign_sale(slot, NO_SALE);
         let product = self.stock.get(slot);

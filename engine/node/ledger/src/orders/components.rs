@@ -63,22 +63,21 @@ impl Stock {
     }
 
     pub(crate) fn replace_components(&mut self, slot: u32, components: Vec<(u32, u32)>) {
-        let rows = &mut self.rows;
-        if rows.get(slot).components() == components {
+        if self.get(slot).components() == components {
             return;
         }
         for (source, _) in &components {
-            rows.get_mut(*source).extras.get_or_insert_default().bundle_count += 1;
+            self.get_mut_quietly(*source).extras.get_or_insert_default().bundle_count += 1;
         }
-        let own = &mut rows.get_mut(slot).extras.get_or_insert_default().components;
+        let own = &mut self.get_mut_quietly(slot).extras.get_or_insert_default().components;
         for (source, _) in std::mem::replace(own, components.into()) {
-            rows.get_mut(source).extras.get_or_insert_default().bundle_count -= 1;
+            self.get_mut_quietly(source).extras.get_or_insert_default().bundle_count -= 1;
         }
     }
 
     /// Whether the components of a loaded image could have been set.
     pub(crate) fn has_valid_components(&self) -> bool {
-        let rows = &self.rows;
+        let rows = self.rows();
         let mut bundle_count = vec![0; self.len() as usize];
         for (source, units) in rows.iter().flat_map(|product| product.components()) {
             match bundle_count.get_mut(*source as usize) {

@@ -93,7 +93,7 @@ impl Holds<'_, '_> {
             let slot = self.orders.insert(record);
             let name = if id == order { texts.id } else { &[] };
             let link_len = link.len();
-            if let Some(round) = self.drops.rounds.get(&wanted.round) {
+            if let Some(round) = self.drops.round(wanted.round) {
                 link.extend_from_slice(&round.label);
             }
             let (order, round) = link.split_at(link_len);

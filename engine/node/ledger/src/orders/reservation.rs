@@ -307,7 +307,7 @@ impl Checkout<'_, '_> {
         let change = payment.part_of.map_or(LedgerChange::Confirmed, LedgerChange::ConfirmedAs);
         let sequence = self.journal().emit_about(change, slot);
         let sold_before = self.stock.get(record.product).ever_sold() - u64::from(record.quantity);
-        self.stock.sold_history.add(record.product, self.log.at.time_ms, sold_before);
+        self.stock.note_payment(record.product, self.log.at.time_ms, sold_before);
         let records = &mut self.orders;
         records.set_state(slot, (ReservationState::Confirmed, 0), sequence, self.log.at.time_ms);
         records.list_heads.confirmed.push(&mut records.rows, slot);

@@ -176,12 +176,12 @@ impl Ledger {
 
     /// The products that [`Self::drain_changed`] will report, unless there has never been a drop.
     pub fn changed_with_drops(&self) -> impl Iterator<Item = ProductId> {
-        self.stock.changed().take_while(|_| self.drops.last_scope > 0).map(|it| ProductId(it.id))
+        self.stock.changed().take_while(|_| self.drops.were_used()).map(|it| ProductId(it.id))
     }
 
     /// The names of the sales that were created, changed or removed since the last call.
     pub fn take_changed_sales(&mut self) -> BTreeSet<SaleName> {
-        std::mem::take(&mut self.sales.changed)
+        self.sales.take_changed()
     }
 
     /// All sales, with their secrets.
@@ -250,7 +250,7 @@ impl Ledger {
                 records: self.orders.rows.memory_bytes()
                     + self.orders.texts.memory_bytes()
                     + self.deadlines.own_deadlines_bytes()
-                    + self.stock.sold_history.memory_bytes(),
+                    + self.stock.sold_history().memory_bytes(),
                 ids: self.orders.table_bytes(),
                 quotas: self.limits.unit_counts.table_bytes()
                     + self.limits.sale_sums.table_bytes()
@@ -261,7 +261,7 @@ impl Ledger {
             },
             ..LedgerTotals::default()
         };
-        for product in self.stock.rows.iter() {
+        for product in self.stock.rows().iter() {
             totals.busiest.offer(product);
             if product.is_unlimited() {
                 totals.held_unlimited = totals.held_unlimited.saturating_add(product.held());
@@ -287,7 +287,7 @@ impl Ledger {
 
     /// Each user who has units of a product, with the number of units. The order is undefined.
     pub fn buyers(&self) -> impl Iterator<Item = (ProductId, UserId, u64)> + Send {
-        let products = &self.stock.rows;
+        let products = self.stock.rows();
         self.limits.unit_counts.iter().map(|(user, product, units)| {
             (ProductId(products.get(product).id), UserId(user), units)
         })

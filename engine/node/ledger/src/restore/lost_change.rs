@@ -302,7 +302,7 @@ impl EntryApplier<'_, '_> {
         let sale = self.defined_sale(definition)?;
         let id = sale.id;
         let old_limit = self.sales.sale_limit(sale.id);
-        self.sales.last_id = self.sales.last_id.max(id);
+        self.sales.skip_ids(id);
         if sale.line_key.is_none() {
             self.rooms.remove(id);
         }
@@ -322,7 +322,9 @@ impl EntryApplier<'_, '_> {
             None if self.sales.len() == SALES_MAX => {
                 return Err(Refusal::too_many(RefusedField::Sales, SALES_MAX));
             }
-            None => LedgerSale::new(self.sales.last_id + 1, definition.name, definition.settings()),
+            None => {
+                LedgerSale::new(self.sales.last_id() + 1, definition.name, definition.settings())
+            }
         };
         sale.set_settings(definition.settings(), definition.keeps_opening());
         let kept = sale.key_views().filter(|key| definition.keys().any(|it| it == *key));

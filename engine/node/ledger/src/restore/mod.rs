@@ -39,7 +39,7 @@ const PAUSE_GRACE_MS: u64 = 60_000;
 impl EntryApplier<'_, '_> {
     /// Whether a product could sell units that a missing paid order has taken.
     fn lacks_counts(&self) -> bool {
-        self.stock.rows.iter().any(|product| {
+        self.stock.rows().iter().any(|product| {
             let counted_ms = product.extras.as_ref().map_or(0, |extras| extras.counted_ms);
             !(product.is_unlimited() || product.retired)
                 && product.free() + product.held() > product.shortfall()
