@@ -71,7 +71,7 @@ impl<'a> Counting<'_, 'a> {
         if !self.entry.texts.is_empty() {
             let product = if record.sequence == 0 { self.entry.texts.product } else { &[] };
             let note = if record.has_taken_units() { self.entry.texts.note } else { &[] };
-            self.orders.texts.insert(
+            self.orders.add_texts(
                 slot,
                 TextFields { product, note, order: &[], keys: &[], round: &[], ..self.entry.texts },
             );
@@ -132,7 +132,7 @@ impl Journal<'_, '_> {
             TextSource::Command => !self.entry.texts.is_empty(),
             TextSource::Definition(_) => true,
             TextSource::Record(_) => {
-                !self.orders.texts.is_unused() || self.entry.texts.trace.is_some()
+                !self.orders.texts().is_unused() || self.entry.texts.trace.is_some()
             }
         };
         if may_have_texts || product.extras.is_some() {
@@ -150,7 +150,7 @@ impl Journal<'_, '_> {
             TextSource::Command => self.entry.texts,
             TextSource::Definition(texts) => texts.fields(),
             TextSource::Record(slot) => {
-                TextFields { trace: self.entry.texts.trace, ..self.orders.texts.get(slot) }
+                TextFields { trace: self.entry.texts.trace, ..self.orders.texts().get(slot) }
             }
         };
         let product = self.stock.get(product_slot).name();
@@ -206,7 +206,7 @@ impl OrderBook<'_> {
         let Some(created_ms) = self.id_time_ms(id) else { return Ok(()) };
         let latest_ms = self.log.at.time_ms.saturating_add(self.log.settings.id_lead_ms_max());
         check_range(RefusedField::IdTimeMs, created_ms, 0, latest_ms)?;
-        self.orders.horizon.check_age(created_ms)
+        self.orders.horizon().check_age(created_ms)
     }
 
     /// Refuses if this id cannot get a record. It is `TooOld` if the ledger may have
@@ -216,7 +216,7 @@ impl OrderBook<'_> {
     #[inline]
     pub(super) fn check_new_record(&self, id: u128) -> Result<(), Refusal> {
         if let Some(created_ms) = self.id_time_ms(id) {
-            self.orders.horizon.check_evicted(created_ms)?;
+            self.orders.horizon().check_evicted(created_ms)?;
         }
         ensure(self.has_capacity(), Refusal::Full)
     }

@@ -169,7 +169,7 @@ borrower! {
 borrower! {
     /// Keeps records in their lists, and frees them.
     Filing changes [stock, orders, deadlines] reads [log];
-    fn filing of Holds<'_, '_>, Checkout<'_, '_>, Ledger, EntryApplier<'_, '_>
+    fn filing of Warehouse<'_, '_>, Holds<'_, '_>, Checkout<'_, '_>, Ledger, EntryApplier<'_, '_>
 }
 borrower! {
     /// Advances the lines.

@@ -16,11 +16,11 @@ impl Ledger {
         if rules.dated_folding && !self.stock.has_dated_folds() {
             self.date_folded_orders();
         }
-        if rules.lasting_orders && self.orders.forgotten.is_none() {
-            let has_unlisted = self.deadlines.purchases.has_forgotten_orders;
+        if rules.lasting_orders && self.orders.forgotten().is_none() {
+            let has_unlisted = self.deadlines.purchases().has_forgotten_orders;
             let unlisted_ms =
                 if has_unlisted { self.order_check().remembers_all_from_ms() } else { 0 };
-            self.orders.forgotten = Some(ForgottenOrders::new(unlisted_ms));
+            self.orders.adopt_filter(Some(ForgottenOrders::new(unlisted_ms)));
         }
     }
 
@@ -28,7 +28,7 @@ impl Ledger {
     /// newer than a paid order that still has a record.
     #[cold]
     pub(crate) fn date_folded_orders(&mut self) {
-        let oldest = self.orders.list_heads.confirmed.first(&self.orders.rows);
+        let oldest = self.orders.list_heads().confirmed.first(self.orders.rows());
         let unfolded_ms = oldest.map_or(self.log.now_ms, |paid| paid.time_ms).saturating_add(1);
         self.stock.date_folded_orders(unfolded_ms);
     }
@@ -51,6 +51,6 @@ impl Checkout<'_, '_> {
 impl Orders {
     #[inline]
     pub(crate) fn lasting_rules(&self) -> LastingRules {
-        LastingRules::of(if self.forgotten.is_some() { Formats::LASTING_ORDERS_FROM } else { 1 })
+        LastingRules::of(if self.forgotten().is_some() { Formats::LASTING_ORDERS_FROM } else { 1 })
     }
 }

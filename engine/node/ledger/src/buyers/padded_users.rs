@@ -133,10 +133,10 @@ impl<'p> LimitCheck<'p> {
             return PaddedUsers { names };
         }
         let is_padded = |text| UserKey::padded_number(text).is_some();
-        for (record, slot) in self.orders.rows.iter().zip(0..) {
+        for (record, slot) in self.orders.rows().iter().zip(0..) {
             // A buyer total has no text, so each hash may be that of such a name.
             let may_be_name = record.kind() == IdUse::BuyerTotal && record.user >= HASH_MIN;
-            if may_be_name || is_padded(self.orders.texts.get(slot).user) {
+            if may_be_name || is_padded(self.orders.texts().get(slot).user) {
                 names.push(record.user);
             }
         }

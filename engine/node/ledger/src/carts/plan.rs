@@ -230,7 +230,7 @@ impl OrderBook<'_> {
     /// A request without a note or keys keeps those of the hold.
     fn holds_all_of(&self, order: &CartOrder<'_>, request: CartRequest<'_>) -> bool {
         let given = request.own_texts();
-        let stored = self.orders.texts.get(order.head);
+        let stored = self.orders.texts().get(order.head);
         self.is_order_of(order, request)
             && (given.note.is_empty() || given.note == stored.note)
             && given.keys.iter().all(|key| stored.keys.contains(key))

@@ -92,7 +92,7 @@ impl Orders {
         let slot = match slot {
             Some(slot) => {
                 if CartRow::from(self.get(slot)).is_alone {
-                    self.remove_ended(slot);
+                    self.delist(slot);
                 }
                 self.replace(slot, row.into());
                 slot

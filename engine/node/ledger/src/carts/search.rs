@@ -94,7 +94,7 @@ impl Orders {
     /// the paid order, which must not pass for its payment.
     fn has_moved_on(&self, cart: &FoundCart<'_>, number: u16, sold_ms: u64) -> bool {
         if cart.row_slot.is_none() {
-            return self.forgotten.as_ref().is_some_and(|it| it.may_contain(cart.row.key));
+            return self.forgotten().is_some_and(|it| it.may_contain(cart.row.key));
         }
         let was_only_emptied = cart.row.is_emptied && cart.row.number == number;
         sold_ms < cart.row.changed_ms && !was_only_emptied

@@ -62,7 +62,7 @@ impl Orders {
     /// A ticket can outlast the memory of its use.
     fn may_be_used(&self, ticket_id: u128) -> bool {
         self.find_lasting(ticket_id, |_| true).is_some()
-            || ReservationId(ticket_id).created_ms().is_none_or(|ms| ms < self.horizon.timed_ms)
+            || ReservationId(ticket_id).created_ms().is_none_or(|ms| ms < self.horizon().timed_ms)
     }
 }
 

@@ -76,10 +76,10 @@ impl ProductHolds {
         match self.queues.binary_search_by_key(&hold_ms, |queue| queue.hold_ms) {
             Ok(queue_index) => {
                 let queue = &mut self.queues[queue_index];
-                queue.tail = records.rows.link_after(queue.tail, slot);
+                queue.tail = records.link_after(queue.tail, slot);
             }
             Err(queue_index) => {
-                records.rows.link_after(NO_ROW, slot);
+                records.link_after(NO_ROW, slot);
                 self.queues.insert(
                     queue_index,
                     HoldQueue { hold_ms, head: slot, tail: slot, first_deadline_ms: deadline_ms },
@@ -91,7 +91,7 @@ impl ProductHolds {
     /// Removes a record from its queue, at any position.
     #[inline]
     pub(crate) fn remove(&mut self, records: &mut Orders, slot: u32) {
-        let (prev, next) = records.rows.unlink(slot);
+        let (prev, next) = records.unlink(slot);
         if prev != NO_ROW && next != NO_ROW {
             return;
         }

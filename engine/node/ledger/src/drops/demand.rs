@@ -22,7 +22,7 @@ impl LimitCheck<'_> {
     }
 
     fn find_round(&self, slot: u32) -> Option<u32> {
-        let name = DropRound::from_text(self.orders.texts.get(slot).round)?;
+        let name = DropRound::from_text(self.orders.texts().get(slot).round)?;
         let round = *self.drops.rounds_by_name.get(&name)?;
         (self.orders.get(slot).sequence > self.drops.owner(round).after_sequence).then_some(round)
     }
@@ -49,7 +49,7 @@ impl LimitCheck<'_> {
     /// Whether the order with this portion has units of a round that was called off or forgotten.
     pub(crate) fn has_lost_round(&self, slot: u32) -> bool {
         let is_lost = |portion| match self.round_of(portion) {
-            NO_ROUND => !self.orders.texts.get(portion).round.is_empty(),
+            NO_ROUND => !self.orders.texts().get(portion).round.is_empty(),
             round => self.drops.rounds[&round].is_called_off,
         };
         self.drops.last_scope > 0 && self.orders.portions_of(slot).into_iter().any(is_lost)

@@ -45,7 +45,7 @@ impl Holds<'_, '_> {
         }
         let hold_ms = offer.as_ref().map_or(product.terms().hold_ms, |offer| offer.hold_ms);
         if hold_ms != product.selling_hold_ms() {
-            self.end_hold_time(slot);
+            self.filing().end_hold_time(slot);
         }
         self.stock.get_mut(slot).offer = offer.map(Box::new);
     }

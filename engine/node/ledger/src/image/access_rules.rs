@@ -94,7 +94,7 @@ impl Ledger {
     /// Otherwise it would underflow when these holds end.
     fn check_set_aside_holds(&self) -> Result<(), ImageError> {
         let mut held: BTreeMap<(u32, u8), u64> = BTreeMap::new();
-        for hold in self.orders.rows.iter().filter(|row| row.set_aside_units() > 0) {
+        for hold in self.orders.rows().iter().filter(|row| row.set_aside_units() > 0) {
             *held.entry((hold.product, hold.tier())).or_default() +=
                 u64::from(hold.set_aside_units());
         }

@@ -19,7 +19,6 @@ use crate::image::{CHECKSUMMED_PREFIX_LEN, Image, PREFIX_LEN, checksum};
 use crate::records::list::RecordList;
 use crate::records::row::OutcomeRecord;
 use crate::settings::LedgerSettings;
-use crate::tables::chunked_table::NO_ROW;
 use crate::tables::hash_key::HashKey;
 use crate::tables::image_parts::{ArchivedRowSection, ImageError, check_section_position};
 
@@ -100,7 +99,7 @@ pub fn convert_image<'a>(sections: impl Iterator<Item = &'a [u8]>) -> Result<Ima
         }
     }
     let expected_groups_len = (header_kind == HEADER_WITH_GROUPS).then_some(ledger.groups.len());
-    if (ledger.stock.len(), ledger.orders.rows.len(), groups_len)
+    if (ledger.stock.len(), ledger.orders.rows().len(), groups_len)
         != (header.products_len, header.records_len, expected_groups_len)
     {
         return Err(Damaged("rows are missing"));
@@ -164,7 +163,7 @@ fn add_records(ledger: &mut Ledger, archive: &[u8]) -> Result<(), ImageError> {
     let section: &ArchivedRowSection<'_, OutcomeRecord> = access_archive(archive)?;
     let index = section.index.to_native();
     let first = section.first.to_native();
-    check_section_position(ledger.log.index, ledger.orders.rows.len(), index, first)?;
+    check_section_position(ledger.log.index, ledger.orders.rows().len(), index, first)?;
     for row in section.rows.iter() {
         let mut record =
             OutcomeRecord::from_archived(row).ok_or(Damaged("a record has an unknown state"))?;
@@ -187,7 +186,7 @@ fn add_records(ledger: &mut Ledger, archive: &[u8]) -> Result<(), ImageError> {
             Refused => record.is_final = 1,
             _ => {}
         }
-        ledger.orders.rows.push(record);
+        ledger.orders.load_row(record);
     }
     Ok(())
 }
@@ -209,35 +208,34 @@ fn add_group(ledger: &mut Ledger, archive: &[u8]) -> Result<u32, ImageError> {
 /// Moves stock changes to the lists of their products, and links the confirmed reservations, which
 /// were in no list. All records keep their slots, so the hold queues and the free rows stay valid.
 fn link_records(ledger: &mut Ledger, header: &OldImageHeader) -> Result<(), ImageError> {
-    let rows = &mut ledger.orders.rows;
-    let heads = &mut ledger.orders.list_heads;
+    let orders = &mut ledger.orders;
+    let mut heads = *orders.list_heads();
     heads.free = header.free;
     heads.free_len = header.free_len;
     let mut slot = header.ended.head;
     for number in 0..header.ended.len {
-        if slot.max(number) >= rows.len() {
+        if slot.max(number) >= orders.rows().len() {
             return Err(Damaged("the links between records are damaged"));
         }
-        let record = rows.get_mut(slot);
+        let record = orders.get(slot);
         let list = match record.state() {
             ReservationState::Applied => {
                 &mut ledger.stock.get_mut_quietly(record.product).stock_changes
             }
             _ => &mut heads.ended,
         };
-        let next = record.next;
-        record.prev = NO_ROW;
-        record.next = NO_ROW;
-        list.push(rows, slot);
+        let next = orders.take_old_links(slot);
+        orders.push_to(list, slot);
         slot = next;
     }
-    let mut confirmed: Vec<(u64, u32)> = (rows.iter().zip(0..))
+    let mut confirmed: Vec<(u64, u32)> = (orders.rows().iter().zip(0..))
         .filter(|(record, _)| record.has_state(ReservationState::Confirmed))
         .map(|(record, slot)| (record.sequence, slot))
         .collect();
     confirmed.sort_unstable();
     for (_, slot) in confirmed {
-        heads.confirmed.push(rows, slot);
+        orders.push_to(&mut heads.confirmed, slot);
     }
+    orders.load_lists(heads);
     Ok(())
 }

@@ -18,12 +18,12 @@ impl<'p> OrderBook<'p> {
     /// lists add up to the number of rows.
     pub(crate) fn check_lists(&self) -> Result<(), ImageError> {
         use ReservationState::{Applied, Cancelled, Confirmed, Expired};
-        let list_heads = self.orders.list_heads;
+        let list_heads = *self.orders.list_heads();
         let mut free = 0;
         let mut free_slot = list_heads.free;
         while free_slot != NO_ROW {
             let row = self.checked_row(free_slot)?;
-            if !row.has_state(ReservationState::None) || free == self.orders.rows.len() {
+            if !row.has_state(ReservationState::None) || free == self.orders.rows().len() {
                 return Err(Damaged("the list of free rows is damaged"));
             }
             free += 1;
@@ -46,7 +46,7 @@ impl<'p> OrderBook<'p> {
         let is_unlisted = |row: &&OutcomeRecord| {
             row.anchored_head().is_some() || (row.is_cart() && !row.counts_as_tombstone())
         };
-        let unlisted = self.orders.rows.iter().filter(is_unlisted).count();
+        let unlisted = self.orders.rows().iter().filter(is_unlisted).count();
         let mut listed = free
             + unlisted as u32
             + self.check_list(list_heads.ended, has_ended)?
@@ -67,7 +67,7 @@ impl<'p> OrderBook<'p> {
                 self.check_list(product.buyer_totals, |row| is_own(row) && row.is_buyer_total())?;
         }
         listed += self.check_purchase_queues()?;
-        if listed != self.orders.rows.len() {
+        if listed != self.orders.rows().len() {
             return Err(Damaged("a record is in no list"));
         }
         if self.orders.len() > self.log.settings.records_max
@@ -143,7 +143,7 @@ impl<'p> OrderBook<'p> {
         let mut len = 0;
         while slot != NO_ROW {
             let row = self.checked_row(slot)?;
-            if row.prev != prev || len == self.orders.rows.len() || !is_expected(row) {
+            if row.prev != prev || len == self.orders.rows().len() || !is_expected(row) {
                 return Err(Damaged("the links between records are damaged"));
             }
             len += 1;
@@ -157,7 +157,7 @@ impl<'p> OrderBook<'p> {
     }
 
     fn checked_row(self, slot: u32) -> Result<&'p OutcomeRecord, ImageError> {
-        if slot >= self.orders.rows.len() {
+        if slot >= self.orders.rows().len() {
             return Err(Damaged("a list refers to a record that does not exist"));
         }
         Ok(self.orders.get(slot))
@@ -166,7 +166,7 @@ impl<'p> OrderBook<'p> {
     /// Checks that the counters of each product match its reservations.
     pub(crate) fn check_counters(&self) -> Result<(), ImageError> {
         let mut sums = vec![(0_u64, 0_u64, 0_u64); self.stock.len() as usize];
-        for row in self.orders.rows.iter() {
+        for row in self.orders.rows().iter() {
             match row.state() {
                 ReservationState::Held => sums[row.product as usize].0 += u64::from(row.quantity),
                 ReservationState::Confirmed => {
@@ -189,7 +189,7 @@ impl<'p> OrderBook<'p> {
 
     fn check_purchase_sums(&self) -> Result<(), ImageError> {
         let mut sums = vec![(0_u64, 0_u64); self.stock.len() as usize];
-        for row in self.orders.rows.iter().filter(|row| row.is_purchase()) {
+        for row in self.orders.rows().iter().filter(|row| row.is_purchase()) {
             sums[row.product as usize].0 += u64::from(row.quantity);
             sums[row.product as usize].1 += u64::from(row.purchased_units());
         }

@@ -90,7 +90,7 @@ impl Ledger {
                     return Err(Damaged("another section follows the consumer groups"));
                 }
                 SectionKind::PaddedUsers => padded.load(header.index, access_archive(archive)?)?,
-                SectionKind::Forgotten if ledger.orders.rows.len() < header.records_len => {
+                SectionKind::Forgotten if ledger.orders.rows().len() < header.records_len => {
                     return Err(Damaged("rows are missing"));
                 }
                 SectionKind::Forgotten => forgotten.load(header.index, access_archive(archive)?)?,
@@ -115,14 +115,14 @@ impl Ledger {
                 SectionKind::Records => ledger.load_records(access_archive(archive)?, appendix)?,
             }
         }
-        let rows = (ledger.stock.len(), ledger.orders.rows.len());
+        let rows = (ledger.stock.len(), ledger.orders.rows().len());
         if rows != (header.products_len, header.records_len) {
             return Err(Damaged("rows are missing"));
         }
         if groups_len != Some(ledger.groups.len()) {
             return Err(Damaged("consumer groups are missing"));
         }
-        ledger.orders.forgotten = forgotten.finish()?;
+        ledger.orders.adopt_filter(forgotten.finish()?);
         ledger.load_drops(&drops)?;
         ledger.derive_and_check(&header, join)?;
         ledger.groups.set_skipped(&restore.skipped);
@@ -139,7 +139,7 @@ impl Ledger {
         ledger.log.index = header.index;
         ledger.log.now_ms = header.now_ms;
         ledger.log.grace = header.grace;
-        ledger.orders.horizon = header.horizon;
+        ledger.orders.load_horizon(header.horizon);
         ledger.log.sequence = header.sequence;
         ledger.sales.skip_ids(header.last_sale_id);
         ledger
@@ -147,7 +147,7 @@ impl Ledger {
 
     /// Builds all that an image does not store, and checks that the rows agree with each other.
     fn derive_and_check(&mut self, header: &ImageHeader, join: Join) -> Result<(), ImageError> {
-        self.orders.list_heads = header.list_heads;
+        self.orders.load_lists(header.list_heads);
         self.build_tables(join)?;
         if !self.offering().load_keys() {
             return Err(Damaged("a key has more units than can be counted"));
@@ -282,20 +282,20 @@ impl Ledger {
     ) -> Result<(), ImageError> {
         check_section_position(
             self.log.index,
-            self.orders.rows.len(),
+            self.orders.rows().len(),
             section.index.to_native(),
             section.first.to_native(),
         )?;
-        if !self.orders.texts.load(self.orders.rows.len(), section.rows.len(), appendix) {
+        if !self.orders.load_texts(section.rows.len(), appendix) {
             return Err(Damaged("the texts of records are invalid"));
         }
         for row in section.rows.iter() {
-            let mut record = OutcomeRecord::from_archived(row)
+            let record = OutcomeRecord::from_archived(row)
                 .ok_or(Damaged("a record has an unknown state"))?;
             if !self.is_valid_record(&record) {
                 return Err(Damaged("the fields of a record contradict its state"));
             }
-            if self.orders.rows.len() == self.log.settings.rows_max() {
+            if self.orders.rows().len() == self.log.settings.rows_max() {
                 return Err(Damaged("it has more records than its settings allow"));
             }
             if let Some(length_ms) = record.own_length_ms() {
@@ -307,16 +307,12 @@ impl Ledger {
                     return Err(Damaged("the own deadline of a hold is invalid"));
                 }
                 let product = self.stock.get_mut(record.product);
-                let slot = self.orders.rows.len();
-                self.deadlines.add_own_hold(product, (&mut record, slot), length_ms);
+                let slot = self.orders.rows().len();
+                self.deadlines.add_own_hold(product, &record, slot);
             }
-            let keys = self.orders.keys_of(self.orders.rows.len()).len() as u32;
-            match record.is_purchase() {
-                true => self.orders.purchases += 1,
-                false if keys == 0 || record.has_taken_units() => self.orders.key_rows += keys,
-                false => return Err(Damaged("a record has keys, but is no order")),
+            if !self.orders.load_row(record) {
+                return Err(Damaged("a record has keys, but is no order"));
             }
-            self.orders.rows.push(record);
         }
         Ok(())
     }
@@ -355,7 +351,7 @@ impl Ledger {
 
     /// Whether the fields of the next record are consistent with each other and with its product.
     fn is_valid_record(&self, record: &OutcomeRecord) -> bool {
-        let texts = self.orders.texts.get(self.orders.rows.len());
+        let texts = self.orders.texts().get(self.orders.rows().len());
         if record.has_state(ReservationState::None) {
             return *record == OutcomeRecord::free_row(record.next) && texts.is_empty();
         }
@@ -393,7 +389,7 @@ impl Ledger {
 
     /// The same for a record that has an id.
     fn is_valid_outcome(&self, record: &OutcomeRecord) -> bool {
-        let texts = self.orders.texts.get(self.orders.rows.len());
+        let texts = self.orders.texts().get(self.orders.rows().len());
         let state = record.state();
         let kind = record.kind();
         let has_event = (1..=self.log.sequence).contains(&record.sequence);

@@ -249,15 +249,15 @@ impl Ledger {
             header_appendix: self.log.restore.to_appendix(),
             is_paused: self.is_paused(),
             products: self.stock.freeze(),
-            records: self.orders.rows.freeze(),
-            record_texts: self.orders.texts.clone(),
+            records: self.orders.freeze_rows(),
+            record_texts: self.orders.texts().clone(),
             ban_texts: self.limits.bans.texts.clone(),
             groups: self.groups.clone(),
             sales: self.sales.freeze(),
             bans: self.limits.bans.rows.freeze(),
             lines: self.rooms.freeze(),
             keys: self.limit_check().key_section(),
-            forgotten: self.orders.forgotten.clone(),
+            forgotten: self.orders.forgotten().cloned(),
             moved_places: self.rooms.moved_places(),
             drops: self.freeze_drops(),
             tallies: self.limits.tallies.rows.freeze(),
@@ -273,7 +273,7 @@ impl Ledger {
         let mut lines = self.rooms.freeze();
         let products = self.stock.rows().slices();
         lines.iter_mut().for_each(LineRow::hide_secrets);
-        let records = self.orders.rows.slices();
+        let records = self.orders.rows().slices();
         let bans = self.limits.bans.rows.slices();
         let restores = self.log.restore.to_appendix();
         let tallies = self.limits.tallies.rows.slices();
@@ -300,9 +300,13 @@ impl Ledger {
                 SectionKind::Records,
                 self.log.index,
                 records,
-                self.orders.texts.clone(),
+                self.orders.texts().clone(),
             ))
-            .chain(forgotten_sections(DIGEST_FORMAT, self.log.index, self.orders.forgotten.clone()))
+            .chain(forgotten_sections(
+                DIGEST_FORMAT,
+                self.log.index,
+                self.orders.forgotten().cloned(),
+            ))
             .chain(table_sections(
                 SectionKind::Bans,
                 self.log.index,
@@ -321,11 +325,11 @@ impl Ledger {
             index: self.log.index,
             now_ms: self.log.now_ms,
             grace: self.log.grace,
-            horizon: self.orders.horizon,
+            horizon: *self.orders.horizon(),
             sequence: self.log.sequence,
             products_len: self.stock.len(),
-            records_len: self.orders.rows.len(),
-            list_heads: self.orders.list_heads,
+            records_len: self.orders.rows().len(),
+            list_heads: *self.orders.list_heads(),
             sales_len: self.sales.len() as u32,
             last_sale_id: self.sales.last_id(),
             bans_len: self.limits.bans.rows.len(),

@@ -14,7 +14,7 @@ impl LimitCheck<'_> {
     /// Whether an order without keys in its request can have any, or lack a required one.
     #[inline]
     pub(crate) fn uses_keys(&self) -> bool {
-        self.limits.keys.secret_id != 0 || self.orders.key_rows > 0 || self.sales.has_key_limits()
+        self.limits.keys.secret_id != 0 || self.orders.key_rows() > 0 || self.sales.has_key_limits()
     }
 
     /// Refuses if a key was made with another secret than the earlier ones. All limits

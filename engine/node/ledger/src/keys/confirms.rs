@@ -119,7 +119,7 @@ impl Holds<'_, '_> {
 
     /// Gives one portion other keys, and moves its units to them.
     pub(crate) fn replace_keys(&mut self, slot: u32, keys: &[BuyerKey]) {
-        let stored = Texts::from(self.orders.texts.get(slot));
+        let stored = Texts::from(self.orders.texts().get(slot));
         let units = self.orders.get(slot).user_units();
         self.release_key_units(slot, units);
         self.offering().count_for_keys(slot, -units.cast_signed(), |_, _, _| true);

@@ -25,7 +25,7 @@ impl Holds<'_, '_> {
     /// Lets units of the portion in this slot count for its keys.
     #[inline]
     pub(crate) fn add_key_units(&mut self, slot: u32, units: u64) {
-        if self.orders.key_rows > 0 && units > 0 {
+        if self.orders.key_rows() > 0 && units > 0 {
             self.for_keys(slot, |applier, key, product| {
                 let fits = applier.add_user_units(key, product, units);
                 assert!(fits, "the unit counts were checked");
@@ -36,7 +36,7 @@ impl Holds<'_, '_> {
     /// Reverses [`Self::add_key_units`].
     #[inline]
     pub(crate) fn release_key_units(&mut self, slot: u32, units: u64) {
-        if self.orders.key_rows > 0 {
+        if self.orders.key_rows() > 0 {
             self.for_keys(slot, |it, key, product| it.release_user_units(key, product, units));
         }
     }
@@ -79,10 +79,10 @@ impl Holds<'_, '_> {
     fn lower_key_total(&mut self, slot: u32, units: u64) {
         let total = *self.orders.get(slot);
         let units = units.min(total.sequence);
-        self.orders.get_mut(slot).sequence -= units;
+        self.orders.total_mut(slot).sequence -= units;
         if units == total.sequence {
             let totals = &mut self.stock.get_mut_quietly(total.product).buyer_totals;
-            totals.remove(&mut self.orders.rows, slot);
+            self.orders.remove_from(totals, slot);
             self.orders.free(slot);
             self.limits.keys.total_ends.remove(&(total.quantity, slot));
         }
@@ -119,11 +119,11 @@ impl Holds<'_, '_> {
             empty.time_ms = if totals.len > 0 { records.get(totals.tail).time_ms } else { 0 };
             empty.quantity = end_s;
             let slot = records.insert(empty);
-            totals.push(&mut records.rows, slot);
+            records.push_to(totals, slot);
             self.limits.keys.total_ends.extend((end_s != 0).then_some((end_s, slot)));
             slot
         });
-        records.get_mut(slot).sequence += units;
+        records.total_mut(slot).sequence += units;
     }
 
     /// The totals of a product that is being retired end with it, and not with their periods.
@@ -135,7 +135,7 @@ impl Holds<'_, '_> {
 impl Offering<'_> {
     /// Counts the keys of a loaded image. Returns `false` if one has too many units.
     pub(crate) fn load_keys(&mut self) -> bool {
-        let rows = || (0..).zip(self.orders.rows.iter());
+        let rows = || (0..).zip(self.orders.rows().iter());
         let ends = rows().filter(|(_, row)| row.is_key_total() && row.quantity != 0);
         let ends = ends.filter(|(_, row)| !self.stock.get(row.product).retired);
         self.limits.keys.total_ends.extend(ends.map(|(slot, row)| (row.quantity, slot)));

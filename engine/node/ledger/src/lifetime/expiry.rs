@@ -20,7 +20,7 @@
 //!
 //! After an outage, holds expire later than their deadline: see `grace`.
 
-use std::collections::BTreeSet;
+use std::collections::{BTreeMap, BTreeSet};
 
 use sluice_protocol::{ProductId, ReservationState};
 
@@ -28,7 +28,6 @@ use super::purchases::PurchaseIndex;
 use crate::catalogue::product::LedgerProduct;
 use crate::effect::LedgerChange;
 use crate::fault::mutant;
-use crate::orders::extension::EarlierHoldTimes;
 use crate::records::row::OutcomeRecord;
 use crate::records::table::Orders;
 use crate::settings::SWEEPS_PER_COMMAND_MIN;
@@ -47,8 +46,11 @@ pub(crate) struct Deadlines {
     windows: BTreeSet<(u64, u32)>,
     /// The holds with their own deadlines, as [`own_deadline_key`] describes them.
     own_deadlines: BTreeSet<(u32, u64, u64, u32)>,
-    pub(crate) earlier_hold_times: EarlierHoldTimes,
-    pub(crate) purchases: PurchaseIndex,
+    /// A hold in a queue knows only its deadline. This tells when it began, if the hold time of its
+    /// product has changed since: for the slot of a product and a sequence, the hold time that
+    /// applied up to this sequence.
+    pub(super) earlier_hold_times: BTreeMap<(u32, u64), u32>,
+    pub(super) purchases: PurchaseIndex,
 }
 
 fn own_deadline_key(hold: &OutcomeRecord, slot: u32) -> (u32, u64, u64, u32) {
@@ -72,14 +74,13 @@ impl Deadlines {
         holds.map(|(_, deadline_ms, _, slot)| (*deadline_ms, *slot))
     }
 
-    /// Adds a hold that is in no list, and that began `length_ms` before its deadline.
+    /// Adds a hold that has its own deadline.
     pub(crate) fn add_own_hold(
         &mut self,
         product: &mut LedgerProduct,
-        (hold, slot): (&mut OutcomeRecord, u32),
-        length_ms: u32,
+        hold: &OutcomeRecord,
+        slot: u32,
     ) {
-        hold.prev = NO_ROW - length_ms;
         self.own_deadlines.insert(own_deadline_key(hold, slot));
         let old_deadline_ms = product.holds.first_deadline_ms();
         product.holds.first_own_deadline_ms = self.first_own_deadline_ms(hold.product);
@@ -126,6 +127,10 @@ impl Deadlines {
             self.windows.remove(&(time_ms, product_slot));
         }
     }
+
+    pub(crate) fn purchases(&self) -> &PurchaseIndex {
+        &self.purchases
+    }
 }
 
 /// Removes a hold from its product, and updates the deadline index. `slot` is the slot of the
@@ -141,7 +146,7 @@ pub(crate) fn remove_hold(
     let old_deadline_ms = product.holds.first_deadline_ms();
     if records.get(slot).own_length_ms().is_some() {
         deadlines.own_deadlines.remove(&own_deadline_key(records.get(slot), slot));
-        records.get_mut(slot).prev = NO_ROW;
+        records.set_own_deadline(slot, records.get(slot).time_ms, 0);
         product.holds.first_own_deadline_ms = deadlines.first_own_deadline_ms(product_slot);
     } else {
         product.holds.remove(records, slot);
@@ -178,8 +183,17 @@ impl Holds<'_, '_> {
             product.holds.push(records, length_ms, slot);
             deadlines.move_deadline(product_slot, previous_ms, product.holds.first_deadline_ms());
         } else {
-            deadlines.add_own_hold(product, (records.get_mut(slot), slot), length_ms);
+            records.set_own_deadline(slot, records.get(slot).time_ms, length_ms);
+            deadlines.add_own_hold(product, records.get(slot), slot);
         }
+    }
+
+    /// Gives a hold another deadline, which is `length_ms` after its start.
+    pub(crate) fn reschedule_hold(&mut self, slot: u32, deadline_ms: u64, length_ms: u32) {
+        let product = self.stock.get_mut(self.orders.get(slot).product);
+        remove_hold(self.orders, self.deadlines, product, slot);
+        self.orders.set_own_deadline(slot, deadline_ms, length_ms);
+        self.deadlines.add_own_hold(product, self.orders.get(slot), slot);
     }
 
     /// Expires due holds of all products, earliest deadline first, until this many portions have
@@ -253,11 +267,11 @@ impl Holds<'_, '_> {
 
     /// Ends a hold because its deadline has passed. Returns the number of its portions.
     pub(crate) fn expire_hold(&mut self, slot: u32) -> usize {
-        let ended_before = self.orders.list_heads.ended.len;
+        let ended_before = self.orders.list_heads().ended.len;
         // The record keeps the deadline as its end time, independent of the time of the sweep.
         let deadline_ms = self.orders.get(slot).time_ms;
         self.end_hold(slot, ReservationState::Expired, LedgerChange::Expired, deadline_ms);
-        (self.orders.list_heads.ended.len - ended_before) as usize
+        (self.orders.list_heads().ended.len - ended_before) as usize
     }
 
     /// Ends a hold with all its portions. Returns the sequence of the first event.
@@ -307,7 +321,6 @@ impl Holds<'_, '_> {
         }
         let reason = if let LedgerChange::Cancelled { reason } = change { reason } else { 0 };
         self.orders.set_state(slot, (state, reason), sequence, ended_ms);
-        self.orders.push_ended(slot);
         sequence
     }
 }

@@ -1,11 +1,12 @@
 //! How long holds and records last, and what remains of them.
 //!
-//! - `expiry`: ends holds at their deadlines
+//! - `expiry`: ends holds at their deadlines; `hold_times`: when they have begun
 //! - `retention`: frees old records
 //! - `purchases`: what is kept of a folded order; `recall`: counts its units for a new limit
 //! - `user_units`: what counts towards the limits of a user
 
 pub(crate) mod expiry;
+mod hold_times;
 pub(crate) mod purchases;
 mod recall;
 pub(crate) mod retention;

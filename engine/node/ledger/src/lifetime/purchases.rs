@@ -22,10 +22,9 @@ use sluice_protocol::{Answer, InvalidCause, ProductId, Status, Texts};
 
 use crate::catalogue::product::LedgerProduct;
 use crate::outcome::{Decision, Outcome, Refusal};
-use crate::records::purchase_rows::PurchaseExtras;
 use crate::records::row::{OutcomeRecord, PurchasePortion};
 use crate::settings::FORGOTTEN_PER_ENTRY_MAX;
-use crate::{Filing, Holds, OrderBook, Orders};
+use crate::{Filing, Holds, OrderBook};
 
 /// The least memory that forgetting one portion of a purchase record frees, in bytes.
 pub const PURCHASE_BYTES: u64 = size_of::<OutcomeRecord>() as u64;
@@ -76,7 +75,7 @@ impl Filing<'_> {
     /// Forgets this many portions early, and the rest of the last order.
     pub(crate) fn shed_purchases(&mut self, portions: u32) -> Decision {
         let portions = portions.min(FORGOTTEN_PER_ENTRY_MAX as u32);
-        self.forget_purchases_beyond(self.orders.purchases.saturating_sub(portions));
+        self.forget_purchases_beyond(self.orders.purchases().saturating_sub(portions));
         Ok(Outcome::Done { sequence: 0 })
     }
 
@@ -107,13 +106,14 @@ impl Filing<'_> {
             is_superseded: false,
             version: link.version().try_into().unwrap_or(0),
         };
-        let stored = if portion.is_first { self.orders.texts.get(slot) } else { TextFields::NONE };
+        let stored =
+            if portion.is_first { self.orders.texts().get(slot) } else { TextFields::NONE };
         let mut texts = TextFields { user: stored.user, keys: stored.keys, ..TextFields::NONE };
         let extras = self.orders.extras_of_sold(slot, link.version());
         if self.orders.answers_for_folded_orders() {
             texts.id = if portion.is_first { self.orders.order_name(slot) } else { &[] };
             texts.note = stored.note;
-            texts.round = self.orders.texts.get(slot).round;
+            texts.round = self.orders.texts().get(slot).round;
             texts.order = extras.as_text();
         }
         let row = paid.to_purchase(link.order().0, portion);
@@ -125,9 +125,7 @@ impl Filing<'_> {
     pub(crate) fn keep_purchase(&mut self, purchase: NewPurchase, own_slot: Option<u32>) {
         let NewPurchase { number, row, texts, queue } = purchase;
         let slot = own_slot.unwrap_or_else(|| self.orders.insert(row));
-        self.orders.replace(slot, row);
-        self.orders.texts.insert(slot, texts.fields());
-        self.orders.purchases += 1;
+        self.orders.store_purchase(slot, row, texts.fields());
         self.append_to_queue(queue, slot);
         if own_slot.is_none() {
             self.orders
@@ -146,13 +144,13 @@ impl Filing<'_> {
     /// Takes units out of the sold ones of a portion. Its buyer total still has them.
     pub(crate) fn take_from_purchase(&mut self, slot: u32, units: u32) {
         let row = *self.orders.get(slot);
-        self.orders.get_mut(slot).add_returned(units);
+        self.orders.add_returned(slot, units);
         self.stock.get_mut_quietly(row.product).returns_mut().recorded_sold -= u64::from(units);
         // The totals of a retired product are being freed.
         if row.purchase_portion().is_in_total && !self.stock.get(row.product).retired {
             let key = OutcomeRecord::buyer_total(row.product, row.user).id;
             if let Some(total) = self.orders.find_key(key, true) {
-                let total = self.orders.get_mut(total);
+                let total = self.orders.total_mut(total);
                 total.quantity = total.quantity.saturating_sub(units);
             }
         }
@@ -175,7 +173,7 @@ impl Filing<'_> {
         for slot in 0..self.stock.len() {
             self.deadlines.purchases.queue_ends.extend(self.book().queue_end(slot));
         }
-        for slot in 0..self.orders.rows.len() {
+        for slot in 0..self.orders.rows().len() {
             let row = self.orders.get(slot);
             if row.is_purchase() && row.purchase_portion().is_first {
                 self.orders.index_loaded_purchase(slot);
@@ -202,11 +200,9 @@ impl Filing<'_> {
     }
 
     fn forget_purchases_beyond(&mut self, portions_max: u32) {
-        while self.orders.purchases > portions_max {
-            if let Some((forgotten, (end_ms, _))) =
-                self.orders.forgotten.as_mut().zip(self.deadlines.purchases.queue_ends.first())
-            {
-                forgotten.early_until_ms = forgotten.early_until_ms.max(*end_ms);
+        while self.orders.purchases() > portions_max {
+            if let Some((end_ms, _)) = self.deadlines.purchases.queue_ends.first() {
+                self.orders.note_forgotten_early(*end_ms);
             }
             let portions = self.take_first_order();
             self.forget_order(&portions);
@@ -220,7 +216,7 @@ impl Filing<'_> {
         let portions = self.orders.portions_of(self.stock.get(queue).returns().queue.head);
         self.change_queue(queue, |ledger| {
             let list = &mut ledger.stock.get_mut_quietly(queue).returns_mut().queue;
-            portions.iter().for_each(|slot| list.remove(&mut ledger.orders.rows, *slot));
+            portions.iter().for_each(|slot| ledger.orders.remove_from(list, *slot));
         });
         portions
     }
@@ -243,7 +239,6 @@ impl Filing<'_> {
     fn forget_purchase(&mut self, slot: u32) {
         self.take_from_purchase(slot, self.orders.get(slot).purchased_units());
         let row = self.orders.free(slot);
-        self.orders.purchases -= 1;
         self.stock.get_mut_quietly(row.product).returns_mut().recorded_units -=
             u64::from(row.quantity);
         self.deadlines.purchases.has_forgotten_orders = true;
@@ -251,7 +246,7 @@ impl Filing<'_> {
 
     fn append_to_queue(&mut self, queue: u32, slot: u32) {
         let list = &mut self.stock.get_mut_quietly(queue).returns_mut().queue;
-        list.push(&mut self.orders.rows, slot);
+        self.orders.push_to(list, slot);
         if list.len == 1 {
             self.deadlines.purchases.queue_ends.extend(self.book().queue_end(queue));
         }
@@ -291,7 +286,7 @@ impl OrderBook<'_> {
     }
 
     fn queue_end(&self, queue: u32) -> Option<(u64, u32)> {
-        let first = self.stock.get(queue).returns().queue.first(&self.orders.rows)?;
+        let first = self.stock.get(queue).returns().queue.first(self.orders.rows())?;
         Some((self.period_end_ms(queue, first), queue))
     }
 
@@ -313,57 +308,5 @@ impl OrderBook<'_> {
     fn with_longest_period(&self, products: impl Iterator<Item = u32>) -> u32 {
         let period_ms = |slot: &u32| std::cmp::Reverse(self.stock.get(*slot).returns().period_ms);
         products.min_by_key(period_ms).expect("an order has a first portion")
-    }
-}
-
-impl Orders {
-    /// Whether the ledger has any purchase record.
-    pub(crate) fn has_purchases(&self) -> bool {
-        self.purchases > 0
-    }
-
-    fn extras_of_sold(&self, slot: u32, version: u16) -> PurchaseExtras {
-        let mut extras = PurchaseExtras::default();
-        extras.tier = self.get(slot).tier();
-        if u8::try_from(version).is_err() {
-            extras.version.set(version);
-        }
-        if let Some(anchor) = self.anchor_of(slot) {
-            let first = self.get(anchor);
-            extras.first_user.set(first.user);
-            extras.first_product.set(first.product);
-            extras.first_quantity.set(first.quantity);
-            extras.first_portions.set(self.link_of(anchor).lines());
-        }
-        extras
-    }
-
-    /// Notes that a later reservation has had this id. Requests then no longer mean its purchases.
-    pub(crate) fn supersede_purchases(&mut self, id: u128) {
-        if self.forgotten.is_none() || self.purchases == 0 {
-            return;
-        }
-        for first in self.find_purchases(id) {
-            let row = self.get_mut(first);
-            row.set_purchase_portion(PurchasePortion {
-                is_superseded: true,
-                ..row.purchase_portion()
-            });
-            self.hide_effect(id, self.get(first).time_ms);
-        }
-    }
-
-    /// Notes that an id has changed stock or named a sold cart, and no longer leads to that record.
-    pub(crate) fn hide_effect(&mut self, id: u128, time_ms: u64) {
-        if let Some(forgotten) = &mut self.forgotten {
-            forgotten.add_hidden(id, time_ms);
-        }
-    }
-
-    /// Notes that an id was sold, and that no record says so any more.
-    pub(crate) fn forget_sold(&mut self, id: u128, sold_ms: u64) {
-        if let Some(forgotten) = &mut self.forgotten {
-            forgotten.add(id, sold_ms);
-        }
     }
 }

@@ -6,7 +6,6 @@ use sluice_protocol::{RefusedField, ReservationState};
 use crate::catalogue::product::LedgerProduct;
 use crate::outcome::Refusal;
 use crate::records::lookup_index::FilterProbe;
-use crate::records::row::PurchasePortion;
 use crate::{Holds, Orders};
 
 impl Holds<'_, '_> {
@@ -56,8 +55,7 @@ impl Holds<'_, '_> {
                 self.add_to_key_total(key, row.product, units.into(), 0);
             }
         }
-        let portion = PurchasePortion { is_in_total: true, ..row.purchase_portion() };
-        self.orders.get_mut(slot).set_purchase_portion(portion);
+        self.orders.mark_as_in_total(slot);
         true
     }
 }

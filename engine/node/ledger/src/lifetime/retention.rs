@@ -29,15 +29,17 @@ use crate::{Holds, OrderBook};
 impl Holds<'_, '_> {
     /// Frees the records that are due, up to a fixed number from each list.
     pub(crate) fn forget_old_outcomes(&mut self, last_unneeded: u64) {
-        self.forget_due(|lists| &mut lists.ended, u64::MAX);
-        self.forget_due(|lists| &mut lists.refused, u64::MAX);
-        self.forget_due(|lists| &mut lists.confirmed, last_unneeded);
-        let retired_totals = self.orders.list_heads.retired_totals.len as usize;
+        self.forget_due(|lists| lists.ended, u64::MAX);
+        self.forget_due(|lists| lists.refused, u64::MAX);
+        self.forget_due(|lists| lists.confirmed, last_unneeded);
+        let retired_totals = self.orders.list_heads().retired_totals.len as usize;
         for number in 0..FORGOTTEN_PER_ENTRY_MAX.min(retired_totals) {
+            let first = self.orders.list_heads().retired_totals.head;
             if number % PREFETCH_BATCH == 0 {
-                self.limit_check().prefetch_freed(self.orders.list_heads.retired_totals.head);
+                self.limit_check().prefetch_freed(first);
             }
-            let total = self.orders.pop(|lists| &mut lists.retired_totals);
+            self.orders.delist(first);
+            let total = self.orders.free(first);
             self.release_user_units(total.user, total.product, total.user_units());
         }
         self.forget_ended_periods();
@@ -46,14 +48,13 @@ impl Holds<'_, '_> {
 
     /// Stores a refusal. Evicts the oldest one if there are too many.
     pub(crate) fn insert_refusal(&mut self, refusal: OutcomeRecord) {
-        if self.orders.list_heads.refused.len >= self.log.settings.refusals_max() {
-            let oldest = self.orders.pop(|lists| &mut lists.refused);
-            self.orders.horizon.record_evicted(&oldest, self.stored_id_time_ms(&oldest));
-            self.entry.effects.on_known_id(ReservationId(oldest.id), false);
+        if self.orders.list_heads().refused.len >= self.log.settings.refusals_max() {
+            let oldest = self.orders.list_heads().refused.head;
+            let id = self.orders.evict(oldest, self.stored_id_time_ms(self.orders.get(oldest)));
+            self.entry.effects.on_known_id(ReservationId(id), false);
         }
         let slot = self.counting().insert_record(refusal);
-        let records = &mut self.orders;
-        records.list_heads.refused.push(&mut records.rows, slot);
+        self.orders.push_refused(slot);
         self.entry.effects.on_known_id(ReservationId(refusal.id), true);
     }
 
@@ -80,9 +81,7 @@ impl Holds<'_, '_> {
     pub(crate) fn fold_sold_through(&mut self, last: u32) {
         let mut folding_into = None;
         loop {
-            let records = &mut self.orders;
-            let first = records.list_heads.confirmed.head;
-            records.list_heads.confirmed.remove(&mut records.rows, first);
+            let first = self.orders.list_heads().confirmed.head;
             self.forget_record(first, &mut folding_into);
             if first == last {
                 break;
@@ -91,10 +90,10 @@ impl Holds<'_, '_> {
     }
 
     /// Forgets the due records at the start of a list, or folds them.
-    fn forget_due(&mut self, list: impl Fn(&mut ListHeads) -> &mut RecordList, last_sequence: u64) {
+    fn forget_due(&mut self, list: impl Fn(&ListHeads) -> RecordList, last_sequence: u64) {
         let mut folding_into = None;
         for number in 0.. {
-            let remaining = *list(&mut self.orders.list_heads);
+            let remaining = list(self.orders.list_heads());
             if !self.book().is_first_due(remaining, last_sequence) {
                 break;
             }
@@ -111,14 +110,13 @@ impl Holds<'_, '_> {
             if number % PREFETCH_BATCH == 0 {
                 self.limit_check().prefetch_freed(remaining.head);
             }
-            let records = &mut self.orders;
-            list(&mut records.list_heads).remove(&mut records.rows, remaining.head);
             self.forget_record(remaining.head, &mut folding_into);
         }
     }
 
-    /// Forgets or folds a record that has left its list.
+    /// Forgets or folds a record that is the first of its list.
     fn forget_record(&mut self, slot: u32, folding_into: &mut Option<u32>) {
+        self.orders.delist(slot);
         let record = *self.orders.get(slot);
         if record.is_cart() {
             self.orders.free(slot);
@@ -172,11 +170,8 @@ impl Holds<'_, '_> {
     /// Call it before the record is freed, so that other threads see the id or the new horizon.
     #[inline]
     pub(crate) fn report_forgotten(&mut self, record: &OutcomeRecord) {
-        self.orders.horizon.record_forgotten(record, self.stored_id_time_ms(record));
-        if record.has_taken_units() {
-            self.orders.supersede_purchases(record.id);
-        }
-        self.entry.effects.on_id_horizon(self.orders.horizon.timed_ms);
+        self.orders.note_forgotten(record, self.stored_id_time_ms(record));
+        self.entry.effects.on_id_horizon(self.orders.horizon().timed_ms);
         self.entry.effects.on_known_id(ReservationId(record.id), false);
     }
 
@@ -206,7 +201,7 @@ impl OrderBook<'_> {
     /// sequences of the events of all its portions are at most `last_sequence`.
     #[inline]
     pub(crate) fn is_first_due(&self, list: RecordList, last_sequence: u64) -> bool {
-        list.first(&self.orders.rows).is_some_and(|record| {
+        list.first(self.orders.rows()).is_some_and(|record| {
             let age_ms = self.log.cutoff_ms().checked_sub(record.time_ms);
             let link = record.is_portion().then(|| self.orders.link_of(list.head));
             let later_portions = link.map_or(0, |link| u64::from(link.lines() - link.line()));

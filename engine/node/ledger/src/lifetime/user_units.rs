@@ -141,14 +141,14 @@ impl Filing<'_> {
                 empty.set_imported(0, records.get(totals.tail).time_ms);
             }
             let slot = records.insert(empty);
-            totals.push(&mut records.rows, slot);
+            records.push_to(totals, slot);
             slot
         });
-        let total = records.get_mut(slot);
+        let total = records.total_mut(slot);
         total.sequence = total.sequence.checked_add_signed(units).expect("the total has the units");
         total.quantity = total.quantity.saturating_add(returned);
         if total.sequence == 0 {
-            totals.remove(&mut records.rows, slot);
+            records.remove_from(totals, slot);
             records.free(slot);
         }
     }

@@ -105,7 +105,7 @@ impl Planning<'_, '_> {
     fn cancel_revoked_holds(&mut self) {
         let first = self.limits.bans.sweep.next_slot;
         let cutoff_ms = self.log.cutoff_ms();
-        let end = first.saturating_add(BAN_SWEEP_ROWS_PER_ENTRY).min(self.orders.rows.len());
+        let end = first.saturating_add(BAN_SWEEP_ROWS_PER_ENTRY).min(self.orders.rows().len());
         let rows = (first..end).map(|slot| (slot, self.orders.get(slot)));
         let mut revoked: Vec<(u64, u32, u32)> = rows
             .filter(|(_, record)| record.is_held_at(cutoff_ms))
@@ -116,7 +116,7 @@ impl Planning<'_, '_> {
             .collect();
         revoked.sort_unstable();
         let passes_left = self.limits.bans.sweep.passes_left;
-        self.limits.bans.sweep = if end == self.orders.rows.len() {
+        self.limits.bans.sweep = if end == self.orders.rows().len() {
             BanSweep { next_slot: 0, passes_left: passes_left - 1 }
         } else {
             BanSweep { next_slot: end, passes_left }

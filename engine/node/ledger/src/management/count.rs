@@ -133,7 +133,7 @@ impl Filing<'_> {
     /// Rebuilds the history from the confirmed records. Their list must be valid.
     pub(crate) fn load_sold_history(&mut self) {
         let mut sold: Vec<u64> = self.stock.rows().iter().map(|it| it.folded.units).collect();
-        let mut slot = self.orders.list_heads.confirmed.head;
+        let mut slot = self.orders.list_heads().confirmed.head;
         while slot != NO_ROW {
             let paid = self.orders.get(slot);
             self.stock.note_payment(paid.product, paid.time_ms, sold[paid.product as usize]);

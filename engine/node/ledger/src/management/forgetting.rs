@@ -80,7 +80,7 @@ impl EntryApplier<'_, '_> {
             self.limits.bans.texts.remove(slot);
         }
         for slot in slots.iter().copied() {
-            let stored = Texts::from(self.orders.texts.get(slot));
+            let stored = Texts::from(self.orders.texts().get(slot));
             let texts = stored.fields();
             if texts == texts.without_person() {
                 continue;
@@ -114,7 +114,7 @@ impl EntryApplier<'_, '_> {
             let record = self.orders.get(slot);
             let is_replaced =
                 record.reason() == REASON_CHANGED && record.sequence <= self.log.sequence;
-            let stored = Texts::from(self.orders.texts.get(slot));
+            let stored = Texts::from(self.orders.texts().get(slot));
             if is_replaced && stored.fields() != stored.fields().without_person() {
                 self.orders.set_texts(slot, stored.fields().without_person());
                 has_changed = true;
@@ -174,7 +174,7 @@ impl Orders {
     /// Whether the record of an event shows that its user was forgotten since it had these texts.
     pub(crate) fn was_forgotten_since(&self, event: &Event, earlier: TextFields<'_>) -> bool {
         let Some(slot) = self.find(event.id.0) else { return false };
-        let texts = self.texts.get(slot);
+        let texts = self.texts().get(slot);
         // A confirm can have brought new keys, but no name or note.
         let has_lost_words = self.lasting_rules().sees_lost_words
             && texts.without_keys() == texts.without_person()

@@ -45,7 +45,7 @@ impl Warehouse<'_, '_> {
                 let product = self.stock.get_mut_quietly(slot);
                 let records = &mut self.orders;
                 let total = records.insert(empty);
-                product.buyer_totals.push(&mut records.rows, total);
+                records.push_to(&mut product.buyer_totals, total);
                 total
             }
             None => return Err(Refusal::Full),
@@ -58,7 +58,7 @@ impl Warehouse<'_, '_> {
     fn sweep_imports(&mut self, slot: u32, started_ms: u64) -> Outcome {
         loop {
             let totals = self.stock.get(slot).buyer_totals;
-            let first = totals.first(&self.orders.rows);
+            let first = totals.first(self.orders.rows());
             let has_more = first.is_some_and(|total| total.time_ms < started_ms);
             if !has_more || self.entry.sweeps_left == 0 {
                 return Outcome::ImportSwept { has_more };
@@ -71,15 +71,15 @@ impl Warehouse<'_, '_> {
     fn set_imported_units(&mut self, total: u32, units: u32, started_ms: u64) {
         let records = &mut self.orders;
         let earlier = records.get(total).imported_units();
-        records.get_mut(total).set_imported(units, started_ms);
+        records.total_mut(total).set_imported(units, started_ms);
         let OutcomeRecord { user, product: slot, .. } = *records.get(total);
         let product = self.stock.get_mut_quietly(slot);
         product.mark_imported_buyers();
-        product.buyer_totals.remove(&mut records.rows, total);
+        records.remove_from(&mut product.buyer_totals, total);
         if records.get(total).user_units() == 0 {
             records.free(total);
         } else {
-            product.buyer_totals.push(&mut records.rows, total);
+            records.push_to(&mut product.buyer_totals, total);
         }
         if units > earlier {
             let fits = self.holds().add_user_units(user, slot, (units - earlier).into());

@@ -52,7 +52,7 @@ impl<'p> OrderBook<'p> {
 
     pub(crate) fn record_texts(self, slot: u32) -> TextFields<'p> {
         let record = self.orders.get(slot);
-        let stored = self.orders.texts.get(slot);
+        let stored = self.orders.texts().get(slot);
         match record.product_slot() {
             Some(product) => TextFields { product: self.stock.get(product).name(), ..stored },
             // A refusal has the number of its product, or else the unknown name.
@@ -75,7 +75,7 @@ impl Orders {
     /// Whether the id of this text has a record that belongs to another text, or to none.
     #[inline]
     pub(crate) fn belongs_to_other_text(&self, id: u128, text: &[u8]) -> bool {
-        !text.is_empty() && self.find(id).is_some_and(|slot| self.texts.get(slot).id != text)
+        !text.is_empty() && self.find(id).is_some_and(|slot| self.texts().get(slot).id != text)
     }
 }
 

@@ -192,7 +192,7 @@ impl Warehouse<'_, '_> {
         ensure(product.holds.can_add(terms.hold_ms), Refusal::Full)?;
         self.deadlines.remove_windows(slot, product);
         if terms.hold_ms != current.hold_ms {
-            self.holds().end_hold_time(slot);
+            self.filing().end_hold_time(slot);
         }
         let product = self.stock.get_mut(slot);
         product.set_hold_age(hold_age_ms);
@@ -279,9 +279,7 @@ impl Warehouse<'_, '_> {
         let product = self.stock.get_mut(slot);
         let records = &mut self.orders;
         product.retire(self.log.at.time_ms);
-        records.list_heads.ended.append(&mut records.rows, take(&mut product.stock_changes));
-        let buyer_totals = take(&mut product.buyer_totals);
-        records.list_heads.retired_totals.append(&mut records.rows, buyer_totals);
+        records.retire_lists(take(&mut product.stock_changes), take(&mut product.buyer_totals));
         let sale = product.sale;
         self.holds().unlist_key_totals(slot);
         self.offering().assign_sale(slot, sale);
@@ -329,8 +327,7 @@ impl Warehouse<'_, '_> {
             self.log.at.time_ms,
         );
         let record_slot = self.counting().insert_record(record);
-        let rows = &mut self.orders.rows;
-        self.stock.get_mut(slot).stock_changes.push(rows, record_slot);
+        self.orders.push_to(&mut self.stock.get_mut(slot).stock_changes, record_slot);
         self.entry.effects.on_known_id(id, true);
         sequence
     }

@@ -11,7 +11,7 @@ use super::named_items;
 use crate::command::BasketCommand;
 use crate::fault::mutant;
 use crate::outcome::{EarlierOutcome, Refusal};
-use crate::records::row::{IdUse, OutcomeRecord};
+use crate::records::row::OutcomeRecord;
 use crate::{Holds, OrderBook, Orders};
 
 impl Holds<'_, '_> {
@@ -95,7 +95,7 @@ impl OrderBook<'_> {
         let link = self.orders.link_of(slot);
         let id = self.orders.purchase_id(slot, link.line());
         let paid = self.orders.get(slot).to_sold(id);
-        let stored = self.orders.texts.get(self.orders.head_of(slot));
+        let stored = self.orders.texts().get(self.orders.head_of(slot));
         let name = if stored.id.is_empty() { name } else { stored.id };
         let mut order = Vec::new();
         if (link.version(), link.lines()) != (1, 1) {
@@ -105,7 +105,7 @@ impl OrderBook<'_> {
             product: self.stock.get(paid.product).name(),
             id: if id == link.order().0 { name } else { &[] },
             order: &order,
-            round: self.orders.texts.get(slot).round,
+            round: self.orders.texts().get(slot).round,
             ..stored
         };
         let reply = self.record_reply(&paid);
@@ -114,42 +114,6 @@ impl OrderBook<'_> {
 }
 
 impl Orders {
-    /// Whether an entry of format 4 or later was applied. Before, only returns find a folded order.
-    #[inline]
-    pub(crate) fn answers_for_folded_orders(&self) -> bool {
-        self.forgotten.is_some()
-    }
-
-    /// The newest folded portion that this id finds.
-    #[inline]
-    pub(crate) fn newest_purchase(&self, id: u128) -> Option<u32> {
-        if self.purchases == 0 || !self.answers_for_folded_orders() {
-            return None;
-        }
-        self.find_purchased_portions(id).first().copied()
-    }
-
-    /// The record of an id if it `counts`, and else the newest folded portion with this id.
-    #[inline]
-    pub(crate) fn find_lasting(
-        &self,
-        id: u128,
-        counts: impl Fn(&OutcomeRecord) -> bool,
-    ) -> Option<u32> {
-        let record = self.find(id).filter(|slot| counts(self.get(*slot)));
-        record.or_else(|| self.newest_purchase(id))
-    }
-
-    /// The head of the folded order that a request without items means. `None` if a later
-    /// reservation has or had the id: the old paid order must not pass for the payment of that one.
-    #[inline]
-    pub(crate) fn folded_order(&self, id: u128) -> Option<u32> {
-        let head = self.head_of(self.newest_purchase(id)?);
-        let later = self.find(id).map(|slot| self.get(slot).kind());
-        let is_superseded = self.get(head).purchase_portion().is_superseded;
-        (later != Some(IdUse::Reserve) && !is_superseded).then_some(head)
-    }
-
     /// The answer to a repeated request for the sold order with this head, which may be folded.
     pub(crate) fn already_sold(&self, head: u32) -> Refusal {
         let (returned, still_sold) = self.order(head).returned_and_sold();

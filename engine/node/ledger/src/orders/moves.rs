@@ -65,7 +65,7 @@ impl Checkout<'_, '_> {
         demand.first_failure().map_or(Ok(()), |(_, refusal)| Err(refusal))?;
         let terms = self.check_new_portions(items, &old, demand).map_err(BasketFailure::refusal)?;
         let anchor = self.orders.find(first.reserve.id).expect("the hold has its id");
-        let stored = Texts::from(self.orders.texts.get(anchor));
+        let stored = Texts::from(self.orders.texts().get(anchor));
         let texts =
             TextFields { id: stored.fields().id, user: self.entry.texts.user, ..TextFields::NONE };
         let head = self.holds().replace_portions(first, texts, demand, &terms, &old);

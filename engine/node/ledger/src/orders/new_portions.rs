@@ -27,7 +27,7 @@ impl Holds<'_, '_> {
         terms: &HoldTerms,
         old: &[OldPortion],
     ) -> u32 {
-        let earlier = Texts::from(self.orders.texts.get(old[0].slot));
+        let earlier = Texts::from(self.orders.texts().get(old[0].slot));
         let note = if texts.note.is_empty() { earlier.fields().note } else { texts.note };
         let change = LedgerChange::Cancelled { reason: REASON_CHANGED };
         for portion in old {
@@ -41,10 +41,7 @@ impl Holds<'_, '_> {
         let head = self.insert_portions(first, TextFields { note, ..texts }, demand, terms, None);
         let records = &mut self.orders;
         let anchor = records.find(first.reserve.id).expect("a change has found its hold");
-        if records.get(anchor).anchored_head().is_none() {
-            records.remove_ended(anchor);
-        }
-        records.get_mut(anchor).anchor_to(head);
+        records.set_anchor(anchor, head);
         old.iter().for_each(|portion| self.pay_shortfall(portion.product));
         head
     }

@@ -32,7 +32,7 @@ impl Counting<'_, '_> {
 
     /// Prefetches the units of the buyer keys of the next commands, which have these products.
     pub(crate) fn prefetch_keys(&self, products: impl Iterator<Item = u64>) {
-        if self.orders.key_rows == 0 {
+        if self.orders.key_rows() == 0 {
             return;
         }
         let mut keys = Vec::with_capacity(2 * PREFETCH_BATCH);
@@ -146,14 +146,6 @@ impl Orders {
             self.prefetch(hash);
         });
         black_box(ids.fold(0, |sum, id| sum ^ self.find(id).unwrap_or(0)));
-    }
-
-    /// Iterates over a linked list of records, starting at `first`.
-    pub(crate) fn iter_list(&self, first: u32) -> impl Iterator<Item = u32> {
-        std::iter::successors(Some(first), |slot| {
-            let next = self.get(*slot).next;
-            (next != NO_ROW).then_some(next)
-        })
     }
 
     /// Prefetches the records with these ids.

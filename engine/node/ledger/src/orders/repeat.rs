@@ -123,14 +123,14 @@ impl OrderBook<'_> {
         }
         let is_of_user = |slot| {
             self.orders.get(slot).user == first.reserve.user
-                && is_same_name(self.orders.texts.get(slot).user, texts.user)
+                && is_same_name(self.orders.texts().get(slot).user, texts.user)
         };
         // After a move, the first owner can only learn that the hold has changed.
         let head = self.orders.head_of(slot);
         let is_outdated = || first.version < self.orders.order(head).version();
         record.kind() == IdUse::Reserve
             && (is_of_user(head) || (is_of_user(slot) && is_outdated()))
-            && self.orders.texts.get(slot).id == texts.id
+            && self.orders.texts().get(slot).id == texts.id
             && self.orders.link_of(slot).order().0 == record.id
     }
 }

@@ -329,7 +329,7 @@ impl<'a> Checkout<'_, 'a> {
 
     /// The name of the user and the note.
     fn texts_of_old_order(&self, plan: &ReturnPlan) -> Texts {
-        let note = self.orders.texts.get(plan.order.first_slot()).note;
+        let note = self.orders.texts().get(plan.order.first_slot()).note;
         TextFields { user: plan.order.names.fields().user, note, ..TextFields::NONE }.into()
     }
 }

@@ -293,7 +293,7 @@ impl Checkout<'_, '_> {
                 .on_available_change(ProductId(product.id), -i64::from(record.quantity));
         }
         self.holds().add_key_units(slot, record.quantity.into());
-        self.orders.remove_ended(slot);
+        self.orders.delist(slot);
         self.record_confirmation(slot, record, payment)
     }
 
@@ -308,9 +308,12 @@ impl Checkout<'_, '_> {
         let sequence = self.journal().emit_about(change, slot);
         let sold_before = self.stock.get(record.product).ever_sold() - u64::from(record.quantity);
         self.stock.note_payment(record.product, self.log.at.time_ms, sold_before);
-        let records = &mut self.orders;
-        records.set_state(slot, (ReservationState::Confirmed, 0), sequence, self.log.at.time_ms);
-        records.list_heads.confirmed.push(&mut records.rows, slot);
+        self.orders.set_state(
+            slot,
+            (ReservationState::Confirmed, 0),
+            sequence,
+            self.log.at.time_ms,
+        );
         Outcome::Confirmed { sequence, is_forgotten_early: false }
     }
 
@@ -408,7 +411,7 @@ impl Orders {
         mutant!(ExpiredHoldConfirmed => return);
         if self.get(slot).is_final == 0 {
             for portion in self.portions_of(slot) {
-                self.get_mut(portion).is_final = 1;
+                self.make_final(portion);
             }
         }
     }

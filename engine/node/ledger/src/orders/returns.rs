@@ -200,11 +200,11 @@ impl<'a> Checkout<'_, 'a> {
             OrderLink::new(item.order(), order.version, portion, portions, is_component)
                 .write(names.id, &mut link);
             let name = if portion == 1 { name } else { &[] };
-            let round = &sold.map_or(Vec::new(), |it| records.texts.get(it.slot).round.to_vec());
+            let round = &sold.map_or(Vec::new(), |it| records.texts().get(it.slot).round.to_vec());
             let texts = TextFields { id: name, order: &link, keys: &[], round, ..names };
-            records.texts.insert(slot, texts);
+            records.add_texts(slot, texts);
             let product = self.stock.get_mut(product_slot);
-            product.stock_changes.push(&mut records.rows, slot);
+            records.push_to(&mut product.stock_changes, slot);
             units.part_of = part_of;
             self.journal().emit_about(LedgerChange::Returned(units), slot);
             self.entry.effects.on_known_id(id, true);
@@ -265,7 +265,7 @@ impl<'a> Checkout<'_, 'a> {
                 if is_in_total { units } else { 0 }
             }
             Some(portion) => {
-                self.orders.get_mut(portion.slot).add_returned(units);
+                self.orders.add_returned(portion.slot, units);
                 units
             }
             None => self.book().folded_units(product, user).min(units.into()) as u32,

@@ -226,7 +226,10 @@ impl OrderBook<'_> {
             evidence: if head.is_paid() { Evidence::Paid } else { Evidence::Unpaid },
             // A move has given the head another user.
             user: order.user(),
-            names: names(self.orders.texts.get(head.slot), self.orders.portion(slot).id_text(name)),
+            names: names(
+                self.orders.texts().get(head.slot),
+                self.orders.portion(slot).id_text(name),
+            ),
             version,
             portions: order.portions().zip(1..).map(portion).collect(),
         }
@@ -239,7 +242,7 @@ impl OrderBook<'_> {
         {
             return None;
         }
-        if self.log.rules.purchase_records && !self.deadlines.purchases.has_forgotten_orders {
+        if self.log.rules.purchase_records && !self.deadlines.purchases().has_forgotten_orders {
             return None;
         }
         let user = item.user().unwrap_or_default().0;

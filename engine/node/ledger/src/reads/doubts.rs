@@ -24,7 +24,7 @@ impl OrderBook<'_> {
     /// The answer to a confirm for an id without a record. The age of an id does not matter if it
     /// was certainly never sold.
     pub(crate) fn unknown_payment(&self, id: u128) -> Refusal {
-        if let Some(forgotten) = &self.orders.forgotten
+        if let Some(forgotten) = self.orders.forgotten()
             && let Some(created_ms) = ReservationId(id).plausible_created_ms(self.log.now_ms)
             && created_ms >= forgotten.unlisted_ms
             && !forgotten.may_contain(id)
@@ -36,11 +36,11 @@ impl OrderBook<'_> {
 
     /// The doubt that remains if an id in this state seems to have taken no units.
     pub(crate) fn doubt_about(&self, id: u128, state: ReservationState) -> IdDoubt {
-        let horizon_ms = match &self.orders.forgotten {
+        let horizon_ms = match self.orders.forgotten() {
             _ if ReservationId(id).plausible_created_ms(self.log.now_ms).is_some() => {
                 return IdDoubt::default();
             }
-            None => self.orders.horizon.untimed_ms,
+            None => self.orders.horizon().untimed_ms,
             Some(_) if state == ReservationState::Refused => return IdDoubt::default(),
             Some(it) if it.may_contain(id) => it.listed_ms.max(it.unlisted_ms),
             Some(it) => it.unlisted_ms,
@@ -52,7 +52,7 @@ impl OrderBook<'_> {
     /// it, so the paid orders that an older format has forgotten are no reason for doubt.
     pub(crate) fn repeated_outcome(&self, record: &OutcomeRecord) -> Refusal {
         if record.has_state(ReservationState::Tombstone)
-            && self.orders.forgotten.as_ref().is_some_and(|it| !it.may_contain(record.id))
+            && self.orders.forgotten().is_some_and(|it| !it.may_contain(record.id))
         {
             return Refusal::Already(EarlierOutcome::Tombstone { doubt: IdDoubt::default() });
         }
@@ -63,7 +63,7 @@ impl OrderBook<'_> {
     #[inline]
     pub(crate) fn may_be_forgotten_early(&self, id: u128) -> bool {
         self.orders
-            .forgotten
+            .forgotten()
             .as_ref()
             .is_some_and(|it| self.lacks_recent_orders() && it.may_contain(id))
     }
@@ -81,6 +81,6 @@ impl OrderBook<'_> {
     /// Whether an order has given way whose return period still lasts.
     #[inline]
     pub(crate) fn lacks_recent_orders(&self) -> bool {
-        self.orders.forgotten.as_ref().is_some_and(|it| self.log.now_ms < it.early_until_ms)
+        self.orders.forgotten().is_some_and(|it| self.log.now_ms < it.early_until_ms)
     }
 }

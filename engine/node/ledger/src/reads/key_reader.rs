@@ -40,7 +40,7 @@ impl LimitCheck<'_> {
     /// The tables of ids and buyers. They follow all later changes of this ledger.
     pub(crate) fn keys(&self) -> LedgerKeys {
         LedgerKeys {
-            ids: self.orders.ids.reader(),
+            ids: self.orders.ids().reader(),
             buyers: self.limits.unit_counts.table.reader(),
             sale_buyers: self.limits.sale_sums.table.table.reader(),
             tallies: self.limits.tallies.slots.table.reader(),

@@ -11,11 +11,11 @@ use sluice_protocol::stock::ListReservationsItem;
 use sluice_protocol::text::TextList;
 use sluice_protocol::{Answer, InvalidCause, RefusedField, ReservationState, UserKey};
 
+use crate::OrderCheck;
 use crate::fault::mutant;
 use crate::outcome::{Refusal, ToAnswer, check_range};
-use crate::records::lookup_index::{BLOCK_ROWS, FilterProbe, LookupIndex};
+use crate::records::lookup_index::{BLOCK_ROWS, FilterProbe};
 use crate::records::row::IdUse;
-use crate::{OrderCheck, Orders};
 
 /// The most blocks that one page reads. They have 4 MiB.
 const BLOCKS_PER_PAGE_MAX: u32 = 64;
@@ -60,7 +60,7 @@ impl ReservationFilter<'_> {
 impl OrderCheck<'_> {
     /// The number of rows among which a lookup searches.
     pub(crate) fn lookup_rows(&self) -> u64 {
-        self.orders.rows.len().into()
+        self.orders.rows().len().into()
     }
 
     /// The rows of the reply to a lookup, and their texts. The first row has only an answer.
@@ -80,12 +80,12 @@ impl OrderCheck<'_> {
             filter.user_text = &[];
         }
         let probes = filter.probes();
-        let end = self.orders.rows.len();
+        let end = self.orders.rows().len();
         let may_match = |block| {
-            let Some(index) = &self.orders.index else { return true };
+            let Some(index) = self.orders.index() else { return true };
             probes.iter().any(|(probe, is_hold)| index.may_contain(block, *probe, *is_hold))
         };
-        let from_ms = match (&self.orders.forgotten, filter.state) {
+        let from_ms = match (self.orders.forgotten(), filter.state) {
             (Some(it), Some(ReservationState::Confirmed)) => it.orders_ms.max(it.unlisted_ms),
             _ => self.remembers_all_from_ms(),
         };
@@ -120,7 +120,7 @@ impl OrderCheck<'_> {
     /// The ledger remembers all reservations that have taken units and began at this time or later.
     pub(crate) fn remembers_all_from_ms(&self) -> u64 {
         let retained_ms = self.log.cutoff_ms().saturating_sub(self.log.settings.retention_ms);
-        self.orders.horizon.all_ms(retained_ms.saturating_add(1))
+        self.orders.horizon().all_ms(retained_ms.saturating_add(1))
     }
 
     fn check_lookup<'a>(
@@ -169,12 +169,5 @@ impl OrderCheck<'_> {
             && filter.product_slot.is_none_or(|product| product == record.product)
             && (is_order() || is_wanted_return())
             && filter.state.is_none_or(|wanted| wanted == portion.state_at(self.log.cutoff_ms()))
-    }
-}
-
-impl Orders {
-    /// Builds or drops the index that makes lookups fast. A new or loaded ledger has none.
-    pub(crate) fn set_lookup_index(&mut self, is_on: bool) {
-        self.index = is_on.then(|| LookupIndex::build((&self.rows, &self.texts)));
     }
 }

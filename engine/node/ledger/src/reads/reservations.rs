@@ -57,7 +57,7 @@ impl OrderBook<'_> {
             (_, Some(slot)) => {
                 let head = self.orders.get(slot).anchored_head().unwrap_or(slot);
                 let texts =
-                    TextFields { id: self.orders.texts.get(slot).id, ..self.record_texts(head) };
+                    TextFields { id: self.orders.texts().get(slot).id, ..self.record_texts(head) };
                 (self.record_reply(self.orders.get(head)), texts.into())
             }
             (_, None) => {

@@ -95,7 +95,7 @@ impl Ledger {
     /// Whether records remain that can be freed now, or that the ban sweep must read. If so, the
     /// leader should propose a time entry, which continues this work.
     pub fn has_due_records(&self) -> bool {
-        let lists = &self.orders.list_heads;
+        let lists = self.orders.list_heads();
         lists.retired_totals.len > 0
             || self.limits.tallies.unswept > 0
             || self.book().has_due_purchases()
@@ -146,7 +146,7 @@ impl Ledger {
     /// An id that was created before this time gets `TooOld`, unless the ledger still has its
     /// outcome.
     pub fn id_horizon_ms(&self) -> u64 {
-        self.orders.horizon.timed_ms
+        self.orders.horizon().timed_ms
     }
 
     /// The sums of the sold reservations of a product that the ledger has forgotten.
@@ -241,14 +241,14 @@ impl Ledger {
             products: u64::from(self.stock.len()),
             records,
             tombstones: self.orders.tombstones().into(),
-            refusals: self.orders.list_heads.refused.len.into(),
-            purchases: self.orders.purchases.into(),
-            purchases_forgotten_early: self.deadlines.purchases.forgotten_early,
+            refusals: self.orders.list_heads().refused.len.into(),
+            purchases: self.orders.purchases().into(),
+            purchases_forgotten_early: self.deadlines.purchases().forgotten_early,
             sales: self.sales.len() as u64,
             bans: self.limits.bans.rows.len().into(),
             memory: LedgerMemory {
-                records: self.orders.rows.memory_bytes()
-                    + self.orders.texts.memory_bytes()
+                records: self.orders.rows().memory_bytes()
+                    + self.orders.texts().memory_bytes()
                     + self.deadlines.own_deadlines_bytes()
                     + self.stock.sold_history().memory_bytes(),
                 ids: self.orders.table_bytes(),
@@ -295,7 +295,7 @@ impl Ledger {
 
     /// Each id that has an outcome.
     pub fn known_ids(&self) -> impl Iterator<Item = ReservationId> + Send {
-        self.orders.rows.iter().filter(|row| row.has_id()).map(|record| ReservationId(record.id))
+        self.orders.rows().iter().filter(|row| row.has_id()).map(|record| ReservationId(record.id))
     }
 }
 
@@ -310,7 +310,7 @@ impl OrderCheck<'_> {
 impl OrderBook<'_> {
     /// The answer for an id without an outcome, if it is older than what the ledger remembers.
     pub(crate) fn too_old_answer(&self, id: ReservationId) -> Option<Refusal> {
-        self.orders.horizon.check_age(id.plausible_created_ms(self.log.now_ms)?).err()
+        self.orders.horizon().check_age(id.plausible_created_ms(self.log.now_ms)?).err()
     }
 }
 

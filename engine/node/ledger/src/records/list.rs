@@ -40,13 +40,13 @@ impl RecordList {
 
     /// Appends a record that is in no list.
     #[inline]
-    pub(crate) fn push(&mut self, rows: &mut RecordRows, slot: u32) {
+    pub(super) fn push(&mut self, rows: &mut RecordRows, slot: u32) {
         self.append(rows, Self { head: slot, tail: slot, len: 1 });
     }
 
     /// Appends all records of another list.
     #[inline]
-    pub(crate) fn append(&mut self, rows: &mut RecordRows, other: Self) {
+    pub(super) fn append(&mut self, rows: &mut RecordRows, other: Self) {
         if self.len == 0 {
             *self = other;
         } else if other.len > 0 {
@@ -58,7 +58,7 @@ impl RecordList {
 
     /// Removes a record of this list, at any position.
     #[inline]
-    pub(crate) fn remove(&mut self, rows: &mut RecordRows, slot: u32) {
+    pub(super) fn remove(&mut self, rows: &mut RecordRows, slot: u32) {
         let (prev, next) = rows.unlink(slot);
         if prev == NO_ROW {
             self.head = next;
@@ -85,7 +85,7 @@ impl RecordRows {
     /// Links the record in `slot` after `last`. Returns `slot`, which is the new end of the list.
     /// The record must be in no list. If `last` is [`NO_ROW`], a new list starts with the record.
     #[inline]
-    pub(crate) fn link_after(&mut self, last: u32, slot: u32) -> u32 {
+    pub(super) fn link_after(&mut self, last: u32, slot: u32) -> u32 {
         self.get_mut(slot).prev = last;
         if last != NO_ROW {
             self.get_mut(last).next = slot;
@@ -96,7 +96,7 @@ impl RecordRows {
     /// Removes a record from its list, and returns its neighbours. The caller must update the ends
     /// of the list.
     #[inline]
-    pub(crate) fn unlink(&mut self, slot: u32) -> (u32, u32) {
+    pub(super) fn unlink(&mut self, slot: u32) -> (u32, u32) {
         let row = self.get_mut(slot);
         let prev = row.prev;
         let next = row.next;

@@ -1,12 +1,15 @@
 //! Ids and their outcomes.
 //!
 //! - `row`: one record; `list`: the lists that link them; `table`: all records, found by id
+//! - `changes`: changes stored records; `forgetting`: notes what the freed ones leave behind
 //! - `order`: what rules see of an order, folded or not; `links`: finds its rows
 //! - `lookup_index`: where the records of a user or a product may be
 //! - `id_horizon`: recognises forgotten ids; `forgotten`: those among them that were sold
 //! - `purchase_rows`: the rows of folded orders; `cart_row`: that of a cart
 
 pub(crate) mod cart_row;
+mod changes;
+mod forgetting;
 pub(crate) mod forgotten;
 pub(crate) mod id_horizon;
 mod links;

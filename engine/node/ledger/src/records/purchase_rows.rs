@@ -8,10 +8,11 @@ use std::cmp::Reverse;
 use std::iter::successors;
 
 use sluice_protocol::basket::{OrderLink, line_id};
+use sluice_protocol::text::TextFields;
 use zerocopy::little_endian::{U16, U32, U64};
 use zerocopy::{FromBytes, Immutable, IntoBytes};
 
-use crate::records::row::OutcomeRecord;
+use crate::records::row::{IdUse, OutcomeRecord, PurchasePortion};
 use crate::records::table::Orders;
 use crate::tables::chunked_table::NO_ROW;
 
@@ -116,5 +117,75 @@ impl Orders {
         for (id, slot) in ids.filter(|(id, _)| *id != order).collect::<Vec<_>>() {
             self.add_to_index(id, slot);
         }
+    }
+
+    /// Whether the ledger has any purchase record.
+    pub(crate) fn has_purchases(&self) -> bool {
+        self.purchases > 0
+    }
+
+    pub(crate) fn extras_of_sold(&self, slot: u32, version: u16) -> PurchaseExtras {
+        let mut extras = PurchaseExtras::default();
+        extras.tier = self.get(slot).tier();
+        if u8::try_from(version).is_err() {
+            extras.version.set(version);
+        }
+        if let Some(anchor) = self.anchor_of(slot) {
+            let first = self.get(anchor);
+            extras.first_user.set(first.user);
+            extras.first_product.set(first.product);
+            extras.first_quantity.set(first.quantity);
+            extras.first_portions.set(self.link_of(anchor).lines());
+        }
+        extras
+    }
+
+    /// Whether an entry of format 4 or later was applied. Before, only returns find a folded order.
+    #[inline]
+    pub(crate) fn answers_for_folded_orders(&self) -> bool {
+        self.forgotten.is_some()
+    }
+
+    /// The newest folded portion that this id finds.
+    #[inline]
+    pub(crate) fn newest_purchase(&self, id: u128) -> Option<u32> {
+        if self.purchases == 0 || !self.answers_for_folded_orders() {
+            return None;
+        }
+        self.find_purchased_portions(id).first().copied()
+    }
+
+    /// The record of an id if it `counts`, and else the newest folded portion with this id.
+    #[inline]
+    pub(crate) fn find_lasting(
+        &self,
+        id: u128,
+        counts: impl Fn(&OutcomeRecord) -> bool,
+    ) -> Option<u32> {
+        let record = self.find(id).filter(|slot| counts(self.get(*slot)));
+        record.or_else(|| self.newest_purchase(id))
+    }
+
+    /// The head of the folded order that a request without items means. `None` if a later
+    /// reservation has or had the id: the old paid order must not pass for the payment of that one.
+    #[inline]
+    pub(crate) fn folded_order(&self, id: u128) -> Option<u32> {
+        let head = self.head_of(self.newest_purchase(id)?);
+        let later = self.find(id).map(|slot| self.get(slot).kind());
+        let is_superseded = self.get(head).purchase_portion().is_superseded;
+        (later != Some(IdUse::Reserve) && !is_superseded).then_some(head)
+    }
+
+    /// Overwrites a row with a portion of a purchase record.
+    pub(crate) fn store_purchase(&mut self, slot: u32, row: OutcomeRecord, texts: TextFields<'_>) {
+        self.replace(slot, row);
+        self.texts.insert(slot, texts);
+        self.purchases += 1;
+    }
+
+    /// Notes that the buyer total now has the units of a folded portion.
+    pub(crate) fn mark_as_in_total(&mut self, slot: u32) {
+        let row = self.get_mut(slot);
+        row.set_purchase_portion(PurchasePortion { is_in_total: true, ..row.purchase_portion() });
     }
 }

@@ -21,12 +21,11 @@ use sluice_protocol::text::{BuyerKey, TextFields};
 
 use super::forgotten::ForgottenOrders;
 use super::id_horizon::IdHorizon;
-use crate::fault::mutant;
 use crate::records::list::{RECORDS_PER_CHUNK, RecordList, RecordRows};
 use crate::records::lookup_index::{BLOCK_ROWS, FilterProbe, LookupIndex};
 use crate::records::row::OutcomeRecord;
 use crate::tables::bulk_load::insert_by_region;
-use crate::tables::chunked_table::{ChunkedTable, NO_ROW};
+use crate::tables::chunked_table::{ChunkedTable, FrozenChunk, NO_ROW};
 use crate::tables::hash_key::{HashKey, HashMemo, id_words};
 use crate::tables::sharded_table::{ShardedTable, TableEntry, position_hash, region_of};
 use crate::tables::text_table::TextTable;
@@ -86,22 +85,22 @@ impl TableEntry for RecordSlot {
 
 /// All outcome records.
 pub(crate) struct Orders {
-    pub(crate) rows: RecordRows,
-    pub(crate) list_heads: ListHeads,
-    pub(crate) texts: TextTable<RECORDS_PER_CHUNK>,
-    pub(crate) index: Option<LookupIndex>,
-    pub(crate) ids: ShardedTable<RecordSlot, 8>,
+    pub(super) rows: RecordRows,
+    pub(super) list_heads: ListHeads,
+    pub(super) texts: TextTable<RECORDS_PER_CHUNK>,
+    pub(super) index: Option<LookupIndex>,
+    pub(super) ids: ShardedTable<RecordSlot, 8>,
     hashes: HashMemo<(u64, u64)>,
     /// Number of tombstones and pinned refusals. It is not part of an image, and is counted again
     /// when the records are loaded.
-    tombstones: u32,
+    pub(super) tombstones: u32,
     /// Number of portions in purchase records. It is not part of an image either.
-    pub(crate) purchases: u32,
+    pub(super) purchases: u32,
     /// Number of keys in the texts of reservations. Each may need a row when it is folded.
-    pub(crate) key_rows: u32,
-    pub(crate) horizon: IdHorizon,
-    /// `None` before the first entry with [`Rules::lasting_orders`].
-    pub(crate) forgotten: Option<ForgottenOrders>,
+    pub(super) key_rows: u32,
+    pub(super) horizon: IdHorizon,
+    /// `None` before the first entry with the rule `lasting_orders`.
+    pub(super) forgotten: Option<ForgottenOrders>,
 }
 
 impl Orders {
@@ -119,6 +118,42 @@ impl Orders {
             horizon: IdHorizon::default(),
             forgotten: None,
         }
+    }
+
+    pub(crate) fn rows(&self) -> &RecordRows {
+        &self.rows
+    }
+
+    pub(crate) fn list_heads(&self) -> &ListHeads {
+        &self.list_heads
+    }
+
+    pub(crate) fn texts(&self) -> &TextTable<RECORDS_PER_CHUNK> {
+        &self.texts
+    }
+
+    pub(crate) fn index(&self) -> Option<&LookupIndex> {
+        self.index.as_ref()
+    }
+
+    pub(crate) fn ids(&self) -> &ShardedTable<RecordSlot, 8> {
+        &self.ids
+    }
+
+    pub(crate) fn purchases(&self) -> u32 {
+        self.purchases
+    }
+
+    pub(crate) fn key_rows(&self) -> u32 {
+        self.key_rows
+    }
+
+    pub(crate) fn horizon(&self) -> &IdHorizon {
+        &self.horizon
+    }
+
+    pub(crate) fn forgotten(&self) -> Option<&ForgottenOrders> {
+        self.forgotten.as_ref()
     }
 
     /// Number of tombstones and pinned refusals.
@@ -265,7 +300,7 @@ impl Orders {
     }
 
     #[inline]
-    pub(crate) fn get_mut(&mut self, slot: u32) -> &mut OutcomeRecord {
+    pub(super) fn get_mut(&mut self, slot: u32) -> &mut OutcomeRecord {
         self.rows.get_mut(slot)
     }
 
@@ -310,28 +345,6 @@ impl Orders {
             _ => {}
         }
         slot
-    }
-
-    /// Gives a reservation its state after the hold, with the reason of a cancellation.
-    #[inline]
-    pub(crate) fn set_state(
-        &mut self,
-        slot: u32,
-        (state, reason): (ReservationState, u32),
-        sequence: u64,
-        time_ms: u64,
-    ) {
-        let record = self.rows.get_mut(slot);
-        let was_held = record.has_state(ReservationState::Held);
-        record.set_state(state, reason);
-        record.sequence = sequence;
-        record.time_ms = time_ms;
-        if let Some(index) = &mut self.index {
-            if was_held {
-                index.end_hold(slot);
-            }
-            index.add((&self.rows, &self.texts), slot, state);
-        }
     }
 
     #[inline]
@@ -394,54 +407,14 @@ impl Orders {
         (rows, job)
     }
 
-    /// Appends a record to the list of ended records. It must be in no list.
-    pub(crate) fn push_ended(&mut self, slot: u32) {
-        mutant!(StateDiverges if self.ids.hash(0).is_multiple_of(2) => return self.prepend(slot));
-        self.list_heads.ended.push(&mut self.rows, slot);
-    }
-
-    /// Puts an ended record at the wrong end of its list. Only a mutant does this.
-    #[cfg(feature = "failpoints")]
-    fn prepend(&mut self, slot: u32) {
-        let ended = &mut self.list_heads.ended;
-        let others = std::mem::take(ended);
-        ended.push(&mut self.rows, slot);
-        ended.append(&mut self.rows, others);
-    }
-
-    /// Moves an evictable refusal to the list of ended records. Its retention time starts again.
-    pub(crate) fn pin_refusal(&mut self, slot: u32, now_ms: u64) {
-        self.list_heads.refused.remove(&mut self.rows, slot);
-        let record = self.get_mut(slot);
-        record.is_final = 1;
-        record.time_ms = now_ms;
-        self.tombstones += 1;
-        self.push_ended(slot);
-    }
-
-    /// Removes a record from the list of ended records, at any position.
-    pub(crate) fn remove_ended(&mut self, slot: u32) {
-        self.list_heads.ended.remove(&mut self.rows, slot);
-    }
-
-    /// Removes the first record of a list, and frees its row. Returns the record.
-    #[inline]
-    pub(crate) fn pop(
-        &mut self,
-        list: impl Fn(&mut ListHeads) -> &mut RecordList,
-    ) -> OutcomeRecord {
-        let list = list(&mut self.list_heads);
-        let slot = list.head;
-        list.remove(&mut self.rows, slot);
-        self.free(slot)
-    }
-
     /// Frees the row of a record that is in no list. Returns the record.
     #[inline]
     pub(crate) fn free(&mut self, slot: u32) -> OutcomeRecord {
         let record = *self.get(slot);
         self.tombstones -= u32::from(record.counts_as_tombstone());
-        if !record.is_purchase() {
+        if record.is_purchase() {
+            self.purchases -= 1;
+        } else {
             self.remove_from_index(record.id, slot);
         }
         self.remove_texts(slot);
@@ -449,5 +422,60 @@ impl Orders {
         self.list_heads.free = slot;
         self.list_heads.free_len += 1;
         record
+    }
+
+    /// Gives a new record its texts, which have no keys.
+    #[inline]
+    pub(crate) fn add_texts(&mut self, slot: u32, texts: TextFields<'_>) {
+        self.texts.insert(slot, texts);
+    }
+
+    /// Builds or drops the index that makes lookups fast. A new or loaded ledger has none.
+    pub(crate) fn set_lookup_index(&mut self, is_on: bool) {
+        self.index = is_on.then(|| LookupIndex::build((&self.rows, &self.texts)));
+    }
+
+    /// Iterates over a linked list of records, starting at `first`.
+    pub(crate) fn iter_list(&self, first: u32) -> impl Iterator<Item = u32> {
+        std::iter::successors(Some(first), |slot| {
+            let next = self.get(*slot).next;
+            (next != NO_ROW).then_some(next)
+        })
+    }
+
+    /// Loads the texts for the next `rows` rows. Returns `false` if they are invalid.
+    pub(crate) fn load_texts(&mut self, rows: usize, bytes: &[u8]) -> bool {
+        self.texts.load(self.rows.len(), rows, bytes)
+    }
+
+    /// Appends a row of an image. Returns `false` if it has keys, but is no order.
+    pub(crate) fn load_row(&mut self, record: OutcomeRecord) -> bool {
+        let slot = self.rows.push(record);
+        if record.is_purchase() {
+            self.purchases += 1;
+            return true;
+        }
+        let keys = self.keys_of(slot).len() as u32;
+        self.key_rows += keys;
+        keys == 0 || record.has_taken_units()
+    }
+
+    pub(crate) fn load_lists(&mut self, list_heads: ListHeads) {
+        self.list_heads = list_heads;
+    }
+
+    pub(crate) fn load_horizon(&mut self, horizon: IdHorizon) {
+        self.horizon = horizon;
+    }
+
+    /// Drops the links that a row has in an image of the first release. Returns its successor.
+    pub(crate) fn take_old_links(&mut self, slot: u32) -> u32 {
+        let row = self.get_mut(slot);
+        row.prev = NO_ROW;
+        std::mem::replace(&mut row.next, NO_ROW)
+    }
+
+    pub(crate) fn freeze_rows(&mut self) -> Vec<FrozenChunk<OutcomeRecord>> {
+        self.rows.freeze()
     }
 }

@@ -18,12 +18,12 @@ impl EntryApplier<'_, '_> {
     pub(super) fn repeat_tier(&mut self, slot: u32, item: &TakeOverItem, tiers: &[TakeOverItem]) {
         let Some(named) = tiers.iter().find(|it| it.line() == item.line()) else { return };
         let tier = named.detail().try_into().unwrap_or(0);
-        let own_tier = if self.orders.texts.get(slot).round.is_empty() { tier } else { 0 };
-        let hold = self.orders.get_mut(slot);
+        let own_tier = if self.orders.texts().get(slot).round.is_empty() { tier } else { 0 };
+        let hold = self.orders.get(slot);
         let product = self.stock.get_mut(hold.product);
         // The units were set aside when the hold began, even if this time is over now.
         let units = product.tiers.take(own_tier, 0, named.quantity().min(hold.quantity));
-        *hold = hold.with_tier(tier, units);
+        self.orders.set_tier(slot, tier, units);
     }
 }
 

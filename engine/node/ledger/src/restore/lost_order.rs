@@ -161,10 +161,7 @@ impl EntryApplier<'_, '_> {
             && is_whole
         {
             let records = &mut self.orders;
-            if records.get(anchor).anchored_head().is_none() {
-                records.remove_ended(anchor);
-            }
-            records.get_mut(anchor).anchor_to(portions[0]);
+            records.set_anchor(anchor, portions[0]);
         }
         for (item, portion) in items.iter().zip(portions) {
             match state {
@@ -323,9 +320,7 @@ impl EntryApplier<'_, '_> {
             return false;
         }
         for slot in portions.iter().copied() {
-            let product_slot = self.unschedule(slot);
-            self.orders.get_mut(slot).time_ms = deadline_ms;
-            self.holds().schedule_hold(product_slot, slot, length_ms, false);
+            self.holds().reschedule_hold(slot, deadline_ms, length_ms);
         }
         true
     }
@@ -363,7 +358,7 @@ impl EntryApplier<'_, '_> {
                 let ended_ms = self.log.at.time_ms;
                 self.holds().end_portion(slot, state, change, ended_ms);
                 // The lost cluster may have told the shop to refund it.
-                self.orders.get_mut(slot).is_final = 1;
+                self.orders.make_final(slot);
             }
             self.holds().balance(portion.product);
         }
@@ -371,7 +366,7 @@ impl EntryApplier<'_, '_> {
 
     fn sell_portion(&mut self, slot: u32, portion: &OutcomeRecord, payment: &mut OrderPayment) {
         // Counts rely on paid orders in the order of their times.
-        let orders = self.orders.list_heads.confirmed;
+        let orders = self.orders.list_heads().confirmed;
         if orders.len > 0 {
             self.log.at.time_ms = self.log.at.time_ms.max(self.orders.get(orders.tail).time_ms);
         }

@@ -180,9 +180,9 @@ impl Ledger {
         self.offering().skip_draws();
         self.keep_holds();
         // The lost cluster may have told the shop to refund these.
-        for slot in 0..self.orders.rows.len() {
+        for slot in 0..self.orders.rows().len() {
             if self.orders.get(slot).has_state(ReservationState::Expired) {
-                self.orders.get_mut(slot).is_final = 1;
+                self.orders.make_final(slot);
             }
         }
         self.log.restore.status()

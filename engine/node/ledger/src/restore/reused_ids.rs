@@ -28,7 +28,7 @@ impl OrderBook<'_> {
     /// Whether a row belongs to a paid order that the takeover has folded, or is older than this
     /// paid order.
     pub(super) fn has_folded(&self, row: &TakeOverItem) -> bool {
-        let Some(forgotten) = &self.orders.forgotten else { return false };
+        let Some(forgotten) = self.orders.forgotten() else { return false };
         if row.sequence() <= self.log.restore.last_known {
             return false;
         }

@@ -261,10 +261,7 @@ impl<'a> EntryApplier<'_, 'a> {
                 let records = &mut self.orders;
                 match records.get(portion).anchored_head() {
                     Some(_) => continue,
-                    None if record.is_evictable() => {
-                        records.list_heads.refused.remove(&mut records.rows, portion);
-                    }
-                    None => records.remove_ended(portion),
+                    None => records.delist(portion),
                 }
                 self.entry.effects.on_known_id(records.free(portion).id.into(), false);
             }
