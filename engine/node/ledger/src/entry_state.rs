@@ -111,12 +111,10 @@ impl Journal<'_, '_> {
         (user, quantity, id): (UserId, u64, ReservationId),
         source: TextSource<'_>,
     ) -> u64 {
-        let sequence =
-            self.log.sequence.checked_add(1).expect("the log cannot contain that many events");
-        self.log.sequence = sequence;
+        let sequence = self.log.count_event();
         let product = self.stock.get_mut_quietly(product_slot);
         product.last_sequence = sequence;
-        let LedgerPosition { index, time_ms } = self.log.at;
+        let LedgerPosition { index, time_ms } = self.log.at();
         self.entry.effects.on_event(LedgerEvent {
             sequence,
             index,
@@ -176,25 +174,25 @@ impl Journal<'_, '_> {
     /// Returns `Busy` if the entry has too many events for a further order.
     #[inline]
     pub(super) fn check_event_limit(&self) -> Result<(), Refusal> {
-        ensure(self.log.sequence < self.entry.busy_sequence, Refusal::EntryExhausted)
+        ensure(self.log.sequence() < self.entry.busy_sequence, Refusal::EntryExhausted)
     }
 }
 
 impl OrderBook<'_> {
     /// Whether the ledger has space for another outcome record.
     pub(super) fn has_capacity(&self) -> bool {
-        self.orders.len() < self.log.settings.records_max
+        self.orders.len() < self.log.settings().records_max
     }
 
     pub(super) fn has_capacity_for(&self, records: usize) -> bool {
-        self.orders.len() as usize + records <= self.log.settings.records_max as usize
+        self.orders.len() as usize + records <= self.log.settings().records_max as usize
     }
 
     /// The creation time in an id, as this entry understands it.
     #[inline]
     pub(super) fn id_time_ms(&self, id: u128) -> Option<u64> {
-        if self.log.rules.random_ids {
-            ReservationId(id).plausible_created_ms(self.log.at.time_ms)
+        if self.log.rules().random_ids {
+            ReservationId(id).plausible_created_ms(self.log.at_ms())
         } else {
             ReservationId(id).created_ms()
         }
@@ -204,7 +202,7 @@ impl OrderBook<'_> {
     #[inline]
     pub(super) fn check_id_time(&self, id: u128) -> Result<(), Refusal> {
         let Some(created_ms) = self.id_time_ms(id) else { return Ok(()) };
-        let latest_ms = self.log.at.time_ms.saturating_add(self.log.settings.id_lead_ms_max());
+        let latest_ms = self.log.at_ms().saturating_add(self.log.settings().id_lead_ms_max());
         check_range(RefusedField::IdTimeMs, created_ms, 0, latest_ms)?;
         self.orders.horizon().check_age(created_ms)
     }
@@ -234,14 +232,14 @@ impl OrderBook<'_> {
     /// Whether the ticket is valid and single-use, as this entry understands it.
     #[inline]
     pub(super) fn is_single_use(&self, ticket: TicketVerdict) -> bool {
-        matches!(ticket, TicketVerdict::SingleUse(_)) && self.log.rules.single_use_tickets
+        matches!(ticket, TicketVerdict::SingleUse(_)) && self.log.rules().single_use_tickets
     }
 }
 
 impl<'a> EntryState<'a> {
     pub(super) fn new(log: &AppliedLog, effects: &'a mut dyn EffectSink) -> Self {
         Self {
-            busy_sequence: log.sequence + ORDER_EVENTS_PER_ENTRY_MAX,
+            busy_sequence: log.sequence() + ORDER_EVENTS_PER_ENTRY_MAX,
             effects,
             sweeps_left: COMMAND_SWEEPS_PER_ENTRY_MAX,
             changed_sales: BTreeSet::new(),

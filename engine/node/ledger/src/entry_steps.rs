@@ -23,13 +23,13 @@ impl<'a> EntryApplier<'_, 'a> {
     /// forgets old outcomes. Returns the number of commands.
     pub(super) fn apply_entry(mut self, payload: &'a ArchivedEntryPayload) -> u32 {
         self.planning().step_lines(payload);
-        running_entry::reach_fail_point(self.log.at.time_ms, &[]);
+        running_entry::reach_fail_point(self.log.at_ms(), &[]);
         let mut commands = 0;
         for batch in payload.batches.as_slice() {
             let texts = self.entry.later_texts;
             running_entry::set_command(Some(batch.kind_name()));
             commands += self.apply_batch(batch);
-            running_entry::reach_fail_point(self.log.at.time_ms, texts);
+            running_entry::reach_fail_point(self.log.at_ms(), texts);
         }
         while let Some(slot) = self.entry.unfitted_tiers.pop_first() {
             self.holds().fit_tiers(slot);
@@ -40,7 +40,7 @@ impl<'a> EntryApplier<'_, 'a> {
         running_entry::set_command(None);
         self.holds().expire_due(TIME_SWEEPS_PER_ENTRY_MAX);
         self.planning().sweep_bans();
-        let last_unneeded = self.groups.last_unneeded(self.log.sequence);
+        let last_unneeded = self.groups.last_unneeded(self.log.sequence());
         self.holds().forget_old_outcomes(last_unneeded);
         self.offering().move_sale_units();
         commands
@@ -275,7 +275,7 @@ impl<'a> EntryApplier<'_, 'a> {
                     (self.entry.texts, self.entry.later_texts) =
                         TextFields::decode(self.entry.later_texts).unwrap_or_default();
                 }
-                let answer = execute(self, item).to_answer(self.log.at);
+                let answer = execute(self, item).to_answer(self.log.at());
                 self.entry.effects.on_answer(answer);
             }
         }

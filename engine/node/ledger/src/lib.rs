@@ -97,10 +97,10 @@ use records::table::Orders;
 use settings::LedgerSettings;
 
 use self::drops::Drops;
-use crate::fault::mutant;
 use crate::formats::Rules;
 use crate::tables::hash_key::HashKey;
 
+pub use applied_log::OldNode;
 pub use buyers::padded_users::PaddedUsers;
 pub use carts::CartCheck;
 pub use catalogue::sales::{DropMarks, LedgerSale};
@@ -116,7 +116,6 @@ pub use reads::key_reader;
 pub use reads::product_state::ProductState;
 pub use reads::stored_outcome::IdLookup;
 pub use reads::view::{LedgerMemory, LedgerTotals};
-pub use restore::state::OldNode;
 pub use tables::{bulk_load, hash_key, join, prefetch_batch};
 
 /// The replicated state machine. The replica thread owns it.
@@ -293,16 +292,16 @@ impl Ledger {
         effects: &mut dyn EffectSink,
     ) -> Result<ApplyResult, EntryError> {
         assert!(
-            index > self.log.index,
+            index > self.log.index(),
             "entry {index} follows entry {}, but log indexes must increase",
-            self.log.index
+            self.log.index()
         );
         if data.is_empty() {
-            self.log.index = index;
+            self.log.begin_entry(index);
             return Ok(ApplyResult::default());
         }
         let payload = EntryPayload::decode(data)?;
-        self.log.index = index;
+        self.log.begin_entry(index);
         let rules = Rules::of(data[0]);
         self.offering().settle_padded_users(&rules);
         self.log.require_format(data[0]);
@@ -310,7 +309,9 @@ impl Ledger {
             return Ok(ApplyResult { voided: true, commands: 0 });
         }
         self.adopt_rules(rules);
-        self.advance_time(payload.proposer_time_ms.to_native(), payload.grace_ms.to_native());
+        if self.log.advance_time(payload.proposer_time_ms.into(), payload.grace_ms.into()) {
+            self.publish_grace();
+        }
         let commands =
             self.with_entry(&mut EntryState::new(&self.log, effects)).apply_entry(payload);
         Ok(ApplyResult { voided: false, commands })
@@ -318,26 +319,13 @@ impl Ledger {
 
     fn with_entry<'p, 'e>(&'p mut self, entry: &'p mut EntryState<'e>) -> EntryApplier<'p, 'e> {
         let Self { log, stock, orders, deadlines, sales, drops, limits, rooms, groups } = self;
-        log.at = log.position();
         EntryApplier { entry, log, stock, orders, deadlines, sales, drops, limits, rooms, groups }
     }
 
-    /// Moves ledger time forward to the proposer's time, and starts a grace period unless
-    /// `grace_ms` is 0.
-    fn advance_time(&mut self, proposer_time_ms: u64, grace_ms: u32) {
-        let before_ms = self.log.now_ms;
-        mutant!(TimeGoesBack => self.log.now_ms = proposer_time_ms);
-        if proposer_time_ms > before_ms {
-            self.log.now_ms = proposer_time_ms;
-        }
-        if self.log.restore.is_paused {
-            self.keep_holds();
-        } else if grace_ms > 0 {
-            self.log.grace.start(before_ms, self.log.now_ms.saturating_add(grace_ms.into()));
-            // The published state of a product says when its first hold expires. The grace period
-            // may delay this, so these products must be published again.
-            self.deadlines.products_with_holds().for_each(|slot| self.stock.mark_changed(slot));
-        }
+    /// The published state of a product says when its first hold expires. A new grace period may
+    /// delay this, so these products must be published again.
+    fn publish_grace(&mut self) {
+        self.deadlines.products_with_holds().for_each(|slot| self.stock.mark_changed(slot));
     }
 
     /// The consumer groups.

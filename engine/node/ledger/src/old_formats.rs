@@ -12,7 +12,7 @@ use crate::{Checkout, Ledger, Orders};
 impl Ledger {
     /// Sets the rules of an entry, and adds the state that they need and older ones have left out.
     pub(crate) fn adopt_rules(&mut self, rules: Rules) {
-        self.log.rules = rules;
+        self.log.adopt_rules(rules);
         if rules.dated_folding && !self.stock.has_dated_folds() {
             self.date_folded_orders();
         }
@@ -29,7 +29,7 @@ impl Ledger {
     #[cold]
     pub(crate) fn date_folded_orders(&mut self) {
         let oldest = self.orders.list_heads().confirmed.first(self.orders.rows());
-        let unfolded_ms = oldest.map_or(self.log.now_ms, |paid| paid.time_ms).saturating_add(1);
+        let unfolded_ms = oldest.map_or(self.log.now_ms(), |paid| paid.time_ms).saturating_add(1);
         self.stock.date_folded_orders(unfolded_ms);
     }
 }

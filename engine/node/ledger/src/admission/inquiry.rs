@@ -76,7 +76,7 @@ impl Ledger {
     fn verdict_after_rule(&self, demand: &BasketDemand) -> Decision {
         demand.products.iter().try_for_each(|it| self.market().check_lag(it.product))?;
         if self.orders.len() as usize + demand.portions().len()
-            > self.log.settings.records_max as usize
+            > self.log.settings().records_max as usize
         {
             return Err(Refusal::Full);
         }

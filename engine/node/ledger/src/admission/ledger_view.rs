@@ -42,7 +42,7 @@ impl AdmissionView for LedgerView<'_> {
 
     #[inline]
     fn clock_ms(&self) -> u64 {
-        self.market.log.now_ms
+        self.market.log.now_ms()
     }
 
     #[inline]
@@ -111,7 +111,7 @@ impl Market<'_> {
     /// try again, which is useless if any item is refused. So this check follows the rule.
     #[inline]
     pub(crate) fn check_lag(&self, product: u64) -> Result<(), Refusal> {
-        if self.groups.any_exceeds_lag_limit(ProductId(product), self.log.sequence) {
+        if self.groups.any_exceeds_lag_limit(ProductId(product), self.log.sequence()) {
             return Err(Refusal::GroupLags);
         }
         Ok(())
@@ -163,7 +163,7 @@ impl LimitCheck<'_> {
     /// The refusal `Banned`, if the user has a ban.
     #[inline]
     pub(crate) fn ban_refusal(&self, user: u64) -> Option<Refusal> {
-        let ban = self.limits.bans.in_force(user, self.log.now_ms)?;
+        let ban = self.limits.bans.in_force(user, self.log.now_ms())?;
         Some(Refusal::Banned { terms: ban.terms, key: None })
     }
 
@@ -174,10 +174,10 @@ impl LimitCheck<'_> {
         let sale = own_sale.map(|sale| sale.settings());
         let limits = own_sale.filter(|_| product.is_sale_limited);
         TierOffer {
-            state: product.own_state(self.log.grace, sale).for_tier(
+            state: product.own_state(self.log.grace(), sale).for_tier(
                 &product.tiers,
                 tier,
-                self.log.now_ms,
+                self.log.now_ms(),
             ),
             is_retired: product.retired,
             is_paused: own_sale.is_some_and(|sale| sale.pause.is_some()),

@@ -26,7 +26,7 @@ impl Checkout<'_, '_> {
         slot: u32,
     ) -> Result<(), Refusal> {
         mutant!(QueueingBeforeStock => self.market().check_lag(command.product)?);
-        if !self.log.rules.one_admission && self.rooms.has_lines() {
+        if !self.log.rules().one_admission && self.rooms.has_lines() {
             self.admit_with_promises_last(command, slot)?;
         } else {
             self.sweep_product(slot, |it| it.check_reserve(command, slot, Promises::Checked))?;
@@ -54,7 +54,7 @@ impl Checkout<'_, '_> {
         demand: &mut BasketDemand,
     ) -> Result<(), Refusal> {
         loop {
-            self.market().assess_basket(request, old, &self.log.rules, demand)?;
+            self.market().assess_basket(request, old, self.log.rules(), demand)?;
             if !self.sweep_for(demand)? {
                 return Ok(());
             }
@@ -108,7 +108,7 @@ impl Checkout<'_, '_> {
     fn sweep_for(&mut self, demand: &BasketDemand) -> Result<bool, Refusal> {
         let may_pass = |refusal: Refusal| match refusal {
             // In format 2, no hold expires for promised units.
-            Refusal::UnitsPromised => self.log.rules.one_admission,
+            Refusal::UnitsPromised => self.log.rules().one_admission,
             _ => refusal.depends_on_holds(),
         };
         if !demand.refusals().any(may_pass) || !self.order_check().has_due_holds() {

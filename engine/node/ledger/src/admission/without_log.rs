@@ -33,7 +33,7 @@ impl Ledger {
         }
         let refusal = self.market().check_reserve(command, slot, Promises::Checked).err()?;
         if refusal.depends_on_holds()
-            && !self.shelf().state_of(product).has_no_due_holds(self.log.now_ms)
+            && !self.shelf().state_of(product).has_no_due_holds(self.log.now_ms())
         {
             return None;
         }

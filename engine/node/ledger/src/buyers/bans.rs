@@ -195,12 +195,12 @@ impl LimitCheck<'_> {
         }
         let keys = self.orders.keys_of(slot).iter().map(|key| key.number().0);
         let mut numbers = std::iter::once(self.orders.get(slot).user).chain(keys);
-        numbers.find_map(|number| self.limits.bans.revocation_reason(number, self.log.now_ms))
+        numbers.find_map(|number| self.limits.bans.revocation_reason(number, self.log.now_ms()))
     }
 
     /// The ban of a user, if it is in force.
     pub(crate) fn ban(&self, user: UserId) -> Option<BanView> {
-        self.limits.bans.in_force(user.0, self.log.now_ms)
+        self.limits.bans.in_force(user.0, self.log.now_ms())
     }
 
     /// The bans in force from this user on, sorted by user.

@@ -129,7 +129,7 @@ impl<'p> LimitCheck<'p> {
     #[cold]
     fn find_padded_users(&self) -> PaddedUsers {
         let mut names = Vec::new();
-        if self.log.format_min < Formats::TEXTS_FROM {
+        if self.log.format_min() < Formats::TEXTS_FROM {
             return PaddedUsers { names };
         }
         let is_padded = |text| UserKey::padded_number(text).is_some();

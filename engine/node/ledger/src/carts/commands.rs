@@ -33,7 +33,7 @@ impl Checkout<'_, '_> {
         let mut start = 0;
         let mut prefetched = 0;
         while start < items.len() {
-            let run = match split_run(&items[start..], self.log.at, CartCommand::shared) {
+            let run = match split_run(&items[start..], self.log.at(), CartCommand::shared) {
                 Ok((run, _)) => run,
                 Err(invalid) => {
                     (start..items.len()).for_each(|_| self.entry.effects.on_answer(invalid));
@@ -223,7 +223,7 @@ impl Checkout<'_, '_> {
             number,
             revision: if terms.is_time || terms.stamp == 0 { counted } else { terms.stamp },
             sent_us: cart.row.sent_us.max(if terms.is_time { terms.stamp } else { 0 }),
-            changed_ms: self.log.at.time_ms,
+            changed_ms: self.log.at_ms(),
             is_emptied: false,
             is_alone: false,
         }

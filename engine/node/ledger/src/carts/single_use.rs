@@ -31,7 +31,7 @@ impl Counting<'_, '_> {
         for id in [ticket_id, receipt_id(ticket_id, order)] {
             let records = &mut self.orders;
             if records.find(id).is_none() {
-                let slot = records.insert(OutcomeRecord::tombstone(id, self.log.at.time_ms));
+                let slot = records.insert(OutcomeRecord::tombstone(id, self.log.at_ms()));
                 records.push_ended(slot);
                 self.entry.effects.on_known_id(ReservationId(id), true);
             }

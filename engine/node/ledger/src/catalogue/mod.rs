@@ -1,7 +1,7 @@
 //! What is for sale. The commands in `management` change its terms.
 //!
 //! - `product`: terms and counters; `product_table`: all products
-//! - `product_holds`: its queues of holds; `grace`: delays their expiry after an outage
+//! - `product_holds`: its queues of holds
 //! - `product_returns`: its return terms and purchase records
 //! - `sold_history`: when it has sold its units
 //! - `tiers`: its early opening, own limits and set-aside units
@@ -9,7 +9,6 @@
 //! - `sales`: sets of products with a schedule, ticket keys and rate limits
 //! - `sale_index`: finds certain products of a sale
 
-pub(crate) mod grace;
 pub(crate) mod offer;
 pub(crate) mod product;
 pub(crate) mod product_holds;

@@ -13,7 +13,7 @@ use sluice_protocol::folded::{FoldedSales, reservation_hash};
 use sluice_protocol::request::ProductTerms;
 use sluice_protocol::response::ProductView;
 
-use crate::catalogue::grace::GracePeriod;
+use crate::applied_log::GracePeriod;
 use crate::catalogue::offer::ProductOffer;
 use crate::catalogue::product_holds::ProductHolds;
 use crate::catalogue::product_returns::ProductReturns;

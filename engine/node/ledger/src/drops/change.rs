@@ -122,7 +122,7 @@ impl Planning<'_, '_> {
         };
         // A takeover can still bring its orders.
         let after_sequence =
-            if self.log.is_paused() { self.log.restore.last_known } else { self.log.sequence };
+            if self.log.is_paused() { self.log.restore().last_known } else { self.log.sequence() };
         let drop = LedgerDrop {
             sale,
             name,
@@ -143,7 +143,7 @@ impl Planning<'_, '_> {
             draw_count: 0,
             periods: Vec::new(),
             earlier_results: Arc::default(),
-            advanced_ms: self.log.now_ms,
+            advanced_ms: self.log.now_ms(),
             wakes_ms: NEVER,
         };
         self.drops.drops.insert(sale, Arc::new(drop));

@@ -116,7 +116,7 @@ impl<'p> Shelf<'p> {
         fault_of(terms).map_or(Ok(()), Err)?;
         let before = self.drop_named(name);
         let calendar = &terms.calendar;
-        if calendar.round_at(self.log.now_ms).is_none() {
+        if calendar.round_at(self.log.now_ms()).is_none() {
             return before.map(|_| ()).ok_or(DropFault::Ended.into());
         }
         if offers
@@ -133,7 +133,7 @@ impl<'p> Shelf<'p> {
         let lead_ms = leads_ms.last().copied().unwrap_or(0);
         let list_ms = terms.room.map_or(0, |it| it.list_lead_ms.saturating_add(GATHERING_MS_MIN));
         let gap_ms = lead_ms.saturating_add(list_ms);
-        if let Some(time_ms) = calendar.first_crowded_slot(gap_ms, self.log.now_ms) {
+        if let Some(time_ms) = calendar.first_crowded_slot(gap_ms, self.log.now_ms()) {
             return Err(DropRefusal { time_ms, ..DropFault::SlotsOverlap.into() }.into());
         }
         // A sale can have moved into the times of the drop, which must not stop its other changes.
@@ -143,7 +143,7 @@ impl<'p> Shelf<'p> {
 
         // A trial that runs gets the new offers too.
         let Some(drop) = before.filter(|drop| drop.trial != NO_ROUND) else { return Ok(()) };
-        let trial = DropCalendar::once(self.log.now_ms, self.drops.rounds[&drop.trial].closes_ms);
+        let trial = DropCalendar::once(self.log.now_ms(), self.drops.rounds[&drop.trial].closes_ms);
         let added = offers.keys().copied().filter(|slot| !drop.offers.contains_key(slot));
         self.check_overlaps(name, (&trial, 0), added)
     }
@@ -167,7 +167,7 @@ impl<'p> Shelf<'p> {
         for (other_sale, subject) in others {
             for (calendar, lead_ms) in self.calendars_of(other_sale) {
                 let overlap =
-                    DropCalendar::first_overlap([own, (&calendar, lead_ms)], self.log.now_ms);
+                    DropCalendar::first_overlap([own, (&calendar, lead_ms)], self.log.now_ms());
                 if let Some(time_ms) = overlap {
                     let fault = DropFault::Overlap;
                     return Err(DropRefusal { fault, subject, other_sale, time_ms }.into());

@@ -200,7 +200,7 @@ impl Offering<'_> {
         let Some((_, end_ms)) = period.filter(|(own_ms, _)| *own_ms == start_ms) else {
             return known.map(|nth| drop.periods[nth].scope);
         };
-        let last_ms = self.log.now_ms.min(end_ms - 1).max(start_ms);
+        let last_ms = self.log.now_ms().min(end_ms - 1).max(start_ms);
         if let Some(nth) = known {
             let period = &mut self.drops.drop_mut(sale).periods[nth];
             period.last_ms = period.last_ms.max(last_ms);

@@ -62,7 +62,7 @@ impl<'p> Shelf<'p> {
     #[inline]
     pub(crate) fn sale_for(&self, round: u32, product: u32) -> u64 {
         match self.drops.rounds.get(&round) {
-            Some(round) if round.is_running_at(self.log.now_ms) => round.sale,
+            Some(round) if round.is_running_at(self.log.now_ms()) => round.sale,
             Some(_) => NO_SALE,
             None => self.stock.get(product).sale,
         }
@@ -108,8 +108,8 @@ impl<'p> Shelf<'p> {
         let product = self.stock.get(slot);
         let offer = self.offer_of_round(wanted.round, slot);
         let sale = self.sales.get(offer.sale).expect("each drop has a sale");
-        let whole = product.state_under(&offer, self.log.grace);
-        let mut state = whole.for_tier(&offer.tiers, wanted.tier, self.log.now_ms);
+        let whole = product.state_under(&offer, self.log.grace());
+        let mut state = whole.for_tier(&offer.tiers, wanted.tier, self.log.now_ms());
         if !old.is_empty() && !state.unlimited {
             let own = units_where(old, |it| (it.product, it.round) == (slot, wanted.round));
             let stock = product.free_stock_for(wanted.round) + wanted.replaced;

@@ -57,7 +57,7 @@ impl Offering<'_> {
     pub(super) fn expire_drafts(&mut self) {
         self.drops
             .drafts
-            .retain(|draft| draft.touched_ms.saturating_add(DRAFT_MS) > self.log.now_ms);
+            .retain(|draft| draft.touched_ms.saturating_add(DRAFT_MS) > self.log.now_ms());
     }
 }
 

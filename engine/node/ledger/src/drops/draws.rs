@@ -50,7 +50,7 @@ impl Planning<'_, '_> {
     /// Ends the draws that are over, and creates or moves the others. Returns when the next early
     /// list closes.
     pub(super) fn arrange_draws(&mut self, sale: u64) -> u64 {
-        let now_ms = self.log.now_ms;
+        let now_ms = self.log.now_ms();
         let mut draws = self.wanted_draws(sale);
         let drop = self.drops.drop_mut(sale);
         let mut earlier = std::mem::take(&mut drop.draws);
@@ -117,7 +117,7 @@ impl Planning<'_, '_> {
         let mut draws = Vec::new();
         for (lead_ms, tier) in by_lead {
             draws.push(draw(drop.round, tier, times.start_ms(lead_ms)));
-            if times.start_ms(lead_ms).min(times.closes_ms) <= self.log.now_ms {
+            if times.start_ms(lead_ms).min(times.closes_ms) <= self.log.now_ms() {
                 break;
             }
         }
@@ -135,7 +135,7 @@ impl Planning<'_, '_> {
         let number = if round.is_trial { draw.line_id } else { drop.draw_count };
         draw.purpose = (round, number).to_packed();
         let ordering_key = draw.key(&drop.secret.expect("a draw is wanted"), b"order");
-        self.rooms.add_later(draw.line_id, sale, ordering_key, self.log.now_ms);
+        self.rooms.add_later(draw.line_id, sale, ordering_key, self.log.now_ms());
     }
 }
 
@@ -172,7 +172,7 @@ impl Market<'_> {
     fn offer_stock(&self, round: u32, slot: u32) -> OfferStock {
         let offer = self.shelf().offer_in(round, slot);
         let product = self.stock.get(slot);
-        let state = product.state_under(&offer, self.log.grace);
+        let state = product.state_under(&offer, self.log.grace());
         let parts =
             || product.components().iter().map(|it| (self.stock.get(it.0), u64::from(it.1)));
         let mut tiers = offer.tiers.views().iter().map(|view| view.tier).chain([0]);
@@ -182,8 +182,8 @@ impl Market<'_> {
             has_unsold: (state.has_free(1) || state.held > 0)
                 && parts().all(|(part, each)| part.selling_unsold() >= each),
             has_opened: tiers
-                .any(|tier| offer.tiers.opens_ms(tier, state.opens_ms) <= self.log.now_ms),
-            has_closed: offer.schedule.has_closed(self.log.now_ms),
+                .any(|tier| offer.tiers.opens_ms(tier, state.opens_ms) <= self.log.now_ms()),
+            has_closed: offer.schedule.has_closed(self.log.now_ms()),
         }
     }
 }

@@ -20,7 +20,7 @@ const KEPT: u64 = 1 << 31;
 impl Offering<'_> {
     /// Call it before the records in these slots lose their keys. Returns the parts that grow.
     pub(crate) fn keep_tallies(&mut self, slots: &[u32]) -> Vec<(KeptTally, DropRound)> {
-        if !self.log.rules.announces_kept_tallies {
+        if !self.log.rules().announces_kept_tallies {
             return Vec::new();
         }
         let mut scopes = BTreeMap::new();

@@ -82,7 +82,7 @@ impl<'p> LimitCheck<'p> {
         for limit in &drop.terms.key_limits {
             let Some(holder) = key_holder(limit.kind, user, &demand.keys) else { continue };
             let key_of = |start_ms| BuyerKey::of_period(limit.kind, holder, start_ms).number();
-            let period = limit.renewal.period_at(began_ms.unwrap_or(self.log.now_ms));
+            let period = limit.renewal.period_at(began_ms.unwrap_or(self.log.now_ms()));
             let (had_key, units) = match period {
                 None => (had(holder), self.limits.tallies.get(round, holder.0).units),
                 // A trial spends no period, so its round counts for one.

@@ -18,7 +18,7 @@ impl Journal<'_, '_> {
     /// a catch-up says that it lacks a change.
     pub(crate) fn announce_notice(&mut self, name: SaleName, notice: &DropNotice) {
         let Some(slot) = self.product_for_notice(name) else { return };
-        let pieces = notice.pieces(name, self.log.sequence + 1);
+        let pieces = notice.pieces(name, self.log.sequence() + 1);
         if pieces[0].0.size as usize > NOTICE_BYTES_MAX {
             return self.announce_notice(name, &DropNotice::Beginning);
         }
@@ -71,7 +71,7 @@ impl Journal<'_, '_> {
 
     /// The first product of the sale, or else the newest of all. `None` if there is to be no event.
     fn product_for_notice(&self, name: SaleName) -> Option<u32> {
-        if !self.log.restore.catalogue.is_recorded {
+        if !self.log.is_recording() {
             return None;
         }
         let mut own =
@@ -84,7 +84,7 @@ impl Offering<'_> {
     /// Does nothing unless the sale is a drop.
     pub(crate) fn record_edit(&mut self, sale: u64, author: &str, kind: EditKind) {
         if self.drops.has(sale) {
-            let edit = DropEdit { time_ms: self.log.now_ms, author: author.to_owned(), kind };
+            let edit = DropEdit { time_ms: self.log.now_ms(), author: author.to_owned(), kind };
             Arc::make_mut(&mut self.drops.drop_mut(sale).history).push(&edit);
         }
     }

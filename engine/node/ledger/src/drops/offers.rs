@@ -169,7 +169,7 @@ impl Shelf<'_> {
 
     pub(super) fn marks_of(&self, drop: &LedgerDrop) -> DropMarks {
         let present_periods = drop.terms.key_limits.iter().flat_map(|limit| {
-            let period = limit.renewal.period_at(self.log.now_ms);
+            let period = limit.renewal.period_at(self.log.now_ms());
             period.into_iter().flat_map(|period| drop.periods_within(limit.kind, period))
         });
         let beacon = drop.terms.room.and_then(|room| room.beacon);

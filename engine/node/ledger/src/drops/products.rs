@@ -112,7 +112,7 @@ impl Warehouse<'_, '_> {
 
     /// An id for the next event. It is a UUID of version 8, which has no time.
     fn unused_id(&self) -> u128 {
-        let id = |attempt| hash_words(&[self.log.sequence, attempt]) & !(0xF << 76) | 8 << 76;
+        let id = |attempt| hash_words(&[self.log.sequence(), attempt]) & !(0xF << 76) | 8 << 76;
         let unused = (0..u64::MAX).map(id).find(|id| self.orders.find(*id).is_none());
         unused.expect("the records are limited")
     }
@@ -160,7 +160,7 @@ impl OrderCheck<'_> {
                 {
                     return Err(DropFault::BadStock);
                 }
-                let is_free = to >= from || product.has_free(0, self.log.at.time_ms, from - to);
+                let is_free = to >= from || product.has_free(0, self.log.at_ms(), from - to);
                 is_free.then_some(()).ok_or(DropFault::UnitsInUse)
             }
             StockChange::Count { units, taken_ms }

@@ -81,7 +81,7 @@ impl Market<'_> {
             terms: drop.map(|drop| drop.terms.clone()),
             called_off_ms: drop.and_then(|drop| drop.called_off_ms),
             following: going.and_then(|(drop, round)| {
-                drop.terms.calendar.round_at(round.closes_ms.max(self.log.now_ms))
+                drop.terms.calendar.round_at(round.closes_ms.max(self.log.now_ms()))
             }),
             round,
             trial: drop

@@ -18,10 +18,10 @@ impl Planning<'_, '_> {
     /// Does all for the drops that depends only on time.
     #[inline]
     pub(crate) fn advance_drops(&mut self) {
-        if self.drops.next_wake_ms().is_some_and(|time_ms| time_ms <= self.log.now_ms)
+        if self.drops.next_wake_ms().is_some_and(|time_ms| time_ms <= self.log.now_ms())
             && !self.log.is_paused()
         {
-            let due = self.drops.wakes.range(..=(self.log.now_ms, u64::MAX));
+            let due = self.drops.wakes.range(..=(self.log.now_ms(), u64::MAX));
             for sale in due.map(|(_, sale)| *sale).collect::<Vec<_>>() {
                 self.advance_drop(sale);
             }
@@ -39,7 +39,7 @@ impl Planning<'_, '_> {
     /// Makes the rounds, the sale, the lines and the offers of a drop follow its terms and the
     /// time. It removes a drop whose last round is forgotten.
     pub(crate) fn advance_drop(&mut self, sale: u64) {
-        let now_ms = self.log.now_ms;
+        let now_ms = self.log.now_ms();
         let drop = self.drops.drop_mut(sale);
         drop.advanced_ms = now_ms;
         let earlier = [drop.round, drop.trial];
@@ -73,7 +73,7 @@ impl Planning<'_, '_> {
     pub(crate) fn remove_drop(&mut self, sale: u64) {
         self.holds().replace_offers(sale, Arc::new(DropOffers::new()));
         let drop = self.drops.drops.remove(&sale).expect("the sale is a drop");
-        if self.log.rules.ended_drops {
+        if self.log.rules().ended_drops {
             let is_room_off = self.sales.is_room_off(sale);
             self.drops.ended.add(drop.name, &drop.terms, is_room_off);
         }
@@ -110,7 +110,7 @@ impl Offering<'_> {
     }
 
     fn follow_calendar(&mut self, sale: u64) {
-        let now_ms = self.log.now_ms;
+        let now_ms = self.log.now_ms();
         let drop = &self.drops.drops[&sale];
         let present = drop.round;
         let lead_ms = drop.lead_ms();
@@ -137,7 +137,7 @@ impl Offering<'_> {
         let present = &self.drops.rounds[&drop.round];
         let number = present.number;
         let earlier_name = present.name();
-        if present.closes_ms > self.log.now_ms && !self.drops.rounds_by_name.contains_key(&name) {
+        if present.closes_ms > self.log.now_ms() && !self.drops.rounds_by_name.contains_key(&name) {
             if !present.has_begun {
                 self.drops.rounds_by_name.remove(&earlier_name);
                 self.drops.rounds_by_name.insert(name, number);
@@ -155,13 +155,13 @@ impl Offering<'_> {
         let Some(trial) = self.drops.rounds.get(&drop.trial) else { return };
         let real = &self.drops.rounds[&drop.round];
         let ends_ms = trial.closes_ms.min(real.begins_ms).min(real.closes_ms);
-        if ends_ms <= self.log.now_ms {
+        if ends_ms <= self.log.now_ms() {
             let drop = self.drops.drop_mut(sale);
             let trial = std::mem::replace(&mut drop.trial, NO_ROUND);
             drop.testers.clear();
             self.revoke_holds(trial);
             let trial = self.drops.round_mut(trial);
-            trial.closes_ms = trial.closes_ms.min(self.log.now_ms);
+            trial.closes_ms = trial.closes_ms.min(self.log.now_ms());
         }
     }
 
@@ -171,19 +171,19 @@ impl Offering<'_> {
         let drop = &self.drops.drops[&sale];
         let periods = drop.offers.keys().map(|slot| self.stock.get(*slot).returns().period_ms);
         let keep_ms =
-            periods.fold(drop.terms.keep_ms.max(self.log.settings.retention_ms), u64::max);
+            periods.fold(drop.terms.keep_ms.max(self.log.settings().retention_ms), u64::max);
         let is_past = |round: &&LedgerRound| ![drop.round, drop.trial].contains(&round.number);
         let past = self.drops.rounds_from(drop.name, 0).find(is_past);
         let oldest = past.unwrap_or(&self.drops.rounds[&drop.round]);
         let due_ms = oldest.closes_ms.saturating_add(keep_ms);
-        if due_ms > self.log.now_ms {
+        if due_ms > self.log.now_ms() {
             return Some(due_ms);
         }
         if oldest.results.held() > 0 || self.log.is_paused() {
-            return Some(self.log.now_ms.saturating_add(FORGET_RETRY_MS));
+            return Some(self.log.now_ms().saturating_add(FORGET_RETRY_MS));
         }
         self.forget_round(past?.number);
-        Some(self.log.now_ms.saturating_add(1))
+        Some(self.log.now_ms().saturating_add(1))
     }
 
     fn forget_round(&mut self, number: u32) {

@@ -22,7 +22,7 @@ impl Planning<'_, '_> {
         sale: &LedgerSale,
         command: &SaleCommand,
     ) -> Option<Decision> {
-        let now_ms = self.log.at.time_ms;
+        let now_ms = self.log.at_ms();
         Some(match command {
             SaleCommand::AddKey(_) | SaleCommand::RemoveKey(_) => return None,
             SaleCommand::Put(item) => self.put_drop_settings(sale, item),
@@ -111,8 +111,7 @@ impl Planning<'_, '_> {
     fn remove_unused_drop(&mut self, sale: &LedgerSale) -> Decision {
         ensure(!self.log.is_paused(), Refusal::Restoring)?;
         let is_in_use = self.drops.rounds_from(sale.name, 0).any(|round| {
-            round.is_running_at(self.log.at.time_ms)
-                || round.results.held() | round.results.sold() > 0
+            round.is_running_at(self.log.at_ms()) || round.results.held() | round.results.sold() > 0
         });
         if is_in_use {
             return Err(Refusal::SaleInUse { products: self.sales.index(sale.id).len() as u64 });

@@ -148,7 +148,7 @@ impl Ledger {
         section: &ArchivedRowSection<'_, Tally>,
     ) -> Result<(), ImageError> {
         let len = self.limits.tallies.rows.len();
-        check_section_position(self.log.index, len, section.index.into(), section.first.into())?;
+        check_section_position(self.log.index(), len, section.index.into(), section.first.into())?;
         let mut rows = section.rows.iter().map(rkyv::deserialize::<Tally, Failure>);
         rows.all(|row| row.is_ok_and(|row| self.limits.tallies.load(row)))
             .then_some(())
@@ -196,7 +196,7 @@ impl Ledger {
         }
         for _ in 0..summary.later_lines {
             let row = rkyv::from_bytes::<_, Failure>(values.next()?).ok()?;
-            self.rooms.load_later(row, self.log.now_ms)?;
+            self.rooms.load_later(row, self.log.now_ms())?;
         }
         for _ in 0..summary.rooms {
             let (ids, room) = Packed::from_packed(values.next()?)?;
@@ -238,7 +238,7 @@ impl Ledger {
         sale.name == drop.name
             && self.sales.products(drop.sale).is_empty()
             && drop.revision <= IMAGE_COUNTER_MAX
-            && drop.advanced_ms <= self.log.now_ms
+            && drop.advanced_ms <= self.log.now_ms()
             && drop.history.is_valid()
             && fault_of(&drop.terms).is_none()
             && drop.offers.values().all(|offer| offer.fault().is_none())

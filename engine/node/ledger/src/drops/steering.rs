@@ -61,7 +61,7 @@ impl Planning<'_, '_> {
             _ if !self.drops.has(sale) => Err(DropFault::NotADrop.into()),
             SteerAction::CallOff => Ok(self.call_off(sale)),
             SteerAction::BeginTrial { testers, wait_ms, length_ms } => {
-                let opens_ms = self.log.now_ms.saturating_add(wait_ms.into());
+                let opens_ms = self.log.now_ms().saturating_add(wait_ms.into());
                 self.begin_trial(sale, testers, opens_ms..opens_ms.saturating_add(length_ms.into()))
             }
             SteerAction::EndTrial => Ok(self.end_trial(sale)),
@@ -70,7 +70,7 @@ impl Planning<'_, '_> {
 
     pub(crate) fn set_pause(&mut self, id: u64, message: Option<String>) -> bool {
         let mut sale = LedgerSale::clone(self.sales.get(id).expect("the sale was found"));
-        let since_ms = sale.pause.as_ref().map_or(self.log.now_ms, |pause| pause.since_ms);
+        let since_ms = sale.pause.as_ref().map_or(self.log.now_ms(), |pause| pause.since_ms);
         sale.pause = message.map(|message| SalePause { since_ms, message });
         self.offering().publish_sale(sale)
     }
@@ -82,7 +82,7 @@ impl Planning<'_, '_> {
         }
         let rounds: Vec<u32> = self.drops.rounds_from(drop.name, 0).map(|it| it.number).collect();
         rounds.into_iter().for_each(|round| self.offering().revoke_holds(round));
-        self.drops.drop_mut(sale).called_off_ms = Some(self.log.now_ms);
+        self.drops.drop_mut(sale).called_off_ms = Some(self.log.now_ms());
         self.advance_drop(sale);
         true
     }
@@ -94,7 +94,7 @@ impl Planning<'_, '_> {
         testers: Vec<UserId>,
         open_ms: std::ops::Range<u64>,
     ) -> Result<bool, Refusal> {
-        let now_ms = self.log.now_ms;
+        let now_ms = self.log.now_ms();
         let drop = &self.drops.drops[&sale];
         let real = &self.drops.rounds[&drop.round];
         if drop.trial != NO_ROUND {
@@ -130,8 +130,8 @@ impl Planning<'_, '_> {
         if trial != NO_ROUND {
             // Its end can have passed during the pause of a restored ledger.
             let round = self.drops.round_mut(trial);
-            if self.log.now_ms < round.closes_ms || !self.log.rules.keeps_trial_ends {
-                round.closes_ms = self.log.now_ms;
+            if self.log.now_ms() < round.closes_ms || !self.log.rules().keeps_trial_ends {
+                round.closes_ms = self.log.now_ms();
             }
             self.advance_drop(sale);
         }

@@ -69,7 +69,7 @@ impl Consumers<'_, '_> {
 
     /// The mask of the kinds of events that every reader of this entry knows.
     fn known_kinds(&self) -> u32 {
-        if self.log.rules.all_event_types { EventType::all_bits() } else { EventKind::all_bits() }
+        if self.log.rules().all_event_types { EventType::all_bits() } else { EventKind::all_bits() }
     }
 
     fn put_group(&mut self, put: &ArchivedPutGroupCommand) -> Decision {
@@ -98,7 +98,7 @@ impl Consumers<'_, '_> {
             }
             None => {
                 let id = groups.next_id().ok_or(Refusal::Full)?;
-                let cursor = put.start_after.to_native().min(self.log.sequence);
+                let cursor = put.start_after.to_native().min(self.log.sequence());
                 groups.insert(ConsumerGroup::new(id, name, settings, cursor));
                 id
             }
@@ -123,7 +123,7 @@ impl Consumers<'_, '_> {
         let last = command.last.to_native();
         let group = self.groups.get(id).ok_or(Refusal::UnknownGroup)?;
         ensure(group.is_pool(), Refusal::NotAPool)?;
-        check_range(RefusedField::Sequence, last, 0, self.log.sequence)?;
+        check_range(RefusedField::Sequence, last, 0, self.log.sequence())?;
         if group.epoch() != command.epoch.to_native() {
             return Ok(Outcome::Done { sequence: 0 });
         }
@@ -140,9 +140,9 @@ impl Consumers<'_, '_> {
     /// Remembers that a pool has delivered this event, and therefore all earlier ones.
     fn record_delivery(&mut self, id: u32, sequence: u64) {
         let known = self.existing_group(id).delivered_upto();
-        if self.log.rules.pool_deliveries
+        if self.log.rules().pool_deliveries
             && known < sequence
-            && sequence <= self.log.sequence
+            && sequence <= self.log.sequence()
             && let Some(acked) = &mut self.groups.get_mut(id).acked
         {
             acked.delivered_upto = sequence;
@@ -165,7 +165,7 @@ impl Consumers<'_, '_> {
     }
 
     fn seek_group(&mut self, id: u32, after: u64) -> Decision {
-        check_range(RefusedField::Sequence, after, 0, self.log.sequence)?;
+        check_range(RefusedField::Sequence, after, 0, self.log.sequence())?;
         self.groups.get_mut(id).seek(after);
         self.group_outcome(id)
     }
@@ -200,7 +200,7 @@ impl Consumers<'_, '_> {
         let member = command.member_id.to_native();
         let epoch = command.epoch.to_native();
         let group = self.groups.get(id).ok_or(Refusal::UnknownGroup)?;
-        check_range(RefusedField::Sequence, upto, 0, self.log.sequence)?;
+        check_range(RefusedField::Sequence, upto, 0, self.log.sequence())?;
         let requested = command.partitions.to_native();
         let owned = group.partitions_owned_since(member, epoch);
         if requested == 0 {
@@ -242,7 +242,7 @@ impl Consumers<'_, '_> {
         let event = EventRecord::read_from_bytes(&command.event)
             .expect("the logged event has the size of an event record");
         let sequence = event.sequence();
-        let last = self.log.sequence;
+        let last = self.log.sequence();
         let is_possible =
             (1..=last).contains(&sequence) && event.kind_bit() & self.known_kinds() != 0;
         let Some(reported) = event.event().filter(|_| is_possible) else {
@@ -286,7 +286,7 @@ impl Consumers<'_, '_> {
             0 => settings_rules::backoff_ms(group.settings(), attempts),
             delay_ms => u64::from(delay_ms.min(RETRY_DELAY_MS_MAX)),
         };
-        let retry_at_ms = self.log.at.time_ms.saturating_add(delay_ms);
+        let retry_at_ms = self.log.at_ms().saturating_add(delay_ms);
         self.groups
             .get_mut(id)
             .record_failure(partition, FailingDelivery { sequence, attempts, retry_at_ms });
@@ -300,7 +300,7 @@ impl Consumers<'_, '_> {
             event: *event,
             texts: self.dead_letter_texts(id, event),
             attempts,
-            parked_ms: self.log.at.time_ms,
+            parked_ms: self.log.at_ms(),
             cause,
             redrive: 0,
         };
@@ -324,7 +324,7 @@ impl Consumers<'_, '_> {
             ..event.event().map_or(TextFields::NONE, |it| self.book().reservation_texts(it.id))
         };
         let texts = if self.entry.texts.is_empty() { remembered() } else { self.entry.texts };
-        let is_forgotten = self.log.rules.forgets_in_dead_letters
+        let is_forgotten = self.log.rules().forgets_in_dead_letters
             && event.event().is_some_and(|event| self.orders.was_forgotten_since(&event, texts));
         Arc::new(if is_forgotten { texts.without_person() } else { texts }.into())
     }

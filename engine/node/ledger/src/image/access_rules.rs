@@ -23,9 +23,9 @@ impl Ledger {
     ) -> Result<(), ImageError> {
         let index = section.index.to_native();
         let first = section.first.to_native();
-        check_section_position(self.log.index, self.sales.len() as u32, index, first)?;
+        check_section_position(self.log.index(), self.sales.len() as u32, index, first)?;
         let mut sales = section.rows.iter().map(deserialize::<LedgerSale, rancor::Failure>);
-        if sales.all(|sale| sale.is_ok_and(|sale| self.sales.load(sale, self.log.now_ms))) {
+        if sales.all(|sale| sale.is_ok_and(|sale| self.sales.load(sale, self.log.now_ms()))) {
             Ok(())
         } else {
             Err(Damaged("a sale is invalid"))
@@ -39,7 +39,7 @@ impl Ledger {
     ) -> Result<(), ImageError> {
         let index = section.index.to_native();
         let first = section.first.to_native();
-        check_section_position(self.log.index, self.limits.bans.rows.len(), index, first)?;
+        check_section_position(self.log.index(), self.limits.bans.rows.len(), index, first)?;
         if !self.limits.bans.texts.load(first, section.rows.len(), appendix) {
             return Err(Damaged("the texts of bans are invalid"));
         }
@@ -55,7 +55,7 @@ impl Ledger {
     /// Checks the tiers of a loaded product, and adds the product to its sale.
     pub(crate) fn load_product_rules(&mut self, slot: u32) -> Result<(), ImageError> {
         let product = self.stock.get(slot);
-        if !product.tiers.is_valid(product, self.log.now_ms) {
+        if !product.tiers.is_valid(product, self.log.now_ms()) {
             return Err(Damaged("the tiers of a product are invalid"));
         }
         if product.sale == NO_SALE {
@@ -81,7 +81,7 @@ impl Ledger {
         if [self.rooms.len(), self.sales.lines_len()] != [header.lines_len; 2] {
             return Err(Damaged("lines are missing"));
         }
-        if header.bans_len > self.log.settings.records_max
+        if header.bans_len > self.log.settings().records_max
             || !header.ban_sweep.is_valid(header.records_len)
         {
             return Err(Damaged("the bans contradict its header"));

@@ -10,7 +10,9 @@
 use rkyv::{Archive, Deserialize, deserialize, rancor};
 use sluice_protocol::ReservationState;
 use sluice_protocol::request::ProductTerms;
+use sluice_protocol::response::LedgerPosition;
 
+use crate::applied_log::GracePeriod;
 use crate::catalogue::product::LedgerProduct;
 use crate::catalogue::product_holds::ProductHolds;
 use crate::groups::{ArchivedGroupSection, ImageBounds};
@@ -85,9 +87,8 @@ pub fn convert_image<'a>(sections: impl Iterator<Item = &'a [u8]>) -> Result<Ima
             .map_err(|_| Damaged("its header is invalid"))?;
     // An image contains only rows. So the hash tables of this ledger stay empty.
     let mut ledger = Ledger::new(header.settings, HashKey::new(0));
-    ledger.log.index = header.index;
-    ledger.log.now_ms = header.now_ms;
-    ledger.log.sequence = header.sequence;
+    let at = LedgerPosition { index: header.index, time_ms: header.now_ms };
+    ledger.log.load(at, header.sequence, GracePeriod::default());
     let mut counters = Vec::new();
     let mut groups_len = None;
     for section in sections {
@@ -135,7 +136,7 @@ fn add_products(
     let section: &ArchivedRowSection<'_, OldProduct> = access_archive(archive)?;
     let index = section.index.to_native();
     let first = section.first.to_native();
-    check_section_position(ledger.log.index, ledger.stock.len(), index, first)?;
+    check_section_position(ledger.log.index(), ledger.stock.len(), index, first)?;
     for row in section.rows.iter() {
         let old: OldProduct =
             deserialize::<_, rancor::Failure>(row).map_err(|_| Damaged("a product is invalid"))?;
@@ -150,7 +151,7 @@ fn add_products(
         product.holds = old.holds;
         // The last event of the product is unknown. With this value, the product can be retired
         // only after its groups have acknowledged all events of the first release.
-        product.last_sequence = ledger.log.sequence;
+        product.last_sequence = ledger.log.sequence();
         ledger.stock.push_unindexed(product);
         counters.push(old.counters);
     }
@@ -163,7 +164,7 @@ fn add_records(ledger: &mut Ledger, archive: &[u8]) -> Result<(), ImageError> {
     let section: &ArchivedRowSection<'_, OutcomeRecord> = access_archive(archive)?;
     let index = section.index.to_native();
     let first = section.first.to_native();
-    check_section_position(ledger.log.index, ledger.orders.rows().len(), index, first)?;
+    check_section_position(ledger.log.index(), ledger.orders.rows().len(), index, first)?;
     for row in section.rows.iter() {
         let mut record =
             OutcomeRecord::from_archived(row).ok_or(Damaged("a record has an unknown state"))?;
@@ -173,7 +174,7 @@ fn add_records(ledger: &mut Ledger, archive: &[u8]) -> Result<(), ImageError> {
             }
             state @ (Held | Confirmed) => {
                 let product = ledger.stock.get_mut_quietly(record.product);
-                if !product.has_free(0, ledger.log.now_ms, record.quantity.into()) {
+                if !product.has_free(0, ledger.log.now_ms(), record.quantity.into()) {
                     return Err(WRONG_COUNTERS);
                 }
                 product.hold(record.quantity);
@@ -196,11 +197,11 @@ fn add_group(ledger: &mut Ledger, archive: &[u8]) -> Result<u32, ImageError> {
     let section: &ArchivedGroupSection = access_archive(archive)?;
     let index = section.index.to_native();
     let first = section.first.to_native();
-    check_section_position(ledger.log.index, ledger.groups.len(), index, first)?;
+    check_section_position(ledger.log.index(), ledger.groups.len(), index, first)?;
     ledger.groups.load(
         section,
         &[],
-        ImageBounds { sequence: ledger.log.sequence, now_ms: ledger.log.now_ms },
+        ImageBounds { sequence: ledger.log.sequence(), now_ms: ledger.log.now_ms() },
     )?;
     Ok(section.len())
 }

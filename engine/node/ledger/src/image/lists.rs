@@ -70,8 +70,8 @@ impl<'p> OrderBook<'p> {
         if listed != self.orders.rows().len() {
             return Err(Damaged("a record is in no list"));
         }
-        if self.orders.len() > self.log.settings.records_max
-            || list_heads.refused.len > self.log.settings.refusals_max()
+        if self.orders.len() > self.log.settings().records_max
+            || list_heads.refused.len > self.log.settings().refusals_max()
         {
             return Err(Damaged("it has more records than its settings allow"));
         }
@@ -105,7 +105,7 @@ impl<'p> OrderBook<'p> {
         is_expected: impl Fn(&OutcomeRecord) -> bool,
     ) -> Result<u32, ImageError> {
         let len = self.walk_list(list.head, list.tail, |row| {
-            is_expected(row) && row.time_ms <= self.log.now_ms
+            is_expected(row) && row.time_ms <= self.log.now_ms()
         })?;
         if len == list.len { Ok(len) } else { Err(Damaged("a list has the wrong length")) }
     }
@@ -118,7 +118,7 @@ impl<'p> OrderBook<'p> {
         if hold_ms == 0 || queue.hold_ms > HOLD_MS_MAX {
             return Err(Damaged("a hold time is out of range"));
         }
-        let deadlines = hold_ms..=self.log.now_ms.saturating_add(hold_ms);
+        let deadlines = hold_ms..=self.log.now_ms().saturating_add(hold_ms);
         let mut last_ms = queue.first_deadline_ms;
         let held = self.walk_list(queue.head, queue.tail, |row| {
             let is_in_order = row.time_ms >= last_ms && deadlines.contains(&row.time_ms);

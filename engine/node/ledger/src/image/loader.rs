@@ -9,6 +9,7 @@
 
 use rkyv::{deserialize, rancor};
 use sluice_protocol::limits::{NAME_MAX, QUANTITY_MAX, RETURN_PERIOD_MS_MAX, STOCK_MAX};
+use sluice_protocol::response::LedgerPosition;
 use sluice_protocol::{ReservationState, Status};
 
 use crate::buyers::padded_users::PaddedUserRows;
@@ -126,7 +127,7 @@ impl Ledger {
         ledger.load_drops(&drops)?;
         ledger.derive_and_check(&header, join)?;
         ledger.groups.set_skipped(&restore.skipped);
-        ledger.log.restore = restore;
+        ledger.log.load_restores(restore);
         ledger.limits.padded_users = padded.finish()?;
         Ok(ledger)
     }
@@ -136,11 +137,9 @@ impl Ledger {
         // The tables are not allocated with the sizes in the header. They grow as rows are loaded,
         // so a damaged header cannot cause a huge allocation.
         let mut ledger = Self::with_capacity(header.settings, hash_key, capacity);
-        ledger.log.index = header.index;
-        ledger.log.now_ms = header.now_ms;
-        ledger.log.grace = header.grace;
+        let at = LedgerPosition { index: header.index, time_ms: header.now_ms };
+        ledger.log.load(at, header.sequence, header.grace);
         ledger.orders.load_horizon(header.horizon);
-        ledger.log.sequence = header.sequence;
         ledger.sales.skip_ids(header.last_sale_id);
         ledger
     }
@@ -168,7 +167,7 @@ impl Ledger {
         appendix: &[u8],
     ) -> Result<(), ImageError> {
         check_section_position(
-            self.log.index,
+            self.log.index(),
             self.stock.len(),
             section.index.to_native(),
             section.first.to_native(),
@@ -216,7 +215,7 @@ impl Ledger {
         let earlier_owner = self.stock.slot_named(&extras.name);
         extras.name.len() <= NAME_MAX
             && earlier_owner.is_none_or(|slot| self.stock.get(slot).retired)
-            && extras.counted_ms.max(extras.unfolded_ms.saturating_sub(1)) <= self.log.now_ms
+            && extras.counted_ms.max(extras.unfolded_ms.saturating_sub(1)) <= self.log.now_ms()
             && extras.returned <= IMAGE_COUNTER_MAX / 2
             && extras.returned_folded <= product.folded.units
             && extras.shortfall <= product.held()
@@ -227,7 +226,7 @@ impl Ledger {
     fn load_hold_ages(&mut self, section: &ArchivedRowSection<'_, u32>) -> Result<(), ImageError> {
         let first = section.first.to_native();
         let end = first.saturating_add(section.rows.len() as u32);
-        check_section_position(self.log.index, self.stock.len(), section.index.to_native(), end)?;
+        check_section_position(self.log.index(), self.stock.len(), section.index.to_native(), end)?;
         for (slot, age_ms) in (first..).zip(section.rows.iter()) {
             let product = self.stock.get_mut(slot);
             if product.hold_age_setting_ms != 0
@@ -247,7 +246,7 @@ impl Ledger {
     ) -> Result<(), ImageError> {
         let first = section.first.to_native();
         let end = first.saturating_add(section.rows.len() as u32);
-        check_section_position(self.log.index, self.stock.len(), section.index.to_native(), end)?;
+        check_section_position(self.log.index(), self.stock.len(), section.index.to_native(), end)?;
         for (slot, row) in (first..).zip(section.rows.iter()) {
             let returns = deserialize::<Option<ProductReturns>, rancor::Failure>(row)
                 .map_err(|_| Damaged("the return terms of a product are invalid"))?;
@@ -281,7 +280,7 @@ impl Ledger {
         appendix: &[u8],
     ) -> Result<(), ImageError> {
         check_section_position(
-            self.log.index,
+            self.log.index(),
             self.orders.rows().len(),
             section.index.to_native(),
             section.first.to_native(),
@@ -295,14 +294,14 @@ impl Ledger {
             if !self.is_valid_record(&record) {
                 return Err(Damaged("the fields of a record contradict its state"));
             }
-            if self.orders.rows().len() == self.log.settings.rows_max() {
+            if self.orders.rows().len() == self.log.settings().rows_max() {
                 return Err(Damaged("it has more records than its settings allow"));
             }
             if let Some(length_ms) = record.own_length_ms() {
                 let began_ms = record.time_ms.checked_sub(length_ms.into());
                 if !record.has_state(ReservationState::Held)
                     || record.next != NO_ROW
-                    || began_ms.is_none_or(|began_ms| began_ms > self.log.now_ms)
+                    || began_ms.is_none_or(|began_ms| began_ms > self.log.now_ms())
                 {
                     return Err(Damaged("the own deadline of a hold is invalid"));
                 }
@@ -340,12 +339,12 @@ impl Ledger {
         appendix: &[u8],
     ) -> Result<(), ImageError> {
         check_section_position(
-            self.log.index,
+            self.log.index(),
             self.groups.len(),
             section.index.to_native(),
             section.first.to_native(),
         )?;
-        let bounds = ImageBounds { sequence: self.log.sequence, now_ms: self.log.now_ms };
+        let bounds = ImageBounds { sequence: self.log.sequence(), now_ms: self.log.now_ms() };
         self.groups.load(section, appendix, bounds)
     }
 
@@ -392,7 +391,7 @@ impl Ledger {
         let texts = self.orders.texts().get(self.orders.rows().len());
         let state = record.state();
         let kind = record.kind();
-        let has_event = (1..=self.log.sequence).contains(&record.sequence);
+        let has_event = (1..=self.log.sequence()).contains(&record.sequence);
         let has_product_and_event = record.product < self.stock.len() && has_event;
         let has_no_product = record.product == NO_ROW;
         let matches_state = match (state, kind) {
@@ -400,7 +399,7 @@ impl Ledger {
                 has_no_product && (record.user, record.sequence, record.quantity) == (0, 0, 0)
             }
             (ReservationState::Confirmed, IdUse::Reserve) => {
-                has_product_and_event && record.time_ms <= self.log.now_ms
+                has_product_and_event && record.time_ms <= self.log.now_ms()
             }
             (
                 ReservationState::Held | ReservationState::Cancelled | ReservationState::Expired,

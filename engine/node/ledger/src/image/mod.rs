@@ -60,10 +60,10 @@ use rkyv::ser::allocator::ArenaHandle;
 use rkyv::{Archive, Deserialize, Serialize, rancor};
 
 use crate::Ledger;
+use crate::applied_log::GracePeriod;
 use crate::buyers::bans::{BANS_PER_CHUNK, BanRow, BanSweep};
 use crate::buyers::padded_users::{PADDED_USERS_PER_SECTION, PaddedUsers};
 use crate::buyers::tallies::Tally;
-use crate::catalogue::grace::GracePeriod;
 use crate::catalogue::product::LedgerProduct;
 use crate::catalogue::sales::LedgerSale;
 use crate::drops::FrozenDrops;
@@ -246,7 +246,7 @@ impl Ledger {
         Image {
             format: IMAGE_FORMAT,
             header: self.header(),
-            header_appendix: self.log.restore.to_appendix(),
+            header_appendix: self.log.restore().to_appendix(),
             is_paused: self.is_paused(),
             products: self.stock.freeze(),
             records: self.orders.freeze_rows(),
@@ -275,58 +275,58 @@ impl Ledger {
         lines.iter_mut().for_each(LineRow::hide_secrets);
         let records = self.orders.rows().slices();
         let bans = self.limits.bans.rows.slices();
-        let restores = self.log.restore.to_appendix();
+        let restores = self.log.restore().to_appendix();
         let tallies = self.limits.tallies.rows.slices();
         let mut drops = self.freeze_drops();
         drops.hide_secrets();
         std::iter::once(encode_with(SectionKind::Header, DIGEST_FORMAT, &self.header(), &restores))
-            .chain(sale_section(DIGEST_FORMAT, self.log.index, &sales))
+            .chain(sale_section(DIGEST_FORMAT, self.log.index(), &sales))
             .chain(
                 self.limit_check()
                     .key_section()
                     .map(|it| encode_section(SectionKind::Keys, DIGEST_FORMAT, &it)),
             )
-            .chain(line_sections(DIGEST_FORMAT, self.log.index, lines))
-            .chain(moved_place_section(DIGEST_FORMAT, self.log.index, &self.rooms.moved_places()))
+            .chain(line_sections(DIGEST_FORMAT, self.log.index(), lines))
+            .chain(moved_place_section(DIGEST_FORMAT, self.log.index(), &self.rooms.moved_places()))
             .chain(padded_user_sections(
                 DIGEST_FORMAT,
-                self.log.index,
+                self.log.index(),
                 self.limits.padded_users.as_deref(),
             ))
             .chain(
-                products.flat_map(|chunk| product_sections(DIGEST_FORMAT, self.log.index, chunk)),
+                products.flat_map(|chunk| product_sections(DIGEST_FORMAT, self.log.index(), chunk)),
             )
             .chain(table_sections(
                 SectionKind::Records,
-                self.log.index,
+                self.log.index(),
                 records,
                 self.orders.texts().clone(),
             ))
             .chain(forgotten_sections(
                 DIGEST_FORMAT,
-                self.log.index,
+                self.log.index(),
                 self.orders.forgotten().cloned(),
             ))
             .chain(table_sections(
                 SectionKind::Bans,
-                self.log.index,
+                self.log.index(),
                 bans,
                 self.limits.bans.texts.clone(),
             ))
-            .chain(drop_sections(DIGEST_FORMAT, self.log.index, drops))
-            .chain(table_sections(SectionKind::Tallies, self.log.index, tallies, no_texts()))
-            .chain(group_sections(DIGEST_FORMAT, self.log.index, self.groups.clone()))
+            .chain(drop_sections(DIGEST_FORMAT, self.log.index(), drops))
+            .chain(table_sections(SectionKind::Tallies, self.log.index(), tallies, no_texts()))
+            .chain(group_sections(DIGEST_FORMAT, self.log.index(), self.groups.clone()))
             .fold(0, |digest, section| fold_digest(digest, &section))
     }
 
     fn header(&self) -> ImageHeader {
         ImageHeader {
-            settings: self.log.settings,
-            index: self.log.index,
-            now_ms: self.log.now_ms,
-            grace: self.log.grace,
+            settings: self.log.settings(),
+            index: self.log.index(),
+            now_ms: self.log.now_ms(),
+            grace: self.log.grace(),
             horizon: *self.orders.horizon(),
-            sequence: self.log.sequence,
+            sequence: self.log.sequence(),
             products_len: self.stock.len(),
             records_len: self.orders.rows().len(),
             list_heads: *self.orders.list_heads(),

@@ -5,12 +5,12 @@
 
 use rkyv::{access, deserialize, rancor};
 
+use crate::applied_log::RestoreState;
 use crate::catalogue::product::{LedgerProduct, ProductExtras};
 use crate::formats::Formats;
 use crate::image::{
     ArchivedImageHeader, CHECKSUMMED_PREFIX_LEN, ImageHeader, PREFIX_LEN, SectionKind, checksum,
 };
-use crate::restore::state::RestoreState;
 use crate::tables::image_parts::{ArchivedRowSection, IMAGE_COUNTER_MAX, IMAGE_FORMAT, ImageError};
 
 use ImageError::Damaged;

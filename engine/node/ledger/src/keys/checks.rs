@@ -54,7 +54,7 @@ impl LimitCheck<'_> {
         let own = keys.len();
         // This time lies in each period in which the first hold of the order began.
         let began_ms = earlier.iter().filter_map(BuyerKey::period_start_ms).max();
-        let began_ms = began_ms.unwrap_or(self.log.now_ms);
+        let began_ms = began_ms.unwrap_or(self.log.now_ms());
         for limit in products.iter().flat_map(|wanted| self.key_limits_for(wanted)) {
             if let Some((start_ms, _)) = limit.renewal.period_at(began_ms)
                 && let Some(holder) = key_holder(limit.kind, user, keys)
@@ -147,7 +147,7 @@ impl LimitCheck<'_> {
     /// Whether a limit of a sale of this demand renews between ledger time and the ledger clock.
     pub(crate) fn renews_until(&self, demand: &BasketDemand, clock_ms: u64) -> bool {
         let limits = demand.products.iter().flat_map(|wanted| self.key_limits_for(wanted));
-        let mut periods = limits.filter_map(|limit| limit.renewal.period_at(self.log.now_ms));
+        let mut periods = limits.filter_map(|limit| limit.renewal.period_at(self.log.now_ms()));
         periods.any(|(_, end_ms)| end_ms <= clock_ms)
     }
 }

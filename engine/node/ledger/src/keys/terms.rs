@@ -25,7 +25,7 @@ impl Planning<'_, '_> {
     pub(crate) fn set_key_limit(&mut self, item: &KeyLimitItem) -> Decision {
         let stored = self.sales.by_name(item.name).ok_or(Refusal::UnknownSale)?;
         let limit = item.limit;
-        check_ranges(limit.invalid_answer(self.log.at).and_then(|it| it.refused_field()))?;
+        check_ranges(limit.invalid_answer(self.log.at()).and_then(|it| it.refused_field()))?;
         let mut sale = LedgerSale::clone(stored);
         sale.put_key_limit(limit);
         if sale.key_limits().len() > KEY_LIMITS_MAX {
@@ -69,7 +69,7 @@ impl Offering<'_> {
         section: &ArchivedKeySection,
     ) -> Result<(), ImageError> {
         const INVALID: ImageError = ImageError::Damaged("a limit for keys is invalid");
-        check_section_position(self.log.index, 0, section.index.to_native(), 0)?;
+        check_section_position(self.log.index(), 0, section.index.to_native(), 0)?;
         self.limits.keys.secret_id = section.secret_id.to_native();
         for stored in section.limits.iter() {
             let KeyLimitItem { name, limit, .. } = read_item(stored);
@@ -100,7 +100,7 @@ impl<'p> LimitCheck<'p> {
             limits.extend(sale.key_limits().iter().map(|it| KeyLimitItem::new(sale.name, *it, 0)));
         }
         let is_used = secret_id != 0 || !limits.is_empty();
-        is_used.then_some(KeySection { index: self.log.index, secret_id, limits })
+        is_used.then_some(KeySection { index: self.log.index(), secret_id, limits })
     }
 }
 

@@ -107,7 +107,7 @@ impl Holds<'_, '_> {
         let limit =
             self.sales.key_limits(product.sale).iter().find(|limit| limit.kind == key.kind)?;
         let (_, end_ms) = limit.renewal.period_at(start_ms)?;
-        (end_ms > self.log.now_ms).then(|| end_ms.div_ceil(1000).try_into().unwrap_or(u32::MAX))
+        (end_ms > self.log.now_ms()).then(|| end_ms.div_ceil(1000).try_into().unwrap_or(u32::MAX))
     }
 
     pub(crate) fn add_to_key_total(&mut self, key: u64, product: u32, units: u64, end_s: u32) {

@@ -27,7 +27,7 @@ impl Filing<'_> {
     /// Remembers the hold time of a product before it changes, and forgets those without holds.
     pub(crate) fn end_hold_time(&mut self, product_slot: u32) {
         let product = self.stock.get(product_slot);
-        let earlier = self.deadlines.earlier_hold_times.entry((product_slot, self.log.sequence));
+        let earlier = self.deadlines.earlier_hold_times.entry((product_slot, self.log.sequence()));
         earlier.or_insert(product.selling_hold_ms());
         let heads = product.holds.queues.iter().map(|queue| self.orders.get(queue.head).sequence);
         let unused = (product_slot, 0)..(product_slot, heads.min().unwrap_or(u64::MAX));

@@ -90,7 +90,7 @@ impl Filing<'_> {
         let paid = *self.orders.get(slot);
         let link = self.orders.link_of(slot);
         if link.line() == 1 {
-            let keeps_records = self.log.rules.purchase_records;
+            let keeps_records = self.log.rules().purchase_records;
             let queue = self.book().queue_of_sold(slot);
             let has_time_left = self.book().period_end_ms(queue, &paid) > self.log.cutoff_ms();
             *folding_into = (keeps_records && has_time_left).then_some(queue);
@@ -164,7 +164,7 @@ impl Filing<'_> {
             portions += self.end_first_period();
         }
         self.forget_purchases_beyond(
-            self.log.settings.records_max.saturating_sub(self.orders.len()),
+            self.log.settings().records_max.saturating_sub(self.orders.len()),
         );
     }
 

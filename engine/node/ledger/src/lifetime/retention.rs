@@ -48,7 +48,7 @@ impl Holds<'_, '_> {
 
     /// Stores a refusal. Evicts the oldest one if there are too many.
     pub(crate) fn insert_refusal(&mut self, refusal: OutcomeRecord) {
-        if self.orders.list_heads().refused.len >= self.log.settings.refusals_max() {
+        if self.orders.list_heads().refused.len >= self.log.settings().refusals_max() {
             let oldest = self.orders.list_heads().refused.head;
             let id = self.orders.evict(oldest, self.stored_id_time_ms(self.orders.get(oldest)));
             self.entry.effects.on_known_id(ReservationId(id), false);
@@ -59,7 +59,7 @@ impl Holds<'_, '_> {
     }
 
     pub(crate) fn raise_limits(&mut self, command: &ArchivedRaiseLimitsCommand) -> Decision {
-        let current = self.log.settings;
+        let current = self.log.settings();
         let records_max = command.records_max.to_native();
         let retention_ms = command.retention_ms.to_native();
         for (field, value, low, high) in [
@@ -72,7 +72,7 @@ impl Holds<'_, '_> {
         }
         let records_max = current.records_max.max(records_max as u32);
         let retention_ms = current.retention_ms.max(retention_ms);
-        self.log.settings = LedgerSettings { records_max, retention_ms };
+        self.log.adopt_settings(LedgerSettings { records_max, retention_ms });
         Ok(Outcome::LimitsRaised { records: self.orders.len(), records_max, retention_ms })
     }
 
@@ -180,13 +180,13 @@ impl Holds<'_, '_> {
     /// is: its time would move the horizon beyond the ids of all other clients.
     #[inline]
     fn stored_id_time_ms(&self, record: &OutcomeRecord) -> Option<u64> {
-        let latest_ms = record.time_ms.saturating_add(self.log.settings.id_lead_ms_max());
+        let latest_ms = record.time_ms.saturating_add(self.log.settings().id_lead_ms_max());
         self.book().id_time_ms(record.id).filter(|created_ms| *created_ms <= latest_ms)
     }
 
     /// Adds a confirmed reservation to the sums of its product.
     fn fold(&mut self, paid: &OutcomeRecord) {
-        let product = self.stock.fold(paid, self.log.rules.dated_folding);
+        let product = self.stock.fold(paid, self.log.rules().dated_folding);
         if !product.keeps_buyers() {
             product.has_forgotten_buyers = true;
             return self.release_user_units(paid.user, paid.product, paid.user_units());
@@ -205,7 +205,7 @@ impl OrderBook<'_> {
             let age_ms = self.log.cutoff_ms().checked_sub(record.time_ms);
             let link = record.is_portion().then(|| self.orders.link_of(list.head));
             let later_portions = link.map_or(0, |link| u64::from(link.lines() - link.line()));
-            age_ms >= Some(self.log.settings.retention_ms)
+            age_ms >= Some(self.log.settings().retention_ms)
                 && record.sequence + later_portions <= last_sequence
         })
     }

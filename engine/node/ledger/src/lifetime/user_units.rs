@@ -137,7 +137,7 @@ impl Filing<'_> {
         let mut empty = OutcomeRecord::buyer_total(product, user);
         let slot = records.find_key(empty.id, true).unwrap_or_else(|| {
             // The last total tells an import when the newest one has started.
-            if self.log.rules.dated_totals && totals.len > 0 {
+            if self.log.rules().dated_totals && totals.len > 0 {
                 empty.set_imported(0, records.get(totals.tail).time_ms);
             }
             let slot = records.insert(empty);

@@ -36,7 +36,7 @@ impl Shelf<'_> {
 
     /// The absence that a line forgives in this entry. 0 = none.
     pub(super) fn absence_ms(&self, line: &LedgerLine) -> u64 {
-        if self.log.rules.forgives_absences { self.absence_setting(line).into() } else { 0 }
+        if self.log.rules().forgives_absences { self.absence_setting(line).into() } else { 0 }
     }
 
     /// Whether a place of which the line has no record can still get a ticket.

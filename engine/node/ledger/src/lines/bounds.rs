@@ -233,9 +233,9 @@ impl<'p> Market<'p> {
         if product.sells_unlimited() {
             UNLIMITED_UNITS
         } else {
-            product
-                .selling_free()
-                .saturating_sub(product.selling_tiers().set_aside_for_others(tier, self.log.now_ms))
+            product.selling_free().saturating_sub(
+                product.selling_tiers().set_aside_for_others(tier, self.log.now_ms()),
+            )
         }
     }
 

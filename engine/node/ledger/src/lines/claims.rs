@@ -52,7 +52,7 @@ impl Reception<'_, '_> {
     }
 
     fn decide_claim(&mut self, sale: u64, claim: &ClaimCommand, memo: &mut SupplyMemo) -> Decision {
-        let at = self.log.at;
+        let at = self.log.at();
         check_quantity(claim.quantity.into(), 1)?;
         let line = &self.rooms.lines[&sale];
         if let Some(decision) = self.shelf().answer_without_applying(line, claim) {
@@ -71,7 +71,7 @@ impl Reception<'_, '_> {
             let decision = market.shelf().answer_without_applying(line, claim);
             decision.unwrap_or_else(|| {
                 // The sale was postponed, and the line has not noticed it yet.
-                let is_counted = market.log.rules.protects_buyers;
+                let is_counted = market.log.rules().protects_buyers;
                 let ahead = if is_counted { market.shelf().places_ahead(line, claim) } else { 0 };
                 let poll_ms = line_poll_ms(&line.settings());
                 Err(Refusal::Waiting { stage: WaitStage::NotCalled, ahead, poll_ms })
@@ -80,7 +80,7 @@ impl Reception<'_, '_> {
     }
 
     fn decide_wish(&mut self, sale: u64, &WishCommand { claim, wanted }: &WishCommand) -> Decision {
-        let at = self.log.at;
+        let at = self.log.at();
         let ClaimCommand { user, quantity: units_min, .. } = claim;
         let line = &self.rooms.lines[&sale];
         let ticket = line.admissions.ticket(user).copied();
@@ -101,7 +101,7 @@ impl Reception<'_, '_> {
         let is_overtaken = position < line.cursor(tier).passed_below;
         let wish = LineWish { user, position, seen_ms, wanted, units_min, tier, is_overtaken };
         if let Some(decision) = self.refusal_of_wish(sale, &wish, blocked_ms) {
-            if ticket.is_none() && self.log.rules.keeps_places {
+            if ticket.is_none() && self.log.rules().keeps_places {
                 self.waves()
                     .change_line(sale, |it, _| it.keep_place(user, tier, position, seen_ms));
             }
@@ -123,7 +123,7 @@ impl Reception<'_, '_> {
     /// An error is the refusal of the claim.
     fn renew_kept_place(&mut self, sale: u64, claim: &ClaimCommand) -> Result<(), Refusal> {
         let line = &self.rooms.lines[&sale];
-        let rules = self.log.rules;
+        let rules = *self.log.rules();
         let Some(&LineWish { tier, position, .. }) = line.wishes.get(claim.user) else {
             return Ok(());
         };
@@ -168,7 +168,7 @@ impl Shelf<'_> {
     /// The estimated number of places before that of a claim. It counts like `LineView::front`.
     fn places_ahead(&self, line: &LedgerLine, claim: &ClaimCommand) -> u64 {
         let counted = line.state.tiers.iter().filter(|cursor| {
-            cursor.tier == claim.tier || cursor.called_below > 0 && self.log.rules.protects_buyers
+            cursor.tier == claim.tier || cursor.called_below > 0 && self.log.rules().protects_buyers
         });
         let front = counted.map(|cursor| cursor.passed_below).min().unwrap_or(0);
         places_between(front, claim.position, line.state.early_list.crowd())
@@ -176,7 +176,7 @@ impl Shelf<'_> {
 
     fn applicant_wait(&self, line: &LedgerLine, claim: &ClaimCommand) -> Refusal {
         let poll_ms = line_poll_ms(&line.settings());
-        let wait_ms = line.to_ledger_ms(line.state.wave.ends_ms).saturating_sub(self.log.now_ms);
+        let wait_ms = line.to_ledger_ms(line.state.wave.ends_ms).saturating_sub(self.log.now_ms());
         let longest_ms = if self.may_hurry(line, claim) { poll_ms } else { LINE_REACTION_MS };
         let wait_ms = wait_ms.clamp((poll_ms / 2).into(), longest_ms.into()) as u32;
         let ahead = self.places_ahead(line, claim);

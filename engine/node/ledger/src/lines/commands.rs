@@ -50,7 +50,7 @@ impl Planning<'_, '_> {
 
     fn put_line(&mut self, sale: LedgerSale, item: &PutLineItem) -> Decision {
         let sale_id = sale.id;
-        let now_ms = self.log.at.time_ms;
+        let now_ms = self.log.at_ms();
         let line = self.rooms.lines.get(&sale_id);
         let old = line.map_or_else(LineSettings::default, LedgerLine::settings);
         let new = item.change().settings(&old);
@@ -87,7 +87,7 @@ impl Planning<'_, '_> {
             return Err(Refusal::missing(RefusedField::KeySecret));
         }
         let line_id = self.sales.new_id();
-        self.rooms.put(LedgerLine::new(line_id, sale.id, item.ordering_key, self.log.at.time_ms));
+        self.rooms.put(LedgerLine::new(line_id, sale.id, item.ordering_key, self.log.at_ms()));
         let settings = SaleSettings { requires_ticket: true, ..sale.settings() };
         sale.set_settings(settings, sale.keeps_opening());
         let line_key = Some(LineKey { line_id, secret: item.signing_key });
@@ -166,7 +166,7 @@ impl Reception<'_, '_> {
         let keys = self.sales.get(sale).expect("the sale was found").line_keys();
         let key = keys.copied().find(|key| key.line_id == line_id).expect("each line has a key");
         // A join changes no time of the line, and the next step publishes its new length.
-        let Rules { protects_buyers, keeps_places, .. } = self.log.rules;
+        let Rules { protects_buyers, keeps_places, .. } = *self.log.rules();
         let line = self.rooms.find_mut(sale, line_id);
         let is_new_tier = line.state.tiers.iter().all(|cursor| cursor.tier != item.tier);
         if is_new_tier && line.state.tiers.len() == LINE_TIERS_MAX && !keeps_places {
@@ -191,7 +191,7 @@ impl Reception<'_, '_> {
             return Ok(Outcome::JoinedLine { line_id: key.line_id, number, is_late: true });
         }
         line.state.tiers[index].early_joins += 1;
-        line.state.early_list.push(user, self.log.sequence + 1, &key.secret.0);
+        line.state.early_list.push(user, self.log.sequence() + 1, &key.secret.0);
         let number = line.state.early_list.len;
         let change = LedgerChange::Joined { line_id: key.line_id };
         self.journal().emit(change, slot, (user, 0, ReservationId(0)), TextSource::Command);
@@ -246,7 +246,7 @@ impl Reception<'_, '_> {
         let sale = line.state.sale;
         let has_changed = line.position_of(user) == Some(position);
         // A user who has left is not absent.
-        if self.log.rules.forgives_absences
+        if self.log.rules().forgives_absences
             && line.has_passed(tier, position)
             && !line.is_void(claim)
         {
@@ -295,7 +295,7 @@ impl Reception<'_, '_> {
             return Err(banned);
         }
         let settings = sale.settings();
-        if settings.schedule().has_closed(self.log.at.time_ms) {
+        if settings.schedule().has_closed(self.log.at_ms()) {
             return Err(Refusal::Closed { closes_ms: settings.closes_ms });
         }
         Ok((sale.id, key))

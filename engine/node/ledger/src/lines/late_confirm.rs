@@ -19,7 +19,7 @@ impl Checkout<'_, '_> {
     /// may be enough for all.
     pub(crate) fn ensure_unpromised(&mut self, holds: &[OutcomeRecord]) -> Result<(), Refusal> {
         mutant!(LateConfirmTakesPromisedUnits => return Ok(()));
-        if !self.log.rules.protects_buyers || !self.breaks_promise(holds) {
+        if !self.log.rules().protects_buyers || !self.breaks_promise(holds) {
             return Ok(());
         }
         for hold in holds {

@@ -13,7 +13,7 @@ impl Waves<'_> {
     /// Call it when the pause has ended. In a line that seems empty, the first newcomer would
     /// otherwise begin at the end, and so pass all early places for good.
     pub(crate) fn expect_lost_places(&mut self) {
-        if !self.log.rules.takes_lost_places {
+        if !self.log.rules().takes_lost_places {
             return;
         }
         let drawn = self.rooms.lines.values().filter(|line| line.state.is_drawn);
@@ -25,7 +25,7 @@ impl Waves<'_> {
 
     /// Makes a restored line reach as far as a genuine place, and gives it the place's tier.
     pub(super) fn count_lost_place(&mut self, sale: u64, claim: &ClaimCommand) {
-        if self.log.restore.skipped.is_empty() || !self.log.rules.takes_lost_places {
+        if self.log.restore().skipped.is_empty() || !self.log.rules().takes_lost_places {
             return;
         }
         let ClaimCommand { tier, position, .. } = *claim;

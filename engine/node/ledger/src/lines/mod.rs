@@ -208,13 +208,13 @@ impl Planning<'_, '_> {
     /// Advances the drops, and the lines whose step is due. It runs before the commands, so that no
     /// join enters an early list after its end.
     pub(super) fn step_lines(&mut self, payload: &ArchivedEntryPayload) {
-        let is_disk_full = self.log.rules.protects_buyers
+        let is_disk_full = self.log.rules().protects_buyers
             && (self.log.is_paused()
                 || matches!(payload.batches.last(), Some(ArchivedCommandBatch::PauseLines)));
         mutant!(LineIgnoresFullDisk => let is_disk_full = false);
         self.rooms.is_disk_full = is_disk_full;
         self.advance_drops();
-        let due = self.rooms.steps.range(..=(self.log.now_ms, u64::MAX));
+        let due = self.rooms.steps.range(..=(self.log.now_ms(), u64::MAX));
         for sale in due.map(|(_, sale)| *sale).collect::<Vec<_>>() {
             self.waves().change_line(sale, LedgerLine::step);
         }
@@ -228,7 +228,7 @@ impl Planning<'_, '_> {
         if is_waiting {
             self.waves().change_line(sale, |line, market| {
                 // The leader writes a time entry only for a deadline after the ledger time.
-                let earliest_ms = market.log.now_ms.saturating_add(1);
+                let earliest_ms = market.log.now_ms().saturating_add(1);
                 let start_ms = market.start_ms(sale, market.settings_of_sale(sale));
                 line.state.start_ms = start_ms.max(earliest_ms);
             });
@@ -257,7 +257,7 @@ impl Waves<'_> {
     ) -> Result<(), ImageError> {
         let index = section.index.to_native();
         let first = section.first.to_native();
-        check_section_position(self.log.index, self.rooms.len(), index, first)?;
+        check_section_position(self.log.index(), self.rooms.len(), index, first)?;
         for row in section.rows.iter() {
             let row = rkyv::deserialize::<LineRow, rkyv::rancor::Failure>(row).ok();
             let row = row.and_then(|mut row| {
@@ -267,7 +267,7 @@ impl Waves<'_> {
                 (row.extras.is_empty() == appendix.is_empty()).then_some(row)
             });
             let line =
-                row.and_then(|row| LedgerLine::from_row(row, self.log.now_ms)).filter(|line| {
+                row.and_then(|row| LedgerLine::from_row(row, self.log.now_ms())).filter(|line| {
                     let previous = self.rooms.lines.last_key_value().map_or(0, |(sale, _)| *sale);
                     let key = self.sales.get(line.state.sale).and_then(|sale| sale.line_key);
                     line.state.sale > previous

@@ -24,7 +24,7 @@ impl Reception<'_, '_> {
     pub(crate) fn move_place(&mut self, command: &MovePlaceCommand) -> Decision {
         let done = self.change_holder(command)?;
         let tier = command.place.claims().tier;
-        if self.log.rules.forgives_absences && tier != command.claim.tier {
+        if self.log.rules().forgives_absences && tier != command.claim.tier {
             let claim = ClaimCommand { user: command.place.holder().0, ..command.claim };
             self.change_tier(&claim, tier);
         }
@@ -117,7 +117,7 @@ impl Waves<'_> {
         section: &ArchivedRowSection<'_, MovedPlace>,
     ) -> Result<(), ImageError> {
         const INVALID: ImageError = ImageError::Damaged("a moved place is invalid");
-        check_section_position(self.log.index, 0, section.index.into(), section.first.into())?;
+        check_section_position(self.log.index(), 0, section.index.into(), section.first.into())?;
         for row in section.rows.iter() {
             let moved: MovedPlace = rkyv::deserialize(row).map_err(|_: rancor::Failure| INVALID)?;
             let line = self.rooms.lines.get_mut(&moved.sale).ok_or(INVALID)?;

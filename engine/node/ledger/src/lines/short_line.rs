@@ -42,7 +42,7 @@ impl Waves<'_> {
     /// a ticket.
     pub(super) fn hurry_wave(&mut self, sale: u64, claim: &ClaimCommand) -> bool {
         let line = &self.rooms.lines[&sale];
-        let line_ms = self.log.now_ms.saturating_sub(line.state.paused_ms);
+        let line_ms = self.log.now_ms().saturating_sub(line.state.paused_ms);
         if line.state.wave.ends_ms == 0 || !self.shelf().may_hurry(line, claim) {
             return false;
         }

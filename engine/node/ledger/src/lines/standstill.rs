@@ -18,7 +18,7 @@ use crate::{LedgerSale, Market, Planning, Sales};
 
 impl Planning<'_, '_> {
     pub(super) fn report_outage(&mut self, sale: u64, item: &OutageItem) -> Decision {
-        let now_ms = self.log.at.time_ms;
+        let now_ms = self.log.at_ms();
         let line = self.rooms.lines.get_mut(&sale).ok_or(Refusal::UnknownLine)?;
         if item.lease_ms() > OUTAGE_LEASE_MS_MAX {
             return Err(Refusal::invalid(InvalidCause::OutageLease, item.lease_ms().into()));
@@ -78,7 +78,7 @@ impl Market<'_> {
         let standstill = match () {
             () if sale.is_room_off() => Some(Standstill::Off),
             () if sale.pause.is_some() => Some(Standstill::Paused),
-            () if self.log.now_ms < line.room.outage_until_ms => Some(Standstill::ShopDown),
+            () if self.log.now_ms() < line.room.outage_until_ms => Some(Standstill::ShopDown),
             () if line.phase() == LinePhase::Paused => Some(Standstill::HeldUp),
             () => None,
         };
@@ -107,7 +107,7 @@ impl Market<'_> {
     /// the room is off, so the promises end one ticket time after the switch.
     pub(super) fn keeps_promises(&self, line: &LedgerLine) -> bool {
         line.room.off_since_ms.is_none_or(|since_ms| {
-            self.log.now_ms <= since_ms.saturating_add(line.settings().ticket_ms.into())
+            self.log.now_ms() <= since_ms.saturating_add(line.settings().ticket_ms.into())
         })
     }
 }

@@ -70,7 +70,7 @@ impl<'p> Market<'p> {
             return self.supply_of(line);
         };
         let tiers = tiers.iter().map(|(units, _)| *units).collect();
-        SaleSupply { rules: self.log.rules, is_shut: *is_shut, tiers, ..SaleSupply::default() }
+        SaleSupply { rules: *self.log.rules(), is_shut: *is_shut, tiers, ..SaleSupply::default() }
     }
 
     /// `None` if claims can read all products of the sale.
@@ -119,7 +119,7 @@ impl<'p> Market<'p> {
         for product in self.unclosed_products(sale, settings) {
             supply.have_products_closed = false;
             supply.must_wait |=
-                self.groups.any_exceeds_lag_limit(ProductId(product.id), self.log.sequence);
+                self.groups.any_exceeds_lag_limit(ProductId(product.id), self.log.sequence());
             if !product.components().is_empty() {
                 supply.has_stock |=
                     self.parts_of(product, 0).all(|it| it.product.selling_unsold() >= it.each);
@@ -152,13 +152,14 @@ impl<'p> Market<'p> {
         let is_postponed = |tier: u8| {
             line.admissions.last_of(tier).is_some()
                 && (!self.has_opened_for(sale, settings, tier)
-                    || self.log.rules.protects_buyers && self.awaits_products(sale, settings, tier))
+                    || self.log.rules().protects_buyers
+                        && self.awaits_products(sale, settings, tier))
         };
         supply.is_shut = supply.is_closed
             || supply.is_paused
             || supply.is_off
-            || self.log.now_ms < line.room.outage_until_ms
-            || self.log.now_ms < supply.start_ms
+            || self.log.now_ms() < line.room.outage_until_ms
+            || self.log.now_ms() < supply.start_ms
             || line.state.tiers.iter().any(|cursor| is_postponed(cursor.tier));
         supply
     }
@@ -166,9 +167,9 @@ impl<'p> Market<'p> {
     fn supply_without_products(&self, line: &LedgerLine, settings: SaleSettings) -> SaleSupply {
         let sale = self.sales.get(line.state.sale).expect("each line has a sale");
         SaleSupply {
-            rules: self.log.rules,
-            must_wait: self.log.rules.protects_buyers
-                && self.orders.len() >= self.log.settings.records_max,
+            rules: *self.log.rules(),
+            must_wait: self.log.rules().protects_buyers
+                && self.orders.len() >= self.log.settings().records_max,
             start_ms: self.start_ms(sale.id, settings),
             have_products_closed: !self.sales.products(sale.id).is_empty(),
             is_closed: self.has_sale_closed(settings),
@@ -198,7 +199,8 @@ impl<'p> Market<'p> {
             let best = ids.iter().filter_map(|id| self.unclosed_product(sale, ProductId(*id)));
             let units = self.most_units(best, settings, claim);
             // Only all products, or the limit of the sale, can justify a refusal.
-            if units.is_ok() || self.log.rules.keeps_places && self.is_at_limit(sale, claim.user) {
+            if units.is_ok() || self.log.rules().keeps_places && self.is_at_limit(sale, claim.user)
+            {
                 return units;
             }
         }
@@ -320,19 +322,19 @@ impl<'p> Market<'p> {
     }
 
     fn has_sale_closed(&self, settings: SaleSettings) -> bool {
-        settings.schedule().has_closed(self.log.now_ms)
+        settings.schedule().has_closed(self.log.now_ms())
     }
 
     pub(super) fn has_closed(&self, product: &LedgerProduct, sale: SaleSettings) -> bool {
-        product.retired || product.selling_schedule(sale).has_closed(self.log.now_ms)
+        product.retired || product.selling_schedule(sale).has_closed(self.log.now_ms())
     }
 
     /// Whether the schedule of a sale lets a tier buy now. The times of its products do not count.
     fn has_opened_for(&self, sale: u64, settings: SaleSettings, tier: u8) -> bool {
         let is_early = |product: &LedgerProduct| {
-            product.selling_tiers().opens_ms(tier, settings.opens_ms) <= self.log.now_ms
+            product.selling_tiers().opens_ms(tier, settings.opens_ms) <= self.log.now_ms()
         };
-        settings.schedule().has_opened(self.log.now_ms)
+        settings.schedule().has_opened(self.log.now_ms())
             || self.unclosed_products(sale, settings).any(is_early)
     }
 
@@ -349,7 +351,7 @@ impl<'p> Market<'p> {
         tier: u8,
     ) -> bool {
         product.selling_tiers().opens_ms(tier, product.selling_schedule(sale).opening().to_field())
-            <= self.log.now_ms
+            <= self.log.now_ms()
     }
 }
 

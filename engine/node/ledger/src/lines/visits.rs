@@ -18,7 +18,7 @@ use crate::{Market, Reception};
 
 impl Reception<'_, '_> {
     pub(super) fn visit(&self, sale: u64, line_id: u64, step: VisitStep) -> LineVisit {
-        LineVisit { sale, line_id, step, number: 0, tier: 0, time_ms: self.log.at.time_ms }
+        LineVisit { sale, line_id, step, number: 0, tier: 0, time_ms: self.log.at_ms() }
     }
 
     /// Reports a step in the present line of a sale.
@@ -75,7 +75,7 @@ impl Market<'_> {
                 None => Some((VisitStep::LineEnded, 0)),
             };
             rows.extend(
-                standing.map(|(step, number)| row.with_step(step, self.log.now_ms, number)),
+                standing.map(|(step, number)| row.with_step(step, self.log.now_ms(), number)),
             );
         }
         rows.truncate(USER_VISITS_MAX);
@@ -129,6 +129,6 @@ impl Market<'_> {
         if view.tier(tier).is_some_and(|progress| position < progress.called_below) {
             return Some((VisitStep::IsCalled, 0));
         }
-        Some((VisitStep::Waits, view.estimate_position(position, tier, self.log.now_ms).ahead?))
+        Some((VisitStep::Waits, view.estimate_position(position, tier, self.log.now_ms()).ahead?))
     }
 }

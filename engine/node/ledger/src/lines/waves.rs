@@ -41,7 +41,7 @@ impl LedgerLine {
     /// Does everything that depends on time and on the stock.
     pub(super) fn step(&mut self, market: &Market<'_>) {
         let supply = &market.supply_of(self);
-        let now_ms = market.log.now_ms;
+        let now_ms = market.log.now_ms();
         self.survey = market.survey(self, supply);
         let gap_ms = now_ms.saturating_sub(self.state.stepped_ms);
         // The disk can have filled up at any time since the last step.

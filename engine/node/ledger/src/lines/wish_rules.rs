@@ -36,7 +36,7 @@ impl LedgerLine {
         if market.grantable_units(self, &wish) < wish.units_min {
             return Err(WishObstacle::AllTaken);
         }
-        self.start_wave_if_open(market.log.now_ms);
+        self.start_wave_if_open(market.log.now_ms());
         Ok(())
     }
 
@@ -44,7 +44,7 @@ impl LedgerLine {
     pub(super) fn put_open_wish(&mut self, wish: LineWish, market: &Market<'_>) {
         self.add_wish(wish, market);
         if self.cursor(wish.tier).spare_units > 0 {
-            self.start_wave_if_open(market.log.now_ms);
+            self.start_wave_if_open(market.log.now_ms());
         }
     }
 
@@ -133,7 +133,7 @@ impl LedgerLine {
         let unsold = bounds.map(|(_, each, room)| room / each).min().unwrap_or(0);
         match self.wishes.last_of_full_queue(&wish, WISHES_PER_UNIT * unsold + EXTRA_WISHES) {
             Some(last) if last < wish.rank() => {
-                if market.log.rules.keeps_places {
+                if market.log.rules().keeps_places {
                     self.drop_wish(&wish, market);
                 }
                 return false;
@@ -159,7 +159,7 @@ impl LedgerLine {
 
     /// Ends a wish that the line cannot store. Its user keeps the place.
     fn drop_wish(&mut self, wish: &LineWish, market: &Market<'_>) {
-        if market.log.rules.keeps_places {
+        if market.log.rules().keeps_places {
             self.keep_place(wish.user, wish.tier, wish.position, wish.seen_ms);
         } else {
             self.wishes.remove(wish.user);

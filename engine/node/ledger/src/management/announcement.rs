@@ -44,7 +44,7 @@ impl Holds<'_, '_> {
         let terms = product.definition();
         let terms = terms.as_new(product.stock_at_creation, reuses_name, product.predates_names());
         let sequence = self.announce_terms(slot, &Definition::Product(terms, name));
-        if std::mem::take(&mut self.log.restore.catalogue.has_omitted_bans) {
+        if self.log.take_omitted_bans() {
             self.journal().announce(LedgerChange::TermsChanged, slot, &Definition::OmittedBans);
         }
         sequence
@@ -100,8 +100,8 @@ impl Holds<'_, '_> {
 
 impl Journal<'_, '_> {
     pub(crate) fn record_catalogue(&mut self) -> Decision {
-        let was_recorded = std::mem::replace(&mut self.log.restore.catalogue.is_recorded, true);
-        self.log.restore.records_admissions = self.orders.lasting_rules().records_admissions;
+        let was_recorded = self.log.record_catalogue(true);
+        self.log.record_admissions(self.orders.lasting_rules().records_admissions);
         Ok(Outcome::Stored { has_changed: !was_recorded })
     }
 
@@ -125,7 +125,7 @@ impl Journal<'_, '_> {
         self.entry.ban_events += 1;
         let Some(slot) = self.stock.newest_product() else {
             self.entry.ban_events = BAN_EVENTS_PER_ENTRY_MAX;
-            self.log.restore.catalogue.has_omitted_bans = true;
+            self.log.note_omitted_bans();
             return;
         };
         let is_last = self.entry.ban_events == BAN_EVENTS_PER_ENTRY_MAX;
@@ -148,10 +148,6 @@ impl Stock {
 }
 
 impl AppliedLog {
-    pub(crate) fn is_recording(&self) -> bool {
-        self.restore.catalogue.is_recorded
-    }
-
     /// These texts together with the definition. `None` if no event needs definitions.
     pub(crate) fn add_definition(
         &self,

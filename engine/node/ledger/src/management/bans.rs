@@ -18,7 +18,7 @@ const PRODUCTS_CHECKED_MAX: usize = 64;
 impl Planning<'_, '_> {
     /// The ban of a key of another secret would stop nobody.
     pub(crate) fn request_ban(&mut self, item: &AddBanItem) -> Decision {
-        if self.log.rules.bans_check_secret
+        if self.log.rules().bans_check_secret
             && let Ok(Ok(key)) = str::from_utf8(self.entry.texts.user).map(str::parse)
         {
             self.limit_check().check_secret(&[key])?;
@@ -29,7 +29,7 @@ impl Planning<'_, '_> {
     pub(crate) fn add_ban(&mut self, item: &AddBanItem) -> Decision {
         let user = item.user();
         let terms = item.terms();
-        let now_ms = self.log.at.time_ms;
+        let now_ms = self.log.at_ms();
         if !terms.is_in_force(now_ms) {
             let low = now_ms.saturating_add(1);
             return Err(Refusal::out_of_range(
@@ -43,7 +43,7 @@ impl Planning<'_, '_> {
             return Ok(Outcome::Stored { has_changed: false });
         }
         let bans = &mut self.limits.bans;
-        if bans.find(user.0).is_none() && bans.rows.len() >= self.log.settings.records_max {
+        if bans.find(user.0).is_none() && bans.rows.len() >= self.log.settings().records_max {
             return Err(Refusal::Full);
         }
         // A ban that is changed by its number keeps its name.
@@ -55,7 +55,7 @@ impl Planning<'_, '_> {
         bans.texts
             .insert(bans.rows.len(), earlier.as_ref().map_or(self.entry.texts, Texts::fields));
         let item = AddBanItem::new(user, terms);
-        bans.insert(BanRow { item, since_index: self.log.at.index, since_ms: now_ms });
+        bans.insert(BanRow { item, since_index: self.log.index(), since_ms: now_ms });
         self.rooms.withdraw_user(user.0);
         self.entry.effects.on_ban_change(user);
         self.request_sweep(user, terms);
@@ -78,7 +78,7 @@ impl Planning<'_, '_> {
     pub(crate) fn sweep_bans(&mut self) {
         for _ in 0..FORGOTTEN_PER_ENTRY_MAX {
             let first = self.limits.bans.ends.first().copied();
-            let ended = first.filter(|(until_ms, _)| *until_ms <= self.log.at.time_ms);
+            let ended = first.filter(|(until_ms, _)| *until_ms <= self.log.at_ms());
             let Some((_, user)) = ended else { break };
             self.limits.bans.remove(user);
             self.entry.effects.on_ban_change(UserId(user));

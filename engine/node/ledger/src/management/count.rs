@@ -54,7 +54,7 @@ impl Holds<'_, '_> {
         moment_ms: u64,
         effect: CountEffect,
     ) -> Outcome {
-        self.log.restore.added_units.remove(&slot);
+        self.log.take_added_units(slot);
         let product = self.stock.get_mut(slot);
         let change = effect.free as i64 - product.free() as i64;
         let shortfall = effect.shortfall;
@@ -75,13 +75,8 @@ impl Holds<'_, '_> {
         }
         self.fit_tiers(slot);
         // Unlike a restock, a count is forgotten after the retention time, because shops send many.
-        let record = OutcomeRecord::new(
-            count,
-            ReservationState::Applied,
-            slot,
-            sequence,
-            self.log.at.time_ms,
-        );
+        let record =
+            OutcomeRecord::new(count, ReservationState::Applied, slot, sequence, self.log.at_ms());
         let record_slot = self.counting().insert_record(record);
         self.orders.push_ended(record_slot);
         self.entry.effects.on_known_id(id, true);
@@ -120,7 +115,7 @@ impl Holds<'_, '_> {
     /// Lowers the set-aside units of the tiers to the free units, the highest tier first.
     pub(crate) fn fit_tiers(&mut self, slot: u32) {
         let product = self.stock.get_mut(slot);
-        let now_ms = self.log.at.time_ms;
+        let now_ms = self.log.at_ms();
         let excess = product.tiers.set_aside_for_others(0, now_ms).saturating_sub(product.free());
         if excess > 0 {
             product.tiers.lower_set_aside(excess, now_ms);
@@ -160,7 +155,7 @@ impl OrderCheck<'_> {
         let mut slot = product.stock_changes.tail;
         // A takeover appends old changes to those of the pause.
         let may_follow_newer = |change: &OutcomeRecord| {
-            self.log.rules.settled_takeovers && self.log.restore.has_skipped(change.sequence)
+            self.log.rules().settled_takeovers && self.log.restore().has_skipped(change.sequence)
         };
         while slot != NO_ROW {
             let change = self.orders.get(slot);
@@ -199,7 +194,7 @@ impl OrderCheck<'_> {
 
     /// Whether a count of this product may name this moment. 0 = now.
     pub(crate) fn is_count_moment(&self, slot: u32, taken_ms: u64) -> bool {
-        let now_ms = self.log.at.time_ms;
+        let now_ms = self.log.at_ms();
         let is_known = taken_ms.min(now_ms) >= self.earliest_count_ms(slot);
         taken_ms == 0 || (is_known && taken_ms <= now_ms.saturating_add(COUNT_LEAD_MS_MAX))
     }
@@ -211,7 +206,7 @@ impl OrderCheck<'_> {
         units: u32,
         taken_ms: u64,
     ) -> Result<(u64, CountEffect), Refusal> {
-        let now_ms = self.log.at.time_ms;
+        let now_ms = self.log.at_ms();
         let earliest_ms = self.earliest_count_ms(slot);
         let latest_ms = now_ms.saturating_add(COUNT_LEAD_MS_MAX);
         let (moment_ms, unsold) = match taken_ms {

@@ -30,11 +30,11 @@ impl EntryApplier<'_, '_> {
         let slots = self.orders.records_of(user);
         let products = self.products_for_notice(&slots);
         let first_product = products.first().copied().ok_or(Refusal::UnknownProduct)?;
-        let lasting = if self.log.rules.thorough_forgetting { &slots[..] } else { &[] };
+        let lasting = if self.log.rules().thorough_forgetting { &slots[..] } else { &[] };
         let kept = self.holds().prepare_kept_counts(lasting);
         let tallies = self.offering().keep_tallies(&slots);
         let records = self.erase_user(user, &slots);
-        let sequence = self.log.sequence + 1;
+        let sequence = self.log.sequence() + 1;
         let notice = Definition::Forgotten(UserIdItem::new(UserId(user)));
         for slot in products {
             self.emit_forgetting(slot, &notice, self.entry.texts.user);
@@ -70,7 +70,7 @@ impl EntryApplier<'_, '_> {
     /// Returns the number of records, bans and dead letters that had something to remove.
     pub(crate) fn erase_user(&mut self, user: u64, slots: &[u32]) -> u64 {
         let rows = slots.iter().map(|slot| self.orders.get(*slot));
-        let moved = rows.filter(|row| row.user != user && self.log.rules.thorough_forgetting);
+        let moved = rows.filter(|row| row.user != user && self.log.rules().thorough_forgetting);
         let moved: BTreeSet<_> = moved.map(|row| (row.id, row.user)).collect();
         let is_own =
             |event: &Event| event.user.0 == user || moved.contains(&(event.id.0, event.user.0));
@@ -113,7 +113,7 @@ impl EntryApplier<'_, '_> {
         for slot in self.orders.versions_before(order.id(), order.version()) {
             let record = self.orders.get(slot);
             let is_replaced =
-                record.reason() == REASON_CHANGED && record.sequence <= self.log.sequence;
+                record.reason() == REASON_CHANGED && record.sequence <= self.log.sequence();
             let stored = Texts::from(self.orders.texts().get(slot));
             if is_replaced && stored.fields() != stored.fields().without_person() {
                 self.orders.set_texts(slot, stored.fields().without_person());

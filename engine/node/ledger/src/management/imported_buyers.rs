@@ -25,11 +25,8 @@ impl Warehouse<'_, '_> {
         }
         let totals = product.buyer_totals;
         let newest_ms = if totals.len > 0 { records.get(totals.tail).time_ms.max(1) } else { 1 };
-        if !(newest_ms..=self.log.at.time_ms).contains(&started_ms) {
-            return Err(Refusal::BadMoment {
-                earliest_ms: newest_ms,
-                latest_ms: self.log.at.time_ms,
-            });
+        if !(newest_ms..=self.log.at_ms()).contains(&started_ms) {
+            return Err(Refusal::BadMoment { earliest_ms: newest_ms, latest_ms: self.log.at_ms() });
         } else if units == 0 {
             self.journal().announce_imported_buyers(slot);
             return Ok(self.sweep_imports(slot, started_ms));

@@ -29,8 +29,8 @@ fn numbers_of_pause(gap_end: u64) -> Range<u64> {
 impl<'p> OrderBook<'p> {
     /// The number for the next named product.
     pub(crate) fn unused_number(&self) -> u64 {
-        let first = if self.log.is_paused() && self.log.rules.repeats_changes {
-            numbers_of_pause(self.log.restore.gap_end()).start
+        let first = if self.log.is_paused() && self.log.rules().repeats_changes {
+            numbers_of_pause(self.log.restore().gap_end()).start
         } else {
             FIRST_NAMED_NUMBER
         };
@@ -40,8 +40,8 @@ impl<'p> OrderBook<'p> {
 
     /// Whether a product got its number after the backup was restored, and before the sale resumed.
     pub(crate) fn is_from_pause(&self, product: ProductId) -> bool {
-        let gap_ends = self.log.restore.skipped.iter().map(|(_, last)| *last);
-        let mut of_this_backup = gap_ends.filter(|last| *last > self.log.restore.last_known);
+        let gap_ends = self.log.restore().skipped.iter().map(|(_, last)| *last);
+        let mut of_this_backup = gap_ends.filter(|last| *last > self.log.restore().last_known);
         of_this_backup.any(|last| numbers_of_pause(last).contains(&product.0))
     }
 

@@ -47,7 +47,7 @@ impl Warehouse<'_, '_> {
             [] => put.product.to_native(),
             name => self.stock.find_name(name).unwrap_or_default().0,
         };
-        if self.log.rules.padded_numbers
+        if self.log.rules().padded_numbers
             && let Some(number) = self.stock.new_padded_number(self.entry.texts.product)
             && let Some(stock) = put.stock.as_ref().map(|stock| stock.to_native())
         {
@@ -80,7 +80,7 @@ impl Warehouse<'_, '_> {
             && owner != retired
         {
             let extras = self.stock.get_mut(slot).extras.get_or_insert_default();
-            extras.counted_ms = self.log.at.time_ms;
+            extras.counted_ms = self.log.at_ms();
         }
         decision
     }
@@ -115,7 +115,7 @@ impl Warehouse<'_, '_> {
     /// Whether a put allows late confirms. `None` if it keeps the setting.
     fn late_confirms_of(&self, put: &ArchivedPutProductCommand) -> Option<bool> {
         let flags = u32::from(put.flags) & (PUT_FORBID_LATE_CONFIRMS | PUT_ALLOW_LATE_CONFIRMS);
-        (flags != 0 && self.log.rules.late_confirm_setting)
+        (flags != 0 && self.log.rules().late_confirm_setting)
             .then_some(flags == PUT_ALLOW_LATE_CONFIRMS)
     }
 
@@ -136,7 +136,7 @@ impl Warehouse<'_, '_> {
             None => self.book().unused_number(),
         };
         let mut product = LedgerProduct::new(id, stock, terms);
-        if padded_number.is_none() && (self.log.rules.named_products || !name.is_empty()) {
+        if padded_number.is_none() && (self.log.rules().named_products || !name.is_empty()) {
             product.set_name(name);
         }
         product.set_late_confirms(self.late_confirms_of(put).unwrap_or(true));
@@ -226,7 +226,7 @@ impl Warehouse<'_, '_> {
         let payload = id_payload(IdUse::WriteOff, command);
         let slot = self.find_for_stock_change(&payload)?;
         // A write-off takes no set-aside units, like a user without a tier.
-        let now_ms = self.log.at.time_ms;
+        let now_ms = self.log.at_ms();
         match self.holds().sweep_until(slot, |it| it.has_free(0, now_ms, payload.quantity.into())) {
             Ok(()) => {}
             Err(ExpireOutcome::SweepLimitReached) => return Err(Refusal::EntryExhausted),
@@ -262,7 +262,7 @@ impl Warehouse<'_, '_> {
         let sale = self.shelf().sale_settings(product);
         let limits_buyers = product.is_sale_limited
             && product.has_buyers()
-            && !sale.is_some_and(|sale| sale.schedule().has_closed(self.log.at.time_ms));
+            && !sale.is_some_and(|sale| sale.schedule().has_closed(self.log.at_ms()));
         let is_needed =
             product.bundle_count() > 0 || limits_buyers || self.drops.is_scheduled(slot);
         if product.held() > 0 || group.is_some() || is_needed {
@@ -278,7 +278,7 @@ impl Warehouse<'_, '_> {
         self.deadlines.remove_windows(slot, product);
         let product = self.stock.get_mut(slot);
         let records = &mut self.orders;
-        product.retire(self.log.at.time_ms);
+        product.retire(self.log.at_ms());
         records.retire_lists(take(&mut product.stock_changes), take(&mut product.buyer_totals));
         let sale = product.sale;
         self.holds().unlist_key_totals(slot);
@@ -324,7 +324,7 @@ impl Warehouse<'_, '_> {
             ReservationState::Applied,
             slot,
             sequence,
-            self.log.at.time_ms,
+            self.log.at_ms(),
         );
         let record_slot = self.counting().insert_record(record);
         self.orders.push_to(&mut self.stock.get_mut(slot).stock_changes, record_slot);

@@ -33,7 +33,7 @@ impl Planning<'_, '_> {
             return decision;
         }
         let settings = sale.settings();
-        let now_ms = self.log.at.time_ms;
+        let now_ms = self.log.at_ms();
         match command {
             SaleCommand::Put(item) => {
                 self.holds().set_settings(sale, item.change().settings(&settings))
@@ -67,9 +67,9 @@ impl Planning<'_, '_> {
         mutant!(CloseForgetsOpening => return false);
         let schedule = sale.settings().schedule();
         let opens_ms = sale.settings().opens_ms;
-        let now_ms = self.log.at.time_ms;
+        let now_ms = self.log.at_ms();
         let longest = self.sales.index(sale.id).early_accesses().next();
-        self.log.rules.protects_buyers
+        self.log.rules().protects_buyers
             && !schedule.is_unscheduled()
             && now_ms <= opens_ms
             && !schedule.has_closed(now_ms)
@@ -106,7 +106,7 @@ impl Holds<'_, '_> {
         let keeps_opening = sale.keeps_opening() && settings.opens_ms == sale.settings().opens_ms;
         let was_off = sale.is_room_off();
         sale.set_settings(settings, keeps_opening);
-        check_ranges(sale.first_invalid_setting(self.log.at.time_ms))?;
+        check_ranges(sale.first_invalid_setting(self.log.at_ms()))?;
         if sale.is_room_off() && !was_off {
             return Err(Refusal::out_of_range(RefusedField::RequiresTicket, 0, 1, 1));
         }

@@ -67,7 +67,7 @@ impl Warehouse<'_, '_> {
         let product = self.stock.get(record.product_slot()?);
         // No event has the target. So after a catch-up, only the stock can show that it was met.
         let is_taken_over = matches!(record.kind(), IdUse::Restock | IdUse::WriteOff)
-            && self.log.restore.has_skipped(record.sequence);
+            && self.log.restore().has_skipped(record.sequence);
         let target = record.stock_target().or(is_taken_over.then(|| product.stock()))?;
         if (product.id, target) != (item.product().0, item.stock())
             || self.orders.belongs_to_other_text(record.id, self.entry.texts.id)
@@ -88,7 +88,7 @@ impl Warehouse<'_, '_> {
             return Ok(0);
         }
         let excess = product.stock() - target;
-        let now_ms = self.log.at.time_ms;
+        let now_ms = self.log.at_ms();
         match self.holds().sweep_until(slot, |it| it.has_free(0, now_ms, excess)) {
             Ok(()) => Ok(excess),
             Err(ExpireOutcome::SweepLimitReached) => Err(Refusal::EntryExhausted),
@@ -105,7 +105,7 @@ impl Warehouse<'_, '_> {
     ) -> u64 {
         if change == 0 {
             let state = ReservationState::Applied;
-            let record = OutcomeRecord::new(request, state, slot, 0, self.log.at.time_ms);
+            let record = OutcomeRecord::new(request, state, slot, 0, self.log.at_ms());
             let record_slot = self.counting().insert_record(record);
             self.orders.push_ended(record_slot);
             self.entry.effects.on_known_id(request.id.into(), true);

@@ -18,7 +18,7 @@ impl Holds<'_, '_> {
         let tier = item.tier;
         let terms = item.terms();
         let Some(slot) = self.check_tier(item)? else { return Ok(Outcome::Done { sequence: 0 }) };
-        let time_ms = self.log.at.time_ms;
+        let time_ms = self.log.at_ms();
         let has_units = |product: &LedgerProduct| {
             product.has_free(tier, time_ms, product.tiers.with_terms(tier, terms).free(time_ms))
         };

@@ -54,7 +54,7 @@ impl<'a> Checkout<'_, 'a> {
         let mut start = 0;
         let mut prefetched = 0;
         while start < items.len() {
-            let run = match split_run(&items[start..], self.log.at, BasketCommand::shared) {
+            let run = match split_run(&items[start..], self.log.at(), BasketCommand::shared) {
                 Ok((run, _)) => run,
                 Err(invalid) => {
                     (start..items.len()).for_each(|_| self.entry.effects.on_answer(invalid));
@@ -140,7 +140,7 @@ impl<'a> Checkout<'_, 'a> {
     }
 
     pub(crate) fn answer_items(&mut self, result: &impl ToAnswer, count: usize) {
-        let answer = result.to_answer(self.log.at);
+        let answer = result.to_answer(self.log.at());
         (0..count).for_each(|_| self.entry.effects.on_answer(answer));
     }
 

@@ -36,7 +36,7 @@ impl Holds<'_, '_> {
         let is_sealed = |(source, _): &(u32, u32)| self.stock.get(*source).sealed;
         // After a restore, the orders can come back before the components with which they were
         // made.
-        let is_repair = self.log.is_paused() && self.log.rules.repeats_changes;
+        let is_repair = self.log.is_paused() && self.log.rules().repeats_changes;
         let in_use =
             if is_repair { product.folded_sold() } else { product.held() + product.sold() };
         if in_use > 0 || product.components().iter().any(is_sealed) {

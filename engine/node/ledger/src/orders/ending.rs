@@ -46,7 +46,7 @@ impl Checkout<'_, '_> {
             self.holds().cancel_hold(head, REASON_SHORTFALL);
             return Err(self.book().earlier_outcome(self.orders.get(head)));
         }
-        let sequence = self.log.sequence + 1;
+        let sequence = self.log.sequence() + 1;
         let mut payment = OrderPayment::new(part_of);
         for (slot, portion) in &portions {
             _ = self.confirm_hold(*slot, portion, &mut payment);
@@ -64,7 +64,7 @@ impl Checkout<'_, '_> {
         if let Err(reason) = result {
             return Err(self.orders.fail_late_confirm(head, reason));
         }
-        let sequence = self.log.sequence + 1;
+        let sequence = self.log.sequence() + 1;
         let mut payment = OrderPayment::default();
         for (slot, portion) in slots.into_iter().zip(&portions) {
             let is_counted =
@@ -115,7 +115,7 @@ impl Holds<'_, '_> {
         ended_ms: u64,
     ) -> u64 {
         let portions = self.orders.portions_of(portion);
-        let sequence = self.log.sequence + 1;
+        let sequence = self.log.sequence() + 1;
         for slot in &portions {
             self.end_portion(*slot, state, change, ended_ms);
         }

@@ -38,7 +38,7 @@ impl<'p> OrderCheck<'p> {
         };
         Ok(HoldTerms {
             length_ms,
-            deadline_ms: self.log.at.time_ms.saturating_add(length_ms.into()),
+            deadline_ms: self.log.at_ms().saturating_add(length_ms.into()),
             allows_late_confirm: self.allows_late_confirm(demand),
         })
     }
@@ -57,13 +57,13 @@ impl<'p> OrderCheck<'p> {
             deadline_ms: head.time_ms,
             allows_late_confirm: self.allows_late_confirm(demand),
         };
-        let left_ms = kept.deadline_ms.saturating_sub(self.log.at.time_ms);
+        let left_ms = kept.deadline_ms.saturating_sub(self.log.at_ms());
         let left_ms = left_ms.clamp(1, kept.length_ms.into()) as u32;
         let growing = demand.ordered().iter().filter(|wanted| wanted.growth() > 0);
         let products = growing.map(|wanted| self.product_of(wanted));
         let mut too_short = products.filter(|product| product.hold_age_ms_max() < left_ms);
         let Some(first) = too_short.next() else { return Ok(kept) };
-        if !self.log.rules.shortening_changes {
+        if !self.log.rules().shortening_changes {
             let high = first.hold_age_ms_max().into();
             return Err(Refusal::invalid(
                 InvalidCause::HoldTimeForProduct { high },
@@ -74,7 +74,7 @@ impl<'p> OrderCheck<'p> {
             too_short.map(|it| it.selling_hold_ms()).fold(first.selling_hold_ms(), u32::min);
         Ok(HoldTerms {
             length_ms: kept.length_ms - left_ms + hold_ms,
-            deadline_ms: self.log.at.time_ms + u64::from(hold_ms),
+            deadline_ms: self.log.at_ms() + u64::from(hold_ms),
             ..kept
         })
     }

@@ -31,12 +31,7 @@ impl Holds<'_, '_> {
         let note = if texts.note.is_empty() { earlier.fields().note } else { texts.note };
         let change = LedgerChange::Cancelled { reason: REASON_CHANGED };
         for portion in old {
-            self.end_portion(
-                portion.slot,
-                ReservationState::Cancelled,
-                change,
-                self.log.at.time_ms,
-            );
+            self.end_portion(portion.slot, ReservationState::Cancelled, change, self.log.at_ms());
         }
         let head = self.insert_portions(first, TextFields { note, ..texts }, demand, terms, None);
         let records = &mut self.orders;
@@ -70,13 +65,13 @@ impl Holds<'_, '_> {
             let product = self.stock.get_mut(product_slot);
             product.hold(quantity);
             let own_tier = own_tier(wanted.round, wanted.tier);
-            let set_aside_units = product.tiers.take(own_tier, self.log.at.time_ms, quantity);
+            let set_aside_units = product.tiers.take(own_tier, self.log.at_ms(), quantity);
             let is_queued = version == 1 && product.queues_holds_of(terms.length_ms);
 
             let payload =
                 IdPayload { id: id.0, product: product.id, quantity, ..first.reserve.payload() };
             let state = ReservationState::Held;
-            let sequence = self.log.sequence + 1;
+            let sequence = self.log.sequence() + 1;
             let mut record =
                 OutcomeRecord::new(&payload, state, product_slot, sequence, deadline_ms)
                     .with_tier(wanted.tier, set_aside_units);

@@ -123,7 +123,7 @@ impl<'a> Checkout<'_, 'a> {
         }
         let units = plan.demand.products.iter().map(|product| product.ordered).sum();
         let done =
-            Outcome::Returned { sequence: self.log.sequence + 1, units, is_unverified: false };
+            Outcome::Returned { sequence: self.log.sequence() + 1, units, is_unverified: false };
         self.execute_replacement(&request, &plan, &NewOrder { first: basket[0], demand, terms });
         Ok(done)
     }
@@ -137,7 +137,7 @@ impl<'a> Checkout<'_, 'a> {
         let old_items = items.iter().take_while(|item| !item.is_new_line()).count();
         let has_new_portions = old_items < items.len();
         let is_in_order = old_items > 0 && items[old_items..].iter().all(ReplaceItem::is_new_line);
-        let has_keys = !texts_of(texts, 0).keys.is_empty() && self.log.rules.exchanges_need_keys;
+        let has_keys = !texts_of(texts, 0).keys.is_empty() && self.log.rules().exchanges_need_keys;
         let needs_exchange = has_new_portions || first.line.writes_off() || has_keys;
         if !is_in_order || (first.kind() == ReplacementKind::Transfer && needs_exchange) {
             return Err(Refusal::invalid(InvalidCause::ReplacementItems, items.len() as u64));
@@ -179,7 +179,7 @@ impl<'a> Checkout<'_, 'a> {
         basket: &[BasketCommand],
         old: &[OldPortion],
     ) -> Vec<KeyLimit> {
-        if !self.log.rules.exchanges_need_keys || request.new_units.is_empty() {
+        if !self.log.rules().exchanges_need_keys || request.new_units.is_empty() {
             return Vec::new();
         }
         let mut demand = BasketDemand::default();
@@ -260,7 +260,7 @@ impl<'a> Checkout<'_, 'a> {
         let paid = self.orders.find_lasting(request.id(), |record| record.has_taken_units());
         // A catch-up can have had the return without the new order.
         if paid.is_none()
-            && self.log.restore.has_skipped(self.orders.get(returned).sequence)
+            && self.log.restore().has_skipped(self.orders.get(returned).sequence)
             && self.orders.find_purchases(request.id()).is_empty()
         {
             return Some(Refusal::OrderForgotten);

@@ -103,7 +103,7 @@ impl Checkout<'_, '_> {
     #[cold]
     fn report_payment(&mut self, head: &OutcomeRecord, decision: Decision) -> Decision {
         if let Err(refusal) = decision {
-            let told = refusal.to_answer(self.log.at);
+            let told = refusal.to_answer(self.log.at());
             let product = self.stock.get(head.product).id;
             self.entry.effects.on_refused_payment(UserId(head.user), product.into(), &told);
         }
@@ -184,7 +184,7 @@ impl Checkout<'_, '_> {
         let id = ReservationId(payload.id);
         let product_hold_ms = self.stock.get(product_slot).terms().hold_ms;
         let hold_ms = hold_ms.unwrap_or(product_hold_ms);
-        let deadline_ms = self.log.at.time_ms.saturating_add(u64::from(hold_ms));
+        let deadline_ms = self.log.at_ms().saturating_add(u64::from(hold_ms));
         let change = LedgerChange::Reserved { deadline_ms };
         let fields = (UserId(payload.user), payload.quantity.into(), id);
         let sequence = self.journal().emit(change, product_slot, fields, TextSource::Command);
@@ -197,7 +197,7 @@ impl Checkout<'_, '_> {
         }
         let product = self.stock.get_mut(product_slot);
         product.hold(payload.quantity);
-        let set_aside_units = product.tiers.take(tier, self.log.at.time_ms, payload.quantity);
+        let set_aside_units = product.tiers.take(tier, self.log.at_ms(), payload.quantity);
         let mut record = OutcomeRecord::new(
             payload,
             ReservationState::Held,
@@ -286,7 +286,7 @@ impl Checkout<'_, '_> {
         let own_tier = own_tier(self.limit_check().round_of(slot), record.tier());
         let product = self.stock.get_mut(record.product);
         product.sell_free(record.quantity);
-        product.tiers.take(own_tier, self.log.at.time_ms, record.quantity);
+        product.tiers.take(own_tier, self.log.at_ms(), record.quantity);
         if !product.is_unlimited() {
             self.entry
                 .effects
@@ -307,13 +307,8 @@ impl Checkout<'_, '_> {
         let change = payment.part_of.map_or(LedgerChange::Confirmed, LedgerChange::ConfirmedAs);
         let sequence = self.journal().emit_about(change, slot);
         let sold_before = self.stock.get(record.product).ever_sold() - u64::from(record.quantity);
-        self.stock.note_payment(record.product, self.log.at.time_ms, sold_before);
-        self.orders.set_state(
-            slot,
-            (ReservationState::Confirmed, 0),
-            sequence,
-            self.log.at.time_ms,
-        );
+        self.stock.note_payment(record.product, self.log.at_ms(), sold_before);
+        self.orders.set_state(slot, (ReservationState::Confirmed, 0), sequence, self.log.at_ms());
         Outcome::Confirmed { sequence, is_forgotten_early: false }
     }
 
@@ -321,7 +316,7 @@ impl Checkout<'_, '_> {
     fn insert_tombstone(&mut self, id: u128) -> Decision {
         self.book().check_id_time(id)?;
         ensure(self.has_tombstone_capacity(), Refusal::Full)?;
-        let tombstone = OutcomeRecord::tombstone(id, self.log.at.time_ms);
+        let tombstone = OutcomeRecord::tombstone(id, self.log.at_ms());
         let slot = self.counting().insert_record(tombstone);
         self.orders.push_ended(slot);
         self.entry.effects.on_known_id(ReservationId(id), true);
@@ -335,13 +330,14 @@ impl Checkout<'_, '_> {
         mutant!(RefusalNotPinned => return Err(self.book().earlier_outcome(record)));
         if record.is_evictable() {
             ensure(self.has_tombstone_capacity(), Refusal::Full)?;
-            self.orders.pin_refusal(slot, self.log.at.time_ms);
+            self.orders.pin_refusal(slot, self.log.at_ms());
         }
         Err(self.book().earlier_outcome(record))
     }
 
     pub(crate) fn has_tombstone_capacity(&self) -> bool {
-        self.book().has_capacity() && self.orders.tombstones() < self.log.settings.tombstones_max()
+        self.book().has_capacity()
+            && self.orders.tombstones() < self.log.settings().tombstones_max()
     }
 }
 
@@ -352,7 +348,7 @@ impl Holds<'_, '_> {
         // reason, because released clients may use all of them.
         let looks_replaced = reason == REASON_CHANGED && self.orders.get(slot).is_portion();
         let change = LedgerChange::Cancelled { reason: if looks_replaced { 0 } else { reason } };
-        self.end_hold(slot, ReservationState::Cancelled, change, self.log.at.time_ms)
+        self.end_hold(slot, ReservationState::Cancelled, change, self.log.at_ms())
     }
 
     /// The checks that do not depend on the product: the fields, and the outcome or age of the id.
@@ -369,7 +365,7 @@ impl Holds<'_, '_> {
     pub(crate) fn refuse(&mut self, payload: &IdPayload, refusal: Refusal) -> Refusal {
         if refusal.is_remembered() {
             let status = refusal.stored_status();
-            self.insert_refusal(OutcomeRecord::refusal(payload, status, self.log.at.time_ms));
+            self.insert_refusal(OutcomeRecord::refusal(payload, status, self.log.at_ms()));
         }
         refusal
     }

@@ -49,7 +49,7 @@ impl<'a> Checkout<'_, 'a> {
         let texts = self.counting().take_texts(items.len());
         let mut start = 0;
         while start < items.len() {
-            let run = match split_run(&items[start..], self.log.at, shared) {
+            let run = match split_run(&items[start..], self.log.at(), shared) {
                 Ok((run, _)) => run,
                 Err(invalid) => {
                     (start..items.len()).for_each(|_| self.entry.effects.on_answer(invalid));
@@ -85,7 +85,7 @@ impl<'a> Checkout<'_, 'a> {
         let refused = IdPayload { kind: IdUse::Return, id, product: 0, user: 0, quantity: 0 };
         // A takeover repeats a transfer as a return, and then as a paid order.
         let repeats_transfer = self.log.is_paused()
-            && self.log.rules.repeats_new_owners
+            && self.log.rules().repeats_new_owners
             && ReplacementKind::of_return_id(own.id) == Some(ReplacementKind::Transfer);
         let adds_stock = !first.writes_off() && !repeats_transfer;
         let Some(plan) = self.choose_plan(first, own, &named, adds_stock)? else {
@@ -107,7 +107,7 @@ impl<'a> Checkout<'_, 'a> {
         ensure(self.book().has_capacity_for(plan.records(first.keeps_limit())), Refusal::Full)?;
         let units = demand.products.iter().map(|product| product.ordered).sum();
         let is_unverified = order.evidence == Evidence::Forgotten;
-        let done = Outcome::Returned { sequence: self.log.sequence + 1, units, is_unverified };
+        let done = Outcome::Returned { sequence: self.log.sequence() + 1, units, is_unverified };
         self.record_return(first, self.entry.texts.id, &plan, named.is_empty(), None);
         if !first.writes_off() {
             self.sell_again(first, demand, None);
@@ -192,9 +192,9 @@ impl<'a> Checkout<'_, 'a> {
             let kind = IdUse::Return;
             let state = ReservationState::Applied;
             let payload = IdPayload { kind, id: id.0, product: wanted.product, user, quantity };
-            let sequence = self.log.sequence + 1;
+            let sequence = self.log.sequence() + 1;
             let record =
-                OutcomeRecord::new(&payload, state, product_slot, sequence, self.log.at.time_ms);
+                OutcomeRecord::new(&payload, state, product_slot, sequence, self.log.at_ms());
             let records = &mut self.orders;
             let slot = records.insert(record.with_return(units, is_whole));
             OrderLink::new(item.order(), order.version, portion, portions, is_component)
@@ -308,8 +308,8 @@ impl<'a> Checkout<'_, 'a> {
             let has_all = self.orders.portions_of(slot).len() == usize::from(link.lines());
             // No event says whether a return has named its items.
             let may_be_whole = named.is_empty()
-                && self.log.rules.repeats_changes
-                && self.log.restore.has_skipped(record.sequence);
+                && self.log.rules().repeats_changes
+                && self.log.restore().has_skipped(record.sequence);
             let has_terms = *record == record.with_return(units, named.is_empty())
                 || (may_be_whole && *record == record.with_return(units, false));
             has_terms

@@ -142,8 +142,8 @@ impl OrderCheck<'_> {
         let demand = self.returned_demand(&order, named);
         let mut plan =
             ReturnPlan { order, demand, parts: vec![], lacks_parts: false, failures: vec![] };
-        if self.log.rules.returns_parts {
-            plan.fit_to_parts(self.log.rules.mixed_returns);
+        if self.log.rules().returns_parts {
+            plan.fit_to_parts(self.log.rules().mixed_returns);
         }
         let ordered = 0..plan.demand.ordered().len();
         let failure = |nth| self.book().return_failure(&plan, nth, adds_stock);
@@ -159,7 +159,7 @@ impl OrderCheck<'_> {
         let bought = ordered.map(|portion| (self.stock.get(portion.product), portion.units));
         // A name means the product that the order has bought, even if it has a new one since.
         let number_of = |number, name: &[u8]| {
-            if self.log.rules.purchase_records
+            if self.log.rules().purchase_records
                 && !name.is_empty()
                 && let Some((product, _)) = bought.clone().find(|(it, _)| it.name() == name)
             {
@@ -242,7 +242,7 @@ impl OrderBook<'_> {
         {
             return None;
         }
-        if self.log.rules.purchase_records && !self.deadlines.purchases().has_forgotten_orders {
+        if self.log.rules().purchase_records && !self.deadlines.purchases().has_forgotten_orders {
             return None;
         }
         let user = item.user().unwrap_or_default().0;
@@ -263,7 +263,7 @@ impl OrderBook<'_> {
             return Some(Refusal::UnknownProduct);
         };
         if order.evidence == Evidence::Forgotten
-            && self.log.rules.purchase_records
+            && self.log.rules().purchase_records
             && !self.stock.get(slot).has_forgotten_orders()
         {
             let may_be_older =

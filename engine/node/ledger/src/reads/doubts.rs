@@ -25,7 +25,7 @@ impl OrderBook<'_> {
     /// was certainly never sold.
     pub(crate) fn unknown_payment(&self, id: u128) -> Refusal {
         if let Some(forgotten) = self.orders.forgotten()
-            && let Some(created_ms) = ReservationId(id).plausible_created_ms(self.log.now_ms)
+            && let Some(created_ms) = ReservationId(id).plausible_created_ms(self.log.now_ms())
             && created_ms >= forgotten.unlisted_ms
             && !forgotten.may_contain(id)
         {
@@ -37,7 +37,7 @@ impl OrderBook<'_> {
     /// The doubt that remains if an id in this state seems to have taken no units.
     pub(crate) fn doubt_about(&self, id: u128, state: ReservationState) -> IdDoubt {
         let horizon_ms = match self.orders.forgotten() {
-            _ if ReservationId(id).plausible_created_ms(self.log.now_ms).is_some() => {
+            _ if ReservationId(id).plausible_created_ms(self.log.now_ms()).is_some() => {
                 return IdDoubt::default();
             }
             None => self.orders.horizon().untimed_ms,
@@ -81,6 +81,6 @@ impl OrderBook<'_> {
     /// Whether an order has given way whose return period still lasts.
     #[inline]
     pub(crate) fn lacks_recent_orders(&self) -> bool {
-        self.orders.forgotten().is_some_and(|it| self.log.now_ms < it.early_until_ms)
+        self.orders.forgotten().is_some_and(|it| self.log.now_ms() < it.early_until_ms)
     }
 }

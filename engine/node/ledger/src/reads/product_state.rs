@@ -5,7 +5,7 @@ use sluice_protocol::sale::SaleSettings;
 use sluice_protocol::schedule::Schedule;
 use sluice_protocol::{Answer, ProductId};
 
-use crate::catalogue::grace::GracePeriod;
+use crate::applied_log::GracePeriod;
 use crate::catalogue::offer::ProductOffer;
 use crate::catalogue::product::LedgerProduct;
 use crate::catalogue::tiers::ProductTiers;

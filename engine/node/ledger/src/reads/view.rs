@@ -105,12 +105,12 @@ impl Ledger {
             || self.book().is_first_due(lists.refused, u64::MAX)
             || self
                 .book()
-                .is_first_due(lists.confirmed, self.groups.last_unneeded(self.log.sequence))
+                .is_first_due(lists.confirmed, self.groups.last_unneeded(self.log.sequence()))
     }
 
     /// Returns one product.
     pub fn product(&self, product: ProductId) -> Option<ProductView> {
-        self.stock.find(product.0).map(|slot| self.stock.get(slot).view(self.log.grace))
+        self.stock.find(product.0).map(|slot| self.stock.get(slot).view(self.log.grace()))
     }
 
     /// The reply to a query that has found this product.
@@ -140,7 +140,7 @@ impl Ledger {
 
     /// The products from this id on, sorted by id.
     pub fn products_from(&self, from: ProductId) -> impl Iterator<Item = ProductView> {
-        self.stock.starting_at(from.0).map(|product| product.view(self.log.grace))
+        self.stock.starting_at(from.0).map(|product| product.view(self.log.grace()))
     }
 
     /// An id that was created before this time gets `TooOld`, unless the ledger still has its
@@ -201,7 +201,7 @@ impl Ledger {
         from: ProductId,
     ) -> Option<impl Iterator<Item = ProductView>> {
         let slots = self.sales.products(self.sales.by_name(name)?.id).range(from.0..);
-        Some(slots.map(|(_, slot)| self.stock.get(*slot).view(self.log.grace)))
+        Some(slots.map(|(_, slot)| self.stock.get(*slot).view(self.log.grace())))
     }
 
     /// Calls `f` for each product whose state may have changed since the last call. After an image
@@ -209,7 +209,7 @@ impl Ledger {
     pub fn drain_changed(&mut self, mut f: impl FnMut(ProductState)) {
         self.stock.drain_changed(|product| {
             let sale = self.sales.get(product.sale).map(|sale| sale.settings());
-            f(product.state(self.log.grace, sale));
+            f(product.state(self.log.grace(), sale));
         });
     }
 
@@ -218,19 +218,19 @@ impl Ledger {
     /// none. The time may already have passed (see [`crate::OrderCheck::has_due_holds`]).
     pub fn next_time_entry_ms(&self) -> Option<u64> {
         let hold =
-            self.deadlines.first_deadline().map(|(due_ms, _)| self.log.grace.expiry_ms(due_ms));
+            self.deadlines.first_deadline().map(|(due_ms, _)| self.log.grace().expiry_ms(due_ms));
         // The line of a drop waits for the end of a restored ledger's pause.
         let line =
-            self.rooms.next_deadline_ms().filter(|it| !self.is_paused() || *it > self.log.now_ms);
+            self.rooms.next_deadline_ms().filter(|it| !self.is_paused() || *it > self.log.now_ms());
         [hold, self.next_window_ms(), line].into_iter().flatten().min()
     }
 
     /// The next time at which a product or a sale opens or closes, also for a tier.
     pub fn next_window_ms(&self) -> Option<u64> {
-        let product = self.deadlines.next_window_ms(self.log.now_ms);
+        let product = self.deadlines.next_window_ms(self.log.now_ms());
         let drop = self.drops.next_wake_ms().filter(|_| !self.is_paused());
-        let drop = drop.map(|it| it.max(self.log.now_ms.saturating_add(1)));
-        [product, self.sales.next_window_ms(self.log.now_ms), drop].into_iter().flatten().min()
+        let drop = drop.map(|it| it.max(self.log.now_ms().saturating_add(1)));
+        [product, self.sales.next_window_ms(self.log.now_ms()), drop].into_iter().flatten().min()
     }
 
     /// Computes the totals of all products and tables. Reads every product, so it must not be
@@ -310,7 +310,7 @@ impl OrderCheck<'_> {
 impl OrderBook<'_> {
     /// The answer for an id without an outcome, if it is older than what the ledger remembers.
     pub(crate) fn too_old_answer(&self, id: ReservationId) -> Option<Refusal> {
-        self.orders.horizon().check_age(id.plausible_created_ms(self.log.now_ms)?).err()
+        self.orders.horizon().check_age(id.plausible_created_ms(self.log.now_ms())?).err()
     }
 }
 
@@ -321,16 +321,16 @@ impl<'p> Shelf<'p> {
     }
 
     pub(crate) fn state_of(&self, product: &LedgerProduct) -> ProductState {
-        product.state(self.log.grace, self.sale_settings(product))
+        product.state(self.log.grace(), self.sale_settings(product))
     }
 
     /// The state of a product under its own terms, for the users of one tier.
     pub(crate) fn state_for_tier(&self, slot: u32, tier: u8) -> ProductState {
         let product = self.stock.get(slot);
-        product.own_state(self.log.grace, self.sale_settings(product)).for_tier(
+        product.own_state(self.log.grace(), self.sale_settings(product)).for_tier(
             &product.tiers,
             tier,
-            self.log.now_ms,
+            self.log.now_ms(),
         )
     }
 

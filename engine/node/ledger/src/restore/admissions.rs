@@ -11,7 +11,7 @@ impl EntryApplier<'_, '_> {
     /// Returns whether the backup had the ticket.
     pub(super) fn repeat_ticket_move(&mut self, ticket: &TicketMove) -> bool {
         let Some(sale) = self.sales.by_name(ticket.name) else { return false };
-        self.rooms.end_turn(sale.id, ticket.giver().0, ticket.receiver().0, &self.log.rules)
+        self.rooms.end_turn(sale.id, ticket.giver().0, ticket.receiver().0, self.log.rules())
     }
 
     /// Gives the new hold of an item the tier that one of `tiers` names.
@@ -31,7 +31,7 @@ impl Journal<'_, '_> {
     /// Emits an event for each portion of a new hold that has a tier.
     #[inline(never)]
     pub(crate) fn announce_tiers(&mut self, head: u32) {
-        if !self.log.restore.records_admissions {
+        if !self.log.restore().records_admissions {
             return;
         }
         for slot in self.orders.portions_of(head) {
@@ -58,7 +58,7 @@ impl Journal<'_, '_> {
     #[inline(never)]
     pub(crate) fn announce_ticket_move(&mut self, sale: u64, giver: u64, receiver: u64) {
         let first = self.sales.index(sale).slots().find(|slot| !self.stock.get(*slot).retired);
-        let Some(slot) = first.filter(|_| self.log.restore.records_admissions) else { return };
+        let Some(slot) = first.filter(|_| self.log.restore().records_admissions) else { return };
         let name = self.sales.get(sale).expect("the sale has a product").name;
         let ticket = TicketMove::new(name, giver.into(), receiver.into());
         self.announce(LedgerChange::TermsChanged, slot, &Definition::TicketMove(ticket));
@@ -67,7 +67,7 @@ impl Journal<'_, '_> {
     /// The event names the first product of the order, which has just got its hold.
     #[inline(never)]
     pub(crate) fn announce_ticket_use(&mut self, ticket_id: u128, order: u128) {
-        if !self.log.rules.repeats_ticket_uses || !self.log.restore.records_admissions {
+        if !self.log.rules().repeats_ticket_uses || !self.log.restore().records_admissions {
             return;
         }
         let head = self.orders.head_of(self.orders.find(order).expect("it is held"));

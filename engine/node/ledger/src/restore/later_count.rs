@@ -30,7 +30,7 @@ impl Warehouse<'_, '_> {
         if change != 0 {
             self.entry.effects.on_available_change(product.id.into(), change);
         }
-        self.log.restore.added_units.remove(&slot);
+        self.log.take_added_units(slot);
         self.holds().balance(slot);
     }
 
@@ -44,8 +44,8 @@ impl Warehouse<'_, '_> {
         self.find_for_stock_change(&payload)?;
         self.book().check_new_record(id)?;
         let state = ReservationState::Applied;
-        let sequence = self.log.sequence + 1;
-        let record = OutcomeRecord::new(&payload, state, slot, sequence, self.log.at.time_ms);
+        let sequence = self.log.sequence() + 1;
+        let record = OutcomeRecord::new(&payload, state, slot, sequence, self.log.at_ms());
         let record_slot = self.counting().insert_record(record);
         self.orders.push_ended(record_slot);
         self.entry.effects.on_known_id(count.id(), true);
@@ -57,12 +57,12 @@ impl Shelf<'_> {
     /// Whether the product in this slot was counted after this time.
     pub(super) fn is_counted_after(&self, slot: u32, time_ms: u64) -> bool {
         let extras = self.stock.get(slot).extras.as_ref();
-        self.log.rules.repeats_changes && extras.is_some_and(|it| it.counted_ms > time_ms)
+        self.log.rules().repeats_changes && extras.is_some_and(|it| it.counted_ms > time_ms)
     }
 
     /// The slot and the unsold units of each product of this run that was counted after it.
     pub(super) fn counted_units(&self, run: &[TakeOverItem]) -> Vec<(u32, u64)> {
-        let restore = &self.log.restore;
+        let restore = &self.log.restore();
         let products = &self.stock;
         let time_ms = match run[0].is_listed() {
             // Such an order has no time, but it is older than the restore.

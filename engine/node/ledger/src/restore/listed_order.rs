@@ -53,10 +53,10 @@ impl EntryApplier<'_, '_> {
     pub(super) fn is_sold_by_list(&self, order: ReservationId) -> bool {
         let Some(slot) = self.orders.find(order.0) else { return false };
         let head = self.orders.get(self.orders.head_of(slot));
-        self.log.rules.listed_orders
+        self.log.rules().listed_orders
             && head.has_state(Confirmed)
-            && head.sequence > self.log.restore.last_known
-            && head.sequence >= self.log.restore.gap_end().saturating_sub(PORTIONS_MAX.into())
+            && head.sequence > self.log.restore().last_known
+            && head.sequence >= self.log.restore().gap_end().saturating_sub(PORTIONS_MAX.into())
     }
 
     fn listed_head(&mut self, run: &[TakeOverItem]) -> Result<ListedHead, Refusal> {
@@ -72,14 +72,15 @@ impl EntryApplier<'_, '_> {
         };
         // A hold comes before the paid orders, because a later list may replace it.
         let room = u64::from(PORTIONS_MAX) * if state == Held { 2 } else { 1 };
-        let sequence = self.log.restore.gap_end().checked_sub(room).ok_or(Refusal::GapTooSmall)?;
+        let sequence =
+            self.log.restore().gap_end().checked_sub(room).ok_or(Refusal::GapTooSmall)?;
         let mut user = first.user();
         if self.limit_check().spelling_of(self.entry.texts.user, user).is_number {
             user = UserKey::padded_number(self.entry.texts.user).expect("the text is a number");
             self.entry.texts.user = &[];
         }
         let order = ListedHead::new(first.id(), user, state);
-        Ok(ListedHead { sequence: sequence + 1, time_ms: self.log.now_ms, ..order })
+        Ok(ListedHead { sequence: sequence + 1, time_ms: self.log.now_ms(), ..order })
     }
 
     /// The portions that a basket of these items has.
@@ -152,7 +153,7 @@ impl EntryApplier<'_, '_> {
         }
         // An order table can have had only some portions of the basket.
         let sold = self.orders.get(head);
-        let is_split = !sold.is_portion() && sold.sequence > self.log.restore.last_known;
+        let is_split = !sold.is_portion() && sold.sequence > self.log.restore().last_known;
         match self.unsold_items(order, portions) {
             Ok(items) if is_split && items.is_empty() => OrderStanding::Known,
             Ok(_) if is_split => OrderStanding::Unknown,

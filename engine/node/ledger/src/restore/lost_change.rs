@@ -68,11 +68,11 @@ impl EntryApplier<'_, '_> {
     /// Returns whether anything has changed.
     pub(super) fn take_over_change(&mut self, item: &TakeOverItem) -> Result<bool, Refusal> {
         let sequence = item.sequence();
-        let high = self.log.restore.gap_end();
+        let high = self.log.restore().gap_end();
         let is_known = |it: &Definition<'_>| match it {
-            Definition::DropPiece(..) => self.log.rules.repeats_drops,
-            Definition::TicketUse(_) => self.log.rules.repeats_ticket_uses,
-            Definition::KeptTally(..) => self.log.rules.announces_kept_tallies,
+            Definition::DropPiece(..) => self.log.rules().repeats_drops,
+            Definition::TicketUse(_) => self.log.rules().repeats_ticket_uses,
+            Definition::KeptTally(..) => self.log.rules().announces_kept_tallies,
             _ => true,
         };
         let Some(definition) = Definition::decode(self.entry.texts.note).filter(is_known) else {
@@ -80,7 +80,7 @@ impl EntryApplier<'_, '_> {
         };
         check_range(RefusedField::Sequence, sequence, 0, high)?;
         let subject = subject(&definition, item.product().0, sequence);
-        let restore = &self.log.restore;
+        let restore = &self.log.restore();
         let last_repeated = subject.and_then(|it| restore.catalogue.repeated.get(&it));
         if sequence <= last_repeated.copied().unwrap_or(restore.last_known) {
             return Ok(false);
@@ -99,11 +99,11 @@ impl EntryApplier<'_, '_> {
             let product = self.stock.get_mut(slot);
             product.last_sequence = product.last_sequence.min(sequence);
         }
-        let repeated = &mut self.log.restore.catalogue.repeated;
+        let repeated = &self.log.restore().catalogue.repeated;
         if let Some(subject) = subject
             && (repeated.len() < SUBJECTS_MAX || repeated.contains_key(&subject))
         {
-            repeated.insert(subject, sequence);
+            self.log.note_repeated(subject, sequence);
         }
         Ok(has_changed)
     }
@@ -196,7 +196,7 @@ impl EntryApplier<'_, '_> {
             product.set_name(name);
         }
         if definition.reuses_name() {
-            product.extras.get_or_insert_default().counted_ms = self.log.at.time_ms;
+            product.extras.get_or_insert_default().counted_ms = self.log.at_ms();
         }
         product.set_late_confirms(definition.allows_late_confirms());
         product.set_hold_age(definition.hold_age_ms());
@@ -255,7 +255,7 @@ impl EntryApplier<'_, '_> {
         let slot = self.stock.find_product(id)?;
         let has_changed =
             self.warehouse().change_terms(slot, None, &put, Some(definition.hold_age_ms()))? != 0;
-        if !self.log.rules.repeats_drops
+        if !self.log.rules().repeats_drops
             || self.stock.get(slot).is_capacity() == definition.is_capacity()
         {
             return Ok(has_changed);
@@ -331,7 +331,7 @@ impl EntryApplier<'_, '_> {
         let kept: Vec<u32> = kept.map(|key| key.id).collect();
         sale.keys.retain(|key| kept.contains(&key.id));
         sale.line_key.take_if(|_| !definition.has_line());
-        ensure(sale.is_valid(self.log.now_ms), Refusal::invalid(InvalidCause::RestoredSale, 0))?;
+        ensure(sale.is_valid(self.log.now_ms()), Refusal::invalid(InvalidCause::RestoredSale, 0))?;
         Ok(sale)
     }
 

@@ -55,7 +55,7 @@ impl EntryApplier<'_, '_> {
                 || (state == Confirmed && is_unsold(id_of(item)))
         };
         let new: Vec<TakeOverItem> = run.iter().filter(is_new).copied().collect();
-        let is_in_backup = first.sequence() <= self.log.restore.last_known;
+        let is_in_backup = first.sequence() <= self.log.restore().last_known;
         if is_in_backup || new.is_empty() {
             let is_held = (known_state, state) == (Some(Held), Held);
             let is_split = !is_in_backup && known.is_empty() && first.lines() > 1;
@@ -94,7 +94,7 @@ impl EntryApplier<'_, '_> {
         }
         let mut ended_ms = first.time_ms();
         if (state, first.detail()) == (Expired, UNKNOWN_DEADLINE)
-            && self.log.rules.repeats_hold_times
+            && self.log.rules().repeats_hold_times
         {
             ended_ms = ended_ms.min(self.orders.get(known[0]).time_ms);
         }
@@ -123,7 +123,7 @@ impl EntryApplier<'_, '_> {
         let is_whole = self.insert_order(first, new, tiers, state, rounds);
         if state == Confirmed && !is_whole {
             // The id of the order may lead to none of its sold portions.
-            self.orders.hide_effect(first.id().0, self.log.at.time_ms);
+            self.orders.hide_effect(first.id().0, self.log.at_ms());
         }
         let held_ms = match state {
             _ if first.is_listed() => 0,
@@ -131,7 +131,7 @@ impl EntryApplier<'_, '_> {
             _ => first.time_ms(),
         };
         if let Some(place) = CartPlace::parse(self.entry.texts.id) {
-            let held_ms = held_ms.min(self.log.now_ms);
+            let held_ms = held_ms.min(self.log.now_ms());
             self.filing().point_cart_at(place, first.sequence(), held_ms);
         }
         Ok(Outcome::taken_over(true, !is_whole))
@@ -170,7 +170,7 @@ impl EntryApplier<'_, '_> {
                     self.holds().balance(product);
                 }
                 Held => {
-                    self.go_back_to(sequence_of(item), self.log.now_ms);
+                    self.go_back_to(sequence_of(item), self.log.now_ms());
                     self.end_portions(&[portion], Cancelled, 0);
                 }
                 _ => {
@@ -229,7 +229,7 @@ impl EntryApplier<'_, '_> {
         let earlier = *self.orders.get(head);
         let link = self.orders.link_of(head);
         // A move gives the next version another user.
-        let may_follow = earlier.user == first.user().0 || self.log.rules.repeats_new_owners;
+        let may_follow = earlier.user == first.user().0 || self.log.rules().repeats_new_owners;
         if !may_follow
             || link.order() != first.id()
             || link.version() >= first.version()
@@ -247,7 +247,7 @@ impl EntryApplier<'_, '_> {
 
     /// The deadline and the length of a hold, within the limits of the ledger.
     fn hold_time(&self, first: &TakeOverItem) -> (u64, u32) {
-        let now_ms = self.log.now_ms;
+        let now_ms = self.log.now_ms();
         let age_ms_max = u64::from(HOLD_AGE_MS_MAX);
         let deadline_ms = first.time_ms().clamp(1, now_ms.saturating_add(age_ms_max));
         let length_ms = deadline_ms.saturating_sub(now_ms).max(first.detail().into());
@@ -291,8 +291,8 @@ impl EntryApplier<'_, '_> {
         let texts = TextFields { product: &[], id: name, order: &link, round, ..self.entry.texts };
         self.holds().store_texts(slot, texts);
         if let Some(sale) = self.limit_check().sale_of_turn(slot) {
-            if self.log.rules.repeats_admissions {
-                self.rooms.end_turn(sale, user, user, &self.log.rules);
+            if self.log.rules().repeats_admissions {
+                self.rooms.end_turn(sale, user, user, self.log.rules());
             } else {
                 self.rooms.use_ticket(sale, user);
             }
@@ -310,7 +310,7 @@ impl EntryApplier<'_, '_> {
         let hold = self.orders.get(portions[0]);
         let Some(added_ms) = deadline_ms.checked_sub(hold.time_ms) else { return false };
         let mut starts_earlier = false;
-        if self.log.rules.repeats_hold_times {
+        if self.log.rules().repeats_hold_times {
             let known_ms = added_ms.saturating_add(self.book().length_ms(hold).into());
             let known_ms = known_ms.min(HOLD_AGE_MS_MAX.into()) as u32;
             starts_earlier = length_ms > known_ms;
@@ -355,7 +355,7 @@ impl EntryApplier<'_, '_> {
                     Cancelled => LedgerChange::Cancelled { reason },
                     _ => LedgerChange::Expired,
                 };
-                let ended_ms = self.log.at.time_ms;
+                let ended_ms = self.log.at_ms();
                 self.holds().end_portion(slot, state, change, ended_ms);
                 // The lost cluster may have told the shop to refund it.
                 self.orders.make_final(slot);
@@ -368,7 +368,7 @@ impl EntryApplier<'_, '_> {
         // Counts rely on paid orders in the order of their times.
         let orders = self.orders.list_heads().confirmed;
         if orders.len > 0 {
-            self.log.at.time_ms = self.log.at.time_ms.max(self.orders.get(orders.tail).time_ms);
+            self.log.date_effects(self.log.at_ms().max(self.orders.get(orders.tail).time_ms));
         }
         if portion.has_state(Held) {
             self.unschedule(slot);

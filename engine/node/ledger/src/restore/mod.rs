@@ -2,8 +2,6 @@
 //! *paused*: it answers buyers with `Busy`, and no reservation changes or is forgotten, until the
 //! operator resumes the sale.
 //!
-//! - `state`: what the ledger stores about its restores
-//! - `widen`: a longer gap, if the end of the log may not be committed
 //! - `takeover`: repeats what the lost cluster has done, without events
 //! - `lost_change`: repeats one change of the catalogue or the stock
 //! - `lost_order`: gives one order the state that it had there
@@ -18,23 +16,15 @@ mod listed_order;
 mod lost_change;
 mod lost_order;
 mod reused_ids;
-pub(crate) mod state;
 mod takeover;
-mod widen;
 
 use sluice_protocol::restore::{RestoreReply, RestoreStatus, ResumeItem};
 use sluice_protocol::{Answer, ClusterId, ProductId, ReservationState};
 
-use crate::catalogue::grace::GracePeriod;
+use crate::applied_log::OldNode;
 use crate::command::ArchivedCommandBatch as Batch;
-use crate::formats::Formats;
 use crate::outcome::{Decision, Outcome, Refusal};
-use crate::restore::state::OldNode;
 use crate::{EntryApplier, Ledger, Shelf};
-
-/// The pause consists of grace periods of this length, in milliseconds. Each of them publishes all
-/// products with holds again.
-const PAUSE_GRACE_MS: u64 = 60_000;
 
 impl EntryApplier<'_, '_> {
     /// Whether a product could sell units that a missing paid order has taken.
@@ -43,7 +33,7 @@ impl EntryApplier<'_, '_> {
             let counted_ms = product.extras.as_ref().map_or(0, |extras| extras.counted_ms);
             !(product.is_unlimited() || product.retired)
                 && product.free() + product.held() > product.shortfall()
-                && counted_ms < self.log.restore.counts_from_ms
+                && counted_ms < self.log.restore().counts_from_ms
         })
     }
 
@@ -116,26 +106,20 @@ impl EntryApplier<'_, '_> {
             return Ok(Outcome::Stored { has_changed: false });
         }
         if item.is_caught_up() {
-            let state = &mut self.log.restore;
-            let until_ms = item.complete_until_ms();
-            state.is_caught_up = true;
-            state.catalogue.is_complete |= item.has_catalogue() && state.catalogue.was_recorded;
-            state.missing_from_ms = state.missing_from_ms.max(until_ms.min(self.log.at.time_ms));
+            self.log.catch_up(item);
         } else if self.shelf().awaits_takeover() && !item.skips_catch_up() {
             return Err(Refusal::TakeoverMissing);
         } else if !item.accepts_risk() && self.lacks_counts() {
             return Err(Refusal::CountsMissing);
         } else {
-            self.log.restore.is_paused = false;
-            self.log.restore.added_units.clear();
+            self.log.end_pause();
             // The takeover can have given holds to users who were banned already.
-            if self.log.rules.resume_sweeps_bans && self.limits.bans.rows.len() > 0 {
+            if self.log.rules().resume_sweeps_bans && self.limits.bans.rows.len() > 0 {
                 self.limits.bans.sweep.restart();
             }
-            self.log.restore.catalogue.repeated.clear();
             self.planning().resume_drops();
             self.waves().expect_lost_places();
-            self.log.grace.until_ms = self.log.at.time_ms.saturating_add(item.grace_ms().into());
+            self.log.end_grace_in(item.grace_ms());
             self.deadlines.products_with_holds().for_each(|it| self.stock.mark_changed(it));
         }
         Ok(Outcome::Stored { has_changed: true })
@@ -155,80 +139,62 @@ impl Ledger {
         resume_after: u64,
         now_ms: u64,
     ) -> RestoreStatus {
-        assert!(resume_after > self.log.sequence, "a restore skips sequences");
-        self.log.require_format(Formats::RESTORES_FROM);
-        let state = &mut self.log.restore;
-        if state.skipped.is_empty() {
-            state.origin = previous.0;
-        }
-        // A backup of a paused ledger still lacks what the first backup has lacked.
-        if !state.is_paused {
-            state.last_known = self.log.sequence;
-            state.missing_from_ms = self.log.now_ms;
-            state.catalogue.was_recorded = state.catalogue.is_recorded;
-        }
-        state.catalogue.is_complete = false;
-        state.skipped.push((self.log.sequence + 1, resume_after));
-        self.log.sequence = resume_after;
-        self.log.now_ms = now_ms.max(self.log.now_ms + 1);
-        state.previous = previous.0;
-        state.counts_from_ms = self.log.now_ms;
-        state.is_paused = true;
-        state.is_caught_up = false;
-        self.groups.set_skipped(&state.skipped);
-        self.groups.remove_all_members();
+        self.log.mark_restored(previous, resume_after, now_ms);
+        self.enter_new_cluster();
         self.offering().skip_draws();
-        self.keep_holds();
         // The lost cluster may have told the shop to refund these.
         for slot in 0..self.orders.rows().len() {
             if self.orders.get(slot).has_state(ReservationState::Expired) {
                 self.orders.make_final(slot);
             }
         }
-        self.log.restore.status()
+        self.log.restore().status()
     }
 
     /// Stores the nodes that the last restore replaces. Call it after [`Self::mark_restored`].
     pub fn set_old_nodes(&mut self, nodes: Vec<OldNode>) {
-        self.log.require_format(Formats::OLD_NODES_FROM);
-        self.log.restore.old_nodes = nodes;
+        self.log.set_old_nodes(nodes);
+    }
+
+    /// Lets the gap start after `sequence`, which was committed by `time_ms`. Consumers may know
+    /// other events under the later sequences. Call it after [`Self::mark_restored`].
+    pub fn widen_gap(&mut self, sequence: u64, time_ms: u64) {
+        self.log.widen_gap(sequence, time_ms);
+        self.groups.set_skipped(&self.log.restore().skipped);
     }
 
     /// The nodes that the last restore has replaced. Empty if an earlier release has done it.
     pub fn old_nodes(&self) -> &[OldNode] {
-        &self.log.restore.old_nodes
+        &self.log.restore().old_nodes
     }
 
     /// The last restore. `None` if there was none.
     pub fn restore_status(&self) -> Option<RestoreStatus> {
-        (!self.log.restore.skipped.is_empty()).then(|| self.log.restore.status())
+        (!self.log.restore().skipped.is_empty()).then(|| self.log.restore().status())
     }
 
     /// The reply to `QueryRestore`.
     pub fn restore_reply(&self, product: ProductId) -> RestoreReply {
         let slot = self.stock.find(product.0);
-        let added = slot.and_then(|slot| self.log.restore.added_units.get(&slot));
+        let added = slot.and_then(|slot| self.log.restore().added_units.get(&slot));
         let added = added.copied().unwrap_or(0);
         let answer =
             Answer::restored_product(self.position(), added, self.book().is_from_pause(product));
-        RestoreReply { answer, status: self.log.restore.status() }
+        RestoreReply { answer, status: self.log.restore().status() }
     }
 
-    /// Lets no deadline count as passed, not even one before the backup: its hold may be paid.
-    #[cold]
-    pub(super) fn keep_holds(&mut self) {
-        if self.log.grace.after_ms == 0 && self.log.now_ms < self.log.grace.until_ms {
-            return;
+    pub(crate) fn enter_new_cluster(&mut self) {
+        self.groups.set_skipped(&self.log.restore().skipped);
+        self.groups.remove_all_members();
+        if self.log.keep_holds() {
+            self.publish_grace();
         }
-        let until_ms = self.log.now_ms.saturating_add(PAUSE_GRACE_MS);
-        self.log.grace = GracePeriod { after_ms: 0, until_ms };
-        self.deadlines.products_with_holds().for_each(|slot| self.stock.mark_changed(slot));
     }
 }
 
 impl Shelf<'_> {
     /// Whether reads of reservations could miss what the order table knows.
     pub(crate) fn awaits_takeover(&self) -> bool {
-        self.log.restore.is_paused && !self.log.restore.is_caught_up
+        self.log.is_paused() && !self.log.restore().is_caught_up
     }
 }

@@ -15,8 +15,8 @@ impl Holds<'_, '_> {
         let paid = self.orders.get(head);
         if self.orders.answers_for_folded_orders()
             && paid.has_state(Confirmed)
-            && row.sequence() > paid.sequence.max(self.log.restore.last_known)
-            && row.time_ms().saturating_sub(paid.time_ms) >= self.log.settings.retention_ms
+            && row.sequence() > paid.sequence.max(self.log.restore().last_known)
+            && row.time_ms().saturating_sub(paid.time_ms) >= self.log.settings().retention_ms
         {
             let last = *self.orders.portions_of(head).last().expect("an order has a portion");
             self.fold_sold_through(last);
@@ -29,7 +29,7 @@ impl OrderBook<'_> {
     /// paid order.
     pub(super) fn has_folded(&self, row: &TakeOverItem) -> bool {
         let Some(forgotten) = self.orders.forgotten() else { return false };
-        if row.sequence() <= self.log.restore.last_known {
+        if row.sequence() <= self.log.restore().last_known {
             return false;
         }
         let purchase = self.orders.newest_purchase(row.id().0);

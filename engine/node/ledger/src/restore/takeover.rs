@@ -63,33 +63,33 @@ impl<'a> EntryApplier<'_, 'a> {
         let texts = self.counting().take_texts(items.len());
         let mut silent = WithoutEvents(&mut *self.entry.effects);
         // No change may cause more events than it has caused in the lost cluster.
-        let is_recorded = std::mem::take(&mut self.log.restore.catalogue.is_recorded);
+        let is_recorded = self.log.record_catalogue(false);
         let entry = &mut EntryState::new(self.log, &mut silent);
         let Self { log, stock, orders, deadlines, sales, drops, limits, rooms, groups, .. } = self;
         EntryApplier { entry, log, stock, orders, deadlines, sales, drops, limits, rooms, groups }
             .take_over_all(&items, &texts);
-        self.log.at = self.log.position();
-        if self.log.rules.repeats_changes {
+        self.log.date_effects(self.log.now_ms());
+        if self.log.rules().repeats_changes {
             self.entry.changed_sales.append(&mut entry.changed_sales);
         }
-        self.log.restore.catalogue.is_recorded = is_recorded;
+        self.log.record_catalogue(is_recorded);
         items.len() as u32
     }
 
     fn take_over_all(&mut self, items: &[TakeOverItem], texts: &[TextFields<'a>]) {
-        let at = self.log.at;
-        let sequence = self.log.sequence;
+        let at = self.log.at();
+        let sequence = self.log.sequence();
         let mut start = 0;
         let mut is_full = false;
         let rounds = &mut LostRounds::default();
-        let has_tiers = self.log.rules.repeats_admissions;
+        let has_tiers = self.log.rules().repeats_admissions;
         let is_tier = |item: &TakeOverItem| has_tiers && item.is_tier();
         for row in items.chunk_by(|item, next| item.is_followed_by(next) || is_tier(next)) {
             let (run, tiers) =
                 row.split_at(row.iter().position(is_tier).unwrap_or(row.len()).max(1));
             self.entry.texts = texts.get(start).copied().unwrap_or_default();
             self.entry.texts.round = &[];
-            if self.log.rules.repeats_drops {
+            if self.log.rules().repeats_drops {
                 rounds.begin_run(run, texts.get(start..).unwrap_or_default(), at.time_ms);
             }
             let counted = self.shelf().counted_units(run);
@@ -99,21 +99,20 @@ impl<'a> EntryApplier<'_, 'a> {
             } else {
                 self.take_over(run, tiers, rounds)
             };
-            let row_at = std::mem::replace(&mut self.log.at, at);
-            self.log.sequence = sequence;
+            let row_at = self.log.at();
+            self.log.date_effects(at.time_ms);
+            self.log.continue_after(sequence);
             if let Ok(Outcome::TakenOver { has_changed: true, .. }) = result {
                 for (slot, unsold) in counted {
                     self.warehouse().keep_counted_units(slot, unsold);
                 }
                 // Whoever has counted could not know of this.
-                self.log.restore.counts_from_ms = at.time_ms.saturating_add(1);
-                self.log.restore.is_caught_up = false;
-                self.log.restore.catalogue.is_complete = false;
+                self.log.require_counts_from(at.time_ms.saturating_add(1));
             }
             if let Ok(Outcome::TakenOver { has_guessed_round, .. }) = &mut result {
                 *has_guessed_round = rounds.has_guessed;
             }
-            let has_time_of_row = result.is_err() && !self.log.rules.settled_takeovers;
+            let has_time_of_row = result.is_err() && !self.log.rules().settled_takeovers;
             let answer = result.to_answer(if has_time_of_row { row_at } else { at });
             is_full = result.is_err_and(|item| item.refusal == Refusal::Full);
             row.iter().for_each(|_| self.entry.effects.on_answer(answer));
@@ -130,15 +129,15 @@ impl<'a> EntryApplier<'_, 'a> {
         use ReservationState::{Applied, Cancelled, Confirmed, Expired, Held};
         let first = &run[0];
         let portions = run[0].lines();
-        let high = self.log.restore.gap_end().saturating_sub(portions.into());
+        let high = self.log.restore().gap_end().saturating_sub(portions.into());
         if !self.log.is_paused() {
             return Err(Refusal::NotRestoring.into());
-        } else if first.is_change() && self.log.rules.repeats_changes {
+        } else if first.is_change() && self.log.rules().repeats_changes {
             let has_changed = self.take_over_change(first)?;
             return Ok(Outcome::taken_over(has_changed, false));
         } else if first.id().0 == 0 {
             return Err(Refusal::missing(RefusedField::Reservation).into());
-        } else if first.is_listed() && self.log.rules.listed_orders {
+        } else if first.is_listed() && self.log.rules().listed_orders {
             return Ok(self.take_over_listed(run, rounds)?);
         }
         check_range(RefusedField::Sequence, first.sequence(), 0, high)?;
@@ -158,7 +157,8 @@ impl<'a> EntryApplier<'_, 'a> {
     fn take_over_stock_change(&mut self, run: &[TakeOverItem]) -> Result<bool, RefusedItem> {
         let first = &run[0];
         let id = run[0].id().0;
-        if first.sequence() <= self.log.restore.last_known || self.has_seen(id, first.sequence()) {
+        if first.sequence() <= self.log.restore().last_known || self.has_seen(id, first.sequence())
+        {
             return Ok(false);
         }
         ensure(run.len() >= first.lines().into(), Refusal::PortionsMissing)?;
@@ -192,8 +192,8 @@ impl<'a> EntryApplier<'_, 'a> {
         let whole = ReturnItem::new(first.id(), order, Some(first.user()))
             .with_terms(terms.is_written_off, terms.keeps_limit);
         // A return of parts begins with components.
-        let has_parts = first.is_drawn() && self.log.rules.returns_parts;
-        let is_mixed = has_parts && self.log.rules.mixed_returns;
+        let has_parts = first.is_drawn() && self.log.rules().returns_parts;
+        let is_mixed = has_parts && self.log.rules().mixed_returns;
         let named = if is_mixed { named_portions(run, TakeOverItem::is_drawn) } else { run };
         let ordered = named.iter().filter(|item| is_mixed || item.is_drawn() == has_parts);
         let items: Vec<_> =
@@ -206,7 +206,7 @@ impl<'a> EntryApplier<'_, 'a> {
             RunRefusal::Whole(refusal) => refusal.into(),
             RunRefusal::Items(refused) => {
                 // In every format, this refusal has the time of the entry.
-                self.log.at = self.log.position();
+                self.log.date_effects(self.log.now_ms());
                 refused[0]
             }
         })
@@ -230,8 +230,8 @@ impl<'a> EntryApplier<'_, 'a> {
 
     /// Gives the next event this sequence and this time.
     pub(super) fn go_back_to(&mut self, sequence: u64, time_ms: u64) {
-        self.log.sequence = sequence.saturating_sub(1);
-        self.log.at.time_ms = time_ms.min(self.log.now_ms);
+        self.log.continue_after(sequence.saturating_sub(1));
+        self.log.date_effects(time_ms.min(self.log.now_ms()));
     }
 
     /// Whether the record of an id comes from the event with this sequence, or from a later one.
@@ -278,7 +278,7 @@ impl<'a> EntryApplier<'_, 'a> {
             match product.extras.as_mut().filter(|extras| extras.counted_ms > 0) {
                 // A hold proves no restock here: the count may not have found its units.
                 Some(extras) => extras.shortfall += lacking,
-                None => *self.log.restore.added_units.entry(slot).or_default() += lacking,
+                None => self.log.note_added_units(slot, lacking),
             }
             self.entry.effects.on_available_change(product.id.into(), lacking as i64);
         }
@@ -288,11 +288,11 @@ impl<'a> EntryApplier<'_, 'a> {
 impl Holds<'_, '_> {
     /// Writes off free units in the place of those that the takeover has added.
     pub(crate) fn replace_added_units(&mut self, slot: u32) {
-        let Some(added) = self.log.restore.added_units.remove(&slot) else { return };
+        let Some(added) = self.log.take_added_units(slot) else { return };
         let product = self.stock.get_mut(slot);
         let units = added.min(product.free());
         if added > units {
-            self.log.restore.added_units.insert(slot, added - units);
+            self.log.note_added_units(slot, added - units);
         }
         if units > 0 {
             product.change_stock(-(units as i64));
@@ -310,22 +310,22 @@ impl Holds<'_, '_> {
 
     /// Restores the rules for shortfalls and tiers after units of a product have moved.
     pub(super) fn balance(&mut self, slot: u32) {
-        let sequence = self.log.sequence;
-        let at = self.log.at;
+        let sequence = self.log.sequence();
+        let at = self.log.at();
         let last_sequence = self.stock.get(slot).last_sequence;
-        self.log.at = self.log.position();
+        self.log.date_effects(self.log.now_ms());
         self.replace_added_units(slot);
         self.pay_shortfall(slot);
         self.fit_tiers(slot);
-        self.log.sequence = sequence;
-        self.log.at = at;
+        self.log.continue_after(sequence);
+        self.log.date_effects(at.time_ms);
         let product = self.stock.get_mut(slot);
         product.last_sequence = last_sequence;
         // Only a restock can have allowed the selling of units that a count had not found.
         let found = product.shortfall().saturating_sub(product.held());
         if found > 0 {
             product.extras.get_or_insert_default().shortfall -= found;
-            *self.log.restore.added_units.entry(slot).or_default() += found;
+            self.log.note_added_units(slot, found);
         }
     }
 }

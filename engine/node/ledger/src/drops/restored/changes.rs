@@ -41,7 +41,7 @@ impl Planning<'_, '_> {
     }
 
     fn is_over(&self, drop: &LedgerDrop) -> bool {
-        let time_ms = self.log.at.time_ms;
+        let time_ms = self.log.at_ms();
         let has_ended =
             drop.called_off_ms.is_some() || drop.terms.calendar.round_at(time_ms).is_none();
         has_ended && drop.advanced_ms <= time_ms && !self.has_holds_in(drop.name)
@@ -63,7 +63,7 @@ impl Planning<'_, '_> {
         if is_new {
             self.free_drop_name(name);
         }
-        let sequence = self.log.sequence;
+        let sequence = self.log.sequence();
         self.at_time_of_change(name, |applier| {
             let sale = applier.find_or_add_drop(name, &new.terms);
             applier.prepare_round(sale, &new);
@@ -82,7 +82,7 @@ impl Planning<'_, '_> {
 
     /// What an operator has done since the restore stays.
     fn repeat_steering(&mut self, name: SaleName, action: &SteerAction) -> Result<bool, Refusal> {
-        let time_ms = self.log.at.time_ms;
+        let time_ms = self.log.at_ms();
         let checked = SteerSaleItem::new(name, action).and_then(|item| item.action());
         let action = checked.ok_or(DropFault::Malformed)?;
         let sale = self.sales.by_name(name).ok_or(DropFault::Outdated)?;
@@ -102,7 +102,7 @@ impl Planning<'_, '_> {
 
     /// The time of a drop never goes back.
     fn time_of_change(&self, name: SaleName) -> u64 {
-        self.shelf().drop_named(name).map_or(0, |drop| drop.advanced_ms).max(self.log.at.time_ms)
+        self.shelf().drop_named(name).map_or(0, |drop| drop.advanced_ms).max(self.log.at_ms())
     }
 
     /// Lets a drop follow its calendar until a change, and then makes this change.
@@ -161,7 +161,7 @@ impl Planning<'_, '_> {
     /// Makes the new calendar choose the same round as in the lost cluster. A round that has begun
     /// keeps its name, unless the calendar returns to another that has orders.
     fn prepare_round(&mut self, sale: u64, new: &DropRevision) {
-        let Some(times) = new.terms.calendar.round_at(self.log.now_ms) else { return };
+        let Some(times) = new.terms.calendar.round_at(self.log.now_ms()) else { return };
         let drop = &self.drops.drops[&sale];
         let name = DropRound::new(drop.name, new.slot_ms, false);
         let present = self.drops.round_mut(drop.round);

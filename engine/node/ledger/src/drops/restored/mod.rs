@@ -19,13 +19,13 @@ use crate::{Offering, Planning, Shelf};
 impl Planning<'_, '_> {
     /// Whether a lost cluster may have made the draw with this start.
     pub(super) fn was_due_before_restore(&self, start_ms: u64) -> bool {
-        start_ms <= self.log.now_ms && start_ms < self.log.restore.counts_from_ms
+        start_ms <= self.log.now_ms() && start_ms < self.log.restore().counts_from_ms
     }
 
     /// Call it when the pause has ended.
     pub(crate) fn resume_drops(&mut self) {
         for sale in self.drops.drops.keys().copied().collect::<Vec<_>>() {
-            if !self.log.restore.catalogue.is_complete {
+            if !self.log.restore().catalogue.is_complete {
                 self.replace_coming_keys(sale);
             }
             self.offering().record_edit(sale, "", EditKind::Restore);
@@ -40,18 +40,18 @@ impl Planning<'_, '_> {
     fn replace_coming_keys(&mut self, sale: u64) {
         let drop = &self.drops.drops[&sale];
         let Some(secret) = drop.secret else { return };
-        for draw in drop.draws.iter().filter(|draw| draw.start_ms > self.log.now_ms) {
-            let purpose = [b"again", &draw.purpose[..], &self.log.now_ms.to_packed()].concat();
+        for draw in drop.draws.iter().filter(|draw| draw.start_ms > self.log.now_ms()) {
+            let purpose = [b"again", &draw.purpose[..], &self.log.now_ms().to_packed()].concat();
             self.rooms.replace_ordering_key(sale, draw.line_id, secret.derive(&purpose));
         }
     }
 
     /// Changes a drop as if ledger time were this earlier one.
     fn at_earlier_time<T>(&mut self, time_ms: u64, change: impl FnOnce(&mut Self) -> T) -> T {
-        let now_ms = self.log.now_ms;
-        self.log.now_ms = time_ms.min(now_ms);
+        let now_ms = self.log.now_ms();
+        self.log.pretend_time(time_ms.min(now_ms));
         let result = change(self);
-        self.log.now_ms = now_ms;
+        self.log.pretend_time(now_ms);
         result
     }
 }
@@ -61,7 +61,7 @@ impl Offering<'_> {
     /// the time of the restore, which no drop reaches otherwise.
     pub(crate) fn skip_draws(&mut self) {
         for drop in self.drops.drops.values_mut().map(Arc::make_mut) {
-            drop.draw_count = drop.draw_count.max(self.log.now_ms);
+            drop.draw_count = drop.draw_count.max(self.log.now_ms());
         }
     }
 }

@@ -58,8 +58,8 @@ impl Planning<'_, '_> {
     /// orders when the operator applies its file.
     fn add_stand_in(&mut self, name: SaleName, sequence: u64) {
         if self.market().check_revision(name, 0).is_ok() {
-            self.log.sequence = sequence.saturating_sub(1);
-            self.at_earlier_time(self.log.restore.missing_from_ms, |applier| {
+            self.log.continue_after(sequence.saturating_sub(1));
+            self.at_earlier_time(self.log.restore().missing_from_ms, |applier| {
                 let terms = DropTerms::new(DropCalendar::once(NEVER, NEVER));
                 let sale = applier.find_or_add_drop(name, &terms);
                 applier.advance_drop(sale);

@@ -1,26 +1,36 @@
 //! What the log has established for all parts: the position, the time, the rules and the settings.
+//!
+//! - `grace`: the time after an outage in which no hold expires
+//! - `restore_state`: what the ledger stores about its restores; `pause` changes it
+
+mod grace;
+mod pause;
+mod restore_state;
 
 use sluice_protocol::response::LedgerPosition;
 
-use crate::catalogue::grace::GracePeriod;
+use crate::fault::mutant;
 use crate::formats::{Formats, Rules};
-use crate::restore::state::RestoreState;
 use crate::settings::LedgerSettings;
 
+pub(crate) use grace::GracePeriod;
+pub use restore_state::OldNode;
+pub(crate) use restore_state::RestoreState;
+
 pub(crate) struct AppliedLog {
-    pub(crate) settings: LedgerSettings,
-    pub(crate) index: u64,
-    pub(crate) now_ms: u64,
-    pub(crate) grace: GracePeriod,
+    settings: LedgerSettings,
+    index: u64,
+    now_ms: u64,
+    grace: GracePeriod,
     /// The oldest format whose rules can continue from this state. An image keeps it as its format.
-    pub(crate) format_min: u8,
+    format_min: u8,
     /// The rules of the present or the last entry, which are the same on all replicas. An image
     /// lacks them, so a loaded ledger has the oldest ones until its first entry.
-    pub(crate) rules: Rules,
-    pub(crate) sequence: u64,
-    pub(crate) restore: RestoreState,
+    rules: Rules,
+    sequence: u64,
+    restore: RestoreState,
     /// The index and the time that effects get. In a takeover, it is the time of the lost change.
-    pub(crate) at: LedgerPosition,
+    at: LedgerPosition,
 }
 
 impl AppliedLog {
@@ -36,6 +46,52 @@ impl AppliedLog {
             restore: RestoreState::default(),
             at: LedgerPosition::default(),
         }
+    }
+
+    /// Continues after the last entry of an image.
+    pub(crate) fn load(&mut self, at: LedgerPosition, sequence: u64, grace: GracePeriod) {
+        self.index = at.index;
+        self.now_ms = at.time_ms;
+        self.sequence = sequence;
+        self.grace = grace;
+    }
+
+    pub(crate) fn begin_entry(&mut self, index: u64) {
+        self.index = index;
+    }
+
+    pub(crate) fn adopt_rules(&mut self, rules: Rules) {
+        self.rules = rules;
+    }
+
+    pub(crate) fn adopt_settings(&mut self, settings: LedgerSettings) {
+        self.settings = settings;
+    }
+
+    /// Moves ledger time forward to the proposer's time, and starts a grace period unless
+    /// `grace_ms` is 0. Returns whether a grace period has started.
+    pub(crate) fn advance_time(&mut self, proposer_time_ms: u64, grace_ms: u32) -> bool {
+        let before_ms = self.now_ms;
+        mutant!(TimeGoesBack => self.now_ms = proposer_time_ms);
+        if proposer_time_ms > before_ms {
+            self.now_ms = proposer_time_ms;
+        }
+        self.at = self.position();
+        if self.is_paused() {
+            return self.keep_holds();
+        }
+        if grace_ms > 0 {
+            self.grace.start(before_ms, self.now_ms.saturating_add(grace_ms.into()));
+        }
+        grace_ms > 0
+    }
+
+    /// Returns the sequence of a new event.
+    #[inline]
+    pub(crate) fn count_event(&mut self) -> u64 {
+        self.sequence =
+            self.sequence.checked_add(1).expect("the log cannot contain that many events");
+        self.sequence
     }
 
     /// Records that an entry or an image of this format has contributed to the state.
@@ -83,6 +139,27 @@ impl AppliedLog {
     /// The settings that all replicas share.
     pub(crate) fn settings(&self) -> LedgerSettings {
         self.settings
+    }
+
+    pub(crate) fn rules(&self) -> &Rules {
+        &self.rules
+    }
+
+    pub(crate) fn grace(&self) -> GracePeriod {
+        self.grace
+    }
+
+    pub(crate) fn restore(&self) -> &RestoreState {
+        &self.restore
+    }
+
+    pub(crate) fn at(&self) -> LedgerPosition {
+        self.at
+    }
+
+    /// The time that effects get.
+    pub(crate) fn at_ms(&self) -> u64 {
+        self.at.time_ms
     }
 
     /// Whether the ledger was restored, and sells nothing yet.
