@@ -22,7 +22,6 @@
 //! - `carts`: makes the hold of a cart equal to its items
 //! - `lifetime`: how long holds and records last, and count towards limits
 //! - `management`: the commands of the staff
-//! - `keys`: the cards and addresses of orders, and limits that renew
 //! - `lines`: the waiting rooms of sales
 //! - `drops`: sales with quotas, rounds and draws of their own
 //! - [`groups`]: consumer groups and their cursors
@@ -36,7 +35,8 @@
 //!
 //! - `catalogue`: products, tiers and sales
 //! - `records`: ids and their outcomes
-//! - `buyers`: the units and the bans of users
+//! - `limits`: the units and the bans of users, cards and addresses
+//! - `applied_log`: the position, the time and the rules of the last entry
 //! - [`settings`]: limits that all replicas share
 //! - `tables`: the containers of all these
 //!
@@ -48,7 +48,6 @@
 pub mod admission;
 mod applied_log;
 mod borrower;
-mod buyers;
 mod carts;
 mod catalogue;
 pub mod command;
@@ -61,8 +60,8 @@ pub mod fault;
 pub mod formats;
 pub mod groups;
 pub mod image;
-mod keys;
 mod lifetime;
+mod limits;
 mod lines;
 mod lossless;
 mod lost_rounds;
@@ -84,7 +83,6 @@ use std::fmt;
 
 use applied_log::AppliedLog;
 use borrower::{borrower, part};
-use buyers::Limits;
 use catalogue::product_table::Stock;
 use catalogue::sales::Sales;
 use command::{EntryError, EntryPayload};
@@ -92,6 +90,7 @@ use effect::EffectSink;
 use entry_state::EntryState;
 use groups::ConsumerGroups;
 use lifetime::expiry::Deadlines;
+use limits::Limits;
 use lines::Rooms;
 use records::table::Orders;
 use settings::LedgerSettings;
@@ -101,13 +100,13 @@ use crate::formats::Rules;
 use crate::tables::hash_key::HashKey;
 
 pub use applied_log::OldNode;
-pub use buyers::padded_users::PaddedUsers;
 pub use carts::CartCheck;
 pub use catalogue::sales::{DropMarks, LedgerSale};
 pub use catalogue::tiers::ProductTiers;
 pub use effect::LineVisit;
 pub use image::{Image, ImageError};
 pub use lifetime::purchases::PURCHASE_BYTES;
+pub use limits::padded_users::PaddedUsers;
 pub use lines::PlaceGivers;
 pub use reads::availability::ProductOnSale;
 pub use reads::busiest::BusiestProducts;

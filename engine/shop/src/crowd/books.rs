@@ -18,7 +18,7 @@ use crate::workers::{GROUPS, RowComparison, order_of, reconcile_once};
 
 /// The counters of a product, in units.
 #[derive(Clone, Copy, Debug, Default, PartialEq, Eq)]
-pub struct UnitCounts {
+pub struct BookedUnits {
     /// All units.
     pub stock: u64,
     /// The units that can be reserved.
@@ -55,7 +55,7 @@ pub struct ItemEvent {
 #[derive(Debug, Default)]
 pub struct ShopBooks {
     /// The counters of the engine.
-    pub units: BTreeMap<ProductId, UnitCounts>,
+    pub units: BTreeMap<ProductId, BookedUnits>,
     /// What the shop sells.
     pub catalogue: ShopCatalogue,
     /// When the sale has closed or will close, in milliseconds since 1970. 0 means never.
@@ -80,7 +80,7 @@ pub struct ShopBooks {
     pub inboxes: BTreeMap<UserId, Inbox>,
 }
 
-impl UnitCounts {
+impl BookedUnits {
     /// The sums over all sizes of the shoe.
     pub(super) fn of_shoes(units: &BTreeMap<ProductId, Self>, catalogue: &ShopCatalogue) -> Self {
         catalogue.shoes().filter_map(|shoe| units.get(&shoe.id)).fold(Self::default(), |sum, it| {
@@ -98,8 +98,8 @@ impl UnitCounts {
 pub(super) async fn count_pairs(
     client: &Client,
     catalogue: &ShopCatalogue,
-) -> Result<UnitCounts, ShopError> {
-    Ok(UnitCounts::of_shoes(&read_units(client, catalogue).await?, catalogue))
+) -> Result<BookedUnits, ShopError> {
+    Ok(BookedUnits::of_shoes(&read_units(client, catalogue).await?, catalogue))
 }
 
 /// Reads all books once.
@@ -162,12 +162,12 @@ pub(super) async fn read_settled(
 async fn read_units(
     client: &Client,
     catalogue: &ShopCatalogue,
-) -> Result<BTreeMap<ProductId, UnitCounts>, ShopError> {
+) -> Result<BTreeMap<ProductId, BookedUnits>, ShopError> {
     let mut units = BTreeMap::new();
     for article in &catalogue.0 {
         let Product { id, stock, free, held, sold, .. } =
             client.product(article.id).await?.ok_or("a product of the shop does not exist")?;
-        units.insert(id, UnitCounts { stock, free, held, sold });
+        units.insert(id, BookedUnits { stock, free, held, sold });
     }
     Ok(units)
 }

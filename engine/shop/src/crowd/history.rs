@@ -6,7 +6,7 @@ use std::collections::BTreeMap;
 use serde::Serialize;
 use sluice_client::{Event, EventType, ProductId, REASON_CHANGED, ReservationId, UserId};
 
-use super::books::{ItemEvent, ShopBooks, UnitCounts};
+use super::books::{BookedUnits, ItemEvent, ShopBooks};
 use crate::database::{OrderRow, OrderStage, ReturnRow};
 
 /// One rule of the audit, and its result.
@@ -78,7 +78,7 @@ pub(super) struct SaleHistory {
     pub(super) orders: BTreeMap<ReservationId, ReplayedOrder>,
     pub(super) returns: Vec<ReturnRow>,
     /// The counters of each product after each of its events, with the time.
-    pub(super) counters: BTreeMap<ProductId, Vec<(u64, UnitCounts)>>,
+    pub(super) counters: BTreeMap<ProductId, Vec<(u64, BookedUnits)>>,
     pub(super) last_restock_ms: BTreeMap<ProductId, u64>,
     /// The held and sold pairs of shoes.
     pairs: BTreeMap<UserId, i64>,
@@ -137,15 +137,15 @@ impl SaleHistory {
         &self,
         product: ProductId,
         until_ms: u64,
-        is_met: impl Fn(&UnitCounts) -> bool,
+        is_met: impl Fn(&BookedUnits) -> bool,
     ) -> bool {
         let Some(counters) = self.counters.get(&product) else {
-            return is_met(&UnitCounts::default());
+            return is_met(&BookedUnits::default());
         };
         counters.iter().any(|(time_ms, units)| *time_ms <= until_ms && is_met(units))
     }
 
-    fn units(&self, product: ProductId) -> UnitCounts {
+    fn units(&self, product: ProductId) -> BookedUnits {
         self.counters.get(&product).and_then(|all| all.last()).map(|it| it.1).unwrap_or_default()
     }
 
@@ -184,7 +184,7 @@ impl SaleHistory {
         let held = add(old.held, held)?;
         let sold = add(old.sold, sold)?;
         let free = stock.checked_sub(held + sold);
-        let units = UnitCounts { stock, free: free.unwrap_or(0), held, sold };
+        let units = BookedUnits { stock, free: free.unwrap_or(0), held, sold };
         self.counters.entry(product).or_default().push((time_ms, units));
         free.map(drop)
     }

@@ -6,7 +6,7 @@ use indicatif::HumanCount;
 use serde_json::{Map, Value, json};
 use sluice_client::ReservationId;
 
-use super::books::{ShopBooks, UnitCounts};
+use super::books::{BookedUnits, ShopBooks};
 use super::bots::TRICKS;
 use super::history::{AuditRule, ReplayedOrder, SaleHistory};
 use super::visitor::{DOOR_STATE, Exchange, VisitorLog};
@@ -23,7 +23,7 @@ type FunnelLine = (&'static str, usize, Vec<(&'static str, usize)>);
 pub(super) struct CrowdReport {
     funnel: Vec<FunnelLine>,
     /// The counters and the rules, or the reason why no audit was made.
-    audit: Result<(UnitCounts, Vec<AuditRule>), String>,
+    audit: Result<(BookedUnits, Vec<AuditRule>), String>,
 }
 
 impl CrowdReport {
@@ -34,7 +34,7 @@ impl CrowdReport {
             funnel,
             audit: books.map(|books| {
                 (
-                    UnitCounts::of_shoes(&books.units, &books.catalogue),
+                    BookedUnits::of_shoes(&books.units, &books.catalogue),
                     super::audit::audit(logs, &books),
                 )
             }),
@@ -53,7 +53,7 @@ impl CrowdReport {
         let funnel: Map<_, _> = lines.map(|(name, n)| (name.replace(' ', "_"), json!(n))).collect();
         let mut report = json!({"ok": self.is_ok(), "funnel": funnel});
         match &self.audit {
-            Ok((UnitCounts { stock, free, held, sold }, rules)) => {
+            Ok((BookedUnits { stock, free, held, sold }, rules)) => {
                 report["units"] = json!({"stock": stock, "free": free, "held": held, "sold": sold});
                 report["audit"] = json!(rules);
             }
@@ -73,7 +73,7 @@ impl CrowdReport {
             );
         }
         lines.push(String::new());
-        let (UnitCounts { stock, free, held, sold }, rules) = match &self.audit {
+        let (BookedUnits { stock, free, held, sold }, rules) = match &self.audit {
             Ok(audit) => audit,
             Err(reason) => {
                 lines.push(wrap("  ", &format!("NO AUDIT WAS MADE: {reason}")));

@@ -8,7 +8,7 @@ use sluice_client::{
 };
 use sluice_shop::catalogue::Article;
 use sluice_shop::crowd::{
-    Exchange, ItemEvent, ProviderCharge, ShopBooks, Trick, UnitCounts, VisitorLog, audit,
+    BookedUnits, Exchange, ItemEvent, ProviderCharge, ShopBooks, Trick, VisitorLog, audit,
 };
 use sluice_shop::database::{Inbox, OrderRow, OrderStage, PaymentId, PaymentOutcome, ReturnRow};
 use sluice_shop::settings::{PRICE_CENTS, SOCKS_CENTS};
@@ -40,7 +40,7 @@ impl AuditedSale {
         for id in [SMALL, LARGE, SOCKS] {
             let (sku, size) = (id.to_string(), (id != SOCKS).then(|| id.to_string()));
             sale.books.catalogue.0.push(Article { id, sku, size });
-            sale.books.units.insert(id, UnitCounts::default());
+            sale.books.units.insert(id, BookedUnits::default());
         }
         for user in 1..=4 {
             let trick = (user == 4).then_some(Trick::CopiedPlace);
@@ -62,7 +62,7 @@ impl AuditedSale {
         sale.payment(PAID, "charged", PaymentOutcome::Accepted);
         *sale.inbox(2) = Inbox { messages: vec![PAID_MESSAGE.to_owned()], points: 499 };
         sale.answer(3, "/api/me", json!({"state": "refused", "reason": "sold_out"}));
-        *sale.units() = UnitCounts { stock: 1, free: 0, held: 0, sold: 1 };
+        *sale.units() = BookedUnits { stock: 1, free: 0, held: 0, sold: 1 };
         sale
     }
 
@@ -160,7 +160,7 @@ impl AuditedSale {
         self.logs[2].exchanges.iter_mut().rfind(|sent| sent.path == path).unwrap()
     }
 
-    fn units(&mut self) -> &mut UnitCounts {
+    fn units(&mut self) -> &mut BookedUnits {
         self.books.units.get_mut(&SMALL).unwrap()
     }
 
@@ -269,7 +269,7 @@ fn wrong_stock_is_reported() {
     expect(&["two pairs", "explains"], |sale| sale.silent_order(2));
     expect(&["no unit is left"], |sale| {
         sale.event(EventType::Restocked, ReservationId(0), 0);
-        *sale.units() = UnitCounts { stock: 2, free: 1, held: 0, sold: 1 };
+        *sale.units() = BookedUnits { stock: 2, free: 1, held: 0, sold: 1 };
     });
 }
 

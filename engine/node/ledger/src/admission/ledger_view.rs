@@ -80,7 +80,7 @@ impl AdmissionView for LedgerView<'_> {
     #[inline]
     fn product_units(&self, part: &ProductDemand) -> u64 {
         mutant!(RoundKeepsBuyers =>
-            return self.market.limits.unit_counts.units(self.user, part.known_slot()));
+            return self.market.limits.unit_counts().units(self.user, part.known_slot()));
         self.market.limit_check().product_units_in(part.round, self.user, part.known_slot())
     }
 
@@ -163,7 +163,7 @@ impl LimitCheck<'_> {
     /// The refusal `Banned`, if the user has a ban.
     #[inline]
     pub(crate) fn ban_refusal(&self, user: u64) -> Option<Refusal> {
-        let ban = self.limits.bans.in_force(user, self.log.now_ms())?;
+        let ban = self.limits.bans().in_force(user, self.log.now_ms())?;
         Some(Refusal::Banned { terms: ban.terms, key: None })
     }
 

@@ -80,8 +80,8 @@ impl LimitCheck<'_> {
     #[inline]
     pub(crate) fn product_units_in(&self, round: u32, user: u64, product: u32) -> u64 {
         match round {
-            NO_ROUND => self.limits.unit_counts.units(user, product),
-            round => self.limits.tallies.product_units(round, user, product),
+            NO_ROUND => self.limits.unit_counts().units(user, product),
+            round => self.limits.tallies().product_units(round, user, product),
         }
     }
 
@@ -90,7 +90,7 @@ impl LimitCheck<'_> {
     pub(crate) fn units_in(&self, scope: LimitScope, user: u64) -> u64 {
         match scope.round {
             NO_ROUND => self.sale_units(scope.sale, user),
-            round => self.limits.tallies.get(round, user).units,
+            round => self.limits.tallies().get(round, user).units,
         }
     }
 

@@ -75,7 +75,7 @@ impl Ledger {
         match refusal {
             Refusal::Banned { terms, key: Some(_) } => !(1..=clock_ms).contains(&terms.until_ms),
             Refusal::Banned { key: None, .. } => {
-                self.limits.bans.in_force(user, clock_ms).is_some()
+                self.limits.bans().in_force(user, clock_ms).is_some()
             }
             Refusal::NotOpen { opens_ms } => clock_ms < opens_ms,
             // The ticket may have expired only by the ledger clock, and not yet by ledger time.

@@ -8,7 +8,7 @@ use sluice_protocol::text::{BuyerKey, KeyKind};
 
 use super::table::UsedPeriod;
 use crate::catalogue::offer::is_of_drop;
-use crate::keys::key_holder;
+use crate::limits::keys::key_holder;
 use crate::payment::OrderPayment;
 use crate::{Holds, Offering, Orders};
 
@@ -83,7 +83,7 @@ impl Holds<'_, '_> {
         self.offering().count_results(portion, delta);
         let order = self.orders.link_of(slot).order().0;
         if payment.part_of.is_none() && payment.add_round(order, round) {
-            self.limits.tallies.change(round, portion.user, |tally| {
+            self.limits.change_tally(round, portion.user, |tally| {
                 tally.unpaid_holds = tally.unpaid_holds.saturating_sub(1);
             });
         }
@@ -150,7 +150,7 @@ impl Offering<'_> {
     fn count_buyer(&mut self, portion: RoundPortion, units: i64, begins_hold: bool) {
         let ordered = if portion.is_component { 0 } else { units };
         let owner = (portion.round, portion.user);
-        self.limits.tallies.add_product_units(owner, portion.product, units, |tally| {
+        self.limits.tally_product_units(owner, portion.product, units, |tally| {
             tally.units = tally.units.saturating_add_signed(ordered);
             tally.unpaid_holds += u64::from(begins_hold);
         });
@@ -177,7 +177,7 @@ impl Offering<'_> {
                 None => Some(round),
             };
             if let Some((scope, holder)) = scope.zip(key_holder(key.kind, user, &keys)) {
-                self.limits.tallies.add(scope, holder.0, units);
+                self.limits.add_to_tally(scope, holder.0, units);
             }
         }
     }
@@ -220,7 +220,7 @@ impl Offering<'_> {
         let earliest_ms = new.start_ms.saturating_sub(u32::MAX.into());
         periods.retain(|period| Some(*period) != oldest && period.last_ms >= earliest_ms);
         if periods.len() < before {
-            self.limits.tallies.restart_sweep();
+            self.limits.restart_tally_sweep();
         }
         periods.push(new);
         self.mirror_sale(sale);

@@ -10,9 +10,9 @@ use sluice_protocol::DropRound;
 use sluice_protocol::definition::KeptTally;
 
 use crate::Offering;
-use crate::buyers::tallies::alias;
 use crate::catalogue::offer::is_of_drop;
-use crate::keys::key_holder;
+use crate::limits::keys::key_holder;
+use crate::limits::tallies::alias;
 
 /// The subject of the alias that has this part. No product and no line has the same.
 const KEPT: u64 = 1 << 31;
@@ -40,14 +40,14 @@ impl Offering<'_> {
                 if let Some((scope, holder)) = scope.zip(key_holder(key.kind, user, &keys))
                     && self.limit_check().keeps_in_round(round, key, is_paid)
                 {
-                    self.limits.tallies.add(scope, alias(holder.0, KEPT), units.cast_signed());
+                    self.limits.add_to_tally(scope, alias(holder.0, KEPT), units.cast_signed());
                     let name = self.drops.rounds[&round].name();
                     scopes.insert((name, key.number().0), (scope, holder, period));
                 }
             }
         }
         let parts = scopes.into_iter().map(|((name, _), (scope, holder, period))| {
-            let units = self.limits.tallies.get(scope, alias(holder.0, KEPT)).units;
+            let units = self.limits.tallies().get(scope, alias(holder.0, KEPT)).units;
             (KeptTally::new(holder, period, units), name)
         });
         parts.collect()
@@ -59,10 +59,10 @@ impl Offering<'_> {
         let scope = kept.period().map_or(Some(round), |it| self.period_scope(round, it, true));
         let Some(scope) = scope else { return false };
         let holder = kept.holder().0;
-        let known = self.limits.tallies.get(scope, alias(holder, KEPT)).units;
+        let known = self.limits.tallies().get(scope, alias(holder, KEPT)).units;
         let missing = u64::from(kept.units()).saturating_sub(known).cast_signed();
-        self.limits.tallies.add(scope, alias(holder, KEPT), missing);
-        self.limits.tallies.add(scope, holder, missing);
+        self.limits.add_to_tally(scope, alias(holder, KEPT), missing);
+        self.limits.add_to_tally(scope, holder, missing);
         missing > 0
     }
 }

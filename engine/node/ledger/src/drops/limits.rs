@@ -12,7 +12,7 @@ use crate::LimitCheck;
 use crate::admission::{OldPortion, check_limit, round_growth};
 use crate::catalogue::offer::NO_ROUND;
 use crate::demand::{BasketDemand, ProductDemand};
-use crate::keys::key_holder;
+use crate::limits::keys::key_holder;
 use crate::outcome::Refusal;
 
 impl LedgerDrop {
@@ -63,7 +63,7 @@ impl<'p> LimitCheck<'p> {
     pub(crate) fn unpaid_refusal(&self, wanted: &ProductDemand, user: u64) -> Option<Refusal> {
         let limit = self.drops.owner(wanted.round).terms.unpaid_holds;
         let holds =
-            (limit > 0).then(|| self.limits.tallies.get(wanted.round, user).unpaid_holds)?;
+            (limit > 0).then(|| self.limits.tallies().get(wanted.round, user).unpaid_holds)?;
         (holds >= limit.into()).then_some(Refusal::TooManyUnpaid { limit, holds, component: 0 })
     }
 
@@ -84,15 +84,15 @@ impl<'p> LimitCheck<'p> {
             let key_of = |start_ms| BuyerKey::of_period(limit.kind, holder, start_ms).number();
             let period = limit.renewal.period_at(began_ms.unwrap_or(self.log.now_ms()));
             let (had_key, units) = match period {
-                None => (had(holder), self.limits.tallies.get(round, holder.0).units),
+                None => (had(holder), self.limits.tallies().get(round, holder.0).units),
                 // A trial spends no period, so its round counts for one.
                 Some((start_ms, _)) if self.drops.rounds[&round].name().is_trial => {
-                    (had(key_of(start_ms)), self.limits.tallies.get(round, holder.0).units)
+                    (had(key_of(start_ms)), self.limits.tallies().get(round, holder.0).units)
                 }
                 Some(period) => {
                     let used = drop.periods_within(limit.kind, period);
                     let units =
-                        used.clone().map(|it| self.limits.tallies.get(it.scope, holder.0).units);
+                        used.clone().map(|it| self.limits.tallies().get(it.scope, holder.0).units);
                     (used.map(|it| key_of(it.start_ms)).any(had), units.sum())
                 }
             };

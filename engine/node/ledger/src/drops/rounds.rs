@@ -27,12 +27,11 @@ impl Planning<'_, '_> {
             }
         }
         self.offering().expire_drafts();
-        if self.limits.tallies.unswept > 0 {
+        if self.limits.tallies().unswept() > 0 {
             let periods = self.drops.drops.values().flat_map(|drop| &drop.periods);
             let periods: BTreeSet<u32> = periods.map(|period| period.scope).collect();
             self.limits
-                .tallies
-                .sweep(|it| self.drops.rounds.contains_key(&it) || periods.contains(&it));
+                .sweep_tallies(|it| self.drops.rounds.contains_key(&it) || periods.contains(&it));
         }
     }
 
@@ -85,7 +84,7 @@ impl Planning<'_, '_> {
             self.rooms.end_later(draw.line_id, drop.name);
         }
         self.sales.remove(sale);
-        self.limits.tallies.restart_sweep();
+        self.limits.restart_tally_sweep();
     }
 
     fn forget_if_unused(&mut self, number: u32) {
@@ -105,7 +104,7 @@ impl Offering<'_> {
         let round = self.drops.round_mut(round);
         round.is_called_off = true;
         if round.results.held() > 0 {
-            self.limits.bans.sweep.restart();
+            self.limits.restart_ban_sweep();
         }
     }
 
@@ -189,7 +188,7 @@ impl Offering<'_> {
     fn forget_round(&mut self, number: u32) {
         let round = self.drops.rounds.remove(&number).expect("the round was found");
         self.drops.rounds_by_name.remove(&round.name());
-        self.limits.tallies.restart_sweep();
+        self.limits.restart_tally_sweep();
         if !round.name().is_trial {
             let sums = Arc::make_mut(&mut self.drops.drop_mut(round.sale).earlier_results);
             for (slot, units) in &round.units {

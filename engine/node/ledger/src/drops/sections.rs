@@ -16,9 +16,9 @@ use super::ended::EndedNames;
 use super::table::{DropDraft, LedgerDrop, LedgerRound, leads_of};
 use super::titles::TitleChunk;
 use crate::Ledger;
-use crate::buyers::tallies::Tally;
 use crate::catalogue::offer::NO_ROUND;
 use crate::catalogue::sales::LedgerSale;
+use crate::limits::tallies::Tally;
 use crate::lines::{LaterLineRow, RoomState};
 use crate::tables::image_parts::{
     ArchivedRowSection, IMAGE_COUNTER_MAX, ImageError, check_section_position,
@@ -127,8 +127,8 @@ impl Ledger {
             title_chunks: titles.len() as u32,
             title_version: table.titles.version,
             last_scope: table.last_scope,
-            tallies: self.limits.tallies.rows.len(),
-            unswept_tallies: self.limits.tallies.unswept,
+            tallies: self.limits.tallies().rows().len(),
+            unswept_tallies: self.limits.tallies().unswept(),
             pauses: sales.iter().filter_map(|sale| Some((sale.id, sale.pause.clone()?))).collect(),
         };
         FrozenDrops {
@@ -147,10 +147,10 @@ impl Ledger {
         &mut self,
         section: &ArchivedRowSection<'_, Tally>,
     ) -> Result<(), ImageError> {
-        let len = self.limits.tallies.rows.len();
+        let len = self.limits.tallies().rows().len();
         check_section_position(self.log.index(), len, section.index.into(), section.first.into())?;
         let mut rows = section.rows.iter().map(rkyv::deserialize::<Tally, Failure>);
-        rows.all(|row| row.is_ok_and(|row| self.limits.tallies.load(row)))
+        rows.all(|row| row.is_ok_and(|row| self.limits.load_tally(row)))
             .then_some(())
             .ok_or(INVALID)
     }
@@ -219,11 +219,11 @@ impl Ledger {
             self.sales.put(LedgerSale { pause: Some(pause), ..sale });
         }
         table.last_scope = summary.last_scope;
-        self.limits.tallies.unswept = summary.unswept_tallies;
+        self.limits.continue_tally_sweep(summary.unswept_tallies);
         let lens = [table.drops.len(), table.rounds.len(), table.rounds_by_name.len()];
         let is_whole = lens
             == [summary.drops, summary.rounds, summary.rounds].map(|it| it as usize)
-            && summary.tallies == self.limits.tallies.rows.len()
+            && summary.tallies == self.limits.tallies().rows().len()
             && summary.last_scope < u32::MAX / 2
             && values.next().is_none();
         is_whole.then_some(())

@@ -4,7 +4,7 @@ use sluice_protocol::line::JoinLineItem;
 
 use super::table::DropDraw;
 use crate::Reception;
-use crate::buyers::tallies::alias;
+use crate::limits::tallies::alias;
 use crate::outcome::{Decision, Outcome, Refusal};
 
 impl Reception<'_, '_> {
@@ -20,7 +20,7 @@ impl Reception<'_, '_> {
         let Some((&line_id, later)) = own.split_first() else {
             return Err(Refusal::UnknownLine);
         };
-        let number = self.limits.tallies.get(round, entry_holder(item, line_id)).units;
+        let number = self.limits.tallies().get(round, entry_holder(item, line_id)).units;
         let decision = match number > 0 && !self.market().is_early_place_spent(sale, line_id, item)
         {
             true => Ok(Outcome::JoinedLine { line_id, number, is_late: false }),
@@ -28,12 +28,12 @@ impl Reception<'_, '_> {
         };
         for &line_id in later {
             let holder = entry_holder(item, line_id);
-            if self.limits.tallies.get(round, holder).units == 0
+            if self.limits.tallies().get(round, holder).units == 0
                 && self.rooms.is_gathering(sale, line_id)
                 && let Ok(Outcome::JoinedLine { number, .. }) =
                     self.enter_line((sale, line_id), item, product)
             {
-                self.limits.tallies.add(round, holder, number.cast_signed());
+                self.limits.add_to_tally(round, holder, number.cast_signed());
             }
         }
         decision

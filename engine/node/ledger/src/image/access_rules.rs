@@ -7,9 +7,9 @@ use std::collections::BTreeMap;
 use rkyv::{deserialize, rancor};
 use sluice_protocol::limits::SALE_PRODUCTS_MAX;
 
-use crate::buyers::bans::BanRow;
 use crate::catalogue::sales::{LedgerSale, NO_SALE};
 use crate::image::ImageHeader;
+use crate::limits::bans::BanRow;
 use crate::tables::image_parts::{ArchivedRowSection, ImageError, check_section_position};
 
 use ImageError::Damaged;
@@ -39,13 +39,13 @@ impl Ledger {
     ) -> Result<(), ImageError> {
         let index = section.index.to_native();
         let first = section.first.to_native();
-        check_section_position(self.log.index(), self.limits.bans.rows.len(), index, first)?;
-        if !self.limits.bans.texts.load(first, section.rows.len(), appendix) {
+        check_section_position(self.log.index(), self.limits.bans().rows().len(), index, first)?;
+        if !self.limits.load_ban_texts(section.rows.len(), appendix) {
             return Err(Damaged("the texts of bans are invalid"));
         }
         let at = self.position();
         let mut bans = section.rows.iter().map(deserialize::<BanRow, rancor::Failure>);
-        if bans.all(|ban| ban.is_ok_and(|ban| self.limits.bans.load(ban, at))) {
+        if bans.all(|ban| ban.is_ok_and(|ban| self.limits.load_ban(ban, at))) {
             Ok(())
         } else {
             Err(Damaged("a ban is invalid"))
@@ -73,7 +73,7 @@ impl Ledger {
 
     /// Makes the last checks of sales, bans and tiers, after all sections are loaded.
     pub(crate) fn finish_access_rules(&mut self, header: &ImageHeader) -> Result<(), ImageError> {
-        if (self.sales.len() as u32, self.limits.bans.rows.len())
+        if (self.sales.len() as u32, self.limits.bans().rows().len())
             != (header.sales_len, header.bans_len)
         {
             return Err(Damaged("sales or bans are missing"));
@@ -86,7 +86,7 @@ impl Ledger {
         {
             return Err(Damaged("the bans contradict its header"));
         }
-        self.limits.bans.sweep = header.ban_sweep;
+        self.limits.continue_ban_sweep(header.ban_sweep);
         self.check_set_aside_holds()
     }
 

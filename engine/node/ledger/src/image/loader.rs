@@ -12,13 +12,13 @@ use sluice_protocol::limits::{NAME_MAX, QUANTITY_MAX, RETURN_PERIOD_MS_MAX, STOC
 use sluice_protocol::response::LedgerPosition;
 use sluice_protocol::{ReservationState, Status};
 
-use crate::buyers::padded_users::PaddedUserRows;
 use crate::catalogue::product::LedgerProduct;
 use crate::catalogue::product_returns::ProductReturns;
 use crate::drops::DropLoader;
 use crate::groups::{ArchivedGroupSection, ImageBounds};
 use crate::image::section::{access_archive, open_section, read_header, read_products};
 use crate::image::{ImageHeader, SectionKind};
+use crate::limits::padded_users::PaddedUserRows;
 use crate::management::products::check_product_terms;
 use crate::records::forgotten::ForgottenLoader;
 use crate::records::purchase_rows::PurchaseExtras;
@@ -128,7 +128,7 @@ impl Ledger {
         ledger.derive_and_check(&header, join)?;
         ledger.groups.set_skipped(&restore.skipped);
         ledger.log.load_restores(restore);
-        ledger.limits.padded_users = padded.finish()?;
+        ledger.limits.adopt_padded_users(padded.finish()?);
         Ok(ledger)
     }
 
@@ -318,13 +318,11 @@ impl Ledger {
 
     /// Builds the id table and the unit counts from the loaded rows.
     fn build_tables(&mut self, join: Join) -> Result<(), ImageError> {
-        let unit_counts = &mut self.limits.unit_counts;
         let (rows, mut index_ids) = self.orders.rows_and_index_job();
         let mut are_ids_unique = false;
         let mut has_overflow = false;
         join(&mut || are_ids_unique = index_ids(), &mut || {
-            let amounts = rows.iter().map(|row| (row.user, row.product, row.user_units()));
-            has_overflow = unit_counts.add_all(amounts.filter(|(.., units)| *units > 0)).is_err();
+            has_overflow = !self.limits.load_units(rows.iter());
         });
         match (are_ids_unique, has_overflow) {
             (false, _) => Err(Damaged("two records have the same id")),

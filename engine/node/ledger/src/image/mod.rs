@@ -61,16 +61,16 @@ use rkyv::{Archive, Deserialize, Serialize, rancor};
 
 use crate::Ledger;
 use crate::applied_log::GracePeriod;
-use crate::buyers::bans::{BANS_PER_CHUNK, BanRow, BanSweep};
-use crate::buyers::padded_users::{PADDED_USERS_PER_SECTION, PaddedUsers};
-use crate::buyers::tallies::Tally;
 use crate::catalogue::product::LedgerProduct;
 use crate::catalogue::sales::LedgerSale;
 use crate::drops::FrozenDrops;
 use crate::formats::Formats;
 use crate::groups::ConsumerGroups;
 use crate::image::digest::fold_digest;
-use crate::keys::KeySection;
+use crate::limits::bans::{BANS_PER_CHUNK, BanRow, BanSweep};
+use crate::limits::keys::KeySection;
+use crate::limits::padded_users::{PADDED_USERS_PER_SECTION, PaddedUsers};
+use crate::limits::tallies::Tally;
 use crate::lines::{LineRow, MovedPlace};
 use crate::records::forgotten::{ForgottenOrders, ForgottenSection};
 use crate::records::id_horizon::IdHorizon;
@@ -251,17 +251,17 @@ impl Ledger {
             products: self.stock.freeze(),
             records: self.orders.freeze_rows(),
             record_texts: self.orders.texts().clone(),
-            ban_texts: self.limits.bans.texts.clone(),
+            ban_texts: self.limits.bans().texts().clone(),
             groups: self.groups.clone(),
             sales: self.sales.freeze(),
-            bans: self.limits.bans.rows.freeze(),
+            bans: self.limits.freeze_bans(),
             lines: self.rooms.freeze(),
             keys: self.limit_check().key_section(),
             forgotten: self.orders.forgotten().cloned(),
             moved_places: self.rooms.moved_places(),
             drops: self.freeze_drops(),
-            tallies: self.limits.tallies.rows.freeze(),
-            padded_users: self.limits.padded_users.clone(),
+            tallies: self.limits.freeze_tallies(),
+            padded_users: self.limits.settled_padded_users().cloned(),
         }
     }
 
@@ -274,9 +274,9 @@ impl Ledger {
         let products = self.stock.rows().slices();
         lines.iter_mut().for_each(LineRow::hide_secrets);
         let records = self.orders.rows().slices();
-        let bans = self.limits.bans.rows.slices();
+        let bans = self.limits.bans().rows().slices();
         let restores = self.log.restore().to_appendix();
-        let tallies = self.limits.tallies.rows.slices();
+        let tallies = self.limits.tallies().rows().slices();
         let mut drops = self.freeze_drops();
         drops.hide_secrets();
         std::iter::once(encode_with(SectionKind::Header, DIGEST_FORMAT, &self.header(), &restores))
@@ -291,7 +291,7 @@ impl Ledger {
             .chain(padded_user_sections(
                 DIGEST_FORMAT,
                 self.log.index(),
-                self.limits.padded_users.as_deref(),
+                self.limits.settled_padded_users().map(Arc::as_ref),
             ))
             .chain(
                 products.flat_map(|chunk| product_sections(DIGEST_FORMAT, self.log.index(), chunk)),
@@ -311,7 +311,7 @@ impl Ledger {
                 SectionKind::Bans,
                 self.log.index(),
                 bans,
-                self.limits.bans.texts.clone(),
+                self.limits.bans().texts().clone(),
             ))
             .chain(drop_sections(DIGEST_FORMAT, self.log.index(), drops))
             .chain(table_sections(SectionKind::Tallies, self.log.index(), tallies, no_texts()))
@@ -332,8 +332,8 @@ impl Ledger {
             list_heads: *self.orders.list_heads(),
             sales_len: self.sales.len() as u32,
             last_sale_id: self.sales.last_id(),
-            bans_len: self.limits.bans.rows.len(),
-            ban_sweep: self.limits.bans.sweep,
+            bans_len: self.limits.bans().rows().len(),
+            ban_sweep: self.limits.bans().sweep(),
             lines_len: self.rooms.len(),
         }
     }

@@ -16,12 +16,12 @@ use sluice_protocol::response::{ProductView, ReservationView};
 use sluice_protocol::text::{TextFields, TextList};
 use sluice_protocol::{ProductId, ReservationId, ReservationState, UserId};
 
-use crate::buyers::bans::BanRow;
 use crate::catalogue::product::LedgerProduct;
 use crate::catalogue::sales::LedgerSale;
 use crate::groups::ArchivedGroupSection;
 use crate::image::section::{access_archive, open_section, read_header, read_products};
 use crate::image::{ImageHeader, SectionKind};
+use crate::limits::bans::BanRow;
 use crate::lines::LineRow;
 use crate::records::forgotten::ForgottenLoader;
 use crate::records::purchase_rows::PurchaseExtras;

@@ -3,11 +3,9 @@
 //! - `expiry`: ends holds at their deadlines; `hold_times`: when they have begun
 //! - `retention`: frees old records
 //! - `purchases`: what is kept of a folded order; `recall`: counts its units for a new limit
-//! - `user_units`: what counts towards the limits of a user
 
 pub(crate) mod expiry;
 mod hold_times;
 pub(crate) mod purchases;
 mod recall;
 pub(crate) mod retention;
-pub(crate) mod user_units;

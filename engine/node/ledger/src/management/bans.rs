@@ -4,10 +4,10 @@
 
 use sluice_protocol::ban::{AddBanItem, BanTerms, UserIdItem};
 use sluice_protocol::definition::Definition;
-use sluice_protocol::{RefusedField, Texts, UserId};
+use sluice_protocol::{RefusedField, UserId};
 
 use crate::Planning;
-use crate::buyers::bans::{BanRow, BanSweep};
+use crate::limits::bans::{BanRow, BanSweep};
 use crate::outcome::{Decision, Outcome, Refusal};
 use crate::settings::{BAN_SWEEP_ROWS_PER_ENTRY, FORGOTTEN_PER_ENTRY_MAX};
 
@@ -42,20 +42,13 @@ impl Planning<'_, '_> {
         if self.limit_check().ban(user).is_some_and(|ban| ban.terms == terms) {
             return Ok(Outcome::Stored { has_changed: false });
         }
-        let bans = &mut self.limits.bans;
-        if bans.find(user.0).is_none() && bans.rows.len() >= self.log.settings().records_max {
+        let bans = self.limits.bans();
+        if bans.find(user.0).is_none() && bans.rows().len() >= self.log.settings().records_max {
             return Err(Refusal::Full);
         }
-        // A ban that is changed by its number keeps its name.
-        let earlier = match bans.find(user.0) {
-            Some(slot) if self.entry.texts.is_empty() => Some(Texts::from(bans.texts.get(slot))),
-            _ => None,
-        };
-        bans.remove(user.0);
-        bans.texts
-            .insert(bans.rows.len(), earlier.as_ref().map_or(self.entry.texts, Texts::fields));
         let item = AddBanItem::new(user, terms);
-        bans.insert(BanRow { item, since_index: self.log.index(), since_ms: now_ms });
+        let row = BanRow { item, since_index: self.log.index(), since_ms: now_ms };
+        self.limits.put_ban(row, self.entry.texts);
         self.rooms.withdraw_user(user.0);
         self.entry.effects.on_ban_change(user);
         self.request_sweep(user, terms);
@@ -66,7 +59,7 @@ impl Planning<'_, '_> {
 
     pub(crate) fn remove_ban(&mut self, user: UserId) -> Outcome {
         let was_banned = self.limit_check().ban(user).is_some();
-        self.limits.bans.remove(user.0);
+        self.limits.remove_ban(user.0);
         self.entry.effects.on_ban_change(user);
         if was_banned {
             self.journal().announce_ban(&Definition::NoBan(UserIdItem::new(user)));
@@ -77,13 +70,13 @@ impl Planning<'_, '_> {
     /// Deletes bans that have ended, and continues the ban sweep.
     pub(crate) fn sweep_bans(&mut self) {
         for _ in 0..FORGOTTEN_PER_ENTRY_MAX {
-            let first = self.limits.bans.ends.first().copied();
+            let first = self.limits.bans().first_end();
             let ended = first.filter(|(until_ms, _)| *until_ms <= self.log.at_ms());
             let Some((_, user)) = ended else { break };
-            self.limits.bans.remove(user);
+            self.limits.remove_ban(user);
             self.entry.effects.on_ban_change(UserId(user));
         }
-        if self.limits.bans.sweep.is_running() && !self.log.is_paused() {
+        if self.limits.bans().sweep().is_running() && !self.log.is_paused() {
             self.cancel_revoked_holds();
         }
     }
@@ -94,16 +87,16 @@ impl Planning<'_, '_> {
             return;
         }
         let may_have_holds = |(number, product): (usize, u32)| {
-            number == PRODUCTS_CHECKED_MAX || self.limits.unit_counts.units(user.0, product) > 0
+            number == PRODUCTS_CHECKED_MAX || self.limits.unit_counts().units(user.0, product) > 0
         };
         if self.deadlines.products_with_holds().enumerate().any(may_have_holds) {
-            self.limits.bans.sweep.restart();
+            self.limits.restart_ban_sweep();
         }
     }
 
     /// Cancels the revoked holds among the next records, in the order of their events.
     fn cancel_revoked_holds(&mut self) {
-        let first = self.limits.bans.sweep.next_slot;
+        let first = self.limits.bans().sweep().next_slot;
         let cutoff_ms = self.log.cutoff_ms();
         let end = first.saturating_add(BAN_SWEEP_ROWS_PER_ENTRY).min(self.orders.rows().len());
         let rows = (first..end).map(|slot| (slot, self.orders.get(slot)));
@@ -115,12 +108,12 @@ impl Planning<'_, '_> {
             })
             .collect();
         revoked.sort_unstable();
-        let passes_left = self.limits.bans.sweep.passes_left;
-        self.limits.bans.sweep = if end == self.orders.rows().len() {
+        let passes_left = self.limits.bans().sweep().passes_left;
+        self.limits.continue_ban_sweep(if end == self.orders.rows().len() {
             BanSweep { next_slot: 0, passes_left: passes_left - 1 }
         } else {
             BanSweep { next_slot: end, passes_left }
-        };
+        });
         for (_, slot, reason) in revoked {
             // An earlier portion of its order may have ended it.
             if self.orders.get(slot).is_held_at(cutoff_ms) {

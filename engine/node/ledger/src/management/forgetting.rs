@@ -75,10 +75,7 @@ impl EntryApplier<'_, '_> {
         let is_own =
             |event: &Event| event.user.0 == user || moved.contains(&(event.id.0, event.user.0));
         let mut erased = self.groups.erase_dead_letters(is_own);
-        if let Some(slot) = self.limits.bans.find(user) {
-            erased += u64::from(!self.limits.bans.texts.get(slot).is_empty());
-            self.limits.bans.texts.remove(slot);
-        }
+        erased += u64::from(self.limits.erase_ban_texts(user));
         for slot in slots.iter().copied() {
             let stored = Texts::from(self.orders.texts().get(slot));
             let texts = stored.fields();

@@ -35,7 +35,7 @@ impl Warehouse<'_, '_> {
         let total = records.find_key(empty.id, true);
         let earlier = total.map_or(0, |total| records.get(total).imported_units());
         // A shop that has moved back and forth names the units from this ledger too.
-        let own = self.limits.unit_counts.units(user, slot) - u64::from(earlier);
+        let own = self.limits.unit_counts().units(user, slot) - u64::from(earlier);
         let total = match total {
             Some(total) => total,
             None if self.book().has_capacity() => {

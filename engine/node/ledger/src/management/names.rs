@@ -7,10 +7,10 @@
 use std::ops::Range;
 
 use sluice_protocol::text::TextFields;
-use sluice_protocol::{ProductId, ProductKey, ReservationId, UserId};
+use sluice_protocol::{ProductId, ProductKey, ReservationId};
 
 use crate::settings::PRODUCTS_MAX;
-use crate::{Limits, OrderBook, Orders, Stock};
+use crate::{OrderBook, Orders, Stock};
 
 /// The number of a named product is this plus its slot. It fits into a `bigint` and into a number
 /// of JavaScript, and is far from the numbers and bar codes of shops.
@@ -61,13 +61,6 @@ impl<'p> OrderBook<'p> {
             }
             None => stored,
         }
-    }
-}
-
-impl Limits {
-    /// The name with which a user was banned. Empty if it was a number.
-    pub(crate) fn banned_name(&self, user: UserId) -> &[u8] {
-        self.bans.find(user.0).map_or(&[], |slot| self.bans.texts.get(slot).user)
     }
 }
 

@@ -33,9 +33,7 @@ mod sold_order;
 
 use sluice_protocol::text::TextFields;
 
-use crate::Limits;
 use crate::command::BasketCommand;
-use crate::demand::{BasketDemand, ProductDemand};
 
 /// The texts of an item. The list is empty if no item has any.
 #[inline]
@@ -60,12 +58,4 @@ pub(crate) fn named_items<'a>(
     items.enumerate().map(|(nth, item)| {
         (item.reserve.product, texts_of(texts, nth).product, item.reserve.quantity)
     })
-}
-
-impl Limits {
-    /// Whether the unit counts of a user and of the keys of a demand can count one of its products.
-    fn can_count(&self, user: u64, demand: &BasketDemand, wanted: &ProductDemand) -> bool {
-        self.unit_counts.can_add(user, wanted.known_slot(), wanted.units())
-            && self.can_add_key_units(&demand.keys, wanted.known_slot(), wanted.units())
-    }
 }

@@ -44,8 +44,8 @@ impl Counting<'_, '_> {
                 keys.extend(texts.keys.iter().map(|key| (key.number().0, slot)));
             }
         }
-        let hashes = keys.iter().map(|(key, slot)| self.limits.unit_counts.hash(*key, *slot));
-        prefetch_all(hashes, |hash| self.limits.unit_counts.prefetch(hash));
+        let hashes = keys.iter().map(|(key, slot)| self.limits.unit_counts().hash(*key, *slot));
+        prefetch_all(hashes, |hash| self.limits.unit_counts().prefetch(hash));
         if let Some((_, slot)) = keys.last() {
             self.limit_check().prefetch_sums(*slot, keys.iter().map(|(key, _)| *key));
         }
@@ -59,7 +59,7 @@ impl LimitCheck<'_> {
         prefetch_all(commands.clone().map(|command| self.orders.hash(command.id)), |hash| {
             self.orders.prefetch(hash);
         });
-        self.limits.bans.prefetch(commands.clone().map(|command| command.user));
+        self.limits.bans().prefetch(commands.clone().map(|command| command.user));
         // Consecutive commands usually reserve the same product, so its slot is reused.
         let mut product = 0;
         let mut slot = NO_ROW;
@@ -69,9 +69,9 @@ impl LimitCheck<'_> {
                 product = command.product;
                 slot = self.stock.find(command.product).unwrap_or(NO_ROW);
             }
-            self.limits.unit_counts.hash(command.user, slot)
+            self.limits.unit_counts().hash(command.user, slot)
         });
-        prefetch_all(hashes, |hash| self.limits.unit_counts.prefetch(hash));
+        prefetch_all(hashes, |hash| self.limits.unit_counts().prefetch(hash));
         // Most products of a rush are in one sale or round, so the last stands for all.
         if slot != NO_ROW {
             self.prefetch_sums(slot, commands.map(|command| command.user));
@@ -83,10 +83,10 @@ impl LimitCheck<'_> {
     fn prefetch_sums(&self, slot: u32, holders: impl Iterator<Item = u64> + Clone) {
         let product = self.stock.get(slot);
         if let Some(offer) = &product.offer {
-            self.limits.tallies.prefetch(offer.round, holders.clone());
+            self.limits.tallies().prefetch(offer.round, holders.clone());
         }
         if product.is_summed() {
-            let sums = &self.limits.sale_sums.table;
+            let sums = self.limits.sale_sums();
             let hashes = holders.map(|holder| sums.hash(holder, product.summed_sale));
             prefetch_all(hashes, |hash| sums.prefetch(hash));
         }
@@ -96,8 +96,8 @@ impl LimitCheck<'_> {
     fn prefetch_unit_counts(&self, slots: impl Iterator<Item = u32>) {
         let hashes = slots
             .map(|slot| self.orders.get(slot))
-            .map(|record| self.limits.unit_counts.hash(record.user, record.product));
-        prefetch_all(hashes, |hash| self.limits.unit_counts.prefetch(hash));
+            .map(|record| self.limits.unit_counts().hash(record.user, record.product));
+        prefetch_all(hashes, |hash| self.limits.unit_counts().prefetch(hash));
     }
 
     /// Prefetches the unit counts that change when the next holds of a product expire. `first` is

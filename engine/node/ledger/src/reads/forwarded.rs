@@ -58,7 +58,6 @@ forward! { to limit_check():
     fn bans_from(from: UserId) -> impl Iterator<Item = BanView>;
     fn stored_bans() -> impl Iterator<Item = BanView>;
     fn padded_users() -> Option<Arc<PaddedUsers>>;
-    fn settled_padded_users() -> Option<&Arc<PaddedUsers>>;
     fn sale_units(sale: u64, user: u64) -> u64;
     fn products_read_by_limit(sale: u64) -> usize;
     fn has_units_to_move() -> bool;
@@ -69,6 +68,7 @@ forward! { to limit_check():
 }
 
 forward! { to limits:
+    fn settled_padded_users() -> Option<&Arc<PaddedUsers>>;
     fn banned_name(user: UserId) -> &[u8];
 }
 

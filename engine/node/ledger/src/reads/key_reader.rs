@@ -9,9 +9,9 @@ use std::fmt;
 use sluice_protocol::ProductId;
 
 use crate::LimitCheck;
-use crate::buyers::sale_sums::{NO_SUM, sum_key};
-use crate::buyers::tallies::tally_key;
-use crate::buyers::unit_counts::{UnitCount, hash_buyer};
+use crate::limits::sale_sums::{NO_SUM, sum_key};
+use crate::limits::tallies::tally_key;
+use crate::limits::unit_counts::{UnitCount, hash_buyer};
 use crate::records::table::{RecordSlot, hash_id};
 use crate::tables::hash_key::{HashKey, HashMemo};
 use crate::tables::prefetch_batch::prefetch_all;
@@ -41,10 +41,10 @@ impl LimitCheck<'_> {
     pub(crate) fn keys(&self) -> LedgerKeys {
         LedgerKeys {
             ids: self.orders.ids().reader(),
-            buyers: self.limits.unit_counts.table.reader(),
-            sale_buyers: self.limits.sale_sums.table.table.reader(),
-            tallies: self.limits.tallies.slots.table.reader(),
-            hash_key: self.limits.unit_counts.hash_key(),
+            buyers: self.limits.unit_counts().reader(),
+            sale_buyers: self.limits.sale_sums().reader(),
+            tallies: self.limits.tallies().slots().reader(),
+            hash_key: self.limits.unit_counts().hash_key(),
         }
     }
 

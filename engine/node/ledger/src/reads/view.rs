@@ -97,10 +97,10 @@ impl Ledger {
     pub fn has_due_records(&self) -> bool {
         let lists = self.orders.list_heads();
         lists.retired_totals.len > 0
-            || self.limits.tallies.unswept > 0
+            || self.limits.tallies().unswept() > 0
             || self.book().has_due_purchases()
             || self.limit_check().first_ended_total().is_some()
-            || (self.limits.bans.sweep.is_running() && !self.is_paused())
+            || (self.limits.bans().sweep().is_running() && !self.is_paused())
             || self.book().is_first_due(lists.ended, u64::MAX)
             || self.book().is_first_due(lists.refused, u64::MAX)
             || self
@@ -156,7 +156,7 @@ impl Ledger {
 
     /// The held and confirmed units of the product that the user has.
     pub fn user_units(&self, product: ProductId, user: UserId) -> u64 {
-        self.stock.find(product.0).map_or(0, |slot| self.limits.unit_counts.units(user.0, slot))
+        self.stock.find(product.0).map_or(0, |slot| self.limits.unit_counts().units(user.0, slot))
     }
 
     /// The tiers of a product.
@@ -245,18 +245,18 @@ impl Ledger {
             purchases: self.orders.purchases().into(),
             purchases_forgotten_early: self.deadlines.purchases().forgotten_early,
             sales: self.sales.len() as u64,
-            bans: self.limits.bans.rows.len().into(),
+            bans: self.limits.bans().rows().len().into(),
             memory: LedgerMemory {
                 records: self.orders.rows().memory_bytes()
                     + self.orders.texts().memory_bytes()
                     + self.deadlines.own_deadlines_bytes()
                     + self.stock.sold_history().memory_bytes(),
                 ids: self.orders.table_bytes(),
-                quotas: self.limits.unit_counts.table_bytes()
-                    + self.limits.sale_sums.table_bytes()
-                    + self.limits.tallies.memory_bytes(),
+                quotas: self.limits.unit_counts().table_bytes()
+                    + self.limits.sale_sums().table_bytes()
+                    + self.limits.tallies().memory_bytes(),
                 products: self.stock.memory_bytes() + self.drops.memory_bytes(),
-                bans: self.limits.bans.memory_bytes(),
+                bans: self.limits.bans().memory_bytes(),
                 reusable: self.orders.free_bytes(),
             },
             ..LedgerTotals::default()
@@ -281,14 +281,14 @@ impl Ledger {
     /// created. Tests use it to check that one log entry moves only a limited number of them.
     pub fn moved_entries(&self) -> u64 {
         self.orders.moved_entries()
-            + self.limits.unit_counts.moved_entries()
+            + self.limits.unit_counts().moved_entries()
             + self.stock.moved_entries()
     }
 
     /// Each user who has units of a product, with the number of units. The order is undefined.
     pub fn buyers(&self) -> impl Iterator<Item = (ProductId, UserId, u64)> + Send {
         let products = self.stock.rows();
-        self.limits.unit_counts.iter().map(|(user, product, units)| {
+        self.limits.unit_counts().iter().map(|(user, product, units)| {
             (ProductId(products.get(product).id), UserId(user), units)
         })
     }

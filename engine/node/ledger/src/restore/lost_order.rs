@@ -212,7 +212,7 @@ impl EntryApplier<'_, '_> {
             ensure(!product.retired, Refusal::Retired)?;
             if same.iter().any(|portion| !(1..=QUANTITY_MAX).contains(&portion.1))
                 || product.stock() + units.saturating_sub(product.free()) > STOCK_MAX
-                || !self.limits.unit_counts.can_add(first.user().0, slot, units)
+                || !self.limits.unit_counts().can_add(first.user().0, slot, units)
                 || !self.limits.can_add_key_units(self.entry.texts.keys, slot, units)
             {
                 let high = QUANTITY_MAX.into();

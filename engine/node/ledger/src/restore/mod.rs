@@ -114,8 +114,8 @@ impl EntryApplier<'_, '_> {
         } else {
             self.log.end_pause();
             // The takeover can have given holds to users who were banned already.
-            if self.log.rules().resume_sweeps_bans && self.limits.bans.rows.len() > 0 {
-                self.limits.bans.sweep.restart();
+            if self.log.rules().resume_sweeps_bans && self.limits.bans().rows().len() > 0 {
+                self.limits.restart_ban_sweep();
             }
             self.planning().resume_drops();
             self.waves().expect_lost_places();

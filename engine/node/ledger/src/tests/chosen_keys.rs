@@ -6,9 +6,9 @@
 
 use sluice_protocol::request::ProductTerms;
 
-use crate::buyers::unit_counts::UnitCounts;
 use crate::catalogue::product::LedgerProduct;
 use crate::catalogue::product_table::Stock;
+use crate::limits::unit_counts::UnitCounts;
 use crate::records::row::OutcomeRecord;
 use crate::records::table::Orders;
 use crate::tables::hash_key::HashKey;

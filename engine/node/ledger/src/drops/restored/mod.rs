@@ -32,7 +32,7 @@ impl Planning<'_, '_> {
             self.advance_drop(sale);
         }
         if self.drops.rounds.values().any(|it| it.is_called_off && it.results.held() > 0) {
-            self.limits.bans.sweep.restart();
+            self.limits.restart_ban_sweep();
         }
     }
 

@@ -8,9 +8,10 @@
 
 use rkyv::{Archive, Deserialize, Serialize};
 
+use super::Limits;
 use super::unit_counts::UnitCounts;
 use crate::settings::{FORGOTTEN_PER_ENTRY_MAX, PRODUCTS_MAX};
-use crate::tables::chunked_table::ChunkedTable;
+use crate::tables::chunked_table::{ChunkedTable, FrozenChunk};
 use crate::tables::hash_key::HashKey;
 use crate::tables::prefetch_batch::prefetch_all;
 
@@ -49,11 +50,11 @@ pub(crate) fn tally_key(scope: u32, holder: u64) -> (u64, u32) {
 
 /// The tallies of all scopes.
 pub(crate) struct Tallies {
-    pub(crate) rows: ChunkedTable<Tally, TALLIES_PER_CHUNK>,
+    rows: ChunkedTable<Tally, TALLIES_PER_CHUNK>,
     /// It has the slot of each row plus 1 in the place of units. Net threads read it too.
-    pub(crate) slots: UnitCounts,
+    slots: UnitCounts,
     /// The sweep has yet to read the rows before this one.
-    pub(crate) unswept: u32,
+    unswept: u32,
 }
 
 impl Tally {
@@ -69,6 +70,18 @@ impl Tallies {
             slots: UnitCounts::with_capacity(0, hash_key),
             unswept: 0,
         }
+    }
+
+    pub(crate) fn rows(&self) -> &ChunkedTable<Tally, TALLIES_PER_CHUNK> {
+        &self.rows
+    }
+
+    pub(crate) fn slots(&self) -> &UnitCounts {
+        &self.slots
+    }
+
+    pub(crate) fn unswept(&self) -> u32 {
+        self.unswept
     }
 
     pub(crate) fn memory_bytes(&self) -> u64 {
@@ -98,80 +111,6 @@ impl Tallies {
         }
     }
 
-    /// Adds to the units of one product, or subtracts. `also` changes the tally of the user.
-    #[inline]
-    pub(crate) fn add_product_units(
-        &mut self,
-        (scope, user): (u32, u64),
-        product: u32,
-        units: i64,
-        also: impl FnOnce(&mut Tally),
-    ) {
-        let mut is_first = true;
-        self.change(scope, user, |tally| {
-            if tally.of_first_product | tally.of_other_products == 0 {
-                tally.first_product = product;
-            }
-            is_first = tally.first_product == product;
-            let sum =
-                if is_first { &mut tally.of_first_product } else { &mut tally.of_other_products };
-            *sum = sum.saturating_add_signed(units);
-            also(tally);
-        });
-        if !is_first {
-            self.add(scope, alias(user, product.into()), units);
-        }
-    }
-
-    pub(crate) fn add(&mut self, scope: u32, holder: u64, units: i64) {
-        self.change(scope, holder, |tally| tally.units = tally.units.saturating_add_signed(units));
-    }
-
-    #[inline]
-    pub(crate) fn change(&mut self, scope: u32, holder: u64, change: impl FnOnce(&mut Tally)) {
-        if let Some(slot) = self.find(scope, holder) {
-            let tally = self.rows.get_mut(slot);
-            change(tally);
-            if tally.is_empty() {
-                self.remove(slot);
-            }
-            return;
-        }
-        let mut tally = Tally { holder, scope, ..Tally::default() };
-        change(&mut tally);
-        if !tally.is_empty() {
-            self.insert(tally);
-        }
-    }
-
-    /// Adds the next row of an image. Returns `false` if it is empty, or there twice.
-    pub(crate) fn load(&mut self, tally: Tally) -> bool {
-        let most = tally.units | tally.of_first_product | tally.unpaid_holds;
-        let is_valid = !tally.is_empty()
-            && i64::try_from(most).is_ok()
-            && self.find(tally.scope, tally.holder).is_none();
-        if is_valid {
-            self.insert(tally);
-        }
-        is_valid
-    }
-
-    /// Call it when a scope has ended.
-    pub(crate) fn restart_sweep(&mut self) {
-        self.unswept = self.rows.len();
-    }
-
-    /// Reads a limited number of rows. It goes backwards, so a row that moves is not missed.
-    pub(crate) fn sweep(&mut self, is_live: impl Fn(u32) -> bool) {
-        let end = self.unswept.min(self.rows.len());
-        self.unswept = end.saturating_sub(FORGOTTEN_PER_ENTRY_MAX as u32);
-        for slot in (self.unswept..end).rev() {
-            if !is_live(self.rows.get(slot).scope) {
-                self.remove(slot);
-            }
-        }
-    }
-
     #[inline]
     fn find(&self, scope: u32, holder: u64) -> Option<u32> {
         let (key, part) = tally_key(scope, holder);
@@ -197,5 +136,96 @@ impl Tallies {
             self.slots.release(key, part, (self.rows.len() - slot).into());
             *self.rows.get_mut(slot) = last;
         }
+    }
+}
+
+impl Limits {
+    /// Adds to the units of one product, or subtracts. `also` changes the tally of the user.
+    #[inline]
+    pub(crate) fn tally_product_units(
+        &mut self,
+        (scope, user): (u32, u64),
+        product: u32,
+        units: i64,
+        also: impl FnOnce(&mut Tally),
+    ) {
+        let mut is_first = true;
+        self.change_tally(scope, user, |tally| {
+            if tally.of_first_product | tally.of_other_products == 0 {
+                tally.first_product = product;
+            }
+            is_first = tally.first_product == product;
+            let sum =
+                if is_first { &mut tally.of_first_product } else { &mut tally.of_other_products };
+            *sum = sum.saturating_add_signed(units);
+            also(tally);
+        });
+        if !is_first {
+            self.add_to_tally(scope, alias(user, product.into()), units);
+        }
+    }
+
+    pub(crate) fn add_to_tally(&mut self, scope: u32, holder: u64, units: i64) {
+        self.change_tally(scope, holder, |tally| {
+            tally.units = tally.units.saturating_add_signed(units)
+        });
+    }
+
+    #[inline]
+    pub(crate) fn change_tally(
+        &mut self,
+        scope: u32,
+        holder: u64,
+        change: impl FnOnce(&mut Tally),
+    ) {
+        if let Some(slot) = self.tallies.find(scope, holder) {
+            let tally = self.tallies.rows.get_mut(slot);
+            change(tally);
+            if tally.is_empty() {
+                self.tallies.remove(slot);
+            }
+            return;
+        }
+        let mut tally = Tally { holder, scope, ..Tally::default() };
+        change(&mut tally);
+        if !tally.is_empty() {
+            self.tallies.insert(tally);
+        }
+    }
+
+    /// Call it when a scope has ended.
+    pub(crate) fn restart_tally_sweep(&mut self) {
+        self.tallies.unswept = self.tallies.rows.len();
+    }
+
+    /// Reads a limited number of rows. It goes backwards, so a row that moves is not missed.
+    pub(crate) fn sweep_tallies(&mut self, is_live: impl Fn(u32) -> bool) {
+        let end = self.tallies.unswept.min(self.tallies.rows.len());
+        self.tallies.unswept = end.saturating_sub(FORGOTTEN_PER_ENTRY_MAX as u32);
+        for slot in (self.tallies.unswept..end).rev() {
+            if !is_live(self.tallies.rows.get(slot).scope) {
+                self.tallies.remove(slot);
+            }
+        }
+    }
+
+    /// Adds the next row of an image. Returns `false` if it is empty, or there twice.
+    pub(crate) fn load_tally(&mut self, tally: Tally) -> bool {
+        let most = tally.units | tally.of_first_product | tally.unpaid_holds;
+        let is_valid = !tally.is_empty()
+            && i64::try_from(most).is_ok()
+            && self.tallies.find(tally.scope, tally.holder).is_none();
+        if is_valid {
+            self.tallies.insert(tally);
+        }
+        is_valid
+    }
+
+    pub(crate) fn continue_tally_sweep(&mut self, unswept: u32) {
+        self.tallies.unswept = unswept;
+    }
+
+    pub(crate) fn freeze_tallies(&mut self) -> Vec<FrozenChunk<Tally>> {
+        self.tallies.rows.freeze()
     }
 }

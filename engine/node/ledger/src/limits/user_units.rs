@@ -6,8 +6,8 @@ use sluice_protocol::limits::SALE_USER_LIMIT_MAX;
 use sluice_protocol::sale::SaleName;
 use sluice_protocol::{InvalidCause, UserId};
 
-use crate::buyers::sale_sums::sum_key;
 use crate::catalogue::sales::LedgerSale;
+use crate::limits::sale_sums::sum_key;
 use crate::outcome::{Decision, Refusal};
 use crate::records::row::OutcomeRecord;
 use crate::{Filing, Holds, Offering, Sales};

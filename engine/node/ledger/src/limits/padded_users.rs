@@ -14,7 +14,7 @@ use sluice_protocol::{UserId, UserKey};
 use crate::formats::{Formats, Rules};
 use crate::records::row::IdUse;
 use crate::tables::image_parts::{ArchivedRowSection, ImageError, check_section_position};
-use crate::{LimitCheck, Offering, Stock};
+use crate::{LimitCheck, Limits, Offering, Stock};
 
 /// One hash in 16 million is lower than this. The numbers of most shops are.
 const HASH_MIN: u64 = 1 << 40;
@@ -102,7 +102,18 @@ impl Offering<'_> {
     }
 }
 
-impl<'p> LimitCheck<'p> {
+impl Limits {
+    /// `None` until the names are settled.
+    pub(crate) fn settled_padded_users(&self) -> Option<&Arc<PaddedUsers>> {
+        self.padded_users.as_ref()
+    }
+
+    pub(crate) fn adopt_padded_users(&mut self, padded: Option<Arc<PaddedUsers>>) {
+        self.padded_users = padded;
+    }
+}
+
+impl LimitCheck<'_> {
     /// `None` if the ledger is not older than names. Until an entry of format 3 has settled the
     /// names, each call may read all records.
     pub(crate) fn padded_users(&self) -> Option<Arc<PaddedUsers>> {
@@ -110,11 +121,6 @@ impl<'p> LimitCheck<'p> {
             return Some(Arc::clone(padded));
         }
         self.stock.is_older_than_names().then(|| Arc::new(self.find_padded_users()))
-    }
-
-    /// Like [`Self::padded_users`], but `None` until the names are settled.
-    pub(crate) fn settled_padded_users(self) -> Option<&'p Arc<PaddedUsers>> {
-        self.limits.padded_users.as_ref()
     }
 
     /// How the ledger reads the text of a user.

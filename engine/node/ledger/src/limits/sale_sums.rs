@@ -12,9 +12,9 @@
 use std::collections::{BTreeMap, BTreeSet};
 use std::mem::take;
 
-use crate::buyers::unit_counts::{COUNT_SHARDS, UnitCounts};
 use crate::catalogue::product::LedgerProduct;
 use crate::catalogue::sales::NO_SALE;
+use crate::limits::unit_counts::{COUNT_SHARDS, UnitCounts};
 use crate::settings::PRODUCTS_MAX;
 use crate::tables::hash_key::HashKey;
 use crate::{LimitCheck, Offering};
@@ -32,7 +32,7 @@ const COUNTS_PER_STRAY: usize = 64;
 /// The sums of all sales, and the state of the pass.
 pub(crate) struct SaleSums {
     /// It has the [`sum_key`] of a sale in the place of a product's slot.
-    pub(crate) table: UnitCounts,
+    pub(super) table: UnitCounts,
     /// The part of a sum that does not fit into the table, by user and key.
     excess: BTreeMap<(u64, u32), u64>,
     /// A sale, and the slot of a product that its sums lack or should lack.
@@ -55,10 +55,6 @@ impl SaleSums {
             moving: Vec::new(),
             next_shard: 0,
         }
-    }
-
-    pub(crate) fn table_bytes(&self) -> u64 {
-        self.table.table_bytes()
     }
 
     pub(crate) fn add(&mut self, user: u64, key: u32, units: u64) {

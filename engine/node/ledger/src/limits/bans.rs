@@ -17,15 +17,16 @@ use rkyv::{Archive, Deserialize, Serialize};
 use sluice_protocol::ban::{AddBanItem, BanView};
 use sluice_protocol::response::LedgerPosition;
 use sluice_protocol::stock::REASON_CALLED_OFF;
+use sluice_protocol::text::TextFields;
 use sluice_protocol::{Texts, UserId};
 
-use crate::LimitCheck;
 use crate::command::wire_bytes::WireBytes;
-use crate::tables::chunked_table::ChunkedTable;
+use crate::tables::chunked_table::{ChunkedTable, FrozenChunk};
 use crate::tables::hash_key::HashKey;
 use crate::tables::prefetch_batch::prefetch_all;
 use crate::tables::sharded_table::{KeySlot, ShardedTable};
 use crate::tables::text_table::TextTable;
+use crate::{LimitCheck, Limits};
 
 /// The number of rows in a chunk. A write to a chunk that an image still uses copies the chunk.
 pub(crate) const BANS_PER_CHUNK: usize = 4096;
@@ -64,11 +65,6 @@ impl BanSweep {
         self.passes_left > 0
     }
 
-    /// Makes the sweep read all records from now on.
-    pub(crate) fn restart(&mut self) {
-        self.passes_left = if self.next_slot == 0 { 1 } else { 2 };
-    }
-
     /// Whether this progress is valid for a loaded ledger with this many record rows.
     pub(crate) fn is_valid(self, rows: u32) -> bool {
         self.passes_left <= 2 && (self.next_slot == 0 || self.is_running() && self.next_slot < rows)
@@ -78,13 +74,13 @@ impl BanSweep {
 /// All bans. Only the rows and the sweep are part of an image. The indexes are rebuilt.
 pub(crate) struct BanTable {
     /// The rows have no gaps: the last row takes the place of a deleted one.
-    pub(crate) rows: ChunkedTable<BanRow, BANS_PER_CHUNK>,
-    pub(crate) texts: TextTable<BANS_PER_CHUNK>,
-    pub(crate) sweep: BanSweep,
+    rows: ChunkedTable<BanRow, BANS_PER_CHUNK>,
+    texts: TextTable<BANS_PER_CHUNK>,
+    sweep: BanSweep,
     slots: ShardedTable<KeySlot, 4>,
     sorted_users: BTreeSet<u64>,
     /// The end and the user of each ban that has an end.
-    pub(crate) ends: BTreeSet<(u64, u64)>,
+    ends: BTreeSet<(u64, u64)>,
 }
 
 impl BanTable {
@@ -97,6 +93,23 @@ impl BanTable {
             sorted_users: BTreeSet::new(),
             ends: BTreeSet::new(),
         }
+    }
+
+    pub(crate) fn rows(&self) -> &ChunkedTable<BanRow, BANS_PER_CHUNK> {
+        &self.rows
+    }
+
+    pub(crate) fn texts(&self) -> &TextTable<BANS_PER_CHUNK> {
+        &self.texts
+    }
+
+    pub(crate) fn sweep(&self) -> BanSweep {
+        self.sweep
+    }
+
+    /// The end and the user of the ban that ends first.
+    pub(crate) fn first_end(&self) -> Option<(u64, u64)> {
+        self.ends.first().copied()
     }
 
     /// The ban of this user, if it is in force at this ledger time.
@@ -121,20 +134,6 @@ impl BanTable {
         }
     }
 
-    /// Adds the next ban of an image at `at`. Returns `false` if it is invalid.
-    pub(crate) fn load(&mut self, row: BanRow, at: LedgerPosition) -> bool {
-        let BanView { user, terms, since } = row.view();
-        let is_valid = row.item == AddBanItem::new(user, terms)
-            && since.index <= at.index
-            && since.time_ms <= at.time_ms
-            && terms.is_in_force(since.time_ms)
-            && self.find(user.0).is_none();
-        if is_valid {
-            self.insert(row);
-        }
-        is_valid
-    }
-
     /// The memory of the rows and indexes, in bytes. The size of the B-trees is an estimate.
     pub(crate) fn memory_bytes(&self) -> u64 {
         let tree_bytes = 2 * size_of::<u64>() * (self.sorted_users.len() + 2 * self.ends.len());
@@ -151,7 +150,7 @@ impl BanTable {
         entry.map(|entry| entry.slot)
     }
 
-    pub(crate) fn insert(&mut self, row: BanRow) {
+    fn insert(&mut self, row: BanRow) {
         let user = row.item.user().0;
         let until_ms = row.item.terms().until_ms;
         let slot = self.rows.push(row);
@@ -162,7 +161,7 @@ impl BanTable {
         }
     }
 
-    pub(crate) fn remove(&mut self, user: u64) {
+    fn remove(&mut self, user: u64) {
         let removed = self.slots.remove(self.slots.hash(user), |entry| entry.key == user);
         let Some(KeySlot { slot, .. }) = removed else { return };
         self.sorted_users.remove(&user);
@@ -179,6 +178,68 @@ impl BanTable {
                 self.slots.update(self.slots.hash(user), |it| it.key == user, |it| it.slot = slot);
             moved.expect("each ban is in the user table");
         }
+    }
+}
+
+impl Limits {
+    /// Adds or replaces a ban. One that is changed by its number keeps its name.
+    pub(crate) fn put_ban(&mut self, row: BanRow, texts: TextFields<'_>) {
+        let bans = &mut self.bans;
+        let user = row.item.user().0;
+        let named = bans.find(user).filter(|_| texts.is_empty());
+        let earlier = named.map(|slot| Texts::from(bans.texts.get(slot)));
+        bans.remove(user);
+        bans.texts.insert(bans.rows.len(), earlier.as_ref().map_or(texts, Texts::fields));
+        bans.insert(row);
+    }
+
+    pub(crate) fn remove_ban(&mut self, user: u64) {
+        self.bans.remove(user);
+    }
+
+    /// The name with which a user was banned. Empty if it was a number.
+    pub(crate) fn banned_name(&self, user: UserId) -> &[u8] {
+        self.bans.find(user.0).map_or(&[], |slot| self.bans.texts.get(slot).user)
+    }
+
+    /// Returns whether the user has a ban that had any.
+    pub(crate) fn erase_ban_texts(&mut self, user: u64) -> bool {
+        let Some(slot) = self.bans.find(user) else { return false };
+        let had_texts = !self.bans.texts.get(slot).is_empty();
+        self.bans.texts.remove(slot);
+        had_texts
+    }
+
+    /// Makes the sweep read all records from now on.
+    pub(crate) fn restart_ban_sweep(&mut self) {
+        self.bans.sweep.passes_left = if self.bans.sweep.next_slot == 0 { 1 } else { 2 };
+    }
+
+    pub(crate) fn continue_ban_sweep(&mut self, from: BanSweep) {
+        self.bans.sweep = from;
+    }
+
+    pub(crate) fn freeze_bans(&mut self) -> Vec<FrozenChunk<BanRow>> {
+        self.bans.rows.freeze()
+    }
+
+    /// Adds the texts of the next bans of an image. Returns `false` if they are invalid.
+    pub(crate) fn load_ban_texts(&mut self, bans: usize, appendix: &[u8]) -> bool {
+        self.bans.texts.load(self.bans.rows.len(), bans, appendix)
+    }
+
+    /// Adds the next ban of an image at `at`. Returns `false` if it is invalid.
+    pub(crate) fn load_ban(&mut self, row: BanRow, at: LedgerPosition) -> bool {
+        let BanView { user, terms, since } = row.view();
+        let is_valid = row.item == AddBanItem::new(user, terms)
+            && since.index <= at.index
+            && since.time_ms <= at.time_ms
+            && terms.is_in_force(since.time_ms)
+            && self.bans.find(user.0).is_none();
+        if is_valid {
+            self.bans.insert(row);
+        }
+        is_valid
     }
 }
 

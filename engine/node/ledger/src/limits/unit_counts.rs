@@ -11,7 +11,9 @@ use std::hash::BuildHasher;
 use crate::settings::PRODUCTS_MAX;
 use crate::tables::bulk_load::insert_by_region;
 use crate::tables::hash_key::{HashKey, HashMemo};
-use crate::tables::sharded_table::{ShardedTable, TableEntry, position_hash, region_of};
+use crate::tables::sharded_table::{
+    ShardedTable, TableEntry, TableReader, position_hash, region_of,
+};
 
 /// The table has 2 to the power of `SHARD_BITS` shards, and only one shard grows at a time. With
 /// ten million entries, a shard has about 5,000 of them.
@@ -84,7 +86,7 @@ pub(crate) struct CountOverflow;
 
 /// The unit counts of all users. All methods identify a product by its slot.
 pub(crate) struct UnitCounts {
-    pub(crate) table: ShardedTable<UnitCount, 4>,
+    table: ShardedTable<UnitCount, 4>,
     hashes: HashMemo<(u64, u32)>,
 }
 
@@ -94,6 +96,10 @@ impl UnitCounts {
             table: ShardedTable::with_capacity(SHARD_BITS, capacity, hash_key),
             hashes: HashMemo::new(hash_key),
         }
+    }
+
+    pub(crate) fn reader(&self) -> TableReader<UnitCount, 4> {
+        self.table.reader()
     }
 
     pub(crate) fn hash_key(&self) -> HashKey {
