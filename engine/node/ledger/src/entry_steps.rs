@@ -35,7 +35,7 @@ impl<'a> EntryApplier<'_, 'a> {
             self.holds().fit_tiers(slot);
         }
         while let Some(sale) = self.entry.changed_sales.pop_first() {
-            self.planning().reschedule_line(sale);
+            self.waves().reschedule_line(sale);
         }
         running_entry::set_command(None);
         self.holds().expire_due(TIME_SWEEPS_PER_ENTRY_MAX);
@@ -153,9 +153,8 @@ impl<'a> EntryApplier<'_, 'a> {
             Batch::ForgetUser(users) => {
                 self.apply_each(users, |applier, user| applier.forget_user(user.to_native()))
             }
-            Batch::PutTier(items) => {
-                self.apply_each(items, |applier, item| applier.holds().put_tier(&read_item(item)))
-            }
+            Batch::PutTier(items) => self
+                .apply_each(items, |applier, item| applier.warehouse().put_tier(&read_item(item))),
             Batch::AddBan(items) => self.apply_each(items, |applier, item| {
                 applier.planning().request_ban(&read_item(item))
             }),

@@ -157,7 +157,7 @@ borrower! {
 borrower! {
     /// Says what a request may do with an order that exists.
     OrderCheck reads [log, stock, orders, deadlines, sales, drops, limits];
-    fn order_check of Holds<'_, '_>, Warehouse<'_, '_>, Checkout<'_, '_>, Planning<'_, '_>, Ledger
+    fn order_check of Holds<'_, '_>, Checkout<'_, '_>, Ledger
 }
 borrower! {
     /// Says who may have which units now.

@@ -34,7 +34,7 @@ impl Checkout<'_, '_> {
         if self.rooms.has_lines() {
             let sale = self.stock.get(slot).sale;
             let part = std::iter::once(((slot, command.ticket.tier()), command.quantity.into()));
-            self.spare_admitted_buyers(sale, (command.user, command.quantity), part)?;
+            self.market().spare_admitted_buyers(sale, (command.user, command.quantity), part)?;
         }
         self.market().check_lag(command.product)
     }

@@ -4,8 +4,10 @@ use std::collections::BTreeMap;
 
 use crate::catalogue::product::LedgerProduct;
 use crate::catalogue::sold_history::SoldHistory;
+use crate::outcome::Refusal;
 use crate::records::row::OutcomeRecord;
-use crate::tables::chunked_table::{ChunkedTable, FrozenChunk};
+use crate::records::table::Orders;
+use crate::tables::chunked_table::{ChunkedTable, FrozenChunk, NO_ROW};
 use crate::tables::hash_key::{HashKey, HashMemo};
 use crate::tables::sharded_table::{KeySlot, ShardedTable};
 
@@ -214,5 +216,28 @@ impl Stock {
             }
         }
         self.sold_history.is_dated = true;
+    }
+
+    /// Finds a product that is not retired.
+    pub(crate) fn find_changeable_product(&self, id: u64) -> Result<u32, Refusal> {
+        let slot = self.find_product(id)?;
+        if self.get(slot).retired { Err(Refusal::Retired) } else { Ok(slot) }
+    }
+
+    /// No event may name a retired product.
+    pub(crate) fn newest_product(&self) -> Option<u32> {
+        (0..self.len()).rfind(|slot| !self.get(*slot).retired)
+    }
+
+    /// Rebuilds the history from the confirmed records. Their list must be valid.
+    pub(crate) fn load_sold_history(&mut self, orders: &Orders) {
+        let mut sold: Vec<u64> = self.rows().iter().map(|it| it.folded.units).collect();
+        let mut slot = orders.list_heads().confirmed.head;
+        while slot != NO_ROW {
+            let paid = orders.get(slot);
+            self.note_payment(paid.product, paid.time_ms, sold[paid.product as usize]);
+            sold[paid.product as usize] += u64::from(paid.quantity);
+            slot = paid.next;
+        }
     }
 }

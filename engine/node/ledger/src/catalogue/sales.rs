@@ -19,7 +19,7 @@ use sluice_protocol::line::LINE_KEY_ID;
 use sluice_protocol::sale::{
     KeyView, RateLimit, SaleName, SaleSettings, SaleSettingsRecord, SaleView,
 };
-use sluice_protocol::schedule::Opening;
+use sluice_protocol::schedule::NOT_SCHEDULED;
 use sluice_protocol::ticket::{KeySecret, SECRET_LEN, TicketKey};
 use sluice_protocol::{DropRound, UserId};
 use zerocopy::IntoBytes;
@@ -27,6 +27,8 @@ use zerocopy::IntoBytes;
 use crate::catalogue::product::LedgerProduct;
 use crate::catalogue::sale_index::SaleIndex;
 use crate::command::wire_bytes::WireBytes;
+use crate::outcome::Refusal;
+use crate::outcome::check_range;
 
 /// The sale id of a product that belongs to no sale.
 pub(crate) const NO_SALE: u64 = 0;
@@ -136,10 +138,8 @@ impl LedgerSale {
 
     /// The key that signs the places for a later draw of a drop.
     pub fn later_key(&self, line_id: u64) -> Option<TicketKey> {
-        self.line_keys()
-            .skip(1)
-            .find(|key| key.line_id == line_id)
-            .map(|key| TicketKey::new(LINE_KEY_ID, &key.secret))
+        let key = self.line_keys().skip(1).find(|key| key.line_id == line_id)?;
+        Some(TicketKey::new(LINE_KEY_ID, &key.secret))
     }
 
     /// The key of its line, and then those of its later lines.
@@ -201,17 +201,14 @@ impl LedgerSale {
         self.settings.as_mut_bytes()[KEEPS_OPENING_BYTE] = keeps_opening.into();
     }
 
-    /// Like [`first_out_of_range`]. But a sale that keeps its opening time can have closed before
+    /// Like [`check_sale_settings`]. But a sale that keeps its opening time can have closed before
     /// this time.
-    pub(crate) fn first_invalid_setting(
-        &self,
-        now_ms: u64,
-    ) -> Option<(RefusedField, u64, u64, u64)> {
+    pub(crate) fn check_settings(&self, now_ms: u64) -> Result<(), Refusal> {
         let mut settings = self.settings();
         if self.keeps_opening() && settings.schedule().has_closed(now_ms) {
             settings.closes_ms = 0;
         }
-        first_out_of_range(&settings)
+        check_sale_settings(&settings)
     }
 
     /// The key with this id, if this is the sale with this name. A sale with a line has none,
@@ -253,7 +250,7 @@ impl LedgerSale {
         self.name.is_valid()
             && *self == canonical
             && self.per_user_limit() <= SALE_USER_LIMIT_MAX
-            && self.first_invalid_setting(now_ms).is_none()
+            && self.check_settings(now_ms).is_ok()
             && self.keys.len() <= SALE_KEYS_MAX
             && self.keys.is_sorted_by(|key, next| key.id < next.id)
             && self.keys.iter().all(|key| key.secret.0 != [0; SECRET_LEN])
@@ -264,9 +261,7 @@ impl LedgerSale {
         let settings = self.settings();
         let id = self.id;
         let times = [settings.opens_ms, settings.closes_ms].into_iter();
-        times
-            .filter(|time_ms| ![0, Opening::Unscheduled.to_field()].contains(time_ms))
-            .map(move |time| (time, id))
+        times.filter(|time_ms| ![0, NOT_SCHEDULED].contains(time_ms)).map(move |time| (time, id))
     }
 }
 
@@ -308,6 +303,11 @@ impl Sales {
     #[inline]
     pub(crate) fn get(&self, id: u64) -> Option<&Arc<LedgerSale>> {
         self.entries.get(&id).map(|entry| &entry.sale)
+    }
+
+    #[inline]
+    pub(crate) fn existing(&self, id: u64) -> &LedgerSale {
+        &self.entries[&id].sale
     }
 
     pub(crate) fn by_name(&self, name: SaleName) -> Option<&Arc<LedgerSale>> {
@@ -449,25 +449,31 @@ impl Sales {
             }
         })
     }
+
+    #[inline(never)]
+    pub(crate) fn is_room_off(&self, sale: u64) -> bool {
+        self.get(sale).is_some_and(|sale| sale.is_room_off())
+    }
 }
 
-/// Returns the first invalid setting: the field, its value, and the lowest and highest allowed
-/// value.
-pub(crate) fn first_out_of_range(settings: &SaleSettings) -> Option<(RefusedField, u64, u64, u64)> {
+/// Refuses the first invalid setting.
+pub(crate) fn check_sale_settings(settings: &SaleSettings) -> Result<(), Refusal> {
     let SaleSettings { opens_ms, closes_ms, user_rate, sale_rate, .. } = *settings;
     if !settings.schedule().is_valid_for_sale() {
-        return Some((RefusedField::ClosesMs, closes_ms, opens_ms + 1, u64::MAX));
+        return Err(Refusal::out_of_range(
+            RefusedField::ClosesMs,
+            closes_ms,
+            opens_ms + 1,
+            u64::MAX,
+        ));
     }
-    let rates = [user_rate, sale_rate].into_iter().filter(|rate| *rate != RateLimit::NONE);
-    let mut ranges = rates.flat_map(|rate| {
+    for rate in [user_rate, sale_rate].into_iter().filter(|rate| *rate != RateLimit::NONE) {
         let [requests, period_ms, burst, period_ms_max] =
             [rate.requests, rate.period_ms, rate.burst, RATE_PERIOD_MS_MAX].map(u64::from);
         let burst_max = (period_ms_max * requests / period_ms.max(1)).min(u32::MAX.into());
-        [
-            (RefusedField::RateRequests, requests, 1, u32::MAX.into()),
-            (RefusedField::RatePeriodMs, period_ms, 1, period_ms_max),
-            (RefusedField::RateBurst, burst, 1, burst_max),
-        ]
-    });
-    ranges.find(|(_, value, low, high)| !(low..=high).contains(&value))
+        check_range(RefusedField::RateRequests, requests, 1, u32::MAX.into())?;
+        check_range(RefusedField::RatePeriodMs, period_ms, 1, period_ms_max)?;
+        check_range(RefusedField::RateBurst, burst, 1, burst_max)?;
+    }
+    Ok(())
 }

@@ -51,10 +51,9 @@ impl Planning<'_, '_> {
         {
             return Err(DropFault::TooMany.into());
         }
-        let products =
-            self.order_check().plan_products(&change.products).map_err(|(nth, fault)| {
-                DropRefusal { subject: (change.offers.len() + nth + 1) as u64, ..fault.into() }
-            })?;
+        let products = self.book().plan_products(&change.products).map_err(|(nth, fault)| {
+            DropRefusal { subject: (change.offers.len() + nth + 1) as u64, ..fault.into() }
+        })?;
         let offers = self.shelf().changed_offers(name, &change, &products)?;
         self.shelf().check_terms(name, &change.terms, &offers)?;
         let titles = self.market().changed_titles(&change.titles, &products)?;
@@ -160,7 +159,7 @@ impl Planning<'_, '_> {
                 let put = never_opening(id, product.terms());
                 _ = self.warehouse().change_terms(slot, None, &put, None);
             }
-            _ = self.holds().remove_product(sale, id);
+            _ = self.remove_product(sale, id);
         }
         sale
     }

@@ -15,7 +15,7 @@ use super::table::{DropOffers, LedgerDrop, leads_of};
 use crate::catalogue::offer::NO_ROUND;
 use crate::catalogue::sales::{self, NO_SALE};
 use crate::lines;
-use crate::outcome::Refusal;
+use crate::outcome::{Refusal, ensure};
 use crate::{Market, Shelf};
 
 /// The least time in which the early list of a slot is open, in milliseconds. Without any, the
@@ -26,8 +26,9 @@ const GATHERING_MS_MIN: u64 = 1000;
 pub(super) fn fault_of(terms: &DropTerms) -> Option<DropFault> {
     let DropTerms { user_rate, sale_rate, .. } = *terms;
     let settings = SaleSettings { user_rate, sale_rate, ..SaleSettings::default() };
-    let of_rates = sales::first_out_of_range(&settings).map(|_| DropFault::BadRate);
-    let of_room = terms.room.and_then(|room| lines::first_out_of_range(&room.line_settings(NEVER)));
+    let of_rates = sales::check_sale_settings(&settings).err().map(|_| DropFault::BadRate);
+    let of_room =
+        terms.room.and_then(|room| lines::check_line_settings(&room.line_settings(NEVER)).err());
     terms.fault().or(of_rates).or(of_room.map(|_| DropFault::BadRoom))
 }
 
@@ -69,7 +70,7 @@ impl Market<'_> {
 
 impl<'p> Shelf<'p> {
     pub(crate) fn drop_named(self, name: SaleName) -> Option<&'p LedgerDrop> {
-        self.drops.drops.get(&self.sales.by_name(name)?.id).map(Arc::as_ref)
+        self.drops.get(self.sales.by_name(name)?.id)
     }
 
     /// The offers of a drop after a change.
@@ -83,15 +84,12 @@ impl<'p> Shelf<'p> {
         let mut seen = BTreeSet::new();
         for ((key, terms), subject) in change.offers.iter().zip(1..) {
             let refusal = |fault: DropFault| Refusal::Drop(DropRefusal { subject, ..fault.into() });
-            let slot = if terms.is_some() {
-                products.slot_of(self.stock, key)
-            } else {
-                self.stock.slot_of(key)
+            let slot = match terms {
+                Some(_) => products.slot_of(self.stock, key),
+                None => self.stock.slot_of(key),
             };
             let slot = slot.ok_or(refusal(DropFault::UnknownProduct))?;
-            if !seen.insert(slot) {
-                return Err(refusal(DropFault::Twice));
-            }
+            ensure(seen.insert(slot), refusal(DropFault::Twice))?;
             if let Some(fault) = terms.as_ref().and_then(|terms| terms.fault()) {
                 return Err(refusal(fault));
             }
@@ -100,9 +98,7 @@ impl<'p> Shelf<'p> {
                 None => Arc::make_mut(&mut offers).remove(&slot),
             };
         }
-        if offers.len() > SALE_PRODUCTS_MAX {
-            return Err(DropFault::TooMany.into());
-        }
+        ensure(offers.len() <= SALE_PRODUCTS_MAX, DropFault::TooMany)?;
         Ok(offers)
     }
 
@@ -119,17 +115,11 @@ impl<'p> Shelf<'p> {
         if calendar.round_at(self.log.now_ms()).is_none() {
             return before.map(|_| ()).ok_or(DropFault::Ended.into());
         }
-        if offers
-            .keys()
-            .any(|slot| self.stock.existing(*slot).is_some_and(|product| product.retired))
-        {
-            return Err(DropFault::UnknownProduct.into());
-        }
+        let mut products = offers.keys().filter_map(|slot| self.stock.existing(*slot));
+        ensure(products.all(|product| !product.retired), DropFault::UnknownProduct)?;
         let leads_ms: BTreeSet<u64> = leads_of(offers).into_values().collect();
         // Each has a draw, and one join can enter all of them.
-        if leads_ms.len() > PRODUCT_TIERS_MAX {
-            return Err(DropFault::BadTiers.into());
-        }
+        ensure(leads_ms.len() <= PRODUCT_TIERS_MAX, DropFault::BadTiers)?;
         let lead_ms = leads_ms.last().copied().unwrap_or(0);
         let list_ms = terms.room.map_or(0, |it| it.list_lead_ms.saturating_add(GATHERING_MS_MIN));
         let gap_ms = lead_ms.saturating_add(list_ms);
@@ -180,7 +170,7 @@ impl<'p> Shelf<'p> {
     /// When a sale, or a drop with its trial, has its products. Each calendar has its lead.
     fn calendars_of(&self, sale: u64) -> Vec<(DropCalendar, u64)> {
         let Some(drop) = self.drops.drops.get(&sale) else {
-            let settings = self.sales.get(sale).expect("a product has it").settings();
+            let settings = self.sales.existing(sale).settings();
             let closes_ms = settings.schedule().closing_ms().unwrap_or(NEVER);
             let longest = self.sales.index(sale).early_accesses().next();
             let lead_ms = longest.map_or(0, |(early_ms, _)| early_ms);

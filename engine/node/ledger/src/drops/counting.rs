@@ -36,8 +36,6 @@ struct UnitsDelta {
 }
 
 impl UnitsDelta {
-    const NONE: Self = Self { held: 0, sold: 0, returned: 0 };
-
     #[inline]
     fn apply(self, results: &mut DropResults, is_component: bool) {
         let units = if is_component { &mut results.drawn } else { &mut results.ordered };
@@ -55,8 +53,8 @@ impl Holds<'_, '_> {
     #[inline]
     pub(crate) fn count_hold(&mut self, slot: u32, round: u32, begins_hold: bool) {
         let Some(portion) = self.orders.round_portion(slot, round) else { return };
-        self.offering()
-            .count_results(portion, UnitsDelta { held: portion.quantity, ..UnitsDelta::NONE });
+        let delta = UnitsDelta { held: portion.quantity, sold: 0, returned: 0 };
+        self.offering().count_results(portion, delta);
         // Without a limit, a user whose carts have all ended needs no tally.
         let counts_hold = begins_hold && self.drops.owner(round).terms.unpaid_holds > 0;
         self.offering().count_buyer(portion, portion.quantity, counts_hold);
@@ -94,20 +92,14 @@ impl Offering<'_> {
     /// Counts that the held portion in this slot ends unpaid.
     #[inline]
     pub(crate) fn count_release(&mut self, slot: u32) {
-        let Some(portion) = self.orders.round_portion(slot, self.limit_check().round_of(slot))
-        else {
-            return;
-        };
-        self.count_results(portion, UnitsDelta { held: -portion.quantity, ..UnitsDelta::NONE });
+        let Some(portion) = self.round_portion(slot) else { return };
+        self.count_results(portion, UnitsDelta { held: -portion.quantity, sold: 0, returned: 0 });
         self.count_buyer(portion, -portion.quantity, false);
     }
 
     /// Counts that units of the sold portion in this slot come back.
     pub(crate) fn count_return(&mut self, slot: u32, units: u32, keeps_limit: bool) {
-        let Some(portion) = self.orders.round_portion(slot, self.limit_check().round_of(slot))
-        else {
-            return;
-        };
+        let Some(portion) = self.round_portion(slot) else { return };
         let units = i64::from(units);
         self.count_results(portion, UnitsDelta { held: 0, sold: -units, returned: units });
         if !keeps_limit {
@@ -123,7 +115,7 @@ impl Offering<'_> {
         units: i64,
         counts: impl Fn(&Self, u32, &BuyerKey) -> bool,
     ) {
-        if let Some(portion) = self.orders.round_portion(slot, self.limit_check().round_of(slot)) {
+        if let Some(portion) = self.round_portion(slot) {
             self.count_keys(portion, units, counts);
         }
     }
@@ -224,6 +216,11 @@ impl Offering<'_> {
         }
         periods.push(new);
         self.mirror_sale(sale);
+    }
+
+    #[inline(always)]
+    fn round_portion(&self, slot: u32) -> Option<RoundPortion> {
+        self.orders.round_portion(slot, self.limit_check().round_of(slot))
     }
 }
 

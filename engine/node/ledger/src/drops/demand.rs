@@ -107,7 +107,7 @@ impl<'p> Shelf<'p> {
         let slot = wanted.known_slot();
         let product = self.stock.get(slot);
         let offer = self.offer_of_round(wanted.round, slot);
-        let sale = self.sales.get(offer.sale).expect("each drop has a sale");
+        let sale = self.sales.existing(offer.sale);
         let whole = product.state_under(&offer, self.log.grace());
         let mut state = whole.for_tier(&offer.tiers, wanted.tier, self.log.now_ms());
         if !old.is_empty() && !state.unlimited {

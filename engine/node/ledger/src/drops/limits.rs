@@ -58,7 +58,7 @@ impl<'p> LimitCheck<'p> {
         keys.iter().copied().filter(|key| key.period_start_ms().is_none()).collect()
     }
 
-    /// The answer if this product begins one hold too many for its user.
+    /// The refusal if this product begins one hold too many for its user.
     #[inline]
     pub(crate) fn unpaid_refusal(&self, wanted: &ProductDemand, user: u64) -> Option<Refusal> {
         let limit = self.drops.owner(wanted.round).terms.unpaid_holds;

@@ -16,7 +16,7 @@ use crate::catalogue::product::LedgerProduct;
 use crate::command::ArchivedPutProductCommand;
 use crate::records::row::{IdPayload, IdUse};
 use crate::settings::PRODUCTS_MAX;
-use crate::{OrderCheck, Stock, Warehouse};
+use crate::{OrderBook, Stock, Warehouse};
 
 /// A fault, with the position of its product in the change.
 type ProductFault = (usize, DropFault);
@@ -101,10 +101,10 @@ impl Warehouse<'_, '_> {
                 self.holds().replace_added_units(slot);
             }
             Some(StockChange::Count { units, taken_ms }) => {
-                let checked = self.order_check().check_count(slot, units, taken_ms);
+                let checked = self.book().check_count(slot, units, taken_ms);
                 let (moment_ms, effect) = checked.expect("the count was checked");
                 let count = payload(self, IdUse::Count, taken_ms, units);
-                self.holds().apply_count(&count, slot, moment_ms, effect);
+                self.apply_count(&count, slot, moment_ms, effect);
             }
             _ => {}
         }
@@ -118,7 +118,7 @@ impl Warehouse<'_, '_> {
     }
 }
 
-impl OrderCheck<'_> {
+impl OrderBook<'_> {
     pub(super) fn plan_products<'c>(
         &self,
         changes: &'c [ProductChange],

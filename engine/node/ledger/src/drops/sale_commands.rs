@@ -13,7 +13,9 @@ use crate::Planning;
 use crate::catalogue::sales::{self, LedgerSale};
 use crate::command::SaleCommand;
 use crate::lines;
-use crate::outcome::{Decision, Outcome, Refusal, check_ranges, ensure};
+use crate::outcome::{Decision, Outcome, Refusal, ensure};
+
+const IS_DROP: Refusal = Refusal::Invalid { cause: InvalidCause::SaleIsDrop, value: 0 };
 
 impl Planning<'_, '_> {
     /// `None` if the command is the same as for any sale.
@@ -38,7 +40,7 @@ impl Planning<'_, '_> {
             }),
             SaleCommand::Remove(_) => self.remove_unused_drop(sale),
             SaleCommand::Open(_) | SaleCommand::AddProduct(_) | SaleCommand::RemoveProduct(_) => {
-                Err(Refusal::invalid(InvalidCause::SaleIsDrop, 0))
+                Err(IS_DROP)
             }
         })
     }
@@ -48,10 +50,8 @@ impl Planning<'_, '_> {
         let room = drop.terms.room.unwrap_or_default();
         let old = self.market().line_of(sale).map_or(room.line_settings(NEVER), |it| it.settings);
         let new = item.change().settings(&old);
-        check_ranges(lines::first_out_of_range(&new))?;
-        if new.announcement != old.announcement || drop.secret.is_none() {
-            return Err(Refusal::invalid(InvalidCause::SaleIsDrop, 0));
-        }
+        lines::check_line_settings(&new)?;
+        ensure(new.announcement == old.announcement && drop.secret.is_some(), IS_DROP)?;
         let LineSettings { rate_per_minute, wave_ms, ticket_ms, .. } = new;
         let room = RoomTerms { rate_per_minute, wave_ms, ticket_ms, ..room };
         self.edit_drop(sale, |terms| terms.room = Some(room))
@@ -76,9 +76,7 @@ impl Planning<'_, '_> {
         if terms == drop.terms {
             return Ok(Outcome::Stored { has_changed: false });
         }
-        if self.shelf().check_terms(drop.name, &terms, &offers).is_err() {
-            return Err(Refusal::invalid(InvalidCause::SaleIsDrop, 0));
-        }
+        self.shelf().check_terms(drop.name, &terms, &offers).or(Err(IS_DROP))?;
         let kind = EditKind::of_terms(&drop.terms, &terms);
         self.offering().record_edit(sale, "", kind);
         self.drops.drop_mut(sale).revision += 1;
@@ -89,14 +87,9 @@ impl Planning<'_, '_> {
 
     fn put_drop_settings(&mut self, sale: &LedgerSale, item: &PutSaleItem) -> Decision {
         let new = item.change().settings(&sale.settings());
-        if new.schedule() != sale.settings().schedule() {
-            return Err(Refusal::invalid(InvalidCause::SaleIsDrop, 0));
-        }
-        check_ranges(sales::first_out_of_range(&new))?;
-        if self.drops.drops[&sale.id].terms.room.is_some()
-            && !new.requires_ticket
-            && !sale.is_room_off()
-        {
+        ensure(new.schedule() == sale.settings().schedule(), IS_DROP)?;
+        sales::check_sale_settings(&new)?;
+        if self.drops.room_terms(sale.id).is_some() && !new.requires_ticket && !sale.is_room_off() {
             return Err(Refusal::out_of_range(RefusedField::RequiresTicket, 0, 1, 1));
         }
         let decision = self.edit_drop(sale.id, |terms| {

@@ -10,18 +10,26 @@ use sluice_protocol::{DropRound, InvalidCause, UserId};
 
 use crate::Planning;
 use crate::catalogue::offer::NO_ROUND;
-use crate::catalogue::sales::LedgerSale;
-use crate::outcome::{Decision, Outcome, Refusal};
+use crate::outcome::{Decision, Outcome, Refusal, ensure};
 
 impl Planning<'_, '_> {
     pub(crate) fn steer_sale(&mut self, item: &SteerSaleItem) -> Decision {
         let sale = self.sales.by_name(item.name).ok_or(Refusal::UnknownSale)?.id;
         let action = item.action().ok_or(DropFault::Malformed)?;
-        if self.log.is_paused() && matches!(action, SteerAction::BeginTrial { .. }) {
-            return Err(Refusal::Restoring);
-        }
-        if let Some(decision) = self.check_room_action(sale, &action) {
-            return decision;
+        let has_line = self.sales.existing(sale).line_key.is_some();
+        match action {
+            SteerAction::BeginTrial { .. } => ensure(!self.log.is_paused(), Refusal::Restoring)?,
+            SteerAction::RoomOff | SteerAction::RoomOn => ensure(has_line, Refusal::UnknownLine)?,
+            SteerAction::SetAbsence { absence_ms } => {
+                ensure(has_line, Refusal::UnknownLine)?;
+                let too_long = Refusal::invalid(InvalidCause::Absence, absence_ms.into());
+                ensure(absence_ms <= LINE_ABSENCE_MS_MAX, too_long)?;
+                if let Some(&room) = self.drops.room_terms(sale) {
+                    let room = RoomTerms { absence_ms, ..room };
+                    return self.edit_drop(sale, |terms| terms.room = Some(room));
+                }
+            }
+            _ => {}
         }
         let has_changed = self.steer(sale, action.clone())?;
         if has_changed {
@@ -29,26 +37,6 @@ impl Planning<'_, '_> {
             self.journal().announce_notice(item.name, &DropNotice::Steering(action));
         }
         Ok(Outcome::Stored { has_changed })
-    }
-
-    /// The answer to an action about a room that is refused, or that changes the terms of a drop.
-    fn check_room_action(&mut self, sale: u64, action: &SteerAction) -> Option<Decision> {
-        let has_line = self.sales.get(sale)?.line_key.is_some();
-        match *action {
-            SteerAction::RoomOff | SteerAction::RoomOn | SteerAction::SetAbsence { .. }
-                if !has_line =>
-            {
-                Some(Err(Refusal::UnknownLine))
-            }
-            SteerAction::SetAbsence { absence_ms } if absence_ms > LINE_ABSENCE_MS_MAX => {
-                Some(Err(Refusal::invalid(InvalidCause::Absence, absence_ms.into())))
-            }
-            SteerAction::SetAbsence { absence_ms } => {
-                let room = RoomTerms { absence_ms, ..*self.drops.room_terms(sale)? };
-                Some(self.edit_drop(sale, |terms| terms.room = Some(room)))
-            }
-            _ => None,
-        }
     }
 
     pub(super) fn steer(&mut self, sale: u64, action: SteerAction) -> Result<bool, Refusal> {
@@ -69,7 +57,7 @@ impl Planning<'_, '_> {
     }
 
     pub(crate) fn set_pause(&mut self, id: u64, message: Option<String>) -> bool {
-        let mut sale = LedgerSale::clone(self.sales.get(id).expect("the sale was found"));
+        let mut sale = self.sales.existing(id).clone();
         let since_ms = sale.pause.as_ref().map_or(self.log.now_ms(), |pause| pause.since_ms);
         sale.pause = message.map(|message| SalePause { since_ms, message });
         self.offering().publish_sale(sale)
@@ -100,14 +88,10 @@ impl Planning<'_, '_> {
         if drop.trial != NO_ROUND {
             return Ok(false);
         }
-        if real.closes_ms <= now_ms {
-            return Err(DropFault::Ended.into());
-        }
+        ensure(real.closes_ms > now_ms, DropFault::Ended)?;
         let time_ms =
             real.begins_ms.saturating_sub(drop.terms.room.map_or(0, |it| it.list_lead_ms));
-        if open_ms.end > time_ms {
-            return Err(DropRefusal { time_ms, ..DropFault::TrialTooLate.into() }.into());
-        }
+        ensure(open_ms.end <= time_ms, DropRefusal { time_ms, ..DropFault::TrialTooLate.into() })?;
         let calendar = DropCalendar::once(now_ms, open_ms.end);
         self.shelf().check_overlaps(drop.name, (&calendar, 0), drop.offers.keys().copied())?;
         let mut names = (now_ms..u64::MAX).map(|slot_ms| DropRound::new(drop.name, slot_ms, true));

@@ -8,7 +8,7 @@ use crate::limits::tallies::alias;
 use crate::outcome::{Decision, Outcome, Refusal};
 
 impl Reception<'_, '_> {
-    /// Adds a user to the first draw that is for this user, and returns the answer. A member also
+    /// Adds a user to the first draw that is for this user, and returns the decision. A member also
     /// enters the early lists of the later draws, and gets that place by joining again then.
     pub(crate) fn join_draws(&mut self, sale: u64, item: &JoinLineItem, product: u32) -> Decision {
         let user = item.user();
@@ -17,9 +17,7 @@ impl Reception<'_, '_> {
         let round = if is_tester { drop.front_round() } else { drop.round };
         let is_own = |draw: &&DropDraw| draw.round == round && drop.is_for(draw, item.tier);
         let own: Vec<u64> = drop.draws.iter().filter(is_own).map(|draw| draw.line_id).collect();
-        let Some((&line_id, later)) = own.split_first() else {
-            return Err(Refusal::UnknownLine);
-        };
+        let (&line_id, later) = own.split_first().ok_or(Refusal::UnknownLine)?;
         let number = self.limits.tallies().get(round, entry_holder(item, line_id)).units;
         let decision = match number > 0 && !self.market().is_early_place_spent(sale, line_id, item)
         {

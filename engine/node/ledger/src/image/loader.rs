@@ -154,7 +154,7 @@ impl Ledger {
         self.book().check_lists()?;
         self.book().check_counters()?;
         self.finish_products()?;
-        self.filing().load_sold_history();
+        self.stock.load_sold_history(&self.orders);
         self.filing().load_purchases();
         self.finish_access_rules(header)?;
         self.offering().load_sale_sums();

@@ -2,13 +2,10 @@
 //!
 //! Deliberately not here: the tables (`unit_counts`, `sale_sums`).
 
-use sluice_protocol::limits::SALE_USER_LIMIT_MAX;
+use sluice_protocol::UserId;
 use sluice_protocol::sale::SaleName;
-use sluice_protocol::{InvalidCause, UserId};
 
-use crate::catalogue::sales::LedgerSale;
 use crate::limits::sale_sums::sum_key;
-use crate::outcome::{Decision, Refusal};
 use crate::records::row::OutcomeRecord;
 use crate::{Filing, Holds, Offering, Sales};
 
@@ -41,19 +38,6 @@ impl Holds<'_, '_> {
         if product.is_summed() {
             self.offering().change_sale_sum(user, product_slot, units, false);
         }
-    }
-
-    pub(crate) fn set_sale_limit(&mut self, mut sale: LedgerSale, limit: u32) -> Decision {
-        let id = sale.id;
-        let slots: Vec<u32> = self.sales.products(id).values().copied().collect();
-        if limit > SALE_USER_LIMIT_MAX {
-            return Err(Refusal::invalid(InvalidCause::SaleUserLimit, limit.into()));
-        }
-        slots.iter().try_for_each(|slot| self.recall_buyers(*slot, limit))?;
-        sale.set_per_user_limit(limit);
-        let decision = self.store_sale(sale);
-        slots.into_iter().for_each(|slot| self.offering().assign_sale(slot, id));
-        Ok(decision)
     }
 }
 

@@ -1,5 +1,5 @@
-//! What limits the units of one product for one user: its stock, that of the products on which it
-//! components, the user's limits, and the promises of a line. Nothing here reads a whole sale.
+//! What limits the units of one product for one user: its stock, that of its components, the user's
+//! limits, and the promises of a line. Nothing here reads a whole sale.
 
 use sluice_protocol::ProductId;
 use sluice_protocol::limits::QUANTITY_MAX;
@@ -138,19 +138,13 @@ impl<'p> Market<'p> {
                 self.limit_check().product_units_in(part.product.selling_round(), user, slot);
             Some(UserAllowance { key, each: part.each, limit, used })
         });
-        let limit = self.sales.sale_limit(product.selling_sale());
+        let sale = product.selling_sale();
+        let limit = self.sales.sale_limit(sale);
         of_parts.chain((limit != 0).then(|| {
-            let parts = self
-                .parts_of(product, tier)
-                .filter(|it| it.product.selling_sale() == product.selling_sale());
+            let parts = self.parts_of(product, tier).filter(|it| it.product.selling_sale() == sale);
             let each = parts.filter(|it| !it.product.counts_by_components).map(|it| it.each).sum();
-            let each = product.units_in_sale(each);
-            UserAllowance {
-                key: WHOLE_SALE,
-                each,
-                limit,
-                used: self.limit_check().sale_units(product.selling_sale(), user),
-            }
+            let used = self.limit_check().sale_units(sale, user);
+            UserAllowance { key: WHOLE_SALE, each: product.units_in_sale(each), limit, used }
         }))
     }
 
@@ -174,13 +168,12 @@ impl<'p> Market<'p> {
     /// The units of a wish that a line can promise now.
     pub(super) fn grantable_units(&self, line: &LedgerLine, wish: &LineWish) -> u32 {
         let sale = line.state.sale;
-        let settings = self.settings_of_sale(line.state.sale);
+        let settings = self.settings_of_sale(sale);
         // A user who is called only for set-aside units must leave the others to earlier users.
         let is_too_far = wish.position >= line.state.wave.common_below;
         let free = wish.wanted.count_within(|id| {
-            let product = self
-                .unclosed_product(sale, id)
-                .filter(|product| self.is_open_for(product, settings, wish.tier));
+            let product = self.unclosed_product(sale, id);
+            let product = product.filter(|product| self.is_open_for(product, settings, wish.tier));
             let Some(product) = product else { return vec![NO_UNITS] };
             let mut bounds = Vec::new();
             let mut has_set_aside = false;
@@ -231,12 +224,10 @@ impl<'p> Market<'p> {
 
     pub(super) fn free_for(&self, product: &LedgerProduct, tier: u8) -> u64 {
         if product.sells_unlimited() {
-            UNLIMITED_UNITS
-        } else {
-            product.selling_free().saturating_sub(
-                product.selling_tiers().set_aside_for_others(tier, self.log.now_ms()),
-            )
+            return UNLIMITED_UNITS;
         }
+        let set_aside = product.selling_tiers().set_aside_for_others(tier, self.log.now_ms());
+        product.selling_free().saturating_sub(set_aside)
     }
 
     /// The free units of a product that no ticket names: those of this tier, and the common ones.

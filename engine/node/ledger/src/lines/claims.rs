@@ -7,6 +7,7 @@ use sluice_protocol::line::{WaitStage, WishObstacle};
 use sluice_protocol::ticket::TicketFault;
 
 use super::admissions::{LineAdmission, NO_TICKET_YET};
+use super::commands::check_line_id;
 use super::line::LedgerLine;
 use super::supply::SaleSupply;
 use super::wishes::LineWish;
@@ -22,11 +23,11 @@ pub(crate) struct SupplyMemo(Option<(u64, SaleSupply)>);
 
 impl Reception<'_, '_> {
     pub(crate) fn claim(&mut self, claim: &ClaimCommand, memo: &mut SupplyMemo) -> Decision {
-        self.present_place(claim, |applier, sale| applier.decide_claim(sale, claim, memo))
+        self.present_place(claim, |reception, sale| reception.decide_claim(sale, claim, memo))
     }
 
     pub(crate) fn claim_items(&mut self, wish: &WishCommand) -> Decision {
-        self.present_place(&wish.claim, |applier, sale| applier.decide_wish(sale, wish))
+        self.present_place(&wish.claim, |reception, sale| reception.decide_wish(sale, wish))
     }
 
     /// What both kinds of claims have in common. `decide` gets the id of the sale.
@@ -37,7 +38,7 @@ impl Reception<'_, '_> {
     ) -> Decision {
         let sale = match self.find_line_of_claim(claim) {
             Ok(sale) => sale,
-            Err(decision) => return self.report_answer(claim.name, claim.user, Err(decision)),
+            Err(refusal) => return self.report_decision(claim.name, claim.user, Err(refusal)),
         };
         self.waves().count_lost_place(sale, claim);
         self.waves().welcome_back(sale, claim);
@@ -48,14 +49,13 @@ impl Reception<'_, '_> {
             decision = decide(self, sale);
         }
         self.rooms.find_mut(sale, claim.line_id).room.unfetched_ms.remove(&claim.user);
-        self.report_answer(claim.name, claim.user, decision)
+        self.report_decision(claim.name, claim.user, decision)
     }
 
     fn decide_claim(&mut self, sale: u64, claim: &ClaimCommand, memo: &mut SupplyMemo) -> Decision {
-        let at = self.log.at();
         check_quantity(claim.quantity.into(), 1)?;
         let line = &self.rooms.lines[&sale];
-        if let Some(decision) = self.shelf().answer_without_applying(line, claim) {
+        if let Some(decision) = self.shelf().decide_without_applying(line, claim) {
             return self.renew_kept_place(sale, claim).and(decision);
         }
         let ClaimCommand { user, tier, position, .. } = *claim;
@@ -67,8 +67,8 @@ impl Reception<'_, '_> {
             });
             let (_, supply) = memo.0.get_or_insert_with(|| (sale, market.supply_for_claims(line)));
             line.wishes.remove(user);
-            line.apply(applicant, supply, at.time_ms);
-            let decision = market.shelf().answer_without_applying(line, claim);
+            line.apply(applicant, supply, market.log.at_ms());
+            let decision = market.shelf().decide_without_applying(line, claim);
             decision.unwrap_or_else(|| {
                 // The sale was postponed, and the line has not noticed it yet.
                 let is_counted = market.log.rules().protects_buyers;
@@ -80,7 +80,6 @@ impl Reception<'_, '_> {
     }
 
     fn decide_wish(&mut self, sale: u64, &WishCommand { claim, wanted }: &WishCommand) -> Decision {
-        let at = self.log.at();
         let ClaimCommand { user, quantity: units_min, .. } = claim;
         let line = &self.rooms.lines[&sale];
         let ticket = line.admissions.ticket(user).copied();
@@ -89,25 +88,30 @@ impl Reception<'_, '_> {
             Some(wish) => Some((wish.tier, wish.position)),
             None => ticket.map(|ticket| (ticket.tier, ticket.position)),
         };
-        check_ranges(wanted.invalid_answer(at, units_min).and_then(|it| it.refused_field()))?;
+        check_ranges(
+            wanted.invalid_answer(self.log.at(), units_min).and_then(|it| it.refused_field()),
+        )?;
         if old.is_none()
-            && let Some(decision) = self.shelf().answer_without_applying(line, &claim)
+            && let Some(decision) = self.shelf().decide_without_applying(line, &claim)
         {
             return decision;
         }
-        let blocked_ms = blocked_poll_ms(&line.settings());
+        let poll_ms = blocked_poll_ms(&line.settings());
+        let blocked = |obstacle| Refusal::WishBlocked { obstacle, poll_ms };
         let (tier, position) = old.unwrap_or((claim.tier, claim.position));
         let seen_ms = line.line_ms();
         let is_overtaken = position < line.cursor(tier).passed_below;
         let wish = LineWish { user, position, seen_ms, wanted, units_min, tier, is_overtaken };
-        if let Some(decision) = self.refusal_of_wish(sale, &wish, blocked_ms) {
+        let market = self.market();
+        let is_in_sale = wanted.items().all(|(id, _)| market.product_in_sale(sale, id).is_some());
+        if !is_in_sale || market.allowed_units(sale, &wish) < units_min {
             if ticket.is_none() && self.log.rules().keeps_places {
                 self.waves()
                     .change_line(sale, |it, _| it.keep_place(user, tier, position, seen_ms));
             }
-            return Err(decision);
+            ensure(is_in_sale, blocked(WishObstacle::NotInSale))?;
+            return Err(Refusal::limit_reached(0, 0));
         }
-        let blocked = |obstacle| Refusal::WishBlocked { obstacle, poll_ms: blocked_ms };
         self.waves().change_line(sale, |line, market| {
             let Some(ticket) = ticket else {
                 line.put_wish(wish, market).map_err(blocked)?;
@@ -138,8 +142,8 @@ impl Reception<'_, '_> {
 
     /// Returns the id of the sale, if the user may claim with this place.
     fn find_line_of_claim(&self, claim: &ClaimCommand) -> Result<u64, Refusal> {
-        let (sale, key) = self.find_line_for(claim.name, claim.user)?;
-        self.check_line_id(claim, key.line_id)?;
+        let (sale, key) = self.find_line(claim.name, claim.user, false)?;
+        check_line_id(claim, key.line_id)?;
         let line = &self.rooms.lines[&sale];
         ensure(!line.is_void(claim), Refusal::BadTicket { fault: TicketFault::WrongUser })?;
         if line.room.turns.is_spent(claim.user, claim.position)
@@ -149,18 +153,6 @@ impl Reception<'_, '_> {
             return Err(Refusal::PlacePassed);
         }
         Ok(sale)
-    }
-
-    /// The answer to a wish whose user may not have its products.
-    fn refusal_of_wish(&self, sale: u64, wish: &LineWish, blocked_ms: u32) -> Option<Refusal> {
-        if wish.wanted.items().any(|(id, _)| self.market().product_in_sale(sale, id).is_none()) {
-            return Some(Refusal::WishBlocked {
-                obstacle: WishObstacle::NotInSale,
-                poll_ms: blocked_ms,
-            });
-        }
-        (self.market().allowed_units(sale, wish) < wish.units_min)
-            .then_some(Refusal::limit_reached(0, 0))
     }
 }
 
@@ -183,9 +175,9 @@ impl Shelf<'_> {
         Refusal::Waiting { stage: WaitStage::Applicant, ahead, poll_ms: wait_ms }
     }
 
-    /// The answer to a claim that changes nothing. `None` if the position is called, and its user
+    /// The decision about a claim that changes nothing. `None` if the position is called, and its user
     /// has neither applied nor a ticket.
-    fn answer_without_applying(&self, line: &LedgerLine, claim: &ClaimCommand) -> Option<Decision> {
+    fn decide_without_applying(&self, line: &LedgerLine, claim: &ClaimCommand) -> Option<Decision> {
         let state = &line.state;
         let poll_ms = line_poll_ms(&line.settings());
         let cursor = state.tiers.iter().find(|cursor| cursor.tier == claim.tier);
@@ -196,15 +188,11 @@ impl Shelf<'_> {
         let is_passed = claim.position < cursor.passed_below;
         match line.admissions.get(claim.user) {
             Some(it) if it.is_applicant() => Some(Err(self.applicant_wait(line, claim))),
-            Some(&LineAdmission { tier, units, expires_ms, .. }) => {
-                let latest_ms = line.to_ledger_ms(expires_ms);
-                Some(Ok(Outcome::Admitted { line_id: state.id, tier, units, latest_ms }))
+            Some(ticket) => Some(Ok(line.admitted(ticket))),
+            None if is_passed && line.wishes.get(claim.user).is_none() => {
+                Some(Err(Refusal::PlacePassed))
             }
-            None if is_passed && line.wishes.get(claim.user).is_some() => {
-                Some(Err(Refusal::Waiting { stage: WaitStage::NotCalled, ahead, poll_ms }))
-            }
-            None if is_passed => Some(Err(Refusal::PlacePassed)),
-            None if claim.position < cursor.called_below => None,
+            None if !is_passed && claim.position < cursor.called_below => None,
             None => Some(Err(Refusal::Waiting { stage: WaitStage::NotCalled, ahead, poll_ms })),
         }
     }

@@ -14,15 +14,14 @@ use sluice_protocol::staff::VisitStep;
 use sluice_protocol::ticket::{SECRET_LEN, TicketFault};
 use sluice_protocol::{RefusedField, ReservationId};
 
-use super::line::{LedgerLine, first_out_of_range};
-use crate::LedgerSale;
-use crate::catalogue::sales::LineKey;
+use super::line::{LedgerLine, check_line_settings};
+use crate::catalogue::sales::{LedgerSale, LineKey};
 use crate::command::{BindCommand, ClaimCommand, LineCommand};
 use crate::effect::{LedgerChange, LineVisit};
 use crate::entry_state::TextSource;
 use crate::fault::mutant;
 use crate::formats::Rules;
-use crate::outcome::{Decision, Outcome, Refusal, check_ranges, ensure};
+use crate::outcome::{Decision, Outcome, Refusal, check_range, ensure};
 use crate::{Planning, Reception};
 
 impl Planning<'_, '_> {
@@ -41,7 +40,7 @@ impl Planning<'_, '_> {
             LineCommand::Remove(_) if is_drop => self.remove_drop_room(sale.id),
             LineCommand::Remove(_) => {
                 self.rooms.remove(sale.id);
-                Ok(self.holds().store_sale(LedgerSale { line_key: None, ..sale }))
+                Ok(self.store_sale(LedgerSale { line_key: None, ..sale }))
             }
             LineCommand::BeaconValue(item) => self.put_beacon_value(&sale, item),
             LineCommand::Outage(item) => self.report_outage(sale.id, item),
@@ -54,21 +53,16 @@ impl Planning<'_, '_> {
         let line = self.rooms.lines.get(&sale_id);
         let old = line.map_or_else(LineSettings::default, LedgerLine::settings);
         let new = item.change().settings(&old);
-        check_ranges(first_out_of_range(&new))?;
+        check_line_settings(&new)?;
         if new.announcement != old.announcement {
             let until_ms = new.announcement.early_until_ms;
             if let Some(line) = line.filter(|line| line.state.listed_ms.is_some()) {
                 return Err(Refusal::WrongLinePhase { phase: line.phase() });
             }
-            if (1..=now_ms).contains(&until_ms) {
-                let low = now_ms.saturating_add(1);
-                return Err(Refusal::out_of_range(
-                    RefusedField::EarlyUntilMs,
-                    until_ms,
-                    low,
-                    u64::MAX,
-                ));
-            }
+            let low = now_ms.saturating_add(1);
+            let too_early =
+                Refusal::out_of_range(RefusedField::EarlyUntilMs, until_ms, low, u64::MAX);
+            ensure(!(1..=now_ms).contains(&until_ms), too_early)?;
         }
         let is_new = line.is_none();
         if is_new {
@@ -91,25 +85,19 @@ impl Planning<'_, '_> {
         let settings = SaleSettings { requires_ticket: true, ..sale.settings() };
         sale.set_settings(settings, sale.keeps_opening());
         let line_key = Some(LineKey { line_id, secret: item.signing_key });
-        self.holds().store_sale(LedgerSale { line_key, ..sale });
+        self.store_sale(LedgerSale { line_key, ..sale });
         Ok(())
     }
 
     /// In a drop, the value is for the first draw that is still to come.
     fn put_beacon_value(&mut self, sale: &LedgerSale, item: &BeaconValueItem) -> Decision {
-        let lines = || sale.line_keys().filter_map(|key| self.rooms.find(sale.id, key.line_id));
+        let lines = || self.rooms.lines_of(sale);
         let is_meant = |line: &&LedgerLine| {
             !line.state.is_drawn || line.state.beacon_value == Some(item.value.0)
         };
         let line = lines().find(is_meant).or_else(|| lines().next()).ok_or(Refusal::UnknownLine)?;
-        if line.settings().announcement.beacon.is_none() {
-            return Err(Refusal::out_of_range(
-                RefusedField::BeaconSource,
-                0,
-                1,
-                SALE_NAME_MAX as u64,
-            ));
-        }
+        let has_beacon = line.settings().announcement.beacon.is_some();
+        check_range(RefusedField::BeaconSource, has_beacon.into(), 1, SALE_NAME_MAX as u64)?;
         if line.state.beacon_value == Some(item.value.0) {
             return Ok(Outcome::Stored { has_changed: false });
         }
@@ -126,13 +114,11 @@ impl Planning<'_, '_> {
 impl Reception<'_, '_> {
     pub(crate) fn join_line(&mut self, item: &JoinLineItem) -> Decision {
         let user = item.user();
-        let (sale, key) = match self.find_line_for(item.name, user.0) {
+        let (sale, key) = match self.find_line(item.name, user.0, false) {
             Ok(found) => found,
-            Err(refusal) => return self.report_answer(item.name, user.0, Err(refusal)),
+            Err(refusal) => return self.report_decision(item.name, user.0, Err(refusal)),
         };
-        let Some(slot) = self.sales.index(sale).slots().next() else {
-            return Err(Refusal::Closed { closes_ms: 0 });
-        };
+        let slot = self.sales.index(sale).slots().next().ok_or(Refusal::Closed { closes_ms: 0 })?;
         if self.drops.has(sale) {
             return self.join_draws(sale, item, slot);
         }
@@ -144,9 +130,7 @@ impl Reception<'_, '_> {
         let item = &once.join;
         let user = item.user().0;
         let has_had_turn = self.sales.by_name(item.name).is_some_and(|sale| {
-            let mut lines =
-                sale.line_keys().filter_map(|key| self.rooms.find(sale.id, key.line_id));
-            lines.any(|it| {
+            self.rooms.lines_of(sale).any(|it| {
                 it.moved.get(user).is_some()
                     || it.room.turns.served_at_ms(user) >= Some(once.since_ms())
             })
@@ -163,7 +147,7 @@ impl Reception<'_, '_> {
         slot: u32,
     ) -> Decision {
         let user = item.user();
-        let keys = self.sales.get(sale).expect("the sale was found").line_keys();
+        let keys = self.sales.existing(sale).line_keys();
         let key = keys.copied().find(|key| key.line_id == line_id).expect("each line has a key");
         // A join changes no time of the line, and the next step publishes its new length.
         let Rules { protects_buyers, keeps_places, .. } = *self.log.rules();
@@ -188,16 +172,16 @@ impl Reception<'_, '_> {
             }
             let visit = self.visit(sale, line_id, VisitStep::JoinedLate);
             self.entry.effects.on_visit(user, LineVisit { number, tier: item.tier, ..visit });
-            return Ok(Outcome::JoinedLine { line_id: key.line_id, number, is_late: true });
+            return Ok(Outcome::JoinedLine { line_id, number, is_late: true });
         }
         line.state.tiers[index].early_joins += 1;
         line.state.early_list.push(user, self.log.sequence() + 1, &key.secret.0);
         let number = line.state.early_list.len;
-        let change = LedgerChange::Joined { line_id: key.line_id };
+        let change = LedgerChange::Joined { line_id };
         self.journal().emit(change, slot, (user, 0, ReservationId(0)), TextSource::Command);
         let visit = self.visit(sale, line_id, VisitStep::JoinedEarly);
         self.entry.effects.on_visit(user, LineVisit { number: user.0, tier: item.tier, ..visit });
-        Ok(Outcome::JoinedLine { line_id: key.line_id, number, is_late: false })
+        Ok(Outcome::JoinedLine { line_id, number, is_late: false })
     }
 
     /// Moves a ticket with its units and its end. A user who has a ticket keeps that one, so a
@@ -220,30 +204,23 @@ impl Reception<'_, '_> {
             self.report_step(sale, owner, VisitStep::GaveAway, 0);
         }
         let line = &self.rooms.lines[&sale];
-        let Some(ticket) = line.admissions.ticket(user) else {
-            return Err(Refusal::BadTicket { fault: TicketFault::NotAdmitted });
-        };
-        let latest_ms = line.to_ledger_ms(ticket.expires_ms);
-        let admitted =
-            Outcome::Admitted { line_id, tier: ticket.tier, units: ticket.units, latest_ms };
-        self.report_answer(name, user, Ok(admitted))
+        let ticket = line.admissions.ticket(user);
+        let ticket = ticket.ok_or(Refusal::BadTicket { fault: TicketFault::NotAdmitted })?;
+        self.report_decision(name, user, Ok(line.admitted(ticket)))
     }
 
     /// Ends what the line keeps for one place. So a late copy cannot end the ticket of a newer one.
     pub(crate) fn leave_line(&mut self, claim: &ClaimCommand) -> Decision {
-        let sale = self.sales.by_name(claim.name);
-        let Some(line) = sale.and_then(|sale| self.rooms.lines.get(&sale.id)) else {
-            return Err(Refusal::UnknownLine);
-        };
-        if self.rooms.is_later(line.state.sale, claim.line_id) {
+        let sale = self.sales.by_name(claim.name).ok_or(Refusal::UnknownLine)?.id;
+        let line = self.rooms.lines.get(&sale).ok_or(Refusal::UnknownLine)?;
+        if self.rooms.is_later(sale, claim.line_id) {
             return Ok(Outcome::Stored { has_changed: false });
         }
-        self.check_line_id(claim, line.state.id)?;
+        check_line_id(claim, line.state.id)?;
         if claim.position == ClaimCommand::BEFORE_DRAW && line.state.is_drawn {
             return Err(Refusal::StaleLine);
         }
         let ClaimCommand { user, tier, position, .. } = *claim;
-        let sale = line.state.sale;
         let has_changed = line.position_of(user) == Some(position);
         // A user who has left is not absent.
         if self.log.rules().forgives_absences
@@ -262,35 +239,17 @@ impl Reception<'_, '_> {
         Ok(Outcome::Stored { has_changed })
     }
 
-    pub(super) fn check_line_id(&self, claim: &ClaimCommand, line_id: u64) -> Result<(), Refusal> {
-        // The net thread has not checked the place against this line, because the line is new.
-        ensure(claim.line_id == line_id, Refusal::StaleLine)?;
-        if claim.position == ClaimCommand::OTHER_LINE {
-            return Err(Refusal::BadTicket { fault: TicketFault::UnknownKey });
-        }
-        Ok(())
-    }
-
-    /// Returns the id of a sale and the key of its line, if this user may wait in it.
-    pub(super) fn find_line_for(
-        &self,
-        name: SaleName,
-        user: u64,
-    ) -> Result<(u64, LineKey), Refusal> {
-        self.find_line(name, user, false)
-    }
-
-    /// To buyers, a room that is off has no line. But the tickets that it has issued still work.
-    fn find_line(
+    /// Returns the id of a sale and the key of its line, if this user may wait in it. To buyers, a
+    /// room that is off has no line. But the tickets that it has issued still work.
+    pub(super) fn find_line(
         &self,
         name: SaleName,
         user: u64,
         has_ticket: bool,
     ) -> Result<(u64, LineKey), Refusal> {
         let sale = self.sales.by_name(name).filter(|sale| has_ticket || !sale.is_room_off());
-        let Some((sale, key)) = sale.and_then(|sale| Some((sale, sale.line_key?))) else {
-            return Err(Refusal::UnknownLine);
-        };
+        let sale = sale.ok_or(Refusal::UnknownLine)?;
+        let key = sale.line_key.ok_or(Refusal::UnknownLine)?;
         if let Some(banned) = self.limit_check().ban_refusal(user) {
             return Err(banned);
         }
@@ -300,4 +259,11 @@ impl Reception<'_, '_> {
         }
         Ok((sale.id, key))
     }
+}
+
+pub(super) fn check_line_id(claim: &ClaimCommand, line_id: u64) -> Result<(), Refusal> {
+    // The net thread has not checked the place against this line, because the line is new.
+    ensure(claim.line_id == line_id, Refusal::StaleLine)?;
+    let unknown_key = Refusal::BadTicket { fault: TicketFault::UnknownKey };
+    ensure(claim.position != ClaimCommand::OTHER_LINE, unknown_key)
 }

@@ -2,16 +2,16 @@
 //! Their users have done everything in time, and the late payer has not. While the room is off, the
 //! same holds for a buyer without a ticket.
 //!
-//! Deliberately not here: the other conditions of a late confirm (`ledger::reservation`).
+//! Deliberately not here: the other conditions of a late confirm (`orders`).
 
 use std::collections::{BTreeMap, BTreeSet};
 
 use super::line::LedgerLine;
-use crate::Checkout;
 use crate::fault::mutant;
 use crate::lifetime::expiry::ExpireOutcome;
-use crate::outcome::Refusal;
+use crate::outcome::{Refusal, ensure};
 use crate::records::row::OutcomeRecord;
+use crate::{Checkout, Market};
 
 impl Checkout<'_, '_> {
     /// Checks that no line needs the free units that the expired holds of one order would take
@@ -19,7 +19,7 @@ impl Checkout<'_, '_> {
     /// may be enough for all.
     pub(crate) fn ensure_unpromised(&mut self, holds: &[OutcomeRecord]) -> Result<(), Refusal> {
         mutant!(LateConfirmTakesPromisedUnits => return Ok(()));
-        if !self.log.rules().protects_buyers || !self.breaks_promise(holds) {
+        if !self.log.rules().protects_buyers || !self.market().breaks_promise(holds) {
             return Ok(());
         }
         for hold in holds {
@@ -28,13 +28,15 @@ impl Checkout<'_, '_> {
                 return Err(Refusal::EntryExhausted);
             }
         }
-        if self.breaks_promise(holds) {
-            Err(Refusal::HoldExpired { sequence: holds[0].sequence })
-        } else {
-            Ok(())
-        }
+        let expired = Refusal::HoldExpired { sequence: holds[0].sequence };
+        ensure(!self.market().breaks_promise(holds), expired)
     }
+}
 
+/// For each product id: its slot and the tier of the order, and the units that the order takes.
+type TakenUnits = BTreeMap<u64, ((u32, u8), u64)>;
+
+impl Market<'_> {
     /// Returns `Queueing` if the room of a sale is off, and a buyer would take units that are still
     /// promised to others. Each part has a slot, a tier, and its further units.
     #[inline(never)]
@@ -45,7 +47,7 @@ impl Checkout<'_, '_> {
         parts: impl Iterator<Item = ((u32, u8), u64)>,
     ) -> Result<(), Refusal> {
         let line = self.rooms.lines.get(&sale).filter(|_| self.sales.is_room_off(sale));
-        let Some(line) = line.filter(|line| self.market().keeps_promises(line)) else {
+        let Some(line) = line.filter(|line| self.keeps_promises(line)) else {
             return Ok(());
         };
         let mut taken = TakenUnits::new();
@@ -56,10 +58,8 @@ impl Checkout<'_, '_> {
             }
         }
         let has_ticket = line.admissions.ticket(holder).is_some_and(|it| ordered <= it.units);
-        if self.needs_units(line, &taken, has_ticket.then_some(holder)) {
-            return Err(Refusal::AdmittedBuyersFirst);
-        }
-        Ok(())
+        let is_needed = self.needs_units(line, &taken, has_ticket.then_some(holder));
+        ensure(!is_needed, Refusal::AdmittedBuyersFirst)
     }
 
     fn breaks_promise(&self, holds: &[OutcomeRecord]) -> bool {
@@ -74,15 +74,13 @@ impl Checkout<'_, '_> {
             }
         }
         let mut lines = sales.iter().filter_map(|sale| self.rooms.lines.get(sale));
-        lines.any(|line| self.market().keeps_promises(line) && self.needs_units(line, &taken, None))
+        lines.any(|line| self.keeps_promises(line) && self.needs_units(line, &taken, None))
     }
 
     /// Whether a line needs any of the taken units. `holder` is the user whose ticket covers them.
     fn needs_units(&self, line: &LedgerLine, taken: &TakenUnits, holder: Option<u64>) -> bool {
         let sale = line.state.sale;
-        taken
-            .values()
-            .any(|(part, units)| self.market().takes_promised(sale, *part, *units, holder))
+        taken.values().any(|(part, units)| self.takes_promised(sale, *part, *units, holder))
             || holder.is_none()
                 && line.admissions.iter().next().is_some()
                 && self.would_lack_more(line, taken)
@@ -92,29 +90,23 @@ impl Checkout<'_, '_> {
     fn would_lack_more(&self, line: &LedgerLine, taken: &TakenUnits) -> bool {
         let promised = line.state.tiers.iter().map(|it| line.admissions.units_of(it.tier));
         let needed = promised.chain(taken.values().map(|(_, units)| *units)).sum();
-        if self.market().has_common_units(line.state.sale, needed) {
+        if self.has_common_units(line.state.sale, needed) {
             return false;
         }
-        let mut settings = self.market().settings_of_sale(line.state.sale);
-        let mut supply = self.market().supply_of(line);
+        let mut settings = self.settings_of_sale(line.state.sale);
+        let mut supply = self.supply_of(line);
         let is_shut = supply.is_shut;
         if is_shut {
             // The tickets outlast the pause, and then need their units.
             settings.closes_ms = 0;
-            supply = self
-                .market()
-                .supply_under(line, settings, true, |it, tier| self.market().free_for(it, tier));
+            supply = self.supply_under(line, settings, true, |it, tier| self.free_for(it, tier));
         }
-        let rest = self.market().supply_under(line, settings, is_shut, |product, tier| {
-            let free = self.market().free_for(product, tier);
+        let rest = self.supply_under(line, settings, is_shut, |product, tier| {
+            let free = self.free_for(product, tier);
             let Some(&((_, taker), units)) = taken.get(&product.id) else { return free };
-            let set_aside =
-                self.market().free_for(product, taker) - self.market().free_for(product, 0);
+            let set_aside = self.free_for(product, taker) - self.free_for(product, 0);
             free.saturating_sub(if tier == taker { units } else { units.saturating_sub(set_aside) })
         });
         line.lacking_units(&rest) > line.lacking_units(&supply)
     }
 }
-
-/// For each product id: its slot and the tier of the order, and the units that the order takes.
-type TakenUnits = BTreeMap<u64, ((u32, u8), u64)>;

@@ -10,7 +10,7 @@ use sluice_protocol::ticket::KeySecret;
 use super::Rooms;
 use super::givers::MovedPlace;
 use super::line::{LedgerLine, LineRow};
-use crate::{Market, Waves};
+use crate::{LedgerSale, Market};
 
 /// A later line in an image.
 #[derive(Archive, Serialize, Deserialize, Clone, Debug)]
@@ -129,14 +129,10 @@ impl Rooms {
         let line = self.later.get_mut(&line_id).or_else(|| self.lines.get_mut(&sale));
         line.expect("each draw has a line")
     }
-}
 
-impl Waves<'_> {
-    /// Lets the line of a sale take a step, if it has a line.
-    pub(crate) fn step_line_of(&mut self, sale: u64) {
-        if self.rooms.lines.contains_key(&sale) {
-            self.change_line(sale, LedgerLine::step);
-        }
+    /// The line of a sale, and then its later ones.
+    pub(super) fn lines_of(&self, sale: &LedgerSale) -> impl Iterator<Item = &LedgerLine> {
+        sale.line_keys().filter_map(|key| self.find(sale.id, key.line_id))
     }
 }
 

@@ -31,6 +31,8 @@ use super::givers::PlaceGivers;
 use super::turns::LineTurns;
 use super::wishes::{LineWish, LineWishes};
 use crate::command::wire_bytes::WireBytes;
+use crate::outcome::check_range;
+use crate::outcome::{Outcome, Refusal};
 
 /// After this many periods without an applicant, a wave calls all remaining users.
 pub(super) const WIDENINGS_MAX: u8 = 7;
@@ -374,7 +376,7 @@ impl LedgerLine {
                 && (!admission.is_applicant() || state.wave.ends_ms != 0)
         };
         let is_valid = state.settings == settings.into()
-            && first_out_of_range(&settings).is_none()
+            && check_line_settings(&settings).is_ok()
             && LinePhase::from_byte(state.phase).is_some()
             && state.early_list.is_valid()
             && (state.listed_ms.is_some() || !state.is_drawn)
@@ -413,26 +415,27 @@ impl LedgerLine {
         promises.into_iter().for_each(|promise| self.admissions.add_promise(promise));
         (self.wishes.with_places().count() == wishes.len()).then_some(Self { survey, ..self })
     }
+
+    /// The outcome that tells a user about this ticket.
+    pub(super) fn admitted(&self, ticket: &LineAdmission) -> Outcome {
+        let LineAdmission { tier, units, expires_ms, .. } = *ticket;
+        let latest_ms = self.to_ledger_ms(expires_ms);
+        Outcome::Admitted { line_id: self.state.id, tier, units, latest_ms }
+    }
 }
 
-/// Returns the first invalid setting: the field, its value, and the lowest and highest allowed
-/// value.
-pub(crate) fn first_out_of_range(settings: &LineSettings) -> Option<(RefusedField, u64, u64, u64)> {
+/// Refuses the first invalid setting.
+pub(crate) fn check_line_settings(settings: &LineSettings) -> Result<(), Refusal> {
     let period_min = LINE_PERIOD_MS_MIN.into();
     let period_max = LINE_PERIOD_MS_MAX.into();
-    let mut ranges = vec![
-        (RefusedField::LineRate, settings.rate_per_minute.into(), 1, u32::MAX.into()),
-        (RefusedField::WaveMs, settings.wave_ms.into(), period_min, period_max),
-        (RefusedField::TicketMs, settings.ticket_ms.into(), period_min, period_max),
-    ];
+    check_range(RefusedField::LineRate, settings.rate_per_minute.into(), 1, u32::MAX.into())?;
+    check_range(RefusedField::WaveMs, settings.wave_ms.into(), period_min, period_max)?;
+    check_range(RefusedField::TicketMs, settings.ticket_ms.into(), period_min, period_max)?;
     let until_ms = settings.announcement.early_until_ms;
-    if let Some(beacon) = settings.announcement.beacon {
-        let earliest_ms = until_ms.saturating_add(BEACON_GAP_MS_MIN);
-        ranges.extend([
-            (RefusedField::BeaconSource, beacon.source.is_valid().into(), 1, SALE_NAME_MAX as u64),
-            (RefusedField::EarlyUntilMs, until_ms, 1, u64::MAX),
-            (RefusedField::BeaconMs, beacon.time_ms, earliest_ms, u64::MAX),
-        ]);
-    }
-    ranges.into_iter().find(|(_, value, low, high)| !(low..=high).contains(&value))
+    let Some(beacon) = settings.announcement.beacon else { return Ok(()) };
+    let earliest_ms = until_ms.saturating_add(BEACON_GAP_MS_MIN);
+    let has_source = beacon.source.is_valid();
+    check_range(RefusedField::BeaconSource, has_source.into(), 1, SALE_NAME_MAX as u64)?;
+    check_range(RefusedField::EarlyUntilMs, until_ms, 1, u64::MAX)?;
+    check_range(RefusedField::BeaconMs, beacon.time_ms, earliest_ms, u64::MAX)
 }

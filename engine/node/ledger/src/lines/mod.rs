@@ -63,7 +63,7 @@ pub(super) use later::LaterLineRow;
 use line::LedgerLine;
 
 use crate::{Market, Planning, Waves};
-pub(super) use line::{LineRow, RoomState, first_out_of_range};
+pub(super) use line::{LineRow, RoomState, check_line_settings};
 
 /// The shortest time between two regular steps of the lines, in milliseconds. An idle leader
 /// writes an entry only once a second, so steps can be that far apart.
@@ -202,6 +202,27 @@ impl Rooms {
     pub(super) fn freeze(&self) -> Vec<LineRow> {
         self.lines.values().map(LedgerLine::to_row).collect()
     }
+
+    /// Whether any sale has a line.
+    #[inline]
+    pub(crate) fn has_lines(&self) -> bool {
+        !self.lines.is_empty()
+    }
+
+    /// An upper bound of the products that the lines have read, for tests of their cost.
+    pub(crate) fn products_read_by_lines(&self) -> u64 {
+        self.products_read.load(Ordering::Relaxed)
+    }
+
+    /// Whether any line has started, and is not paused.
+    pub(crate) fn has_running_line(&self) -> bool {
+        self.lines.values().any(|line| line.state.is_drawn && !line.state.is_paused)
+    }
+
+    /// The ids of the sales whose lines have changed since the last call.
+    pub(crate) fn take_changed_lines(&mut self) -> BTreeSet<u64> {
+        std::mem::take(&mut self.changed)
+    }
 }
 
 impl Planning<'_, '_> {
@@ -217,21 +238,6 @@ impl Planning<'_, '_> {
         let due = self.rooms.steps.range(..=(self.log.now_ms(), u64::MAX));
         for sale in due.map(|(_, sale)| *sale).collect::<Vec<_>>() {
             self.waves().change_line(sale, LedgerLine::step);
-        }
-    }
-
-    /// Moves the planned draw to the start of a changed sale. Without this, the line would announce
-    /// the old start until its next step, and would accept early joins after the new one.
-    pub(super) fn reschedule_line(&mut self, sale: u64) {
-        mutant!(LineKeepsOldStart => return);
-        let is_waiting = self.rooms.lines.get(&sale).is_some_and(|line| !line.state.is_drawn);
-        if is_waiting {
-            self.waves().change_line(sale, |line, market| {
-                // The leader writes a time entry only for a deadline after the ledger time.
-                let earliest_ms = market.log.now_ms().saturating_add(1);
-                let start_ms = market.start_ms(sale, market.settings_of_sale(sale));
-                line.state.start_ms = start_ms.max(earliest_ms);
-            });
         }
     }
 }
@@ -277,6 +283,28 @@ impl Waves<'_> {
         }
         Ok(())
     }
+
+    /// Moves the planned draw to the start of a changed sale. Without this, the line would announce
+    /// the old start until its next step, and would accept early joins after the new one.
+    pub(super) fn reschedule_line(&mut self, sale: u64) {
+        mutant!(LineKeepsOldStart => return);
+        let is_waiting = self.rooms.lines.get(&sale).is_some_and(|line| !line.state.is_drawn);
+        if is_waiting {
+            self.change_line(sale, |line, market| {
+                // The leader writes a time entry only for a deadline after the ledger time.
+                let earliest_ms = market.log.now_ms().saturating_add(1);
+                let start_ms = market.start_ms(sale, market.settings_of_sale(sale));
+                line.state.start_ms = start_ms.max(earliest_ms);
+            });
+        }
+    }
+
+    /// Lets the line of a sale take a step, if it has a line.
+    pub(crate) fn step_line_of(&mut self, sale: u64) {
+        if self.rooms.lines.contains_key(&sale) {
+            self.change_line(sale, LedgerLine::step);
+        }
+    }
 }
 
 impl Market<'_> {
@@ -288,28 +316,5 @@ impl Market<'_> {
     /// The public state of the line of the sale with this id.
     pub(crate) fn line_of(&self, sale: u64) -> Option<LineView> {
         Some(self.rooms.lines.get(&sale)?.view(self.sales.get(sale)?.name))
-    }
-}
-
-impl Rooms {
-    /// Whether any sale has a line.
-    #[inline]
-    pub(crate) fn has_lines(&self) -> bool {
-        !self.lines.is_empty()
-    }
-
-    /// An upper bound of the products that the lines have read, for tests of their cost.
-    pub(crate) fn products_read_by_lines(&self) -> u64 {
-        self.products_read.load(Ordering::Relaxed)
-    }
-
-    /// Whether any line has started, and is not paused.
-    pub(crate) fn has_running_line(&self) -> bool {
-        self.lines.values().any(|line| line.state.is_drawn && !line.state.is_paused)
-    }
-
-    /// The ids of the sales whose lines have changed since the last call.
-    pub(crate) fn take_changed_lines(&mut self) -> BTreeSet<u64> {
-        std::mem::take(&mut self.changed)
     }
 }

@@ -10,6 +10,7 @@ use sluice_protocol::line::order::EARLY_END;
 use sluice_protocol::staff::VisitStep;
 use sluice_protocol::ticket::TicketFault;
 
+use super::commands::check_line_id;
 use super::givers::{MovedPlace, PlaceGivers};
 use super::line::LedgerLine;
 use super::wishes::LineWish;
@@ -35,15 +36,13 @@ impl Reception<'_, '_> {
         let claim = command.claim;
         let giver = claim.user;
         let receiver = command.place.holder().0;
-        let (sale, key) = self.find_line_for(claim.name, receiver)?;
+        let (sale, key) = self.find_line(claim.name, receiver, false)?;
         let is_later = self.rooms.is_later(sale, claim.line_id);
-        self.check_line_id(&claim, if is_later { claim.line_id } else { key.line_id })?;
+        check_line_id(&claim, if is_later { claim.line_id } else { key.line_id })?;
         let done = Outcome::JoinedLine { line_id: claim.line_id, number: 0, is_late: false };
         let wrong_user = Refusal::BadTicket { fault: TicketFault::WrongUser };
         let line = self.rooms.find(sale, claim.line_id).expect("the line was checked");
-        if line.is_void(&ClaimCommand { user: receiver, ..claim }) {
-            return Err(wrong_user);
-        }
+        ensure(!line.is_void(&ClaimCommand { user: receiver, ..claim }), wrong_user)?;
         if line.is_void(&claim) {
             let last = line.moved.get(giver).expect("a void place has moved");
             let is_repeat = (last.receiver, last.position) == (receiver, claim.position);
@@ -121,9 +120,7 @@ impl Waves<'_> {
         for row in section.rows.iter() {
             let moved: MovedPlace = rkyv::deserialize(row).map_err(|_: rancor::Failure| INVALID)?;
             let line = self.rooms.lines.get_mut(&moved.sale).ok_or(INVALID)?;
-            if !line.moved.put(moved) {
-                return Err(INVALID);
-            }
+            ensure(line.moved.put(moved), INVALID)?;
         }
         Ok(())
     }
@@ -132,8 +129,7 @@ impl Waves<'_> {
 impl Rooms {
     /// The givers of each line of a sale, with the id of the line.
     pub(crate) fn place_givers(&self, sale: &LedgerSale) -> Vec<(u64, PlaceGivers)> {
-        let lines = sale.line_keys().filter_map(|key| self.find(sale.id, key.line_id));
-        lines.map(|line| (line.state.id, line.moved.clone())).collect()
+        self.lines_of(sale).map(|line| (line.state.id, line.moved.clone())).collect()
     }
 
     /// The moves of all lines, for an image.

@@ -14,7 +14,7 @@ use crate::fault::mutant;
 use crate::formats::Formats;
 use crate::outcome::{Decision, Outcome, Refusal};
 use crate::settings::LINE_REACTION_MS;
-use crate::{LedgerSale, Market, Planning, Sales};
+use crate::{LedgerSale, Market, Planning};
 
 impl Planning<'_, '_> {
     pub(super) fn report_outage(&mut self, sale: u64, item: &OutageItem) -> Decision {
@@ -36,10 +36,7 @@ impl Planning<'_, '_> {
         // A change of a drop's terms can have removed the drop, and its sale with it.
         let is_forgotten = self.sales.get(sale.id).is_none();
         mutant!(ForgottenDropUsed => let is_forgotten = false);
-        if is_forgotten {
-            return decision;
-        }
-        if decision.is_err() || !self.switch_room(sale.id, true) {
+        if is_forgotten || decision.is_err() || !self.switch_room(sale.id, true) {
             return decision;
         }
         self.offering().record_edit(sale.id, "", EditKind::Steering(SteerAction::RoomOn));
@@ -49,7 +46,7 @@ impl Planning<'_, '_> {
 
     /// Returns whether the sale has a room that was in the other state.
     pub(crate) fn switch_room(&mut self, id: u64, is_on: bool) -> bool {
-        let mut sale = LedgerSale::clone(self.sales.get(id).expect("the sale was found"));
+        let mut sale = self.sales.existing(id).clone();
         let settings = SaleSettings { requires_ticket: is_on, ..sale.settings() };
         sale.set_settings(settings, sale.keeps_opening());
         let has_changed = sale.line_key.is_some() && self.offering().publish_sale(sale);
@@ -90,12 +87,8 @@ impl Market<'_> {
     /// The earliest signed end of a ticket that the line of a sale may still accept. A standstill
     /// prolongs tickets, and their users cannot know it.
     pub(crate) fn earliest_ticket_end_ms(&self, sale: &LedgerSale) -> u64 {
-        match self
-            .rooms
-            .lines
-            .get(&sale.id)
-            .filter(|_| self.log.format_min() >= Formats::ABSENCES_FROM)
-        {
+        let line = self.rooms.lines.get(&sale.id);
+        match line.filter(|_| self.log.format_min() >= Formats::ABSENCES_FROM) {
             None => u64::MAX,
             Some(_) if sale.is_room_off() => 0,
             Some(line) if line.state.paused_ms == 0 => line.line_ms(),
@@ -109,12 +102,5 @@ impl Market<'_> {
         line.room.off_since_ms.is_none_or(|since_ms| {
             self.log.now_ms() <= since_ms.saturating_add(line.settings().ticket_ms.into())
         })
-    }
-}
-
-impl Sales {
-    #[inline(never)]
-    pub(crate) fn is_room_off(&self, sale: u64) -> bool {
-        self.get(sale).is_some_and(|sale| sale.is_room_off())
     }
 }

@@ -76,7 +76,7 @@ impl<'p> Market<'p> {
     /// `None` if claims can read all products of the sale.
     pub(super) fn survey(&self, line: &LedgerLine, supply: &SaleSupply) -> Option<SaleSurvey> {
         let sale = line.state.sale;
-        let settings = self.settings_of_sale(line.state.sale);
+        let settings = self.settings_of_sale(sale);
         if !supply.rules.protects_buyers || self.sales.products(sale).len() <= CLAIM_PRODUCTS_MAX {
             return None;
         }
@@ -165,7 +165,7 @@ impl<'p> Market<'p> {
     }
 
     fn supply_without_products(&self, line: &LedgerLine, settings: SaleSettings) -> SaleSupply {
-        let sale = self.sales.get(line.state.sale).expect("each line has a sale");
+        let sale = self.sales.existing(line.state.sale);
         SaleSupply {
             rules: *self.log.rules(),
             must_wait: self.log.rules().protects_buyers
@@ -193,7 +193,7 @@ impl<'p> Market<'p> {
         claim: &ClaimCommand,
     ) -> Result<u32, Refusal> {
         let sale = line.state.sale;
-        let settings = self.settings_of_sale(line.state.sale);
+        let settings = self.settings_of_sale(sale);
         if let Some(survey) = line.survey() {
             let (_, ids) = &survey.tiers[line.tier_index(claim.tier)];
             let best = ids.iter().filter_map(|id| self.unclosed_product(sale, ProductId(*id)));
@@ -303,7 +303,7 @@ impl<'p> Market<'p> {
     }
 
     pub(super) fn settings_of_sale(&self, sale: u64) -> SaleSettings {
-        self.sales.get(sale).expect("each line has a sale").settings()
+        self.sales.existing(sale).settings()
     }
 
     /// The products of a sale that are open, or will open.

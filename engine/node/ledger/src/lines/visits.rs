@@ -29,8 +29,8 @@ impl Reception<'_, '_> {
         }
     }
 
-    /// Reports and returns the answer to a claim, or the refusal of a join.
-    pub(super) fn report_answer(
+    /// Reports and returns the decision about a claim, or the refusal of a join.
+    pub(super) fn report_decision(
         &mut self,
         name: SaleName,
         user: u64,

@@ -238,8 +238,7 @@ impl LedgerLine {
                 self.stop_calling_at(last.tier, last.position);
                 // A later user of another tier must not take common units that return in this wave.
                 self.state.wave.common_below = self.state.wave.common_below.min(last.position);
-            }
-            if !last.is_applicant() && supply.rules.keeps_places {
+            } else if supply.rules.keeps_places {
                 self.keep_place(last.user, last.tier, last.position, self.line_ms());
             }
         }
@@ -387,18 +386,11 @@ impl LedgerLine {
 
         self.state.wave.common_below = common_below;
         for (cursor, (own, common)) in self.state.tiers.iter_mut().zip(spare) {
-            let own_below = match range_end(cursor.passed_below, own, cursor.turnout_ppm.into()) {
-                // The range cannot grow any more. The users of other tiers keep the waves busy, so
-                // `calls_all` would never reach a user who is millions of places away.
-                below
-                    if below > cursor.passed_below
-                        && cursor.turnout_ppm == 1
-                        && supply.rules.protects_buyers =>
-                {
-                    end
-                }
-                below => below,
-            };
+            let below = range_end(cursor.passed_below, own, cursor.turnout_ppm.into());
+            // The range cannot grow any more. The users of other tiers keep the waves busy, so
+            // `calls_all` would never reach a user who is millions of places away.
+            let is_widest = below > cursor.passed_below && cursor.turnout_ppm == 1;
+            let own_below = if is_widest && supply.rules.protects_buyers { end } else { below };
             cursor.called_below = own_below.max(if common > 0 { common_below } else { 0 });
         }
     }
@@ -414,10 +406,9 @@ impl LedgerLine {
             if line_ms < wave.widens_ms {
                 return;
             }
-            tiers
-                .iter_mut()
-                .filter(|cursor| can_grow(cursor))
-                .for_each(|cursor| cursor.learn_turnout(0));
+            for cursor in tiers.iter_mut().filter(|cursor| can_grow(cursor)) {
+                cursor.learn_turnout(0);
+            }
             wave.widenings = (wave.widenings + 1).min(WIDENINGS_MAX);
         }
         wave.widens_ms = line_ms.saturating_add(wave_ms.into());

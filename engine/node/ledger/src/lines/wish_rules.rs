@@ -6,11 +6,12 @@
 use sluice_protocol::limits::{LINE_TICKETS_MAX, LINE_WISHES_MAX};
 use sluice_protocol::line::WishObstacle;
 
-use super::admissions::{LineAdmission, NO_TICKET_YET, ProductPromise};
+use super::admissions::{LineAdmission, ProductPromise};
 use super::line::LedgerLine;
 use super::supply::SaleSupply;
 use super::wishes::LineWish;
 use crate::Market;
+use crate::outcome::ensure;
 use crate::settings::LINE_REACTION_MS;
 
 /// A line keeps this many equal wishes for each unsold unit, and [`EXTRA_WISHES`] more. That is
@@ -30,12 +31,8 @@ impl LedgerLine {
         if wish.wanted.count_within(|id| market.unsold_bounds(sale, id)) < wish.units_min {
             return Err(WishObstacle::NoStock);
         }
-        if !is_stored {
-            return Err(WishObstacle::Outnumbered);
-        }
-        if market.grantable_units(self, &wish) < wish.units_min {
-            return Err(WishObstacle::AllTaken);
-        }
+        ensure(is_stored, WishObstacle::Outnumbered)?;
+        ensure(market.grantable_units(self, &wish) >= wish.units_min, WishObstacle::AllTaken)?;
         self.start_wave_if_open(market.log.now_ms());
         Ok(())
     }
@@ -93,20 +90,14 @@ impl LedgerLine {
         let applicants = self.admissions.iter().filter(|it| it.is_applicant());
         let mut candidates: Vec<_> = applicants.copied().collect();
         candidates.iter().for_each(|applicant| self.admissions.remove(applicant.user));
-        candidates.extend(self.wishes.iter().filter(|wish| wish.seen_ms >= since_ms).map(
-            |&LineWish { tier, position, user, .. }| LineAdmission {
-                tier,
-                expires_ms: NO_TICKET_YET,
-                position,
-                user,
-                units: 0,
-            },
-        ));
+        for wish in self.wishes.iter().filter(|wish| wish.seen_ms >= since_ms) {
+            candidates.push(wish.applicant(0));
+        }
         candidates.sort_unstable_by_key(|it| (it.position, it.user));
         for candidate in candidates {
             if candidate.position < self.cursor(candidate.tier).called_below {
                 match self.wishes.get(candidate.user).copied() {
-                    Some(wish) => self.grant(candidate, &wish, market, supply),
+                    Some(wish) => self.grant(&wish, market, supply),
                     None => self.admissions.put(candidate),
                 }
                 self.trim(supply);
@@ -172,13 +163,7 @@ impl LedgerLine {
         }
     }
 
-    fn grant(
-        &mut self,
-        user: LineAdmission,
-        wish: &LineWish,
-        market: &Market<'_>,
-        all: &SaleSupply,
-    ) {
+    fn grant(&mut self, wish: &LineWish, market: &Market<'_>, all: &SaleSupply) {
         let (own, common) = self.spare_units(all, self.tier_index(wish.tier));
         let spare = own.saturating_add(common);
         if spare == 0 || self.has_too_many_promises() {
@@ -186,12 +171,11 @@ impl LedgerLine {
         }
         if !wish.names_products() {
             let units = spare.min(wish.units_min.into()) as u32;
-            return self.admissions.put(LineAdmission { units, ..user });
+            return self.admissions.put(wish.applicant(units));
         }
         let units = spare.min(market.grantable_units(self, wish).into()) as u32;
         if units >= wish.units_min {
-            self.admissions
-                .put_named(LineAdmission { units, ..user }, market.promises_for(wish, units));
+            self.admissions.put_named(wish.applicant(units), market.promises_for(wish, units));
         }
     }
 

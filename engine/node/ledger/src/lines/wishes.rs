@@ -19,6 +19,7 @@ use sluice_protocol::line::WantedUnits;
 use sluice_protocol::response::LedgerPosition;
 use zerocopy::FromZeros;
 
+use super::admissions::{LineAdmission, NO_TICKET_YET};
 use crate::command::wire_bytes::WireBytes;
 
 #[derive(Archive, Serialize, Deserialize, Clone, Copy, Debug)]
@@ -72,6 +73,11 @@ impl LineWish {
 
     fn queue_key(&self) -> QueueKey {
         (self.tier, self.units_min, zerocopy::transmute!(self.wanted))
+    }
+
+    pub(super) fn applicant(&self, units: u32) -> LineAdmission {
+        let Self { tier, position, user, .. } = *self;
+        LineAdmission { tier, expires_ms: NO_TICKET_YET, position, user, units }
     }
 }
 

@@ -17,7 +17,7 @@ use crate::catalogue::sales::LedgerSale;
 use crate::effect::LedgerChange;
 use crate::entry_state::TextSource;
 use crate::outcome::{Decision, Outcome};
-use crate::{AppliedLog, Holds, Journal, Stock};
+use crate::{AppliedLog, Holds, Journal, Planning};
 
 /// The most events that the bans of one entry cause. A long list of bans must not delay the orders
 /// that follow it in the stream.
@@ -49,14 +49,16 @@ impl Holds<'_, '_> {
         }
         sequence
     }
+}
 
-    /// Like [`Self::announce_terms`], with the sale to which the product belongs.
+impl Planning<'_, '_> {
+    /// Like [`Holds::announce_terms`], with the sale to which the product belongs.
     pub(crate) fn announce_membership(&mut self, slot: u32) -> u64 {
         let definition = match self.sales.get(self.stock.get(slot).sale) {
             Some(sale) if self.log.is_recording() => Definition::Sale(sale.definition()),
             _ => Definition::NoSale,
         };
-        self.announce_terms(slot, &definition)
+        self.holds().announce_terms(slot, &definition)
     }
 
     /// The event names the first product of the sale, or else the newest of all.
@@ -68,7 +70,7 @@ impl Holds<'_, '_> {
         if let Some(slot) = first {
             self.announce_membership(slot);
         } else if let Some(slot) = self.stock.newest_product() {
-            let sale = self.sales.get(id).expect("the sale was stored").definition();
+            let sale = self.sales.existing(id).definition();
             self.journal().announce(LedgerChange::TermsChanged, slot, &Definition::EmptySale(sale));
         }
     }
@@ -138,12 +140,10 @@ impl Journal<'_, '_> {
             self.announce(LedgerChange::TermsChanged, slot, &Definition::OmittedBuyers);
         }
     }
-}
 
-impl Stock {
-    /// No event may name a retired product.
-    pub(crate) fn newest_product(&self) -> Option<u32> {
-        (0..self.len()).rfind(|slot| !self.get(*slot).retired)
+    /// Emits an event about units of a product, without a user and an id, and returns its sequence.
+    pub(super) fn announce_units(&mut self, change: LedgerChange, slot: u32, units: u64) -> u64 {
+        self.emit(change, slot, (UserId(0), units, ReservationId(0)), TextSource::None)
     }
 }
 

@@ -13,7 +13,7 @@
 use sluice_protocol::basket::ReturnedUnits;
 use sluice_protocol::limits::STOCK_MAX;
 use sluice_protocol::stock::{CountEffect, CountItem};
-use sluice_protocol::{ProductId, RefusedField, ReservationId, ReservationState, UserId};
+use sluice_protocol::{ProductId, RefusedField, ReservationId, UserId};
 
 use crate::effect::LedgerChange;
 use crate::entry_state::TextSource;
@@ -22,12 +22,12 @@ use crate::outcome::{Decision, Outcome, Refusal, check_range, ensure};
 use crate::records::row::{IdPayload, IdUse, OutcomeRecord};
 use crate::settings::COUNT_LEAD_MS_MAX;
 use crate::tables::chunked_table::NO_ROW;
-use crate::{Filing, Holds, OrderCheck, Warehouse};
+use crate::{Holds, OrderBook, Warehouse};
 
 impl Warehouse<'_, '_> {
     pub(crate) fn set_count(&mut self, item: &CountItem) -> Decision {
         if let Some(units) = item.previewed_units() {
-            return self.order_check().preview_count(item, units);
+            return self.book().preview_count(item, units);
         }
         let id = item.id().0;
         let product = item.product().0;
@@ -35,18 +35,16 @@ impl Warehouse<'_, '_> {
         let payload =
             IdPayload { kind: IdUse::Count, id, product, user: taken_ms, quantity: item.units() };
         let slot = self.find_for_stock_change(&payload)?;
-        match self.order_check().check_count(slot, item.units(), taken_ms) {
+        match self.book().check_count(slot, item.units(), taken_ms) {
             Ok((moment_ms, effect)) => {
                 self.book().check_new_record(id)?;
-                Ok(self.holds().apply_count(&payload, slot, moment_ms, effect))
+                Ok(self.apply_count(&payload, slot, moment_ms, effect))
             }
             Err(Refusal::Sealed) => Err(self.holds().refuse(&payload, Refusal::Sealed)),
             Err(refusal) => Err(refusal),
         }
     }
-}
 
-impl Holds<'_, '_> {
     pub(crate) fn apply_count(
         &mut self,
         count: &IdPayload,
@@ -73,16 +71,15 @@ impl Holds<'_, '_> {
             self.journal().emit(kind, slot, (UserId(0), change.unsigned_abs(), id), source);
             self.entry.effects.on_available_change(ProductId(count.product), change);
         }
-        self.fit_tiers(slot);
+        self.holds().fit_tiers(slot);
         // Unlike a restock, a count is forgotten after the retention time, because shops send many.
-        let record =
-            OutcomeRecord::new(count, ReservationState::Applied, slot, sequence, self.log.at_ms());
-        let record_slot = self.counting().insert_record(record);
+        let record_slot = self.remember_change(count, slot, sequence);
         self.orders.push_ended(record_slot);
-        self.entry.effects.on_known_id(id, true);
         Outcome::Counted { sequence, effect }
     }
+}
 
+impl Holds<'_, '_> {
     /// Writes off the units that have just become free, as far as the product has a shortfall.
     #[inline]
     pub(crate) fn pay_shortfall(&mut self, slot: u32) {
@@ -102,13 +99,7 @@ impl Holds<'_, '_> {
         product.change_stock(-(paid as i64));
         product.extras.get_or_insert_default().shortfall -= paid;
         self.entry.effects.on_available_change(ProductId(product.id), -(paid as i64));
-        self.journal().emit_event(
-            LedgerChange::WrittenOff,
-            slot,
-            UserId(0),
-            paid,
-            ReservationId(0),
-        );
+        self.journal().announce_units(LedgerChange::WrittenOff, slot, paid);
         self.fit_tiers(slot);
     }
 
@@ -124,21 +115,7 @@ impl Holds<'_, '_> {
     }
 }
 
-impl Filing<'_> {
-    /// Rebuilds the history from the confirmed records. Their list must be valid.
-    pub(crate) fn load_sold_history(&mut self) {
-        let mut sold: Vec<u64> = self.stock.rows().iter().map(|it| it.folded.units).collect();
-        let mut slot = self.orders.list_heads().confirmed.head;
-        while slot != NO_ROW {
-            let paid = self.orders.get(slot);
-            self.stock.note_payment(paid.product, paid.time_ms, sold[paid.product as usize]);
-            sold[paid.product as usize] += u64::from(paid.quantity);
-            slot = paid.next;
-        }
-    }
-}
-
-impl OrderCheck<'_> {
+impl OrderBook<'_> {
     /// The earliest moment that a count of this product may name.
     fn earliest_count_ms(&self, product_slot: u32) -> u64 {
         let Some(extras) = &self.stock.get(product_slot).extras else { return 0 };
@@ -173,22 +150,13 @@ impl OrderCheck<'_> {
         added.saturating_sub(removed)
     }
 
-    /// What a count does that leaves these unsold units.
-    fn count_effect(&self, product_slot: u32, unsold: u64, now_ms: u64) -> CountEffect {
-        let product = self.stock.get(product_slot);
-        let before = product.free() + product.held() - product.shortfall();
-        let mut effect = CountEffect::new(product.held(), before, unsold);
-        effect.lowers_set_aside = product.tiers.set_aside_for_others(0, now_ms) > effect.free;
-        effect
-    }
-
     fn preview_count(&self, item: &CountItem, units: u32) -> Decision {
         let slot = self.stock.find_changeable_product(item.product().0)?;
         if self.stock.get(slot).is_unlimited() {
             return Err(Refusal::out_of_range(RefusedField::Unlimited, units.into(), 0, 0));
         }
         let (_, effect) = self.check_count(slot, units, item.taken_ms())?;
-        ensure(self.book().has_capacity(), Refusal::Full)?;
+        ensure(self.has_capacity(), Refusal::Full)?;
         Ok(Outcome::Counted { sequence: 0, effect })
     }
 
@@ -220,12 +188,11 @@ impl OrderCheck<'_> {
             }
         };
         let product = self.stock.get(slot);
-        let effect = self.count_effect(slot, unsold, now_ms);
-        if product.sealed && effect.change() > 0 {
-            return Err(Refusal::Sealed);
-        }
-        let stock = unsold + product.sold();
-        check_range(RefusedField::Stock, stock, 0, STOCK_MAX)?;
+        let before = product.free() + product.held() - product.shortfall();
+        let mut effect = CountEffect::new(product.held(), before, unsold);
+        effect.lowers_set_aside = product.tiers.set_aside_for_others(0, now_ms) > effect.free;
+        ensure(!product.sealed || effect.change() <= 0, Refusal::Sealed)?;
+        check_range(RefusedField::Stock, unsold + product.sold(), 0, STOCK_MAX)?;
         Ok((moment_ms, effect))
     }
 }

@@ -29,12 +29,6 @@ use crate::outcome::{CurrentStock, Decision, Outcome, Refusal, check_range, ensu
 use crate::records::row::{IdPayload, IdUse, OutcomeRecord};
 use crate::settings::PRODUCTS_MAX;
 
-/// The user in events that concern only a product.
-const NO_USER: UserId = UserId(0);
-
-/// The id in the events of puts and seals, which have no id.
-const NO_RESERVATION: ReservationId = ReservationId(0);
-
 impl Warehouse<'_, '_> {
     /// Without `hold_age_ms`, the product keeps its maximum age of a hold.
     pub(crate) fn put_product(
@@ -42,21 +36,17 @@ impl Warehouse<'_, '_> {
         put: &ArchivedPutProductCommand,
         hold_age_ms: Option<u32>,
     ) -> Decision {
-        let id = match self.entry.texts.product {
+        let name = self.entry.texts.product;
+        let id = match name {
             [] if put.product == 0 => return Err(Refusal::missing(RefusedField::Product)),
             [] => put.product.to_native(),
-            name => self.stock.find_name(name).unwrap_or_default().0,
+            _ => self.stock.find_name(name).unwrap_or_default().0,
         };
         if self.log.rules().padded_numbers
-            && let Some(number) = self.stock.new_padded_number(self.entry.texts.product)
+            && let Some(number) = self.stock.new_padded_number(name)
             && let Some(stock) = put.stock.as_ref().map(|stock| stock.to_native())
         {
-            return self.create_product(
-                (self.entry.texts.product, Some(number)),
-                stock,
-                put,
-                hold_age_ms.unwrap_or(0),
-            );
+            return self.create_product((name, Some(number)), stock, put, hold_age_ms.unwrap_or(0));
         }
         self.put_into(self.stock.find(id), put, hold_age_ms)
     }
@@ -68,21 +58,15 @@ impl Warehouse<'_, '_> {
         hold_age_ms: u32,
     ) -> Decision {
         ensure(!self.entry.texts.product.is_empty(), Refusal::missing(RefusedField::Product))?;
-        let products = &self.stock;
-        let owner = products.slot_named(self.entry.texts.product);
-        let retired = owner.filter(|slot| products.get(*slot).retired);
-        let existing = if retired.is_some() { None } else { owner };
-        let decision = self.put_into(existing, put, Some(hold_age_ms));
-        // An earlier count is one of the retired product.
         let owner = self.stock.slot_named(self.entry.texts.product);
-        if let Some(slot) = owner
-            && retired.is_some()
-            && owner != retired
-        {
-            let extras = self.stock.get_mut(slot).extras.get_or_insert_default();
-            extras.counted_ms = self.log.at_ms();
+        let live_owner = owner.filter(|slot| !self.stock.get(*slot).retired);
+        let outcome = self.put_into(live_owner, put, Some(hold_age_ms))?;
+        // An earlier count is one of the retired product.
+        if owner != live_owner {
+            let created = self.stock.get_mut(self.stock.len() - 1);
+            created.extras.get_or_insert_default().counted_ms = self.log.at_ms();
         }
-        decision
+        Ok(outcome)
     }
 
     /// Changes the product in this slot, or creates one.
@@ -102,12 +86,10 @@ impl Warehouse<'_, '_> {
                 let current = self.stock.get(slot).current_stock();
                 Ok(Outcome::ProductExisted { sequence, current })
             }
-            (None, Some(stock)) => self.create_product(
-                (self.entry.texts.product, None),
-                stock,
-                put,
-                hold_age_ms.unwrap_or(0),
-            ),
+            (None, Some(stock)) => {
+                let name = self.entry.texts.product;
+                self.create_product((name, None), stock, put, hold_age_ms.unwrap_or(0))
+            }
             (None, None) => Err(Refusal::UnknownProduct),
         }
     }
@@ -145,13 +127,7 @@ impl Warehouse<'_, '_> {
         self.deadlines.add_windows(slot, self.stock.get(slot));
         let mut sequence = self.holds().announce_new_product(slot, name);
         if stock > 0 {
-            sequence = self.journal().emit_event(
-                LedgerChange::Restocked,
-                slot,
-                NO_USER,
-                stock,
-                NO_RESERVATION,
-            );
+            sequence = self.journal().announce_units(LedgerChange::Restocked, slot, stock);
         }
         Ok(Outcome::Done { sequence })
     }
@@ -172,10 +148,9 @@ impl Warehouse<'_, '_> {
         }
         let current = product.terms();
         let requested = terms_of(put);
-        if stock.is_some() && requested.unlimited != current.unlimited {
-            let value = u64::from(requested.unlimited);
+        if stock.is_some() {
             let allowed = u64::from(current.unlimited);
-            return Err(Refusal::out_of_range(RefusedField::Unlimited, value, allowed, allowed));
+            check_range(RefusedField::Unlimited, requested.unlimited.into(), allowed, allowed)?;
         }
         let kept = u32::from(put.flags);
         mutant!(TermsReset => let kept = 0);
@@ -213,9 +188,7 @@ impl Warehouse<'_, '_> {
         check_range(RefusedField::Stock, stock, 0, STOCK_MAX)?;
         self.book().check_new_record(payload.id)?;
         self.stock.get_mut(slot).change_stock(payload.quantity.into());
-        self.entry
-            .effects
-            .on_available_change(ProductId(payload.product), i64::from(payload.quantity));
+        self.entry.effects.on_available_change(payload.product.into(), payload.quantity.into());
         let sequence = self.record_stock_change(&payload, slot, LedgerChange::Restocked);
         self.holds().replace_added_units(slot);
         self.holds().pay_shortfall(slot);
@@ -312,24 +285,25 @@ impl Warehouse<'_, '_> {
         change: LedgerChange,
     ) -> u64 {
         let id = ReservationId(payload.id);
-        let fields = (NO_USER, payload.quantity.into(), id);
+        let fields = (UserId(0), payload.quantity.into(), id);
         let is_restock = change == LedgerChange::Restocked;
         let definition = if is_restock { Definition::Restock } else { Definition::WriteOff };
         let texts = self.log.add_definition(self.entry.texts, &definition);
         let source = texts.as_ref().map_or(TextSource::Command, TextSource::Definition);
         let sequence = self.journal().emit(change, slot, fields, source);
         mutant!(RestockForgotten => return sequence);
-        let record = OutcomeRecord::new(
-            payload,
-            ReservationState::Applied,
-            slot,
-            sequence,
-            self.log.at_ms(),
-        );
-        let record_slot = self.counting().insert_record(record);
+        let record_slot = self.remember_change(payload, slot, sequence);
         self.orders.push_to(&mut self.stock.get_mut(slot).stock_changes, record_slot);
-        self.entry.effects.on_known_id(id, true);
         sequence
+    }
+
+    /// Stores the record of a change of stock, and returns its slot. The caller puts it in a list.
+    pub(super) fn remember_change(&mut self, payload: &IdPayload, slot: u32, sequence: u64) -> u32 {
+        let state = ReservationState::Applied;
+        let record = OutcomeRecord::new(payload, state, slot, sequence, self.log.at_ms());
+        let record_slot = self.counting().insert_record(record);
+        self.entry.effects.on_known_id(payload.id.into(), true);
+        record_slot
     }
 }
 
@@ -375,8 +349,8 @@ pub(crate) fn check_product_terms(
         let low = terms.opens_ms.saturating_add(1);
         return Err(Refusal::out_of_range(RefusedField::ClosesMs, terms.closes_ms, low, u64::MAX));
     }
-    if terms.unlimited && stock != 0 {
-        return Err(Refusal::out_of_range(RefusedField::Unlimited, stock, 0, 0));
+    if terms.unlimited {
+        check_range(RefusedField::Unlimited, stock, 0, 0)?;
     }
     check_range(RefusedField::Stock, stock, 0, STOCK_MAX)
 }

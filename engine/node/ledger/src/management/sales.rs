@@ -5,25 +5,25 @@
 //!
 //! Deliberately not here: the table of sales (`sales`).
 
-use sluice_protocol::limits::{SALE_KEYS_MAX, SALE_PRODUCTS_MAX, SALES_MAX};
+use sluice_protocol::limits::{SALE_KEYS_MAX, SALE_PRODUCTS_MAX, SALE_USER_LIMIT_MAX, SALES_MAX};
 use sluice_protocol::sale::{PutSaleItem, SaleKeyItem, SaleSettings};
-use sluice_protocol::schedule::Opening;
+use sluice_protocol::schedule::NOT_SCHEDULED;
 use sluice_protocol::ticket::SECRET_LEN;
 use sluice_protocol::{InvalidCause, RefusedField};
 
-use crate::catalogue::sales::{LedgerSale, NO_SALE, SaleKey, first_out_of_range};
+use crate::catalogue::sales::{LedgerSale, NO_SALE, SaleKey, check_sale_settings};
 use crate::command::SaleCommand;
 use crate::fault::mutant;
-use crate::outcome::{Decision, Outcome, Refusal, check_ranges, ensure};
-use crate::{Holds, Offering, Planning};
+use crate::outcome::{Decision, Outcome, Refusal, ensure};
+use crate::{Offering, Planning};
 
 impl Planning<'_, '_> {
     pub(crate) fn apply_sale_command(&mut self, command: &SaleCommand) -> Decision {
         let name = command.name();
         ensure(name.is_valid(), Refusal::invalid(InvalidCause::SaleNameForm, 0))?;
-        let Some(sale) = self.sales.by_name(name).map(|sale| LedgerSale::clone(sale)) else {
+        let Some(mut sale) = self.sales.by_name(name).map(|sale| LedgerSale::clone(sale)) else {
             return match command {
-                SaleCommand::Put(item) => self.holds().create_sale(item),
+                SaleCommand::Put(item) => self.create_sale(item),
                 _ => Err(Refusal::UnknownSale),
             };
         };
@@ -35,29 +35,28 @@ impl Planning<'_, '_> {
         let settings = sale.settings();
         let now_ms = self.log.at_ms();
         match command {
-            SaleCommand::Put(item) => {
-                self.holds().set_settings(sale, item.change().settings(&settings))
-            }
+            SaleCommand::Put(item) => self.set_settings(sale, item.change().settings(&settings)),
             SaleCommand::Open(_) => {
                 let latest_ms = if sale.keeps_opening() { settings.opens_ms } else { now_ms };
                 let opens_ms = settings.opens_ms.min(latest_ms);
-                self.holds()
-                    .set_settings(sale, SaleSettings { opens_ms, ..unclosed(settings, now_ms) })
+                let has_closed = settings.schedule().has_closed(now_ms);
+                let closes_ms = if has_closed { 0 } else { settings.closes_ms };
+                self.set_settings(sale, SaleSettings { opens_ms, closes_ms, ..settings })
             }
             SaleCommand::Close(_) if self.is_open_only_for_tiers(&sale) => {
-                let mut sale = sale;
                 sale.set_settings(SaleSettings { closes_ms: now_ms, ..settings }, true);
-                Ok(self.holds().store_sale(sale))
+                Ok(self.store_sale(sale))
             }
-            SaleCommand::Close(_) => self.holds().set_settings(sale, closed(settings, now_ms)),
+            SaleCommand::Close(_) => self.set_settings(sale, closed(settings, now_ms)),
             SaleCommand::Remove(_) => self.remove_sale(&sale),
-            SaleCommand::AddProduct(item) => self.holds().add_product(sale.id, item.product().0),
-            SaleCommand::RemoveProduct(item) => {
-                self.holds().remove_product(sale.id, item.product().0)
+            SaleCommand::AddProduct(item) => self.add_product(sale.id, item.product().0),
+            SaleCommand::RemoveProduct(item) => self.remove_product(sale.id, item.product().0),
+            SaleCommand::SetLimit(item) => self.set_sale_limit(sale, item.limit()),
+            SaleCommand::AddKey(item) => self.add_key(sale, item),
+            SaleCommand::RemoveKey(item) => {
+                sale.keys.retain(|key| key.id != item.key_id());
+                Ok(self.store_sale(sale))
             }
-            SaleCommand::SetLimit(item) => self.holds().set_sale_limit(sale, item.limit()),
-            SaleCommand::AddKey(item) => self.holds().add_key(sale, item),
-            SaleCommand::RemoveKey(item) => self.holds().remove_key(sale, item.key_id()),
         }
     }
 
@@ -89,15 +88,11 @@ impl Planning<'_, '_> {
         }
         Ok(Outcome::Stored { has_changed: true })
     }
-}
 
-impl Holds<'_, '_> {
     fn create_sale(&mut self, item: &PutSaleItem) -> Decision {
         let settings = item.change().settings(&SaleSettings::default());
-        check_ranges(first_out_of_range(&settings))?;
-        if self.sales.len() == SALES_MAX {
-            return Err(Refusal::too_many(RefusedField::Sales, SALES_MAX));
-        }
+        check_sale_settings(&settings)?;
+        ensure(self.sales.len() != SALES_MAX, Refusal::too_many(RefusedField::Sales, SALES_MAX))?;
         let id = self.sales.new_id();
         Ok(self.store_sale(LedgerSale::new(id, item.name, settings)))
     }
@@ -106,7 +101,7 @@ impl Holds<'_, '_> {
         let keeps_opening = sale.keeps_opening() && settings.opens_ms == sale.settings().opens_ms;
         let was_off = sale.is_room_off();
         sale.set_settings(settings, keeps_opening);
-        check_ranges(sale.first_invalid_setting(self.log.at_ms()))?;
+        sale.check_settings(self.log.at_ms())?;
         if sale.is_room_off() && !was_off {
             return Err(Refusal::out_of_range(RefusedField::RequiresTicket, 0, 1, 1));
         }
@@ -124,11 +119,6 @@ impl Holds<'_, '_> {
             }
             Err(position) => sale.keys.insert(position, key),
         }
-        Ok(self.store_sale(sale))
-    }
-
-    fn remove_key(&mut self, mut sale: LedgerSale, key_id: u32) -> Decision {
-        sale.keys.retain(|key| key.id != key_id);
         Ok(self.store_sale(sale))
     }
 
@@ -159,7 +149,7 @@ impl Holds<'_, '_> {
             return Err(Refusal::too_many(RefusedField::SaleProducts, SALE_PRODUCTS_MAX));
         }
         let limit = self.sales.get(id).map_or(0, |sale| sale.lasting_limit());
-        self.recall_buyers(slot, limit)?;
+        self.holds().recall_buyers(slot, limit)?;
         self.sales.add_member(id, product, slot);
         self.offering().assign_sale(slot, id);
         let sequence = self.announce_membership(slot);
@@ -187,8 +177,21 @@ impl Holds<'_, '_> {
     fn attach_offers_in(&mut self, sale: u64) {
         if !self.drops.is_empty() {
             let slots: Vec<u32> = self.sales.products(sale).values().copied().collect();
-            slots.into_iter().for_each(|slot| self.attach_offer(slot));
+            slots.into_iter().for_each(|slot| self.holds().attach_offer(slot));
         }
+    }
+
+    pub(crate) fn set_sale_limit(&mut self, mut sale: LedgerSale, limit: u32) -> Decision {
+        let id = sale.id;
+        let slots: Vec<u32> = self.sales.products(id).values().copied().collect();
+        if limit > SALE_USER_LIMIT_MAX {
+            return Err(Refusal::invalid(InvalidCause::SaleUserLimit, limit.into()));
+        }
+        slots.iter().try_for_each(|slot| self.holds().recall_buyers(*slot, limit))?;
+        sale.set_per_user_limit(limit);
+        let decision = self.store_sale(sale);
+        slots.into_iter().for_each(|slot| self.offering().assign_sale(slot, id));
+        Ok(decision)
     }
 }
 
@@ -206,12 +209,6 @@ impl Offering<'_> {
     }
 }
 
-/// The settings of a sale that is not closed at `now_ms`. A closing time in the future stays.
-fn unclosed(settings: SaleSettings, now_ms: u64) -> SaleSettings {
-    let closes_ms = if settings.schedule().has_closed(now_ms) { 0 } else { settings.closes_ms };
-    SaleSettings { closes_ms, ..settings }
-}
-
 /// The settings of a sale that is closed at `now_ms`. An earlier closing time stays.
 fn closed(settings: SaleSettings, now_ms: u64) -> SaleSettings {
     if settings.schedule().has_closed(now_ms) {
@@ -219,10 +216,6 @@ fn closed(settings: SaleSettings, now_ms: u64) -> SaleSettings {
     }
     // A sale that has not opened loses its opening time. A time in the past would open the sale as
     // soon as an operator sets a new closing time.
-    let opens_ms = if settings.opens_ms < now_ms {
-        settings.opens_ms
-    } else {
-        Opening::Unscheduled.to_field()
-    };
+    let opens_ms = if settings.opens_ms < now_ms { settings.opens_ms } else { NOT_SCHEDULED };
     SaleSettings { opens_ms, closes_ms: now_ms, ..settings }
 }

@@ -4,9 +4,9 @@
 //! it. The record has the target in the place of a user. A request that changes nothing gets a
 //! record too, because its late copy could otherwise undo a newer stock.
 
+use sluice_protocol::RefusedField;
 use sluice_protocol::limits::STOCK_MAX;
 use sluice_protocol::stock::SetStockItem;
-use sluice_protocol::{RefusedField, ReservationState};
 
 use crate::Warehouse;
 use crate::effect::LedgerChange;
@@ -30,8 +30,8 @@ impl Warehouse<'_, '_> {
     pub(crate) fn set_stock(&mut self, item: &SetStockItem) -> Decision {
         let target = item.stock();
         check_range(RefusedField::Stock, target, 0, STOCK_MAX)?;
-        if let Some(refusal) = self.repeated_stock(item) {
-            return Ok(refusal);
+        if let Some(outcome) = self.repeated_stock(item) {
+            return Ok(outcome);
         }
         let id = item.id().0;
         let product = item.product().0;
@@ -61,7 +61,7 @@ impl Warehouse<'_, '_> {
         Ok(Outcome::StockSet { sequence, stock, is_unmet, is_repeat: false })
     }
 
-    /// The answer if the same request was executed earlier.
+    /// The outcome if the same request was executed earlier.
     fn repeated_stock(&self, item: &SetStockItem) -> Option<Outcome> {
         let record = self.orders.get(self.orders.find(item.id().0)?);
         let product = self.stock.get(record.product_slot()?);
@@ -104,11 +104,8 @@ impl Warehouse<'_, '_> {
         change: i64,
     ) -> u64 {
         if change == 0 {
-            let state = ReservationState::Applied;
-            let record = OutcomeRecord::new(request, state, slot, 0, self.log.at_ms());
-            let record_slot = self.counting().insert_record(record);
+            let record_slot = self.remember_change(request, slot, 0);
             self.orders.push_ended(record_slot);
-            self.entry.effects.on_known_id(request.id.into(), true);
             return 0;
         }
         let (kind, event) = match change > 0 {

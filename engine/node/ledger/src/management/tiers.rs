@@ -7,13 +7,13 @@ use sluice_protocol::definition::Definition;
 use sluice_protocol::limits::{PRODUCT_TIERS_MAX, STOCK_MAX};
 use sluice_protocol::tier::{PutTierItem, TierTerms, TierView};
 
+use crate::Warehouse;
 use crate::catalogue::product::LedgerProduct;
 use crate::catalogue::tiers::{ProductTiers, is_in_use};
 use crate::lifetime::expiry::ExpireOutcome;
-use crate::outcome::{Decision, Outcome, Refusal, check_ranges};
-use crate::{Holds, Stock};
+use crate::outcome::{Decision, Outcome, Refusal, check_range};
 
-impl Holds<'_, '_> {
+impl Warehouse<'_, '_> {
     pub(crate) fn put_tier(&mut self, item: &PutTierItem) -> Decision {
         let tier = item.tier;
         let terms = item.terms();
@@ -22,7 +22,7 @@ impl Holds<'_, '_> {
         let has_units = |product: &LedgerProduct| {
             product.has_free(tier, time_ms, product.tiers.with_terms(tier, terms).free(time_ms))
         };
-        match self.sweep_until(slot, has_units) {
+        match self.holds().sweep_until(slot, has_units) {
             Ok(()) => Ok(Outcome::Done { sequence: self.store_tier(slot, item) }),
             Err(ExpireOutcome::SweepLimitReached) => Err(Refusal::EntryExhausted),
             Err(_) => Err(self.shelf().state_for_tier(slot, tier).insufficient()),
@@ -35,10 +35,10 @@ impl Holds<'_, '_> {
         let terms = item.terms();
         let slot = self.stock.find_changeable_product(item.product().0)?;
         if !self.orders.has_lost_buyers(self.stock.get(slot)) {
-            self.recall_buyers(slot, terms.per_user_limit)?;
+            self.holds().recall_buyers(slot, terms.per_user_limit)?;
         }
         let product = self.stock.get(slot);
-        check_ranges(first_out_of_range(product, tier, &terms))?;
+        check_tier_terms(product, tier, &terms)?;
         let current = product.tiers.get(tier);
         if current.map(|view| view.terms).unwrap_or_default() == terms {
             return Ok(None);
@@ -57,15 +57,7 @@ impl Holds<'_, '_> {
         self.deadlines.add_windows(slot, product);
         let sale = product.sale;
         self.offering().assign_sale(slot, sale);
-        self.announce_terms(slot, &Definition::Tier(*item))
-    }
-}
-
-impl Stock {
-    /// Finds a product that is not retired.
-    pub(crate) fn find_changeable_product(&self, id: u64) -> Result<u32, Refusal> {
-        let slot = self.find_product(id)?;
-        if self.get(slot).retired { Err(Refusal::Retired) } else { Ok(slot) }
+        self.holds().announce_terms(slot, &Definition::Tier(*item))
     }
 }
 
@@ -75,7 +67,7 @@ impl ProductTiers {
         let is_valid = |view: &TierView| {
             is_in_use(view)
                 && view.taken <= STOCK_MAX
-                && first_out_of_range(product, view.tier, &view.terms).is_none()
+                && check_tier_terms(product, view.tier, &view.terms).is_ok()
         };
         self.views().len() <= PRODUCT_TIERS_MAX
             && self.views().is_sorted_by(|view, next| view.tier < next.tier)
@@ -84,26 +76,16 @@ impl ProductTiers {
     }
 }
 
-/// Returns the first invalid field of a tier: the field, its value, and the lowest and highest
-/// allowed value.
-fn first_out_of_range(
-    product: &LedgerProduct,
-    tier: u8,
-    terms: &TierTerms,
-) -> Option<(RefusedField, u64, u64, u64)> {
-    let set_aside = terms.set_aside;
-    let (stock_field, stock_max) = if product.is_unlimited() {
-        (RefusedField::Unlimited, 0)
-    } else {
-        (RefusedField::Stock, STOCK_MAX)
-    };
+/// Refuses the first invalid field of a tier.
+fn check_tier_terms(product: &LedgerProduct, tier: u8, terms: &TierTerms) -> Result<(), Refusal> {
+    let TierTerms { set_aside, set_aside_until_ms, .. } = *terms;
+    check_range(RefusedField::Tier, tier.into(), 1, u8::MAX.into())?;
+    if product.is_unlimited() {
+        check_range(RefusedField::Unlimited, set_aside, 0, 0)?;
+    }
+    check_range(RefusedField::Stock, set_aside, 0, STOCK_MAX)?;
+    check_range(RefusedField::SetAsideUntilMs, set_aside_until_ms, set_aside.min(1), u64::MAX)?;
     // A retired product forgets its buyers, and its tiers keep their limits.
     let limit_max = if product.has_forgotten_buyers && !product.retired { 0 } else { u32::MAX };
-    let ranges = [
-        (RefusedField::Tier, tier.into(), 1, u8::MAX.into()),
-        (stock_field, set_aside, 0, stock_max),
-        (RefusedField::SetAsideUntilMs, terms.set_aside_until_ms, set_aside.min(1), u64::MAX),
-        (RefusedField::PerUserLimit, terms.per_user_limit.into(), 0, limit_max.into()),
-    ];
-    ranges.into_iter().find(|(_, value, low, high)| !(low..=high).contains(&value))
+    check_range(RefusedField::PerUserLimit, terms.per_user_limit.into(), 0, limit_max.into())
 }

@@ -281,7 +281,7 @@ impl<'a> Checkout<'_, 'a> {
         {
             let holder = LentTicket::holder_in(demand.lent_ticket, item.sale, first.reserve.user);
             let parts = demand.products.iter().map(|it| ((it.known_slot(), it.tier), it.growth()));
-            self.spare_admitted_buyers(item.sale, (holder, item.ticket_units), parts)?;
+            self.market().spare_admitted_buyers(item.sale, (holder, item.ticket_units), parts)?;
         }
         if first.confirms && self.sales.has_key_limits() {
             self.limit_check().check_required_keys(demand)?;

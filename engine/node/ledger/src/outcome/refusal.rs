@@ -256,6 +256,6 @@ pub(crate) fn check_ranges(first: Option<(RefusedField, u64, u64, u64)>) -> Resu
 
 /// Refuses unless the condition holds.
 #[inline(always)]
-pub(crate) fn ensure(condition: bool, refusal: Refusal) -> Result<(), Refusal> {
+pub(crate) fn ensure<E>(condition: bool, refusal: E) -> Result<(), E> {
     if condition { Ok(()) } else { Err(refusal) }
 }

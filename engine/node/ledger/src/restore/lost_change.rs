@@ -130,9 +130,9 @@ impl EntryApplier<'_, '_> {
             Definition::Tier(tier) => {
                 let tier = PutTierItem::new(product, tier.tier, tier.terms());
                 Ok(self
-                    .holds()
+                    .warehouse()
                     .check_tier(&tier)?
-                    .is_some_and(|slot| self.holds().store_tier(slot, &tier) != 0))
+                    .is_some_and(|slot| self.warehouse().store_tier(slot, &tier) != 0))
             }
             Definition::ReturnTerms(terms) => {
                 let period_ms = terms.period_ms();
@@ -280,7 +280,7 @@ impl EntryApplier<'_, '_> {
     fn leave_sale(&mut self, product: u64) -> Result<bool, Refusal> {
         match self.stock.get(self.stock.find_product(product)?).sale {
             NO_SALE => Ok(false),
-            sale => Ok(self.holds().remove_product(sale, product)?.has_changed()),
+            sale => Ok(self.planning().remove_product(sale, product)?.has_changed()),
         }
     }
 
@@ -291,7 +291,7 @@ impl EntryApplier<'_, '_> {
             return Ok(has_changed);
         }
         self.leave_sale(product)?;
-        Ok(self.holds().add_product(id, product)?.has_changed())
+        Ok(self.planning().add_product(id, product)?.has_changed())
     }
 
     /// Returns the id of the sale, and whether it has changed.
@@ -306,11 +306,11 @@ impl EntryApplier<'_, '_> {
         if sale.line_key.is_none() {
             self.rooms.remove(id);
         }
-        let has_changed = self.holds().store_sale(sale.clone()).has_changed();
+        let has_changed = self.planning().store_sale(sale.clone()).has_changed();
         if definition.limit() == old_limit {
             return Ok((id, has_changed));
         }
-        self.holds().set_sale_limit(sale, definition.limit())?;
+        self.planning().set_sale_limit(sale, definition.limit())?;
         Ok((id, true))
     }
 

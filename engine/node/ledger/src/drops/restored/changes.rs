@@ -15,7 +15,7 @@ use crate::Planning;
 use crate::catalogue::sales::LedgerSale;
 use crate::drops::change_checks::fault_of;
 use crate::drops::table::{DropOffers, LedgerDrop};
-use crate::outcome::Refusal;
+use crate::outcome::{Refusal, ensure};
 
 impl Planning<'_, '_> {
     /// Returns whether anything has changed.
@@ -52,9 +52,7 @@ impl Planning<'_, '_> {
             self.shelf().drop_named(name).filter(|it| new.revision != 1 || !self.is_over(it));
         let is_new = earlier.is_none();
         let revision = earlier.map_or(0, |drop| drop.revision) + 1;
-        if new.revision > revision {
-            return Err(DropFault::Outdated.into());
-        }
+        ensure(new.revision <= revision, DropFault::Outdated)?;
         fault_of(&new.terms).map_or(Ok(()), Err)?;
         let offers = self.offers_after(earlier, &new)?;
         if self.sales.by_name(name).is_none() && self.sales.len() == SALES_MAX {
@@ -64,10 +62,10 @@ impl Planning<'_, '_> {
             self.free_drop_name(name);
         }
         let sequence = self.log.sequence();
-        self.at_time_of_change(name, |applier| {
-            let sale = applier.find_or_add_drop(name, &new.terms);
-            applier.prepare_round(sale, &new);
-            let drop = applier.drops.drop_mut(sale);
+        self.at_time_of_change(name, |planning| {
+            let sale = planning.find_or_add_drop(name, &new.terms);
+            planning.prepare_round(sale, &new);
+            let drop = planning.drops.drop_mut(sale);
             drop.revision = revision;
             if is_new {
                 drop.after_sequence = sequence;
@@ -75,7 +73,7 @@ impl Planning<'_, '_> {
             if let Some(memo) = new.memo {
                 drop.memo = Arc::new(memo);
             }
-            applier.set_drop_terms(sale, new.terms, offers);
+            planning.set_drop_terms(sale, new.terms, offers);
         });
         Ok(true)
     }
@@ -87,7 +85,7 @@ impl Planning<'_, '_> {
         let action = checked.ok_or(DropFault::Malformed)?;
         let sale = self.sales.by_name(name).ok_or(DropFault::Outdated)?;
         let id = sale.id;
-        let steer = |applier: &mut Self| applier.steer(id, action.clone());
+        let steer = |planning: &mut Self| planning.steer(id, action.clone());
         match action {
             SteerAction::Pause { .. } | SteerAction::Resume => {
                 if sale.pause.as_ref().is_some_and(|pause| pause.since_ms > time_ms) {
@@ -108,12 +106,13 @@ impl Planning<'_, '_> {
     /// Lets a drop follow its calendar until a change, and then makes this change.
     fn at_time_of_change<T>(&mut self, name: SaleName, change: impl FnOnce(&mut Self) -> T) -> T {
         let time_ms = self.time_of_change(name);
-        self.at_earlier_time(time_ms, |applier| {
-            if let Some(drop) = applier.shelf().drop_named(name).filter(|it| it.wakes_ms <= time_ms)
+        self.at_earlier_time(time_ms, |planning| {
+            if let Some(drop) =
+                planning.shelf().drop_named(name).filter(|it| it.wakes_ms <= time_ms)
             {
-                applier.advance_drop(drop.sale);
+                planning.advance_drop(drop.sale);
             }
-            change(applier)
+            change(planning)
         })
     }
 
@@ -123,9 +122,7 @@ impl Planning<'_, '_> {
         head: &PieceHead,
         piece: &[u8],
     ) -> Result<Option<DropNotice>, Refusal> {
-        if !head.name.is_valid() {
-            return Err(DropFault::Malformed.into());
-        }
+        ensure(head.name.is_valid(), DropFault::Malformed)?;
         if head.offset == 0 {
             self.offering().end_draft(head.notice);
         }
@@ -174,9 +171,7 @@ impl Planning<'_, '_> {
 
     fn repeat_removal(&mut self, name: SaleName) -> Result<bool, Refusal> {
         let Some(drop) = self.shelf().drop_named(name) else { return Ok(false) };
-        if self.has_holds_in(name) {
-            return Err(DropFault::UnitsInUse.into());
-        }
+        ensure(!self.has_holds_in(name), DropFault::UnitsInUse)?;
         self.remove_drop(drop.sale);
         Ok(true)
     }

@@ -16,7 +16,7 @@ impl Planning<'_, '_> {
     /// The label of a new portion of the present run, or nothing. Adds its round if it is new.
     pub(crate) fn label_for(&mut self, item: &TakeOverItem, rounds: &mut LostRounds) -> Vec<u8> {
         let given = rounds.of_lines.get(&item.line()).copied();
-        let Some(name) = given.or_else(|| self.guess_round(item, rounds)) else {
+        let Some(name) = given.or_else(|| self.limit_check().guess_round(item, rounds)) else {
             return Vec::new();
         };
         if self.shelf().drop_named(name.drop).is_none() {
@@ -47,22 +47,15 @@ impl Planning<'_, '_> {
         }
     }
 
-    fn guess_round(&self, item: &TakeOverItem, rounds: &mut LostRounds) -> Option<DropRound> {
-        let name = self.likely_round(item, rounds.time_ms)?;
-        let states = [ReservationState::Held, ReservationState::Confirmed];
-        rounds.has_guessed |= states.iter().any(|state| *state as u8 == item.state());
-        Some(name)
-    }
-
     /// Adds a drop of which the record has only orders. It sells nothing, but its rounds have these
     /// orders when the operator applies its file.
     fn add_stand_in(&mut self, name: SaleName, sequence: u64) {
         if self.market().check_revision(name, 0).is_ok() {
             self.log.continue_after(sequence.saturating_sub(1));
-            self.at_earlier_time(self.log.restore().missing_from_ms, |applier| {
+            self.at_earlier_time(self.log.restore().missing_from_ms, |planning| {
                 let terms = DropTerms::new(DropCalendar::once(NEVER, NEVER));
-                let sale = applier.find_or_add_drop(name, &terms);
-                applier.advance_drop(sale);
+                let sale = planning.find_or_add_drop(name, &terms);
+                planning.advance_drop(sale);
             });
         }
     }
@@ -86,6 +79,42 @@ impl Planning<'_, '_> {
         round.closes_ms = times.map_or(time_ms, |it| it.closes_ms);
         round.has_begun = true;
         round.is_called_off = is_called_off;
+    }
+
+    /// The slots of the version that this one has replaced.
+    fn version_before(&self, item: &TakeOverItem) -> impl Iterator<Item = u32> {
+        let version = item.version().saturating_sub(1);
+        let portions = (1..=u16::MAX).take_while(move |_| version > 0);
+        portions.map_while(move |portion| self.orders.find(line_id(item.id(), version, portion).0))
+    }
+}
+
+impl LimitCheck<'_> {
+    /// The sale in whose present line the user of this portion has had a turn.
+    pub(crate) fn sale_of_turn(&self, slot: u32) -> Option<u64> {
+        match self.round_of(slot) {
+            NO_ROUND => Some(self.stock.get(self.orders.get(slot).product).sale),
+            round => {
+                let drop = self.drops.owner(round);
+                (drop.front_round() == round).then_some(drop.sale)
+            }
+        }
+    }
+
+    /// Whether the terms of the portion in this slot allow a late confirm.
+    pub(crate) fn terms_allow_late_confirm(&self, slot: u32) -> bool {
+        let product = self.orders.get(slot).product;
+        match self.round_of(slot) {
+            NO_ROUND => self.stock.get(product).allows_late_confirms(),
+            round => self.shelf().offer_in(round, product).allows_late_confirms,
+        }
+    }
+
+    fn guess_round(&self, item: &TakeOverItem, rounds: &mut LostRounds) -> Option<DropRound> {
+        let name = self.likely_round(item, rounds.time_ms)?;
+        let states = [ReservationState::Held, ReservationState::Confirmed];
+        rounds.has_guessed |= states.iter().any(|state| *state as u8 == item.state());
+        Some(name)
     }
 
     /// The round of an item without a label. If its product sold nothing by itself, it had one, and
@@ -121,35 +150,6 @@ impl Planning<'_, '_> {
         match stored.find(|round| round.is_running_at(time_ms)) {
             Some(round) => Some(round.name()),
             None => drop.planned_round(time_ms, time_ms).map(|(_, name)| name),
-        }
-    }
-
-    /// The slots of the version that this one has replaced.
-    fn version_before(&self, item: &TakeOverItem) -> impl Iterator<Item = u32> {
-        let version = item.version().saturating_sub(1);
-        let portions = (1..=u16::MAX).take_while(move |_| version > 0);
-        portions.map_while(move |portion| self.orders.find(line_id(item.id(), version, portion).0))
-    }
-}
-
-impl LimitCheck<'_> {
-    /// The sale in whose present line the user of this portion has had a turn.
-    pub(crate) fn sale_of_turn(&self, slot: u32) -> Option<u64> {
-        match self.round_of(slot) {
-            NO_ROUND => Some(self.stock.get(self.orders.get(slot).product).sale),
-            round => {
-                let drop = self.drops.owner(round);
-                (drop.front_round() == round).then_some(drop.sale)
-            }
-        }
-    }
-
-    /// Whether the terms of the portion in this slot allow a late confirm.
-    pub(crate) fn terms_allow_late_confirm(&self, slot: u32) -> bool {
-        let product = self.orders.get(slot).product;
-        match self.round_of(slot) {
-            NO_ROUND => self.stock.get(product).allows_late_confirms(),
-            round => self.shelf().offer_in(round, product).allows_late_confirms,
         }
     }
 }

@@ -39,7 +39,7 @@ impl Planning<'_, '_> {
             if is_new_secret {
                 self.limits.keys.secret_id = item.secret_id();
                 if self.drops.has(id) {
-                    self.holds().announce_key_limit(id, *item);
+                    self.announce_key_limit(id, *item);
                 }
             }
             return Ok(outcome);
@@ -57,7 +57,7 @@ impl Planning<'_, '_> {
         }
         self.sales.put(sale);
         slots.into_iter().for_each(|slot| self.offering().assign_sale(slot, id));
-        self.holds().announce_key_limit(id, *item);
+        self.announce_key_limit(id, *item);
         Ok(Outcome::Stored { has_changed: true })
     }
 }
