@@ -94,13 +94,13 @@ impl<'a> EntryApplier<'_, 'a> {
                 items,
                 |it, item| it.limit_check().prefetch_cancels(item),
                 |applier, item| {
-                    applier.checkout().cancel(item.id.to_native(), item.reason.to_native())
+                    applier.holds().cancel(item.id.to_native(), item.reason.to_native())
                 },
             ),
             Batch::Resolve(ids) => self.apply_prefetched(
                 ids,
                 |it, item| it.orders.prefetch_ids(item),
-                |applier, id| applier.checkout().resolve(id.to_native()),
+                |applier, id| applier.holds().resolve(id.to_native()),
             ),
             Batch::Extend(items) => self.apply_each(items, |applier, item| {
                 applier.holds().extend(item.0.to_native(), item.1.to_native())

@@ -16,7 +16,7 @@
 //! The rules, in the order of reading:
 //!
 //! - `entry_steps`: applies one entry: commands in order, then sweeps
-//! - `entry_state`: the state, checks and events that all commands of an entry share
+//! - `entry_state`: what all commands of an entry share; `journal`: emits their events
 //! - [`admission`]: whether a user may have units; [`demand`]: what a request wants of each product
 //! - `orders`: the requests of buyers, from a reserve to a return; `payment`: a confirm under way
 //! - `carts`: makes the hold of a cart equal to its items
@@ -60,6 +60,7 @@ pub mod fault;
 pub mod formats;
 pub mod groups;
 pub mod image;
+mod journal;
 mod lifetime;
 mod limits;
 mod lines;
@@ -139,7 +140,7 @@ borrower! {
     /// Says what is on offer.
     Shelf reads [log, stock, sales, drops];
     fn shelf of LimitCheck<'_>, Market<'_>, Waves<'_>, Offering<'_>, Reception<'_, '_>,
-        Holds<'_, '_>, Warehouse<'_, '_>, Checkout<'_, '_>, Planning<'_, '_>, Ledger,
+        Holds<'_, '_>, Warehouse<'_, '_>, Planning<'_, '_>, Ledger,
         EntryApplier<'_, '_>
 }
 borrower! {
@@ -167,7 +168,7 @@ borrower! {
 borrower! {
     /// Keeps records in their lists, and frees them.
     Filing changes [stock, orders, deadlines] reads [log];
-    fn filing of Warehouse<'_, '_>, Holds<'_, '_>, Checkout<'_, '_>, Ledger, EntryApplier<'_, '_>
+    fn filing of Warehouse<'_, '_>, Holds<'_, '_>, Ledger, EntryApplier<'_, '_>
 }
 borrower! {
     /// Advances the lines.
@@ -177,7 +178,7 @@ borrower! {
 borrower! {
     /// Gives products their offers, and counts the results of rounds.
     Offering changes [stock, sales, drops, limits] reads [log, orders];
-    fn offering of Holds<'_, '_>, Warehouse<'_, '_>, Checkout<'_, '_>, Planning<'_, '_>, Ledger,
+    fn offering of Holds<'_, '_>, Warehouse<'_, '_>, Planning<'_, '_>, Ledger,
         EntryApplier<'_, '_>
 }
 borrower! {

@@ -12,7 +12,6 @@ use super::ledger_view::Promises;
 use crate::command::{BasketCommand, ReserveCommand};
 use crate::demand::BasketDemand;
 use crate::fault::mutant;
-use crate::lifetime::expiry::ExpireOutcome;
 use crate::outcome::{Refusal, ensure};
 use crate::records::row::OutcomeRecord;
 use crate::{Checkout, Market};
@@ -93,10 +92,8 @@ impl Checkout<'_, '_> {
             if let Refusal::LimitReached { units: 0, .. } = refusal {
                 return Err(refusal);
             }
-            match self.holds().expire_first_due_of(slot, &mut swept) {
-                ExpireOutcome::Expired => {}
-                ExpireOutcome::NothingDue => return Err(refusal),
-                ExpireOutcome::SweepLimitReached => return Err(Refusal::EntryExhausted),
+            if !self.holds().expire_first_due_of(slot, &mut swept)? {
+                return Err(refusal);
             }
         }
         Ok(())

@@ -4,7 +4,6 @@
 use std::mem::take;
 
 use sluice_protocol::ReservationState::{Confirmed, Expired, Held};
-use sluice_protocol::basket::split_run;
 use sluice_protocol::text::TextFields;
 
 use super::plan::{CartRequest, CartStep};
@@ -16,9 +15,8 @@ use crate::demand::BasketDemand;
 use crate::fault::mutant;
 use crate::orders::basket::BasketFailure;
 use crate::orders::texts_of;
-use crate::outcome::{CartOutcome, Outcome, Refusal};
+use crate::outcome::{CartOutcome, Outcome, Refusal, ensure};
 use crate::records::cart_row::CartRow;
-use crate::tables::prefetch_batch::PREFETCH_BATCH;
 
 /// The memory that all carts of a batch reuse.
 struct CartScratch {
@@ -28,32 +26,16 @@ struct CartScratch {
 
 impl Checkout<'_, '_> {
     pub(crate) fn apply_carts(&mut self, items: &[CartCommand]) -> u32 {
-        let texts = self.counting().take_texts(items.len());
         let mut scratch = CartScratch { basket: Vec::new(), demand: take(&mut self.entry.demand) };
-        let mut start = 0;
-        let mut prefetched = 0;
-        while start < items.len() {
-            let run = match split_run(&items[start..], self.log.at(), CartCommand::shared) {
-                Ok((run, _)) => run,
-                Err(invalid) => {
-                    (start..items.len()).for_each(|_| self.entry.effects.on_answer(invalid));
-                    break;
-                }
-            };
-            if start + run.len() > prefetched {
-                prefetched = start + PREFETCH_BATCH;
-                scratch.basket.clear();
-                scratch.basket.extend(items[start..].iter().take(PREFETCH_BATCH).map(|it| it.item));
-                self.limit_check().prefetch_baskets(&scratch.basket);
-            }
-            let TextFields { keys, trace, .. } = texts_of(&texts, start);
-            self.entry.texts = TextFields { keys, trace, ..TextFields::NONE };
-            let request = CartRequest { items: run, texts: texts.get(start..).unwrap_or_default() };
-            let result = self.apply_cart(request, &mut scratch);
-            self.answer_basket(&run[0].item, result, &scratch.demand);
-            start += run.len();
-        }
-        self.entry.texts = TextFields::NONE;
+        let prefetch = |checkout: &Self, next: &[CartCommand]| {
+            checkout.limit_check().prefetch_baskets(next, |it| &it.item);
+        };
+        self.for_each_run(items, CartCommand::shared, prefetch, |checkout, items, texts| {
+            let TextFields { keys, trace, .. } = texts_of(texts, 0);
+            checkout.entry.texts = TextFields { keys, trace, ..TextFields::NONE };
+            let result = checkout.apply_cart(CartRequest { items, texts }, &mut scratch);
+            checkout.answer_basket(&items[0].item, result, &scratch.demand);
+        });
         scratch.demand.lent_ticket = None;
         self.entry.demand = scratch.demand;
         items.len() as u32
@@ -79,10 +61,8 @@ impl Checkout<'_, '_> {
         }
         match self.book().plan_cart(request, &cart)? {
             CartStep::Unchanged(outcome) => Ok(outcome),
-            CartStep::Keep(_) if cart.row_slot.is_none() && !self.book().has_capacity() => {
-                Err(Refusal::Full.into())
-            }
             CartStep::Keep(order) => {
+                ensure(cart.row_slot.is_some() || self.book().has_capacity(), Refusal::Full)?;
                 let row = self.stamped(request, &cart, order.id.number, cart.row_slot.is_none());
                 self.orders.store_cart(cart.row_slot, row);
                 let decision = Err(self.book().earlier_outcome(self.orders.get(order.head)));
@@ -112,14 +92,14 @@ impl Checkout<'_, '_> {
         demand.lent_ticket = self.market().lent_ticket(request);
         self.admit_basket((basket, texts.keys), &old, demand)?;
         if let Some((_, refusal)) = demand.first_failure() {
-            mutant!(RefusedCartChanged if !old.is_empty() => self.holds().cancel_hold(old[0].slot, 0));
+            mutant!(RefusedCartChanged if !old.is_empty() =>
+                self.holds().cancel_hold(old[0].slot, 0));
             return Err(BasketFailure::Items(refusal));
         }
         let terms = self.check_new_portions(basket, &old, demand)?;
         let records = demand.records() + usize::from(cart.row_slot.is_none());
-        if !self.book().has_capacity_for(records + if uses_ticket { TICKET_RECORDS } else { 0 }) {
-            return Err(Refusal::Full.into());
-        }
+        let ticket_records = if uses_ticket { TICKET_RECORDS } else { 0 };
+        ensure(self.book().has_capacity_for(records + ticket_records), Refusal::Full)?;
         match &cart.last {
             // A late payment would otherwise sell it beside the new hold.
             Some(order) if order.state == Expired => self.orders.forbid_confirm(order.head),
@@ -153,11 +133,9 @@ impl Checkout<'_, '_> {
         let has_space = if owner.is_some() {
             self.book().has_capacity()
         } else {
-            self.has_tombstone_capacity()
+            self.book().has_tombstone_capacity()
         };
-        if is_stored && cart.row_slot.is_none() && !has_space {
-            return Err(Refusal::Full);
-        }
+        ensure(!is_stored || cart.row_slot.is_some() || has_space, Refusal::Full)?;
         let mut outcome = Outcome::CartWasEmpty;
         match last {
             Some(order) if order.state == Held => {
@@ -170,19 +148,15 @@ impl Checkout<'_, '_> {
             (Some(next), _) => next.number,
             (None, order) => order.expect("an order keeps the cart").id.number + 1,
         };
+        let emptied = CartOutcome { decision: Ok(outcome), number: next, version: 0, revision: 0 };
         if !is_stored {
-            return Ok(CartOutcome {
-                decision: Ok(outcome),
-                number: next,
-                version: 0,
-                revision: 0,
-            });
+            return Ok(emptied);
         }
         let number = last.map_or(next, |order| order.id.number);
         let row = self.stamped(request, cart, number, !cart.row.is_emptied);
         let row = CartRow { is_emptied: true, is_alone: owner.is_none(), ..row };
         self.orders.store_cart(cart.row_slot, row);
-        Ok(CartOutcome { decision: Ok(outcome), number: next, version: 0, revision: row.revision })
+        Ok(CartOutcome { revision: row.revision, ..emptied })
     }
 
     /// Confirms the last order of a cart, if it has the user and the items that were paid for.
@@ -201,7 +175,7 @@ impl Checkout<'_, '_> {
             Ok(_)
             | Err(Refusal::Already(_) | Refusal::OtherVersion { .. })
             | Err(Refusal::HoldExpired { .. }) => {
-                Ok(self.book().answer_about(cart, order, decision))
+                Ok(self.book().outcome_about(cart, order, decision))
             }
             Err(refusal) => Err(refusal),
         }

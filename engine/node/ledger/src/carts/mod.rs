@@ -6,7 +6,7 @@
 //! an id is part of the cart. One further row has the revision, and the number of the last order.
 //!
 //! - `search`: finds the last order of a cart
-//! - `plan`: what a request must do with it, and the answers that need no log entry
+//! - `plan`: what a request must do with it; `without_log`: the answers that need no log entry
 //! - `commands`: does it
 //! - `single_use`: lets a single-use ticket serve only one order
 //! - `rows`: stores the row of a cart, and frees it with its order
@@ -16,5 +16,6 @@ mod plan;
 mod rows;
 mod search;
 mod single_use;
+mod without_log;
 
-pub use plan::CartCheck;
+pub use without_log::CartCheck;

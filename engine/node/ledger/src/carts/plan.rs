@@ -3,20 +3,18 @@
 
 use std::cmp::Ordering;
 
-use sluice_protocol::Answer;
 use sluice_protocol::ReservationState::{Confirmed, Held};
 use sluice_protocol::text::TextFields;
 
 use super::search::{CartOrder, CartOrderId, FoundCart};
 use crate::command::{BasketCommand, CartCommand, CartTerms, TicketVerdict};
-use crate::demand::{BasketDemand, LentTicket};
+use crate::demand::LentTicket;
 use crate::fault::mutant;
-use crate::orders::{named_items, texts_of};
-use crate::outcome::{CartOutcome, Decision, Refusal, ToAnswer};
-use crate::records::cart_row::CartPlace;
+use crate::orders::{NamedItem, named_items, texts_of};
+use crate::outcome::{CartOutcome, Decision, Refusal};
 use crate::records::cart_row::CartRow;
 use crate::records::row::OutcomeRecord;
-use crate::{Ledger, Market, OrderBook};
+use crate::{Market, OrderBook};
 
 /// The valid items of one request, with their texts.
 #[derive(Clone, Copy)]
@@ -37,17 +35,6 @@ pub(super) enum CartStep<'a> {
     Hold { id: &'a CartOrderId<'a>, version: u16 },
 }
 
-/// What the replica can say about a cart without a log entry.
-#[derive(Debug)]
-pub enum CartCheck {
-    /// The answer to all items.
-    Answer(Answer),
-    /// The demand has the refusals of the items.
-    ItemsRefused,
-    /// The log decides. The demand has the products that the cart would hold.
-    NeedsLog,
-}
-
 impl<'a> CartRequest<'a> {
     pub(super) fn first(self) -> &'a BasketCommand {
         &self.items[0].item
@@ -61,6 +48,10 @@ impl<'a> CartRequest<'a> {
         texts_of(self.texts, 0)
     }
 
+    fn named(self) -> impl Iterator<Item = NamedItem<'a>> + Clone {
+        named_items(self.items.iter().map(|it| &it.item), self.texts)
+    }
+
     fn is_empty(self) -> bool {
         self.first().reserve.quantity == 0
     }
@@ -71,47 +62,6 @@ impl<'a> CartRequest<'a> {
         for CartCommand { mut item, .. } in self.items.iter().copied() {
             item.reserve.id = id;
             basket.push(BasketCommand { version, ..item });
-        }
-    }
-}
-
-impl Ledger {
-    /// Checks a cart whose fields are valid. `clock_ms` is the ledger clock.
-    pub fn check_cart(
-        &self,
-        items: &[CartCommand],
-        texts: &[TextFields<'_>],
-        clock_ms: u64,
-        demand: &mut BasketDemand,
-    ) -> CartCheck {
-        let at = self.position();
-        let request = CartRequest { items, texts };
-        demand.begin(std::iter::empty());
-        let text = request.own_texts().id;
-        let place = CartPlace::parse(text).expect("the request was checked");
-        let cart = match self.orders.find_cart(request.first().reserve.id, text, place) {
-            Ok(cart) => cart,
-            Err(refusal) => return CartCheck::Answer(refusal.to_answer(at)),
-        };
-        if cart.last.as_ref().is_some_and(|order| self.order_check().is_ending(order.head)) {
-            return CartCheck::NeedsLog;
-        }
-        let mut basket = Vec::new();
-        match self.book().plan_cart(request, &cart) {
-            Err(refusal) => return CartCheck::Answer(refusal.to_answer(at)),
-            Ok(CartStep::Unchanged(outcome)) => return CartCheck::Answer(outcome.to_answer(at)),
-            Ok(CartStep::Keep(_) | CartStep::Empty) => return CartCheck::NeedsLog,
-            Ok(CartStep::Hold { id, version }) => request.write_basket(id.id, version, &mut basket),
-        }
-        self.orders.judge_single_use(request.terms().ticket_id, &mut basket);
-        demand.lent_ticket = self.market().lent_ticket(request);
-        let refusal = self.refusal_of_basket(&basket, request.own_texts().keys, clock_ms, demand);
-        demand.lent_ticket = None;
-        let of_item = demand.first_failure().map(|(_, first)| first.to_answer(at));
-        match refusal {
-            None => CartCheck::NeedsLog,
-            Some(_) if of_item == refusal => CartCheck::ItemsRefused,
-            Some(whole) => CartCheck::Answer(whole),
         }
     }
 }
@@ -154,32 +104,35 @@ impl OrderBook<'_> {
         Ok(match (&cart.last, &cart.next) {
             (Some(order), _) if order.state == Confirmed && is_repeat && !request.is_empty() => {
                 let sold = self.orders.already_sold(order.head);
-                CartStep::Unchanged(self.answer_about(cart, order, Err(sold)))
+                CartStep::Unchanged(self.outcome_about(cart, order, Err(sold)))
             }
             (Some(order), None) if order.state == Confirmed => {
-                let sold = self.paid_outcome(order, request);
-                CartStep::Unchanged(self.answer_about(cart, order, Err(sold)))
+                // It is a success only if the units that are still sold are those of the request.
+                let is_same =
+                    self.has_units_for(order.head, &request.named(), OutcomeRecord::sold_units);
+                let sold = self.orders.sold_outcome(order.head, is_same);
+                CartStep::Unchanged(self.outcome_about(cart, order, Err(sold)))
             }
             _ if request.is_empty() => CartStep::Empty,
             (Some(order), None) if self.holds_all_of(order, request) => {
                 if is_repeat || (stamp == 0 && cart.row_slot.is_some()) {
                     let held = self.earlier_outcome(self.orders.get(order.head));
-                    return Ok(CartStep::Unchanged(self.answer_about(cart, order, Err(held))));
+                    return Ok(CartStep::Unchanged(self.outcome_about(cart, order, Err(held))));
                 }
                 CartStep::Keep(order)
             }
-            // A name has got a new product since a net thread took tokens for the request.
-            _ if !self.has_current_numbers(request) => return Err(Refusal::StaleProductNumber),
             (Some(order), None) => {
+                self.stock.check_numbers(request.named())?;
                 CartStep::Hold { id: &order.id, version: self.unused_version(order.head)? }
             }
             (_, next) => {
+                self.stock.check_numbers(request.named())?;
                 CartStep::Hold { id: next.as_ref().expect("no order keeps the cart"), version: 1 }
             }
         })
     }
 
-    /// The answer of a paid cart, unless the time of the request may begin another purchase. It
+    /// The outcome of a paid cart, unless the time of the request may begin another purchase. It
     /// does not depend on the stored stamps, because a restore loses them.
     #[inline]
     fn closed_outcome(
@@ -192,22 +145,18 @@ impl OrderBook<'_> {
         if is_time && !self.orders.order(order.head).is_sold_after(stamp / 1000) {
             return None;
         }
-        let refusal = match self.is_order_of(order, request) {
-            true => self.orders.already_sold(order.head),
-            false => self.orders.too_late(order.head),
-        };
-        Some(self.answer_about(cart, order, Err(refusal)))
+        let refusal = self.orders.sold_outcome(order.head, self.is_order_of(order, request));
+        Some(self.outcome_about(cart, order, Err(refusal)))
     }
 
     /// Whether an order has the user and the items of a request.
     pub(super) fn is_order_of(&self, order: &CartOrder<'_>, request: CartRequest<'_>) -> bool {
-        let items = named_items(request.items.iter().map(|it| &it.item), request.texts);
         self.orders.get(order.head).user == request.first().reserve.user
-            && self.has_portions_for(order.head, &items)
+            && self.has_portions_for(order.head, &request.named())
     }
 
-    /// Adds to an answer about an order which one of its cart it is.
-    pub(super) fn answer_about(
+    /// Adds to a decision about an order which one of its cart it is.
+    pub(super) fn outcome_about(
         &self,
         cart: &FoundCart<'_>,
         order: &CartOrder<'_>,
@@ -236,25 +185,11 @@ impl OrderBook<'_> {
             && given.keys.iter().all(|key| stored.keys.contains(key))
     }
 
-    fn has_current_numbers(&self, request: CartRequest<'_>) -> bool {
-        let mut items = named_items(request.items.iter().map(|it| &it.item), request.texts);
-        items.all(|(product, name, _)| self.stock.is_current_number(product, name))
-    }
-
-    /// A paid cart is a success only if the units that are still sold are those of the request.
-    fn paid_outcome(&self, order: &CartOrder<'_>, request: CartRequest<'_>) -> Refusal {
-        let items = named_items(request.items.iter().map(|it| &it.item), request.texts);
-        if self.has_units_for(order.head, &items, OutcomeRecord::sold_units) {
-            return self.orders.already_sold(order.head);
-        }
-        self.orders.too_late(order.head)
-    }
-
     fn outdated(&self, cart: &FoundCart<'_>) -> CartOutcome {
         let CartRow { number, revision, sent_us, .. } = cart.row;
         let outdated = Err(Refusal::CartOutdated { sent_us });
         match &cart.last {
-            Some(order) => self.answer_about(cart, order, outdated),
+            Some(order) => self.outcome_about(cart, order, outdated),
             None => CartOutcome { decision: outdated, number, version: 0, revision },
         }
     }

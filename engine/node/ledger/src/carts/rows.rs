@@ -32,7 +32,7 @@ impl Filing<'_> {
         let next = CartRow { key, number: number + 1, ..stored.unwrap_or_default() };
         // A client or a catch-up has made the next order. A search must not end at the gap.
         if self.orders.knows_order(name, next.number) {
-            if slot.is_some() || self.orders.len() < self.log.settings().records_max {
+            if slot.is_some() || self.book().has_capacity() {
                 self.orders
                     .store_cart(slot, CartRow { is_emptied: false, is_alone: false, ..next });
             }
@@ -78,7 +78,7 @@ impl Filing<'_> {
                 self.orders.hide_effect(key, last.head.row.time_ms);
             }
         }
-        if slot.is_some() || self.orders.len() < self.log.settings().records_max {
+        if slot.is_some() || self.book().has_capacity() {
             let row = CartRow { number, changed_ms: row.changed_ms.max(held_ms), ..row };
             self.orders.store_cart(slot, CartRow { is_emptied: false, is_alone: false, ..row });
         }

@@ -3,7 +3,7 @@
 //!
 //! Ledger time never goes back. So the holds of a product that have the same hold time end in the
 //! order in which they began, and a FIFO queue is sufficient. When the hold time of a product
-//! changes, a second queue is created, and the first one becomes empty over time. The
+//! changes, a second queue is created, and the first one becomes empty over time. The part
 //! [`Deadlines`] contains the earliest deadline of each product with holds. So the next hold to
 //! expire depends only on the state, and a ledger that was loaded from an image sweeps in the same
 //! order as the original.
@@ -28,6 +28,7 @@ use super::purchases::PurchaseIndex;
 use crate::catalogue::product::LedgerProduct;
 use crate::effect::LedgerChange;
 use crate::fault::mutant;
+use crate::outcome::Refusal;
 use crate::records::row::OutcomeRecord;
 use crate::records::table::Orders;
 use crate::settings::SWEEPS_PER_COMMAND_MIN;
@@ -154,17 +155,6 @@ pub(crate) fn remove_hold(
     deadlines.move_deadline(product_slot, old_deadline_ms, product.holds.first_deadline_ms());
 }
 
-/// The result of trying to expire a due hold of a command's product.
-pub(crate) enum ExpireOutcome {
-    /// A hold was expired.
-    Expired,
-    /// No hold is due, so the free units are exact.
-    NothingDue,
-    /// More holds are due than this entry may expire. The command must get `Busy` and not a
-    /// refusal, because the remaining due holds may have the units that it needs.
-    SweepLimitReached,
-}
-
 impl Holds<'_, '_> {
     /// Adds a new hold to the queue of its product, or to those with their own deadlines.
     #[inline(always)]
@@ -176,15 +166,17 @@ impl Holds<'_, '_> {
         is_queued: bool,
     ) {
         let product = self.stock.get_mut_quietly(product_slot);
-        let records = &mut self.orders;
-        let deadlines = &mut self.deadlines;
         if is_queued {
             let previous_ms = product.holds.first_deadline_ms();
-            product.holds.push(records, length_ms, slot);
-            deadlines.move_deadline(product_slot, previous_ms, product.holds.first_deadline_ms());
+            product.holds.push(self.orders, length_ms, slot);
+            self.deadlines.move_deadline(
+                product_slot,
+                previous_ms,
+                product.holds.first_deadline_ms(),
+            );
         } else {
-            records.set_own_deadline(slot, records.get(slot).time_ms, length_ms);
-            deadlines.add_own_hold(product, records.get(slot), slot);
+            self.orders.set_own_deadline(slot, self.orders.get(slot).time_ms, length_ms);
+            self.deadlines.add_own_hold(product, self.orders.get(slot), slot);
         }
     }
 
@@ -201,12 +193,10 @@ impl Holds<'_, '_> {
     pub(crate) fn expire_due(&mut self, mut portions_left: usize) -> usize {
         let mut last_product_slot = NO_ROW;
         let mut prefetched = 0;
-        while portions_left > 0 {
-            let due = self
-                .deadlines
-                .first_deadline()
-                .filter(|(due_ms, _)| *due_ms <= self.log.cutoff_ms());
-            let Some((_, product_slot)) = due else { break };
+        while portions_left > 0
+            && let Some((due_ms, product_slot)) = self.deadlines.first_deadline()
+            && due_ms <= self.log.cutoff_ms()
+        {
             let first = self.book().first_hold_of(product_slot);
             // If two holds of the same product expire in a row, more of its holds usually follow.
             // So the ledger prefetches these. `prefetched` is the number of the following holds
@@ -225,44 +215,44 @@ impl Holds<'_, '_> {
         portions_left
     }
 
-    /// Expires due holds of the product until `is_enough` returns true. Returns an error if no
-    /// further hold can be expired.
+    /// Expires due holds of the product until `is_enough` returns true. Returns `false` if no
+    /// further hold is due, and refuses like [`Self::expire_first_due_of`].
     pub(crate) fn sweep_until(
         &mut self,
         product_slot: u32,
         is_enough: impl Fn(&LedgerProduct) -> bool,
-    ) -> Result<(), ExpireOutcome> {
+    ) -> Result<bool, Refusal> {
         let mut swept = 0;
         while !is_enough(self.stock.get(product_slot)) {
-            match self.expire_first_due_of(product_slot, &mut swept) {
-                ExpireOutcome::Expired => {}
-                outcome => return Err(outcome),
+            if !self.expire_first_due_of(product_slot, &mut swept)? {
+                return Ok(false);
             }
         }
-        Ok(())
+        Ok(true)
     }
 
     /// Expires the first due hold of a product for a command. `swept` is the number of holds that
-    /// were already expired for this command.
+    /// were already expired for this command. Returns `false` if none is due, so that the free
+    /// units are exact. Refuses if more holds are due than this entry may expire.
     pub(crate) fn expire_first_due_of(
         &mut self,
         product_slot: u32,
         swept: &mut usize,
-    ) -> ExpireOutcome {
+    ) -> Result<bool, Refusal> {
         let due_ms = self.stock.get(product_slot).holds.first_deadline_ms();
         if due_ms == 0 || due_ms > self.log.cutoff_ms() {
-            return ExpireOutcome::NothingDue;
+            return Ok(false);
         }
         if *swept >= SWEEPS_PER_COMMAND_MIN {
             let Some(left) = self.entry.sweeps_left.checked_sub(1) else {
-                return ExpireOutcome::SweepLimitReached;
+                return Err(Refusal::EntryExhausted);
             };
             self.entry.sweeps_left = left;
         }
         *swept += 1;
         let portions = self.expire_hold(self.book().first_hold_of(product_slot));
         self.entry.sweeps_left = self.entry.sweeps_left.saturating_sub(portions - 1);
-        ExpireOutcome::Expired
+        Ok(true)
     }
 
     /// Ends a hold because its deadline has passed. Returns the number of its portions.
@@ -270,38 +260,30 @@ impl Holds<'_, '_> {
         let ended_before = self.orders.list_heads().ended.len;
         // The record keeps the deadline as its end time, independent of the time of the sweep.
         let deadline_ms = self.orders.get(slot).time_ms;
-        self.end_hold(slot, ReservationState::Expired, LedgerChange::Expired, deadline_ms);
+        self.end_hold(slot, LedgerChange::Expired, deadline_ms);
         (self.orders.list_heads().ended.len - ended_before) as usize
     }
 
     /// Ends a hold with all its portions. Returns the sequence of the first event.
     #[inline]
-    pub(crate) fn end_hold(
-        &mut self,
-        slot: u32,
-        state: ReservationState,
-        change: LedgerChange,
-        ended_ms: u64,
-    ) -> u64 {
+    pub(crate) fn end_hold(&mut self, slot: u32, change: LedgerChange, ended_ms: u64) -> u64 {
         let record = self.orders.get(slot);
+        let sequence = self.log.sequence() + 1;
         if record.is_portion() {
-            return self.end_order(slot, state, change, ended_ms);
+            let portions = self.orders.portions_of(slot);
+            portions.iter().for_each(|slot| self.end_portion(*slot, change, ended_ms));
+            portions.iter().for_each(|slot| self.pay_shortfall(self.orders.get(*slot).product));
+        } else {
+            let product_slot = record.product;
+            self.end_portion(slot, change, ended_ms);
+            self.pay_shortfall(product_slot);
         }
-        let product_slot = record.product;
-        let sequence = self.end_portion(slot, state, change, ended_ms);
-        self.pay_shortfall(product_slot);
         sequence
     }
 
     /// Makes the units of one portion free again, and moves its record to the list of ended ones.
-    /// Returns the sequence of the event. The caller pays the shortfall of the product.
-    pub(crate) fn end_portion(
-        &mut self,
-        slot: u32,
-        state: ReservationState,
-        change: LedgerChange,
-        ended_ms: u64,
-    ) -> u64 {
+    /// `change` is a cancellation or an expiry. The caller pays the shortfall of the product.
+    pub(crate) fn end_portion(&mut self, slot: u32, change: LedgerChange, ended_ms: u64) {
         let record = *self.orders.get(slot);
         let product = self.stock.get_mut(record.product);
         let product_id = ProductId(product.id);
@@ -319,9 +301,11 @@ impl Holds<'_, '_> {
         if has_stock_limit {
             self.entry.effects.on_available_change(product_id, i64::from(record.quantity));
         }
-        let reason = if let LedgerChange::Cancelled { reason } = change { reason } else { 0 };
-        self.orders.set_state(slot, (state, reason), sequence, ended_ms);
-        sequence
+        let state = match change {
+            LedgerChange::Cancelled { reason } => (ReservationState::Cancelled, reason),
+            _ => (ReservationState::Expired, 0),
+        };
+        self.orders.set_state(slot, state, sequence, ended_ms);
     }
 }
 

@@ -61,8 +61,8 @@ impl Holds<'_, '_> {
         if (period_ms, allows_unverified) == (current.period_ms, current.allows_unverified) {
             return Ok(Outcome::Done { sequence: 0 });
         }
-        self.filing().change_queue(slot, |ledger| {
-            let terms = ledger.stock.get_mut_quietly(slot).returns_mut();
+        self.filing().change_queue(slot, |filing| {
+            let terms = filing.stock.get_mut_quietly(slot).returns_mut();
             terms.period_ms = period_ms;
             terms.allows_unverified = allows_unverified;
         });
@@ -214,9 +214,9 @@ impl Filing<'_> {
     fn take_first_order(&mut self) -> Vec<u32> {
         let (_, queue) = *self.deadlines.purchases.queue_ends.first().expect("there is a purchase");
         let portions = self.orders.portions_of(self.stock.get(queue).returns().queue.head);
-        self.change_queue(queue, |ledger| {
-            let list = &mut ledger.stock.get_mut_quietly(queue).returns_mut().queue;
-            portions.iter().for_each(|slot| ledger.orders.remove_from(list, *slot));
+        self.change_queue(queue, |filing| {
+            let list = &mut filing.stock.get_mut_quietly(queue).returns_mut().queue;
+            portions.iter().for_each(|slot| filing.orders.remove_from(list, *slot));
         });
         portions
     }
@@ -278,11 +278,8 @@ impl OrderBook<'_> {
 
     /// Whether the return period of a purchase record has passed.
     pub(crate) fn has_due_purchases(&self) -> bool {
-        self.deadlines
-            .purchases
-            .queue_ends
-            .first()
-            .is_some_and(|(end_ms, _)| *end_ms <= self.log.cutoff_ms())
+        let first = self.deadlines.purchases.queue_ends.first();
+        first.is_some_and(|(end_ms, _)| *end_ms <= self.log.cutoff_ms())
     }
 
     fn queue_end(&self, queue: u32) -> Option<(u64, u32)> {

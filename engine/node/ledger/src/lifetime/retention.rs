@@ -18,7 +18,7 @@ use sluice_protocol::limits::{RECORDS_MAX, RETENTION_MS_MAX};
 use sluice_protocol::{RefusedField, ReservationId, ReservationState};
 
 use crate::command::ArchivedRaiseLimitsCommand;
-use crate::outcome::{Decision, Outcome, Refusal};
+use crate::outcome::{Decision, Outcome, check_range};
 use crate::records::list::RecordList;
 use crate::records::row::OutcomeRecord;
 use crate::records::table::ListHeads;
@@ -66,8 +66,8 @@ impl Holds<'_, '_> {
             (RefusedField::RecordsMax, records_max, current.records_max.into(), RECORDS_MAX.into()),
             (RefusedField::RetentionMs, retention_ms, current.retention_ms, RETENTION_MS_MAX),
         ] {
-            if value != 0 && !(low..=high).contains(&value) {
-                return Err(Refusal::out_of_range(field, value, low, high));
+            if value != 0 {
+                check_range(field, value, low, high)?;
             }
         }
         let records_max = current.records_max.max(records_max as u32);
@@ -142,10 +142,11 @@ impl Holds<'_, '_> {
     fn fold_sold(&mut self, slot: u32, paid: &OutcomeRecord, folding_into: &mut Option<u32>) {
         let purchase = self.filing().purchase_of(slot, folding_into);
         let keeps_row = purchase.is_some() && self.orders.answers_for_folded_orders();
-        let order = self.orders.link_of(slot).order().0;
+        let link = self.orders.link_of(slot);
+        let order = link.order().0;
         let cart_order = if keeps_row { None } else { self.orders.order(slot).cart_place() };
         let keys = self.orders.keys_of(slot).to_vec();
-        if keeps_row && self.orders.link_of(slot).line() == 1 && paid.id != order {
+        if keeps_row && link.line() == 1 && paid.id != order {
             self.orders.add_to_index(order, slot);
         }
         if paid.is_portion() {
@@ -169,7 +170,7 @@ impl Holds<'_, '_> {
 
     /// Call it before the record is freed, so that other threads see the id or the new horizon.
     #[inline]
-    pub(crate) fn report_forgotten(&mut self, record: &OutcomeRecord) {
+    fn report_forgotten(&mut self, record: &OutcomeRecord) {
         self.orders.note_forgotten(record, self.stored_id_time_ms(record));
         self.entry.effects.on_id_horizon(self.orders.horizon().timed_ms);
         self.entry.effects.on_known_id(ReservationId(record.id), false);
@@ -193,6 +194,16 @@ impl Holds<'_, '_> {
         }
         let units = paid.sold_units().into();
         self.filing().change_buyer_total(paid.product, paid.user, units, 0);
+    }
+
+    /// Forgets the anchor of a portion that is about to be forgotten, if it has one.
+    pub(crate) fn forget_anchor(&mut self, portion: u32) {
+        if let Some(slot) = self.orders.anchor_of(portion) {
+            let mut anchor = *self.orders.get(slot);
+            anchor.time_ms = anchor.time_ms.max(self.orders.get(portion).time_ms);
+            self.report_forgotten(&anchor);
+            self.orders.free(slot);
+        }
     }
 }
 

@@ -18,9 +18,9 @@ use super::line::{LedgerLine, check_line_settings};
 use crate::catalogue::sales::{LedgerSale, LineKey};
 use crate::command::{BindCommand, ClaimCommand, LineCommand};
 use crate::effect::{LedgerChange, LineVisit};
-use crate::entry_state::TextSource;
 use crate::fault::mutant;
 use crate::formats::Rules;
+use crate::journal::TextSource;
 use crate::outcome::{Decision, Outcome, Refusal, check_range, ensure};
 use crate::{Planning, Reception};
 

@@ -8,7 +8,6 @@ use std::collections::{BTreeMap, BTreeSet};
 
 use super::line::LedgerLine;
 use crate::fault::mutant;
-use crate::lifetime::expiry::ExpireOutcome;
 use crate::outcome::{Refusal, ensure};
 use crate::records::row::OutcomeRecord;
 use crate::{Checkout, Market};
@@ -23,10 +22,7 @@ impl Checkout<'_, '_> {
             return Ok(());
         }
         for hold in holds {
-            let outcome = self.holds().sweep_until(hold.product, |_| false);
-            if matches!(outcome, Err(ExpireOutcome::SweepLimitReached)) {
-                return Err(Refusal::EntryExhausted);
-            }
+            self.holds().sweep_until(hold.product, |_| false)?;
         }
         let expired = Refusal::HoldExpired { sequence: holds[0].sequence };
         ensure(!self.market().breaks_promise(holds), expired)

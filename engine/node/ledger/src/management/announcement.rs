@@ -15,7 +15,7 @@ use sluice_protocol::{ReservationId, Texts, UserId};
 use crate::catalogue::product::LedgerProduct;
 use crate::catalogue::sales::LedgerSale;
 use crate::effect::LedgerChange;
-use crate::entry_state::TextSource;
+use crate::journal::TextSource;
 use crate::outcome::{Decision, Outcome};
 use crate::{AppliedLog, Holds, Journal, Planning};
 

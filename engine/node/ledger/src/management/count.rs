@@ -16,8 +16,8 @@ use sluice_protocol::stock::{CountEffect, CountItem};
 use sluice_protocol::{ProductId, RefusedField, ReservationId, UserId};
 
 use crate::effect::LedgerChange;
-use crate::entry_state::TextSource;
 use crate::fault::mutant;
+use crate::journal::TextSource;
 use crate::outcome::{Decision, Outcome, Refusal, check_range, ensure};
 use crate::records::row::{IdPayload, IdUse, OutcomeRecord};
 use crate::settings::COUNT_LEAD_MS_MAX;

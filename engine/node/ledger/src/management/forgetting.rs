@@ -14,7 +14,7 @@ use sluice_protocol::text::TextFields;
 use sluice_protocol::{ReservationId, Texts, UserId};
 
 use crate::effect::LedgerChange;
-use crate::entry_state::TextSource;
+use crate::journal::TextSource;
 use crate::outcome::{Decision, Outcome, Refusal, ensure};
 use crate::records::lookup_index::FilterProbe;
 use crate::records::row::IdUse;

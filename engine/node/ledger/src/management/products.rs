@@ -22,9 +22,8 @@ use crate::Warehouse;
 use crate::catalogue::product::LedgerProduct;
 use crate::command::{ArchivedPutProductCommand, ArchivedStockChangeCommand};
 use crate::effect::LedgerChange;
-use crate::entry_state::TextSource;
 use crate::fault::mutant;
-use crate::lifetime::expiry::ExpireOutcome;
+use crate::journal::TextSource;
 use crate::outcome::{CurrentStock, Decision, Outcome, Refusal, check_range, ensure};
 use crate::records::row::{IdPayload, IdUse, OutcomeRecord};
 use crate::settings::PRODUCTS_MAX;
@@ -200,13 +199,9 @@ impl Warehouse<'_, '_> {
         let slot = self.find_for_stock_change(&payload)?;
         // A write-off takes no set-aside units, like a user without a tier.
         let now_ms = self.log.at_ms();
-        match self.holds().sweep_until(slot, |it| it.has_free(0, now_ms, payload.quantity.into())) {
-            Ok(()) => {}
-            Err(ExpireOutcome::SweepLimitReached) => return Err(Refusal::EntryExhausted),
-            Err(_) => {
-                let refusal = self.shelf().state_for_tier(slot, 0).insufficient();
-                return Err(self.holds().refuse(&payload, refusal));
-            }
+        if !self.holds().sweep_until(slot, |it| it.has_free(0, now_ms, payload.quantity.into()))? {
+            let refusal = self.shelf().state_for_tier(slot, 0).insufficient();
+            return Err(self.holds().refuse(&payload, refusal));
         }
         self.book().check_new_record(payload.id)?;
         self.stock.get_mut(slot).change_stock(-i64::from(payload.quantity));

@@ -10,7 +10,6 @@ use sluice_protocol::stock::SetStockItem;
 
 use crate::Warehouse;
 use crate::effect::LedgerChange;
-use crate::lifetime::expiry::ExpireOutcome;
 use crate::outcome::{Decision, Outcome, Refusal, check_quantity, check_range};
 use crate::records::row::{IdPayload, IdUse, OutcomeRecord};
 
@@ -89,10 +88,9 @@ impl Warehouse<'_, '_> {
         }
         let excess = product.stock() - target;
         let now_ms = self.log.at_ms();
-        match self.holds().sweep_until(slot, |it| it.has_free(0, now_ms, excess)) {
-            Ok(()) => Ok(excess),
-            Err(ExpireOutcome::SweepLimitReached) => Err(Refusal::EntryExhausted),
-            Err(_) => Ok(self.shelf().state_for_tier(slot, 0).free),
+        match self.holds().sweep_until(slot, |it| it.has_free(0, now_ms, excess))? {
+            true => Ok(excess),
+            false => Ok(self.shelf().state_for_tier(slot, 0).free),
         }
     }
 

@@ -10,7 +10,6 @@ use sluice_protocol::tier::{PutTierItem, TierTerms, TierView};
 use crate::Warehouse;
 use crate::catalogue::product::LedgerProduct;
 use crate::catalogue::tiers::{ProductTiers, is_in_use};
-use crate::lifetime::expiry::ExpireOutcome;
 use crate::outcome::{Decision, Outcome, Refusal, check_range};
 
 impl Warehouse<'_, '_> {
@@ -22,10 +21,9 @@ impl Warehouse<'_, '_> {
         let has_units = |product: &LedgerProduct| {
             product.has_free(tier, time_ms, product.tiers.with_terms(tier, terms).free(time_ms))
         };
-        match self.holds().sweep_until(slot, has_units) {
-            Ok(()) => Ok(Outcome::Done { sequence: self.store_tier(slot, item) }),
-            Err(ExpireOutcome::SweepLimitReached) => Err(Refusal::EntryExhausted),
-            Err(_) => Err(self.shelf().state_for_tier(slot, tier).insufficient()),
+        match self.holds().sweep_until(slot, has_units)? {
+            true => Ok(Outcome::Done { sequence: self.store_tier(slot, item) }),
+            false => Err(self.shelf().state_for_tier(slot, tier).insufficient()),
         }
     }
 

@@ -5,17 +5,16 @@
 
 use std::mem::take;
 
-use sluice_protocol::basket::{line_id, split_run};
+use sluice_protocol::basket::split_run;
 use sluice_protocol::text::TextFields;
 
 use super::hold_terms::HoldTerms;
-use super::texts_of;
+use super::{named_items, texts_of};
 use crate::Checkout;
 use crate::admission::{OldPortion, ticket_units};
 use crate::catalogue::sales::NO_SALE;
 use crate::command::{ArchivedBasketCommand, BasketCommand, ReserveCommand};
-use crate::demand::ProductDemand;
-use crate::demand::{BasketDemand, LentTicket};
+use crate::demand::{BasketDemand, LentTicket, ProductDemand};
 use crate::fault::mutant;
 use crate::outcome::{Decision, Outcome, Refusal, ToAnswer, ensure};
 use crate::records::row::IdPayload;
@@ -24,7 +23,7 @@ use crate::tables::prefetch_batch::PREFETCH_BATCH;
 /// Why a basket has taken no units.
 #[derive(Clone, Copy)]
 pub(crate) enum BasketFailure {
-    /// The answer to all items.
+    /// The refusal of all items.
     Whole(Refusal),
     /// The reason of the first failed item. The demand knows the others.
     Items(Refusal),
@@ -33,7 +32,7 @@ pub(crate) enum BasketFailure {
 }
 
 impl BasketFailure {
-    /// The answer for a request that has only one.
+    /// The refusal of a request that has only one.
     pub(super) fn refusal(self) -> Refusal {
         let (Self::Whole(refusal) | Self::Items(refusal) | Self::HoldTime(refusal)) = self;
         refusal
@@ -49,12 +48,31 @@ impl From<Refusal> for BasketFailure {
 impl<'a> Checkout<'_, 'a> {
     pub(crate) fn apply_baskets(&mut self, stored: &[ArchivedBasketCommand]) -> u32 {
         let items: Vec<BasketCommand> = stored.iter().map(BasketCommand::from).collect();
-        let texts = self.counting().take_texts(items.len());
         let mut demand = take(&mut self.entry.demand);
+        let prefetch = |it: &Self, next: &[_]| it.limit_check().prefetch_baskets(next, |item| item);
+        self.for_each_run(&items, BasketCommand::shared, prefetch, |checkout, run, texts| {
+            checkout.entry.texts.trace = texts_of(texts, 0).trace;
+            let result = checkout.reserve_basket(run, texts, &mut demand);
+            checkout.answer_basket(&run[0], result, &demand);
+        });
+        self.entry.demand = demand;
+        items.len() as u32
+    }
+
+    /// Executes each run of items as one request. An invalid run refuses the rest of the batch.
+    #[inline]
+    pub(crate) fn for_each_run<T, Shared: PartialEq>(
+        &mut self,
+        items: &[T],
+        shared: impl Fn(&T) -> (u8, Shared),
+        prefetch: impl Fn(&Self, &[T]),
+        mut execute: impl FnMut(&mut Self, &[T], &[TextFields<'a>]),
+    ) {
+        let texts = self.entry.take_texts(items.len());
         let mut start = 0;
         let mut prefetched = 0;
         while start < items.len() {
-            let run = match split_run(&items[start..], self.log.at(), BasketCommand::shared) {
+            let run = match split_run(&items[start..], self.log.at(), &shared) {
                 Ok((run, _)) => run,
                 Err(invalid) => {
                     (start..items.len()).for_each(|_| self.entry.effects.on_answer(invalid));
@@ -63,14 +81,12 @@ impl<'a> Checkout<'_, 'a> {
             };
             if start + run.len() > prefetched {
                 prefetched = start + PREFETCH_BATCH;
-                self.limit_check().prefetch_baskets(&items[start..prefetched.min(items.len())]);
+                prefetch(self, &items[start..prefetched.min(items.len())]);
             }
-            self.apply_basket(run, texts.get(start..).unwrap_or_default(), &mut demand);
+            execute(self, run, texts.get(start..).unwrap_or_default());
             start += run.len();
         }
         self.entry.texts = TextFields::NONE;
-        self.entry.demand = demand;
-        items.len() as u32
     }
 
     /// A reserve with an unused id, that has keys, or whose product has components or is in a sale
@@ -79,38 +95,12 @@ impl<'a> Checkout<'_, 'a> {
     pub(crate) fn reserve_compound(&mut self, command: ReserveCommand) -> Decision {
         let mut demand = take(&mut self.entry.demand);
         let texts = [self.entry.texts];
-        let decision = match self.hold_basket(&[command.into()], &texts, &mut demand) {
-            Ok((_, reserved)) => {
-                self.report_taken(&demand, 1);
-                Ok(reserved)
-            }
-            Err(failure) => Err(failure.refusal()),
-        };
+        let result = self.hold_basket(&[command.into()], &texts, &mut demand);
+        if result.is_ok() {
+            self.report_taken(&demand, 1);
+        }
         self.entry.demand = demand;
-        decision
-    }
-
-    /// Checks that no client has used the id of a later portion. The caller has checked the first.
-    pub(super) fn check_portion_ids(
-        &self,
-        id: u128,
-        version: u16,
-        portions: usize,
-    ) -> Result<(), Refusal> {
-        let mut ids = (2..=portions as u16).map(|portion| line_id(id.into(), version, portion).0);
-        ensure(!ids.any(|id| self.orders.find(id).is_some()), Refusal::IdConflict)
-    }
-
-    /// Executes one basket, and answers each of its items.
-    fn apply_basket(
-        &mut self,
-        items: &[BasketCommand],
-        texts: &[TextFields<'a>],
-        demand: &mut BasketDemand,
-    ) {
-        self.entry.texts.trace = texts_of(texts, 0).trace;
-        let result = self.reserve_basket(items, texts, demand);
-        self.answer_basket(&items[0], result, demand);
+        result.map(|(_, reserved)| reserved).map_err(BasketFailure::refusal)
     }
 
     /// Answers each item of the basket or the cart with this first item.
@@ -130,7 +120,7 @@ impl<'a> Checkout<'_, 'a> {
             }
             Err(BasketFailure::HoldTime(_)) => {
                 let items = demand.answers(|nth| {
-                    self.book()
+                    self.stock
                         .check_hold_time(demand.products[nth].known_slot(), first.hold_ms)
                         .err()
                 });
@@ -155,13 +145,8 @@ impl<'a> Checkout<'_, 'a> {
             let has_name = !texts_of(texts, nth).product.is_empty();
             item.check_fields(has_name)?;
         }
-        self.answer_from_id(items, texts)?;
-        for (nth, item) in items.iter().enumerate() {
-            // The name has got a new product since a net thread took tokens for the request.
-            if !self.stock.is_current_number(item.reserve.product, texts_of(texts, nth).product) {
-                return Err(Refusal::StaleProductNumber.into());
-            }
-        }
+        self.check_basket_id(items, texts)?;
+        self.stock.check_numbers(named_items(items.iter(), texts))?;
         let (head, reserved) = self.hold_basket(items, texts, demand)?;
         self.report_taken(demand, 0);
         if items[0].confirms {
@@ -172,7 +157,7 @@ impl<'a> Checkout<'_, 'a> {
     }
 
     /// Lets only a new basket or a new change pass. The id and the version decide all others.
-    fn answer_from_id(
+    fn check_basket_id(
         &mut self,
         items: &[BasketCommand],
         texts: &[TextFields<'a>],
@@ -193,7 +178,7 @@ impl<'a> Checkout<'_, 'a> {
         self.book().check_id_time(id)
     }
 
-    /// Returns the slot of the new head, and the answer.
+    /// Returns the slot of the new head, and the outcome.
     fn hold_basket(
         &mut self,
         items: &[BasketCommand],
@@ -216,7 +201,7 @@ impl<'a> Checkout<'_, 'a> {
     }
 
     /// Holds a basket that has passed all checks, and uses its tickets. Returns the slot of the new
-    /// head, and the answer.
+    /// head, and the outcome.
     pub(crate) fn store_basket(
         &mut self,
         first: &BasketCommand,
@@ -266,7 +251,7 @@ impl<'a> Checkout<'_, 'a> {
         self.holds().refuse(&payload, refusal)
     }
 
-    /// The last checks of a basket whose units are available. Their answers are no outcomes.
+    /// The last checks of a basket whose units are available. Their refusals are not stored.
     pub(crate) fn check_new_portions(
         &self,
         items: &[BasketCommand],
@@ -292,7 +277,7 @@ impl<'a> Checkout<'_, 'a> {
             }
             Some(head) => self.order_check().changed_hold_terms(head.slot, demand)?,
         };
-        self.check_portion_ids(first.reserve.id, first.version, demand.portions().len())?;
+        self.book().check_portion_ids(first.reserve.id, first.version, demand.portions().len())?;
         let is_single_use = items.iter().any(|item| self.book().is_single_use(item.reserve.ticket));
         if old.is_empty() {
             self.book().check_new_hold(first.reserve.id, is_single_use)?;

@@ -4,30 +4,22 @@
 //! and needs no id of its own. The age counts from the reserve, so that no series of extensions
 //! keeps a unit for ever.
 
-use sluice_protocol::{InvalidCause, ReservationState};
+use sluice_protocol::InvalidCause;
+use sluice_protocol::ReservationState::{Confirmed, Held};
 
 use crate::effect::LedgerChange;
-use crate::orders::reservation::is_stock_change;
 use crate::outcome::{Decision, Outcome, Refusal, ensure};
-use crate::{Holds, OrderBook};
+use crate::{Holds, Stock};
 
 impl Holds<'_, '_> {
     pub(crate) fn extend(&mut self, id: u128, deadline_ms: u64) -> Decision {
-        self.journal().check_id(id)?;
-        let Some((slot, hold)) = self.find_order(id) else {
-            return Err(self.book().unknown_id(id));
-        };
-        ensure(!is_stock_change(&hold), Refusal::IdConflict)?;
-        let began_ms = match hold.state() {
-            ReservationState::Held => {
-                hold.time_ms.saturating_sub(self.book().length_ms(&hold).into())
-            }
-            ReservationState::Confirmed => return Err(self.orders.already_sold(slot)),
+        let (slot, hold) = self.find_order(id)?.ok_or_else(|| self.book().unknown_id(id))?;
+        match hold.state() {
+            Held if deadline_ms > hold.time_ms => {}
+            Confirmed => return Err(self.orders.already_sold(slot)),
             _ => return Err(self.book().earlier_outcome(&hold)),
-        };
-        if deadline_ms <= hold.time_ms {
-            return Err(self.book().earlier_outcome(&hold));
         }
+        let began_ms = hold.time_ms.saturating_sub(self.book().length_ms(&hold).into());
         let portions = self.orders.portions_of(slot);
         let ordered = portions.iter().filter(|it| !self.orders.portion(**it).is_component());
         let age_ms_max =
@@ -45,14 +37,11 @@ impl Holds<'_, '_> {
     }
 }
 
-impl OrderBook<'_> {
+impl Stock {
     /// Refuses if the product does not allow the hold time that a reserve names.
     pub(crate) fn check_hold_time(&self, product_slot: u32, hold_ms: u32) -> Result<(), Refusal> {
-        let high = self.stock.get(product_slot).hold_age_ms_max();
-        if !(1..=high).contains(&hold_ms) {
-            let cause = InvalidCause::HoldTimeForProduct { high: high.into() };
-            return Err(Refusal::invalid(cause, hold_ms.into()));
-        }
-        Ok(())
+        let high = self.get(product_slot).hold_age_ms_max();
+        let cause = InvalidCause::HoldTimeForProduct { high: high.into() };
+        ensure((1..=high).contains(&hold_ms), Refusal::invalid(cause, hold_ms.into()))
     }
 }

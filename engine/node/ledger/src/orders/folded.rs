@@ -12,21 +12,10 @@ use crate::command::BasketCommand;
 use crate::fault::mutant;
 use crate::outcome::{EarlierOutcome, Refusal};
 use crate::records::row::OutcomeRecord;
-use crate::{Holds, OrderBook, Orders};
-
-impl Holds<'_, '_> {
-    /// Like [`Self::find_current`], and finds a folded order as the paid one that it was.
-    #[inline]
-    pub(crate) fn find_order(&mut self, id: u128) -> Option<(u32, OutcomeRecord)> {
-        match self.orders.folded_order(id) {
-            Some(head) => Some((head, self.orders.get(head).to_sold(id))),
-            None => self.find_current(id),
-        }
-    }
-}
+use crate::{OrderBook, Orders};
 
 impl OrderBook<'_> {
-    /// The answer to a reserve, a basket or a change that means a folded order.
+    /// The outcome of a reserve, a basket or a change that means a folded order.
     #[inline(never)]
     pub(crate) fn folded_outcome(
         &self,
@@ -114,15 +103,26 @@ impl OrderBook<'_> {
 }
 
 impl Orders {
-    /// The answer to a repeated request for the sold order with this head, which may be folded.
+    /// The outcome of a repeated request for the sold order with this head, which may be folded.
     pub(crate) fn already_sold(&self, head: u32) -> Refusal {
         let (returned, still_sold) = self.order(head).returned_and_sold();
         let sequence = self.get(head).sequence;
         Refusal::Already(EarlierOutcome::Sold { sequence, returned, still_sold })
     }
 
-    /// The answer to a request that comes too late, because the order with this head is sold.
+    /// The outcome of a request that comes too late, because the order with this head is sold.
     pub(crate) fn too_late(&self, head: u32) -> Refusal {
         Refusal::HoldConfirmed { sequence: self.get(head).sequence }
+    }
+
+    /// The head of a [folded order](Self::folded_order), and the paid reservation that it was.
+    #[inline]
+    pub(super) fn find_folded(&self, id: u128) -> Option<(u32, OutcomeRecord)> {
+        self.folded_order(id).map(|head| (head, self.get(head).to_sold(id)))
+    }
+
+    /// The outcome of a request that meets the sold order with this head.
+    pub(crate) fn sold_outcome(&self, head: u32, is_repeat: bool) -> Refusal {
+        if is_repeat { self.already_sold(head) } else { self.too_late(head) }
     }
 }

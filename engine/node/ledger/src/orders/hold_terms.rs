@@ -1,7 +1,5 @@
 //! How long the portions of a basket or a change are held, and whether they can be confirmed late.
 
-use sluice_protocol::InvalidCause;
-
 use crate::OrderCheck;
 use crate::catalogue::product::LedgerProduct;
 use crate::command::BasketCommand;
@@ -16,7 +14,7 @@ pub(crate) struct HoldTerms {
 }
 
 impl<'p> OrderCheck<'p> {
-    /// A new basket has the strictest terms of its ordered products. The error is the answer if it
+    /// A new basket has the strictest terms of its ordered products. Refuses if it
     /// names a hold time that one of them does not allow.
     pub(super) fn new_hold_terms(
         &self,
@@ -28,7 +26,7 @@ impl<'p> OrderCheck<'p> {
             Some(own_ms) => {
                 let strictest = ordered.min_by_key(|it| self.product_of(it).hold_age_ms_max());
                 let strictest = strictest.expect("a basket has an item");
-                self.book().check_hold_time(strictest.known_slot(), own_ms)?;
+                self.stock.check_hold_time(strictest.known_slot(), own_ms)?;
                 own_ms
             }
             None => {
@@ -60,18 +58,13 @@ impl<'p> OrderCheck<'p> {
         let left_ms = kept.deadline_ms.saturating_sub(self.log.at_ms());
         let left_ms = left_ms.clamp(1, kept.length_ms.into()) as u32;
         let growing = demand.ordered().iter().filter(|wanted| wanted.growth() > 0);
-        let products = growing.map(|wanted| self.product_of(wanted));
-        let mut too_short = products.filter(|product| product.hold_age_ms_max() < left_ms);
+        let mut too_short = growing.filter(|it| self.product_of(it).hold_age_ms_max() < left_ms);
         let Some(first) = too_short.next() else { return Ok(kept) };
         if !self.log.rules().shortening_changes {
-            let high = first.hold_age_ms_max().into();
-            return Err(Refusal::invalid(
-                InvalidCause::HoldTimeForProduct { high },
-                left_ms.into(),
-            ));
+            self.stock.check_hold_time(first.known_slot(), left_ms)?;
         }
-        let hold_ms =
-            too_short.map(|it| it.selling_hold_ms()).fold(first.selling_hold_ms(), u32::min);
+        let hold_time = |wanted| self.product_of(wanted).selling_hold_ms();
+        let hold_ms = too_short.map(hold_time).fold(hold_time(first), u32::min);
         Ok(HoldTerms {
             length_ms: kept.length_ms - left_ms + hold_ms,
             deadline_ms: self.log.at_ms() + u64::from(hold_ms),

@@ -6,34 +6,37 @@
 //! 1 of the current version is its *head*. After a change, the record with the id of the order is
 //! its *anchor*: it is cancelled, is in no list, and points to the head.
 //!
-//! - `reservation`: reserve, confirm, cancel and resolve; `prefetch`: loads their memory early
+//! - `reservation`: reserve, cancel and resolve; `prefetch`: loads their memory early
 //! - `extension`: later deadlines, and the maximum age of a hold
-//! - `repeat`: the answer for an id that has an outcome; `folded`: for an order that is folded
+//! - `repeat`: the outcome of a repeated request; `folded`: for an order that is folded
 //! - `basket`: reserves or replaces all portions; `hold_terms`: for how long; `new_portions`:
 //!   stores them
-//! - `ending`: confirms, cancels, expires and forgets all portions
+//! - `confirm`: sells all portions, even late; `new_ids`: whether an id can get a record
 //! - `returns`: takes sold units back; `sold_order`: finds their order, and checks them against it
 //! - `moves`: gives a hold to another user; `replacements`: exchanges and transfers
 //! - `components`: products that take units of others, which the protocol calls draws
 
 pub(crate) mod basket;
 mod components;
-mod ending;
-pub(crate) mod extension;
+mod confirm;
+mod extension;
 mod folded;
 mod hold_terms;
 mod moves;
+mod new_ids;
 mod new_portions;
-pub(crate) mod prefetch;
+mod prefetch;
 mod repeat;
 mod replacements;
-pub(crate) mod reservation;
+mod reservation;
 pub(crate) mod returns;
 mod sold_order;
 
 use sluice_protocol::text::TextFields;
 
-use crate::command::BasketCommand;
+use crate::Stock;
+use crate::command::{BasketCommand, ReserveCommand, TicketVerdict};
+use crate::outcome::{Refusal, ensure};
 
 /// The texts of an item. The list is empty if no item has any.
 #[inline]
@@ -50,12 +53,32 @@ pub(crate) fn named_portions<T>(portions: &[T], is_component: impl Fn(&T) -> boo
     }
 }
 
-/// The number, the name and the quantity of each item's product.
+/// An item that the ledger derives from an order.
+fn item_without_ticket(id: u128, product: u64, user: u64, quantity: u32) -> BasketCommand {
+    let ticket = TicketVerdict::Absent;
+    ReserveCommand { id, product, user, quantity, ticket, hold_ms: None }.into()
+}
+
+/// The number and the name of an item's product, and its quantity.
+pub(crate) type NamedItem<'a> = (u64, &'a [u8], u32);
+
 pub(crate) fn named_items<'a>(
     items: impl Iterator<Item = &'a BasketCommand> + Clone,
     texts: &'a [TextFields<'a>],
-) -> impl Iterator<Item = (u64, &'a [u8], u32)> + Clone {
+) -> impl Iterator<Item = NamedItem<'a>> + Clone {
     items.enumerate().map(|(nth, item)| {
         (item.reserve.product, texts_of(texts, nth).product, item.reserve.quantity)
     })
+}
+
+impl Stock {
+    /// Refuses if a name has got a new product since a net thread took tokens for the request.
+    #[inline]
+    pub(crate) fn check_numbers<'a>(
+        &self,
+        mut items: impl Iterator<Item = NamedItem<'a>>,
+    ) -> Result<(), Refusal> {
+        let are_current = items.all(|(product, name, _)| self.is_current_number(product, name));
+        ensure(are_current, Refusal::StaleProductNumber)
+    }
 }

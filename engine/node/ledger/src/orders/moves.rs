@@ -12,10 +12,11 @@ use sluice_protocol::text::TextFields;
 use sluice_protocol::{InvalidCause, ReservationState, Texts};
 
 use super::basket::BasketFailure;
-use crate::command::{BasketCommand, ReserveCommand, TicketVerdict};
+use super::item_without_ticket;
+use crate::command::BasketCommand;
 use crate::demand::BasketDemand;
-use crate::orders::reservation::is_stock_change;
-use crate::outcome::{Decision, EarlierOutcome, IdDoubt, Outcome, Refusal, ensure};
+use crate::outcome::{Decision, EarlierOutcome, IdDoubt, Outcome, Refusal};
+use crate::records::row::OutcomeRecord;
 use crate::{Checkout, OrderBook};
 
 impl Checkout<'_, '_> {
@@ -23,11 +24,8 @@ impl Checkout<'_, '_> {
         let id = item.id().0;
         let user = item.user().0;
         self.journal().check_event_limit()?;
-        self.journal().check_id(id)?;
-        let Some((head, hold)) = self.holds().find_order(id) else {
-            return Err(self.book().unknown_id(id));
-        };
-        ensure(!is_stock_change(&hold), Refusal::IdConflict)?;
+        let (head, hold) =
+            self.holds().find_order(id)?.ok_or_else(|| self.book().unknown_id(id))?;
         if !hold.has_taken_units() {
             return Err(self.book().earlier_outcome(&hold));
         }
@@ -35,8 +33,7 @@ impl Checkout<'_, '_> {
             return Err(Refusal::UnknownOrder { doubt: IdDoubt::default() });
         }
         if hold.has_state(ReservationState::Confirmed) {
-            let too_late = self.orders.too_late(head);
-            return Err(if hold.user == user { self.orders.already_sold(head) } else { too_late });
+            return Err(self.orders.sold_outcome(head, hold.user == user));
         }
         if !hold.has_state(ReservationState::Held) {
             return Err(self.book().earlier_outcome(&hold));
@@ -47,7 +44,7 @@ impl Checkout<'_, '_> {
             let moved = EarlierOutcome::Moved { sequence, deadline_ms: hold.time_ms, version };
             return Err(Refusal::Already(moved));
         }
-        let items = self.next_version(head, user)?;
+        let items = self.book().next_version(head, user)?;
         let mut demand = take(&mut self.entry.demand);
         let decision = self.hold_for_new_owner(&items, &mut demand);
         self.entry.demand = demand;
@@ -73,26 +70,6 @@ impl Checkout<'_, '_> {
         let sequence = self.orders.get(head).sequence;
         Ok(Outcome::Moved { sequence, deadline_ms: terms.deadline_ms, version: first.version })
     }
-
-    /// The items of a change that gives the portions of this head to a user.
-    fn next_version(&self, head: u32, user: u64) -> Result<Vec<BasketCommand>, Refusal> {
-        let id = self.orders.link_of(head).order();
-        let version = self.book().unused_version(head)?;
-        let ordered = self.orders.order(head).ordered_portions().map(|portion| portion.slot);
-        let item = |slot| {
-            let portion = self.orders.get(slot);
-            let reserve = ReserveCommand {
-                id: id.0,
-                product: self.stock.get(portion.product).id,
-                user,
-                quantity: portion.quantity,
-                ticket: TicketVerdict::Absent,
-                hold_ms: None,
-            };
-            BasketCommand { version, ..reserve.into() }
-        };
-        Ok(ordered.map(item).collect())
-    }
 }
 
 impl OrderBook<'_> {
@@ -103,5 +80,17 @@ impl OrderBook<'_> {
             |version: &u16| self.orders.find(line_id(link.order(), *version, 1).0).is_none();
         let version = (link.version()..=u16::MAX).skip(1).find(is_unused);
         version.ok_or(Refusal::invalid(InvalidCause::TooManyMoves, u64::from(u16::MAX) + 1))
+    }
+
+    /// The items of a change that gives the portions of this head to a user.
+    fn next_version(&self, head: u32, user: u64) -> Result<Vec<BasketCommand>, Refusal> {
+        let id = self.orders.link_of(head).order();
+        let version = self.unused_version(head)?;
+        let ordered = self.orders.order(head).ordered_portions().map(|portion| portion.row);
+        let item = |portion: &OutcomeRecord| {
+            let product = self.stock.get(portion.product).id;
+            BasketCommand { version, ..item_without_ticket(id.0, product, user, portion.quantity) }
+        };
+        Ok(ordered.map(item).collect())
     }
 }

@@ -31,7 +31,7 @@ impl Holds<'_, '_> {
         let note = if texts.note.is_empty() { earlier.fields().note } else { texts.note };
         let change = LedgerChange::Cancelled { reason: REASON_CHANGED };
         for portion in old {
-            self.end_portion(portion.slot, ReservationState::Cancelled, change, self.log.at_ms());
+            self.end_portion(portion.slot, change, self.log.at_ms());
         }
         let head = self.insert_portions(first, TextFields { note, ..texts }, demand, terms, None);
         let records = &mut self.orders;

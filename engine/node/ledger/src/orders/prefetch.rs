@@ -56,9 +56,7 @@ impl LimitCheck<'_> {
     /// Prefetches the memory for reserve commands: the entries of their ids in the id table, and
     /// the bans and unit counts of their users.
     pub(crate) fn prefetch_reserves(&self, commands: impl Iterator<Item = ReserveCommand> + Clone) {
-        prefetch_all(commands.clone().map(|command| self.orders.hash(command.id)), |hash| {
-            self.orders.prefetch(hash);
-        });
+        self.orders.prefetch(commands.clone().map(|command| command.id));
         self.limits.bans().prefetch(commands.clone().map(|command| command.user));
         // Consecutive commands usually reserve the same product, so its slot is reused.
         let mut product = 0;
@@ -106,11 +104,11 @@ impl LimitCheck<'_> {
         self.prefetch_unit_counts(self.orders.iter_list(first).take(PREFETCH_BATCH));
     }
 
-    /// The same for the items of baskets, of which each usually becomes one portion.
-    pub(crate) fn prefetch_baskets(&self, items: &[BasketCommand]) {
-        let mut commands = [items[0].reserve; PREFETCH_BATCH];
+    /// Prefetches for the items of baskets, of which each usually becomes one portion.
+    pub(crate) fn prefetch_baskets<T>(&self, items: &[T], item_of: impl Fn(&T) -> &BasketCommand) {
+        let mut commands = [item_of(&items[0]).reserve; PREFETCH_BATCH];
         let mut portion = 0;
-        for (command, item) in commands.iter_mut().zip(items) {
+        for (command, item) in commands.iter_mut().zip(items.iter().map(item_of)) {
             let id = line_id(item.reserve.id.into(), item.version, portion + 1).0;
             *command = ReserveCommand { id, ..item.reserve };
             portion = if portion + 1 < item.item_count.into() { portion + 1 } else { 0 };
@@ -120,11 +118,8 @@ impl LimitCheck<'_> {
 
     /// Prefetches what changes when the records from `first` on are freed.
     pub(crate) fn prefetch_freed(&self, first: u32) {
-        let records =
-            || self.orders.iter_list(first).take(PREFETCH_BATCH).map(|slot| self.orders.get(slot));
-        prefetch_all(records().map(|record| self.orders.hash(record.id)), |hash| {
-            self.orders.prefetch(hash);
-        });
+        let slots = self.orders.iter_list(first).take(PREFETCH_BATCH);
+        self.orders.prefetch(slots.map(|slot| self.orders.get(slot).id));
         if self.orders.get(first).user_units() > 0 {
             self.prefetch_holds(first);
         }
@@ -142,9 +137,7 @@ impl Orders {
     /// Prefetches the entries of these ids in the id table, and then their records. A lookup reads
     /// the record, and `black_box` keeps the compiler from removing the unused lookups.
     fn prefetch_records(&self, ids: impl Iterator<Item = u128> + Clone) {
-        prefetch_all(ids.clone().map(|id| self.hash(id)), |hash| {
-            self.prefetch(hash);
-        });
+        self.prefetch(ids.clone());
         black_box(ids.fold(0, |sum, id| sum ^ self.find(id).unwrap_or(0)));
     }
 

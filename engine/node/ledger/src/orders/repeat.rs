@@ -1,9 +1,9 @@
-//! The answer to a basket or a change that its id and its version decide.
+//! The outcome of a basket or a change that its id and its version decide.
 
 use sluice_protocol::ReservationState;
 use sluice_protocol::text::TextFields;
 
-use super::{named_items, texts_of};
+use super::{NamedItem, named_items, named_portions, texts_of};
 use crate::command::BasketCommand;
 use crate::outcome::{Refusal, ToAnswer};
 use crate::reads::stored_outcome::{IdLookup, is_same_name};
@@ -39,7 +39,7 @@ impl OrderCheck<'_> {
 }
 
 impl OrderBook<'_> {
-    /// The answer to a basket whose id has the record in this slot. `None` for a new change.
+    /// The outcome of a basket whose id has the record in this slot. `None` for a new change.
     pub(crate) fn order_outcome(
         &self,
         slot: u32,
@@ -66,7 +66,7 @@ impl OrderBook<'_> {
             return Some(if is_repeat { self.earlier_outcome(order) } else { conflict });
         }
         if order.has_state(ReservationState::Confirmed) {
-            return Some(Refusal::HoldConfirmed { sequence: order.sequence });
+            return Some(self.orders.too_late(head));
         }
         if !order.has_state(ReservationState::Held) {
             return Some(self.earlier_outcome(order));
@@ -82,7 +82,7 @@ impl OrderBook<'_> {
     pub(crate) fn has_portions_for<'t>(
         &self,
         head: u32,
-        items: &(impl Iterator<Item = (u64, &'t [u8], u32)> + Clone),
+        items: &(impl Iterator<Item = NamedItem<'t>> + Clone),
     ) -> bool {
         self.has_units_for(head, items, |portion| portion.quantity)
     }
@@ -91,14 +91,12 @@ impl OrderBook<'_> {
     pub(crate) fn has_units_for<'t>(
         &self,
         head: u32,
-        items: &(impl Iterator<Item = (u64, &'t [u8], u32)> + Clone),
+        items: &(impl Iterator<Item = NamedItem<'t>> + Clone),
         units_of: fn(&OutcomeRecord) -> u32,
     ) -> bool {
         let mut matched = 0;
         let portions = self.orders.portions_of(head);
-        for &slot in
-            super::named_portions(&portions, |slot| self.orders.portion(*slot).is_component())
-        {
+        for &slot in named_portions(&portions, |slot| self.orders.portion(*slot).is_component()) {
             let portion = self.orders.get(slot);
             let product = self.stock.get(portion.product);
             let mut units = 0;

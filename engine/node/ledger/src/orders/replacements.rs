@@ -17,15 +17,15 @@ use super::basket::BasketFailure;
 use super::hold_terms::HoldTerms;
 use super::returns::RunRefusal;
 use super::sold_order::{Evidence, NamedUnits, ReturnPlan};
-use super::texts_of;
-use crate::Checkout;
+use super::{item_without_ticket, texts_of};
 use crate::admission::OldPortion;
 use crate::catalogue::offer::is_of_drop;
+use crate::command::BasketCommand;
 use crate::command::wire_bytes::read_item;
-use crate::command::{BasketCommand, ReserveCommand, TicketVerdict};
 use crate::demand::{BasketDemand, ProductDemand};
-use crate::outcome::{IdDoubt, Outcome, Refusal, RefusedItem, ensure};
-use crate::records::row::{IdPayload, IdUse};
+use crate::outcome::{Outcome, Refusal, RefusedItem, ensure};
+use crate::records::row::IdUse;
+use crate::{Checkout, LimitCheck, OrderBook};
 
 /// An exchange or a transfer whose fields are valid.
 struct ReplaceRequest<'a> {
@@ -37,13 +37,6 @@ struct ReplaceRequest<'a> {
     old_units: Box<NamedUnits<'a>>,
     new_units: Box<NamedUnits<'a>>,
     return_id: ReservationKey,
-}
-
-/// The new order of a request that has passed all checks.
-struct NewOrder {
-    first: BasketCommand,
-    demand: BasketDemand,
-    terms: HoldTerms,
 }
 
 impl ReplaceRequest<'_> {
@@ -76,8 +69,8 @@ impl<'a> Checkout<'_, 'a> {
         texts: &[TextFields<'a>],
     ) -> Result<Outcome, RunRefusal> {
         self.journal().check_event_limit()?;
-        let request = self.read_replacement(items, texts)?;
-        if let Some(reason) = self.repeated_replacement(&request) {
+        let request = self.book().read_replacement(items, texts)?;
+        if let Some(reason) = self.book().repeated_replacement(&request) {
             return Err(reason.into());
         }
         self.book().check_id_time(request.id())?;
@@ -89,24 +82,24 @@ impl<'a> Checkout<'_, 'a> {
         self.entry.texts = TextFields { id: own.id, trace: own.trace, ..TextFields::NONE };
         let plan = self.plan_old_order(&request)?;
         if let Some(refusal) = plan.refusal() {
-            self.refuse_replacement(&request, refusal);
+            self.refuse_return(request.id(), refusal);
             let failures = plan.demand.answers(|nth| plan.failures[nth]);
             return Err(refuse_items(items, 0, request.old_units.len(), failures, refusal));
         }
         let basket = new_items(&request, &plan);
-        let mut old = self.returned_portions(&request, &plan);
-        let grown_limits = self.limits_of_grown_sales(&request, &basket, &old);
+        let mut old = self.limit_check().returned_portions(&request, &plan);
+        let grown_limits = self.limit_check().limits_of_grown_sales(&request, &basket, &old);
         let mut keys = own.keys.to_vec();
         if grown_limits.iter().any(KeyLimit::renews) {
-            self.leave_old_periods(&mut old, &mut keys);
+            self.limit_check().leave_old_periods(&mut old, &mut keys);
         }
         let mut demand = BasketDemand::default();
         demand.ignores_closing = request.first.is_after_closing();
         if let Err(reason) = self.admit_basket((&basket, &keys), &old, &mut demand) {
-            return Err(self.refuse_replacement(&request, reason).into());
+            return Err(self.refuse_return(request.id(), reason).into());
         }
         if let Some((_, refusal)) = demand.first_failure() {
-            self.refuse_replacement(&request, refusal);
+            self.refuse_return(request.id(), refusal);
             let failures = demand.refused_items();
             let named = request.new_units.len();
             return Err(refuse_items(items, request.old_items, named, failures, refusal));
@@ -114,21 +107,81 @@ impl<'a> Checkout<'_, 'a> {
         self.limit_check().check_keys_for(grown_limits.iter(), &demand.keys)?;
         let terms =
             self.check_new_portions(&basket, &[], &demand).map_err(BasketFailure::refusal)?;
-        self.check_portion_ids(request.return_id.id().0, 1, plan.portions().len())?;
-        if !self
-            .book()
-            .has_capacity_for(plan.records(request.first.line.keeps_limit()) + demand.records())
-        {
-            return Err(Refusal::Full.into());
-        }
-        let units = plan.demand.products.iter().map(|product| product.ordered).sum();
-        let done =
-            Outcome::Returned { sequence: self.log.sequence() + 1, units, is_unverified: false };
-        self.execute_replacement(&request, &plan, &NewOrder { first: basket[0], demand, terms });
-        Ok(done)
+        self.book().check_portion_ids(request.return_id.id().0, 1, plan.portions().len())?;
+        let records = plan.records(request.first.line.keeps_limit()) + demand.records();
+        ensure(self.book().has_capacity_for(records), Refusal::Full)?;
+        Ok(self.execute_replacement(&request, &plan, &basket[0], &demand, &terms))
     }
 
-    fn read_replacement(
+    fn plan_old_order(&mut self, request: &ReplaceRequest<'_>) -> Result<ReturnPlan, Refusal> {
+        let item = &request.first.line;
+        let is_exchange = request.first.kind() == ReplacementKind::Exchange;
+        let adds_stock = is_exchange && !item.writes_off();
+        let plan = self.choose_plan(item, request.texts, &request.old_units, adds_stock)?;
+        ensure(plan.order.evidence != Evidence::Forgotten, Refusal::OrderForgotten)?;
+        // The same bundle would take a further unit of the part that has come back earlier.
+        if plan.refusal().is_none() && plan.lacks_parts && request.new_units.is_empty() {
+            return Err(self.refuse_return(request.id(), Refusal::NotSold { returnable: 0 }));
+        }
+        Ok(plan)
+    }
+
+    fn execute_replacement(
+        &mut self,
+        request: &ReplaceRequest<'_>,
+        plan: &ReturnPlan,
+        first: &BasketCommand,
+        demand: &BasketDemand,
+        terms: &HoldTerms,
+    ) -> Outcome {
+        let item = request.return_item();
+        let kind = request.first.kind();
+        let old_texts = Texts::from(self.orders.texts().get(plan.order.first_slot()));
+        let TextFields { user, note, .. } = match kind {
+            ReplacementKind::Transfer => TextFields { note: &[], ..request.texts },
+            _ => TextFields { note: old_texts.fields().note, ..plan.order.names.fields() },
+        };
+        let is_whole = request.old_units.is_empty();
+        let outcome =
+            self.holds().record_return(&item, request.return_name(), plan, is_whole, Some(kind));
+        let texts = TextFields { id: request.texts.id, user, note, ..TextFields::NONE };
+        let head = self.holds().insert_portions(first, texts, demand, terms, Some(kind));
+        self.report_taken(demand, 0);
+        self.confirm_held_order(head, Some(kind)).expect("a shortfall lacks no new unit");
+        plan.portions().for_each(|(wanted, _, _)| self.holds().pay_shortfall(wanted.known_slot()));
+        outcome
+    }
+}
+
+/// The items of the new order: those of the request, or else those that come back.
+fn new_items(request: &ReplaceRequest<'_>, plan: &ReturnPlan) -> Vec<BasketCommand> {
+    let user = request.owner(plan.order.user);
+    let item = |product, quantity| item_without_ticket(request.id(), product, user, quantity);
+    match &*request.new_units {
+        [] => {
+            let named = plan.demand.portions().filter(|(_, _, is_component)| !is_component);
+            named.map(|(wanted, units, _)| item(wanted.product, units)).collect()
+        }
+        named => named.iter().map(|(product, _, quantity)| item(*product, *quantity)).collect(),
+    }
+}
+
+/// The refusals of all items. The `named` items from the position `first` on have `failures`, and
+/// the others get the first reason.
+fn refuse_items(
+    items: &[ReplaceItem],
+    first: usize,
+    named: usize,
+    failures: impl Iterator<Item = RefusedItem>,
+    reason: Refusal,
+) -> RunRefusal {
+    let mut refused = vec![reason.into(); items.len()];
+    refused.splice(first..first + named, failures.take(named));
+    RunRefusal::Items(refused)
+}
+
+impl OrderBook<'_> {
+    fn read_replacement<'a>(
         &self,
         items: &[ReplaceItem],
         texts: &[TextFields<'a>],
@@ -155,92 +208,7 @@ impl<'a> Checkout<'_, 'a> {
         Ok(ReplaceRequest { first, texts: own, old_items, old_units, new_units, return_id })
     }
 
-    fn plan_old_order(&mut self, request: &ReplaceRequest<'_>) -> Result<ReturnPlan, Refusal> {
-        let item = &request.first.line;
-        let is_exchange = request.first.kind() == ReplacementKind::Exchange;
-        let adds_stock = is_exchange && !item.writes_off();
-        let Some(plan) = self.choose_plan(item, request.texts, &request.old_units, adds_stock)?
-        else {
-            let unknown = Refusal::UnknownOrder { doubt: IdDoubt::default() };
-            return Err(self.refuse_replacement(request, unknown));
-        };
-        ensure(plan.order.evidence != Evidence::Forgotten, Refusal::OrderForgotten)?;
-        // The same bundle would take a further unit of the part that has come back earlier.
-        if plan.refusal().is_none() && plan.lacks_parts && request.new_units.is_empty() {
-            return Err(self.refuse_replacement(request, Refusal::NotSold { returnable: 0 }));
-        }
-        Ok(plan)
-    }
-
-    /// The limits for keys of each sale in which an exchange takes more units than come back.
-    fn limits_of_grown_sales(
-        &self,
-        request: &ReplaceRequest<'_>,
-        basket: &[BasketCommand],
-        old: &[OldPortion],
-    ) -> Vec<KeyLimit> {
-        if !self.log.rules().exchanges_need_keys || request.new_units.is_empty() {
-            return Vec::new();
-        }
-        let mut demand = BasketDemand::default();
-        demand.begin(
-            basket.iter().map(|it| (it.reserve.product, it.reserve.quantity, it.reserve.ticket)),
-        );
-        self.limit_check().find_products(&mut demand, true);
-        self.shelf().choose_rounds(&mut demand, old);
-        let mut limits = Vec::new();
-        for wanted in &demand.products {
-            let own = self.limit_check().key_limits_for(wanted);
-            if !own.is_empty()
-                && self.limit_check().growth_in(wanted.scope(), &demand, old, |_| true) > 0
-            {
-                limits.extend_from_slice(own);
-            }
-        }
-        limits
-    }
-
-    /// Stores a refusal as the outcome of the new order's id.
-    fn refuse_replacement(&mut self, request: &ReplaceRequest<'_>, refusal: Refusal) -> Refusal {
-        let id = request.id();
-        self.holds().refuse(
-            &IdPayload { kind: IdUse::Return, id, product: 0, user: 0, quantity: 0 },
-            refusal,
-        )
-    }
-
-    fn execute_replacement(
-        &mut self,
-        request: &ReplaceRequest<'_>,
-        plan: &ReturnPlan,
-        new: &NewOrder,
-    ) {
-        let item = request.return_item();
-        let kind = request.first.kind();
-        let old_texts = self.texts_of_old_order(plan);
-        let TextFields { user, note, .. } = match kind {
-            ReplacementKind::Transfer => TextFields { note: &[], ..request.texts },
-            _ => old_texts.fields(),
-        };
-        self.record_return(
-            &item,
-            request.return_name(),
-            plan,
-            request.old_units.is_empty(),
-            Some(kind),
-        );
-        if !item.writes_off() {
-            self.sell_again(&item, &plan.demand, Some(kind));
-        }
-        let texts = TextFields { id: request.texts.id, user, note, ..TextFields::NONE };
-        let head =
-            self.holds().insert_portions(&new.first, texts, &new.demand, &new.terms, Some(kind));
-        self.report_taken(&new.demand, 0);
-        self.confirm_held_order(head, Some(kind)).expect("a shortfall lacks no new unit");
-        plan.portions().for_each(|(wanted, _, _)| self.holds().pay_shortfall(wanted.known_slot()));
-    }
-
-    /// The answer if one of the two ids of a request has a record.
+    /// The outcome if one of the two ids of a request has a record.
     fn repeated_replacement(&self, request: &ReplaceRequest<'_>) -> Option<Refusal> {
         let conflict = Refusal::IdConflict;
         let own = self.orders.find(request.id());
@@ -251,7 +219,7 @@ impl<'a> Checkout<'_, 'a> {
             let record = self.orders.get(own?);
             let is_outcome = matches!(record.kind(), IdUse::None | IdUse::Return)
                 && record.state().took_nothing();
-            return Some(if is_outcome { self.book().repeated_outcome(record) } else { conflict });
+            return Some(if is_outcome { self.repeated_outcome(record) } else { conflict });
         };
         if self.orders.get(returned).state().took_nothing() {
             return Some(conflict);
@@ -268,8 +236,7 @@ impl<'a> Checkout<'_, 'a> {
         if let Some(head) = paid {
             let new = &request.new_units;
             let owner = request.owner(self.orders.get(returned).user);
-            let has_portions =
-                new.is_empty() || self.book().has_portions_for(head, &new.iter().copied());
+            let has_portions = new.is_empty() || self.has_portions_for(head, &new.iter().copied());
             if self.orders.get(head).user != owner || !has_portions {
                 return Some(conflict);
             }
@@ -278,7 +245,9 @@ impl<'a> Checkout<'_, 'a> {
         let item = request.return_item();
         Some(self.repeated_return(returned, &item, texts, &request.old_units))
     }
+}
 
+impl LimitCheck<'_> {
     /// The portions that come back, as the rule of admission sees them.
     fn returned_portions(
         &self,
@@ -294,7 +263,7 @@ impl<'a> Checkout<'_, 'a> {
                 .portion(product, is_component || plan.is_part(wanted))
                 .expect("the order has the units");
             let portion = self.orders.portion(sold.slot);
-            let round = self.limit_check().round_of(sold.slot);
+            let round = self.round_of(sold.slot);
             let is_counted = is_of_drop(round) || portion.counts_towards_limits();
             OldPortion {
                 slot: sold.slot,
@@ -316,6 +285,32 @@ impl<'a> Checkout<'_, 'a> {
         plan.demand.portions().map(old_portion).collect()
     }
 
+    /// The limits for keys of each sale in which an exchange takes more units than come back.
+    fn limits_of_grown_sales(
+        &self,
+        request: &ReplaceRequest<'_>,
+        basket: &[BasketCommand],
+        old: &[OldPortion],
+    ) -> Vec<KeyLimit> {
+        if !self.log.rules().exchanges_need_keys || request.new_units.is_empty() {
+            return Vec::new();
+        }
+        let mut demand = BasketDemand::default();
+        demand.begin(
+            basket.iter().map(|it| (it.reserve.product, it.reserve.quantity, it.reserve.ticket)),
+        );
+        self.find_products(&mut demand, true);
+        self.shelf().choose_rounds(&mut demand, old);
+        let mut limits = Vec::new();
+        for wanted in &demand.products {
+            let own = self.key_limits_for(wanted);
+            if !own.is_empty() && self.growth_in(wanted.scope(), &demand, old, |_| true) > 0 {
+                limits.extend_from_slice(own);
+            }
+        }
+        limits
+    }
+
     /// Lets the new order count in the present period: it gets the own keys of the old order as if
     /// its request had them. The total of an ended period is gone once its orders are folded.
     fn leave_old_periods(&self, old: &mut [OldPortion], keys: &mut Vec<BuyerKey>) {
@@ -326,41 +321,4 @@ impl<'a> Checkout<'_, 'a> {
         }
         old.iter_mut().for_each(|portion| portion.passes_keys = false);
     }
-
-    /// The name of the user and the note.
-    fn texts_of_old_order(&self, plan: &ReturnPlan) -> Texts {
-        let note = self.orders.texts().get(plan.order.first_slot()).note;
-        TextFields { user: plan.order.names.fields().user, note, ..TextFields::NONE }.into()
-    }
-}
-
-/// The items of the new order: those of the request, or else those that come back.
-fn new_items(request: &ReplaceRequest<'_>, plan: &ReturnPlan) -> Vec<BasketCommand> {
-    let item = |product, quantity| {
-        let id = request.id();
-        let user = request.owner(plan.order.user);
-        let ticket = TicketVerdict::Absent;
-        ReserveCommand { id, product, user, quantity, ticket, hold_ms: None }.into()
-    };
-    match &*request.new_units {
-        [] => {
-            let named = plan.demand.portions().filter(|(_, _, is_component)| !is_component);
-            named.map(|(wanted, units, _)| item(wanted.product, units)).collect()
-        }
-        named => named.iter().map(|(product, _, quantity)| item(*product, *quantity)).collect(),
-    }
-}
-
-/// The answers to all items. The `named` items from the position `first` on have `failures`, and
-/// the others get the first reason.
-fn refuse_items(
-    items: &[ReplaceItem],
-    first: usize,
-    named: usize,
-    failures: impl Iterator<Item = RefusedItem>,
-    reason: Refusal,
-) -> RunRefusal {
-    let mut refused = vec![reason.into(); items.len()];
-    refused.splice(first..first + named, failures.take(named));
-    RunRefusal::Items(refused)
 }

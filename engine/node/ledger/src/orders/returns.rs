@@ -6,20 +6,20 @@
 //!
 //! Deliberately not here: which units of an order can come back (`sold_order`).
 
-use sluice_protocol::basket::{OrderLink, ReturnItem, ReturnedUnits, line_id, split_run};
+use sluice_protocol::basket::{OrderLink, ReturnItem, ReturnedUnits, line_id};
 use sluice_protocol::replacement::ReplacementKind;
 use sluice_protocol::text::{BuyerKey, TextFields};
 use sluice_protocol::{RefusedField, ReservationState, UserId};
 
 use super::sold_order::{Evidence, NamedUnits, ReturnPlan, SoldPortion};
 use super::texts_of;
-use crate::Checkout;
 use crate::command::wire_bytes::read_item;
 use crate::demand::BasketDemand;
 use crate::effect::LedgerChange;
-use crate::entry_state::TextSource;
+use crate::journal::TextSource;
 use crate::outcome::{IdDoubt, Outcome, Refusal, RefusedItem, check_quantity, ensure};
 use crate::records::row::{IdPayload, IdUse, OutcomeRecord};
+use crate::{Checkout, Holds, OrderBook};
 
 /// Why a return or a replacement is refused.
 pub(crate) enum RunRefusal {
@@ -39,31 +39,21 @@ impl<'a> Checkout<'_, 'a> {
         self.apply_runs(&items, ReturnItem::shared, Self::take_back)
     }
 
-    /// Executes each run of items as one request.
+    /// Executes and answers a batch of returns or replacements.
     pub(super) fn apply_runs<T: PartialEq>(
         &mut self,
         items: &[T],
         shared: fn(&T) -> (u8, T),
         execute: impl Fn(&mut Self, &[T], &[TextFields<'a>]) -> Result<Outcome, RunRefusal>,
     ) -> u32 {
-        let texts = self.counting().take_texts(items.len());
-        let mut start = 0;
-        while start < items.len() {
-            let run = match split_run(&items[start..], self.log.at(), shared) {
-                Ok((run, _)) => run,
-                Err(invalid) => {
-                    (start..items.len()).for_each(|_| self.entry.effects.on_answer(invalid));
-                    break;
-                }
-            };
-            match execute(self, run, texts.get(start..).unwrap_or_default()) {
-                Ok(outcome) => self.answer_items(&outcome, run.len()),
-                Err(RunRefusal::Whole(refusal)) => self.answer_items(&refusal, run.len()),
-                Err(RunRefusal::Items(all)) => all.iter().for_each(|it| self.answer_items(it, 1)),
+        let no_prefetch = |_: &Self, _: &[T]| ();
+        self.for_each_run(items, shared, no_prefetch, |it, run, texts| {
+            match execute(it, run, texts) {
+                Ok(outcome) => it.answer_items(&outcome, run.len()),
+                Err(RunRefusal::Whole(refusal)) => it.answer_items(&refusal, run.len()),
+                Err(RunRefusal::Items(all)) => all.iter().for_each(|item| it.answer_items(item, 1)),
             }
-            start += run.len();
-        }
-        self.entry.texts = TextFields::NONE;
+        });
         items.len() as u32
     }
 
@@ -76,54 +66,42 @@ impl<'a> Checkout<'_, 'a> {
         let first = &items[0];
         let own = texts_of(texts, 0);
         let id = first.id().0;
-        let named = self.named_units(items, texts)?;
+        let named = self.book().named_units(items, texts)?;
         if let Some(slot) = self.orders.find(id) {
-            return Err(self.repeated_return(slot, first, own, &named).into());
+            return Err(self.book().repeated_return(slot, first, own, &named).into());
         }
         self.book().check_id_time(id)?;
         self.entry.texts = TextFields { id: own.id, trace: own.trace, ..TextFields::NONE };
-        let refused = IdPayload { kind: IdUse::Return, id, product: 0, user: 0, quantity: 0 };
         // A takeover repeats a transfer as a return, and then as a paid order.
         let repeats_transfer = self.log.is_paused()
             && self.log.rules().repeats_new_owners
             && ReplacementKind::of_return_id(own.id) == Some(ReplacementKind::Transfer);
         let adds_stock = !first.writes_off() && !repeats_transfer;
-        let Some(plan) = self.choose_plan(first, own, &named, adds_stock)? else {
-            let unknown = Refusal::UnknownOrder { doubt: IdDoubt::default() };
-            return Err(self.holds().refuse(&refused, unknown).into());
-        };
+        let plan = self.choose_plan(first, own, &named, adds_stock)?;
         if let Some(refusal) = plan.refusal() {
             // The operator may allow the return, and send it again.
             if refusal != Refusal::Unverifiable {
-                self.holds().refuse(&refused, refusal);
+                self.refuse_return(id, refusal);
             }
             let failures = plan.demand.answers(|nth| plan.failures[nth]);
             let refused = if named.is_empty() { vec![refusal.into()] } else { failures.collect() };
             return Err(RunRefusal::Items(refused));
         }
-        let ReturnPlan { order, demand, .. } = &plan;
-        self.check_portion_ids(id, 1, demand.portions().len())?;
+        self.book().check_portion_ids(id, 1, plan.portions().len())?;
         self.book().check_new_record(id)?;
         ensure(self.book().has_capacity_for(plan.records(first.keeps_limit())), Refusal::Full)?;
-        let units = demand.products.iter().map(|product| product.ordered).sum();
-        let is_unverified = order.evidence == Evidence::Forgotten;
-        let done = Outcome::Returned { sequence: self.log.sequence() + 1, units, is_unverified };
-        self.record_return(first, self.entry.texts.id, &plan, named.is_empty(), None);
-        if !first.writes_off() {
-            self.sell_again(first, demand, None);
-        }
-        Ok(done)
+        Ok(self.holds().record_return(first, own.id, &plan, named.is_empty(), None))
     }
 
     /// The plan for the newest order that can take the return, or else the one that says best why
-    /// none can. `None` if there is no order. The error is an answer that is no outcome.
+    /// none can. Of its refusals, only that for an unknown order is stored.
     pub(super) fn choose_plan(
-        &self,
+        &mut self,
         item: &ReturnItem,
         texts: TextFields<'_>,
         named: &NamedUnits<'_>,
         adds_stock: bool,
-    ) -> Result<Option<ReturnPlan>, Refusal> {
+    ) -> Result<ReturnPlan, Refusal> {
         let mut refused = Vec::new();
         for order in self.book().find_sold_orders(item, texts) {
             if order.evidence == Evidence::Forgotten && (named.is_empty() || item.user().is_none())
@@ -133,41 +111,23 @@ impl<'a> Checkout<'_, 'a> {
             let plan = self.order_check().plan_return(order, named, adds_stock);
             plan.demand.check_quantities()?;
             if plan.refusal().is_none() {
-                return Ok(Some(plan));
+                return Ok(plan);
             }
             refused.push(plan);
         }
-        Ok(refused.into_iter().min_by_key(|plan| plan.order.evidence == Evidence::Unpaid))
+        let best = refused.into_iter().min_by_key(|plan| plan.order.evidence == Evidence::Unpaid);
+        let unknown = Refusal::UnknownOrder { doubt: IdDoubt::default() };
+        best.ok_or_else(|| self.refuse_return(item.id().0, unknown))
     }
 
-    pub(super) fn named_units(
-        &self,
-        items: &[ReturnItem],
-        texts: &[TextFields<'a>],
-    ) -> Result<Box<NamedUnits<'a>>, Refusal> {
-        if items[0].id().0 == 0 || items[0].order().0 == 0 {
-            return Err(Refusal::missing(RefusedField::Reservation));
-        }
-        let mut named = Vec::new();
-        for (nth, item) in items.iter().enumerate() {
-            let name = texts_of(texts, nth).product;
-            let has_product = item.product().0 != 0 || !name.is_empty();
-            let units = item.quantity();
-            // Such an item stands for all units of the order.
-            if !has_product && units == 0 && items.len() == 1 {
-                break;
-            }
-            ensure(has_product, Refusal::missing(RefusedField::Product))?;
-            check_quantity(units.into(), 1)?;
-            let product = match name {
-                [] => item.product(),
-                _ => self.stock.find_name(name).unwrap_or_default(),
-            };
-            named.push((product.0, name, units));
-        }
-        Ok(named.into())
+    /// Stores a refusal as the outcome of a return, an exchange or a transfer.
+    pub(super) fn refuse_return(&mut self, id: u128, refusal: Refusal) -> Refusal {
+        let payload = IdPayload { kind: IdUse::Return, id, product: 0, user: 0, quantity: 0 };
+        self.holds().refuse(&payload, refusal)
     }
+}
 
+impl Holds<'_, '_> {
     /// `name` is the text of the return's id.
     pub(super) fn record_return(
         &mut self,
@@ -176,7 +136,8 @@ impl<'a> Checkout<'_, 'a> {
         plan: &ReturnPlan,
         is_whole: bool,
         part_of: Option<ReplacementKind>,
-    ) {
+    ) -> Outcome {
+        let sequence = self.log.sequence() + 1;
         let order = &plan.order;
         let names = order.names.fields();
         let user = order.user;
@@ -209,11 +170,16 @@ impl<'a> Checkout<'_, 'a> {
             self.journal().emit_about(LedgerChange::Returned(units), slot);
             self.entry.effects.on_known_id(id, true);
         }
+        if !item.writes_off() {
+            self.sell_again(item, &plan.demand, part_of);
+        }
+        let units = plan.demand.products.iter().map(|product| product.ordered).sum();
+        Outcome::Returned { sequence, units, is_unverified: order.evidence == Evidence::Forgotten }
     }
 
     /// Makes the returned units free. An exchange or a transfer pays a shortfall later, so that its
     /// new order can have them.
-    pub(super) fn sell_again(
+    fn sell_again(
         &mut self,
         item: &ReturnItem,
         demand: &BasketDemand,
@@ -229,7 +195,7 @@ impl<'a> Checkout<'_, 'a> {
                 let texts = if has_name { TextSource::Command } else { TextSource::None };
                 self.journal().emit(LedgerChange::Restocked, wanted.known_slot(), fields, texts);
                 if part_of.is_none() {
-                    self.holds().pay_shortfall(wanted.known_slot());
+                    self.pay_shortfall(wanted.known_slot());
                 }
             }
         }
@@ -258,7 +224,7 @@ impl<'a> Checkout<'_, 'a> {
                 if !is_in_total
                     && item.keeps_limit()
                     && self.orders.answers_for_folded_orders()
-                    && self.holds().add_user_units(user, product, units.into())
+                    && self.add_user_units(user, product, units.into())
                 {
                     self.filing().change_buyer_total(product, user, units.into(), units);
                 }
@@ -278,17 +244,47 @@ impl<'a> Checkout<'_, 'a> {
             (true, false) => (-i64::from(counted), 0),
         };
         self.filing().change_buyer_total(product, user, added, kept);
-        self.holds().release_user_units(user, product, (counted - kept).into());
+        self.release_user_units(user, product, (counted - kept).into());
         match (is_folded, item.keeps_limit()) {
-            (false, true) => self.holds().keep_key_units(keys, product, units.into()),
+            (false, true) => self.keep_key_units(keys, product, units.into()),
             (false, false) => {
-                keys.iter().for_each(|it| {
-                    self.holds().release_user_units(it.number().0, product, units.into());
-                });
+                for key in keys {
+                    self.release_user_units(key.number().0, product, units.into());
+                }
             }
             (true, true) => {}
-            (true, false) => self.holds().release_from_key_totals(keys, product, counted.into()),
+            (true, false) => self.release_from_key_totals(keys, product, counted.into()),
         }
+    }
+}
+
+impl OrderBook<'_> {
+    pub(super) fn named_units<'a>(
+        &self,
+        items: &[ReturnItem],
+        texts: &[TextFields<'a>],
+    ) -> Result<Box<NamedUnits<'a>>, Refusal> {
+        if items[0].id().0 == 0 || items[0].order().0 == 0 {
+            return Err(Refusal::missing(RefusedField::Reservation));
+        }
+        let mut named = Vec::new();
+        for (nth, item) in items.iter().enumerate() {
+            let name = texts_of(texts, nth).product;
+            let has_product = item.product().0 != 0 || !name.is_empty();
+            let units = item.quantity();
+            // Such an item stands for all units of the order.
+            if !has_product && units == 0 && items.len() == 1 {
+                break;
+            }
+            ensure(has_product, Refusal::missing(RefusedField::Product))?;
+            check_quantity(units.into(), 1)?;
+            let product = match name {
+                [] => item.product(),
+                _ => self.stock.find_name(name).unwrap_or_default(),
+            };
+            named.push((product.0, name, units));
+        }
+        Ok(named.into())
     }
 
     pub(super) fn repeated_return(
@@ -317,14 +313,14 @@ impl<'a> Checkout<'_, 'a> {
                 && item.user().is_none_or(|user| user.0 == record.user)
                 && (named.is_empty()
                     || !has_all
-                    || self.book().has_portions_for(slot, &named.iter().copied()))
+                    || self.has_portions_for(slot, &named.iter().copied()))
         };
         let is_repeat = match (record.kind(), record.state()) {
             (IdUse::None, _) | (IdUse::Return, ReservationState::Refused) => true,
             (kind, _) => kind == IdUse::Return && is_same_return(),
         };
         if is_repeat && !self.orders.belongs_to_other_text(record.id, texts.id) {
-            self.book().repeated_outcome(record)
+            self.repeated_outcome(record)
         } else {
             Refusal::IdConflict
         }

@@ -8,6 +8,7 @@ use sluice_protocol::Texts;
 use sluice_protocol::basket::ReturnItem;
 use sluice_protocol::text::TextFields;
 
+use super::NamedItem;
 use crate::catalogue::product::LedgerProduct;
 use crate::command::TicketVerdict;
 use crate::demand::{BasketDemand, ProductDemand};
@@ -16,8 +17,8 @@ use crate::records::order::Portion;
 use crate::records::row::OutcomeRecord;
 use crate::{OrderBook, OrderCheck};
 
-/// The product, its name and the quantity of each item. Empty if all units come back.
-pub(super) type NamedUnits<'a> = [(u64, &'a [u8], u32)];
+/// The items of a return. Empty if all units come back.
+pub(super) type NamedUnits<'a> = [NamedItem<'a>];
 
 /// What the ledger knows about the order of a return.
 #[derive(Clone, Copy, PartialEq, Eq)]
@@ -158,21 +159,14 @@ impl OrderCheck<'_> {
         let ordered = order.portions.iter().filter(|portion| !portion.is_component);
         let bought = ordered.map(|portion| (self.stock.get(portion.product), portion.units));
         // A name means the product that the order has bought, even if it has a new one since.
-        let number_of = |number, name: &[u8]| {
-            if self.log.rules().purchase_records
-                && !name.is_empty()
-                && let Some((product, _)) = bought.clone().find(|(it, _)| it.name() == name)
-            {
-                return product.id;
-            }
-            number
+        let as_bought = |&(number, name, units): &NamedItem<'_>| {
+            let is_named = self.log.rules().purchase_records && !name.is_empty();
+            let found = bought.clone().find(|(product, _)| is_named && product.name() == name);
+            (found.map_or(number, |(product, _)| product.id), units)
         };
         let items: Vec<(u64, u32)> = match named {
             [] => bought.clone().map(|(product, units)| (product.id, units)).collect(),
-            _ => named
-                .iter()
-                .map(|(number, name, units)| (number_of(*number, name), *units))
-                .collect(),
+            _ => named.iter().map(as_bought).collect(),
         };
         let items = items.into_iter().filter(|(_, units)| *units > 0);
         let mut demand = BasketDemand::default();

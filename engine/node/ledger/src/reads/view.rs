@@ -280,7 +280,7 @@ impl Ledger {
     /// The number of entries that the hash tables have moved while growing, since this ledger was
     /// created. Tests use it to check that one log entry moves only a limited number of them.
     pub fn moved_entries(&self) -> u64 {
-        self.orders.moved_entries()
+        self.orders.ids().moved_entries()
             + self.limits.unit_counts().moved_entries()
             + self.stock.moved_entries()
     }

@@ -9,7 +9,7 @@ use crate::fault::mutant;
 use crate::tables::chunked_table::NO_ROW;
 
 impl Orders {
-    /// Gives a reservation its state and its list after the hold, with the reason of a cancellation.
+    /// Gives a reservation its state and its list after the hold. Only a cancel has a reason.
     #[inline]
     pub(crate) fn set_state(
         &mut self,

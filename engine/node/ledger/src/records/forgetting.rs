@@ -34,7 +34,7 @@ impl Orders {
     }
 
     /// Notes that a later reservation has had this id. Requests then no longer mean its purchases.
-    pub(crate) fn supersede_purchases(&mut self, id: u128) {
+    fn supersede_purchases(&mut self, id: u128) {
         if self.forgotten.is_none() || self.purchases == 0 {
             return;
         }

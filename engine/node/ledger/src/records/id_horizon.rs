@@ -11,7 +11,7 @@
 
 use rkyv::{Archive, Deserialize, Serialize};
 
-use crate::outcome::{IdDoubt, Refusal};
+use crate::outcome::{IdDoubt, Refusal, ensure};
 use crate::records::row::OutcomeRecord;
 use crate::settings::REFUSED_ID_LEAD_MS_MAX;
 
@@ -74,8 +74,6 @@ impl IdHorizon {
 
 #[inline]
 fn check_horizon(created_ms: u64, horizon_ms: u64) -> Result<(), Refusal> {
-    if created_ms < horizon_ms {
-        return Err(Refusal::TooOld { doubt: IdDoubt { horizon_ms, is_forgotten_early: false } });
-    }
-    Ok(())
+    let doubt = IdDoubt { horizon_ms, is_forgotten_early: false };
+    ensure(created_ms >= horizon_ms, Refusal::TooOld { doubt })
 }

@@ -98,10 +98,8 @@ impl RecordRows {
     #[inline]
     pub(super) fn unlink(&mut self, slot: u32) -> (u32, u32) {
         let row = self.get_mut(slot);
-        let prev = row.prev;
-        let next = row.next;
-        row.prev = NO_ROW;
-        row.next = NO_ROW;
+        let prev = std::mem::replace(&mut row.prev, NO_ROW);
+        let next = std::mem::replace(&mut row.next, NO_ROW);
         if prev != NO_ROW {
             self.get_mut(prev).next = next;
         }

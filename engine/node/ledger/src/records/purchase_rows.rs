@@ -5,7 +5,6 @@
 //! each portion, and for that of the order.
 
 use std::cmp::Reverse;
-use std::iter::successors;
 
 use sluice_protocol::basket::{OrderLink, line_id};
 use sluice_protocol::text::TextFields;
@@ -14,7 +13,6 @@ use zerocopy::{FromBytes, Immutable, IntoBytes};
 
 use crate::records::row::{IdUse, OutcomeRecord, PurchasePortion};
 use crate::records::table::Orders;
-use crate::tables::chunked_table::NO_ROW;
 
 /// What only a portion with a tier and the head of a changed order need. It takes the place of the
 /// link among the texts.
@@ -57,8 +55,8 @@ impl Orders {
 
     /// The slots of all portions of the purchase record with this first portion.
     pub(crate) fn purchase_portions(&self, first: u32) -> impl Iterator<Item = u32> {
-        let is_later = |slot: &u32| *slot != NO_ROW && !self.get(*slot).purchase_portion().is_first;
-        successors(Some(first), move |slot| Some(self.get(*slot).next).filter(is_later))
+        let is_own = move |it: &u32| *it == first || !self.get(*it).purchase_portion().is_first;
+        self.iter_list(first).take_while(is_own)
     }
 
     /// The link that a portion had before it was folded.
@@ -125,8 +123,7 @@ impl Orders {
     }
 
     pub(crate) fn extras_of_sold(&self, slot: u32, version: u16) -> PurchaseExtras {
-        let mut extras = PurchaseExtras::default();
-        extras.tier = self.get(slot).tier();
+        let mut extras = PurchaseExtras { tier: self.get(slot).tier(), ..Default::default() };
         if u8::try_from(version).is_err() {
             extras.version.set(version);
         }

@@ -3,9 +3,9 @@
 //!
 //! Deliberately not here: the table and its lists (`records::table`).
 
-use rkyv::{Archive, Serialize};
 mod purchase;
 
+use rkyv::{Archive, Deserialize, Serialize, rancor};
 use sluice_protocol::basket::ReturnedUnits;
 use sluice_protocol::limits::{HOLD_AGE_MS_MAX, RECORDS_MAX};
 use sluice_protocol::{ReservationState, Status};
@@ -74,6 +74,11 @@ impl IdUse {
     pub(crate) fn is_short_lived(self) -> bool {
         matches!(self, Self::Count | Self::Stock)
     }
+
+    #[inline]
+    pub(crate) fn is_stock_change(self) -> bool {
+        matches!(self, Self::Restock | Self::WriteOff | Self::Count | Self::Return | Self::Stock)
+    }
 }
 
 /// The contents of a request with an id. A request with the same id and the same contents is a
@@ -89,7 +94,7 @@ pub(crate) struct IdPayload {
 }
 
 /// An id and its outcome.
-#[derive(Archive, Serialize, Clone, Copy, Debug, PartialEq)]
+#[derive(Archive, Serialize, Deserialize, Clone, Copy, Debug, PartialEq)]
 pub(crate) struct OutcomeRecord {
     pub(crate) id: u128,
     pub(crate) user: u64,
@@ -317,14 +322,8 @@ impl OutcomeRecord {
     pub(crate) fn buyer_total(product: u32, user: u64) -> Self {
         let state = ReservationState::Applied as u8;
         let kind = IdUse::BuyerTotal as u8;
-        Self {
-            id: u128::from(product) << 64 | u128::from(user),
-            user,
-            product,
-            state,
-            kind,
-            ..Self::default()
-        }
+        let id = u128::from(product) << 64 | u128::from(user);
+        Self { id, user, product, state, kind, ..Self::default() }
     }
 
     #[inline]
@@ -432,20 +431,6 @@ impl OutcomeRecord {
         if state == ReservationState::Refused {
             Status::from_byte(row.code)?;
         }
-        Some(Self {
-            id: row.id.to_native(),
-            user: row.user.to_native(),
-            sequence: row.sequence.to_native(),
-            time_ms: row.time_ms.to_native(),
-            product: row.product.to_native(),
-            quantity: row.quantity.to_native(),
-            next: row.next.to_native(),
-            prev: row.prev.to_native(),
-            detail: row.detail.to_native(),
-            state: row.state,
-            code: row.code,
-            kind: row.kind,
-            is_final: row.is_final,
-        })
+        rkyv::deserialize::<Self, rancor::Failure>(row).ok()
     }
 }

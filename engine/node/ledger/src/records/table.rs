@@ -14,6 +14,7 @@
 
 use std::cell::RefCell;
 use std::hash::BuildHasher;
+use std::iter::successors;
 
 use rkyv::{Archive, Deserialize, Serialize};
 use sluice_protocol::ReservationState;
@@ -27,6 +28,7 @@ use crate::records::row::OutcomeRecord;
 use crate::tables::bulk_load::insert_by_region;
 use crate::tables::chunked_table::{ChunkedTable, FrozenChunk, NO_ROW};
 use crate::tables::hash_key::{HashKey, HashMemo, id_words};
+use crate::tables::prefetch_batch::prefetch_all;
 use crate::tables::sharded_table::{ShardedTable, TableEntry, position_hash, region_of};
 use crate::tables::text_table::TextTable;
 
@@ -156,7 +158,6 @@ impl Orders {
         self.forgotten.as_ref()
     }
 
-    /// Number of tombstones and pinned refusals.
     pub(crate) fn tombstones(&self) -> u32 {
         self.tombstones
     }
@@ -209,26 +210,15 @@ impl Orders {
         self.ids.memory_bytes() + self.index.as_ref().map_or(0, LookupIndex::memory_bytes)
     }
 
-    /// The most cache lines that a lookup reads: see [`ShardedTable::longest_search`].
-    #[cfg(test)]
-    pub(crate) fn longest_search(&self) -> usize {
-        self.ids.longest_search()
-    }
-
-    /// Number of entries that were moved because the id table grew.
-    pub(crate) fn moved_entries(&self) -> u64 {
-        self.ids.moved_entries()
-    }
-
     #[inline]
-    pub(crate) fn hash(&self, id: u128) -> u64 {
+    fn hash(&self, id: u128) -> u64 {
         hash_id(&self.hashes, id)
     }
 
-    /// Loads an entry into the processor cache: see [`ShardedTable::prefetch`].
+    /// Loads the entries of ids into the processor cache: see [`ShardedTable::prefetch`].
     #[inline]
-    pub(crate) fn prefetch(&self, hash: u64) {
-        self.ids.prefetch(hash);
+    pub(crate) fn prefetch(&self, ids: impl Iterator<Item = u128>) {
+        prefetch_all(ids.map(|id| self.hash(id)), |hash| self.ids.prefetch(hash));
     }
 
     #[inline]
@@ -254,15 +244,11 @@ impl Orders {
     fn find_row(&self, id: u128, has_kind: impl Fn(&OutcomeRecord) -> bool) -> Option<u32> {
         let hash = self.hash(id);
         let hash_part = position_hash(hash);
-        let entry = self.ids.find(
-            hash,
-            |entry| entry.hash_part == hash_part,
-            |entry| {
-                let row = self.rows.get(entry.slot);
-                row.id == id && has_kind(row)
-            },
-        );
-        entry.map(|entry| entry.slot)
+        let is_wanted = |entry: &RecordSlot| {
+            let row = self.rows.get(entry.slot);
+            row.id == id && has_kind(row)
+        };
+        self.ids.find(hash, |entry| entry.hash_part == hash_part, is_wanted).map(|it| it.slot)
     }
 
     /// Whether this id may find any row, also a purchase. It reads none.
@@ -437,10 +423,7 @@ impl Orders {
 
     /// Iterates over a linked list of records, starting at `first`.
     pub(crate) fn iter_list(&self, first: u32) -> impl Iterator<Item = u32> {
-        std::iter::successors(Some(first), |slot| {
-            let next = self.get(*slot).next;
-            (next != NO_ROW).then_some(next)
-        })
+        successors(Some(first), |slot| Some(self.get(*slot).next).filter(|next| *next != NO_ROW))
     }
 
     /// Loads the texts for the next `rows` rows. Returns `false` if they are invalid.

@@ -356,7 +356,7 @@ impl EntryApplier<'_, '_> {
                     _ => LedgerChange::Expired,
                 };
                 let ended_ms = self.log.at_ms();
-                self.holds().end_portion(slot, state, change, ended_ms);
+                self.holds().end_portion(slot, change, ended_ms);
                 // The lost cluster may have told the shop to refund it.
                 self.orders.make_final(slot);
             }

@@ -60,7 +60,7 @@ impl<'a> EntryApplier<'_, 'a> {
     #[cold]
     pub(crate) fn apply_takeover(&mut self, stored: &[[u8; size_of::<TakeOverItem>()]]) -> u32 {
         let items: Vec<TakeOverItem> = stored.iter().map(read_item).collect();
-        let texts = self.counting().take_texts(items.len());
+        let texts = self.entry.take_texts(items.len());
         let mut silent = WithoutEvents(&mut *self.entry.effects);
         // No change may cause more events than it has caused in the lost cluster.
         let is_recorded = self.log.record_catalogue(false);

@@ -1,0 +1,63 @@
+//! The answers to a cart that the replica can give without a log entry.
+
+use sluice_protocol::Answer;
+use sluice_protocol::text::TextFields;
+
+use super::plan::{CartRequest, CartStep};
+use crate::Ledger;
+use crate::command::CartCommand;
+use crate::demand::BasketDemand;
+use crate::outcome::ToAnswer;
+use crate::records::cart_row::CartPlace;
+
+/// What the replica can say about a cart without a log entry.
+#[derive(Debug)]
+pub enum CartCheck {
+    /// The answer to all items.
+    Answer(Answer),
+    /// The demand has the refusals of the items.
+    ItemsRefused,
+    /// The log decides. The demand has the products that the cart would hold.
+    NeedsLog,
+}
+
+impl Ledger {
+    /// Checks a cart whose fields are valid. `clock_ms` is the ledger clock.
+    pub fn check_cart(
+        &self,
+        items: &[CartCommand],
+        texts: &[TextFields<'_>],
+        clock_ms: u64,
+        demand: &mut BasketDemand,
+    ) -> CartCheck {
+        let at = self.position();
+        let request = CartRequest { items, texts };
+        demand.begin(std::iter::empty());
+        let text = request.own_texts().id;
+        let place = CartPlace::parse(text).expect("the request was checked");
+        let cart = match self.orders.find_cart(request.first().reserve.id, text, place) {
+            Ok(cart) => cart,
+            Err(refusal) => return CartCheck::Answer(refusal.to_answer(at)),
+        };
+        if cart.last.as_ref().is_some_and(|order| self.order_check().is_ending(order.head)) {
+            return CartCheck::NeedsLog;
+        }
+        let mut basket = Vec::new();
+        match self.book().plan_cart(request, &cart) {
+            Err(refusal) => return CartCheck::Answer(refusal.to_answer(at)),
+            Ok(CartStep::Unchanged(outcome)) => return CartCheck::Answer(outcome.to_answer(at)),
+            Ok(CartStep::Keep(_) | CartStep::Empty) => return CartCheck::NeedsLog,
+            Ok(CartStep::Hold { id, version }) => request.write_basket(id.id, version, &mut basket),
+        }
+        self.orders.judge_single_use(request.terms().ticket_id, &mut basket);
+        demand.lent_ticket = self.market().lent_ticket(request);
+        let refusal = self.refusal_of_basket(&basket, request.own_texts().keys, clock_ms, demand);
+        demand.lent_ticket = None;
+        let of_item = demand.first_failure().map(|(_, first)| first.to_answer(at));
+        match refusal {
+            None => CartCheck::NeedsLog,
+            Some(_) if of_item == refusal => CartCheck::ItemsRefused,
+            Some(whole) => CartCheck::Answer(whole),
+        }
+    }
+}
