@@ -106,18 +106,13 @@ impl ProductDemand {
             slot: Some(slot),
             sale,
             round: NO_ROUND,
-            begins_hold: false,
             ordered: quantity.into(),
-            as_component: 0,
-            replaced: 0,
-            released: 0,
-            ordered_before: 0,
             sale_growth: quantity.into(),
             ticket,
             ticket_units: quantity,
             tier: ticket.tier(),
             offer: Some(offer),
-            refusal: None,
+            ..Self::default()
         }
     }
 

@@ -204,11 +204,11 @@ impl<'a> EntryApplier<'_, 'a> {
             Batch::ConsumerGroups(items) => {
                 self.apply_each(items, |it, item| it.consumers().apply_group_command(item))
             }
-            Batch::BindGroup(items) => self.apply_each(items, |applier, item| {
-                applier.consumers().bind_group(&read_item(item))
-            }),
+            Batch::BindGroup(items) => {
+                self.apply_each(items, |applier, item| applier.groups.bind_group(&read_item(item)))
+            }
             Batch::AcceptReplacements(items) => self.apply_each(items, |applier, item| {
-                applier.consumers().accept_replacements(&read_item(item))
+                applier.groups.accept_replacements(&read_item(item))
             }),
             Batch::CreatePool(items) => {
                 self.apply_each(items, |it, item| it.consumers().create_pool(item))

@@ -4,45 +4,6 @@
 //! so that nodes can be upgraded one at a time. docs/internals/contributing.md says how to add a
 //! format. `rules` has a name for each difference in how entries are applied.
 //!
-//! | format | entries and snapshots |
-//! |---|---|
-//! | 1 | Each id that looks like a UUID of version 7 has a time. |
-//! | 2 | The same layout. An id whose time is not plausible has none, and can have a record. |
-//! | 2 | A batch can pause the lines. Lines and sales have the rules that protect honest buyers. |
-//! | 2 | A leader can hand its refusals over. No eviction or `NotOpen` ends a single-use ticket. |
-//! | 2 | A product can forbid late confirms. Its flags and its holds store this. |
-//! | 2 | A hold can have its own deadline, and a product a maximum age of holds. |
-//! | 2 | Commands, products, records, bans and dead letters can have texts. Stock can be counted. |
-//! | 2 | Orders have portions, versions and returns. There are bundles, and sales have limits. |
-//! | 2 | A buyer total can have imported units. |
-//! | 2 | A claim can name products. In a large sale, a plain claim relies on the last step. |
-//! | 2 | A ledger can be restored: it skips sequences, pauses, and takes orders over. |
-//! | 2 | A consumer group can be a pool. |
-//! | 3 | A folded order leaves a purchase record, and products have return terms. |
-//! | 3 | A restored ledger takes over the orders of a shop's own list. |
-//! | 3 | Events can have definitions, and a restored ledger repeats their changes. |
-//! | 3 | A change shortens a hold that is too long for a new item. |
-//! | 3 | A pool remembers how far its events were delivered. |
-//! | 3 | A consumer group can have a destination. |
-//! | 3 | A line keeps the place of each user who claims, and takes any number of tiers. |
-//! | 3 | In a ledger of 71fa258f, new users and products with leading zeros are numbers. |
-//! | 3 | A reserve and a basket of one item get the same decision. |
-//! | 3 | The ticket of a line can move to another user. |
-//! | 3 | A hold can move to another user, a paid order can be replaced, and a part can come back. |
-//! | 3 | Orders have buyer keys, limits can renew, a place can move, and a user can be forgotten. |
-//! | 4 | A folded order keeps its texts and answers as before. A filter has the forgotten orders. |
-//! | 4 | One command makes the hold of a cart equal to its items. |
-//! | 4 | Events can have tiers and moved tickets. A takeover follows these, carts and reused ids. |
-//! | 4 | One command sets the stock. A later limit counts the buyers of folded orders. |
-//! | 4 | An exchange needs the keys of a sale that it adds to. A return can mix parts and items. |
-//! | 4 | A limit can keep its count when a user is forgotten. The ban of a key checks its secret. |
-//! | 4 | There are drops, pauses and capacities. The refusal of a limit says when it renews. |
-//! | 4 | A line forgives absences, gives tickets at once, and can be off or wait for the shop. |
-//! | 5 | A restore keeps later places, used single-use tickets, and the times of holds. |
-//! | 5 | A drop that is removed leaves its name. |
-//! | 5 | A command that ends a trial never moves its end to a later time. |
-//! | 5 | The counts that a drop keeps of forgotten users have events. |
-//!
 //! Deliberately not here: the formats of files that never leave their node.
 
 mod rules;

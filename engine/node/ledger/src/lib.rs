@@ -26,7 +26,6 @@
 //! - `drops`: sales with quotas, rounds and draws of their own
 //! - [`groups`]: consumer groups and their cursors
 //! - `restore`: the pause and the takeover after a restore; `lost_rounds`: the labels of its rows
-//! - `lossless`: the move into a new cluster that lacks nothing
 //! - `old_formats`: what only old entries run, and the step from their state to newer rules
 //! - [`running_entry`]: what a panic hook can learn about the entry
 //! - [`fault`]: crashes and known bugs that a test can switch on
@@ -64,7 +63,6 @@ mod journal;
 mod lifetime;
 mod limits;
 mod lines;
-mod lossless;
 mod lost_rounds;
 mod management;
 mod old_formats;
@@ -303,7 +301,7 @@ impl Ledger {
         let payload = EntryPayload::decode(data)?;
         self.log.begin_entry(index);
         let rules = Rules::of(data[0]);
-        self.offering().settle_padded_users(&rules);
+        self.settle_padded_users(&rules);
         self.log.require_format(data[0]);
         if payload.proposer_term.to_native() != term {
             return Ok(ApplyResult { voided: true, commands: 0 });

@@ -68,31 +68,28 @@ impl Market<'_> {
         rules: &Rules,
         demand: &mut BasketDemand,
     ) -> Result<(), Refusal> {
+        let limits = self.limit_check();
         let user = items[0].reserve.user;
         let reserves = items.iter().map(|item| &item.reserve);
         demand.begin(reserves.map(|reserve| (reserve.product, reserve.quantity, reserve.ticket)));
-        self.limit_check().find_products(demand, true);
+        limits.find_products(demand, true);
         self.shelf().choose_rounds(demand, old);
         demand.check_quantities()?;
         let mut key_refusals = Vec::new();
-        if !keys.is_empty() || self.limit_check().uses_keys() {
+        if !keys.is_empty() || limits.uses_keys() {
             let passed = old.first().filter(|portion| portion.passes_keys);
             let earlier = passed.map_or(&[][..], |portion| self.orders.keys_of(portion.keys_slot));
-            let earlier = self.limit_check().keys_to_pass(demand, old, earlier);
-            self.limit_check().collect_keys(demand, user, keys, &earlier)?;
-            key_refusals = self.limit_check().key_refusals(demand, user, old);
+            let earlier = limits.keys_to_pass(demand, old, earlier);
+            limits.collect_keys(demand, user, keys, &earlier)?;
+            key_refusals = limits.key_refusals(demand, user, old);
         }
         if !items[0].confirms && !old.iter().any(|portion| portion.is_paid) {
             for wanted in demand.products.iter().filter(|wanted| wanted.begins_hold) {
-                key_refusals.extend(
-                    self.limit_check().unpaid_refusal(wanted, user).map(|it| (wanted.scope(), it)),
-                );
+                let unpaid = limits.unpaid_refusal(wanted, user);
+                key_refusals.extend(unpaid.map(|it| (wanted.scope(), it)));
             }
         }
-        let ban = self
-            .limit_check()
-            .ban_refusal(user)
-            .or_else(|| self.limit_check().key_ban(&demand.keys));
+        let ban = limits.ban_refusal(user).or_else(|| limits.key_ban(&demand.keys));
         // In format 2, a ban precedes `UnknownProduct`.
         if !rules.one_admission
             && let Some(banned) = ban
@@ -130,18 +127,14 @@ impl Market<'_> {
         demand: &mut BasketDemand,
     ) {
         demand.begin(portions.iter().map(|portion| {
-            (
-                self.stock.get(portion.product).id,
-                portion.quantity,
-                TicketVerdict::Valid(portion.tier()),
-            )
+            let ticket = TicketVerdict::Valid(portion.tier());
+            (self.stock.get(portion.product).id, portion.quantity, ticket)
         }));
         self.limit_check().find_products(demand, false);
         self.limit_check().keep_rounds(demand, head);
         demand.keys.extend(self.orders.keys_of(head));
         let key_refusals = &self.limit_check().key_refusals(demand, portions[0].user, &[]);
-        let view =
-            LedgerView { key_refusals, ..LedgerView::of_late_confirm(self, portions[0].user) };
+        let view = LedgerView { key_refusals, ..LedgerView::of_user(self, portions[0].user) };
         for nth in 0..demand.products.len() {
             demand.products[nth].tier = demand.products[nth].ticket.tier();
             self.add_offer(demand, nth, portions[0].user, &[]);

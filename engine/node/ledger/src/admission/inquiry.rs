@@ -47,7 +47,7 @@ impl Ledger {
         }
 
         let market = self.market();
-        let view = LedgerView::of_late_confirm(&market, user);
+        let view = LedgerView::of_user(&market, user);
         let first = demand.products[0].refusal;
         let line_fault = match first {
             Some(Refusal::BadTicket { fault }) => Some(fault),

@@ -28,8 +28,9 @@ pub(super) struct LedgerView<'a> {
 }
 
 impl<'a> LedgerView<'a> {
-    /// The view for [`check_units`], which asks about no ban and no line.
-    pub(super) fn of_late_confirm(market: &'a Market<'a>, user: u64) -> Self {
+    /// A view without bans, lines and keys. [`check_units`] asks about no ban and no line.
+    #[inline(always)]
+    pub(super) fn of_user(market: &'a Market<'a>, user: u64) -> Self {
         Self { market, user, lent_ticket: None, ban: None, ticket_sales: &[], key_refusals: &[] }
     }
 }
@@ -53,12 +54,8 @@ impl AdmissionView for LedgerView<'_> {
     #[inline]
     fn line_fault(&self, item: &ProductDemand) -> Option<TicketFault> {
         let holder = LentTicket::holder_in(self.lent_ticket, item.sale, self.user);
-        let fault = self.market.rooms.ticket_fault(
-            item.sale,
-            holder,
-            item.ticket.tier(),
-            item.ticket_units,
-        );
+        let tier = item.ticket.tier();
+        let fault = self.market.rooms.ticket_fault(item.sale, holder, tier, item.ticket_units);
         fault.filter(|_| !self.market.sales.is_room_off(item.sale))
     }
 
@@ -91,10 +88,8 @@ impl AdmissionView for LedgerView<'_> {
 
     #[inline]
     fn key_refusal(&self, part: &ProductDemand) -> Option<Refusal> {
-        self.key_refusals
-            .iter()
-            .find(|(scope, _)| *scope == part.scope())
-            .map(|(_, refusal)| *refusal)
+        let found = self.key_refusals.iter().find(|(scope, _)| *scope == part.scope());
+        found.map(|(_, refusal)| *refusal)
     }
 }
 
@@ -133,14 +128,7 @@ impl Market<'_> {
             Promises::Skipped => &[],
         };
         let ban = self.limit_check().ban_refusal(user);
-        let view = LedgerView {
-            market: self,
-            user,
-            lent_ticket: None,
-            ban,
-            ticket_sales,
-            key_refusals: &[],
-        };
+        let view = LedgerView { ban, ticket_sales, ..LedgerView::of_user(self, user) };
         check_item(&view, &item, NO_COMPONENTS)
     }
 
@@ -148,7 +136,7 @@ impl Market<'_> {
     pub(super) fn check_expired_hold(&self, hold: &OutcomeRecord) -> Result<(), Refusal> {
         let ticket = TicketVerdict::Valid(hold.tier());
         let item = self.single_demand(hold.product, hold.quantity, ticket);
-        check_units(&LedgerView::of_late_confirm(self, hold.user), &item, NO_COMPONENTS)
+        check_units(&LedgerView::of_user(self, hold.user), &item, NO_COMPONENTS)
     }
 
     #[inline(always)]
@@ -173,12 +161,9 @@ impl LimitCheck<'_> {
         let own_sale = self.sales.get(product.sale);
         let sale = own_sale.map(|sale| sale.settings());
         let limits = own_sale.filter(|_| product.is_sale_limited);
+        let state = product.own_state(self.log.grace(), sale);
         TierOffer {
-            state: product.own_state(self.log.grace(), sale).for_tier(
-                &product.tiers,
-                tier,
-                self.log.now_ms(),
-            ),
+            state: state.for_tier(&product.tiers, tier, self.log.now_ms()),
             is_retired: product.retired,
             is_paused: own_sale.is_some_and(|sale| sale.pause.is_some()),
             requires_ticket: sale.is_some_and(|sale| sale.requires_ticket),

@@ -145,6 +145,11 @@ impl AppliedLog {
         &self.rules
     }
 
+    /// The rules of the newest entry or image so far. A loaded ledger knows them at once.
+    pub(crate) fn reached_rules(&self) -> Rules {
+        Rules::of(self.format_min)
+    }
+
     pub(crate) fn grace(&self) -> GracePeriod {
         self.grace
     }
@@ -160,6 +165,11 @@ impl AppliedLog {
     /// The time that effects get.
     pub(crate) fn at_ms(&self) -> u64 {
         self.at.time_ms
+    }
+
+    /// Whether reads of reservations could miss what the order table knows.
+    pub(crate) fn awaits_takeover(&self) -> bool {
+        self.is_paused() && !self.restore.is_caught_up
     }
 
     /// Whether the ledger was restored, and sells nothing yet.

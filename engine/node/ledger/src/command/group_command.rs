@@ -14,7 +14,6 @@ use sluice_protocol::consumer_request::{AckItem, DeadLetterItem, MemberItem, Nak
 use sluice_protocol::event::EVENT_LEN;
 use sluice_protocol::group::{GroupNameItem, GroupSettings, JoinOrSeekItem, PutGroupItem};
 use sluice_protocol::limits::{GROUP_NAME_MAX, GROUP_PRODUCTS_MAX};
-use zerocopy::IntoBytes;
 
 /// A command for one consumer group.
 #[derive(Archive, Serialize, Deserialize, Clone, Debug, PartialEq, Eq)]
@@ -160,18 +159,12 @@ impl ConsumerGroupCommand {
 
     /// Creates a command from a seek request.
     pub fn seek(item: &JoinOrSeekItem) -> Self {
-        Self::SeekGroup(Box::new(GroupByName {
-            name: item.name().bytes(),
-            argument: item.member_or_sequence(),
-        }))
+        Self::SeekGroup(Box::new(item.into()))
     }
 
     /// Creates a command from a join request.
     pub fn join(item: &JoinOrSeekItem) -> Self {
-        Self::JoinGroup(Box::new(GroupByName {
-            name: item.name().bytes(),
-            argument: item.member_or_sequence(),
-        }))
+        Self::JoinGroup(Box::new(item.into()))
     }
 
     /// Creates a command from a redrive request.
@@ -196,6 +189,12 @@ impl ConsumerGroupCommand {
             Self::LeaveGroup(_) | Self::Redrive(_) | Self::DropDeadLetter(_) => 0,
         };
         size_of::<ArchivedConsumerGroupCommand>() + boxed_len
+    }
+}
+
+impl From<&JoinOrSeekItem> for GroupByName {
+    fn from(item: &JoinOrSeekItem) -> Self {
+        Self { name: item.name().bytes(), argument: item.member_or_sequence() }
     }
 }
 
@@ -231,8 +230,6 @@ impl From<&AckItem> for ConsumerGroupCommand {
 
 impl From<&NakItem> for ConsumerGroupCommand {
     fn from(item: &NakItem) -> Self {
-        let mut event = [0; EVENT_LEN];
-        event.copy_from_slice(item.event.as_bytes());
         Self::Nak(Box::new(NakCommand {
             group_id: item.member.group_id(),
             member_id: item.member.member_id(),
@@ -240,7 +237,7 @@ impl From<&NakItem> for ConsumerGroupCommand {
             delay_ms: item.delay_ms(),
             cause: item.cause(),
             is_permanent: item.is_permanent(),
-            event,
+            event: zerocopy::transmute!(item.event),
         }))
     }
 }
@@ -262,20 +259,18 @@ impl From<&GroupSettings> for StoredGroupSettings {
     }
 }
 
-impl From<&ArchivedStoredGroupSettings> for GroupSettings {
-    fn from(settings: &ArchivedStoredGroupSettings) -> Self {
+impl From<&StoredGroupSettings> for GroupSettings {
+    fn from(settings: &StoredGroupSettings) -> Self {
         Self {
-            kinds: settings.kinds.to_native(),
-            products: std::array::from_fn(|index| ProductId(settings.products[index].to_native())),
-            attempts_max: settings.attempts_max.to_native(),
-            retry_delay_ms: settings.retry_delay_ms.to_native(),
-            retry_delay_ms_max: settings.retry_delay_ms_max.to_native(),
-            session_timeout_ms: settings.session_timeout_ms.to_native(),
-            dead_letter_cancel_reason: settings
-                .cancels_held
-                .then_some(settings.cancel_reason.to_native()),
-            backlog_max: settings.backlog_max.to_native(),
-            admission_lag_max: settings.admission_lag_max.to_native(),
+            kinds: settings.kinds,
+            products: settings.products.map(ProductId),
+            attempts_max: settings.attempts_max,
+            retry_delay_ms: settings.retry_delay_ms,
+            retry_delay_ms_max: settings.retry_delay_ms_max,
+            session_timeout_ms: settings.session_timeout_ms,
+            dead_letter_cancel_reason: settings.cancels_held.then_some(settings.cancel_reason),
+            backlog_max: settings.backlog_max,
+            admission_lag_max: settings.admission_lag_max,
         }
     }
 }

@@ -2,9 +2,9 @@
 //! wire. The wire layouts never change. So commands that are rare use them, and need no layout of
 //! their own.
 
-use rkyv::rancor::Fallible;
+use rkyv::rancor::{Fallible, Panic, ResultExt, Strategy};
 use rkyv::with::{ArchiveWith, DeserializeWith, SerializeWith};
-use rkyv::{Archive, Place};
+use rkyv::{Archive, Deserialize, Place};
 use zerocopy::{FromBytes, Immutable, IntoBytes};
 
 /// Archives a field of `LEN` bytes as an array. Use it in the attribute `#[rkyv(with = …)]`.
@@ -46,4 +46,9 @@ where
 pub(crate) fn read_item<T: FromBytes, const LEN: usize>(bytes: &[u8; LEN]) -> T {
     const { assert!(size_of::<T>() == LEN) }
     T::read_from_bytes(bytes).expect("the item has LEN bytes")
+}
+
+/// Copies a value out of a checked archive.
+pub(crate) fn native<T>(archived: &impl Deserialize<T, Strategy<(), Panic>>) -> T {
+    archived.deserialize(Strategy::wrap(&mut ())).always_ok()
 }

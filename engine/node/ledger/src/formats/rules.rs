@@ -34,6 +34,8 @@ rules! {
     all_event_types: 2,
     /// A new product records that names exist, even if it has none.
     named_products: 2,
+    /// Records and bans can have texts.
+    texts: 2,
     /// A product knows the time of its last folded order.
     dated_folding: 2,
     /// A folded order leaves a purchase record, and returns rely on it.
@@ -46,6 +48,8 @@ rules! {
     shortening_changes: 3,
     /// A pool remembers how far its events were delivered.
     pool_deliveries: 3,
+    /// A consumer group can have a destination.
+    group_bindings: 3,
     /// A line keeps the place of each claim, takes all tiers, and closes with its products.
     keeps_places: 3,
     /// In a ledger that is older than names, a new text with leading zeros is a number.

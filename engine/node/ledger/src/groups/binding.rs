@@ -7,10 +7,9 @@ use sluice_protocol::group::GroupName;
 use sluice_protocol::{Answer, Status, pool};
 use zerocopy::{FromBytes, IntoBytes};
 
-use crate::formats::Formats;
 use crate::outcome::{Decision, Outcome, Refusal, ensure};
 use crate::tables::image_parts::IMAGE_COUNTER_MAX;
-use crate::{Consumers, Market};
+use crate::{ConsumerGroups, Ledger};
 
 /// Starts the appendix of a group with a binding. No text is as long as the first byte says, and
 /// the appendix of a pool starts with a letter.
@@ -44,9 +43,9 @@ impl GroupBinding {
     }
 }
 
-impl Consumers<'_, '_> {
+impl ConsumerGroups {
     pub(crate) fn bind_group(&mut self, item: &BindGroupItem) -> Decision {
-        let group = self.groups.by_name(item.name).ok_or(Refusal::UnknownGroup)?;
+        let group = self.by_name(item.name).ok_or(Refusal::UnknownGroup)?;
         if group.binding.destination == item.destination {
             return Ok(Outcome::Done { sequence: 0 });
         }
@@ -56,20 +55,20 @@ impl Consumers<'_, '_> {
         }
         let id = group.id();
         let version = group.binding.version + 1;
-        self.groups.get_mut(id).binding = GroupBinding { version, destination: item.destination };
+        self.get_mut(id).binding = GroupBinding { version, destination: item.destination };
         Ok(Outcome::Done { sequence: 0 })
     }
 }
 
-impl Market<'_> {
+impl Ledger {
     /// The reply to QueryBinding.
-    pub(crate) fn binding_reply(&self, name: GroupName) -> BindingReply {
+    pub fn binding_reply(&self, name: GroupName) -> BindingReply {
         let Some(group) = self.groups.by_name(name) else {
             let answer = Answer::status_only(self.log.position(), Status::UnknownGroup);
             return BindingReply { answer, destination: DestinationRecord::default() };
         };
         let GroupBinding { version, destination } = group.binding;
-        let can_bind = self.log.format_min() >= Formats::BINDINGS_FROM;
+        let can_bind = self.log.reached_rules().group_bindings;
         let numbers = [version, group.members.len() as u64, can_bind.into()];
         let answer =
             pool::done(self.log.position(), numbers).with_consent(group.accepts_replacements);

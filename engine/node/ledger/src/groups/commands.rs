@@ -19,16 +19,18 @@ use sluice_protocol::group::{GROUP_MUST_EXIST, GroupName, GroupSettings, GroupSe
 use sluice_protocol::limits::{GROUP_MEMBERS_MAX, RETRY_DELAY_MS_MAX};
 use sluice_protocol::text::{TextFields, Texts};
 use sluice_protocol::{InvalidCause, RefusedField};
-use zerocopy::FromBytes;
 
+use super::ConsumerGroups;
 use super::acked_ranges::AckedRanges;
 use super::dead_letters::GroupDeadLetter;
 use super::group::{ConsumerGroup, FailingDelivery};
 use super::settings_rules;
 use crate::Consumers;
+use crate::command::wire_bytes::native;
 use crate::command::{
-    ArchivedAckCommand, ArchivedConsumerGroupCommand, ArchivedGroupByName, ArchivedNakCommand,
-    ArchivedPoolAckCommand, ArchivedPutGroupCommand,
+    AckCommand, ArchivedAckCommand, ArchivedConsumerGroupCommand, ArchivedNakCommand,
+    ArchivedPoolAckCommand, ArchivedPutGroupCommand, GroupById, NakCommand, PoolAckCommand,
+    StoredGroupSettings,
 };
 use crate::fault::mutant;
 use crate::outcome::{Decision, Outcome, Refusal, check_range, check_ranges, ensure};
@@ -38,32 +40,24 @@ impl Consumers<'_, '_> {
         &mut self,
         command: &ArchivedConsumerGroupCommand,
     ) -> Decision {
+        use ArchivedConsumerGroupCommand as Command;
         match command {
-            ArchivedConsumerGroupCommand::PutGroup(put) => self.put_group(put),
-            ArchivedConsumerGroupCommand::RemoveGroup(by_name) => {
-                self.apply_by_name(by_name, Self::remove_group)
+            Command::PutGroup(put) => self.put_group(put),
+            Command::RemoveGroup(it) => {
+                self.groups.remove(self.groups.id_of(it.name.into())?);
+                Ok(Outcome::Done { sequence: 0 })
             }
-            ArchivedConsumerGroupCommand::SeekGroup(by_name) => {
-                self.apply_by_name(by_name, Self::seek_group)
+            Command::SeekGroup(it) => self.seek_group(it.name.into(), it.argument.into()),
+            Command::JoinGroup(it) => self.groups.join(it.name.into(), it.argument.into()),
+            Command::LeaveGroup(it) => self.groups.leave(it.group_id.into(), it.argument.into()),
+            Command::Ack(ack) => self.ack(ack),
+            Command::Nak(nak) => self.nak(nak),
+            Command::Redrive(it) => {
+                self.groups.change_dead_letter(native(it), ConsumerGroup::redrive)
             }
-            ArchivedConsumerGroupCommand::JoinGroup(by_name) => {
-                self.apply_by_name(by_name, Self::join_group)
+            Command::DropDeadLetter(it) => {
+                self.groups.change_dead_letter(native(it), ConsumerGroup::drop_dead_letter)
             }
-            ArchivedConsumerGroupCommand::LeaveGroup(command) => {
-                self.leave_group(command.group_id.to_native(), command.argument.to_native())
-            }
-            ArchivedConsumerGroupCommand::Ack(command) => self.ack(command),
-            ArchivedConsumerGroupCommand::Nak(command) => self.nak(command),
-            ArchivedConsumerGroupCommand::Redrive(command) => self.apply_to_dead_letter(
-                command.group_id.to_native(),
-                command.argument.to_native(),
-                ConsumerGroup::redrive,
-            ),
-            ArchivedConsumerGroupCommand::DropDeadLetter(command) => self.apply_to_dead_letter(
-                command.group_id.to_native(),
-                command.argument.to_native(),
-                ConsumerGroup::drop_dead_letter,
-            ),
         }
     }
 
@@ -74,7 +68,7 @@ impl Consumers<'_, '_> {
 
     fn put_group(&mut self, put: &ArchivedPutGroupCommand) -> Decision {
         let name = GroupName::from(put.name);
-        let requested = GroupSettings::from(&put.settings);
+        let requested = GroupSettings::from(&native::<StoredGroupSettings>(&put.settings));
         ensure(name.is_valid(), Refusal::out_of_range(RefusedField::GroupName, 0, 0, 0))?;
         let keep = u32::from(put.keep.to_native());
         let existing = self.groups.by_name(name).map(|group| (group.id(), *group.settings()));
@@ -103,7 +97,7 @@ impl Consumers<'_, '_> {
                 id
             }
         };
-        self.group_outcome(id)
+        self.groups.group_outcome(id)
     }
 
     pub(crate) fn create_pool(&mut self, put: &ArchivedPutGroupCommand) -> Decision {
@@ -117,18 +111,15 @@ impl Consumers<'_, '_> {
     }
 
     pub(crate) fn ack_in_pool(&mut self, command: &ArchivedPoolAckCommand) -> Decision {
-        let id = command.group_id.to_native();
-        let sequence = command.sequence.to_native();
-        let after = command.after.to_native();
-        let last = command.last.to_native();
+        let PoolAckCommand { group_id: id, epoch, sequence, after, last } = native(command);
         let group = self.groups.get(id).ok_or(Refusal::UnknownGroup)?;
         ensure(group.is_pool(), Refusal::NotAPool)?;
         check_range(RefusedField::Sequence, last, 0, self.log.sequence())?;
-        if group.epoch() != command.epoch.to_native() {
+        if group.epoch() != epoch {
             return Ok(Outcome::Done { sequence: 0 });
         }
         self.record_delivery(id, sequence);
-        let group = self.existing_group(id);
+        let group = self.groups.existing(id);
         if group.acked_after(after) >= last {
             return Ok(Outcome::Done { sequence: 0 });
         }
@@ -139,7 +130,7 @@ impl Consumers<'_, '_> {
 
     /// Remembers that a pool has delivered this event, and therefore all earlier ones.
     fn record_delivery(&mut self, id: u32, sequence: u64) {
-        let known = self.existing_group(id).delivered_upto();
+        let known = self.groups.existing(id).delivered_upto();
         if self.log.rules().pool_deliveries
             && known < sequence
             && sequence <= self.log.sequence()
@@ -149,70 +140,29 @@ impl Consumers<'_, '_> {
         }
     }
 
-    /// Executes a command that contains the name of its group.
-    fn apply_by_name(
-        &mut self,
-        command: &ArchivedGroupByName,
-        execute: fn(&mut Self, u32, u64) -> Decision,
-    ) -> Decision {
-        let group = self.groups.by_name(GroupName::from(command.name));
-        execute(self, group.ok_or(Refusal::UnknownGroup)?.id(), command.argument.to_native())
-    }
-
-    fn remove_group(&mut self, id: u32, _: u64) -> Decision {
-        self.groups.remove(id);
-        Ok(Outcome::Done { sequence: 0 })
-    }
-
-    fn seek_group(&mut self, id: u32, after: u64) -> Decision {
+    fn seek_group(&mut self, name: GroupName, after: u64) -> Decision {
+        let id = self.groups.id_of(name)?;
         check_range(RefusedField::Sequence, after, 0, self.log.sequence())?;
         self.groups.get_mut(id).seek(after);
-        self.group_outcome(id)
-    }
-
-    fn join_group(&mut self, id: u32, member: u64) -> Decision {
-        ensure(member != 0, Refusal::missing(RefusedField::Member))?;
-        let group = self.existing_group(id);
-        ensure(!group.is_pool(), Refusal::invalid(InvalidCause::MemberOfPool, member))?;
-        if !group.has_member(member) {
-            ensure(group.members().len() != GROUP_MEMBERS_MAX, Refusal::Full)?;
-            self.groups.get_mut(id).add_member(member);
-        }
-        let group = self.existing_group(id);
-        Ok(Outcome::JoinedGroup {
-            group: id,
-            epoch: group.epoch(),
-            partitions: group.partitions_of(member),
-        })
-    }
-
-    fn leave_group(&mut self, id: u32, member: u64) -> Decision {
-        let group = self.groups.get(id).ok_or(Refusal::UnknownGroup)?;
-        if group.has_member(member) {
-            self.groups.get_mut(id).remove_member(member);
-        }
-        Ok(Outcome::Done { sequence: 0 })
+        self.groups.group_outcome(id)
     }
 
     fn ack(&mut self, command: &ArchivedAckCommand) -> Decision {
-        let id = command.group_id.to_native();
-        let upto = command.upto.to_native();
-        let member = command.member_id.to_native();
-        let epoch = command.epoch.to_native();
+        let AckCommand { group_id: id, member_id, epoch, partitions, upto } = native(command);
         let group = self.groups.get(id).ok_or(Refusal::UnknownGroup)?;
         check_range(RefusedField::Sequence, upto, 0, self.log.sequence())?;
-        let requested = command.partitions.to_native();
-        let owned = group.partitions_owned_since(member, epoch);
-        if requested == 0 {
-            return self.ack_dead_letter(id, member, owned, upto);
+        let owned = group.partitions_owned_since(member_id, epoch);
+        if partitions == 0 {
+            return self.groups.ack_dead_letter(id, member_id, owned, upto);
         }
         // If the member has lost some of the partitions, the answer says so. Its acknowledgement of
         // the other partitions counts nevertheless.
-        let decision = match requested & !owned {
-            0 => Ok(Outcome::Done { sequence: 0 }),
-            _ => Err(self.not_member(group, member)),
+        let decision = if partitions & !owned == 0 {
+            Ok(Outcome::Done { sequence: 0 })
+        } else {
+            Err(not_member(group, member_id))
         };
-        let acknowledged = requested & owned;
+        let acknowledged = partitions & owned;
         // `get_mut` may copy the group, so call it only if a cursor moves.
         if group.would_advance(acknowledged, upto) {
             self.groups.get_mut(id).advance_cursors(acknowledged, upto);
@@ -220,27 +170,11 @@ impl Consumers<'_, '_> {
         decision
     }
 
-    /// Acknowledges a redriven dead letter, which removes it.
-    fn ack_dead_letter(&mut self, id: u32, member: u64, owned: u64, sequence: u64) -> Decision {
-        let group = self.existing_group(id);
-        let Some(dead_letter) =
-            group.dead_letter(sequence).filter(|dead_letter| dead_letter.redrive != 0)
-        else {
-            return Err(Refusal::UnknownDeadLetter);
-        };
-        if owned >> partition_of(dead_letter.event.product()) & 1 == 0 {
-            return Err(self.not_member(group, member));
-        }
-        self.groups.get_mut(id).drop_dead_letter(sequence);
-        Ok(Outcome::Done { sequence: 0 })
-    }
-
     /// Handles a failed delivery: the event is delivered again later, or becomes a dead letter.
     fn nak(&mut self, command: &ArchivedNakCommand) -> Decision {
-        let id = command.group_id.to_native();
+        let NakCommand { group_id: id, member_id: member, epoch, cause, .. } = native(command);
         let group = self.groups.get(id).ok_or(Refusal::UnknownGroup)?;
-        let event = EventRecord::read_from_bytes(&command.event)
-            .expect("the logged event has the size of an event record");
+        let event: EventRecord = zerocopy::transmute!(command.event);
         let sequence = event.sequence();
         let last = self.log.sequence();
         let is_possible =
@@ -253,19 +187,13 @@ impl Consumers<'_, '_> {
         // do not replace it.
         let event =
             dead_letter.map_or(EventRecord::from(reported), |dead_letter| dead_letter.event);
-        let member = command.member_id.to_native();
         let partition = partition_of(event.product());
-        if group.partitions_owned_since(member, command.epoch.to_native()) >> partition & 1 == 0 {
-            return Err(self.not_member(group, member));
+        if group.partitions_owned_since(member, epoch) >> partition & 1 == 0 {
+            return Err(not_member(group, member));
         }
         // A redrive is a single attempt: if it fails, the event is parked again.
         if let Some(dead_letter) = dead_letter.filter(|dead_letter| dead_letter.redrive != 0) {
-            return self.park_event(
-                id,
-                &event,
-                dead_letter.attempts.saturating_add(1),
-                command.cause.to_native(),
-            );
+            return self.park_event(id, &event, dead_letter.attempts.saturating_add(1), cause);
         }
         if sequence <= group.cursor(partition) {
             return Ok(Outcome::Done { sequence: 0 });
@@ -280,7 +208,7 @@ impl Consumers<'_, '_> {
         let becomes_dead_letter =
             command.is_permanent || (attempts_max != 0 && attempts >= attempts_max);
         if becomes_dead_letter && group.dead_letters.has_capacity() {
-            return self.park_event(id, &event, attempts, command.cause.to_native());
+            return self.park_event(id, &event, attempts, cause);
         }
         let delay_ms = match command.delay_ms.to_native() {
             0 => settings_rules::backoff_ms(group.settings(), attempts),
@@ -316,7 +244,7 @@ impl Consumers<'_, '_> {
     /// The texts of an event that is parked: those of its dead letter, or else those that the
     /// member has sent back. A member of version 1 has none, so then they come from the ledger.
     fn dead_letter_texts(&self, id: u32, event: &EventRecord) -> Arc<Texts> {
-        if let Some(dead_letter) = self.existing_group(id).dead_letter(event.sequence()) {
+        if let Some(dead_letter) = self.groups.existing(id).dead_letter(event.sequence()) {
             return Arc::clone(&dead_letter.texts);
         }
         let remembered = || TextFields {
@@ -347,31 +275,74 @@ impl Consumers<'_, '_> {
             self.holds().cancel_hold(slot, reason);
         }
     }
+}
+
+impl ConsumerGroups {
+    fn join(&mut self, name: GroupName, member: u64) -> Decision {
+        let id = self.id_of(name)?;
+        ensure(member != 0, Refusal::missing(RefusedField::Member))?;
+        let group = self.existing(id);
+        ensure(!group.is_pool(), Refusal::invalid(InvalidCause::MemberOfPool, member))?;
+        if !group.has_member(member) {
+            ensure(group.members().len() != GROUP_MEMBERS_MAX, Refusal::Full)?;
+            self.get_mut(id).add_member(member);
+        }
+        let group = self.existing(id);
+        Ok(Outcome::JoinedGroup {
+            group: id,
+            epoch: group.epoch(),
+            partitions: group.partitions_of(member),
+        })
+    }
+
+    fn leave(&mut self, id: u32, member: u64) -> Decision {
+        let group = self.get(id).ok_or(Refusal::UnknownGroup)?;
+        if group.has_member(member) {
+            self.get_mut(id).remove_member(member);
+        }
+        Ok(Outcome::Done { sequence: 0 })
+    }
+
+    /// Acknowledges a redriven dead letter, which removes it.
+    fn ack_dead_letter(&mut self, id: u32, member: u64, owned: u64, sequence: u64) -> Decision {
+        let group = self.existing(id);
+        let redriven = group.dead_letter(sequence).filter(|dead_letter| dead_letter.redrive != 0);
+        let dead_letter = redriven.ok_or(Refusal::UnknownDeadLetter)?;
+        if owned >> partition_of(dead_letter.event.product()) & 1 == 0 {
+            return Err(not_member(group, member));
+        }
+        self.get_mut(id).drop_dead_letter(sequence);
+        Ok(Outcome::Done { sequence: 0 })
+    }
 
     /// Applies a change to a dead letter.
-    fn apply_to_dead_letter(
+    fn change_dead_letter(
         &mut self,
-        id: u32,
-        sequence: u64,
+        command: GroupById,
         change: fn(&mut ConsumerGroup, u64),
     ) -> Decision {
-        let group = self.groups.get(id).ok_or(Refusal::UnknownGroup)?;
+        let GroupById { group_id: id, argument: sequence } = command;
+        let group = self.get(id).ok_or(Refusal::UnknownGroup)?;
         ensure(group.dead_letter(sequence).is_some(), Refusal::UnknownDeadLetter)?;
-        change(self.groups.get_mut(id), sequence);
+        change(self.get_mut(id), sequence);
         Ok(Outcome::Done { sequence: 0 })
     }
 
     /// Returns the group with this id. The caller has already checked that it exists.
-    fn existing_group(&self, id: u32) -> &ConsumerGroup {
-        self.groups.get(id).expect("the group was found before")
+    fn existing(&self, id: u32) -> &ConsumerGroup {
+        self.get(id).expect("the group was found before")
     }
 
     /// The answer after a group was created or changed, or after its cursors were set.
     fn group_outcome(&self, id: u32) -> Decision {
-        Ok(Outcome::GroupStored { group: id, cursor: self.existing_group(id).min_cursor() })
+        Ok(Outcome::GroupStored { group: id, cursor: self.existing(id).min_cursor() })
     }
 
-    fn not_member(&self, group: &ConsumerGroup, member: u64) -> Refusal {
-        Refusal::NotMember { epoch: group.epoch(), partitions: group.partitions_of(member) }
+    pub(super) fn id_of(&self, name: GroupName) -> Result<u32, Refusal> {
+        Ok(self.by_name(name).ok_or(Refusal::UnknownGroup)?.id())
     }
+}
+
+fn not_member(group: &ConsumerGroup, member: u64) -> Refusal {
+    Refusal::NotMember { epoch: group.epoch(), partitions: group.partitions_of(member) }
 }

@@ -7,8 +7,7 @@ use sluice_protocol::event::EventType;
 use sluice_protocol::replacement::AcceptReplacementsItem;
 
 use super::ConsumerGroups;
-use crate::Consumers;
-use crate::outcome::{Decision, Outcome, Refusal};
+use crate::outcome::{Decision, Outcome};
 
 /// Follows the binding in the appendix of a group that has accepted them.
 pub(super) const CONSENT_MARK: &[u8] = b"\xffconsent";
@@ -22,13 +21,10 @@ impl ConsumerGroups {
         let mut readers = self.iter().filter(|it| it.settings().selected_kinds() & mistakable != 0);
         readers.find(|group| !group.accepts_replacements).map(|group| group.id())
     }
-}
 
-impl Consumers<'_, '_> {
     pub(crate) fn accept_replacements(&mut self, item: &AcceptReplacementsItem) -> Decision {
-        let group = self.groups.by_name(item.name).ok_or(Refusal::UnknownGroup)?;
-        let id = group.id();
-        self.groups.get_mut(id).accepts_replacements = item.accepts();
+        let id = self.id_of(item.name)?;
+        self.get_mut(id).accepts_replacements = item.accepts();
         Ok(Outcome::Done { sequence: 0 })
     }
 }

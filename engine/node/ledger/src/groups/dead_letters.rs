@@ -75,8 +75,8 @@ impl DeadLetterQueue {
     /// Restores the state from an image. Returns `None` if the state is invalid, which means that
     /// no sequence of commands can produce it.
     pub(super) fn restore(
-        dead_letters: impl Iterator<Item = GroupDeadLetter>,
-        removed: impl Iterator<Item = u64>,
+        dead_letters: Vec<GroupDeadLetter>,
+        removed: &[u64],
         last_redrive: u64,
     ) -> Option<Self> {
         let mut restored = Self { last_redrive, ..Self::default() };
@@ -94,7 +94,7 @@ impl DeadLetterQueue {
             }
             restored.dead_letters.insert(sequence, dead_letter);
         }
-        for sequence in removed {
+        for &sequence in removed {
             let is_ascending = restored.removed.last().is_none_or(|last| *last < sequence);
             if !is_ascending || restored.dead_letters.contains_key(&sequence) {
                 return None;
@@ -153,10 +153,7 @@ impl DeadLetterQueue {
     /// Redrives a dead letter, which must exist.
     pub(super) fn redrive(&mut self, sequence: u64) {
         self.last_redrive += 1;
-        let dead_letter = self
-            .dead_letters
-            .get_mut(&sequence)
-            .expect("the caller has checked that the dead letter exists");
+        let dead_letter = self.dead_letters.get_mut(&sequence).expect("it was found before");
         self.redrive_order.remove(&dead_letter.redrive);
         dead_letter.redrive = self.last_redrive;
         self.redrive_order.insert(self.last_redrive, sequence);
@@ -165,10 +162,7 @@ impl DeadLetterQueue {
     /// Removes a dead letter, which must exist. Remembers its sequence if the cursor of its
     /// partition is before it.
     pub(super) fn remove(&mut self, sequence: u64, cursor: u64) {
-        let dead_letter = self
-            .dead_letters
-            .remove(&sequence)
-            .expect("the caller has checked that the dead letter exists");
+        let dead_letter = self.dead_letters.remove(&sequence).expect("it was found before");
         self.redrive_order.remove(&dead_letter.redrive);
         if sequence > cursor {
             self.removed.insert(sequence);

@@ -10,7 +10,7 @@
 use std::collections::BTreeMap;
 use std::sync::Arc;
 
-use rkyv::{Archive, Serialize};
+use rkyv::{Archive, Deserialize, Serialize};
 use sluice_protocol::ProductId;
 use sluice_protocol::consumer_response::GroupView;
 use sluice_protocol::event::{EventRecord, partition_of};
@@ -50,7 +50,7 @@ pub struct ConsumerGroup {
 
 /// The earliest event of a partition whose delivery failed and that is not acknowledged yet. Later
 /// events of the partition are not delivered before it.
-#[derive(Archive, Serialize, Clone, Copy, Debug, PartialEq, Eq)]
+#[derive(Archive, Serialize, Deserialize, Clone, Copy, Debug, PartialEq, Eq)]
 pub struct FailingDelivery {
     /// The sequence of the event.
     pub sequence: u64,

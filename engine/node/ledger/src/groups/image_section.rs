@@ -8,36 +8,35 @@
 
 use std::sync::Arc;
 
-use rkyv::{Archive, Serialize};
+use rkyv::{Archive, Deserialize, Serialize};
 use sluice_protocol::event::{EVENT_LEN, EventRecord, EventType};
 use sluice_protocol::group::{GroupName, GroupSettings};
 use sluice_protocol::limits::{GROUP_MEMBERS_MAX, GROUP_NAME_MAX, GROUPS_MAX, RETRY_DELAY_MS_MAX};
 use sluice_protocol::text::{TextFields, TextList};
-use zerocopy::{FromBytes, IntoBytes};
+use zerocopy::FromBytes;
 
 use super::ConsumerGroups;
 use super::acked_ranges::AckedRanges;
 use super::binding::GroupBinding;
 use super::consent::CONSENT_MARK;
 use super::dead_letters::{DeadLetterQueue, GroupDeadLetter};
-use super::group::{ArchivedFailingDelivery, ConsumerGroup, FailingDelivery};
-use super::partitions::{
-    ArchivedGroupMember, ArchivedGroupPartition, GroupMember, GroupPartition, NO_OWNER,
-    PARTITION_COUNT, partitions_of,
-};
+use super::group::{ConsumerGroup, FailingDelivery};
+use super::partitions::{GroupMember, GroupPartition, NO_OWNER, PARTITION_COUNT, partitions_of};
 use super::settings_rules;
+use crate::applied_log::AppliedLog;
 use crate::command::StoredGroupSettings;
-use crate::tables::image_parts::IMAGE_COUNTER_MAX;
+use crate::command::wire_bytes::native;
 use crate::tables::image_parts::ImageError::{self, Damaged};
+use crate::tables::image_parts::{IMAGE_COUNTER_MAX, check_section_position, damaged_if};
 
 /// A section of an image, which contains one group. An image without groups has a single section
 /// without a group, so that `last_id` is still stored.
 #[derive(Archive, Serialize)]
 pub(crate) struct GroupSection {
     /// The log index of the image.
-    pub(crate) index: u64,
+    index: u64,
     /// The number of groups in the earlier sections.
-    pub(crate) first: u32,
+    first: u32,
     /// The number of groups in the image.
     len: u32,
     /// The last group id that was assigned.
@@ -46,7 +45,7 @@ pub(crate) struct GroupSection {
 }
 
 /// A consumer group, as an image stores it.
-#[derive(Archive, Serialize)]
+#[derive(Archive, Serialize, Deserialize)]
 struct StoredGroup {
     id: u32,
     name: [u8; GROUP_NAME_MAX],
@@ -63,14 +62,14 @@ struct StoredGroup {
 }
 
 /// The failed delivery of one partition, as an image stores it.
-#[derive(Archive, Serialize)]
+#[derive(Archive, Serialize, Deserialize)]
 struct StoredFailing {
     partition: u32,
     failing: FailingDelivery,
 }
 
 /// A dead letter, as an image stores it.
-#[derive(Archive, Serialize)]
+#[derive(Archive, Serialize, Deserialize)]
 struct StoredDeadLetter {
     event: [u8; EVENT_LEN],
     attempts: u32,
@@ -79,19 +78,9 @@ struct StoredDeadLetter {
     redrive: u64,
 }
 
-/// Values from the image header that limit the sequences and times in a group.
-#[derive(Clone, Copy)]
-pub(crate) struct ImageBounds {
-    /// The sequence of the last event.
-    pub(crate) sequence: u64,
-    /// The ledger time in milliseconds.
-    pub(crate) now_ms: u64,
-}
-
 impl ConsumerGroups {
     /// The group sections of the image, each with its appendix: one for each group.
-    /// Without groups, one section stores the
-    /// last id, because the ids of deleted groups are not used again.
+    /// Without groups, one section stores the last id, because no id is used again.
     pub(crate) fn sections(
         self,
         index: u64,
@@ -119,13 +108,14 @@ impl ConsumerGroups {
         })
     }
 
-    /// Adds the group of a section. The caller has checked the position of the section.
+    /// Adds the group of a section.
     pub(crate) fn load(
         &mut self,
         section: &ArchivedGroupSection,
         appendix: &[u8],
-        bounds: ImageBounds,
+        log: &AppliedLog,
     ) -> Result<(), ImageError> {
+        section.check_position(log.index(), self.len())?;
         let len = section.len.to_native() as usize;
         let last_id = section.last_id.to_native();
         if len > GROUPS_MAX || (!self.rows.is_empty() && self.last_id != last_id) {
@@ -148,11 +138,11 @@ impl ConsumerGroups {
         let texts = texts.filter(|texts| texts.is_empty() == appendix.is_empty());
         let texts = texts.ok_or(Damaged("the texts of dead letters are invalid"))?;
         for row in section.rows.iter() {
-            let mut group = row.restore(&texts, bounds)?;
+            let mut group = native::<StoredGroup>(row).restore(&texts, log)?;
             group.binding = binding;
             group.accepts_replacements = after_consent.is_some();
             if !ranges.is_empty() {
-                let acked = AckedRanges::decode(ranges, group.min_cursor(), bounds.sequence);
+                let acked = AckedRanges::decode(ranges, group.min_cursor(), log.sequence());
                 let acked = acked.filter(|_| group.has_form_of_pool());
                 group.acked = Some(acked.ok_or(Damaged("a pool has an invalid state"))?);
             }
@@ -171,6 +161,10 @@ impl ConsumerGroups {
 }
 
 impl ArchivedGroupSection {
+    pub(crate) fn check_position(&self, index: u64, len: u32) -> Result<(), ImageError> {
+        check_section_position(index, len, self.index.into(), self.first.into())
+    }
+
     /// The number of groups in the whole image.
     pub(crate) fn len(&self) -> u32 {
         self.len.to_native()
@@ -205,53 +199,43 @@ impl From<&ConsumerGroup> for StoredGroup {
 
 impl From<&GroupDeadLetter> for StoredDeadLetter {
     fn from(dead_letter: &GroupDeadLetter) -> Self {
-        let mut event = [0; EVENT_LEN];
-        event.copy_from_slice(dead_letter.event.as_bytes());
+        let event = zerocopy::transmute!(dead_letter.event);
         let GroupDeadLetter { attempts, parked_ms, cause, redrive, .. } = *dead_letter;
         Self { event, attempts, parked_ms, cause, redrive }
     }
 }
 
-impl ArchivedStoredGroup {
+impl StoredGroup {
     /// Restores the group if its state is valid, which means that a sequence of commands can
     /// produce it.
-    fn restore(&self, texts: &TextList, bounds: ImageBounds) -> Result<ConsumerGroup, ImageError> {
+    fn restore(&self, texts: &TextList, log: &AppliedLog) -> Result<ConsumerGroup, ImageError> {
         let name = GroupName::from(self.name);
         let settings = GroupSettings::from(&self.settings);
-        let cancels_held = self.settings.cancels_held;
-        let cancel_reason = self.settings.cancel_reason.to_native();
         if !name.is_valid()
             || settings_rules::first_out_of_range(&settings, EventType::all_bits()).is_some()
-            || (!cancels_held && cancel_reason != 0)
+            || (!self.settings.cancels_held && self.settings.cancel_reason != 0)
         {
             return Err(Damaged("a group's name or settings are out of range"));
         }
-        let epoch = self.epoch.to_native();
-        let failed_deliveries = self.failed_deliveries.to_native();
-        if [epoch, failed_deliveries, self.last_redrive.to_native()]
-            .into_iter()
-            .any(|counter| counter > IMAGE_COUNTER_MAX)
-        {
-            return Err(Damaged("a counter of a group is too large"));
-        }
-        let partitions =
-            std::array::from_fn(|partition| GroupPartition::from(&self.partitions[partition]));
+        let Self { id, epoch, failed_deliveries, partitions, last_redrive, .. } = *self;
+        let highest = epoch.max(failed_deliveries).max(last_redrive);
+        damaged_if(highest > IMAGE_COUNTER_MAX, "a counter of a group is too large")?;
         let mut group = ConsumerGroup::with_partitions(
-            self.id.to_native(),
+            id,
             name,
             settings,
             partitions,
             epoch,
             failed_deliveries,
         );
-        group.members = self.members.iter().map(GroupMember::from).collect();
+        group.members.clone_from(&self.members);
         if !group.has_valid_assignment()
-            || partitions.iter().any(|partition| partition.cursor > bounds.sequence)
+            || partitions.iter().any(|partition| partition.cursor > log.sequence())
         {
             return Err(Damaged("a group has an invalid partition assignment"));
         }
-        self.restore_dead_letters(&mut group, texts, bounds)?;
-        self.restore_failing(&mut group, bounds)?;
+        self.restore_dead_letters(&mut group, texts, log)?;
+        self.restore_failing(&mut group, log)?;
         Ok(group)
     }
 
@@ -259,22 +243,17 @@ impl ArchivedStoredGroup {
         &self,
         group: &mut ConsumerGroup,
         texts: &TextList,
-        bounds: ImageBounds,
+        log: &AppliedLog,
     ) -> Result<(), ImageError> {
         let error = Damaged("a group has invalid dead letters");
         let mut dead_letters = Vec::with_capacity(self.dead_letters.len());
         for (nth, dead_letter) in self.dead_letters.iter().enumerate() {
-            dead_letters.push(dead_letter.restore(texts.get(nth), bounds).ok_or(error)?);
+            dead_letters.push(dead_letter.restore(texts.get(nth), log).ok_or(error)?);
         }
-        let removed = self.removed.iter().map(|sequence| sequence.to_native());
-        let dead_letters = DeadLetterQueue::restore(
-            dead_letters.into_iter(),
-            removed.clone(),
-            self.last_redrive.to_native(),
-        );
+        let dead_letters = DeadLetterQueue::restore(dead_letters, &self.removed, self.last_redrive);
         group.dead_letters = Arc::new(dead_letters.ok_or(error)?);
         let cursor = group.min_cursor();
-        if removed.clone().any(|sequence| sequence <= cursor || sequence > bounds.sequence) {
+        if self.removed.iter().any(|&sequence| sequence <= cursor || sequence > log.sequence()) {
             return Err(error);
         }
         Ok(())
@@ -283,15 +262,13 @@ impl ArchivedStoredGroup {
     fn restore_failing(
         &self,
         group: &mut ConsumerGroup,
-        bounds: ImageBounds,
+        log: &AppliedLog,
     ) -> Result<(), ImageError> {
-        let latest_ms = bounds.now_ms.saturating_add(u64::from(RETRY_DELAY_MS_MAX));
-        for stored in self.failing.iter() {
-            let partition = stored.partition.to_native();
-            let failing = FailingDelivery::from(&stored.failing);
+        let latest_ms = log.now_ms().saturating_add(u64::from(RETRY_DELAY_MS_MAX));
+        for &StoredFailing { partition, failing } in &self.failing {
             let is_next = group.failing.last_key_value().is_none_or(|(last, _)| *last < partition);
             let is_unacknowledged = (partition as usize) < PARTITION_COUNT
-                && (group.cursor(partition) + 1..=bounds.sequence).contains(&failing.sequence)
+                && (group.cursor(partition) + 1..=log.sequence()).contains(&failing.sequence)
                 && !group.skips_as_dead_letter(failing.sequence);
             if !is_next
                 || !is_unacknowledged
@@ -306,24 +283,23 @@ impl ArchivedStoredGroup {
     }
 }
 
-impl ArchivedStoredDeadLetter {
-    fn restore(&self, texts: TextFields<'_>, bounds: ImageBounds) -> Option<GroupDeadLetter> {
+impl StoredDeadLetter {
+    fn restore(&self, texts: TextFields<'_>, log: &AppliedLog) -> Option<GroupDeadLetter> {
         let event = EventRecord::read_from_bytes(&self.event).ok()?;
         // Only the fields of the event itself may be set. The other fields of the record belong to
         // a single delivery.
         let has_only_event_fields =
             event.event().is_some_and(|fields| EventRecord::from(fields) == event);
-        let attempts = self.attempts.to_native();
-        let parked_ms = self.parked_ms.to_native();
-        let is_past =
-            (1..=bounds.sequence).contains(&event.sequence()) && parked_ms <= bounds.now_ms;
+        let Self { attempts, parked_ms, cause, redrive, .. } = *self;
+        let texts = Arc::new(texts.into());
+        let is_past = (1..=log.sequence()).contains(&event.sequence()) && parked_ms <= log.now_ms();
         (has_only_event_fields && is_past && attempts != 0).then_some(GroupDeadLetter {
-            texts: Arc::new(texts.into()),
             event,
+            texts,
             attempts,
             parked_ms,
-            cause: self.cause.to_native(),
-            redrive: self.redrive.to_native(),
+            cause,
+            redrive,
         })
     }
 }
@@ -363,31 +339,5 @@ impl ConsumerGroup {
             })
             && (!members.is_empty()
                 || self.partitions.iter().all(|partition| partition.owner == NO_OWNER))
-    }
-}
-
-impl From<&ArchivedGroupPartition> for GroupPartition {
-    fn from(partition: &ArchivedGroupPartition) -> Self {
-        Self {
-            cursor: partition.cursor.to_native(),
-            owner: partition.owner.to_native(),
-            owned_since: partition.owned_since.to_native(),
-        }
-    }
-}
-
-impl From<&ArchivedGroupMember> for GroupMember {
-    fn from(member: &ArchivedGroupMember) -> Self {
-        Self { id: member.id.to_native(), joined_epoch: member.joined_epoch.to_native() }
-    }
-}
-
-impl From<&ArchivedFailingDelivery> for FailingDelivery {
-    fn from(failing: &ArchivedFailingDelivery) -> Self {
-        Self {
-            sequence: failing.sequence.to_native(),
-            attempts: failing.attempts.to_native(),
-            retry_at_ms: failing.retry_at_ms.to_native(),
-        }
     }
 }

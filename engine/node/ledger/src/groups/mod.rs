@@ -16,7 +16,7 @@
 //! - `binding`: the destination of a group
 //! - `consent`: whether a group understands exchanges and transfers
 //! - `dead_letters`: dead letters
-//! - `image::section`: encodes groups for images, and decodes them
+//! - `image_section`: encodes groups for images, and decodes them
 //!
 //! Deliberately not here: events. The ledger only counts them. Net threads deliver them, and ask
 //! the group which ones it needs.
@@ -41,7 +41,7 @@ use sluice_protocol::limits::GROUPS_MAX;
 pub use acked_ranges::AckedRanges;
 pub use dead_letters::GroupDeadLetter;
 pub use group::{ConsumerGroup, FailingDelivery, GroupMemberView};
-pub(super) use image_section::{ArchivedGroupSection, ImageBounds};
+pub(super) use image_section::ArchivedGroupSection;
 
 /// Maximum number of dead letters in a group, including the removed ones that it still remembers.
 /// While a group has this many, no further event becomes a dead letter. A failing event is then

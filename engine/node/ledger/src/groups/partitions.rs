@@ -9,7 +9,7 @@
 
 use std::cmp::Reverse;
 
-use rkyv::{Archive, Serialize};
+use rkyv::{Archive, Deserialize, Serialize};
 use sluice_protocol::event;
 
 /// The number of partitions of a group.
@@ -19,7 +19,7 @@ pub(super) const PARTITION_COUNT: usize = event::PARTITIONS as usize;
 pub(super) const NO_OWNER: u64 = 0;
 
 /// One partition of a group.
-#[derive(Archive, Serialize, Clone, Copy, Debug, PartialEq, Eq, Default)]
+#[derive(Archive, Serialize, Deserialize, Clone, Copy, Debug, PartialEq, Eq, Default)]
 pub(super) struct GroupPartition {
     /// All events of the partition up to this sequence are acknowledged.
     pub(super) cursor: u64,
@@ -31,7 +31,7 @@ pub(super) struct GroupPartition {
 }
 
 /// A member of a group.
-#[derive(Archive, Serialize, Clone, Copy, Debug, PartialEq, Eq)]
+#[derive(Archive, Serialize, Deserialize, Clone, Copy, Debug, PartialEq, Eq)]
 pub(super) struct GroupMember {
     /// Chosen by the member. Never 0.
     pub(super) id: u64,

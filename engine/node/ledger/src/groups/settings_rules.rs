@@ -13,27 +13,18 @@ pub(super) fn first_out_of_range(
     known_kinds: u32,
 ) -> Option<(RefusedField, u64, u64, u64)> {
     if settings.kinds & !known_kinds != 0 {
-        return Some((
-            RefusedField::EventKinds,
-            u64::from(settings.kinds),
-            0,
-            u64::from(known_kinds),
-        ));
+        return Some((RefusedField::EventKinds, settings.kinds.into(), 0, known_kinds.into()));
     }
+    let GroupSettings { session_timeout_ms: timeout_ms, retry_delay_ms: delay_ms, .. } = *settings;
     let ranges = [
         (
             RefusedField::SessionTimeoutMs,
-            settings.session_timeout_ms,
+            timeout_ms,
             SESSION_TIMEOUT_MS_MIN,
             SESSION_TIMEOUT_MS_MAX,
         ),
-        (RefusedField::RetryDelayMs, settings.retry_delay_ms, 1, RETRY_DELAY_MS_MAX),
-        (
-            RefusedField::RetryDelayMs,
-            settings.retry_delay_ms_max,
-            settings.retry_delay_ms,
-            RETRY_DELAY_MS_MAX,
-        ),
+        (RefusedField::RetryDelayMs, delay_ms, 1, RETRY_DELAY_MS_MAX),
+        (RefusedField::RetryDelayMs, settings.retry_delay_ms_max, delay_ms, RETRY_DELAY_MS_MAX),
     ];
     for (field, value, low, high) in ranges {
         if !(low..=high).contains(&value) {

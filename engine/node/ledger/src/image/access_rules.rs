@@ -10,7 +10,7 @@ use sluice_protocol::limits::SALE_PRODUCTS_MAX;
 use crate::catalogue::sales::{LedgerSale, NO_SALE};
 use crate::image::ImageHeader;
 use crate::limits::bans::BanRow;
-use crate::tables::image_parts::{ArchivedRowSection, ImageError, check_section_position};
+use crate::tables::image_parts::{ArchivedRowSection, ImageError, damaged_if};
 
 use ImageError::Damaged;
 
@@ -21,15 +21,11 @@ impl Ledger {
         &mut self,
         section: &ArchivedRowSection<'_, LedgerSale>,
     ) -> Result<(), ImageError> {
-        let index = section.index.to_native();
-        let first = section.first.to_native();
-        check_section_position(self.log.index(), self.sales.len() as u32, index, first)?;
+        section.check_position(self.log.index(), self.sales.len() as u32)?;
         let mut sales = section.rows.iter().map(deserialize::<LedgerSale, rancor::Failure>);
-        if sales.all(|sale| sale.is_ok_and(|sale| self.sales.load(sale, self.log.now_ms()))) {
-            Ok(())
-        } else {
-            Err(Damaged("a sale is invalid"))
-        }
+        let are_valid =
+            sales.all(|sale| sale.is_ok_and(|sale| self.sales.load(sale, self.log.now_ms())));
+        damaged_if(!are_valid, "a sale is invalid")
     }
 
     pub(crate) fn load_bans(
@@ -37,19 +33,14 @@ impl Ledger {
         section: &ArchivedRowSection<'_, BanRow>,
         appendix: &[u8],
     ) -> Result<(), ImageError> {
-        let index = section.index.to_native();
-        let first = section.first.to_native();
-        check_section_position(self.log.index(), self.limits.bans().rows().len(), index, first)?;
+        section.check_position(self.log.index(), self.limits.bans().rows().len())?;
         if !self.limits.load_ban_texts(section.rows.len(), appendix) {
             return Err(Damaged("the texts of bans are invalid"));
         }
         let at = self.position();
         let mut bans = section.rows.iter().map(deserialize::<BanRow, rancor::Failure>);
-        if bans.all(|ban| ban.is_ok_and(|ban| self.limits.load_ban(ban, at))) {
-            Ok(())
-        } else {
-            Err(Damaged("a ban is invalid"))
-        }
+        let are_valid = bans.all(|ban| ban.is_ok_and(|ban| self.limits.load_ban(ban, at)));
+        damaged_if(!are_valid, "a ban is invalid")
     }
 
     /// Checks the tiers of a loaded product, and adds the product to its sale.
@@ -102,10 +93,7 @@ impl Ledger {
             let tiers = self.stock.get(product).tiers.views();
             tiers.iter().any(|view| view.tier == tier && view.taken >= units)
         };
-        if held.into_iter().all(is_covered) {
-            Ok(())
-        } else {
-            Err(Damaged("the counters of a tier do not match its holds"))
-        }
+        let are_valid = held.into_iter().all(is_covered);
+        damaged_if(!are_valid, "the counters of a tier do not match its holds")
     }
 }

@@ -15,14 +15,14 @@ use sluice_protocol::response::LedgerPosition;
 use crate::applied_log::GracePeriod;
 use crate::catalogue::product::LedgerProduct;
 use crate::catalogue::product_holds::ProductHolds;
-use crate::groups::{ArchivedGroupSection, ImageBounds};
+use crate::groups::ArchivedGroupSection;
 use crate::image::section::access_archive;
 use crate::image::{CHECKSUMMED_PREFIX_LEN, Image, PREFIX_LEN, checksum};
 use crate::records::list::RecordList;
 use crate::records::row::OutcomeRecord;
 use crate::settings::LedgerSettings;
 use crate::tables::hash_key::HashKey;
-use crate::tables::image_parts::{ArchivedRowSection, ImageError, check_section_position};
+use crate::tables::image_parts::{ArchivedRowSection, ImageError};
 
 use ImageError::Damaged;
 
@@ -95,7 +95,11 @@ pub fn convert_image<'a>(sections: impl Iterator<Item = &'a [u8]>) -> Result<Ima
         match section? {
             (PRODUCTS, archive) => add_products(&mut ledger, archive, &mut counters)?,
             (RECORDS, archive) => add_records(&mut ledger, archive)?,
-            (GROUPS, archive) => groups_len = Some(add_group(&mut ledger, archive)?),
+            (GROUPS, archive) => {
+                let section: &ArchivedGroupSection = access_archive(archive)?;
+                ledger.groups.load(section, &[], &ledger.log)?;
+                groups_len = Some(section.len());
+            }
             _ => return Err(Damaged("the kind of a section is unknown")),
         }
     }
@@ -134,9 +138,7 @@ fn add_products(
     counters: &mut Vec<[u64; 3]>,
 ) -> Result<(), ImageError> {
     let section: &ArchivedRowSection<'_, OldProduct> = access_archive(archive)?;
-    let index = section.index.to_native();
-    let first = section.first.to_native();
-    check_section_position(ledger.log.index(), ledger.stock.len(), index, first)?;
+    section.check_position(ledger.log.index(), ledger.stock.len())?;
     for row in section.rows.iter() {
         let old: OldProduct =
             deserialize::<_, rancor::Failure>(row).map_err(|_| Damaged("a product is invalid"))?;
@@ -162,9 +164,7 @@ fn add_products(
 fn add_records(ledger: &mut Ledger, archive: &[u8]) -> Result<(), ImageError> {
     use ReservationState::{Applied, Confirmed, Held, Refused};
     let section: &ArchivedRowSection<'_, OutcomeRecord> = access_archive(archive)?;
-    let index = section.index.to_native();
-    let first = section.first.to_native();
-    check_section_position(ledger.log.index(), ledger.orders.rows().len(), index, first)?;
+    section.check_position(ledger.log.index(), ledger.orders.rows().len())?;
     for row in section.rows.iter() {
         let mut record =
             OutcomeRecord::from_archived(row).ok_or(Damaged("a record has an unknown state"))?;
@@ -190,20 +190,6 @@ fn add_records(ledger: &mut Ledger, archive: &[u8]) -> Result<(), ImageError> {
         ledger.orders.load_row(record);
     }
     Ok(())
-}
-
-/// Adds the group of a section. Returns the number of groups in the whole image.
-fn add_group(ledger: &mut Ledger, archive: &[u8]) -> Result<u32, ImageError> {
-    let section: &ArchivedGroupSection = access_archive(archive)?;
-    let index = section.index.to_native();
-    let first = section.first.to_native();
-    check_section_position(ledger.log.index(), ledger.groups.len(), index, first)?;
-    ledger.groups.load(
-        section,
-        &[],
-        ImageBounds { sequence: ledger.log.sequence(), now_ms: ledger.log.now_ms() },
-    )?;
-    Ok(section.len())
 }
 
 /// Moves stock changes to the lists of their products, and links the confirmed reservations, which

@@ -11,6 +11,7 @@ use crate::records::list::RecordList;
 use crate::records::row::{IdUse, OutcomeRecord};
 use crate::tables::chunked_table::NO_ROW;
 use crate::tables::image_parts::ImageError::{self, Damaged};
+use crate::tables::image_parts::damaged_if;
 
 impl<'p> OrderBook<'p> {
     /// Checks that each record is in the list that belongs to its state, and in no other list. No
@@ -29,9 +30,7 @@ impl<'p> OrderBook<'p> {
             free += 1;
             free_slot = row.next;
         }
-        if free != list_heads.free_len {
-            return Err(Damaged("a list has the wrong length"));
-        }
+        damaged_if(free != list_heads.free_len, "a list has the wrong length")?;
         let is_retired = |row: &OutcomeRecord| self.stock.get(row.product).retired;
         let is_stock_change = |row: &OutcomeRecord| {
             row.has_state(Applied)
@@ -67,9 +66,7 @@ impl<'p> OrderBook<'p> {
                 self.check_list(product.buyer_totals, |row| is_own(row) && row.is_buyer_total())?;
         }
         listed += self.check_purchase_queues()?;
-        if listed != self.orders.rows().len() {
-            return Err(Damaged("a record is in no list"));
-        }
+        damaged_if(listed != self.orders.rows().len(), "a record is in no list")?;
         if self.orders.len() > self.log.settings().records_max
             || list_heads.refused.len > self.log.settings().refusals_max()
         {
@@ -115,9 +112,7 @@ impl<'p> OrderBook<'p> {
         // All holds of a queue have the same duration, and new holds are appended. So the deadlines
         // must be in ascending order. No deadline may be later than that of a hold that starts now.
         let hold_ms = u64::from(queue.hold_ms);
-        if hold_ms == 0 || queue.hold_ms > HOLD_MS_MAX {
-            return Err(Damaged("a hold time is out of range"));
-        }
+        damaged_if(hold_ms == 0 || queue.hold_ms > HOLD_MS_MAX, "a hold time is out of range")?;
         let deadlines = hold_ms..=self.log.now_ms().saturating_add(hold_ms);
         let mut last_ms = queue.first_deadline_ms;
         let held = self.walk_list(queue.head, queue.tail, |row| {
@@ -150,9 +145,7 @@ impl<'p> OrderBook<'p> {
             prev = slot;
             slot = row.next;
         }
-        if prev != tail {
-            return Err(Damaged("a list has the wrong last record"));
-        }
+        damaged_if(prev != tail, "a list has the wrong last record")?;
         Ok(len)
     }
 

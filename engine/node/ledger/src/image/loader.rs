@@ -15,7 +15,7 @@ use sluice_protocol::{ReservationState, Status};
 use crate::catalogue::product::LedgerProduct;
 use crate::catalogue::product_returns::ProductReturns;
 use crate::drops::DropLoader;
-use crate::groups::{ArchivedGroupSection, ImageBounds};
+use crate::groups::ArchivedGroupSection;
 use crate::image::section::{access_archive, open_section, read_header, read_products};
 use crate::image::{ImageHeader, SectionKind};
 use crate::limits::padded_users::PaddedUserRows;
@@ -27,7 +27,7 @@ use crate::settings::PRODUCTS_MAX;
 use crate::tables::chunked_table::NO_ROW;
 use crate::tables::hash_key::HashKey;
 use crate::tables::image_parts::{
-    ArchivedRowSection, IMAGE_COUNTER_MAX, ImageError, check_section_position,
+    ArchivedRowSection, IMAGE_COUNTER_MAX, ImageError, check_section_position, damaged_if,
 };
 use crate::tables::join::{Join, in_sequence};
 
@@ -85,7 +85,7 @@ impl Ledger {
                         return Err(Damaged("its group sections contradict each other"));
                     }
                     groups_len = Some(len);
-                    ledger.load_groups(section, appendix)?;
+                    ledger.groups.load(section, appendix, &ledger.log)?;
                 }
                 _ if groups_len.is_some() => {
                     return Err(Damaged("another section follows the consumer groups"));
@@ -117,12 +117,8 @@ impl Ledger {
             }
         }
         let rows = (ledger.stock.len(), ledger.orders.rows().len());
-        if rows != (header.products_len, header.records_len) {
-            return Err(Damaged("rows are missing"));
-        }
-        if groups_len != Some(ledger.groups.len()) {
-            return Err(Damaged("consumer groups are missing"));
-        }
+        damaged_if(rows != (header.products_len, header.records_len), "rows are missing")?;
+        damaged_if(groups_len != Some(ledger.groups.len()), "consumer groups are missing")?;
         ledger.orders.adopt_filter(forgotten.finish()?);
         ledger.load_drops(&drops)?;
         ledger.derive_and_check(&header, join)?;
@@ -148,9 +144,7 @@ impl Ledger {
     fn derive_and_check(&mut self, header: &ImageHeader, join: Join) -> Result<(), ImageError> {
         self.orders.load_lists(header.list_heads);
         self.build_tables(join)?;
-        if !self.offering().load_keys() {
-            return Err(Damaged("a key has more units than can be counted"));
-        }
+        damaged_if(!self.offering().load_keys(), "a key has more units than can be counted")?;
         self.book().check_lists()?;
         self.book().check_counters()?;
         self.finish_products()?;
@@ -166,12 +160,7 @@ impl Ledger {
         section: &ArchivedRowSection<'_, LedgerProduct>,
         appendix: &[u8],
     ) -> Result<(), ImageError> {
-        check_section_position(
-            self.log.index(),
-            self.stock.len(),
-            section.index.to_native(),
-            section.first.to_native(),
-        )?;
+        section.check_position(self.log.index(), self.stock.len())?;
         for product in read_products(section, appendix)? {
             if !self.has_valid_extras(&product) {
                 return Err(Damaged("the name or the count of a product is invalid"));
@@ -179,9 +168,7 @@ impl Ledger {
             if product.id == 0 || self.stock.find(product.id).is_some() {
                 return Err(Damaged("a product id is 0 or occurs twice"));
             }
-            if self.stock.len() as usize == PRODUCTS_MAX {
-                return Err(Damaged("it has too many products"));
-            }
+            damaged_if(self.stock.len() as usize == PRODUCTS_MAX, "it has too many products")?;
             if !product.is_balanced() {
                 return Err(Damaged(
                     "the free, held and sold units of a product do not add up to its stock",
@@ -198,9 +185,7 @@ impl Ledger {
             {
                 return Err(Damaged("the sums of a product contradict each other"));
             }
-            if !product.holds.is_valid() {
-                return Err(Damaged("the hold times of a product are not in order"));
-            }
+            damaged_if(!product.holds.is_valid(), "the hold times of a product are not in order")?;
             let deadline_ms = product.holds.first_deadline_ms();
             let slot = self.stock.insert(product);
             self.deadlines.move_deadline(slot, 0, deadline_ms);
@@ -279,12 +264,7 @@ impl Ledger {
         section: &ArchivedRowSection<'_, OutcomeRecord>,
         appendix: &[u8],
     ) -> Result<(), ImageError> {
-        check_section_position(
-            self.log.index(),
-            self.orders.rows().len(),
-            section.index.to_native(),
-            section.first.to_native(),
-        )?;
+        section.check_position(self.log.index(), self.orders.rows().len())?;
         if !self.orders.load_texts(section.rows.len(), appendix) {
             return Err(Damaged("the texts of records are invalid"));
         }
@@ -309,9 +289,7 @@ impl Ledger {
                 let slot = self.orders.rows().len();
                 self.deadlines.add_own_hold(product, &record, slot);
             }
-            if !self.orders.load_row(record) {
-                return Err(Damaged("a record has keys, but is no order"));
-            }
+            damaged_if(!self.orders.load_row(record), "a record has keys, but is no order")?;
         }
         Ok(())
     }
@@ -320,30 +298,11 @@ impl Ledger {
     fn build_tables(&mut self, join: Join) -> Result<(), ImageError> {
         let (rows, mut index_ids) = self.orders.rows_and_index_job();
         let mut are_ids_unique = false;
-        let mut has_overflow = false;
-        join(&mut || are_ids_unique = index_ids(), &mut || {
-            has_overflow = !self.limits.load_units(rows.iter());
-        });
-        match (are_ids_unique, has_overflow) {
-            (false, _) => Err(Damaged("two records have the same id")),
-            (_, true) => Err(Damaged("a user has more units than can be counted")),
-            _ => Ok(()),
-        }
-    }
-
-    fn load_groups(
-        &mut self,
-        section: &ArchivedGroupSection,
-        appendix: &[u8],
-    ) -> Result<(), ImageError> {
-        check_section_position(
-            self.log.index(),
-            self.groups.len(),
-            section.index.to_native(),
-            section.first.to_native(),
-        )?;
-        let bounds = ImageBounds { sequence: self.log.sequence(), now_ms: self.log.now_ms() };
-        self.groups.load(section, appendix, bounds)
+        let mut do_units_fit = false;
+        let mut count_units = || do_units_fit = self.limits.load_units(rows.iter());
+        join(&mut || are_ids_unique = index_ids(), &mut count_units);
+        damaged_if(!are_ids_unique, "two records have the same id")?;
+        damaged_if(!do_units_fit, "a user has more units than can be counted")
     }
 
     /// Whether the fields of the next record are consistent with each other and with its product.

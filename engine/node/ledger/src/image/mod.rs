@@ -64,7 +64,7 @@ use crate::applied_log::GracePeriod;
 use crate::catalogue::product::LedgerProduct;
 use crate::catalogue::sales::LedgerSale;
 use crate::drops::FrozenDrops;
-use crate::formats::Formats;
+use crate::formats::Rules;
 use crate::groups::ConsumerGroups;
 use crate::image::digest::fold_digest;
 use crate::limits::bans::{BANS_PER_CHUNK, BanRow, BanSweep};
@@ -199,26 +199,27 @@ impl Image {
         let index = self.header.index;
         let format = self.format;
         let sales: Vec<LedgerSale> = self.sales.into_iter().map(Arc::unwrap_or_clone).collect();
-        std::iter::once(encode_with(
-            SectionKind::Header,
-            format,
-            &self.header,
-            &self.header_appendix,
-        ))
-        .chain(sale_section(format, index, &sales))
-        .chain(self.keys.map(|keys| encode_section(SectionKind::Keys, format, &keys)))
-        .chain(line_sections(format, index, self.lines))
-        .chain(moved_place_section(format, index, &self.moved_places))
-        .chain(padded_user_sections(format, index, self.padded_users.as_deref()))
-        .chain(self.products.into_iter().flat_map(move |chunk| {
-            product_sections(format, index, (chunk.first_row, chunk.rows()))
-        }))
-        .chain(chunk_sections(SectionKind::Records, format, index, self.records, self.record_texts))
-        .chain(forgotten_sections(format, index, self.forgotten))
-        .chain(chunk_sections(SectionKind::Bans, format, index, self.bans, self.ban_texts))
-        .chain(drop_sections(format, index, self.drops))
-        .chain(chunk_sections(SectionKind::Tallies, format, index, self.tallies, no_texts()))
-        .chain(group_sections(format, index, self.groups))
+        let header = encode_with(SectionKind::Header, format, &self.header, &self.header_appendix);
+        let records =
+            chunk_sections(SectionKind::Records, format, index, self.records, self.record_texts);
+        let no_texts = TextTable::<1>::default();
+        std::iter::once(header)
+            .chain(whole_section(SectionKind::Sales, format, index, &sales))
+            .chain(self.keys.map(|keys| encode_section(SectionKind::Keys, format, &keys)))
+            .chain(line_sections(format, index, self.lines))
+            .chain(whole_section(SectionKind::MovedPlaces, format, index, &self.moved_places))
+            .chain(padded_user_sections(format, index, self.padded_users.as_deref()))
+            .chain(
+                self.products.into_iter().flat_map(move |it| product_sections(format, index, &it)),
+            )
+            .chain(records)
+            .chain(forgotten_sections(format, index, self.forgotten))
+            .chain(chunk_sections(SectionKind::Bans, format, index, self.bans, self.ban_texts))
+            .chain(drop_sections(format, index, self.drops))
+            .chain(chunk_sections(SectionKind::Tallies, format, index, self.tallies, no_texts))
+            .chain(self.groups.sections(index).map(move |(section, appendix)| {
+                encode_with(SectionKind::Groups, format, &section, &appendix)
+            }))
     }
 
     /// The value that [`Ledger::digest`] had at this index. Like `sections`, it releases each chunk
@@ -243,80 +244,48 @@ impl Ledger {
     /// Freezes the current state. This copies one pointer for each chunk of rows. While the image
     /// holds a chunk, the ledger copies this chunk before it first changes it.
     pub fn freeze(&mut self) -> Image {
+        let products = self.stock.freeze();
+        let records = self.orders.freeze_rows();
+        let bans = self.limits.freeze_bans();
+        let tallies = self.limits.freeze_tallies();
+        self.image_with(products, records, bans, tallies)
+    }
+
+    /// A digest of the whole state. It is the same on all replicas at the same index. It copies and
+    /// encodes all rows, so a node uses [`Image::digest`] on another thread.
+    pub fn digest(&self) -> u64 {
+        let bans = self.limits.bans().rows().copy();
+        let tallies = self.limits.tallies().rows().copy();
+        self.image_with(self.stock.rows().copy(), self.orders.rows().copy(), bans, tallies).digest()
+    }
+
+    fn image_with(
+        &self,
+        products: Vec<FrozenChunk<LedgerProduct>>,
+        records: Vec<FrozenChunk<OutcomeRecord>>,
+        bans: Vec<FrozenChunk<BanRow>>,
+        tallies: Vec<FrozenChunk<Tally>>,
+    ) -> Image {
         Image {
             format: IMAGE_FORMAT,
             header: self.header(),
             header_appendix: self.log.restore().to_appendix(),
             is_paused: self.is_paused(),
-            products: self.stock.freeze(),
-            records: self.orders.freeze_rows(),
+            products,
+            records,
             record_texts: self.orders.texts().clone(),
             ban_texts: self.limits.bans().texts().clone(),
             groups: self.groups.clone(),
             sales: self.sales.freeze(),
-            bans: self.limits.freeze_bans(),
+            bans,
             lines: self.rooms.freeze(),
             keys: self.limit_check().key_section(),
             forgotten: self.orders.forgotten().cloned(),
             moved_places: self.rooms.moved_places(),
             drops: self.freeze_drops(),
-            tallies: self.limits.freeze_tallies(),
+            tallies,
             padded_users: self.limits.settled_padded_users().cloned(),
         }
-    }
-
-    /// A digest of the whole state. It is the same on all replicas at the same index. It encodes
-    /// all rows, so it costs about as much as writing an image.
-    pub fn digest(&self) -> u64 {
-        let mut sales: Vec<_> = self.sales.freeze().into_iter().map(Arc::unwrap_or_clone).collect();
-        sales.iter_mut().for_each(LedgerSale::hide_secrets);
-        let mut lines = self.rooms.freeze();
-        let products = self.stock.rows().slices();
-        lines.iter_mut().for_each(LineRow::hide_secrets);
-        let records = self.orders.rows().slices();
-        let bans = self.limits.bans().rows().slices();
-        let restores = self.log.restore().to_appendix();
-        let tallies = self.limits.tallies().rows().slices();
-        let mut drops = self.freeze_drops();
-        drops.hide_secrets();
-        std::iter::once(encode_with(SectionKind::Header, DIGEST_FORMAT, &self.header(), &restores))
-            .chain(sale_section(DIGEST_FORMAT, self.log.index(), &sales))
-            .chain(
-                self.limit_check()
-                    .key_section()
-                    .map(|it| encode_section(SectionKind::Keys, DIGEST_FORMAT, &it)),
-            )
-            .chain(line_sections(DIGEST_FORMAT, self.log.index(), lines))
-            .chain(moved_place_section(DIGEST_FORMAT, self.log.index(), &self.rooms.moved_places()))
-            .chain(padded_user_sections(
-                DIGEST_FORMAT,
-                self.log.index(),
-                self.limits.settled_padded_users().map(Arc::as_ref),
-            ))
-            .chain(
-                products.flat_map(|chunk| product_sections(DIGEST_FORMAT, self.log.index(), chunk)),
-            )
-            .chain(table_sections(
-                SectionKind::Records,
-                self.log.index(),
-                records,
-                self.orders.texts().clone(),
-            ))
-            .chain(forgotten_sections(
-                DIGEST_FORMAT,
-                self.log.index(),
-                self.orders.forgotten().cloned(),
-            ))
-            .chain(table_sections(
-                SectionKind::Bans,
-                self.log.index(),
-                bans,
-                self.limits.bans().texts().clone(),
-            ))
-            .chain(drop_sections(DIGEST_FORMAT, self.log.index(), drops))
-            .chain(table_sections(SectionKind::Tallies, self.log.index(), tallies, no_texts()))
-            .chain(group_sections(DIGEST_FORMAT, self.log.index(), self.groups.clone()))
-            .fold(0, |digest, section| fold_digest(digest, &section))
     }
 
     fn header(&self) -> ImageHeader {
@@ -339,10 +308,12 @@ impl Ledger {
     }
 }
 
-/// The section with all sales. `None` if there are no sales.
-fn sale_section(format: u8, index: u64, rows: &[LedgerSale]) -> Option<Vec<u8>> {
-    let section = RowSection { index, first: 0, rows };
-    (!rows.is_empty()).then(|| encode_section(SectionKind::Sales, format, &section))
+/// One section with all rows. `None` if there are no rows.
+fn whole_section<T>(kind: SectionKind, format: u8, index: u64, rows: &[T]) -> Option<Vec<u8>>
+where
+    for<'a> RowSection<'a, T>: SectionContent,
+{
+    (!rows.is_empty()).then(|| encode_section(kind, format, &RowSection { index, first: 0, rows }))
 }
 
 /// One section for each line.
@@ -350,19 +321,9 @@ fn line_sections(format: u8, index: u64, lines: Vec<LineRow>) -> impl Iterator<I
     lines.into_iter().zip(0..).map(move |(line, first)| {
         let extras =
             if line.extras.is_empty() { Vec::new() } else { archive(&line.extras, Vec::new()) };
-        encode_with(
-            SectionKind::Lines,
-            format,
-            &RowSection { index, first, rows: &[line] },
-            &extras,
-        )
+        let section = RowSection { index, first, rows: &[line] };
+        encode_with(SectionKind::Lines, format, &section, &extras)
     })
-}
-
-/// `None` if no place has moved.
-fn moved_place_section(format: u8, index: u64, rows: &[MovedPlace]) -> Option<Vec<u8>> {
-    let section = RowSection { index, first: 0, rows };
-    (!rows.is_empty()).then(|| encode_section(SectionKind::MovedPlaces, format, &section))
 }
 
 fn drop_sections(format: u8, index: u64, drops: FrozenDrops) -> impl Iterator<Item = Vec<u8>> {
@@ -371,16 +332,12 @@ fn drop_sections(format: u8, index: u64, drops: FrozenDrops) -> impl Iterator<It
     })
 }
 
-fn no_texts() -> TextTable<1> {
-    TextTable::default()
-}
-
 fn forgotten_sections(
     format: u8,
     index: u64,
     forgotten: Option<ForgottenOrders>,
 ) -> impl Iterator<Item = Vec<u8>> {
-    let lacks_filter = forgotten.is_none() && format >= Formats::LASTING_ORDERS_FROM;
+    let lacks_filter = forgotten.is_none() && Rules::of(format).lasting_orders;
     let sections = forgotten.into_iter().flat_map(move |it| it.sections(index));
     let sections = sections.chain(lacks_filter.then(|| ForgottenSection::without_filter(index)));
     sections.map(move |section| encode_section(SectionKind::Forgotten, format, &section))
@@ -397,11 +354,9 @@ fn padded_user_sections(format: u8, index: u64, padded: Option<&PaddedUsers>) ->
 }
 
 /// The one to three sections for a chunk of products.
-fn product_sections(
-    format: u8,
-    index: u64,
-    (first, rows): (u32, &[LedgerProduct]),
-) -> Vec<Vec<u8>> {
+fn product_sections(format: u8, index: u64, chunk: &FrozenChunk<LedgerProduct>) -> Vec<Vec<u8>> {
+    let first = chunk.first_row;
+    let rows = chunk.rows();
     let mut appendix = Vec::new();
     if rows.iter().any(|product| product.extras.is_some()) {
         let extras: Vec<_> = rows.iter().map(|product| product.extras.clone()).collect();
@@ -439,31 +394,6 @@ where
         let appendix = texts.take_appendix(first, rows.len());
         encode_with(kind, format, &RowSection { index, first, rows }, &appendix)
     })
-}
-
-/// One section for each chunk of a table that is not frozen, for a digest.
-fn table_sections<'a, T: 'a, const N: usize>(
-    kind: SectionKind,
-    index: u64,
-    chunks: impl Iterator<Item = (u32, &'a [T])>,
-    mut texts: TextTable<N>,
-) -> impl Iterator<Item = Vec<u8>>
-where
-    RowSection<'a, T>: SectionContent,
-{
-    chunks.map(move |(first, rows)| {
-        let appendix = texts.take_appendix(first, rows.len());
-        encode_with(kind, DIGEST_FORMAT, &RowSection { index, first, rows }, &appendix)
-    })
-}
-
-fn group_sections(
-    format: u8,
-    index: u64,
-    groups: ConsumerGroups,
-) -> impl Iterator<Item = Vec<u8>> + Send + 'static {
-    let sections = groups.sections(index);
-    sections.map(move |(section, texts)| encode_with(SectionKind::Groups, format, &section, &texts))
 }
 
 /// Content that can be written into a section.

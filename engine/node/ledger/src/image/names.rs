@@ -73,11 +73,8 @@ impl Image {
                     visit(NamedRow::Reservation(record.id.into(), record.user.into(), texts));
                 } else if record.is_purchase() && record.purchase_portion().is_first {
                     let texts = TextFields { order: &[], ..texts };
-                    visit(NamedRow::Reservation(
-                        record.purchased_order().into(),
-                        record.user.into(),
-                        texts,
-                    ));
+                    let order = record.purchased_order().into();
+                    visit(NamedRow::Reservation(order, record.user.into(), texts));
                 }
             }
             self.record_texts.release(chunk.first_row);

@@ -10,6 +10,7 @@
 //! Deliberately not here: refused ids, tombstones, restocks and write-offs, which hold no units,
 //! and consumer groups, sales and bans.
 
+use sluice_protocol::ReservationState::{Cancelled, Confirmed, Expired, Held};
 use sluice_protocol::event::{Event, EventKind, EventType, EventView};
 use sluice_protocol::folded::FoldedSales;
 use sluice_protocol::response::{ProductView, ReservationView};
@@ -26,7 +27,7 @@ use crate::lines::LineRow;
 use crate::records::forgotten::ForgottenLoader;
 use crate::records::purchase_rows::PurchaseExtras;
 use crate::records::row::{IdUse, OutcomeRecord};
-use crate::tables::image_parts::{ArchivedRowSection, ImageError, check_section_position};
+use crate::tables::image_parts::{ArchivedRowSection, ImageError};
 
 use ImageError::Damaged;
 
@@ -186,24 +187,15 @@ impl LedgerImageReader {
             SectionKind::Products => {
                 let content = access_archive::<ArchivedRowSection<'_, LedgerProduct>>(archive)?;
                 let len = self.products.len() as u32;
-                check_section_position(
-                    index,
-                    len,
-                    content.index.to_native(),
-                    content.first.to_native(),
-                )?;
+                content.check_position(index, len)?;
                 for row in read_products(content, appendix)? {
                     self.products.push(ProductId(row.id));
-                    let shortfall = row.shortfall();
-                    let predates_names = row.predates_names();
-                    let folded = row.folded;
-                    let returned = row.returned();
                     let product = ImageProduct {
-                        folded,
-                        shortfall,
-                        returned,
+                        folded: row.folded,
+                        shortfall: row.shortfall(),
+                        returned: row.returned(),
                         last_sequence: row.last_sequence,
-                        predates_names,
+                        predates_names: row.predates_names(),
                     };
                     let texts = TextFields { product: row.name(), ..TextFields::NONE };
                     visit(ImageRow::Product(row.view(self.header.grace), product), texts);
@@ -220,12 +212,7 @@ impl LedgerImageReader {
         appendix: &[u8],
         mut visit: impl FnMut(ImageRow, TextFields<'_>),
     ) -> Result<(), ImageError> {
-        check_section_position(
-            self.header.index,
-            self.records_len,
-            content.index.to_native(),
-            content.first.to_native(),
-        )?;
+        content.check_position(self.header.index, self.records_len)?;
         let texts = TextList::decode(appendix, content.rows.len())
             .map_err(|_| Damaged("the texts of records are invalid"))?;
         for (nth, row) in content.rows.iter().enumerate() {
@@ -268,8 +255,7 @@ impl LedgerImageReader {
         if section.len() != len || (self.groups.is_some() && read == len) {
             return Err(Damaged("its group sections contradict each other"));
         }
-        let position = (section.index.to_native(), section.first.to_native());
-        check_section_position(self.header.index, read, position.0, position.1)?;
+        section.check_position(self.header.index, read)?;
         self.groups = Some((read + section.group_count(), len));
         Ok(())
     }
@@ -308,18 +294,12 @@ impl LedgerImageReader {
             };
             return Ok(Some(ImageRow::Return(Event::from(fields).with_kind(EventType::Returned))));
         }
-        let had_units = matches!(
-            state,
-            ReservationState::Held
-                | ReservationState::Confirmed
-                | ReservationState::Cancelled
-                | ReservationState::Expired
-        );
+        let had_units = matches!(state, Held | Confirmed | Cancelled | Expired);
         if record.kind() != IdUse::Reserve || !had_units {
             return Ok(None);
         }
         let (deadline_ms, ended_ms) = match state {
-            ReservationState::Held => (record.time_ms, 0),
+            Held => (record.time_ms, 0),
             _ => (0, record.time_ms),
         };
         let view = ReservationView {
@@ -357,7 +337,7 @@ fn skip_rows<T: rkyv::Archive>(
     len: &mut u32,
     section: &ArchivedRowSection<'_, T>,
 ) -> Result<(), ImageError> {
-    check_section_position(index, *len, section.index.to_native(), section.first.to_native())?;
+    section.check_position(index, *len)?;
     *len = len.saturating_add(section.rows.len() as u32);
     Ok(())
 }

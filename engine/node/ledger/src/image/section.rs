@@ -11,7 +11,9 @@ use crate::formats::Formats;
 use crate::image::{
     ArchivedImageHeader, CHECKSUMMED_PREFIX_LEN, ImageHeader, PREFIX_LEN, SectionKind, checksum,
 };
-use crate::tables::image_parts::{ArchivedRowSection, IMAGE_COUNTER_MAX, IMAGE_FORMAT, ImageError};
+use crate::tables::image_parts::{
+    ArchivedRowSection, IMAGE_COUNTER_MAX, IMAGE_FORMAT, ImageError, damaged_if,
+};
 
 use ImageError::Damaged;
 
@@ -19,9 +21,7 @@ use ImageError::Damaged;
 pub(crate) fn read_header(
     (kind, archive, appendix): (SectionKind, &[u8], &[u8]),
 ) -> Result<(ImageHeader, RestoreState), ImageError> {
-    if kind != SectionKind::Header {
-        return Err(Damaged("it does not start with a header"));
-    }
+    damaged_if(kind != SectionKind::Header, "it does not start with a header")?;
     let header = access_archive::<ArchivedImageHeader>(archive)?;
     let header: ImageHeader =
         deserialize::<_, rancor::Failure>(header).map_err(|_| Damaged("its header is invalid"))?;

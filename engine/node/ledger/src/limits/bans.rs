@@ -193,6 +193,11 @@ impl Limits {
         bans.insert(row);
     }
 
+    /// All stored bans in no particular order, including some that have ended.
+    pub(crate) fn stored_bans(&self) -> impl Iterator<Item = BanView> {
+        self.bans.rows.iter().map(BanRow::view)
+    }
+
     pub(crate) fn remove_ban(&mut self, user: u64) {
         self.bans.remove(user);
     }
@@ -266,15 +271,7 @@ impl LimitCheck<'_> {
 
     /// The bans in force from this user on, sorted by user.
     pub(crate) fn bans_from(self, from: UserId) -> impl Iterator<Item = BanView> {
-        self.limits
-            .bans
-            .sorted_users
-            .range(from.0..)
-            .filter_map(move |user| self.ban(UserId(*user)))
-    }
-
-    /// All stored bans in no particular order, including some that have ended.
-    pub(crate) fn stored_bans(self) -> impl Iterator<Item = BanView> {
-        self.limits.bans.rows.iter().map(BanRow::view)
+        let users = self.limits.bans.sorted_users.range(from.0..);
+        users.filter_map(move |user| self.ban(UserId(*user)))
     }
 }

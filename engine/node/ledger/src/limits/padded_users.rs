@@ -11,10 +11,10 @@ use std::sync::Arc;
 use sluice_protocol::stock::UserSpelling;
 use sluice_protocol::{UserId, UserKey};
 
-use crate::formats::{Formats, Rules};
+use crate::formats::Rules;
 use crate::records::row::IdUse;
-use crate::tables::image_parts::{ArchivedRowSection, ImageError, check_section_position};
-use crate::{LimitCheck, Limits, Offering, Stock};
+use crate::tables::image_parts::{ArchivedRowSection, ImageError};
+use crate::{Ledger, LimitCheck, Limits, Stock};
 
 /// One hash in 16 million is lower than this. The numbers of most shops are.
 const HASH_MIN: u64 = 1 << 40;
@@ -72,9 +72,7 @@ impl PaddedUserRows {
         index: u64,
         section: &ArchivedRowSection<'_, u64>,
     ) -> Result<(), ImageError> {
-        let section_index = section.index.to_native();
-        let first = section.first.to_native();
-        check_section_position(index, self.0.len() as u32, section_index, first)?;
+        section.check_position(index, self.0.len() as u32)?;
         self.0.extend(section.rows.iter().map(|row| row.to_native()));
         Ok(())
     }
@@ -89,7 +87,7 @@ impl PaddedUserRows {
     }
 }
 
-impl Offering<'_> {
+impl Ledger {
     /// Call it before an entry with these rules changes anything.
     #[inline]
     pub(crate) fn settle_padded_users(&mut self, rules: &Rules) {
@@ -135,7 +133,7 @@ impl LimitCheck<'_> {
     #[cold]
     fn find_padded_users(&self) -> PaddedUsers {
         let mut names = Vec::new();
-        if self.log.format_min() < Formats::TEXTS_FROM {
+        if !self.log.reached_rules().texts {
             return PaddedUsers { names };
         }
         let is_padded = |text| UserKey::padded_number(text).is_some();
@@ -146,7 +144,7 @@ impl LimitCheck<'_> {
                 names.push(record.user);
             }
         }
-        let banned = self.stored_bans().map(|ban| ban.user);
+        let banned = self.limits.stored_bans().map(|ban| ban.user);
         names.extend(
             banned.filter(|user| is_padded(self.limits.banned_name(*user))).map(|user| user.0),
         );

@@ -17,7 +17,7 @@ use crate::catalogue::sales::NO_SALE;
 use crate::limits::unit_counts::{COUNT_SHARDS, UnitCounts};
 use crate::settings::PRODUCTS_MAX;
 use crate::tables::hash_key::HashKey;
-use crate::{LimitCheck, Offering};
+use crate::{LimitCheck, Limits, Offering};
 
 /// The key of no sum. Under it, the table has the number of strays of each sale, with the id of
 /// the sale in the place of a user. So the net threads see which sums are incomplete.
@@ -118,7 +118,7 @@ impl Offering<'_> {
 
     /// Continues the pass, or starts one if products wait. Call it after each entry.
     pub(crate) fn move_sale_units(&mut self) {
-        if !self.limit_check().has_units_to_move() {
+        if !self.limits.has_units_to_move() {
             return;
         }
         if self.limits.sale_sums.moving.is_empty() {
@@ -182,8 +182,9 @@ impl LimitCheck<'_> {
             return units;
         }
         for slot in self.limits.sale_sums.strays_of(sale) {
-            let counts = self.stock.get(slot).limiting_sale() == sale;
-            let is_summed = u64::from(self.sum_with(user, slot)) == sale;
+            let product = self.stock.get(slot);
+            let counts = product.limiting_sale() == sale;
+            let is_summed = u64::from(self.limits.sum_with(user, slot, product)) == sale;
             if counts && !is_summed {
                 units += self.limits.unit_counts.units(user, slot);
             } else if is_summed && !counts {
@@ -192,24 +193,36 @@ impl LimitCheck<'_> {
         }
         units
     }
+}
 
-    /// The number of products that [`Self::sale_units`] reads, for tests of its cost.
+impl Limits {
+    /// The number of products that a check of the limit reads, for tests of its cost.
     pub(crate) fn products_read_by_limit(&self, sale: u64) -> usize {
-        self.limits.sale_sums.strays_of(sale).count()
+        self.sale_sums.strays_of(sale).count()
     }
 
     /// Whether units must move between the sums of sales. If so, the leader should propose a time
     /// entry, which continues this work.
     pub(crate) fn has_units_to_move(&self) -> bool {
-        !self.limits.sale_sums.moving.is_empty() || !self.limits.sale_sums.waiting.is_empty()
+        !self.sale_sums.moving.is_empty() || !self.sale_sums.waiting.is_empty()
     }
 
     /// The key of the sum that has this user's units of a product.
-    pub(crate) fn sum_with(&self, user: u64, slot: u32) -> u32 {
-        let LedgerProduct { summed_sale, next_summed_sale, .. } = *self.stock.get(slot);
+    fn sum_with(&self, user: u64, slot: u32, product: &LedgerProduct) -> u32 {
+        let LedgerProduct { summed_sale, next_summed_sale, .. } = *product;
         let has_moved = summed_sale != next_summed_sale
-            && self.limits.unit_counts.shard_of(user, slot) < self.limits.sale_sums.next_shard;
+            && self.unit_counts.shard_of(user, slot) < self.sale_sums.next_shard;
         if has_moved { next_summed_sale } else { summed_sale }
+    }
+
+    #[inline(never)]
+    pub(super) fn add_to_sum(&mut self, user: u64, slot: u32, of: &LedgerProduct, units: u64) {
+        self.sale_sums.add(user, self.sum_with(user, slot, of), units);
+    }
+
+    #[inline(never)]
+    pub(super) fn take_from_sum(&mut self, user: u64, slot: u32, of: &LedgerProduct, units: u64) {
+        self.sale_sums.release(user, self.sum_with(user, slot, of), units);
     }
 }
 

@@ -167,7 +167,7 @@ impl Limits {
 
     pub(crate) fn add_to_tally(&mut self, scope: u32, holder: u64, units: i64) {
         self.change_tally(scope, holder, |tally| {
-            tally.units = tally.units.saturating_add_signed(units)
+            tally.units = tally.units.saturating_add_signed(units);
         });
     }
 

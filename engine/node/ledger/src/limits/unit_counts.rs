@@ -138,11 +138,8 @@ impl UnitCounts {
 
     #[inline]
     pub(crate) fn units(&self, user: u64, product: u32) -> u64 {
-        let found = self.table.find(
-            self.hash(user, product),
-            |count| count.matches(user, product),
-            |_| true,
-        );
+        let matches = |count: &UnitCount| count.matches(user, product);
+        let found = self.table.find(self.hash(user, product), matches, |_| true);
         found.map_or(0, |count| count.units())
     }
 

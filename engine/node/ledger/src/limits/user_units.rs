@@ -21,7 +21,7 @@ impl Holds<'_, '_> {
             self.entry.effects.on_buyer(product.id.into(), UserId(user), true);
         }
         if product.is_summed() {
-            self.offering().change_sale_sum(user, product_slot, units, true);
+            self.limits.add_to_sum(user, product_slot, product, units);
         }
         true
     }
@@ -36,7 +36,7 @@ impl Holds<'_, '_> {
             self.entry.effects.on_buyer(product.id.into(), UserId(user), false);
         }
         if product.is_summed() {
-            self.offering().change_sale_sum(user, product_slot, units, false);
+            self.limits.take_from_sum(user, product_slot, product, units);
         }
     }
 }
@@ -91,16 +91,6 @@ impl Offering<'_> {
                 product.next_summed_sale = key;
             }
         });
-    }
-
-    #[inline(never)]
-    fn change_sale_sum(&mut self, user: u64, product_slot: u32, units: u64, adds: bool) {
-        let key = self.limit_check().sum_with(user, product_slot);
-        if adds {
-            self.limits.sale_sums.add(user, key, units);
-        } else {
-            self.limits.sale_sums.release(user, key, units);
-        }
     }
 }
 

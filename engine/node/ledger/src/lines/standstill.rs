@@ -11,7 +11,6 @@ use sluice_protocol::{Answer, InvalidCause};
 
 use super::line::LedgerLine;
 use crate::fault::mutant;
-use crate::formats::Formats;
 use crate::outcome::{Decision, Outcome, Refusal};
 use crate::settings::LINE_REACTION_MS;
 use crate::{LedgerSale, Market, Planning};
@@ -88,7 +87,7 @@ impl Market<'_> {
     /// prolongs tickets, and their users cannot know it.
     pub(crate) fn earliest_ticket_end_ms(&self, sale: &LedgerSale) -> u64 {
         let line = self.rooms.lines.get(&sale.id);
-        match line.filter(|_| self.log.format_min() >= Formats::ABSENCES_FROM) {
+        match line.filter(|_| self.log.reached_rules().forgives_absences) {
             None => u64::MAX,
             Some(_) if sale.is_room_off() => 0,
             Some(line) if line.state.paused_ms == 0 => line.line_ms(),

@@ -62,10 +62,7 @@ impl OrderBook<'_> {
     /// Whether the order of this id may have given way before its return period ended.
     #[inline]
     pub(crate) fn may_be_forgotten_early(&self, id: u128) -> bool {
-        self.orders
-            .forgotten()
-            .as_ref()
-            .is_some_and(|it| self.lacks_recent_orders() && it.may_contain(id))
+        self.orders.forgotten().is_some_and(|it| self.lacks_recent_orders() && it.may_contain(id))
     }
 
     /// Adds that warning to the end of an order that was held and confirmed in one step.

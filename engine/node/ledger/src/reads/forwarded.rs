@@ -5,9 +5,7 @@ use std::sync::Arc;
 
 use sluice_protocol::availability::ProductAvailability;
 use sluice_protocol::ban::BanView;
-use sluice_protocol::binding::BindingReply;
 use sluice_protocol::drops::{DropDraws, DropStatus, ReadDropItem};
-use sluice_protocol::group::GroupName;
 use sluice_protocol::key_limit::KeyLimit;
 use sluice_protocol::line::{LineView, RoomStatus};
 use sluice_protocol::response::{LedgerPosition, ReservationReply, ReservationView};
@@ -18,7 +16,6 @@ use sluice_protocol::text::{TextFields, TextList};
 use sluice_protocol::{Answer, ProductId, ReservationId, ReservationState, Texts, UserId};
 
 use crate::command::{BasketCommand, ReserveCommand};
-use crate::key_reader::LedgerKeys;
 use crate::{
     HoldAges, IdLookup, Ledger, LedgerSale, LedgerSettings, LineVisit, PaddedUsers, PlaceGivers,
     ProductState, ProductTiers,
@@ -56,23 +53,21 @@ forward! { to drops:
 forward! { to limit_check():
     fn ban(user: UserId) -> Option<BanView>;
     fn bans_from(from: UserId) -> impl Iterator<Item = BanView>;
-    fn stored_bans() -> impl Iterator<Item = BanView>;
     fn padded_users() -> Option<Arc<PaddedUsers>>;
     fn sale_units(sale: u64, user: u64) -> u64;
-    fn products_read_by_limit(sale: u64) -> usize;
-    fn has_units_to_move() -> bool;
-    fn key_limits_of(name: SaleName) -> Option<&[KeyLimit]>;
     fn prefetch_reserves(commands: impl Iterator<Item = ReserveCommand> + Clone);
-    fn keys() -> LedgerKeys;
-    fn product_slot(product: ProductId) -> Option<u32>;
 }
 
 forward! { to limits:
+    fn has_units_to_move() -> bool;
+    fn products_read_by_limit(sale: u64) -> usize;
+    fn stored_bans() -> impl Iterator<Item = BanView>;
     fn settled_padded_users() -> Option<&Arc<PaddedUsers>>;
     fn banned_name(user: UserId) -> &[u8];
 }
 
 forward! { to log:
+    fn awaits_takeover() -> bool;
     fn format_min() -> u8;
     fn grace_left_ms() -> u64;
     fn index() -> u64;
@@ -87,7 +82,6 @@ forward! { to market():
     fn drop_draws(sale: &LedgerSale) -> DropDraws;
     fn read_drop(item: &ReadDropItem) -> Result<(Answer, Vec<u8>), Answer>;
     fn drop_status(sale: &LedgerSale) -> DropStatus;
-    fn binding_reply(name: GroupName) -> BindingReply;
     fn first_early_join(after_ms: u64) -> Option<u64>;
     fn line(name: SaleName) -> Option<LineView>;
     fn line_of(sale: u64) -> Option<LineView>;
@@ -107,7 +101,6 @@ forward! { to order_check():
 
 forward! { to orders:
     fn has_purchases() -> bool;
-    fn belongs_to_other_text(id: u128, text: &[u8]) -> bool;
     fn answers_for_folded_orders() -> bool;
 }
 
@@ -119,6 +112,7 @@ forward! { to rooms:
 }
 
 forward! { to sales:
+    fn key_limits_of(name: SaleName) -> Option<&[KeyLimit]>;
     fn limit_of_sale(name: SaleName) -> u32;
 }
 
@@ -130,7 +124,6 @@ forward! { to shelf():
     fn sale_of(product: ProductId) -> Option<&Arc<LedgerSale>>;
     fn sale_named(name: SaleName) -> Option<&Arc<LedgerSale>>;
     fn sale(id: u64) -> Option<&Arc<LedgerSale>>;
-    fn awaits_takeover() -> bool;
 }
 
 forward! { to stock:

@@ -8,7 +8,7 @@ use std::fmt;
 
 use sluice_protocol::ProductId;
 
-use crate::LimitCheck;
+use crate::Ledger;
 use crate::limits::sale_sums::{NO_SUM, sum_key};
 use crate::limits::tallies::tally_key;
 use crate::limits::unit_counts::{UnitCount, hash_buyer};
@@ -36,9 +36,9 @@ pub struct KeyReader {
     buyers: HashMemo<(u64, u32)>,
 }
 
-impl LimitCheck<'_> {
+impl Ledger {
     /// The tables of ids and buyers. They follow all later changes of this ledger.
-    pub(crate) fn keys(&self) -> LedgerKeys {
+    pub fn keys(&self) -> LedgerKeys {
         LedgerKeys {
             ids: self.orders.ids().reader(),
             buyers: self.limits.unit_counts().reader(),
@@ -49,7 +49,7 @@ impl LimitCheck<'_> {
     }
 
     /// The number under which a [`KeyReader`] knows a product. It never changes.
-    pub(crate) fn product_slot(&self, product: ProductId) -> Option<u32> {
+    pub fn product_slot(&self, product: ProductId) -> Option<u32> {
         self.stock.find(product.0)
     }
 }

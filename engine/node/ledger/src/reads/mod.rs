@@ -1,6 +1,7 @@
 //! Read access to the ledger. Nothing here changes it.
 //!
 //! - `product_state`: what is published about a product; `availability`: what a page shows
+//! - `forwarded`: the queries that one part or one borrower answers
 //! - `view`: products, reservations and totals
 //! - `stored_outcome`: the answer to a repeated request
 //! - `lookup`: the reservations of a user or a product

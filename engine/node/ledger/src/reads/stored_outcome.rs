@@ -27,25 +27,21 @@ pub enum IdLookup {
 impl OrderCheck<'_> {
     /// Looks up the id of a reserve command whose fields are valid.
     pub(crate) fn look_up_id(&self, command: &ReserveCommand, texts: TextFields<'_>) -> IdLookup {
-        let ReserveCommand { id, product, user, quantity, .. } = *command;
+        let id = command.id;
+        let answer = |refusal: Refusal| IdLookup::Outcome(refusal.to_answer(self.log.position()));
         if self.orders.has_purchases()
             && self.orders.may_know(id)
             && let Some(refusal) = self.book().folded_outcome(&[(*command).into()], &[texts])
         {
-            return IdLookup::Outcome(refusal.to_answer(self.log.position()));
+            return answer(refusal);
         }
         let Some(slot) = self.orders.find(id) else {
-            let too_old =
-                self.book().too_old_answer(id.into()).map(|it| it.to_answer(self.log.position()));
-            return too_old.map_or(IdLookup::Unused, IdLookup::Outcome);
+            return self.book().too_old_answer(id.into()).map_or(IdLookup::Unused, answer);
         };
         if self.is_ending(self.orders.head_of(slot)) {
             return IdLookup::EndingHold;
         }
-        let payload = IdPayload { kind: IdUse::Reserve, id, product, user, quantity };
-        IdLookup::Outcome(
-            self.outcome_of_repeat(slot, &payload, texts).to_answer(self.log.position()),
-        )
+        answer(self.outcome_of_repeat(slot, &command.payload(), texts))
     }
 
     /// Whether this is a hold that is due or revoked.
@@ -97,13 +93,8 @@ impl OrderCheck<'_> {
             ReservationState::Refused => record.sequence,
             _ => self.stock.get(record.product).id,
         };
-        IdPayload {
-            kind: record.kind(),
-            id: record.id,
-            product,
-            user: record.user,
-            quantity: record.quantity,
-        }
+        let OutcomeRecord { id, user, quantity, .. } = *record;
+        IdPayload { kind: record.kind(), id, product, user, quantity }
     }
 }
 

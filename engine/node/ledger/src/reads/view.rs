@@ -96,6 +96,7 @@ impl Ledger {
     /// leader should propose a time entry, which continues this work.
     pub fn has_due_records(&self) -> bool {
         let lists = self.orders.list_heads();
+        let last_unneeded = self.groups.last_unneeded(self.log.sequence());
         lists.retired_totals.len > 0
             || self.limits.tallies().unswept() > 0
             || self.book().has_due_purchases()
@@ -103,9 +104,7 @@ impl Ledger {
             || (self.limits.bans().sweep().is_running() && !self.is_paused())
             || self.book().is_first_due(lists.ended, u64::MAX)
             || self.book().is_first_due(lists.refused, u64::MAX)
-            || self
-                .book()
-                .is_first_due(lists.confirmed, self.groups.last_unneeded(self.log.sequence()))
+            || self.book().is_first_due(lists.confirmed, last_unneeded)
     }
 
     /// Returns one product.
@@ -215,7 +214,7 @@ impl Ledger {
 
     /// The ledger time of the next change that only depends on time: a hold expires, a product or a
     /// sale opens or closes, set-aside units are released, or a line advances. `None` if there is
-    /// none. The time may already have passed (see [`crate::OrderCheck::has_due_holds`]).
+    /// none. The time may already have passed (see [`Self::has_due_holds`]).
     pub fn next_time_entry_ms(&self) -> Option<u64> {
         let hold =
             self.deadlines.first_deadline().map(|(due_ms, _)| self.log.grace().expiry_ms(due_ms));
@@ -327,11 +326,8 @@ impl<'p> Shelf<'p> {
     /// The state of a product under its own terms, for the users of one tier.
     pub(crate) fn state_for_tier(&self, slot: u32, tier: u8) -> ProductState {
         let product = self.stock.get(slot);
-        product.own_state(self.log.grace(), self.sale_settings(product)).for_tier(
-            &product.tiers,
-            tier,
-            self.log.now_ms(),
-        )
+        let state = product.own_state(self.log.grace(), self.sale_settings(product));
+        state.for_tier(&product.tiers, tier, self.log.now_ms())
     }
 
     /// The settings of the product's sale, if it has one.

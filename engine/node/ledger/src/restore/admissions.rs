@@ -5,6 +5,7 @@ use sluice_protocol::definition::{Definition, HoldTier, TicketMove, TicketUse};
 use sluice_protocol::restore::TakeOverItem;
 
 use crate::effect::LedgerChange;
+use crate::records::row::OutcomeRecord;
 use crate::{EntryApplier, Journal};
 
 impl EntryApplier<'_, '_> {
@@ -35,21 +36,11 @@ impl Journal<'_, '_> {
             return;
         }
         for slot in self.orders.portions_of(head) {
-            let hold = *self.orders.get(slot);
+            let hold @ OutcomeRecord { id, user, sequence, product, .. } = *self.orders.get(slot);
             if hold.tier() != 0 {
                 let units = hold.set_aside_units();
-                let tier = HoldTier::new(
-                    hold.id.into(),
-                    hold.user.into(),
-                    hold.sequence,
-                    hold.tier(),
-                    units,
-                );
-                self.announce(
-                    LedgerChange::TermsChanged,
-                    hold.product,
-                    &Definition::HoldTier(tier),
-                );
+                let tier = HoldTier::new(id.into(), user.into(), sequence, hold.tier(), units);
+                self.announce(LedgerChange::TermsChanged, product, &Definition::HoldTier(tier));
             }
         }
     }

@@ -62,7 +62,7 @@ impl Shelf<'_> {
 
     /// The slot and the unsold units of each product of this run that was counted after it.
     pub(super) fn counted_units(&self, run: &[TakeOverItem]) -> Vec<(u32, u64)> {
-        let restore = &self.log.restore();
+        let restore = self.log.restore();
         let products = &self.stock;
         let time_ms = match run[0].is_listed() {
             // Such an order has no time, but it is older than the restore.

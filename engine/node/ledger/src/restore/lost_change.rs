@@ -80,7 +80,7 @@ impl EntryApplier<'_, '_> {
         };
         check_range(RefusedField::Sequence, sequence, 0, high)?;
         let subject = subject(&definition, item.product().0, sequence);
-        let restore = &self.log.restore();
+        let restore = self.log.restore();
         let last_repeated = subject.and_then(|it| restore.catalogue.repeated.get(&it));
         if sequence <= last_repeated.copied().unwrap_or(restore.last_known) {
             return Ok(false);
@@ -129,10 +129,8 @@ impl EntryApplier<'_, '_> {
             }
             Definition::Tier(tier) => {
                 let tier = PutTierItem::new(product, tier.tier, tier.terms());
-                Ok(self
-                    .warehouse()
-                    .check_tier(&tier)?
-                    .is_some_and(|slot| self.warehouse().store_tier(slot, &tier) != 0))
+                let slot = self.warehouse().check_tier(&tier)?;
+                Ok(slot.is_some_and(|slot| self.warehouse().store_tier(slot, &tier) != 0))
             }
             Definition::ReturnTerms(terms) => {
                 let period_ms = terms.period_ms();

@@ -85,10 +85,8 @@ impl EntryApplier<'_, '_> {
         }
         // A card can have come with the confirm.
         if state == Confirmed && !self.entry.texts.keys.is_empty() {
-            ensure(
-                self.book().has_capacity_for(known.len() * self.entry.texts.keys.len()),
-                Refusal::Full,
-            )?;
+            let records = known.len() * self.entry.texts.keys.len();
+            ensure(self.book().has_capacity_for(records), Refusal::Full)?;
             let keys = self.entry.texts.keys;
             known.iter().for_each(|slot| self.holds().replace_keys(*slot, keys));
         }
@@ -115,10 +113,8 @@ impl EntryApplier<'_, '_> {
         let units =
             new.iter().map(|it| Ok((self.stock.find_product(it.product().0)?, it.quantity())));
         self.check_units(first, units.collect::<Result<_, Refusal>>()?)?;
-        ensure(
-            self.book().has_capacity_for(new.len() * (1 + self.entry.texts.keys.len())),
-            Refusal::Full,
-        )?;
+        let records = new.len() * (1 + self.entry.texts.keys.len());
+        ensure(self.book().has_capacity_for(records), Refusal::Full)?;
         new.iter().try_for_each(|item| self.free_id(id_of(item)))?;
         let is_whole = self.insert_order(first, new, tiers, state, rounds);
         if state == Confirmed && !is_whole {
@@ -160,8 +156,7 @@ impl EntryApplier<'_, '_> {
         if let Some(anchor) = anchor
             && is_whole
         {
-            let records = &mut self.orders;
-            records.set_anchor(anchor, portions[0]);
+            self.orders.set_anchor(anchor, portions[0]);
         }
         for (item, portion) in items.iter().zip(portions) {
             match state {
@@ -268,10 +263,8 @@ impl EntryApplier<'_, '_> {
         let (deadline_ms, length_ms) = self.hold_time(first);
         let round = &self.planning().label_for(item, rounds);
         self.provide(product_slot, quantity);
-        assert!(
-            self.holds().add_user_units(user, product_slot, quantity.into()),
-            "unit counts were checked"
-        );
+        let is_counted = self.holds().add_user_units(user, product_slot, quantity.into());
+        assert!(is_counted, "unit counts were checked");
         let product = self.stock.get_mut(product_slot);
         product.hold(quantity);
         if !product.is_unlimited() {
@@ -325,14 +318,6 @@ impl EntryApplier<'_, '_> {
         true
     }
 
-    /// Removes the deadline of a hold, and returns the slot of its product.
-    fn unschedule(&mut self, slot: u32) -> u32 {
-        let product_slot = self.orders.get(slot).product;
-        let product = self.stock.get_mut(product_slot);
-        expiry::remove_hold(self.orders, self.deadlines, product, slot);
-        product_slot
-    }
-
     /// Ends held portions that nobody has paid.
     pub(super) fn end_portions(&mut self, portions: &[u32], state: ReservationState, reason: u32) {
         self.settle_portions(portions, state, reason, &mut OrderPayment::default());
@@ -371,8 +356,9 @@ impl EntryApplier<'_, '_> {
             self.log.date_effects(self.log.at_ms().max(self.orders.get(orders.tail).time_ms));
         }
         if portion.has_state(Held) {
-            self.unschedule(slot);
-            self.stock.get_mut(portion.product).sell_held(portion.quantity);
+            let product = self.stock.get_mut(portion.product);
+            expiry::remove_hold(self.orders, self.deadlines, product, slot);
+            product.sell_held(portion.quantity);
             self.checkout().record_confirmation(slot, portion, payment);
         } else {
             self.provide(portion.product, portion.quantity);

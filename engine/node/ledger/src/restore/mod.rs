@@ -8,11 +8,13 @@
 //! - `listed_order`: the same for an order from a shop's own list
 //! - `later_count`: a count that has already covered what the takeover repeats
 //! - `admissions`: the tiers of holds, and tickets that have moved or are used
+//! - `lossless`: the move into a new cluster that lacks nothing
 //! - `reused_ids`: a second purchase under the id of a folded order
 
 mod admissions;
 mod later_count;
 mod listed_order;
+mod lossless;
 mod lost_change;
 mod lost_order;
 mod reused_ids;
@@ -24,7 +26,7 @@ use sluice_protocol::{Answer, ClusterId, ProductId, ReservationState};
 use crate::applied_log::OldNode;
 use crate::command::ArchivedCommandBatch as Batch;
 use crate::outcome::{Decision, Outcome, Refusal};
-use crate::{EntryApplier, Ledger, Shelf};
+use crate::{EntryApplier, Ledger};
 
 impl EntryApplier<'_, '_> {
     /// Whether a product could sell units that a missing paid order has taken.
@@ -107,7 +109,7 @@ impl EntryApplier<'_, '_> {
         }
         if item.is_caught_up() {
             self.log.catch_up(item);
-        } else if self.shelf().awaits_takeover() && !item.skips_catch_up() {
+        } else if self.log.awaits_takeover() && !item.skips_catch_up() {
             return Err(Refusal::TakeoverMissing);
         } else if !item.accepts_risk() && self.lacks_counts() {
             return Err(Refusal::CountsMissing);
@@ -183,18 +185,11 @@ impl Ledger {
         RestoreReply { answer, status: self.log.restore().status() }
     }
 
-    pub(crate) fn enter_new_cluster(&mut self) {
+    fn enter_new_cluster(&mut self) {
         self.groups.set_skipped(&self.log.restore().skipped);
         self.groups.remove_all_members();
         if self.log.keep_holds() {
             self.publish_grace();
         }
-    }
-}
-
-impl Shelf<'_> {
-    /// Whether reads of reservations could miss what the order table knows.
-    pub(crate) fn awaits_takeover(&self) -> bool {
-        self.log.is_paused() && !self.log.restore().is_caught_up
     }
 }

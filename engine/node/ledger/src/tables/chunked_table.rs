@@ -109,56 +109,41 @@ impl<T: Clone, const N: usize> ChunkedTable<T, N> {
 
     /// Iterates over all rows, in the order of their slots.
     pub(crate) fn iter(&self) -> impl Iterator<Item = &T> {
-        self.slices().flat_map(|(_, rows)| rows)
+        self.chunks.iter().flat_map(|chunk| match chunk {
+            RowChunk::Owned(rows) => rows,
+            RowChunk::Shared(rows) => &**rows,
+        })
     }
 
-    /// Iterates over the chunks. Each item consists of the slot of the chunk's first row, and the
-    /// chunk's rows.
-    pub(crate) fn slices(&self) -> impl Iterator<Item = (u32, &[T])> {
-        self.chunks.iter().enumerate().map(|(chunk_index, chunk)| {
-            let rows = match chunk {
-                RowChunk::Owned(rows) => rows,
-                RowChunk::Shared(rows) => &**rows,
-            };
-            ((chunk_index * N) as u32, rows.as_slice())
-        })
+    /// Like [`Self::freeze`], but copies the chunks that are not shared yet.
+    pub(crate) fn copy(&self) -> Vec<FrozenChunk<T>> {
+        let chunks = self.chunks.iter().map(|chunk| match chunk {
+            RowChunk::Owned(rows) => Arc::new(rows.clone()),
+            RowChunk::Shared(rows) => Arc::clone(rows),
+        });
+        chunks.zip(0..).map(|(rows, nth)| FrozenChunk { first_row: nth * N as u32, rows }).collect()
     }
 
     /// Shares every chunk with the caller.
     pub(crate) fn freeze(&mut self) -> Vec<FrozenChunk<T>> {
-        let mut frozen = Vec::with_capacity(self.chunks.len());
-        for chunk_index in 0..self.chunks.len() {
-            let rows = match self.chunks.swap_remove(chunk_index) {
-                RowChunk::Owned(rows) => Arc::new(rows),
-                RowChunk::Shared(rows) => rows,
-            };
-            frozen
-                .push(FrozenChunk { first_row: (chunk_index * N) as u32, rows: Arc::clone(&rows) });
-            self.undo_swap_remove(chunk_index, RowChunk::Shared(rows));
+        for chunk in &mut self.chunks {
+            if let RowChunk::Owned(rows) = chunk {
+                *chunk = RowChunk::Shared(Arc::new(std::mem::take(rows)));
+            }
         }
-        frozen
+        self.copy()
     }
 
     /// Makes a shared chunk exclusive again. Copies its rows only if an image still uses them.
     #[cold]
     fn reclaim_chunk(&mut self, chunk_index: usize) {
-        let rows = match self.chunks.swap_remove(chunk_index) {
-            RowChunk::Owned(rows) => rows,
-            RowChunk::Shared(rows) => Arc::try_unwrap(rows).unwrap_or_else(|rows| {
-                let mut copy = Vec::with_capacity(N);
-                copy.extend_from_slice(&rows);
-                copy
-            }),
-        };
-        self.undo_swap_remove(chunk_index, RowChunk::Owned(rows));
-    }
-
-    /// Puts `chunk` at position `chunk_index`, from which `swap_remove` has just taken a chunk. The
-    /// chunk that `swap_remove` moved to this position returns to the end.
-    fn undo_swap_remove(&mut self, chunk_index: usize, chunk: RowChunk<T>) {
-        self.chunks.push(chunk);
-        let last = self.chunks.len() - 1;
-        self.chunks.swap(chunk_index, last);
+        let RowChunk::Shared(shared) = &mut self.chunks[chunk_index] else { return };
+        let rows = Arc::get_mut(shared).map(std::mem::take).unwrap_or_else(|| {
+            let mut copy = Vec::with_capacity(N);
+            copy.extend_from_slice(shared);
+            copy
+        });
+        self.chunks[chunk_index] = RowChunk::Owned(rows);
     }
 }
 

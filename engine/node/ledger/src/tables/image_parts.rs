@@ -47,11 +47,17 @@ pub(crate) fn check_section_position(
     section_index: u64,
     first: u32,
 ) -> Result<(), ImageError> {
-    if section_index != index {
-        return Err(Damaged("a section belongs to another image"));
+    damaged_if(section_index != index, "a section belongs to another image")?;
+    damaged_if(first != len, "a section is missing or out of order")
+}
+
+impl<T: Archive> ArchivedRowSection<'_, T> {
+    /// See [`check_section_position`].
+    pub(crate) fn check_position(&self, index: u64, len: u32) -> Result<(), ImageError> {
+        check_section_position(index, len, self.index.into(), self.first.into())
     }
-    if first != len {
-        return Err(Damaged("a section is missing or out of order"));
-    }
-    Ok(())
+}
+
+pub(crate) fn damaged_if(is_damaged: bool, how: &'static str) -> Result<(), ImageError> {
+    if is_damaged { Err(Damaged(how)) } else { Ok(()) }
 }

@@ -21,18 +21,13 @@ impl LimitCheck<'_> {
     /// and bans would miss it.
     #[inline]
     pub(crate) fn check_secret(&self, given: &[BuyerKey]) -> Result<(), Refusal> {
+        let mut known = self.limits.keys.secret_id;
         for key in given {
-            let known = match self.limits.keys.secret_id {
-                0 => given[0].secret_id(),
-                known => known,
-            };
-            if key.secret_id() != known {
-                return Err(Refusal::SecretDiffers {
-                    kind: key.kind,
-                    given: key.secret_id(),
-                    known,
-                });
+            if known == 0 {
+                known = given[0].secret_id();
             }
+            let given = key.secret_id();
+            ensure(given == known, Refusal::SecretDiffers { kind: key.kind, given, known })?;
         }
         Ok(())
     }
@@ -137,11 +132,8 @@ impl LimitCheck<'_> {
         mut limits: impl Iterator<Item = &'a KeyLimit>,
         keys: &[BuyerKey],
     ) -> Result<(), Refusal> {
-        match limits.find(|limit| limit.is_required() && key_holder(limit.kind, 0, keys).is_none())
-        {
-            Some(limit) => Err(Refusal::KeyMissing { kind: limit.kind }),
-            None => Ok(()),
-        }
+        let missing = limits.find(|it| it.is_required() && key_holder(it.kind, 0, keys).is_none());
+        missing.map_or(Ok(()), |limit| Err(Refusal::KeyMissing { kind: limit.kind }))
     }
 
     /// Whether a limit of a sale of this demand renews between ledger time and the ledger clock.

@@ -28,9 +28,8 @@ impl Holds<'_, '_> {
             let portion = self.orders.portion(slot);
             let units = if portion.counts_towards_limits() { portion.units() } else { 0 };
             let has_expired = record.state_at(self.log.cutoff_ms()) == ReservationState::Expired;
-            let is_kept = |key| {
-                self.limit_check().keeps_in_round(self.limit_check().round_of(slot), key, false)
-            };
+            let check = self.limit_check();
+            let is_kept = |key| check.keeps_in_round(check.round_of(slot), key, false);
             if has_expired && self.orders.keys_of(slot).iter().any(is_kept) {
                 self.orders.forbid_confirm(self.orders.head_of(slot));
             }
@@ -50,11 +49,8 @@ impl Holds<'_, '_> {
         for ((product, key, end_s), units) in kept {
             let count = KeptCount::new(key.into(), units, end_s);
             if self.add_kept_count(product, &count) == Ok(true) && self.log.is_recording() {
-                self.journal().announce(
-                    LedgerChange::TermsChanged,
-                    product,
-                    &Definition::KeptCount(count),
-                );
+                let definition = Definition::KeptCount(count);
+                self.journal().announce(LedgerChange::TermsChanged, product, &definition);
             }
         }
     }

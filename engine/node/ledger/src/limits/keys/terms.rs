@@ -86,12 +86,7 @@ impl Offering<'_> {
     }
 }
 
-impl<'p> LimitCheck<'p> {
-    /// The limits for keys of the sale with this name. `None` if there is no such sale.
-    pub(crate) fn key_limits_of(self, name: SaleName) -> Option<&'p [KeyLimit]> {
-        self.sales.by_name(name).map(|sale| sale.key_limits())
-    }
-
+impl LimitCheck<'_> {
     /// `None` if the shop uses no keys.
     pub(crate) fn key_section(&self) -> Option<KeySection> {
         let secret_id = self.limits.keys.secret_id;
@@ -105,6 +100,11 @@ impl<'p> LimitCheck<'p> {
 }
 
 impl Sales {
+    /// The limits for keys of the sale with this name. `None` if there is no such sale.
+    pub(crate) fn key_limits_of(&self, name: SaleName) -> Option<&[KeyLimit]> {
+        self.by_name(name).map(|sale| sale.key_limits())
+    }
+
     #[inline]
     pub(crate) fn key_limits(&self, sale: u64) -> &[KeyLimit] {
         self.get(sale).map_or(&[], |sale| sale.key_limits())

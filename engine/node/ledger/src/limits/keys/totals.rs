@@ -26,8 +26,8 @@ impl Holds<'_, '_> {
     #[inline]
     pub(crate) fn add_key_units(&mut self, slot: u32, units: u64) {
         if self.orders.key_rows() > 0 && units > 0 {
-            self.for_keys(slot, |applier, key, product| {
-                let fits = applier.add_user_units(key, product, units);
+            self.for_keys(slot, |it, key, product| {
+                let fits = it.add_user_units(key, product, units);
                 assert!(fits, "the unit counts were checked");
             });
         }
@@ -141,10 +141,8 @@ impl Offering<'_> {
         self.limits.keys.total_ends.extend(ends.map(|(slot, row)| (row.quantity, slot)));
         let counted = rows().filter(|(_, row)| row.has_taken_units() && row.user_units() > 0);
         let amounts = counted.flat_map(|(slot, row)| {
-            self.orders
-                .keys_of(slot)
-                .iter()
-                .map(|key| (key.number().0, row.product, row.user_units()))
+            let keys = self.orders.keys_of(slot).iter();
+            keys.map(|key| (key.number().0, row.product, row.user_units()))
         });
         self.limits.unit_counts.add_all(amounts).is_ok()
     }
