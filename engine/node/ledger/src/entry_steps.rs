@@ -57,7 +57,7 @@ impl<'a> EntryApplier<'_, 'a> {
             // Reservations and orders.
             Batch::Reserve(items) => self.apply_prefetched(
                 items,
-                |it, item| it.counting().prefetch_stored(item),
+                |it, item| it.holds().prefetch_stored(item),
                 |applier, item| applier.checkout().reserve(&item.into()),
             ),
             Batch::ReserveFor(items) => self.apply_prefetched(
@@ -67,7 +67,7 @@ impl<'a> EntryApplier<'_, 'a> {
                         .limit_check()
                         .prefetch_reserves(items.iter().map(|item| (&item.0).into()));
                     applier
-                        .counting()
+                        .holds()
                         .prefetch_keys(items.iter().map(|item| item.0.product.to_native()));
                 },
                 |applier, item| {

@@ -144,13 +144,13 @@ borrower! {
 borrower! {
     /// Says what has become of an id, an order or a cart.
     OrderBook reads [log, stock, orders, deadlines];
-    fn book of OrderCheck<'_>, Filing<'_>, Counting<'_, '_>, Holds<'_, '_>, Warehouse<'_, '_>,
+    fn book of OrderCheck<'_>, Filing<'_>, Holds<'_, '_>, Warehouse<'_, '_>,
         Consumers<'_, '_>, Checkout<'_, '_>, Planning<'_, '_>, Ledger, EntryApplier<'_, '_>
 }
 borrower! {
     /// Says in which round an order counts, and what its buyer may still have.
     LimitCheck reads [log, stock, orders, sales, drops, limits];
-    fn limit_check of OrderCheck<'_>, Market<'_>, Offering<'_>, Counting<'_, '_>, Reception<'_, '_>,
+    fn limit_check of OrderCheck<'_>, Market<'_>, Offering<'_>, Reception<'_, '_>,
         Holds<'_, '_>, Checkout<'_, '_>, Planning<'_, '_>, Ledger, EntryApplier<'_, '_>
 }
 borrower! {
@@ -183,11 +183,6 @@ borrower! {
     /// Emits events.
     Journal<'e> changes [log, stock] reads [orders, sales, drops];
     fn journal of Reception, Holds, Warehouse, Checkout, Planning, EntryApplier
-}
-borrower! {
-    /// Counts the units of buyers, and stores, folds and forgets their records.
-    Counting<'e> changes [stock, orders, deadlines, limits] reads [log, sales, drops];
-    fn counting of Holds, Warehouse, Checkout, EntryApplier
 }
 borrower! {
     /// Serves the buyers in a waiting room.

@@ -113,7 +113,7 @@ impl Checkout<'_, '_> {
         let row = self.stamped(request, cart, id.number, true);
         self.orders.store_cart(cart.row_slot, row);
         if uses_ticket {
-            self.counting().use_up_ticket(ticket_id, id.id);
+            self.holds().use_up_ticket(ticket_id, id.id);
             self.journal().announce_ticket_use(ticket_id, id.id);
         }
         let decision = Ok(reserved);

@@ -104,7 +104,7 @@ impl Orders {
         }
     }
 
-    /// Whether this id of a cart has a record that will call [`crate::Filing::release_cart`].
+    /// Whether this id of a cart has a record that will call [`Filing::release_cart`].
     fn knows_order(&self, name: &str, number: u16) -> bool {
         self.find_cart_order(name, number).is_some_and(|slot| !self.order_name(slot).is_empty())
     }

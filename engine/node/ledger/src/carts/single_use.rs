@@ -9,12 +9,12 @@ use sluice_protocol::ticket::TicketFault;
 use crate::command::{BasketCommand, TicketVerdict};
 use crate::outcome::{Refusal, ensure};
 use crate::records::row::OutcomeRecord;
-use crate::{Counting, Orders};
+use crate::{Holds, Orders};
 
 /// The records that the first use of a ticket adds.
 pub(super) const TICKET_RECORDS: usize = 2;
 
-impl Counting<'_, '_> {
+impl Holds<'_, '_> {
     /// Repeats the use of a ticket in a lost cluster. Returns whether the ledger has lacked it.
     pub(crate) fn repeat_ticket_use(&mut self, used: &TicketUse) -> Result<bool, Refusal> {
         let ticket_id = used.ticket().0;

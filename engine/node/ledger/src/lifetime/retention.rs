@@ -53,7 +53,7 @@ impl Holds<'_, '_> {
             let id = self.orders.evict(oldest, self.stored_id_time_ms(self.orders.get(oldest)));
             self.entry.effects.on_known_id(ReservationId(id), false);
         }
-        let slot = self.counting().insert_record(refusal);
+        let slot = self.insert_record(refusal);
         self.orders.push_refused(slot);
         self.entry.effects.on_known_id(ReservationId(refusal.id), true);
     }

@@ -296,7 +296,7 @@ impl Warehouse<'_, '_> {
     pub(super) fn remember_change(&mut self, payload: &IdPayload, slot: u32, sequence: u64) -> u32 {
         let state = ReservationState::Applied;
         let record = OutcomeRecord::new(payload, state, slot, sequence, self.log.at_ms());
-        let record_slot = self.counting().insert_record(record);
+        let record_slot = self.holds().insert_record(record);
         self.entry.effects.on_known_id(payload.id.into(), true);
         record_slot
     }

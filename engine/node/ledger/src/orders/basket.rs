@@ -150,7 +150,7 @@ impl<'a> Checkout<'_, 'a> {
         let (head, reserved) = self.hold_basket(items, texts, demand)?;
         self.report_taken(demand, 0);
         if items[0].confirms {
-            let sold = self.confirm_held_order(head, None);
+            let sold = self.holds().confirm_held_order(head, None);
             return Ok(self.book().with_early_warning(sold, items[0].reserve.id)?);
         }
         Ok(reserved)

@@ -20,7 +20,7 @@ use crate::lifetime::expiry;
 use crate::outcome::{Decision, Outcome, Refusal, ToAnswer, ensure};
 use crate::payment::OrderPayment;
 use crate::records::row::OutcomeRecord;
-use crate::{Checkout, Orders};
+use crate::{Checkout, Holds, Orders};
 
 impl Checkout<'_, '_> {
     pub(crate) fn confirm(&mut self, id: u128) -> Decision {
@@ -34,8 +34,8 @@ impl Checkout<'_, '_> {
             return Err(self.report_payment(&record, refusal));
         }
         match record.state() {
-            Held if record.is_portion() => self.confirm_held_order(slot, None),
-            Held => self.confirm_hold(slot, &record, &mut OrderPayment::default()),
+            Held if record.is_portion() => self.holds().confirm_held_order(slot, None),
+            Held => self.holds().confirm_hold(slot, &record, &mut OrderPayment::default()),
             Expired if record.is_final == 0 => {
                 self.confirm_expired(slot, &record).map_err(|it| self.report_payment(&record, it))
             }
@@ -60,37 +60,11 @@ impl Checkout<'_, '_> {
         self.confirm(id)
     }
 
-    /// Confirms all portions, or cancels them if a count has not found the units of one.
-    #[inline(never)]
-    pub(crate) fn confirm_held_order(
-        &mut self,
-        head: u32,
-        part_of: Option<ReplacementKind>,
-    ) -> Decision {
-        let portions = self.portion_records(head);
-        let lacks_units = |(_, portion): &(u32, OutcomeRecord)| {
-            let product = self.stock.get(portion.product);
-            let own = portions.iter().filter(|(_, other)| other.product == portion.product);
-            product.shortfall() > 0
-                && own.map(|(_, it)| u64::from(it.quantity)).sum::<u64>() + product.shortfall()
-                    > product.held()
-        };
-        if portions.iter().any(lacks_units) {
-            self.holds().cancel_hold(head, REASON_SHORTFALL);
-            return Err(self.book().earlier_outcome(self.orders.get(head)));
-        }
-        let sequence = self.log.sequence() + 1;
-        let mut payment = OrderPayment::new(part_of);
-        for (slot, portion) in &portions {
-            _ = self.confirm_hold(*slot, portion, &mut payment);
-        }
-        Ok(Outcome::Confirmed { sequence, is_forgotten_early: false })
-    }
-
     /// Confirms all portions of an expired order, or makes its expiry final.
     #[inline(never)]
     fn confirm_expired_order(&mut self, head: u32) -> Decision {
-        let (slots, portions): (Vec<_>, Vec<_>) = self.portion_records(head).into_iter().unzip();
+        let (slots, portions): (Vec<_>, Vec<_>) =
+            self.orders.portion_records(head).into_iter().unzip();
         let mut demand = take(&mut self.entry.demand);
         let result = self.check_expired_order(head, &portions, &mut demand);
         self.entry.demand = demand;
@@ -103,7 +77,7 @@ impl Checkout<'_, '_> {
             let is_counted =
                 self.holds().add_user_units(portion.user, portion.product, portion.quantity.into());
             assert!(is_counted, "the unit counts were checked");
-            self.sell_expired(slot, portion, &mut payment);
+            self.holds().sell_expired(slot, portion, &mut payment);
         }
         Ok(Outcome::Confirmed { sequence, is_forgotten_early: false })
     }
@@ -132,30 +106,6 @@ impl Checkout<'_, '_> {
         self.ensure_unpromised(&contested)
     }
 
-    fn portion_records(&self, head: u32) -> Vec<(u32, OutcomeRecord)> {
-        self.orders.order(head).portions().map(|it| (it.slot, *it.row)).collect()
-    }
-
-    /// Confirms a hold (held → confirmed), or cancels it if a count has not found its units.
-    #[inline]
-    fn confirm_hold(
-        &mut self,
-        slot: u32,
-        record: &OutcomeRecord,
-        payment: &mut OrderPayment,
-    ) -> Decision {
-        let product = self.stock.get_mut(record.product);
-        if u64::from(record.quantity) + product.shortfall() > product.held()
-            && product.shortfall() > 0
-        {
-            self.holds().cancel_hold(slot, REASON_SHORTFALL);
-            return Err(self.book().earlier_outcome(self.orders.get(slot)));
-        }
-        expiry::remove_hold(self.orders, self.deadlines, product, slot);
-        product.sell_held(record.quantity);
-        Ok(self.record_confirmation(slot, record, payment))
-    }
-
     /// Confirms an expired hold (expired → confirmed), if the units are still available for this
     /// user, and no ban revokes the user's holds. Otherwise the hold can no longer be confirmed.
     fn confirm_expired(&mut self, slot: u32, record: &OutcomeRecord) -> Decision {
@@ -181,43 +131,7 @@ impl Checkout<'_, '_> {
         {
             return Err(self.orders.end_late_confirms(slot));
         }
-        Ok(self.sell_expired(slot, record, &mut OrderPayment::default()))
-    }
-
-    /// Sells free units to an expired hold. They already count towards the limits of its user.
-    pub(crate) fn sell_expired(
-        &mut self,
-        slot: u32,
-        record: &OutcomeRecord,
-        payment: &mut OrderPayment,
-    ) -> Outcome {
-        let own_tier = own_tier(self.limit_check().round_of(slot), record.tier());
-        let product = self.stock.get_mut(record.product);
-        product.sell_free(record.quantity);
-        product.tiers.take(own_tier, self.log.at_ms(), record.quantity);
-        if !product.is_unlimited() {
-            self.entry
-                .effects
-                .on_available_change(ProductId(product.id), -i64::from(record.quantity));
-        }
-        self.holds().add_key_units(slot, record.quantity.into());
-        self.orders.delist(slot);
-        self.record_confirmation(slot, record, payment)
-    }
-
-    pub(crate) fn record_confirmation(
-        &mut self,
-        slot: u32,
-        record: &OutcomeRecord,
-        payment: &mut OrderPayment,
-    ) -> Outcome {
-        self.holds().count_payment(slot, record.has_state(Expired), payment);
-        let change = payment.part_of.map_or(LedgerChange::Confirmed, LedgerChange::ConfirmedAs);
-        let sequence = self.journal().emit_about(change, slot);
-        let sold_before = self.stock.get(record.product).ever_sold() - u64::from(record.quantity);
-        self.stock.note_payment(record.product, self.log.at_ms(), sold_before);
-        self.orders.set_state(slot, (Confirmed, 0), sequence, self.log.at_ms());
-        Outcome::Confirmed { sequence, is_forgotten_early: false }
+        Ok(self.holds().sell_expired(slot, record, &mut OrderPayment::default()))
     }
 
     /// Whether the reservation with this head is held, or has expired and may be paid late.
@@ -244,6 +158,91 @@ impl Checkout<'_, '_> {
     }
 }
 
+impl Holds<'_, '_> {
+    /// Confirms all portions, or cancels them if a count has not found the units of one.
+    #[inline(never)]
+    pub(super) fn confirm_held_order(
+        &mut self,
+        head: u32,
+        part_of: Option<ReplacementKind>,
+    ) -> Decision {
+        let portions = self.orders.portion_records(head);
+        let lacks_units = |(_, portion): &(u32, OutcomeRecord)| {
+            let product = self.stock.get(portion.product);
+            let own = portions.iter().filter(|(_, other)| other.product == portion.product);
+            product.shortfall() > 0
+                && own.map(|(_, it)| u64::from(it.quantity)).sum::<u64>() + product.shortfall()
+                    > product.held()
+        };
+        if portions.iter().any(lacks_units) {
+            self.cancel_hold(head, REASON_SHORTFALL);
+            return Err(self.book().earlier_outcome(self.orders.get(head)));
+        }
+        let sequence = self.log.sequence() + 1;
+        let mut payment = OrderPayment::new(part_of);
+        for (slot, portion) in &portions {
+            _ = self.confirm_hold(*slot, portion, &mut payment);
+        }
+        Ok(Outcome::Confirmed { sequence, is_forgotten_early: false })
+    }
+
+    /// Confirms a hold (held → confirmed), or cancels it if a count has not found its units.
+    #[inline]
+    fn confirm_hold(
+        &mut self,
+        slot: u32,
+        record: &OutcomeRecord,
+        payment: &mut OrderPayment,
+    ) -> Decision {
+        let product = self.stock.get_mut(record.product);
+        if u64::from(record.quantity) + product.shortfall() > product.held()
+            && product.shortfall() > 0
+        {
+            self.cancel_hold(slot, REASON_SHORTFALL);
+            return Err(self.book().earlier_outcome(self.orders.get(slot)));
+        }
+        expiry::remove_hold(self.orders, self.deadlines, product, slot);
+        product.sell_held(record.quantity);
+        Ok(self.record_confirmation(slot, record, payment))
+    }
+
+    /// Sells free units to an expired hold. They already count towards the limits of its user.
+    pub(crate) fn sell_expired(
+        &mut self,
+        slot: u32,
+        record: &OutcomeRecord,
+        payment: &mut OrderPayment,
+    ) -> Outcome {
+        let own_tier = own_tier(self.limit_check().round_of(slot), record.tier());
+        let product = self.stock.get_mut(record.product);
+        product.sell_free(record.quantity);
+        product.tiers.take(own_tier, self.log.at_ms(), record.quantity);
+        if !product.is_unlimited() {
+            self.entry
+                .effects
+                .on_available_change(ProductId(product.id), -i64::from(record.quantity));
+        }
+        self.add_key_units(slot, record.quantity.into());
+        self.orders.delist(slot);
+        self.record_confirmation(slot, record, payment)
+    }
+
+    pub(crate) fn record_confirmation(
+        &mut self,
+        slot: u32,
+        record: &OutcomeRecord,
+        payment: &mut OrderPayment,
+    ) -> Outcome {
+        self.count_payment(slot, record.has_state(Expired), payment);
+        let change = payment.part_of.map_or(LedgerChange::Confirmed, LedgerChange::ConfirmedAs);
+        let sequence = self.journal().emit_about(change, slot);
+        let sold_before = self.stock.get(record.product).ever_sold() - u64::from(record.quantity);
+        self.stock.note_payment(record.product, self.log.at_ms(), sold_before);
+        self.orders.set_state(slot, (Confirmed, 0), sequence, self.log.at_ms());
+        Outcome::Confirmed { sequence, is_forgotten_early: false }
+    }
+}
+
 impl Orders {
     /// Makes the expiry final, unless a confirm in a later entry may succeed.
     fn fail_late_confirm(&mut self, slot: u32, reason: Refusal) -> Refusal {
@@ -267,5 +266,9 @@ impl Orders {
                 self.make_final(portion);
             }
         }
+    }
+
+    fn portion_records(&self, head: u32) -> Vec<(u32, OutcomeRecord)> {
+        self.order(head).portions().map(|it| (it.slot, *it.row)).collect()
     }
 }

@@ -1,13 +1,11 @@
 //! Whether an unused id can get a record: its time is in range, and the ledger has space.
 
 use sluice_protocol::basket::line_id;
-use sluice_protocol::text::TextFields;
 use sluice_protocol::{RefusedField, ReservationId};
 
+use crate::OrderBook;
 use crate::command::TicketVerdict;
 use crate::outcome::{Refusal, check_range, ensure};
-use crate::records::row::OutcomeRecord;
-use crate::{Counting, OrderBook};
 
 impl OrderBook<'_> {
     /// Whether the ledger has space for another outcome record.
@@ -79,23 +77,5 @@ impl OrderBook<'_> {
     ) -> Result<(), Refusal> {
         let mut ids = (2..=portions as u16).map(|portion| line_id(id.into(), version, portion).0);
         ensure(!ids.any(|id| self.orders.find(id).is_some()), Refusal::IdConflict)
-    }
-}
-
-impl Counting<'_, '_> {
-    /// Stores the record of the present command with its texts, and returns its slot. The name of
-    /// the product is stored only if no product has it, and the note only if units were taken.
-    #[inline]
-    pub(crate) fn insert_record(&mut self, record: OutcomeRecord) -> u32 {
-        let slot = self.orders.insert(record);
-        if !self.entry.texts.is_empty() {
-            let product = if record.sequence == 0 { self.entry.texts.product } else { &[] };
-            let note = if record.has_taken_units() { self.entry.texts.note } else { &[] };
-            self.orders.add_texts(
-                slot,
-                TextFields { product, note, order: &[], keys: &[], round: &[], ..self.entry.texts },
-            );
-        }
-        slot
     }
 }

@@ -21,9 +21,9 @@ use crate::command::{
 };
 use crate::tables::chunked_table::NO_ROW;
 use crate::tables::prefetch_batch::{PREFETCH_BATCH, prefetch_all};
-use crate::{Counting, LimitCheck, Orders};
+use crate::{Holds, LimitCheck, Orders};
 
-impl Counting<'_, '_> {
+impl Holds<'_, '_> {
     /// Prefetches what reserve commands need.
     pub(crate) fn prefetch_stored(&self, commands: &[ArchivedReserveCommand]) {
         self.limit_check().prefetch_reserves(commands.iter().map(ReserveCommand::from));

@@ -147,7 +147,7 @@ impl<'a> Checkout<'_, 'a> {
         let texts = TextFields { id: request.texts.id, user, note, ..TextFields::NONE };
         let head = self.holds().insert_portions(first, texts, demand, terms, Some(kind));
         self.report_taken(demand, 0);
-        self.confirm_held_order(head, Some(kind)).expect("a shortfall lacks no new unit");
+        self.holds().confirm_held_order(head, Some(kind)).expect("a shortfall lacks no new unit");
         plan.portions().for_each(|(wanted, _, _)| self.holds().pay_shortfall(wanted.known_slot()));
         outcome
     }

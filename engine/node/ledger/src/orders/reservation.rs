@@ -22,6 +22,7 @@
 
 use sluice_protocol::ReservationState::{Confirmed, Expired, Held};
 use sluice_protocol::basket::REASON_CHANGED;
+use sluice_protocol::text::TextFields;
 use sluice_protocol::{ReservationId, ReservationState, UserId};
 
 use crate::admission::check_payload;
@@ -105,7 +106,7 @@ impl Checkout<'_, '_> {
         let set_aside_units = product.tiers.take(tier, self.log.at_ms(), payload.quantity);
         let mut record = OutcomeRecord::new(payload, Held, product_slot, sequence, deadline_ms);
         record.is_final = u8::from(!product.allows_late_confirms());
-        let slot = self.counting().insert_record(record.with_tier(tier, set_aside_units));
+        let slot = self.holds().insert_record(record.with_tier(tier, set_aside_units));
         self.holds().schedule_hold(product_slot, slot, hold_ms, hold_ms == product_hold_ms);
         if tier != 0 {
             self.journal().announce_tiers(slot);
@@ -155,7 +156,7 @@ impl Holds<'_, '_> {
         self.book().check_id_time(id)?;
         ensure(self.book().has_tombstone_capacity(), Refusal::Full)?;
         let tombstone = OutcomeRecord::tombstone(id, self.log.at_ms());
-        let slot = self.counting().insert_record(tombstone);
+        let slot = self.insert_record(tombstone);
         self.orders.push_ended(slot);
         self.entry.effects.on_known_id(ReservationId(id), true);
         Ok(Outcome::Tombstone { doubt: self.book().doubt_about(id, ReservationState::Tombstone) })
@@ -225,5 +226,21 @@ impl Holds<'_, '_> {
             Some((_, record)) if record.kind().is_stock_change() => Err(Refusal::IdConflict),
             found => Ok(found),
         }
+    }
+
+    /// Stores the record of the present command with its texts, and returns its slot. The name of
+    /// the product is stored only if no product has it, and the note only if units were taken.
+    #[inline]
+    pub(crate) fn insert_record(&mut self, record: OutcomeRecord) -> u32 {
+        let slot = self.orders.insert(record);
+        if !self.entry.texts.is_empty() {
+            let product = if record.sequence == 0 { self.entry.texts.product } else { &[] };
+            let note = if record.has_taken_units() { self.entry.texts.note } else { &[] };
+            self.orders.add_texts(
+                slot,
+                TextFields { product, note, order: &[], keys: &[], round: &[], ..self.entry.texts },
+            );
+        }
+        slot
     }
 }

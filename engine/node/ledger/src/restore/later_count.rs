@@ -46,7 +46,7 @@ impl Warehouse<'_, '_> {
         let state = ReservationState::Applied;
         let sequence = self.log.sequence() + 1;
         let record = OutcomeRecord::new(&payload, state, slot, sequence, self.log.at_ms());
-        let record_slot = self.counting().insert_record(record);
+        let record_slot = self.holds().insert_record(record);
         self.orders.push_ended(record_slot);
         self.entry.effects.on_known_id(count.id(), true);
         Ok(Outcome::Done { sequence })

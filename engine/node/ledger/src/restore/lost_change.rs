@@ -165,7 +165,7 @@ impl EntryApplier<'_, '_> {
             Definition::Seal => Ok(self.warehouse().seal(product.0)?.has_changed()),
             Definition::Retire => self.repeat_retirement(self.stock.find_product(product.0)?),
             Definition::TicketMove(ticket) => Ok(self.repeat_ticket_move(ticket)),
-            Definition::TicketUse(used) => self.counting().repeat_ticket_use(used),
+            Definition::TicketUse(used) => self.holds().repeat_ticket_use(used),
             Definition::DropPiece(head, piece) => self.planning().repeat_piece(head, piece),
             Definition::HoldTier(_) | Definition::OmittedBans | Definition::OmittedBuyers => {
                 Ok(false)

@@ -359,13 +359,13 @@ impl EntryApplier<'_, '_> {
             let product = self.stock.get_mut(portion.product);
             expiry::remove_hold(self.orders, self.deadlines, product, slot);
             product.sell_held(portion.quantity);
-            self.checkout().record_confirmation(slot, portion, payment);
+            self.holds().record_confirmation(slot, portion, payment);
         } else {
             self.provide(portion.product, portion.quantity);
             let is_counted =
                 self.holds().add_user_units(portion.user, portion.product, portion.quantity.into());
             assert!(is_counted, "unit counts were checked");
-            self.checkout().sell_expired(slot, portion, payment);
+            self.holds().sell_expired(slot, portion, payment);
         }
     }
 }

@@ -51,7 +51,7 @@ fn chosen_ids_do_not_make_lookups_long() {
         for n in 1..=KEYS {
             records.insert(OutcomeRecord::tombstone(id(n), 0));
         }
-        let longest = records.longest_search();
+        let longest = records.ids().longest_search();
         assert!(longest <= LONGEST_MAX, "{name}: a lookup reads {longest} bins");
     }
 }
