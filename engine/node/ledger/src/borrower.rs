@@ -1,4 +1,4 @@
-//! Declares a *borrower*: a struct of references to some parts of the ledger. `lib.rs` has them all.
+//! Declares a *borrower*: a struct of references to parts of the ledger. `lib.rs` has them all.
 
 /// The type of the part with this name.
 #[rustfmt::skip]

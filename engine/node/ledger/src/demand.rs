@@ -9,13 +9,12 @@ use sluice_protocol::limits::QUANTITY_MAX;
 use sluice_protocol::response::LedgerPosition;
 use sluice_protocol::text::BuyerKey;
 
-use crate::admission::LimitScope;
 use crate::catalogue::offer::NO_ROUND;
+use crate::catalogue::product_state::ProductState;
 use crate::catalogue::sales::LedgerSale;
 use crate::catalogue::sales::NO_SALE;
 use crate::command::TicketVerdict;
 use crate::outcome::{Refusal, RefusedItem, ToAnswer, check_quantity};
-use crate::reads::product_state::ProductState;
 
 /// What a product offers to the users of one tier.
 #[derive(Clone, Copy, Debug)]
@@ -132,11 +131,6 @@ impl ProductDemand {
     #[inline]
     pub(crate) fn user_growth(&self) -> u64 {
         self.units().saturating_sub(self.released)
-    }
-
-    #[inline]
-    pub(crate) fn scope(&self) -> LimitScope {
-        LimitScope { sale: self.sale, round: self.round }
     }
 
     /// Whether too few units are free. Panics if the product is unknown.

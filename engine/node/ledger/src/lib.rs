@@ -100,6 +100,7 @@ use crate::tables::hash_key::HashKey;
 
 pub use applied_log::OldNode;
 pub use carts::CartCheck;
+pub use catalogue::product_state::ProductState;
 pub use catalogue::sales::{DropMarks, LedgerSale};
 pub use catalogue::tiers::ProductTiers;
 pub use effect::LineVisit;
@@ -111,7 +112,6 @@ pub use reads::availability::ProductOnSale;
 pub use reads::busiest::BusiestProducts;
 pub use reads::hold_ages::{HOLD_AGE_BOUNDS_MS, HoldAges};
 pub use reads::key_reader;
-pub use reads::product_state::ProductState;
 pub use reads::stored_outcome::IdLookup;
 pub use reads::view::{LedgerMemory, LedgerTotals};
 pub use tables::{bulk_load, hash_key, join, prefetch_batch};

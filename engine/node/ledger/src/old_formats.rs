@@ -18,8 +18,7 @@ impl Ledger {
         }
         if rules.lasting_orders && self.orders.forgotten().is_none() {
             let has_unlisted = self.deadlines.purchases().has_forgotten_orders;
-            let unlisted_ms =
-                if has_unlisted { self.order_check().remembers_all_from_ms() } else { 0 };
+            let unlisted_ms = if has_unlisted { self.book().remembers_all_from_ms() } else { 0 };
             self.orders.adopt_filter(Some(ForgottenOrders::new(unlisted_ms)));
         }
     }

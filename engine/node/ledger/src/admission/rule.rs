@@ -9,9 +9,9 @@ use sluice_protocol::response::LedgerPosition;
 use sluice_protocol::schedule::NOT_SCHEDULED;
 use sluice_protocol::ticket::TicketFault;
 
+use crate::catalogue::product_state::ProductState;
 use crate::demand::{BasketDemand, ProductDemand, WantedComponent, free_units};
 use crate::outcome::Refusal;
-use crate::reads::product_state::ProductState;
 
 /// The components of a product that is no bundle.
 pub const NO_COMPONENTS: Empty<WantedComponent<'static>> = iter::empty();

@@ -31,6 +31,13 @@ impl LimitScope {
     }
 }
 
+impl ProductDemand {
+    #[inline]
+    pub(crate) fn scope(&self) -> LimitScope {
+        LimitScope { sale: self.sale, round: self.round }
+    }
+}
+
 impl LimitCheck<'_> {
     /// The offer for a known product of a demand, whose tier is set.
     #[inline]

@@ -1,7 +1,7 @@
 //! What a ledger remembers about its restores, and for them. An image has it in the appendix of
 //! its header.
 //!
-//! Deliberately not here: the rules of a restored ledger (`restore`).
+//! Deliberately not here: its changes (`pause`), and the rules of a restored ledger (`restore`).
 
 use std::collections::BTreeMap;
 

@@ -1,6 +1,7 @@
 //! What is for sale. The commands in `management` change its terms.
 //!
 //! - `product`: terms and counters; `product_table`: all products
+//! - `product_state`: what is published about it
 //! - `product_holds`: its queues of holds
 //! - `product_returns`: its return terms and purchase records
 //! - `sold_history`: when it has sold its units
@@ -13,6 +14,7 @@ pub(crate) mod offer;
 pub(crate) mod product;
 pub(crate) mod product_holds;
 pub(crate) mod product_returns;
+pub(crate) mod product_state;
 pub(crate) mod product_table;
 pub(crate) mod sale_index;
 pub(crate) mod sales;

@@ -75,6 +75,12 @@ impl OrderBook<'_> {
         sale
     }
 
+    /// The ledger remembers all reservations that have taken units and began at this time or later.
+    pub(crate) fn remembers_all_from_ms(&self) -> u64 {
+        let retained_ms = self.log.cutoff_ms().saturating_sub(self.log.settings().retention_ms);
+        self.orders.horizon().all_ms(retained_ms.saturating_add(1))
+    }
+
     /// Whether an order has given way whose return period still lasts.
     #[inline]
     pub(crate) fn lacks_recent_orders(&self) -> bool {

@@ -87,7 +87,7 @@ impl OrderCheck<'_> {
         };
         let from_ms = match (self.orders.forgotten(), filter.state) {
             (Some(it), Some(ReservationState::Confirmed)) => it.orders_ms.max(it.unlisted_ms),
-            _ => self.remembers_all_from_ms(),
+            _ => self.book().remembers_all_from_ms(),
         };
         let head = |cursor| {
             let mut answer = Answer::reservation_page(self.log.position(), cursor, from_ms);
@@ -115,12 +115,6 @@ impl OrderCheck<'_> {
             }
         }
         Ok((rows, texts))
-    }
-
-    /// The ledger remembers all reservations that have taken units and began at this time or later.
-    pub(crate) fn remembers_all_from_ms(&self) -> u64 {
-        let retained_ms = self.log.cutoff_ms().saturating_sub(self.log.settings().retention_ms);
-        self.orders.horizon().all_ms(retained_ms.saturating_add(1))
     }
 
     fn check_lookup<'a>(

@@ -1,6 +1,6 @@
 //! Read access to the ledger. Nothing here changes it.
 //!
-//! - `product_state`: what is published about a product; `availability`: what a page shows
+//! - `availability`: what a page shows
 //! - `forwarded`: the queries that one part or one borrower answers
 //! - `view`: products, reservations and totals
 //! - `stored_outcome`: the answer to a repeated request
@@ -16,7 +16,6 @@ mod forwarded;
 pub(crate) mod hold_ages;
 pub mod key_reader;
 pub(crate) mod lookup;
-pub(crate) mod product_state;
 mod reservations;
 pub(crate) mod stored_outcome;
 pub(crate) mod view;

@@ -17,7 +17,7 @@ use sluice_protocol::sale::{SaleName, SaleSettings, SaleView};
 
 use sluice_protocol::{Answer, ProductId, ReservationId, UserId};
 
-use super::product_state::ProductState;
+use crate::catalogue::product_state::ProductState;
 use crate::outcome::Refusal;
 
 use crate::catalogue::product::LedgerProduct;

@@ -21,11 +21,10 @@ impl LimitCheck<'_> {
     /// and bans would miss it.
     #[inline]
     pub(crate) fn check_secret(&self, given: &[BuyerKey]) -> Result<(), Refusal> {
-        let mut known = self.limits.keys.secret_id;
+        let Some(first) = given.first() else { return Ok(()) };
+        let stored = self.limits.keys.secret_id;
+        let known = if stored == 0 { first.secret_id() } else { stored };
         for key in given {
-            if known == 0 {
-                known = given[0].secret_id();
-            }
             let given = key.secret_id();
             ensure(given == known, Refusal::SecretDiffers { kind: key.kind, given, known })?;
         }
