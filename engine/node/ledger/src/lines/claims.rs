@@ -175,8 +175,8 @@ impl Shelf<'_> {
         Refusal::Waiting { stage: WaitStage::Applicant, ahead, poll_ms: wait_ms }
     }
 
-    /// The decision about a claim that changes nothing. `None` if the position is called, and its user
-    /// has neither applied nor a ticket.
+    /// The decision about a claim that changes nothing. `None` if the position is called, and its
+    /// user has neither applied nor a ticket.
     fn decide_without_applying(&self, line: &LedgerLine, claim: &ClaimCommand) -> Option<Decision> {
         let state = &line.state;
         let poll_ms = line_poll_ms(&line.settings());
