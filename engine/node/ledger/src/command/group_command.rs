@@ -15,6 +15,8 @@ use sluice_protocol::event::EVENT_LEN;
 use sluice_protocol::group::{GroupNameItem, GroupSettings, JoinOrSeekItem, PutGroupItem};
 use sluice_protocol::limits::{GROUP_NAME_MAX, GROUP_PRODUCTS_MAX};
 
+use super::wire_bytes::native;
+
 /// A command for one consumer group.
 #[derive(Archive, Serialize, Deserialize, Clone, Debug, PartialEq, Eq)]
 pub enum ConsumerGroupCommand {
@@ -272,5 +274,11 @@ impl From<&StoredGroupSettings> for GroupSettings {
             backlog_max: settings.backlog_max,
             admission_lag_max: settings.admission_lag_max,
         }
+    }
+}
+
+impl From<&ArchivedStoredGroupSettings> for GroupSettings {
+    fn from(settings: &ArchivedStoredGroupSettings) -> Self {
+        Self::from(&native::<StoredGroupSettings>(settings))
     }
 }

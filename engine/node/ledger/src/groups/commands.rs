@@ -30,7 +30,6 @@ use crate::command::wire_bytes::native;
 use crate::command::{
     AckCommand, ArchivedAckCommand, ArchivedConsumerGroupCommand, ArchivedNakCommand,
     ArchivedPoolAckCommand, ArchivedPutGroupCommand, GroupById, NakCommand, PoolAckCommand,
-    StoredGroupSettings,
 };
 use crate::fault::mutant;
 use crate::outcome::{Decision, Outcome, Refusal, check_range, check_ranges, ensure};
@@ -68,7 +67,7 @@ impl Consumers<'_, '_> {
 
     fn put_group(&mut self, put: &ArchivedPutGroupCommand) -> Decision {
         let name = GroupName::from(put.name);
-        let requested = GroupSettings::from(&native::<StoredGroupSettings>(&put.settings));
+        let requested = GroupSettings::from(&put.settings);
         ensure(name.is_valid(), Refusal::out_of_range(RefusedField::GroupName, 0, 0, 0))?;
         let keep = u32::from(put.keep.to_native());
         let existing = self.groups.by_name(name).map(|group| (group.id(), *group.settings()));
