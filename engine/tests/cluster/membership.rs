@@ -3,6 +3,7 @@
 
 use std::net::SocketAddr;
 use std::path::{Path, PathBuf};
+use std::sync::atomic::{AtomicBool, Ordering};
 use std::time::{Duration, Instant};
 
 use serde_json::{Value, json};
@@ -152,6 +153,21 @@ impl ProxyHooks for JoinAnswerDropper {
     }
 }
 
+/// If it is true, the connection stays open, but does not reach the node.
+struct MutedNode(bool);
+
+impl ProxyHooks for MutedNode {
+    const CONNECTS_WITH_FIRST_REQUEST: bool = true;
+
+    fn on_request(&mut self, _: &[u8]) -> ProxyAction {
+        if self.0 {
+            ProxyAction::Pause(Box::new(|| std::thread::sleep(TIMEOUT)))
+        } else {
+            ProxyAction::Pass
+        }
+    }
+}
+
 #[test]
 fn commands_create_extend_and_reduce_a_cluster() {
     run(async {
@@ -227,6 +243,7 @@ async fn join_after_a_lost_answer(
         "{early_promotion:?}"
     );
     assert!(early_promotion.message().contains("is it running"), "{early_promotion:?}");
+    check_refusal_before_a_timeout(first);
     check_start_without_peer_port(second).await;
     let process = second.start_and_wait().await;
     let promoted = cluster.run_node_command("promote 2");
@@ -240,6 +257,18 @@ async fn join_after_a_lost_answer(
         "{promoted:?} {list:?}"
     );
     process
+}
+
+/// The bug: if the deadline cut off the last attempt, the command said that no node had answered.
+fn check_refusal_before_a_timeout(leader: &ManualNode) {
+    let has_answered = AtomicBool::new(false);
+    let hooks = move || MutedNode(has_answered.swap(true, Ordering::Relaxed));
+    let proxy = Proxy::with_hooks(leader.peers, hooks);
+    let address = proxy.address().to_string();
+    let result = run_sluice(&["node", "promote", "2", "--deadline", "2s", "--cluster", &address]);
+    assert_eq!(result.code_and_outcome(), (3, "refused"), "{result:?}");
+    assert_eq!(result.json["reason"], "unreachable", "{result:?}");
+    assert!(result.message().contains("may already have been made"), "{result:?}");
 }
 
 /// A joining node without a peer port must refuse to start. No other node could reach it, so it

@@ -21,6 +21,10 @@ use super::transport::{server_name, tls_binding};
 use crate::http_client::connect;
 use crate::tls_mismatch::{TlsMismatch, explain_tls_error};
 
+/// The end of a refusal that may not be the whole truth.
+const LOST_RESPONSE: &str = "; the response to another attempt was lost, so the change may already \
+    have been made: check with `sluice node list`";
+
 /// The credentials of an operator. Each request opens its own connection. The default is for a
 /// cluster without accounts and without TLS.
 #[derive(Clone, Default)]
@@ -129,7 +133,7 @@ pub(crate) fn repeat_until_leader_answers(
     let mut may_be_done = false;
     let mut has_only_mismatches = true;
     for (attempt, address) in (1..).zip(addresses.iter().cycle()) {
-        result = send(address);
+        let earlier = std::mem::replace(&mut result, send(address));
         has_only_mismatches &= result.as_ref().is_err_and(TlsMismatch::is_cause_of);
         if has_only_mismatches && attempt == addresses.len() {
             return result;
@@ -151,15 +155,19 @@ pub(crate) fn repeat_until_leader_answers(
                 thread::sleep(retry_delay);
             }
             Ok(OperatorResponse::Refused { message, .. }) if may_be_done => {
-                message.push_str(
-                    "; the response to an earlier attempt was lost, so the change may already have been \
-                     made: check with `sluice node list`",
-                );
+                message.push_str(LOST_RESPONSE);
                 return result;
             }
             Ok(_) => return result,
         }
         if Instant::now() >= deadline {
+            // The last attempt can have had almost no time, so its silence must hide no reason.
+            if result.as_ref().is_err_and(is_timeout)
+                && let Ok(OperatorResponse::Refused { code, message, retryable }) = earlier
+            {
+                let message = message + LOST_RESPONSE;
+                return Ok(OperatorResponse::Refused { code, message, retryable });
+            }
             break;
         }
     }
@@ -172,6 +180,10 @@ pub(crate) fn repeat_until_leader_answers(
         Err(error) if TlsMismatch::is_cause_of(&error) => Err(io::Error::other(error.to_string())),
         result => result,
     }
+}
+
+fn is_timeout(error: &io::Error) -> bool {
+    matches!(error.kind(), io::ErrorKind::TimedOut | io::ErrorKind::WouldBlock)
 }
 
 /// A blocking stream in both directions.
