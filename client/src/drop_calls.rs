@@ -1,10 +1,10 @@
 //! Changes, steers and reads drops, for the programs of Sluice. This module is internal.
 
 use sluice_protocol::drops::{
-    CHANGE_BYTES_MAX, CommitDropItem, DropChange, DropDraws, DropFault, DropHistory, DropPartItem,
-    DropPieceReply, DropProduct, DropRefusal, DropStatus, DropSubject, EndedDrop, MemoPage,
-    PARTS_PER_FRAME_MAX, Packed, ProductPage, ReadDropItem, RefusedBuyers, RoundPage, RoundView,
-    SteerAction, SteerSaleItem, TitlePage,
+    ADDED_SETTINGS_FROM, CHANGE_BYTES_MAX, ChangeHead, CommitDropItem, DropChange, DropDraws,
+    DropFault, DropHistory, DropPartItem, DropPieceReply, DropProduct, DropRefusal, DropStatus,
+    DropSubject, EndedDrop, MemoPage, PARTS_PER_FRAME_MAX, Packed, ProductPage, ReadDropItem,
+    RefusedBuyers, RoundPage, RoundView, SteerAction, SteerSaleItem, TitlePage,
 };
 use sluice_protocol::limits::is_time_ms;
 use sluice_protocol::operation::RequestItems;
@@ -27,7 +27,7 @@ pub struct DropCalls<'a> {
 
 impl DropCalls<'_> {
     /// Makes a change if the drop has this revision, which is 0 for a new one. Returns the revision
-    /// that follows.
+    /// that follows. Fails with [`Error::NeedsUpgrade`] if a node lacks one of its settings.
     pub async fn change(
         self,
         revision: u64,
@@ -152,20 +152,35 @@ impl DropCalls<'_> {
         if !moved.chain([calendar.opens_ms, calendar.closes_ms]).all(is_time_ms) {
             return Ok(Err(DropFault::BadCalendar.into()));
         }
-        let packed = change.to_packed();
+        let packed = self.head_of(change).await?.pack_change(change);
         if packed.len() > CHANGE_BYTES_MAX {
             return Ok(Err(DropFault::Malformed.into()));
         }
         let number = u64::from_le_bytes(*new_key_secret().0.first_chunk().expect("8 of 32 bytes"));
         for parts in DropPartItem::split(number, &packed).chunks(PARTS_PER_FRAME_MAX) {
             // The commit finds out whether all have arrived.
-            self.client.send(RequestItems::StageDrop(parts)).await?;
+            let reply = self.client.send(RequestItems::StageDrop(parts)).await?;
+            let Some(first) = reply.rows::<Answer>().first() else { continue };
+            if first.needs_upgrade() || fault_in(first) == Some(DropFault::UnknownSetting) {
+                return Err(Error::NeedsUpgrade);
+            }
         }
         let item = CommitDropItem::new(self.name, revision, number, packed.len(), new_key_secret());
         let answer = self.client.answer_to(RequestItems::CommitDrop(&finish(item))).await?;
         match answer.status() {
             Some(Status::Done) => Ok(Ok(answer.numbers()[0])),
             _ => DropRefusal::of(&answer).map(Err).ok_or(Error::Unanswered),
+        }
+    }
+
+    /// An older ledger takes no head, and has no added setting that a change could reset.
+    async fn head_of(self, change: &DropChange) -> Result<ChangeHead, Error> {
+        let head = ChangeHead::of(change);
+        let format = self.read::<u8>(DropSubject::Format, 0).await?.map(|(format, _)| format);
+        match format {
+            None if head.last_set > 0 => Err(Error::NeedsUpgrade),
+            Some(format) if format >= ADDED_SETTINGS_FROM || head.last_set > 0 => Ok(head),
+            _ => Ok(ChangeHead::default()),
         }
     }
 
@@ -192,7 +207,13 @@ impl DropCalls<'_> {
         from: u64,
     ) -> Result<Option<(T, LedgerPosition)>, Error> {
         let item = ReadDropItem::new(self.name, subject, from);
-        let reply = self.client.send(RequestItems::ReadDrop(&item)).await?;
+        let has_terms = matches!(subject, DropSubject::Status | DropSubject::Products(_));
+        let whole = if has_terms { item.with_added_settings() } else { item };
+        let mut reply = self.client.send(RequestItems::ReadDrop(&whole)).await?;
+        // The server is older than added settings.
+        if has_terms && reply.answer().as_ref().and_then(fault_in) == Some(DropFault::Malformed) {
+            reply = self.client.send(RequestItems::ReadDrop(&item)).await?;
+        }
         let rows = reply.rows::<DropPieceReply>();
         let answer = rows.first().ok_or(Error::Unanswered)?.answer;
         if answer.status() != Some(Status::Done) {
@@ -201,4 +222,8 @@ impl DropCalls<'_> {
         let packed: Vec<u8> = rows.iter().flat_map(DropPieceReply::piece).copied().collect();
         Ok(Some((T::from_packed(&packed).ok_or(Error::Unanswered)?, answer.as_of())))
     }
+}
+
+fn fault_in(answer: &Answer) -> Option<DropFault> {
+    DropRefusal::of(answer).map(|refusal| refusal.fault)
 }

@@ -7,10 +7,13 @@
 //! - `packed`: values as bytes
 //! - `calendar`: when the rounds of a drop are
 //! - `terms`: what a drop offers, and a change of it; `fault`: why the ledger refuses one
+//! - `added`: the settings after ledger format 4; `tagged`: their bytes; `releases`: how programs
+//!   that know different settings work together
 //! - `views`: what a read returns; `draws`: what it returns for a waiting page
 //! - `items`: the requests that carry all these
 //! - `notice`: what events say about a change; `history`: what people read about it
 
+mod added;
 mod calendar;
 mod draws;
 mod fault;
@@ -18,9 +21,12 @@ mod history;
 mod items;
 mod notice;
 mod packed;
+mod releases;
+mod tagged;
 mod terms;
 mod views;
 
+pub use self::added::{AddedCalendar, AddedOffer, AddedRoom, AddedTerms, SETTING_FORMATS};
 pub use self::calendar::{DropCalendar, NEVER, RoundTimes, SlotSeries};
 pub use self::draws::{
     DrawView, DropDraws, ENDED_DROPS_MAX, EndedDrop, LISTED_OFFERS_MAX, OfferStock,
@@ -36,6 +42,8 @@ pub use self::notice::{
     ChangedOffers, DropNotice, DropRevision, NOTICE_BYTES_MAX, NOTICE_PIECE_LEN, PieceHead,
 };
 pub use self::packed::Packed;
+pub use self::releases::{ADDED_SETTINGS_FROM, ChangeHead};
+pub use self::tagged::{TaggedSettings, WithAddedSettings};
 pub use self::terms::{
     BeaconTerms, DropChange, DropTerms, NO_QUOTA, OfferTerms, OfferTier, ProductChange, RoomTerms,
     SLOT_SERIES_MAX, StockChange, TITLE_MAX,

@@ -3,7 +3,7 @@
 //! `recorder/record_backup.sh` and `recorder/record.sh` show what the backups contain.
 
 #[path = "../cluster/backups/site.rs"]
-mod site;
+pub mod site;
 
 use std::fs;
 

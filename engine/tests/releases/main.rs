@@ -14,6 +14,7 @@
 mod harness;
 
 mod aborted_node;
+mod added_settings;
 mod backups;
 mod destinations;
 mod examples;

@@ -26,7 +26,8 @@ fn packages(selection: &[&str]) -> BTreeSet<String> {
 
 /// The packages that have one of the features for tests.
 fn with_test_features(selection: &[&str]) -> Vec<String> {
-    let is_for_tests = |word: &str| ["failpoints", "next-formats", "test-util"].contains(&word);
+    let is_for_tests =
+        |word: &str| ["failpoints", "next-formats", "sample-settings", "test-util"].contains(&word);
     let mut packages = packages(selection);
     packages.retain(|package| package.split([' ', ',']).any(is_for_tests));
     packages.into_iter().collect()

@@ -3,6 +3,7 @@
 
 use std::iter::successors;
 
+use super::added::AddedCalendar;
 use super::packed::Packed;
 use crate::key_limit::Renewal;
 use crate::packed;
@@ -36,6 +37,7 @@ packed! {
 
     /// The rounds of a drop.
     pub struct DropCalendar {
+        pub added: AddedCalendar,
         /// The start of the only round. With slots, the earliest start of a slot.
         pub opens_ms: u64,
         /// No round lasts beyond this time.
@@ -56,7 +58,13 @@ impl RoundTimes {
 impl DropCalendar {
     /// A calendar with one round.
     pub fn once(opens_ms: u64, closes_ms: u64) -> Self {
-        Self { opens_ms, closes_ms, slots: Vec::new(), moved: None }
+        Self {
+            added: AddedCalendar::default(),
+            opens_ms,
+            closes_ms,
+            slots: Vec::new(),
+            moved: None,
+        }
     }
 
     /// The first round that has not closed at this time. A drop without a date has one that opens

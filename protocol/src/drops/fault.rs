@@ -51,6 +51,7 @@ faults! {
     ContentsInUse = 25: "The contents of a product with orders or with sealed parts cannot change.",
     TrialTooLate = 26: "A trial must end before the drop starts, and before its early list closes.",
     BadName = 27: "A new name cannot start with '-', and cannot be '.' or '..'.",
+    UnknownSetting = 28: "The cluster does not know a setting of the drop. Upgrade its nodes.",
 }
 
 /// A refusal with what it is about. On the wire it is `WrongPhase`, with the fault in `aux`.

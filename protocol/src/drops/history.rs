@@ -2,7 +2,7 @@
 
 use std::iter::from_fn;
 
-use super::{DropNotice, DropTerms, Packed, SteerAction};
+use super::{DropNotice, DropTerms, Packed, SteerAction, WithAddedSettings};
 use crate::packed;
 
 /// The most bytes of the name of an author. A longer name is cut.
@@ -36,7 +36,7 @@ packed! {
 pub enum EditKind {
     /// A change in the words of its sender.
     Summary(String),
-    /// The terms before and after any other change, without their slots.
+    /// The terms before and after any other change, without their slots and added settings.
     Terms(Box<(DropTerms, DropTerms)>),
     /// A trial is without its testers, who can ask to be forgotten.
     Steering(SteerAction),
@@ -69,6 +69,7 @@ impl EditKind {
     pub fn of_terms(before: &DropTerms, after: &DropTerms) -> Self {
         let mut both = [before.clone(), after.clone()];
         both.iter_mut().for_each(|terms| terms.calendar.slots.clear());
+        both.iter_mut().for_each(DropTerms::clear_added_settings);
         Self::Terms(Box::new(both.into()))
     }
 

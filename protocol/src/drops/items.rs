@@ -25,6 +25,9 @@ pub const PAUSE_MESSAGE_MAX: usize = 200;
 /// The most users whom a trial names.
 pub const TESTERS_MAX: usize = 16;
 
+/// The bit of a subject that asks for added settings.
+const WITH_ADDED: u8 = 128;
+
 layouts! {
     /// A part of a packed change. The parts of one change must arrive in their order.
     pub struct DropPartItem: Debug, RequestItem {
@@ -93,7 +96,8 @@ layouts! {
         /// 1 = status, 2 = memo, 3 = rounds, 4 = products with the results of all rounds, 5 = with
         /// those of one round, 6 = with those of one trial, 7 = the draws that are not over,
         /// 8 = history, 9 = the titles of all products, 10 = the refused buyers of all rounds, 11 =
-        /// those of one round, 12 = those of one trial, 13 = what remains after its removal.
+        /// those of one round, 12 = those of one trial, 13 = what remains after its removal, 14 =
+        /// the format of the ledger. Add 128 to get terms and offers with their added settings.
         subject: u8,
         reserved: [u8; 7] as WireForm::Reserved,
     }
@@ -138,6 +142,8 @@ pub enum DropSubject {
     Refusals(Option<DropRound>),
     /// What remains of a removed drop, while no sale has its name.
     Ended,
+    /// The format that the ledger has reached. It needs no name.
+    Format,
 }
 
 fn padded(piece: &[u8]) -> (U32, [u8; PIECE_LEN]) {
@@ -274,6 +280,7 @@ impl ReadDropItem {
             DropSubject::History => (8, 0),
             DropSubject::Titles => (9, 0),
             DropSubject::Ended => (13, 0),
+            DropSubject::Format => (14, 0),
             DropSubject::Refusals(None) => (10, 0),
             DropSubject::Refusals(Some(round)) => (11 + u8::from(round.is_trial), round.slot_ms),
             DropSubject::Products(None) => (4, 0),
@@ -282,10 +289,21 @@ impl ReadDropItem {
         Self { name, from: from.into(), slot_ms: slot_ms.into(), subject, reserved: [0; 7] }
     }
 
+    /// A release without added settings refuses it as malformed.
+    #[must_use]
+    pub fn with_added_settings(self) -> Self {
+        Self { subject: self.subject | WITH_ADDED, ..self }
+    }
+
+    pub fn wants_added_settings(&self) -> bool {
+        self.subject & WITH_ADDED != 0
+    }
+
     /// `None` if it is unknown.
     pub fn subject(&self) -> Option<DropSubject> {
-        let round = DropRound::new(self.name, self.slot_ms.get(), matches!(self.subject, 6 | 12));
-        match self.subject {
+        let subject = self.subject & !WITH_ADDED;
+        let round = DropRound::new(self.name, self.slot_ms.get(), matches!(subject, 6 | 12));
+        match subject {
             1 => Some(DropSubject::Status),
             2 => Some(DropSubject::Memo),
             3 => Some(DropSubject::Rounds),
@@ -297,6 +315,7 @@ impl ReadDropItem {
             10 => Some(DropSubject::Refusals(None)),
             11 | 12 => Some(DropSubject::Refusals(Some(round))),
             13 => Some(DropSubject::Ended),
+            14 => Some(DropSubject::Format),
             _ => None,
         }
     }

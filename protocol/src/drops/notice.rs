@@ -19,6 +19,7 @@ pub const NOTICE_BYTES_MAX: usize = 16_384 * NOTICE_PIECE_LEN;
 pub enum DropNotice {
     /// A change of the drop begins. A record is incomplete unless it also has the revision.
     Beginning,
+    /// It is [wrapped](DropRevision::wrapped).
     Revision(Box<DropRevision>),
     Removal,
     /// The id and the fingerprint of each ticket key.
@@ -116,7 +117,10 @@ impl Packed for DropNotice {
     fn unpack(bytes: &mut &[u8]) -> Option<Self> {
         Some(match u8::unpack(bytes)? {
             0 => Self::Beginning,
-            1 => Self::Revision(Box::new(Packed::unpack(bytes)?)),
+            1 => {
+                let wrapped = DropRevision::unpack(bytes).filter(|it| it.last_setting() == 0)?;
+                Self::Revision(Box::new(wrapped))
+            }
             2 => Self::Removal,
             3 => Self::Keys(Packed::unpack(bytes)?),
             4 => Self::Steering(SteerAction::Pause { message: Packed::unpack(bytes)? }),

@@ -1,11 +1,15 @@
 //! What a drop offers, and a change of it. Only the calendar has points in time. All other times
 //! count from the start of a round, so they move with it.
+//!
+//! The fields of these structs are released in this order. A new setting belongs in `added.rs`.
 
 use std::collections::BTreeMap;
 
+use super::added::{AddedOffer, AddedRoom, AddedTerms};
 use super::calendar::{DropCalendar, NEVER};
 use super::fault::DropFault;
 use super::packed::Packed;
+use super::tagged::fault_of_added;
 use crate::key_limit::KeyLimit;
 use crate::limits::{
     BEACON_GAP_MS_MIN, HOLD_MS_MAX, KEY_LIMITS_MAX, LINE_ABSENCE_MS_DEFAULT, LINE_ABSENCE_MS_MAX,
@@ -32,6 +36,7 @@ packed! {
     /// The terms of a drop, without its offers. Quotas and limits apply to each round.
     pub struct DropTerms {
         pub calendar: DropCalendar,
+        pub added: AddedTerms,
         /// The name of the shop's time zone. It is only for people.
         pub zone: String,
         /// The most ordered units of one user. 0 = no limit.
@@ -52,6 +57,7 @@ packed! {
     /// The waiting room of each draw.
     #[derive(Copy)]
     pub struct RoomTerms {
+        pub added: AddedRoom,
         pub rate_per_minute: u32,
         pub wave_ms: u32,
         pub ticket_ms: u32,
@@ -79,6 +85,7 @@ packed! {
 
     /// What each round offers of one product.
     pub struct OfferTerms {
+        pub added: AddedOffer,
         /// The most units that its orders have at once.
         pub quota: u64,
         /// The most of them before the public start.
@@ -178,6 +185,7 @@ impl DropTerms {
     pub fn new(calendar: DropCalendar) -> Self {
         Self {
             calendar,
+            added: AddedTerms::default(),
             zone: String::new(),
             limit: 0,
             unpaid_holds: 0,
@@ -190,8 +198,11 @@ impl DropTerms {
         }
     }
 
-    /// What is wrong with the calendar, the limits, the absence or the beacon.
+    /// What is wrong with the added settings, the calendar, the limits, the absence or the beacon.
     pub fn fault(&self) -> Option<DropFault> {
+        if let Some(fault) = fault_of_added(&self.added).or(fault_of_added(&self.calendar.added)) {
+            return Some(fault);
+        }
         let DropCalendar { opens_ms, closes_ms, slots, .. } = &self.calendar;
         let mut renewals = slots.iter().flat_map(|series| [&series.starts, &series.ends]);
         if (*opens_ms != NEVER && closes_ms <= opens_ms)
@@ -213,6 +224,9 @@ impl DropTerms {
             return Some(DropFault::BadLimit);
         }
         let room = self.room?;
+        if let Some(fault) = fault_of_added(&room.added) {
+            return Some(fault);
+        }
         if room.absence_ms > LINE_ABSENCE_MS_MAX {
             return Some(DropFault::BadRoom);
         }
@@ -229,6 +243,7 @@ impl Default for RoomTerms {
     fn default() -> Self {
         let LineSettings { rate_per_minute, wave_ms, ticket_ms, .. } = LineSettings::default();
         Self {
+            added: AddedRoom::default(),
             rate_per_minute,
             wave_ms,
             ticket_ms,
@@ -269,6 +284,7 @@ impl OfferTerms {
     /// An offer without limits and tiers.
     pub fn new(quota: u64) -> Self {
         Self {
+            added: AddedOffer::default(),
             quota,
             presale: None,
             limit: 0,
@@ -282,6 +298,9 @@ impl OfferTerms {
 
     /// What is wrong with it.
     pub fn fault(&self) -> Option<DropFault> {
+        if let Some(fault) = fault_of_added(&self.added) {
+            return Some(fault);
+        }
         let set_aside = self.tiers.values().fold(0_u64, |sum, it| sum.saturating_add(it.set_aside));
         if self.quota > NO_QUOTA || set_aside > self.quota {
             return Some(DropFault::BadQuota);

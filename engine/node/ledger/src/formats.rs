@@ -42,6 +42,7 @@
 //! | 5 | A drop that is removed leaves its name. |
 //! | 5 | A command that ends a trial never moves its end to a later time. |
 //! | 5 | The counts that a drop keeps of forgotten users have events. |
+//! | 5 | A drop can have added settings. A change keeps those that its sender does not know. |
 //!
 //! Deliberately not here: the formats of files that never leave their node.
 

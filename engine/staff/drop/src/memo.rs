@@ -1,5 +1,5 @@
 //! What the file of a drop said last. The ledger stores these bytes, so a change of any packed type
-//! in them needs a new version, and the old one must stay readable.
+//! in them needs a new version, and the old one must stay readable. An added setting needs none.
 
 use std::collections::HashMap;
 

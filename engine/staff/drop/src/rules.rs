@@ -4,7 +4,8 @@ use std::collections::BTreeMap;
 
 use sluice_client::{KeyKind, KeyLimit, RateLimit};
 use sluice_protocol::drops::{
-    DropCalendar, DropTerms, NEVER, OfferTerms, Packed, RoomTerms, SlotSeries,
+    AddedCalendar, AddedTerms, DropCalendar, DropTerms, NEVER, OfferTerms, Packed, RoomTerms,
+    SlotSeries,
 };
 use sluice_protocol::packed;
 
@@ -15,7 +16,9 @@ use crate::slots::{SlotLead, SlotPlan};
 packed! {
     /// The fields mean the same as in [`DropTerms`].
     pub(crate) struct DropRules {
+        pub(crate) added: AddedTerms,
         pub(crate) zone: String,
+        pub(crate) added_calendar: AddedCalendar,
         pub(crate) opens_ms: u64,
         pub(crate) closes_ms: u64,
         pub(crate) slots: Option<SlotPlan>,
@@ -44,7 +47,9 @@ impl DropRules {
     pub(crate) fn of(terms: &DropTerms, presale_ms: u64) -> Self {
         let lead = SlotLead { presale_ms, room: terms.room };
         Self {
+            added: terms.added.clone(),
             zone: if terms.zone.is_empty() { "UTC".to_owned() } else { terms.zone.clone() },
+            added_calendar: terms.calendar.added.clone(),
             opens_ms: terms.calendar.opens_ms,
             closes_ms: terms.calendar.closes_ms,
             slots: SlotPlan::of(&terms.calendar.slots).map(|it| it.without_implied_ends(lead)),
@@ -74,6 +79,7 @@ impl DropRules {
             rule.limit(stored.key_limits.iter().find(|it| it.kind == rule.kind), now_ms)
         };
         let calendar = DropCalendar {
+            added: self.added_calendar.clone(),
             opens_ms: self.opens_ms,
             closes_ms: self.closes_ms,
             slots: self.series(presale_ms, &stored.calendar, now_ms)?,
@@ -84,6 +90,7 @@ impl DropRules {
         };
         Ok(DropTerms {
             calendar,
+            added: self.added.clone(),
             zone: self.zone.clone(),
             limit: self.limit,
             unpaid_holds: self.unpaid_holds,

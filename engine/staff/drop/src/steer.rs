@@ -46,7 +46,8 @@ pub async fn move_start(
     let round = terms.calendar.round_at(now_ms).ok_or_else(ended)?;
     let mut moved = moved_round(round, start, now_ms)?;
     if terms.calendar.slots.is_empty() {
-        terms.calendar = DropCalendar::once(moved.opens_ms, moved.closes_ms);
+        let once = DropCalendar::once(moved.opens_ms, moved.closes_ms);
+        terms.calendar = DropCalendar { added: terms.calendar.added, ..once };
     } else if round.opens_ms == NEVER {
         let rules = DropRules { opens_ms: moved.opens_ms, ..DropRules::of(&terms, 0) };
         terms = rules.terms(0, &terms, now_ms).map_err(DropError::Refused)?;

@@ -10,9 +10,11 @@ use std::path::Path;
 use std::process::Stdio;
 
 use serde_json::{Value, json};
-use sluice_testkit::PostgresServer;
+use sluice_client::Error;
+use sluice_testkit::{PostgresServer, until};
 
 use super::{UpgradedShop, binaries};
+use crate::added_settings::{assert_samples, change_and_catch_up, set_samples};
 use crate::destinations::ConsumerProcess;
 use crate::harness::{ClusterHarness, run, seed};
 use crate::surface::echo_shop::{self as shop, EchoShop};
@@ -93,10 +95,17 @@ fn carts_in_a_drop_its_door_and_its_sink_of_the_fifth_release_go_on() {
         let mut waiting = [0, 1, 0, 1].map(|door| doors[door].joined());
         shop.ok(&old, "drop start first --yes");
         shop.hold_cart(&old, &mut waiting[0], 0);
+        let client = shop.harness.client().await;
 
         for ((node, leader), visitor) in [(1, 2), (2, 1), (3, 1)].into_iter().zip(&mut waiting[1..])
         {
+            set_samples(&client, 0).await.unwrap();
+            let refused = set_samples(&client, 2).await;
+            assert!(matches!(refused, Err(Error::NeedsUpgrade)), "before node {node}: {refused:?}");
             shop.upgrade(node, new, leader).await;
+            if node == 3 {
+                until("the new format", async || set_samples(&client, 2).await.is_ok()).await;
+            }
             shop.hold_cart(&old, visitor, node);
             shop.ok(new, &format!("cart confirm cart-{0} SHOE --user {0}", node - 1));
             shop.compare_nodes_and_table(&old).await;
@@ -104,6 +113,9 @@ fn carts_in_a_drop_its_door_and_its_sink_of_the_fifth_release_go_on() {
         shop.ok(&old, "drop end first --yes");
         doors.iter().for_each(|door| door.wait_for("phase", "closed"));
         shop.expect(&old, "drop results first", &json!({ "held": 1, "sold": 3 }));
+        assert_samples(&client, 2).await;
+        set_samples(&client, 0).await.unwrap();
+        assert_samples(&client, 0).await;
         shop.apply(&old, NEW_FILE);
         shop.ok(&old, "drop start second --yes");
         shop.hold_cart(&old, &mut shop.start_door(&old, "second").joined(), 4);
@@ -111,6 +123,12 @@ fn carts_in_a_drop_its_door_and_its_sink_of_the_fifth_release_go_on() {
         drop((sink, doors));
         shop.harness.stop_and_compare().await;
     });
+}
+
+#[test]
+#[ignore = "needs the binary of a release: run `.ci/run thorough`"]
+fn changes_and_a_catch_up_of_the_fifth_release_keep_added_settings() {
+    run(change_and_catch_up(&binaries().0));
 }
 
 struct UpgradedDoor {

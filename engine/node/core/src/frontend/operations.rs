@@ -4,7 +4,7 @@
 use sluice_protocol::basket::ReturnItem;
 use sluice_protocol::basket::{BasketItem, TicketBasketItem, VersionItem};
 use sluice_protocol::consumer_request::MemberItem;
-use sluice_protocol::drops::DropSubject;
+use sluice_protocol::drops::{DropFault, DropRefusal, DropSubject};
 use sluice_protocol::hold::{ExtendItem, HoldAgePutItem};
 use sluice_protocol::line::MoveToTierItem;
 use sluice_protocol::operation::Operation;
@@ -107,6 +107,11 @@ impl Frontend {
             R::ListBans(item) => ReplicaOperation::ListBans(*item),
 
             // Drops.
+            R::StageDrop(items) if items.iter().any(|part| part.format_min().is_none()) => {
+                let refusal = DropRefusal::from(DropFault::UnknownSetting);
+                let answer = refusal.answer(self.published.applied());
+                return self.reply_answers(target, vec![answer; items.len()]);
+            }
             R::StageDrop(items) => Commands(Batch::StageDrop(items.to_vec())),
             R::CommitDrop(item) => Commands(Batch::CommitDrop(vec![*item])),
             R::SteerSale(item) => Commands(Batch::SteerSale(vec![*item])),

@@ -1,7 +1,8 @@
 //! Drops on their way through the gate: what a refusal costs, and tickets at the end of a round.
 
 use sluice_protocol::drops::{
-    CommitDropItem, DropCalendar, DropChange, DropPartItem, DropTerms, OfferTerms, Packed,
+    ChangeHead, CommitDropItem, DropCalendar, DropChange, DropFault, DropPartItem, DropRefusal,
+    DropTerms, OfferTerms, Packed,
 };
 use sluice_protocol::operation::RequestItems;
 use sluice_protocol::request::ProductTerms;
@@ -74,4 +75,17 @@ fn a_ticket_that_was_verified_for_one_drop_buys_nothing_in_the_next() {
     assert_eq!(status(node.answers(frame)[0]), Status::Busy);
     let repeated = node.request(RequestItems::ReserveWithTicket(&items))[0];
     assert_eq!((status(repeated), node.tokens(1)), (Status::BadTicket, 3));
+}
+
+#[test]
+fn a_change_with_an_unknown_setting_does_not_reach_the_log() {
+    let mut node = TestNode::new();
+    node.proposed_sizes.clear();
+    let change = DropTerms::new(DropCalendar::once(START_MS, START_MS + 1000)).into();
+    for (last_set, fault, entries) in [(2000, Some(DropFault::UnknownSetting), 0), (0, None, 1)] {
+        let bytes = ChangeHead { last_known: 2000, last_set }.pack_change(&change);
+        let answers = node.request(RequestItems::StageDrop(&DropPartItem::split(1, &bytes)));
+        assert_eq!(DropRefusal::of(&answers[0]).map(|refusal| refusal.fault), fault);
+        assert_eq!(node.proposed_sizes.len(), entries);
+    }
 }

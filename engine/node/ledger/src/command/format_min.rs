@@ -87,7 +87,11 @@ impl CommandBatch {
             Self::Cart(_) | Self::CartWithTicketId(_) | Self::SetStock(_) => {
                 Formats::LASTING_ORDERS_FROM
             }
-            Self::StageDrop(_) | Self::CommitDrop(_) | Self::SteerSale(_) => Formats::DROPS_FROM,
+            Self::StageDrop(parts) => {
+                let formats = parts.iter().map(|part| part.format_min().unwrap_or(u8::MAX));
+                formats.fold(Formats::DROPS_FROM, u8::max)
+            }
+            Self::CommitDrop(_) | Self::SteerSale(_) => Formats::DROPS_FROM,
             Self::JoinLineOnce(_) => Formats::ABSENCES_FROM,
             Self::RecordCatalogue(_) => Formats::DEFINITIONS_FROM,
         }

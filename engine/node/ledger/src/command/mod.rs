@@ -32,7 +32,7 @@ use rkyv::{Archive, Deserialize, Serialize};
 use sluice_protocol::ban::AddBanItem;
 use sluice_protocol::basket::{DrawsItem, ReturnItem};
 use sluice_protocol::binding::BindGroupItem;
-use sluice_protocol::drops::{CommitDropItem, DropPartItem, SteerSaleItem};
+use sluice_protocol::drops::{ADDED_SETTINGS_FROM, CommitDropItem, DropPartItem, SteerSaleItem};
 use sluice_protocol::key_limit::KeyLimitItem;
 use sluice_protocol::limits_request::RaiseLimitsItem;
 use sluice_protocol::line::{JoinLineItem, JoinOnceItem};
@@ -44,7 +44,7 @@ use sluice_protocol::stock::{BuyerItem, CountItem, SetStockItem};
 use sluice_protocol::tier::PutTierItem;
 use thiserror::Error;
 
-use crate::command::wire_bytes::WireBytes;
+use crate::command::wire_bytes::{WireBytes, read_item};
 use crate::formats::Formats;
 pub use access_command::{ArchivedSaleCommand, SaleCommand, TicketVerdict};
 pub use basket_command::{ArchivedBasketCommand, BasketCommand};
@@ -334,6 +334,9 @@ pub enum EntryError {
         /// The format of the entry.
         got: u8,
     },
+    /// The leader knew a setting of a drop that this build lacks.
+    #[error("log entry has a setting of a drop that this build lacks: run the newer version")]
+    UnknownSetting,
     /// The bytes differ from those that were written.
     #[error("log entry is damaged: {0}")]
     Damaged(&'static str),
@@ -365,7 +368,7 @@ impl EntryPayload {
     ///
     /// # Errors
     ///
-    /// [`EntryError`] if the format is newer than this build, or the bytes are damaged.
+    /// [`EntryError`] if the entry is newer than this build, or the bytes are damaged.
     pub fn decode(bytes: &[u8]) -> Result<&ArchivedEntryPayload, EntryError> {
         let Some((prefix, archive)) = bytes.split_at_checked(PREFIX_LEN) else {
             return Err(EntryError::Damaged("shorter than its header"));
@@ -382,7 +385,17 @@ impl EntryPayload {
         if crc32fast::hash(archive).to_le_bytes() != prefix[4..] {
             return Err(EntryError::Damaged("checksum does not match"));
         }
-        rkyv::access::<ArchivedEntryPayload, rancor::Failure>(archive)
-            .map_err(|_| EntryError::Damaged("not a valid rkyv archive"))
+        let payload = rkyv::access::<ArchivedEntryPayload, rancor::Failure>(archive)
+            .map_err(|_| EntryError::Damaged("not a valid rkyv archive"))?;
+        // The leaders of older formats have staged any bytes.
+        if prefix[0] >= ADDED_SETTINGS_FROM && payload.batches.iter().any(has_unknown_setting) {
+            return Err(EntryError::UnknownSetting);
+        }
+        Ok(payload)
     }
+}
+
+fn has_unknown_setting(batch: &ArchivedCommandBatch) -> bool {
+    let ArchivedCommandBatch::StageDrop(parts) = batch else { return false };
+    parts.iter().map(read_item).any(|part: DropPartItem| part.format_min().is_none())
 }

@@ -5,7 +5,7 @@ use std::sync::Arc;
 
 use sluice_protocol::Answer;
 use sluice_protocol::drops::{
-    CHANGE_BYTES_MAX, CommitDropItem, DropChange, DropFault, DropPartItem, DropRefusal, Packed,
+    CHANGE_BYTES_MAX, ChangeHead, CommitDropItem, DropChange, DropFault, DropPartItem, DropRefusal,
 };
 
 use super::table::DropDraft;
@@ -48,12 +48,19 @@ impl Ledger {
         Answer::done_without_event(at, true)
     }
 
-    /// The change that a commit names.
+    /// The change that a commit names, with the settings that its sender does not know.
     pub(super) fn read_draft(&self, item: &CommitDropItem) -> Result<DropChange, DropFault> {
         let draft = self.drops.drafts.iter().find(|draft| draft.change == item.change());
         let whole = draft.filter(|draft| draft.bytes.len() == item.size() as usize);
-        DropChange::from_packed(&whole.ok_or(DropFault::Incomplete)?.bytes)
-            .ok_or(DropFault::Malformed)
+        let bytes = &whole.ok_or(DropFault::Incomplete)?.bytes;
+        let (head, mut change) =
+            ChangeHead::unpack_change(bytes, self.entry_format).ok_or(DropFault::Malformed)?;
+        if let Some(drop) = self.drop_named(item.name) {
+            head.keep_later_settings(&mut change, &drop.terms, |key| {
+                drop.offers.get(&self.slot_of(key)?)
+            });
+        }
+        Ok(change)
     }
 
     /// After this, no late copy of a commit can make the change.

@@ -54,7 +54,7 @@ impl EntryApplier<'_> {
             offers,
             memo,
         };
-        self.announce_notice(drop.name, &DropNotice::Revision(revision.into()));
+        self.announce_notice(drop.name, &DropNotice::Revision(revision.wrapped().into()));
     }
 
     pub(crate) fn announce_drop_keys(&mut self, id: u64) {

@@ -34,6 +34,9 @@ impl Ledger {
             let page = self.title_page(from.try_into().unwrap_or(u32::MAX));
             return Ok((Answer::drop_revision(at, 0), page.to_packed()));
         }
+        if item.subject() == Some(DropSubject::Format) {
+            return Ok((Answer::drop_revision(at, 0), self.format_min().to_packed()));
+        }
         let sale = if item.name.is_valid() { self.sale_named(item.name) } else { self.sale(from) };
         if item.subject() == Some(DropSubject::Ended)
             && sale.is_none()
@@ -45,20 +48,23 @@ impl Ledger {
         let drop = self.drops.drops.get(&sale.id);
         let packed = match (item.subject(), drop) {
             // Only the net threads know the refusals.
-            (None | Some(DropSubject::Titles | DropSubject::Refusals(_)), _) => {
+            (
+                None | Some(DropSubject::Titles | DropSubject::Format | DropSubject::Refusals(_)),
+                _,
+            ) => {
                 return Err(DropRefusal::from(DropFault::Malformed).answer(at));
             }
             (Some(DropSubject::Ended), _) => {
                 return Err(Answer::status_only(at, Status::SaleInUse));
             }
-            (Some(DropSubject::Status), _) => self.drop_status(sale).to_packed(),
+            (Some(DropSubject::Status), _) => self.drop_status(sale).pack_for(item),
             (Some(DropSubject::Draws), _) => self.drop_draws(sale).to_packed(),
             (_, None) => return Err(DropRefusal::from(DropFault::NotADrop).answer(at)),
             (Some(DropSubject::Memo), Some(drop)) => memo_page(drop, from).to_packed(),
             (Some(DropSubject::History), Some(drop)) => drop.history.to_packed(),
             (Some(DropSubject::Rounds), Some(drop)) => self.round_page(drop, from).to_packed(),
             (Some(DropSubject::Products(round)), Some(drop)) => {
-                self.product_page(drop, round, from.try_into().unwrap_or(u32::MAX)).to_packed()
+                self.product_page(drop, round, from.try_into().unwrap_or(u32::MAX)).pack_for(item)
             }
         };
         Ok((Answer::drop_revision(at, drop.map_or(0, |drop| drop.revision)), packed))

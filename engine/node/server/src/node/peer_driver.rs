@@ -65,7 +65,10 @@ const UNREADABLE_REPORT_TIME: Duration = Duration::from_secs(5);
 
 impl RejectionLog {
     fn report(&mut self, node: u64, rejection: &Rejection) {
-        if matches!(rejection, Rejection::Entry { error: EntryError::Newer { .. }, .. }) {
+        if matches!(
+            rejection,
+            Rejection::Entry { error: EntryError::Newer { .. } | EntryError::UnknownSetting, .. }
+        ) {
             self.unreadable = Some((Instant::now(), *rejection));
         }
         if self.last_logged.is_some_and(|time| time.elapsed() < REJECTION_LOG_INTERVAL) {

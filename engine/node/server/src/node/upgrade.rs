@@ -24,7 +24,10 @@ pub fn report_needed_upgrade(
 ) -> Option<(OpsServer, Option<FileWatcher>)> {
     let RecoveryError::Storage(
         StorageError::Image { error: ImageError::Newer { .. }, .. }
-        | StorageError::Start(StartError::Entry { error: EntryError::Newer { .. }, .. }),
+        | StorageError::Start(StartError::Entry {
+            error: EntryError::Newer { .. } | EntryError::UnknownSetting,
+            ..
+        }),
     ) = error
     else {
         return None;

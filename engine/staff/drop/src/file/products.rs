@@ -4,7 +4,7 @@ use std::collections::{BTreeMap, HashMap};
 use std::path::Path;
 
 use sluice_client::ProductKey;
-use sluice_protocol::drops::{NEVER, NO_QUOTA, OfferTerms, OfferTier, TITLE_MAX};
+use sluice_protocol::drops::{AddedOffer, NEVER, NO_QUOTA, OfferTerms, OfferTier, TITLE_MAX};
 use sluice_protocol::limits::{
     HOLD_MS_MAX, PRODUCT_DRAWS_MAX, PRODUCT_TIERS_MAX, QUANTITY_MAX, SALE_PRODUCTS_MAX, STOCK_MAX,
 };
@@ -158,6 +158,7 @@ impl FieldReader<'_> {
         tiers.extend(self.tiers(tables.own)?);
         tiers.retain(|_, tier| *tier != OfferTier::default());
         Ok(OfferTerms {
+            added: AddedOffer::default(),
             quota: defaults.quota,
             presale: self.field(presale, |text| parse_share(text, quota.or(stock)))?.flatten(),
             limit: self.limit(tables.get(|it| &it.limit), u32::MAX)?.unwrap_or(0),

@@ -5,7 +5,7 @@ use std::path::Path;
 
 use sluice_client::{BeaconSchedule, BeaconSource};
 use sluice_input::parse_line_rate;
-use sluice_protocol::drops::{BeaconTerms, NEVER, RoomTerms};
+use sluice_protocol::drops::{AddedCalendar, AddedTerms, BeaconTerms, NEVER, RoomTerms};
 use sluice_protocol::limits::{
     LINE_PERIOD_MS_MAX, LINE_PERIOD_MS_MIN, RETURN_PERIOD_MS_MAX, SALE_USER_LIMIT_MAX,
 };
@@ -66,6 +66,8 @@ impl FieldReader<'_> {
         }
         let keep_ms = self.span(&file.keep_results, 0..=RETURN_PERIOD_MS_MAX)?;
         Ok(DropRules {
+            added: AddedTerms::default(),
+            added_calendar: AddedCalendar::default(),
             zone: self.zone.clone().unwrap_or_default().name().to_owned(),
             opens_ms,
             closes_ms,
@@ -113,6 +115,7 @@ impl FieldReader<'_> {
         let list_lead_ms = self.span(&room.list_closes, 0..=EARLY_MS_MAX)?.unwrap_or(0);
         let rate = self.field(&room.rate, parse_line_rate)?;
         Ok(RoomTerms {
+            added: defaults.added,
             rate_per_minute: rate.unwrap_or(defaults.rate_per_minute),
             wave_ms: self.span(&room.wave, period())?.unwrap_or(defaults.wave_ms),
             ticket_ms: self.span(&room.ticket_time, period())?.unwrap_or(defaults.ticket_ms),

@@ -214,6 +214,7 @@ impl SettingMerge<'_> {
         };
         let late = sides.map(|it| it.allows_late_confirms);
         OfferTerms {
+            added: sides.ledger.added.clone(),
             quota: self.setting("quota", sides.map(|it| it.quota), quota),
             presale: self.setting("presale", sides.map(|it| it.presale), share),
             limit: self.setting("limit for each customer", sides.map(|it| it.limit), count),

@@ -83,6 +83,8 @@ impl DropPlan {
             merge.setting("time zone", sides.map(|it| &it.zone), String::clone)
         };
         DropRules {
+            added: sides.ledger.added.clone(),
+            added_calendar: sides.ledger.added_calendar.clone(),
             zone: zone_name.clone(),
             opens_ms: merge.setting("opens", sides.map(|it| it.opens_ms), time),
             closes_ms: merge.setting("closes", closes, time),
@@ -137,6 +139,7 @@ impl DropPlan {
         let rates = sides.map(|it| it.rate_per_minute);
         let lead = |ms| format!("{} before each draw", format_span(ms));
         Some(RoomTerms {
+            added: sides.ledger.added,
             rate_per_minute: merge
                 .setting("customers admitted each minute", rates, |it| it.to_string()),
             wave_ms: merge.setting("time to come when called", sides.map(|it| it.wave_ms), span),

@@ -5,8 +5,8 @@ use std::collections::{BTreeMap, BTreeSet};
 
 use sluice_ledger::settings::SWEEP_RETRY_MS;
 use sluice_protocol::drops::{
-    CommitDropItem, DropChange, DropFault, DropNotice, DropPartItem, DropRefusal, DropTerms, NEVER,
-    OfferTerms, Packed, StockChange,
+    ChangeHead, CommitDropItem, DropChange, DropFault, DropNotice, DropPartItem, DropRefusal,
+    DropTerms, NEVER, OfferTerms, StockChange,
 };
 use sluice_protocol::sale::SaleName;
 use sluice_protocol::{Answer, DropRound};
@@ -84,8 +84,9 @@ impl ModelApplier<'_> {
         self.check_revision(item.name, item.revision())?;
         let draft = self.drops().drafts.get(&item.change()).map(|(bytes, _)| bytes);
         let bytes = draft.filter(|it| it.len() == item.size() as usize);
-        let change = DropChange::from_packed(bytes.ok_or(DropFault::Incomplete)?);
-        let change = change.filter(|_| item.secret.0 != [0; 32]).ok_or(DropFault::Malformed)?;
+        let change = ChangeHead::unpack_change(bytes.ok_or(DropFault::Incomplete)?, self.format);
+        let (_, change) =
+            change.filter(|_| item.secret.0 != [0; 32]).ok_or(DropFault::Malformed)?;
         if !change.products.is_empty() {
             self.record_notice(item.name, &DropNotice::Beginning);
         }

@@ -120,6 +120,7 @@ impl DropShop {
             absence_ms: 2000,
             list_lead_ms,
             beacon,
+            ..RoomTerms::default()
         }
     }
 

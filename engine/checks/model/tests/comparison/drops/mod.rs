@@ -47,8 +47,10 @@ fn drops_follow_the_model_through_images() {
     let cases: Vec<_> = DropCase::ALL.iter().filter(|case| !cases.contains(*case)).collect();
     let mut missing = DropFault::ALL.to_vec();
     missing.retain(|fault| faults.iter().all(|refusal| refusal.fault != *fault));
-    // One needs 16,000 products, and the server gives the other before the log.
-    missing.retain(|fault| ![DropFault::TooMany, DropFault::BadName].contains(fault));
+    // One needs 16,000 products, and the server gives the others before the log.
+    missing.retain(|fault| {
+        ![DropFault::TooMany, DropFault::BadName, DropFault::UnknownSetting].contains(fault)
+    });
     assert!(cases.is_empty() && missing.is_empty(), "no run has reached {cases:?} {missing:?}");
     assert!(answers.iter().any(Answer::is_paused));
     assert!(answers.iter().any(Answer::is_too_many_unpaid));

@@ -28,7 +28,9 @@ impl EntryApplier<'_> {
         let name = head.name;
         match notice {
             DropNotice::Beginning => Ok(false),
-            DropNotice::Revision(revision) => self.repeat_revision(name, *revision),
+            DropNotice::Revision(revision) => {
+                self.repeat_revision(name, revision.unwrapped(self.format)?)
+            }
             DropNotice::Removal => self.ledger.repeat_removal(name),
             DropNotice::Keys(kept) => Ok(self.ledger.keep_ticket_keys(name, &kept)),
             DropNotice::Steering(action) => self.repeat_steering(name, &action),

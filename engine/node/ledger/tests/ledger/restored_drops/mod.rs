@@ -2,10 +2,12 @@
 //!
 //! - `twin`: a random shop that was lost, against the one that was not
 //! - `records`: records that lack stamps, changes or pieces
+//! - `added_settings`: the settings that only some releases know
 //! - `draws`: which keys a restored drop may use
 //! - `forgetting`: the counts that a limit keeps of forgotten buyers
 //! - `waiting`: users who have joined after the backup
 
+mod added_settings;
 mod draws;
 mod forgetting;
 mod records;

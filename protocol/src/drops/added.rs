@@ -1,0 +1,37 @@
+//! The *added settings* of a drop: all that the layout of ledger format 4 has no place for.
+//! `docs/internals/contributing.md` says how to add one.
+//!
+//! Each row has the number of a setting, and the first ledger format that has it. A new setting
+//! gets the next number, counted from 1 over all four structs. Its default must mean what drops did
+//! without it. The samples have no effect: in tests, they stand for those of a later release.
+
+use super::tagged::added_settings;
+
+added_settings! {
+    /// Those of the drop itself and of its limits.
+    pub struct AddedTerms {
+        #[cfg(feature = "sample-settings")]
+        1001, since 5: sample_text: String,
+        #[cfg(feature = "sample-settings")]
+        1002, since 5: sample_flag: bool,
+    }
+
+    pub struct AddedCalendar {
+        #[cfg(feature = "sample-settings")]
+        1003, since 5: sample_list: Vec<u64>,
+    }
+
+    #[derive(Copy)]
+    pub struct AddedRoom {
+        #[cfg(feature = "sample-settings")]
+        1004, since 5: sample_number: u32,
+    }
+
+    /// Those of an offer and of its tiers.
+    pub struct AddedOffer {
+        #[cfg(feature = "sample-settings")]
+        1005, since 5: sample_number: u32,
+        #[cfg(feature = "sample-settings")]
+        1006, since 6: sample_of_next_format: bool,
+    }
+}
