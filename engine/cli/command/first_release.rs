@@ -57,9 +57,12 @@ const FLAGS: &[(&str, &[RenamedFlag])] = &[
 /// Adds the old names to the parser of this process's command line.
 pub(super) fn accept_old_names(mut sluice: Command) -> Command {
     for (path, flags) in FLAGS {
-        for (flag, old_name) in *flags {
-            sluice = change_flag(sluice, path, flag, |flag| flag.alias(old_name));
-        }
+        let add_old_name =
+            |arg: Arg| match flags.iter().find(|(flag, _)| arg.get_long() == Some(flag)) {
+                Some((_, old_name)) => arg.alias(old_name),
+                None => arg,
+            };
+        sluice = change_command(sluice, path, |command| command.mut_args(add_old_name));
     }
     sluice = change_command(sluice, "postgres-sink", |sink| sink.alias("hand-off"));
     if env::args_os().nth(1).is_some_and(|command| command == "hand-off") {

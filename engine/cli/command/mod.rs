@@ -278,8 +278,14 @@ impl SluiceCli {
     }
 
     fn parse_with_old_names() -> Result<Self, clap::Error> {
-        let command = read_paths(first_release::accept_old_names(Self::command()));
-        let matches = overview::with_groups(command).try_get_matches()?;
+        let sluice = first_release::accept_old_names(Self::command());
+        // Preparing all subcommands and their overview would take longer than parsing.
+        let chosen = std::env::args_os().nth(1).and_then(|word| sluice.find_subcommand(word));
+        let parser = match chosen.map(|command| command.get_name().to_owned()) {
+            Some(name) => sluice.mut_subcommand(name, read_paths),
+            None => overview::with_groups(read_paths(sluice)),
+        };
+        let matches = parser.try_get_matches()?;
         let mut cli = Self::from_arg_matches(&matches)?;
         first_release::read_old_flags(&mut cli.command, &matches);
         Ok(cli)
