@@ -7,6 +7,7 @@
 
 use std::collections::BTreeMap;
 use std::path::Path;
+use std::sync::LazyLock;
 
 use clap::{Command, CommandFactory};
 use sluice_engine::command::SluiceCli;
@@ -114,11 +115,15 @@ fn flags<'a>(words: &'a [&'a str]) -> impl Iterator<Item = &'a str> {
 }
 
 fn sluice(words: &[&str]) -> Option<String> {
-    let mut at: Command = SluiceCli::command();
-    at.build();
+    static SLUICE: LazyLock<Command> = LazyLock::new(|| {
+        let mut command = SluiceCli::command();
+        command.build();
+        command
+    });
+    let mut at = &*SLUICE;
     for word in words {
         match at.find_subcommand(word) {
-            Some(next) => at = next.clone(),
+            Some(next) => at = next,
             None if at.has_subcommands() && !word.starts_with('-') => {
                 return Some(format!("sluice has no subcommand {word}"));
             }

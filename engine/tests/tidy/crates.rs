@@ -178,8 +178,8 @@ fn a_crate_that_is_not_built_for_tests_has_none() {
             untested.push(source_folder(folder));
         }
         for (source, text) in &sources {
-            let has_tests = text.contains("#[test]") || text.contains("#[tokio::test");
-            if has_tests && untested.iter().any(|start| source.starts_with(start)) {
+            let has_tests = || text.contains("#[test]") || text.contains("#[tokio::test");
+            if untested.iter().any(|start| source.starts_with(start)) && has_tests() {
                 complaints.push(format!("{source}: has tests, so remove `test = false` in {path}"));
             }
         }

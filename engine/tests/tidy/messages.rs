@@ -16,6 +16,8 @@ const BUG_MACROS: [&str; 3] = ["assert", "panic!", "unreachable!"];
 
 #[test]
 fn messages_print_no_answer_with_debug() {
+    let forms_of = |name| [format!("{{{name}:?}}"), format!(" ?{name},"), format!("(?{name},")];
+    let forms = NAMES.map(forms_of).concat();
     let mut complaints = Vec::new();
     for (path, text) in files(&["rs"]) {
         if is_test(&path) || CHECKERS.iter().any(|folder| path.starts_with(folder)) {
@@ -24,8 +26,7 @@ fn messages_print_no_answer_with_debug() {
         let code = text.split("#[cfg(test)]").next().unwrap_or_default();
         let lines = code.lines().map(str::trim).filter(|line| !line.starts_with("//"));
         for line in lines.filter(|line| !BUG_MACROS.iter().any(|name| line.contains(name))) {
-            let has = |name| [format!("{{{name}:?}}"), format!(" ?{name},"), format!("(?{name},")];
-            if NAMES.iter().flat_map(has).any(|form| line.contains(&form)) {
+            if line.contains('?') && forms.iter().any(|form| line.contains(form)) {
                 complaints.push(format!("{path}: print its explanation instead: {line}"));
             }
         }

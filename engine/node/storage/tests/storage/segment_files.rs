@@ -83,7 +83,8 @@ fn create_unmarked_tail(last: &LogStep) -> UnmarkedTail {
 /// End of the last page of the first segment that contains data.
 fn used_len(dir: &Path) -> usize {
     let bytes = fs::read(segment(dir, 1)).unwrap();
-    bytes.iter().rposition(|byte| *byte != 0).unwrap().next_multiple_of(PAGE_LEN)
+    let last = bytes.chunks(PAGE_LEN).rposition(|page| page != [0; PAGE_LEN]).unwrap();
+    (last + 1) * PAGE_LEN
 }
 
 impl UnmarkedTail {
