@@ -231,7 +231,7 @@ impl<'a> ModelApplier<'a> {
             is_final: false,
             refused_with: None,
             retention_position: 0,
-            expiry_order: (0, 0),
+            expiry_order: (0, 0, 0),
             tier: 0,
             set_aside_units: 0,
             texts: StoredTexts::default(),
@@ -319,7 +319,7 @@ impl<'a> ModelApplier<'a> {
                 (0, _) => self.sweeps_left -= 1,
                 _ => own_sweeps -= 1,
             }
-            let first = (product, 0, (0, 0), 0);
+            let first = (product, 0, (0, 0, 0), 0);
             let (.., id) = *self.state.holds.range(first..).next().expect("there is a due hold");
             let further_lines = self.expire(id) - 1;
             self.sweeps_left = self.sweeps_left.saturating_sub(further_lines);

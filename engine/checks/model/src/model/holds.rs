@@ -19,7 +19,7 @@ impl ModelApplier<'_> {
         record.state = ReservationState::Held;
         record.sequence =
             self.record_event(EventKind::Reserved, product, (id, user), (units, deadline_ms));
-        record.expiry_order = (if is_usual { usual_ms } else { u32::MAX }, record.sequence);
+        record.expiry_order = (if is_usual { usual_ms } else { u32::MAX }, record.sequence, 0);
         if record.round_line.is_none() {
             record.set_aside_units = self.take_set_aside(product, record.tier, units);
         }
@@ -43,7 +43,7 @@ impl ModelApplier<'_> {
     /// Replaces the record of a hold by one with a deadline that a request has chosen.
     pub(super) fn move_deadline(&mut self, id: u128, mut new: ModelRecord) {
         let old = self.state.records[&id];
-        new.expiry_order = (u32::MAX, old.expiry_order.1);
+        new.expiry_order = (u32::MAX, old.expiry_order.1, old.expiry_order.2);
         self.remove_hold(id, &old);
         self.add_hold(id, &new);
         *self.record_mut(id) = new;

@@ -6,6 +6,10 @@ use sluice_protocol::{Answer, ProductId, ReservationId, ReservationState, Status
 use super::order_record::ModelLink;
 use super::stored_texts::StoredTexts;
 
+/// The hold time, which is `u32::MAX` if a request has chosen the deadline. Then the sequence of
+/// the reserve, and the order of arrival, because all holds from a shop's list have one sequence.
+pub(super) type ExpiryOrder = (u32, u64, u32);
+
 /// The kind of request that an id belongs to.
 #[derive(Clone, Copy, Debug, PartialEq, Eq, Hash)]
 pub enum RecordKind {
@@ -62,9 +66,8 @@ pub struct ModelRecord {
     /// The position in the order in which outcomes are forgotten. 0 if the record is not in this
     /// order.
     pub retention_position: u64,
-    /// Determines the order of holds with the same deadline. The values are the hold time and the
-    /// sequence of the reserve. The hold time is `u32::MAX` if a request has chosen the deadline.
-    pub expiry_order: (u32, u64),
+    /// Determines the order of holds with the same deadline.
+    pub expiry_order: ExpiryOrder,
     /// The tier that the ticket has named. 0 = none.
     pub tier: u8,
     /// The number of units that the hold has taken from those set aside for its tier.

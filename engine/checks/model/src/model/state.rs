@@ -17,7 +17,7 @@ use super::horizon::ModelHorizon;
 use super::line_state::ModelLine;
 use super::order_record::{BuyerTotal, ModelPurchases};
 use super::product::{ModelProduct, StockMovement};
-use super::record::ModelRecord;
+use super::record::{ExpiryOrder, ModelRecord};
 use super::restore_state::{EventStream, ModelRestore};
 use super::stored_texts::TextStore;
 
@@ -62,10 +62,10 @@ pub struct ModelState {
     /// Held and confirmed units by product and user. Entries with 0 units are removed.
     pub(super) units: BTreeMap<(u64, u64), u64>,
     /// All holds: product, deadline, expiry order and id.
-    pub(super) holds: BTreeSet<(u64, u64, (u32, u64), u128)>,
+    pub(super) holds: BTreeSet<(u64, u64, ExpiryOrder, u128)>,
     /// The same holds, sorted by deadline: deadline, creation order of the product, expiry order
     /// and id.
-    pub(super) holds_by_deadline: BTreeSet<(u64, usize, (u32, u64), u128)>,
+    pub(super) holds_by_deadline: BTreeSet<(u64, usize, ExpiryOrder, u128)>,
     /// The order in which outcomes are forgotten: the end time and the id, by position. Outcomes
     /// are forgotten strictly in this order. So if one outcome must still be kept, all later ones
     /// are kept too.
@@ -256,8 +256,8 @@ impl ModelState {
 
     /// When the first hold of a product expires. 0 if there are none.
     pub fn earliest_return_ms(&self, product: u64) -> u64 {
-        let first = (product, 0, (0, 0), 0);
-        let last = (product, u64::MAX, (u32::MAX, u64::MAX), u128::MAX);
+        let first = (product, 0, (0, 0, 0), 0);
+        let last = (product, u64::MAX, (u32::MAX, u64::MAX, u32::MAX), u128::MAX);
         self.holds
             .range(first..=last)
             .next()

@@ -116,3 +116,10 @@ fn the_model_accepts_the_refusal_of_a_change_to_promised_units() {
     let outcome = run(13, RunMode::Liveness, None, &RunScope::default(), false);
     assert!(outcome.failure.is_none(), "{:?}", outcome.failure);
 }
+
+/// The bug: the model expired two holds from one list of orders by their ids.
+#[test]
+fn listed_holds_with_one_deadline_expire_in_the_order_of_their_arrival() {
+    let outcome = run(107, RunMode::Liveness, None, &RunScope::default(), false);
+    assert!(outcome.failure.is_none(), "{:?}", outcome.failure);
+}

@@ -245,10 +245,11 @@ impl ModelApplier<'_> {
             is_drawn: item.is_drawn(),
         });
         let (began_ms, deadline_ms) = self.hold_times_ms(first);
+        let arrival = self.state.holds.iter().map(|(_, _, order, _)| order.2 + 1).max();
         let record = ModelRecord {
             state: Held,
             sequence: sequence_of(item),
-            expiry_order: (u32::MAX, sequence_of(item)),
+            expiry_order: (u32::MAX, sequence_of(item), arrival.unwrap_or(0)),
             began_ms,
             deadline_ms,
             round_line,
