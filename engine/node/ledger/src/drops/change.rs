@@ -43,7 +43,7 @@ impl Planning<'_, '_> {
     fn make_change(&mut self, item: &CommitDropItem) -> Decision {
         let name = item.name;
         self.market().check_revision(name, item.revision())?;
-        let change = self.drops.read_draft(item)?;
+        let change = self.shelf().read_draft(item)?;
         if item.secret.0 == [0; SECRET_LEN] || change.summary.len() > SUMMARY_MAX {
             return Err(DropFault::Malformed.into());
         }

@@ -4,12 +4,12 @@
 use std::sync::Arc;
 
 use sluice_protocol::drops::{
-    CHANGE_BYTES_MAX, CommitDropItem, DropChange, DropFault, DropPartItem, Packed,
+    CHANGE_BYTES_MAX, ChangeHead, CommitDropItem, DropChange, DropFault, DropPartItem,
 };
 
 use super::table::DropDraft;
 use crate::outcome::{Decision, Outcome};
-use crate::{Drops, Offering};
+use crate::{Offering, Shelf};
 
 /// A further draft ends the one that has waited longest. So do more bytes than four full drafts.
 const DRAFTS_MAX: usize = 64;
@@ -61,12 +61,20 @@ impl Offering<'_> {
     }
 }
 
-impl Drops {
-    /// The change that a commit names.
+impl Shelf<'_> {
+    /// The change that a commit names, with the settings that its sender does not know.
     pub(super) fn read_draft(&self, item: &CommitDropItem) -> Result<DropChange, DropFault> {
-        let draft = self.drafts.iter().find(|draft| draft.change == item.change());
+        let draft = self.drops.drafts.iter().find(|draft| draft.change == item.change());
         let whole = draft.filter(|draft| draft.bytes.len() == item.size() as usize);
-        DropChange::from_packed(&whole.ok_or(DropFault::Incomplete)?.bytes)
-            .ok_or(DropFault::Malformed)
+        let bytes = &whole.ok_or(DropFault::Incomplete)?.bytes;
+        let format = self.log.rules().settings_format();
+        let (head, mut change) =
+            ChangeHead::unpack_change(bytes, format).ok_or(DropFault::Malformed)?;
+        if let Some(drop) = self.drop_named(item.name) {
+            head.keep_later_settings(&mut change, &drop.terms, |key| {
+                drop.offers.get(&self.stock.slot_of(key)?)
+            });
+        }
+        Ok(change)
     }
 }

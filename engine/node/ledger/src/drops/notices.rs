@@ -51,7 +51,7 @@ impl Journal<'_, '_> {
             offers,
             memo,
         };
-        self.announce_notice(drop.name, &DropNotice::Revision(revision.into()));
+        self.announce_notice(drop.name, &DropNotice::Revision(revision.wrapped().into()));
     }
 
     pub(crate) fn announce_drop_keys(&mut self, id: u64) {

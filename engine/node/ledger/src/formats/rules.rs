@@ -3,17 +3,19 @@
 //! Deliberately not here: the format that a command needs (`command::format_min`).
 
 macro_rules! rules {
-    ($(#[$doc:meta])+ $name:ident; $($(#[$meaning:meta])+ $rule:ident: $first:literal,)+) => {
+    ($(#[$doc:meta])+ $name:ident $(, $number:ident)?;
+        $($(#[$meaning:meta])+ $rule:ident: $first:literal,)+) => {
         $(#[$doc])+
         #[derive(Clone, Copy, Debug, Default)]
         pub(crate) struct $name {
+            $($number: u8,)?
             $($(#[$meaning])+ pub(crate) $rule: bool,)+
         }
 
         impl $name {
             #[inline]
             pub(crate) const fn of(format: u8) -> Self {
-                Self { $($rule: format >= $first,)+ }
+                Self { $($number: format,)? $($rule: format >= $first,)+ }
             }
         }
     };
@@ -21,7 +23,7 @@ macro_rules! rules {
 
 rules! {
     /// An entry is applied under the rules of its format, on every node and in every replay.
-    Rules;
+    Rules, format;
     /// An id whose time is not plausible has no time.
     random_ids: 2,
     /// Waiting users and tiers are protected: see "Honest buyers" in `docs/reference/line.md`.
@@ -101,6 +103,11 @@ rules! {
 impl Rules {
     /// For a decision without a log entry.
     pub(crate) const LATEST: Self = Self::of(u8::MAX);
+
+    /// For the decoders of a drop's settings, which know the first format of each setting.
+    pub(crate) fn settings_format(&self) -> u8 {
+        self.format
+    }
 }
 
 rules! {

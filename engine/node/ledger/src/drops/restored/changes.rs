@@ -24,7 +24,9 @@ impl Planning<'_, '_> {
         let name = head.name;
         match notice {
             DropNotice::Beginning => Ok(false),
-            DropNotice::Revision(revision) => self.repeat_revision(name, *revision),
+            DropNotice::Revision(revision) => {
+                self.repeat_revision(name, revision.unwrapped(self.log.rules().settings_format())?)
+            }
             DropNotice::Removal => self.repeat_removal(name),
             DropNotice::Keys(kept) => Ok(self.keep_ticket_keys(name, &kept)),
             DropNotice::Steering(action) => self.repeat_steering(name, &action),
