@@ -92,7 +92,7 @@ const BANK: &[(&str, BugCheck)] = &[
     ("round_keeps_buyers", Simulator),
     (
         "forgotten_drop_used",
-        Test("comparison", "drops::every_command::each_kind_follows_the_model_at_each_age"),
+        Test("comparison", "drops::found_bugs::a_command_that_removes_an_overdue_drop_is_done"),
     ),
     ("quota_ignores_holds", Simulator),
     ("gate_ignores_quota", Simulator),

@@ -10,18 +10,14 @@ use sluice_protocol::text::TextFields;
 use crate::demand::BasketDemand;
 use crate::effect::EffectSink;
 use crate::outcome::{Refusal, ensure};
-use crate::settings::{COMMAND_SWEEPS_PER_ENTRY_MAX, ORDER_EVENTS_PER_ENTRY_MAX};
+use crate::work_budget::WorkBudget;
 use crate::{AppliedLog, Stock};
 
 /// The state while one entry is applied.
 pub(super) struct EntryState<'a> {
     /// A type parameter would compile all rules again for each kind of sink.
     pub(super) effects: &'a mut dyn EffectSink,
-    /// How many extra holds the commands of this entry may still expire. Each command may expire
-    /// `SWEEPS_PER_COMMAND_MIN` holds. Only the holds beyond that number count as extra.
-    pub(super) sweeps_left: usize,
-    /// From this sequence on, orders must wait for another entry.
-    pub(super) busy_sequence: u64,
+    pub(super) budget: WorkBudget,
     /// The ids of the sales whose start the commands of this entry may have moved.
     pub(super) changed_sales: BTreeSet<u64>,
     /// The texts of the present command.
@@ -33,10 +29,6 @@ pub(super) struct EntryState<'a> {
     pub(super) link_buffer: Vec<u8>,
     /// The number of events that bans have caused.
     pub(super) ban_events: u32,
-    /// Whether a command of this entry has forgotten a user.
-    pub(super) has_forgotten_user: bool,
-    /// Whether one has tried to change a drop.
-    pub(super) has_changed_drop: bool,
     /// The slots of the products from whose set-aside units a round may have taken some.
     pub(super) unfitted_tiers: BTreeSet<u32>,
 }
@@ -44,17 +36,14 @@ pub(super) struct EntryState<'a> {
 impl<'a> EntryState<'a> {
     pub(super) fn new(log: &AppliedLog, effects: &'a mut dyn EffectSink) -> Self {
         Self {
-            busy_sequence: log.sequence() + ORDER_EVENTS_PER_ENTRY_MAX,
+            budget: WorkBudget::new(log.rules(), log.sequence()),
             effects,
-            sweeps_left: COMMAND_SWEEPS_PER_ENTRY_MAX,
             changed_sales: BTreeSet::new(),
             texts: TextFields::NONE,
             later_texts: &[],
             demand: BasketDemand::default(),
             link_buffer: Vec::new(),
             ban_events: 0,
-            has_forgotten_user: false,
-            has_changed_drop: false,
             unfitted_tiers: BTreeSet::new(),
         }
     }

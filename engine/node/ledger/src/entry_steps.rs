@@ -5,6 +5,7 @@
 //! `management::sales`, `management::tiers`, `management::bans`, `lines` and `groups`).
 
 use sluice_protocol::UserId;
+use sluice_protocol::key_limit::KeyLimitItem;
 use sluice_protocol::text::TextFields;
 
 use crate::EntryApplier;
@@ -42,6 +43,7 @@ impl<'a> EntryApplier<'_, 'a> {
         self.planning().sweep_bans();
         let last_unneeded = self.groups.last_unneeded(self.log.sequence());
         self.holds().forget_old_outcomes(last_unneeded);
+        self.holds().continue_recall();
         self.offering().move_sale_units();
         commands
     }
@@ -148,7 +150,9 @@ impl<'a> EntryApplier<'_, 'a> {
                 applier.planning().apply_sale_command(&item.into())
             }),
             Batch::SetKeyLimit(items) => self.apply_each(items, |applier, item| {
-                applier.planning().set_key_limit(&read_item(item))
+                let item: KeyLimitItem = read_item(item);
+                applier.planning().admit_sale_change(item.name)?;
+                applier.planning().set_key_limit(&item)
             }),
             Batch::ForgetUser(users) => {
                 self.apply_each(users, |applier, user| applier.forget_user(user.to_native()))
@@ -252,9 +256,17 @@ impl<'a> EntryApplier<'_, 'a> {
     fn apply_each<T>(
         &mut self,
         items: &[T],
-        execute: impl FnMut(&mut Self, &T) -> Decision,
+        mut execute: impl FnMut(&mut Self, &T) -> Decision,
     ) -> u32 {
-        self.apply_prefetched(items, |_, _| (), execute)
+        self.apply_prefetched(
+            items,
+            |_, _| (),
+            |applier, item| {
+                let decision = execute(applier, item);
+                applier.planning().remove_due_rounds();
+                decision
+            },
+        )
     }
 
     /// Like [`Self::apply_each`]. The items are divided into chunks, and the memory for each chunk

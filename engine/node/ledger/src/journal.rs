@@ -114,6 +114,6 @@ impl Journal<'_, '_> {
     /// Returns `Busy` if the entry has too many events for a further order.
     #[inline]
     pub(crate) fn check_event_limit(&self) -> Result<(), Refusal> {
-        ensure(self.log.sequence() < self.entry.busy_sequence, Refusal::EntryExhausted)
+        self.entry.budget.admit_order(self.log.sequence())
     }
 }

@@ -17,6 +17,7 @@
 //!
 //! - `entry_steps`: applies one entry: commands in order, then sweeps
 //! - `entry_state`: what all commands of an entry share; `journal`: emits their events
+//! - `work_budget`: how much these commands may do
 //! - [`admission`]: whether a user may have units; [`demand`]: what a request wants of each product
 //! - `orders`: the requests of buyers, from a reserve to a return; `payment`: a confirm under way
 //! - `carts`: makes the hold of a cart equal to its items
@@ -77,6 +78,7 @@ pub mod settings;
 mod tables;
 #[cfg(test)]
 mod tests;
+mod work_budget;
 
 use std::fmt;
 

@@ -28,6 +28,17 @@ pub const SWEEP_RETRY_MS: u32 = 20;
 /// Each of them has a few bytes, and can create 1,800 events.
 pub const ORDER_EVENTS_PER_ENTRY_MAX: u64 = 16_384;
 
+/// What a search of records or calendars takes from [`COMMAND_SWEEPS_PER_ENTRY_MAX`]. It is more
+/// than half, so an entry forgets one user or changes one drop.
+pub const SEARCH_STEPS: usize = 3072;
+
+/// The rows that one entry reads to count buyers for a new limit. A ledger with no more rows counts
+/// them within the command.
+pub const RECALLED_ROWS_PER_ENTRY: u32 = 8192;
+
+/// The most offers without orders that large drops keep after their ends, all together.
+pub const UNSOLD_OFFERS_MAX: usize = 2 * sluice_protocol::limits::SALE_PRODUCTS_MAX;
+
 /// How long a user who waits in a line should wait before the next claim, in milliseconds.
 pub fn line_poll_ms(settings: &LineSettings) -> u32 {
     (settings.wave_ms / 4).min(1000)

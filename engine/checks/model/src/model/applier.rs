@@ -76,6 +76,10 @@ pub struct ModelApplier<'a> {
     pub(super) has_forgotten_user: bool,
     /// Whether one has tried to change a drop.
     pub(super) has_changed_drop: bool,
+    /// Whether a command has taken steps from `sweeps_left` for other work than sweeps.
+    pub(super) has_done_large_work: bool,
+    /// The drops that are removed after the present command.
+    pub(super) overdue_drops: Vec<SaleName>,
     pub(super) row_rounds: RowRounds,
     /// The products of which rounds have taken units in this entry.
     pub(super) taken_by_rounds: BTreeSet<u64>,
@@ -125,6 +129,8 @@ impl<'a> ModelApplier<'a> {
             lent_ticket: None,
             has_forgotten_user: false,
             has_changed_drop: false,
+            has_done_large_work: false,
+            overdue_drops: Vec::new(),
             row_rounds: RowRounds::default(),
             taken_by_rounds: BTreeSet::new(),
             ignores_openings: false,

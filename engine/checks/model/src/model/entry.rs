@@ -89,15 +89,21 @@ impl ModelApplier<'_> {
             Command::ImportBuyer(item) => self.import_buyer(item),
             Command::RaiseLimits(records, time_ms) => Ok(self.raise_limits(*records, *time_ms)),
             Command::ForgetPurchases(lines) => Ok(self.shed_purchases(*lines)),
-            Command::Access(Sale(command)) => self.change_sale(command),
+            Command::Access(Sale(command)) => {
+                self.admit_sale_command(command).and_then(|()| self.change_sale(command))
+            }
             Command::Access(PutTier(item)) => self.put_tier(item),
             Command::Access(AddBan(item)) => self.request_ban(item.user().0, item.terms()),
             Command::Access(RemoveBan(item)) => Ok(self.remove_ban(item.user().0)),
-            Command::Access(KeyLimit(item)) => self.set_key_limit(item),
+            Command::Access(KeyLimit(item)) => {
+                self.admit_sale_change(item.name).and_then(|()| self.set_key_limit(item))
+            }
             Command::Access(Forget(item)) => self.forget_user(*item),
             Command::Access(StageDrop(item)) => Ok(self.stage_drop(item)),
             Command::Access(CommitDrop(item)) => Ok(self.commit_drop(item)),
-            Command::Access(SteerSale(item)) => Ok(self.steer_sale(item)),
+            Command::Access(SteerSale(item)) => {
+                self.admit_sale_change(item.name).map(|()| self.steer_sale(item))
+            }
             Command::Line(command) => Ok(self.apply_line_command(command)),
             Command::Group(operation) => self.apply_group_operation(operation),
             Command::AckEvents(ack) => self.ack_events(ack),
@@ -105,6 +111,7 @@ impl ModelApplier<'_> {
             Command::TakeOver(items, texts) => return self.take_over(items, texts),
             Command::Resume(item) => self.resume(item),
         };
+        self.remove_overdue_drops();
         vec![answer; command.answer_count()]
     }
 

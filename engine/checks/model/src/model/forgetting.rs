@@ -14,14 +14,11 @@ use super::applier::ModelApplier;
 use super::checkout_case::CheckoutCase;
 use super::record::RecordKind;
 use super::stored_texts::StoredTexts;
-use sluice_ledger::settings::SWEEP_RETRY_MS;
 
 impl ModelApplier<'_> {
     /// `Err` contains a refusal.
     pub(super) fn forget_user(&mut self, item: UserIdItem) -> Result<Answer, Answer> {
-        if std::mem::replace(&mut self.has_forgotten_user, true) {
-            return Err(Answer::busy(SWEEP_RETRY_MS));
-        }
+        self.admit_forgetting()?;
         let products = self.products_of_notice(item.user().0);
         if products.is_empty() {
             return Err(Answer::status_only(self.at, Status::UnknownProduct));

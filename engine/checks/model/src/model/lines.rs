@@ -53,7 +53,9 @@ impl ModelApplier<'_> {
 
     pub(super) fn apply_line_command(&mut self, command: &LoggedLineCommand) -> Answer {
         let (Ok(answer) | Err(answer)) = match command {
-            LoggedLineCommand::Change(change) => self.change_line(change),
+            LoggedLineCommand::Change(change) => {
+                self.admit_line_command(change).and_then(|()| self.change_line(change))
+            }
             LoggedLineCommand::Join(item) => self.join_line(item),
             LoggedLineCommand::JoinOnce(item) => self.join_line_once(item),
             LoggedLineCommand::Claim(claim) => self.present(claim, |it| it.claim(claim)),

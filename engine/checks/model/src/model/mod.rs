@@ -64,6 +64,7 @@ mod horizon;
 mod imported_buyers;
 mod kept_counts;
 mod keys;
+mod large_work;
 mod line_absences;
 mod line_claims;
 mod line_history;

@@ -12,7 +12,7 @@ use super::ledger_view::Promises;
 use crate::command::{BasketCommand, ReserveCommand};
 use crate::demand::BasketDemand;
 use crate::fault::mutant;
-use crate::outcome::{Refusal, ensure};
+use crate::outcome::Refusal;
 use crate::records::row::OutcomeRecord;
 use crate::{Checkout, Market};
 
@@ -111,9 +111,7 @@ impl Checkout<'_, '_> {
         if !demand.refusals().any(may_pass) || !self.order_check().has_due_holds() {
             return Ok(false);
         }
-        ensure(self.entry.sweeps_left != 0, Refusal::EntryExhausted)?;
-        let left = self.entry.sweeps_left;
-        self.entry.sweeps_left = self.holds().expire_due(left);
+        self.holds().expire_due_for_command()?;
         Ok(true)
     }
 }

@@ -28,6 +28,7 @@ const HAS_HOLD_AGE: u8 = 4;
 const POSTDATES_NAMES: u8 = 8;
 const HAS_IMPORTED_BUYERS: u8 = 16;
 const IS_CAPACITY: u8 = 32;
+const AWAITS_LIMIT: u8 = 64;
 const HAS_RETURNS: u8 = 128;
 
 /// What only some products have. An image has it in the appendix of their section.
@@ -93,6 +94,9 @@ pub(crate) struct LedgerProduct {
     /// Whether a component is in its limited sale. Then only the components count.
     #[rkyv(with = Skip)]
     pub(crate) counts_by_components: bool,
+    /// Whether the sums of its sale should have its units.
+    #[rkyv(with = Skip)]
+    pub(crate) needs_sum: bool,
     /// The sale whose sums have its units, or 0: see `sale_sums`.
     #[rkyv(with = Skip)]
     pub(crate) summed_sale: u32,
@@ -256,9 +260,9 @@ impl LedgerProduct {
         self.extras.as_ref().map_or(0, |extras| extras.bundle_count)
     }
 
-    /// The id of the sale whose limit covers it, or 0.
+    /// The id of the sale whose limit covers it or is about to, or 0.
     pub(crate) fn limiting_sale(&self) -> u64 {
-        if self.is_sale_limited && !self.counts_by_components { self.sale } else { 0 }
+        if self.needs_sum { self.sale } else { 0 }
     }
 
     /// Whether the sums of any sale may have its units.
@@ -316,6 +320,15 @@ impl LedgerProduct {
         self.flags = self.flags & !IS_CAPACITY | if is_capacity { IS_CAPACITY } else { 0 };
     }
 
+    /// Whether a limit for it has got `Busy`, so that its buyers are counted first: see `recall`.
+    pub(crate) fn awaits_limit(&self) -> bool {
+        self.flags & AWAITS_LIMIT != 0 && !self.retired
+    }
+
+    pub(crate) fn set_awaits_limit(&mut self, awaits: bool) {
+        self.flags = self.flags & !AWAITS_LIMIT | if awaits { AWAITS_LIMIT } else { 0 };
+    }
+
     pub(crate) fn set_hold_age(&mut self, age_ms: u32) {
         self.hold_age_setting_ms = age_ms;
         self.flags = self.flags & !HAS_HOLD_AGE | if age_ms == 0 { 0 } else { HAS_HOLD_AGE };
@@ -325,7 +338,12 @@ impl LedgerProduct {
         let hold_age = if self.hold_age_setting_ms == 0 { 0 } else { HAS_HOLD_AGE };
         let returns = if self.stored_returns.is_some() { HAS_RETURNS } else { 0 };
         self.flags
-            & !(UNLIMITED | NO_LATE_CONFIRMS | POSTDATES_NAMES | HAS_IMPORTED_BUYERS | IS_CAPACITY)
+            & !(UNLIMITED
+                | NO_LATE_CONFIRMS
+                | POSTDATES_NAMES
+                | HAS_IMPORTED_BUYERS
+                | IS_CAPACITY
+                | AWAITS_LIMIT)
             == hold_age | returns
     }
 
@@ -342,7 +360,7 @@ impl LedgerProduct {
 
     /// Whether the units of a folded reservation go into the buyer total of its user.
     pub(crate) fn keeps_buyers(&self) -> bool {
-        !self.retired && self.is_limited_per_user()
+        (!self.retired && self.is_limited_per_user()) || self.awaits_limit()
     }
 
     /// The times at which its own terms or its tiers change what users can reserve. A retired

@@ -392,6 +392,11 @@ impl Sales {
         self.entries.get_mut(&id).expect("the sale exists")
     }
 
+    /// 0 if no sale has this name.
+    pub(crate) fn product_count(&self, name: SaleName) -> usize {
+        self.ids.get(&name).map_or(0, |id| self.products(*id).len())
+    }
+
     /// The index of an existing sale.
     pub(crate) fn index(&self, id: u64) -> &SaleIndex {
         &self.entries[&id].index

@@ -18,6 +18,7 @@ use crate::Planning;
 use crate::catalogue::offer::NO_ROUND;
 use crate::catalogue::sales::LedgerSale;
 use crate::outcome::{Decision, Outcome, Refusal, ensure};
+use crate::work_budget::LargeWork;
 
 /// A drop recognises the repeats of this many changes.
 const CHANGES_MAX: usize = 16;
@@ -28,11 +29,8 @@ impl Planning<'_, '_> {
         if let Some((_, revision)) = changes.iter().find(|(change, _)| *change == item.change()) {
             return Ok(Outcome::DropRevised { revision: *revision });
         }
-        // Its work grows with the products of the drop, and a second would delay the buyers.
-        ensure(
-            !std::mem::replace(&mut self.entry.has_changed_drop, true),
-            Refusal::EntryExhausted,
-        )?;
+        let products = self.sales.product_count(item.name);
+        self.entry.budget.admit(LargeWork::DropChange { products, bytes: item.size() as usize })?;
         let decision = self.make_change(item);
         if !matches!(decision, Err(Refusal::Full)) {
             self.offering().end_draft(item.change());

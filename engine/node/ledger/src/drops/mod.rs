@@ -8,6 +8,7 @@
 //!
 //! - `table`: drops and rounds, as the ledger stores them; `sections`: as an image has them
 //! - `rounds`: begins, ends and forgets rounds by the calendar; `ended`: what remains of a drop
+//! - `trimming`: takes the unsold offers from large drops that have ended
 //! - `offers`: gives each product the offer that buyers meet
 //! - `draws`: the lines of a round; `turns`: who joins which
 //! - `demand`: the round of each item of a request; `limits`: whether its buyer may have the units
@@ -38,6 +39,7 @@ mod sections;
 mod steering;
 mod table;
 mod titles;
+mod trimming;
 mod turns;
 
 pub(crate) use sections::{DropLoader, FrozenDrops};

@@ -34,7 +34,7 @@ impl Journal<'_, '_> {
         earlier: &DropOffers,
         has_new_memo: bool,
     ) {
-        // The change can have made the drop so old that it is forgotten.
+        // In an older format, the change can have removed the drop.
         let drop = self.drops.drops.get(&sale).filter(|_| self.log.is_recording());
         let Some(drop) = drop.map(Arc::clone) else { return };
         let removed = earlier.keys().filter(|slot| !drop.offers.contains_key(slot));

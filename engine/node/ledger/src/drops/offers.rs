@@ -47,7 +47,10 @@ impl Holds<'_, '_> {
         if hold_ms != product.selling_hold_ms() {
             self.filing().end_hold_time(slot);
         }
-        self.stock.get_mut(slot).offer = offer.map(Box::new);
+        match (&mut self.stock.get_mut(slot).offer, offer) {
+            (Some(stored), Some(offer)) => **stored = offer,
+            (stored, offer) => *stored = offer.map(Box::new),
+        }
     }
 
     /// The caller advances the drop afterwards.
@@ -57,7 +60,7 @@ impl Holds<'_, '_> {
         let earlier = std::mem::replace(&mut drop.offers, offers);
         let offers = Arc::clone(&drop.offers);
         for slot in earlier.keys().filter(|slot| !offers.contains_key(slot)) {
-            self.drops.offered.remove(&(*slot, sale));
+            self.drops.offered[*slot as usize].retain(|other| *other != sale);
             self.sales.withdraw_offer(sale, self.stock.get(*slot));
             self.attach_offer(*slot);
         }
@@ -69,7 +72,10 @@ impl Holds<'_, '_> {
 
 impl Offering<'_> {
     pub(super) fn index_offer(&mut self, sale: u64, slot: u32) {
-        self.drops.offered.insert((slot, sale));
+        let offered = &mut self.drops.offered;
+        offered.resize(offered.len().max(slot as usize + 1), Vec::new());
+        let sales = &mut offered[slot as usize];
+        sales.insert(sales.partition_point(|other| *other < sale), sale);
         self.sales.add_offer(sale, self.stock.get(slot), slot);
     }
 
@@ -122,7 +128,7 @@ impl Shelf<'_> {
     /// What a round offers of a product. One that has left the drop has no quota, and is closed.
     pub(crate) fn offer_in(&self, number: u32, slot: u32) -> ProductOffer {
         let round = &self.drops.rounds[&number];
-        let drop = self.drops.owner(number);
+        let drop = &self.drops.drops[&round.sale];
         let withdrawn = OfferTerms::new(0);
         let unused = RoundUnits::default();
         let units = round.units.get(&slot).unwrap_or(&unused);

@@ -36,8 +36,8 @@ pub(super) struct ProductPlan<'c> {
 impl ProductPlan<'_> {
     /// The slot of a product that is not retired, or that the plan creates.
     pub(super) fn slot_of(&self, stock: &Stock, key: &ProductKey) -> Option<u32> {
-        let existing = stock.slot_of(key).filter(|slot| !stock.get(*slot).retired);
-        existing.or_else(|| self.new_slots.get(&(key.text(), key.id().0)).copied())
+        let new = self.new_slots.get(&(key.text(), key.id().0)).copied();
+        new.or_else(|| stock.slot_of(key).filter(|slot| !stock.get(*slot).retired))
     }
 
     /// The records that it needs.

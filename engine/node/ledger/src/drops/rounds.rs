@@ -21,10 +21,13 @@ impl Planning<'_, '_> {
         if self.drops.next_wake_ms().is_some_and(|time_ms| time_ms <= self.log.now_ms())
             && !self.log.is_paused()
         {
+            let surplus = self.drop_to_trim();
             let due = self.drops.wakes.range(..=(self.log.now_ms(), u64::MAX));
             for sale in due.map(|(_, sale)| *sale).collect::<Vec<_>>() {
                 self.advance_drop(sale);
+                self.remove_due_rounds();
             }
+            surplus.into_iter().for_each(|sale| self.trim_drop(sale));
         }
         self.offering().expire_drafts();
         if self.limits.tallies().unswept() > 0 {
@@ -36,22 +39,24 @@ impl Planning<'_, '_> {
     }
 
     /// Makes the rounds, the sale, the lines and the offers of a drop follow its terms and the
-    /// time. It removes a drop whose last round is forgotten.
+    /// time. [`Self::remove_due_rounds`] follows after the command.
     pub(crate) fn advance_drop(&mut self, sale: u64) {
         let now_ms = self.log.now_ms();
         let drop = self.drops.drop_mut(sale);
         drop.advanced_ms = now_ms;
         let earlier = [drop.round, drop.trial];
-        let wakes_ms = drop.wakes_ms;
-        self.drops.wakes.remove(&(wakes_ms, sale));
+        self.drops.set_wake(sale, NEVER);
         self.drops.advanced_ms = now_ms;
         self.offering().follow_calendar(sale);
         self.offering().end_trial_if_due(sale);
         let lists_ms = self.arrange_draws(sale);
-        earlier.into_iter().for_each(|round| self.forget_if_unused(round));
-        let Some(forget_ms) = self.offering().forget_old_rounds(sale) else {
-            return self.remove_drop(sale);
-        };
+        self.drops.advanced.push((sale, earlier));
+        if !self.log.rules().removes_between_commands {
+            self.remove_due_rounds();
+            if !self.drops.has(sale) {
+                return;
+            }
+        }
         self.offering().mirror_sale(sale);
         for slot in Arc::clone(&self.drops.drops[&sale].offers).keys() {
             self.holds().attach_offer(*slot);
@@ -62,10 +67,26 @@ impl Planning<'_, '_> {
         let rounds = [drop.round, drop.front_round()].map(|it| &self.drops.rounds[&it]);
         let of_rounds = rounds.iter().flat_map(|it| [it.begins_ms, it.opens_ms, it.closes_ms]);
         let of_draws = drop.draws.iter().map(|draw| draw.start_ms);
-        let times = of_rounds.chain(of_draws).chain([lists_ms, forget_ms]);
+        let times = of_rounds.chain(of_draws).chain([lists_ms, drop.wakes_ms]);
         let wakes_ms = times.filter(|time_ms| *time_ms > now_ms).min().unwrap_or(NEVER);
-        self.drops.drop_mut(sale).wakes_ms = wakes_ms;
-        self.drops.wakes.insert((wakes_ms, sale));
+        self.drops.set_wake(sale, wakes_ms);
+    }
+
+    /// Removes the unused and the old rounds of the drops that have advanced, and a drop with its
+    /// last round. Call it between commands, so that none loses what it is working on.
+    pub(crate) fn remove_due_rounds(&mut self) {
+        for (sale, earlier) in std::mem::take(&mut self.drops.advanced) {
+            earlier.into_iter().for_each(|round| self.forget_if_unused(round));
+            let Some(wakes_ms) = self.drops.drops.get(&sale).map(|drop| drop.wakes_ms) else {
+                continue;
+            };
+            match self.offering().forget_old_rounds(sale) {
+                Some(forget_ms) => {
+                    self.drops.set_wake(sale, wakes_ms.min(forget_ms).min(self.trim_ms(sale)))
+                }
+                None => self.remove_drop(sale),
+            }
+        }
     }
 
     /// Removes a drop with its results. Its orders keep their labels.

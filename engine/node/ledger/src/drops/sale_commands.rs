@@ -67,7 +67,7 @@ impl Planning<'_, '_> {
         })
     }
 
-    /// Afterwards, the drop and its sale may be gone: a change removes a drop that is overdue.
+    /// In an older format, a drop that is overdue is gone afterwards, with its sale.
     pub(crate) fn edit_drop(&mut self, sale: u64, edit: impl FnOnce(&mut DropTerms)) -> Decision {
         let drop = &self.drops.drops[&sale];
         let offers = Arc::clone(&drop.offers);

@@ -170,7 +170,7 @@ impl Ledger {
             let sale = LedgerSale::clone(self.sales.get(drop.sale).ok_or(INVALID)?);
             self.sales.put(LedgerSale { marks: Some(self.shelf().marks_of(&drop)), ..sale });
         }
-        for slot in self.drops.offered.iter().map(|(slot, _)| *slot).collect::<BTreeSet<_>>() {
+        for slot in 0..self.drops.offered.len() as u32 {
             let offer =
                 self.shelf().present_round(slot).map(|round| self.shelf().offer_in(round, slot));
             self.stock.get_mut(slot).offer = offer.map(Box::new);

@@ -14,6 +14,7 @@ use crate::outcome::{Decision, Outcome, Refusal, ensure};
 
 impl Planning<'_, '_> {
     pub(crate) fn steer_sale(&mut self, item: &SteerSaleItem) -> Decision {
+        self.admit_sale_change(item.name)?;
         let sale = self.sales.by_name(item.name).ok_or(Refusal::UnknownSale)?.id;
         let action = item.action().ok_or(DropFault::Malformed)?;
         let has_line = self.sales.existing(sale).line_key.is_some();

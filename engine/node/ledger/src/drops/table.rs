@@ -124,12 +124,14 @@ pub(crate) struct Drops {
     pub(super) ended: EndedNames,
     pub(super) last_scope: u32,
     pub(super) rounds_by_name: BTreeMap<DropRound, u32>,
-    /// The slot of each offered product, with the id of a drop that offers it.
-    pub(super) offered: BTreeSet<(u32, u64)>,
+    /// For the slot of each product, the ids of the drops that offer it, in ascending order.
+    pub(super) offered: Vec<Vec<u64>>,
     /// The `wakes_ms` of each drop, with its id.
     pub(super) wakes: BTreeSet<(u64, u64)>,
     /// The latest `advanced_ms` since the ledger was loaded.
     pub(super) advanced_ms: u64,
+    /// The drops that the present command has advanced, each with its earlier round and trial.
+    pub(super) advanced: Vec<(u64, [u32; 2])>,
 }
 
 /// The leads of a drop with these offers.
@@ -250,7 +252,14 @@ impl Drops {
 
     /// The drops that offer the product in this slot.
     pub(super) fn offering(&self, slot: u32) -> impl Iterator<Item = &LedgerDrop> {
-        self.offered.range((slot, 0)..=(slot, u64::MAX)).map(|(_, sale)| &*self.drops[sale])
+        self.offered.get(slot as usize).into_iter().flatten().map(|sale| &*self.drops[sale])
+    }
+
+    /// Sets when a drop must follow its calendar again.
+    pub(super) fn set_wake(&mut self, sale: u64, wakes_ms: u64) {
+        let earlier_ms = std::mem::replace(&mut self.drop_mut(sale).wakes_ms, wakes_ms);
+        self.wakes.remove(&(earlier_ms, sale));
+        self.wakes.insert((wakes_ms, sale));
     }
 
     /// The next time at which a drop must follow its calendar.

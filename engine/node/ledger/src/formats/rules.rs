@@ -94,6 +94,14 @@ rules! {
     ended_drops: 5,
     /// A command that ends a trial never moves its end to a later time.
     keeps_trial_ends: 5,
+    /// All large work of an entry counts towards one budget.
+    one_budget: 5,
+    /// Drops and rounds that a command makes due are removed after it.
+    removes_between_commands: 5,
+    /// In a large ledger, a new limit waits while later entries count the buyers.
+    recalls_in_steps: 5,
+    /// Large drops that have ended lose the offers that nobody has ordered.
+    trims_ended_drops: 5,
     /// The counts that a drop keeps of forgotten users have events.
     announces_kept_tallies: 5,
 }

@@ -97,6 +97,7 @@ impl Ledger {
                 SectionKind::Forgotten => forgotten.load(header.index, access_archive(archive)?)?,
                 SectionKind::Drops => drops.load(header.index, access_archive(archive)?)?,
                 SectionKind::Tallies => ledger.load_tallies(access_archive(archive)?)?,
+                SectionKind::Recall => ledger.offering().load_recall(access_archive(archive)?)?,
                 SectionKind::Sales => ledger.load_sales(access_archive(archive)?)?,
                 SectionKind::Keys => {
                     ledger.offering().load_key_section(access_archive(archive)?)?;

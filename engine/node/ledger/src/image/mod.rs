@@ -5,7 +5,7 @@
 //! 1 1 kind       1 header (exactly one, first), 2 products, 3 records, 4 consumer groups,
 //!                5 sales, 6 bans, 7 lines, 8 maximum ages of holds, 9 return terms,
 //!                10 names with leading zeros, 11 limits for keys, 12 moved places,
-//!                13 forgotten orders, 14 drops, 15 their tallies
+//!                13 forgotten orders, 14 drops, 15 their tallies, 16 a count of buyers
 //! 2 1 appendix   1 if the archive is followed by an appendix and its length (4 bytes), else 0
 //! 3 1 reserved   zero
 //! 4 4 length     bytes after these twelve
@@ -14,7 +14,7 @@
 //! ```
 //!
 //! The order of the sections is: header, sales, limits for keys, lines, moved places, products,
-//! records, forgotten orders, bans, drops, tallies, consumer groups.
+//! records, forgotten orders, bans, drops, tallies, a count of buyers, consumer groups.
 //! If a product has a maximum age of holds, its section is followed by the ages of all its rows.
 //! Their return terms and queues of purchases follow in the same way.
 //!
@@ -117,6 +117,7 @@ pub(super) enum SectionKind {
     Forgotten = 13,
     Drops = 14,
     Tallies = 15,
+    Recall = 16,
 }
 
 /// The whole state except rows and groups.
@@ -158,6 +159,7 @@ pub struct Image {
     moved_places: Vec<MovedPlace>,
     drops: FrozenDrops,
     tallies: Vec<FrozenChunk<Tally>>,
+    unrecalled: Option<u32>,
     padded_users: Option<Arc<PaddedUsers>>,
 }
 
@@ -217,6 +219,7 @@ impl Image {
             .chain(chunk_sections(SectionKind::Bans, format, index, self.bans, self.ban_texts))
             .chain(drop_sections(format, index, self.drops))
             .chain(chunk_sections(SectionKind::Tallies, format, index, self.tallies, no_texts))
+            .chain(whole_section(SectionKind::Recall, format, index, self.unrecalled.as_slice()))
             .chain(self.groups.sections(index).map(move |(section, appendix)| {
                 encode_with(SectionKind::Groups, format, &section, &appendix)
             }))
@@ -284,6 +287,7 @@ impl Ledger {
             moved_places: self.rooms.moved_places(),
             drops: self.freeze_drops(),
             tallies,
+            unrecalled: Some(self.limits.unrecalled()).filter(|rows| *rows > 0),
             padded_users: self.limits.settled_padded_users().cloned(),
         }
     }

@@ -172,6 +172,7 @@ impl LedgerImageReader {
             | SectionKind::Keys
             | SectionKind::Drops
             | SectionKind::Tallies
+            | SectionKind::Recall
             | SectionKind::MovedPlaces => Ok(()),
             SectionKind::Forgotten => self.forgotten.load(index, access_archive(archive)?),
             SectionKind::Groups => self.skip_group(access_archive(archive)?),

@@ -28,10 +28,9 @@ use super::purchases::PurchaseIndex;
 use crate::catalogue::product::LedgerProduct;
 use crate::effect::LedgerChange;
 use crate::fault::mutant;
-use crate::outcome::Refusal;
+use crate::outcome::{Refusal, ensure};
 use crate::records::row::OutcomeRecord;
 use crate::records::table::Orders;
-use crate::settings::SWEEPS_PER_COMMAND_MIN;
 use crate::tables::chunked_table::NO_ROW;
 use crate::tables::prefetch_batch::PREFETCH_BATCH;
 use crate::{Holds, OrderBook};
@@ -215,6 +214,14 @@ impl Holds<'_, '_> {
         portions_left
     }
 
+    /// Expires due holds of all products, as far as the budget allows. The error is `Busy`.
+    pub(crate) fn expire_due_for_command(&mut self) -> Result<(), Refusal> {
+        let steps = self.entry.budget.sweep_steps()?;
+        let unused = self.expire_due(steps);
+        self.entry.budget.spend(steps - unused);
+        Ok(())
+    }
+
     /// Expires due holds of the product until `is_enough` returns true. Returns `false` if no
     /// further hold is due, and refuses like [`Self::expire_first_due_of`].
     pub(crate) fn sweep_until(
@@ -243,15 +250,14 @@ impl Holds<'_, '_> {
         if due_ms == 0 || due_ms > self.log.cutoff_ms() {
             return Ok(false);
         }
-        if *swept >= SWEEPS_PER_COMMAND_MIN {
-            let Some(left) = self.entry.sweeps_left.checked_sub(1) else {
-                return Err(Refusal::EntryExhausted);
-            };
-            self.entry.sweeps_left = left;
-        }
+        let first = self.book().first_hold_of(product_slot);
+        let fits = self.entry.budget.may_sweep_order(self.log.sequence())
+            || !self.orders.get(first).is_portion();
+        ensure(fits, Refusal::EntryExhausted)?;
+        self.entry.budget.admit_expiry(*swept)?;
         *swept += 1;
-        let portions = self.expire_hold(self.book().first_hold_of(product_slot));
-        self.entry.sweeps_left = self.entry.sweeps_left.saturating_sub(portions - 1);
+        let portions = self.expire_hold(first);
+        self.entry.budget.spend(portions - 1);
         Ok(true)
     }
 

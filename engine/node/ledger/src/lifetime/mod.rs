@@ -2,10 +2,9 @@
 //!
 //! - `expiry`: ends holds at their deadlines; `hold_times`: when they have begun
 //! - `retention`: frees old records
-//! - `purchases`: what is kept of a folded order; `recall`: counts its units for a new limit
+//! - `purchases`: what is kept of a folded order
 
 pub(crate) mod expiry;
 mod hold_times;
 pub(crate) mod purchases;
-mod recall;
 pub(crate) mod retention;

@@ -256,6 +256,12 @@ impl LimitCheck<'_> {
         if self.limits.bans.sweep.is_running() && self.has_lost_round(slot) {
             return Some(REASON_CALLED_OFF);
         }
+        self.ban_reason(slot)
+    }
+
+    /// The reason, if a ban of its user or of a key has revoked the hold in this slot.
+    #[inline]
+    pub(crate) fn ban_reason(&self, slot: u32) -> Option<u32> {
         if self.limits.bans.rows.len() == 0 {
             return None;
         }

@@ -2,6 +2,7 @@
 //!
 //! - `unit_counts`: the user's units of each product; `sale_sums`: those of each sale
 //! - `user_units`: changes both; `keys`: cards and addresses, which count like users
+//! - `recall`: counts the buyers of folded orders for a new limit
 //! - `bans`: banned users
 //! - `padded_users`: users with leading zeros, in a ledger that is older than names
 //! - `tallies`: the units of users and keys in the rounds of drops
@@ -9,6 +10,7 @@
 pub(crate) mod bans;
 pub(crate) mod keys;
 pub(crate) mod padded_users;
+mod recall;
 pub(crate) mod sale_sums;
 pub(crate) mod tallies;
 pub(crate) mod unit_counts;
@@ -33,6 +35,8 @@ pub(crate) struct Limits {
     bans: BanTable,
     keys: KeyState,
     tallies: Tallies,
+    /// The pass of `recall` has yet to read the records before this one.
+    unrecalled: u32,
     padded_users: Option<Arc<PaddedUsers>>,
 }
 
@@ -44,6 +48,7 @@ impl Limits {
             bans: BanTable::new(hash_key),
             keys: KeyState::default(),
             tallies: Tallies::new(hash_key),
+            unrecalled: 0,
             padded_users: None,
         }
     }
@@ -58,6 +63,10 @@ impl Limits {
 
     pub(crate) fn bans(&self) -> &BanTable {
         &self.bans
+    }
+
+    pub(crate) fn unrecalled(&self) -> u32 {
+        self.unrecalled
     }
 
     pub(crate) fn tallies(&self) -> &Tallies {

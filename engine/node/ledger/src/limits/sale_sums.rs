@@ -127,8 +127,12 @@ impl Offering<'_> {
                 self.limits.sale_sums.moving.push(slot);
             }
         }
-        let mut counts_left =
-            COUNTS_PER_ENTRY + COUNTS_PER_STRAY * self.limits.sale_sums.moving.len();
+        // No reserve reads the strays of a sale without a limit.
+        let moving = self.limits.sale_sums.moving.iter().map(|slot| self.stock.get(*slot));
+        let urgent = moving.filter(|it| {
+            it.is_sale_limited || u64::from(it.summed_sale.max(it.next_summed_sale)) != it.sale
+        });
+        let mut counts_left = COUNTS_PER_ENTRY + COUNTS_PER_STRAY * urgent.count();
         while counts_left > 0 && self.limits.sale_sums.next_shard < COUNT_SHARDS {
             counts_left = counts_left.saturating_sub(self.move_next_shard());
         }

@@ -85,6 +85,8 @@ impl Offering<'_> {
             product.sale = sale;
             product.is_sale_limited = is_limited && !product.retired;
             product.counts_by_components = product.is_sale_limited && has_component_in_sale;
+            product.needs_sum =
+                (product.is_sale_limited || product.awaits_limit()) && !has_component_in_sale;
             if is_unsummed {
                 let key = sum_key(product.limiting_sale());
                 product.summed_sale = key;

@@ -26,6 +26,9 @@ use crate::{Planning, Reception};
 
 impl Planning<'_, '_> {
     pub(crate) fn apply_line_command(&mut self, command: &LineCommand) -> Decision {
+        if matches!(command, LineCommand::Put(_) | LineCommand::Remove(_)) {
+            self.admit_sale_change(command.name())?;
+        }
         let sale = self.sales.by_name(command.name()).ok_or(Refusal::UnknownSale)?;
         let sale = LedgerSale::clone(sale);
         let is_drop = self.drops.has(sale.id);

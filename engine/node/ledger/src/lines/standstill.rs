@@ -32,7 +32,7 @@ impl Planning<'_, '_> {
 
     /// Switches the room on after a command that asks for a line or for tickets, and has succeeded.
     pub(crate) fn with_room_on(&mut self, sale: &LedgerSale, decision: Decision) -> Decision {
-        // A change of a drop's terms can have removed the drop, and its sale with it.
+        // In an older format, a change of a drop can have removed it, and its sale with it.
         let is_forgotten = self.sales.get(sale.id).is_none();
         mutant!(ForgottenDropUsed => let is_forgotten = false);
         if is_forgotten || decision.is_err() || !self.switch_room(sale.id, true) {

@@ -2,8 +2,11 @@
 //!
 //! Deliberately not here: the table of bans, and when a hold is revoked (`bans`).
 
+use std::collections::BTreeMap;
+
 use sluice_protocol::ban::{AddBanItem, BanTerms, UserIdItem};
 use sluice_protocol::definition::Definition;
+use sluice_protocol::stock::REASON_CALLED_OFF;
 use sluice_protocol::{RefusedField, UserId};
 
 use crate::Planning;
@@ -100,25 +103,34 @@ impl Planning<'_, '_> {
         let cutoff_ms = self.log.cutoff_ms();
         let end = first.saturating_add(BAN_SWEEP_ROWS_PER_ENTRY).min(self.orders.rows().len());
         let rows = (first..end).map(|slot| (slot, self.orders.get(slot)));
-        let mut revoked: Vec<(u64, u32, u32)> = rows
-            .filter(|(_, record)| record.is_held_at(cutoff_ms))
-            .filter_map(|(slot, record)| {
-                let reason = self.limit_check().revocation_reason(slot)?;
-                Some((record.sequence, slot, reason))
-            })
-            .collect();
-        revoked.sort_unstable();
+        // Each portion would otherwise read all the others.
+        let mut lost_orders = BTreeMap::new();
+        let held = rows.filter(|(_, record)| record.is_held_at(cutoff_ms));
+        let mut holds: Vec<(u64, u32)> =
+            held.map(|(slot, record)| (record.sequence, slot)).collect();
+        holds.sort_unstable();
+        for (_, slot) in holds {
+            // An earlier portion of its order may have ended it.
+            if !self.orders.get(slot).is_held_at(cutoff_ms) {
+                continue;
+            }
+            let check = self.limit_check();
+            let is_lost = *lost_orders
+                .entry(self.orders.head_of(slot))
+                .or_insert_with(|| check.has_lost_round(slot));
+            let reason = if is_lost { Some(REASON_CALLED_OFF) } else { check.ban_reason(slot) };
+            let Some(reason) = reason else { continue };
+            self.holds().cancel_hold(slot, reason);
+            if !self.entry.budget.may_sweep_order(self.log.sequence()) {
+                // The next entry reads the same rows again.
+                return;
+            }
+        }
         let passes_left = self.limits.bans().sweep().passes_left;
         self.limits.continue_ban_sweep(if end == self.orders.rows().len() {
             BanSweep { next_slot: 0, passes_left: passes_left - 1 }
         } else {
             BanSweep { next_slot: end, passes_left }
         });
-        for (_, slot, reason) in revoked {
-            // An earlier portion of its order may have ended it.
-            if self.orders.get(slot).is_held_at(cutoff_ms) {
-                self.holds().cancel_hold(slot, reason);
-            }
-        }
     }
 }

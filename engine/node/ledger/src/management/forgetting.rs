@@ -15,18 +15,15 @@ use sluice_protocol::{ReservationId, Texts, UserId};
 
 use crate::effect::LedgerChange;
 use crate::journal::TextSource;
-use crate::outcome::{Decision, Outcome, Refusal, ensure};
+use crate::outcome::{Decision, Outcome, Refusal};
 use crate::records::lookup_index::FilterProbe;
 use crate::records::row::IdUse;
+use crate::work_budget::LargeWork;
 use crate::{EntryApplier, Orders};
 
 impl EntryApplier<'_, '_> {
     pub(crate) fn forget_user(&mut self, user: u64) -> Decision {
-        // Further searches would delay the buyers in this entry.
-        ensure(
-            !std::mem::replace(&mut self.entry.has_forgotten_user, true),
-            Refusal::EntryExhausted,
-        )?;
+        self.entry.budget.admit(LargeWork::Forgetting)?;
         let slots = self.orders.records_of(user);
         let products = self.products_for_notice(&slots);
         let first_product = products.first().copied().ok_or(Refusal::UnknownProduct)?;

@@ -57,10 +57,10 @@ impl Warehouse<'_, '_> {
             let totals = self.stock.get(slot).buyer_totals;
             let first = totals.first(self.orders.rows());
             let has_more = first.is_some_and(|total| total.time_ms < started_ms);
-            if !has_more || self.entry.sweeps_left == 0 {
+            if !has_more || self.entry.budget.sweep_steps().is_err() {
                 return Outcome::ImportSwept { has_more };
             }
-            self.entry.sweeps_left -= 1;
+            self.entry.budget.spend(1);
             self.set_imported_units(totals.head, 0, started_ms);
         }
     }

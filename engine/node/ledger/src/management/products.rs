@@ -156,7 +156,7 @@ impl Warehouse<'_, '_> {
         let terms = TermsChange::new(&requested, kept).terms(&current);
         // The stock does not change, so only the terms are checked.
         check_product_terms(0, &terms, hold_age_ms)?;
-        self.holds().recall_buyers(slot, terms.per_user_limit)?;
+        self.holds().recall_buyers(&[slot], terms.per_user_limit)?;
         let product = self.stock.get(slot);
         let late_confirms = self.late_confirms_of(put).unwrap_or(product.allows_late_confirms());
         let before = (current, product.allows_late_confirms(), product.hold_age_setting_ms);

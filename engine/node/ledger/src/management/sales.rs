@@ -6,7 +6,7 @@
 //! Deliberately not here: the table of sales (`sales`).
 
 use sluice_protocol::limits::{SALE_KEYS_MAX, SALE_PRODUCTS_MAX, SALE_USER_LIMIT_MAX, SALES_MAX};
-use sluice_protocol::sale::{PutSaleItem, SaleKeyItem, SaleSettings};
+use sluice_protocol::sale::{PutSaleItem, SaleKeyItem, SaleName, SaleSettings};
 use sluice_protocol::schedule::NOT_SCHEDULED;
 use sluice_protocol::ticket::SECRET_LEN;
 use sluice_protocol::{InvalidCause, RefusedField};
@@ -15,11 +15,15 @@ use crate::catalogue::sales::{LedgerSale, NO_SALE, SaleKey, check_sale_settings}
 use crate::command::SaleCommand;
 use crate::fault::mutant;
 use crate::outcome::{Decision, Outcome, Refusal, ensure};
+use crate::work_budget::LargeWork;
 use crate::{Offering, Planning};
 
 impl Planning<'_, '_> {
     pub(crate) fn apply_sale_command(&mut self, command: &SaleCommand) -> Decision {
         let name = command.name();
+        if !matches!(command, SaleCommand::AddProduct(_) | SaleCommand::RemoveProduct(_)) {
+            self.admit_sale_change(name)?;
+        }
         ensure(name.is_valid(), Refusal::invalid(InvalidCause::SaleNameForm, 0))?;
         let Some(mut sale) = self.sales.by_name(name).map(|sale| LedgerSale::clone(sale)) else {
             return match command {
@@ -89,6 +93,11 @@ impl Planning<'_, '_> {
         Ok(Outcome::Stored { has_changed: true })
     }
 
+    /// Admits a command that can reach each product of a sale.
+    pub(crate) fn admit_sale_change(&mut self, name: SaleName) -> Result<(), Refusal> {
+        self.entry.budget.admit(LargeWork::SaleChange { products: self.sales.product_count(name) })
+    }
+
     fn create_sale(&mut self, item: &PutSaleItem) -> Decision {
         let settings = item.change().settings(&SaleSettings::default());
         check_sale_settings(&settings)?;
@@ -149,7 +158,7 @@ impl Planning<'_, '_> {
             return Err(Refusal::too_many(RefusedField::SaleProducts, SALE_PRODUCTS_MAX));
         }
         let limit = self.sales.get(id).map_or(0, |sale| sale.lasting_limit());
-        self.holds().recall_buyers(slot, limit)?;
+        self.holds().recall_buyers(&[slot], limit)?;
         self.sales.add_member(id, product, slot);
         self.offering().assign_sale(slot, id);
         let sequence = self.announce_membership(slot);
@@ -187,7 +196,7 @@ impl Planning<'_, '_> {
         if limit > SALE_USER_LIMIT_MAX {
             return Err(Refusal::invalid(InvalidCause::SaleUserLimit, limit.into()));
         }
-        slots.iter().try_for_each(|slot| self.holds().recall_buyers(*slot, limit))?;
+        self.holds().recall_buyers(&slots, limit)?;
         sale.set_per_user_limit(limit);
         let decision = self.store_sale(sale);
         slots.into_iter().for_each(|slot| self.offering().assign_sale(slot, id));

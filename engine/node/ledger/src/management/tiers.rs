@@ -33,7 +33,7 @@ impl Warehouse<'_, '_> {
         let terms = item.terms();
         let slot = self.stock.find_changeable_product(item.product().0)?;
         if !self.orders.has_lost_buyers(self.stock.get(slot)) {
-            self.holds().recall_buyers(slot, terms.per_user_limit)?;
+            self.holds().recall_buyers(&[slot], terms.per_user_limit)?;
         }
         let product = self.stock.get(slot);
         check_tier_terms(product, tier, &terms)?;

@@ -56,3 +56,4 @@ mod sale_scripts;
 mod table_growth;
 mod text_model;
 mod tier_scripts;
+mod work_budget;

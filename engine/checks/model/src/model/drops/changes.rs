@@ -3,7 +3,6 @@
 
 use std::collections::{BTreeMap, BTreeSet};
 
-use sluice_ledger::settings::SWEEP_RETRY_MS;
 use sluice_protocol::drops::{
     CommitDropItem, DropChange, DropFault, DropNotice, DropPartItem, DropRefusal, DropTerms, NEVER,
     OfferTerms, Packed, StockChange,
@@ -46,8 +45,8 @@ impl ModelApplier<'_> {
             self.note_drop(DropCase::CommitRepeated, true);
             return Answer::drop_revision(self.at, revision);
         }
-        if std::mem::replace(&mut self.has_changed_drop, true) {
-            return Answer::busy(SWEEP_RETRY_MS);
+        if let Err(busy) = self.admit_drop_change(item.name, item.size()) {
+            return busy;
         }
         let before = (self.state.clone(), self.changed.clone());
         let counted = self.counted_records();

@@ -24,6 +24,7 @@ impl ModelApplier<'_> {
         due.sort_unstable();
         for (.., name) in due {
             self.advance_drop(name);
+            self.remove_overdue_drops();
         }
         self.forget_old_drafts();
     }
@@ -36,10 +37,15 @@ impl ModelApplier<'_> {
         self.end_due_trial(name);
         let mut times = self.arrange_draws(name);
         self.forget_unused_rounds(name);
-        let Some(forgets_ms) = self.forget_oldest_round(name) else {
+        let forgets_ms = self.forget_oldest_round(name);
+        if forgets_ms.is_none() {
             self.note_drop(DropCase::DropForgotten, true);
-            return self.remove_drop(name);
-        };
+            if self.format < 5 {
+                return self.remove_drop(name);
+            }
+            self.overdue_drops.push(name);
+        }
+        times.extend(forgets_ms);
         self.copy_terms_to_sale(name);
         self.choose_offers();
         if self.state.lines.contains_key(&name) {
@@ -48,10 +54,14 @@ impl ModelApplier<'_> {
 
         let drop = &self.drops().all[&name];
         for round in [drop.round, drop.front()].map(|round| &self.drops().rounds[&round]) {
-            times.extend([round.begins_ms, round.opens_ms, round.closes_ms, forgets_ms]);
+            times.extend([round.begins_ms, round.opens_ms, round.closes_ms]);
         }
         let coming = times.into_iter().filter(|time_ms| *time_ms > now_ms);
         self.drop_mut(name).wakes_ms = coming.min().unwrap_or(NEVER);
+    }
+
+    pub(in crate::model) fn remove_overdue_drops(&mut self) {
+        std::mem::take(&mut self.overdue_drops).into_iter().for_each(|name| self.remove_drop(name));
     }
 
     pub(super) fn remove_drop(&mut self, name: SaleName) {

@@ -137,20 +137,25 @@ fn a_command_that_removes_an_overdue_drop_is_done() {
     let period = |days: u64| {
         Batch::SetReturnTerms(vec![ReturnTermsItem::new(SHOE.into(), Some(days * DAY_MS), None)])
     };
-    for command in [
+    let commands = [
         Batch::Lines(vec![LineCommand::Put(line)]),
         Batch::Sales(vec![SaleCommand::Put(PutSaleItem::new(friday, sale))]),
         Batch::SetKeyLimit(vec![KeyLimitItem::new(friday, limit, 7)]),
-    ] {
+    ];
+    for (command, format) in commands.iter().flat_map(|it| [(it.clone(), 4), (it.clone(), 5)]) {
         let mut shop = shop();
+        shop.upgrade(format);
         shop.apply(0, vec![Batch::RecordCatalogue(vec![0]), period(365)]);
         let mut change = drop_of(&shop, SHOE, 0);
         change.terms.room = Some(RoomTerms::default());
         commit(&mut shop, "friday", 0, &change);
         shop.apply(120 * DAY_MS, vec![period(30)]);
+        let sequence = shop.ledger.sequence();
 
         assert_eq!(shop.apply(0, vec![command])[0].status(), Some(Status::Done));
         assert!(shop.ledger.sale_named(friday).is_none());
+        // From format 5 on, the drop outlasts the command, so its last revision has an event.
+        assert_eq!(shop.ledger.sequence() > sequence, format == 5);
     }
 }
 

@@ -111,6 +111,7 @@ impl Planning<'_, '_> {
                 planning.shelf().drop_named(name).filter(|it| it.wakes_ms <= time_ms)
             {
                 planning.advance_drop(drop.sale);
+                planning.remove_due_rounds();
             }
             change(planning)
         })

@@ -51,6 +51,7 @@ impl Planning<'_, '_> {
         let now_ms = self.log.now_ms();
         self.log.pretend_time(time_ms.min(now_ms));
         let result = change(self);
+        self.remove_due_rounds();
         self.log.pretend_time(now_ms);
         result
     }

@@ -14,7 +14,7 @@ use sluice_protocol::{ReservationState, Status, Texts};
 use crate::Holds;
 use crate::command::TicketVerdict;
 use crate::demand::{BasketDemand, ProductDemand};
-use crate::outcome::{Refusal, ensure};
+use crate::outcome::Refusal;
 use crate::records::row::{IdPayload, IdUse, OutcomeRecord};
 
 impl Holds<'_, '_> {
@@ -92,8 +92,7 @@ impl Holds<'_, '_> {
             if refusal.is_none() || !self.order_check().has_due_holds() {
                 return Ok(refusal.map(|(_, reason)| reason));
             }
-            ensure(self.entry.sweeps_left != 0, Refusal::EntryExhausted)?;
-            self.entry.sweeps_left = self.expire_due(self.entry.sweeps_left);
+            self.expire_due_for_command()?;
         }
     }
 

@@ -47,7 +47,7 @@ impl Planning<'_, '_> {
         let slots: Vec<u32> = self.sales.products(id).values().copied().collect();
         // A limit that renews counts only the orders that follow it.
         let needed = if limit.renews() { 0 } else { limit.units() };
-        slots.iter().try_for_each(|slot| self.holds().recall_buyers(*slot, needed))?;
+        self.holds().recall_buyers(&slots, needed)?;
         if is_same && !is_new_secret {
             return Ok(Outcome::Stored { has_changed: false });
         }
