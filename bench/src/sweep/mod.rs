@@ -9,10 +9,12 @@
 //! - `node`: a node in this process; `shop`: sends and times its requests; `set_up`: fills it
 //! - `scripts`: the requests
 //! - `expected`: the costs that grow by design
+//! - `aged`: the longest entry in one large ledger
 //! - `report`: the ratios and their table
 //!
 //! Deliberately not here: the network and the disk, whose costs would hide those of the ledger.
 
+mod aged;
 mod expected;
 mod node;
 mod plan;
@@ -24,6 +26,8 @@ mod shop;
 use clap::{Args, ValueEnum, value_parser};
 use indicatif::{ProgressBar, ProgressStyle};
 
+use self::aged::AgedArgs;
+use self::node::SweepNode;
 use self::plan::{Dimension, SetUpOrder, flag_value};
 use self::report::{SweepCell, SweepReport, compare};
 use self::scripts::{SCRIPTS, UNMEASURED};
@@ -57,6 +61,8 @@ pub struct SweepArgs {
     #[arg(long, value_name = "RATIO", default_value_t = 3.0)]
     ratio_max: f64,
     #[command(flatten)]
+    aged: AgedArgs,
+    #[command(flatten)]
     bench: BenchArgs,
 }
 
@@ -66,6 +72,9 @@ impl SweepArgs {
     /// # Errors
     /// A ratio is flagged, or a request has got an unexpected answer.
     pub fn run(&self) -> Result<(), BenchError> {
+        if self.aged.is_chosen {
+            return self.aged.run(&self.bench);
+        }
         if !(0.0..).contains(&self.ratio_max) {
             return Err(BenchError::Usage("--ratio-max must be a number from 0 on, such as 3"));
         }
@@ -103,7 +112,8 @@ impl SweepArgs {
 
     fn measure(&self, dimension: Dimension, order: SetUpOrder) -> SweepResult<Vec<SweepCell>> {
         let [small, large] = dimension.sizes(self.size);
-        let mut shops = [set_up(dimension, small, order)?, set_up(dimension, large, order)?];
+        let filled = |size| set_up(SweepNode::new(), dimension, size, order);
+        let mut shops = [filled(small)?, filled(large)?];
         let mut cells = Vec::new();
         for _ in 0..=REPEATS_MAX {
             (0..self.rounds).try_for_each(|_| run_round(&mut shops))?;

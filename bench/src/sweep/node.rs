@@ -2,6 +2,7 @@
 //! each entry at once, and its clock moves only when it is told to.
 
 use std::sync::Arc;
+use std::time::Duration;
 
 use sluice_core::frontend::{Frontend, FrontendLimits, ReplyTarget};
 use sluice_core::hash_key::HashKey;
@@ -17,6 +18,8 @@ use sluice_core::session::RequestItems;
 use sluice_core::stream::RecentEvents;
 use sluice_core::time::Moment;
 use sluice_protocol::{ClusterId, NodeId};
+
+use super::aged::thread_cpu_time;
 
 const START: Moment = Moment { mono_ms: 1, system_ms: 1_700_000_000_000 };
 
@@ -35,11 +38,19 @@ pub(super) struct SweepNode {
     replica: Replica,
     now: Moment,
     log: Vec<LogEntry>,
+    /// The most CPU time that the replica has needed at a stretch in the last call, if measured.
+    pub(super) longest_turn: Option<Duration>,
 }
 
 impl SweepNode {
     pub(super) fn new() -> Self {
         Self::start(empty_ledger(), 0, START)
+    }
+
+    /// A node that measures its turns, and continues a ledger whose last entry has this term.
+    pub(super) fn continuing(ledger: Ledger, term: u64) -> Self {
+        let now = Moment { system_ms: ledger.now_ms(), ..START };
+        Self { longest_turn: Some(Duration::ZERO), ..Self::start(ledger, term, now) }
     }
 
     /// A node that starts from a snapshot of this one, which must not have been restarted before.
@@ -114,18 +125,22 @@ impl SweepNode {
             replica: replica.expect("no entry follows the snapshot"),
             now,
             log: Vec::new(),
+            longest_turn: None,
         };
         node.run_until_idle();
         node
     }
 
     fn run_until_idle(&mut self) {
+        self.longest_turn = self.longest_turn.and(Some(Duration::ZERO));
         loop {
             for request in self.frontend.drain_outgoing() {
                 self.replica.submit(request);
             }
             let mut actions = ReplicaActions::default();
+            let began = self.longest_turn.map(|_| thread_cpu_time());
             self.replica.drive(self.now, &mut actions);
+            self.longest_turn = self.longest_turn.max(began.map(|it| thread_cpu_time() - it));
             let is_idle = actions.applied_entries == 0
                 && actions.completed.is_empty()
                 && actions.log_steps.is_empty();

@@ -15,6 +15,7 @@ use sluice_protocol::ticket::KeySecret;
 use sluice_protocol::tier::{PutTierItem, TierTerms};
 use sluice_protocol::{ProductId, Status, UserId};
 
+use super::node::SweepNode;
 use super::plan::{Dimension, SetUpOrder, SetUpStep};
 use super::shop::{
     DROP_LIMIT, GONE, GONE_IN_LINE, HOT, IN_LINE, IN_NO_SALE, KEY_ID, SECOND, SweepResult,
@@ -37,12 +38,17 @@ struct ShopSetUp {
 }
 
 /// Creates a shop that has `size` of what the dimension names.
-pub(super) fn set_up(dimension: Dimension, size: u64, order: SetUpOrder) -> SweepResult<SweepShop> {
+pub(super) fn set_up(
+    node: SweepNode,
+    dimension: Dimension,
+    size: u64,
+    order: SetUpOrder,
+) -> SweepResult<SweepShop> {
     use Dimension::{Draws, RetiredProducts, SaleProducts, Tiers};
     let in_sale =
         if let SaleProducts | RetiredProducts | Draws | Tiers = dimension { size } else { 0 };
     let added = [1, 1_000_001].map(|first| (first..first + in_sale).map(ProductId).collect());
-    let mut set_up = ShopSetUp { shop: SweepShop::new(), dimension, size, added };
+    let mut set_up = ShopSetUp { shop: SweepShop::new(node), dimension, size, added };
     set_up.create_sales_and_products()?;
     set_up.grow_before_buyers()?;
     for step in order.steps() {
@@ -50,6 +56,7 @@ pub(super) fn set_up(dimension: Dimension, size: u64, order: SetUpOrder) -> Swee
     }
     set_up.open_line()?;
     set_up.shop.times.clear();
+    set_up.shop.longest_turns.clear();
     Ok(set_up.shop)
 }
 

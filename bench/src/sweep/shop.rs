@@ -40,18 +40,25 @@ const WAIT_SECONDS_MAX: u32 = 100;
 
 pub(super) type SweepResult<T = ()> = Result<T, BenchError>;
 
-/// The shortest time of each request, by the name of its row.
+/// A time for each request, by the name of its row.
 pub(super) type RequestTimes = BTreeMap<String, Duration>;
 
 pub(super) struct SweepShop {
     pub(super) node: SweepNode,
     pub(super) times: RequestTimes,
+    /// Empty unless the node measures its turns.
+    pub(super) longest_turns: RequestTimes,
     last_number: u64,
 }
 
 impl SweepShop {
-    pub(super) fn new() -> Self {
-        Self { node: SweepNode::new(), times: RequestTimes::new(), last_number: 20_000_000 }
+    pub(super) fn new(node: SweepNode) -> Self {
+        Self {
+            node,
+            longest_turns: RequestTimes::new(),
+            times: RequestTimes::new(),
+            last_number: 20_000_000,
+        }
     }
 
     /// A number that no user, reservation or product has.
@@ -180,6 +187,10 @@ impl SweepShop {
     fn record(&mut self, row: &str, time: Duration) {
         let shortest = self.times.entry(row.to_owned()).or_insert(time);
         *shortest = time.min(*shortest);
+        if let Some(turn) = self.node.longest_turn {
+            let longest = self.longest_turns.entry(row.to_owned()).or_default();
+            *longest = turn.max(*longest);
+        }
     }
 }
 

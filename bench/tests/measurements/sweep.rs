@@ -39,6 +39,16 @@ fn each_request_has_a_row_or_a_reason_after_each_order_of_set_up() {
 }
 
 #[test]
+fn an_aged_ledger_gets_the_largest_commands_and_the_scripts() {
+    let mut command = Command::new(env!("CARGO_BIN_EXE_sluice-bench"));
+    let output =
+        command.args("sweep --aged --orders 99 --products 9 --json".split(' ')).output().unwrap();
+    assert!(output.status.success(), "{}", String::from_utf8_lossy(&output.stderr));
+    let report = serde_json::from_slice(&output.stdout).unwrap();
+    assert!(values(&report, "request").is_superset(&["fold the orders", "hold_cart"].into()));
+}
+
+#[test]
 fn the_ledger_grows_along_each_dimension() {
     assert_eq!(values(&report("--order restarted"), "dimension").len(), 15);
 }

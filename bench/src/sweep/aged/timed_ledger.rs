@@ -1,0 +1,110 @@
+//! A ledger without a node, which keeps the CPU time of the longest entry of each step.
+
+use std::time::Duration;
+
+use rustix::time::{ClockId, clock_gettime};
+use sluice_core::hash_key::HashKey;
+use sluice_core::ledger::Ledger;
+use sluice_core::ledger::command::{CommandBatch, EntryPayload};
+use sluice_core::ledger::effect::{EffectSink, LedgerEvent};
+use sluice_core::ledger::settings::LedgerSettings;
+use sluice_protocol::limits::RECORDS_MAX;
+use sluice_protocol::{Answer, ProductId, Status};
+
+pub(super) const TERM: u64 = 1;
+
+/// The error names an answer that a step must not get.
+pub(super) type StepResult = Result<(), String>;
+
+pub(super) struct TimedLedger {
+    pub(super) ledger: Ledger,
+    pub(super) now_ms: u64,
+    /// Each step with its longest entry.
+    pub(super) steps: Vec<(String, Duration)>,
+}
+
+struct CollectedAnswers(Vec<Answer>);
+
+impl EffectSink for CollectedAnswers {
+    fn on_answer(&mut self, answer: Answer) {
+        self.0.push(answer);
+    }
+
+    fn on_event(&mut self, _: LedgerEvent) {}
+
+    fn on_available_change(&mut self, _: ProductId, _: i64) {}
+}
+
+impl TimedLedger {
+    pub(super) fn new() -> Self {
+        let settings = LedgerSettings { records_max: RECORDS_MAX, ..LedgerSettings::default() };
+        let mut ledger = Ledger::new(settings, HashKey::new(1));
+        ledger.set_lookup_index(true);
+        Self { ledger, now_ms: 1_700_000_000_000, steps: Vec::new() }
+    }
+
+    /// The next entries count for this step.
+    pub(super) fn begin(&mut self, step: &str) {
+        eprintln!("{}: {step}", self.steps.len() + 1);
+        self.steps.push((step.to_owned(), Duration::ZERO));
+    }
+
+    /// Sends the items in entries of `entry_len`. Like a client, it repeats those that get `Busy`.
+    pub(super) fn send<T: Clone>(
+        &mut self,
+        batch: fn(Vec<T>) -> CommandBatch,
+        items: impl IntoIterator<Item = T>,
+        entry_len: usize,
+        status: Status,
+    ) -> StepResult {
+        let mut items = items.into_iter();
+        let mut entry: Vec<T> = items.by_ref().take(entry_len).collect();
+        while !entry.is_empty() {
+            let answers = self.apply(vec![batch(entry.clone())]);
+            let is_busy = |answer: &Answer| answer.status() == Some(Status::Busy);
+            if let Some(it) = answers.iter().find(|it| it.status() != Some(status) && !is_busy(it))
+            {
+                return Err(format!("a command should get {status:?}, but got {it:?}"));
+            }
+            let mut answers = answers.iter();
+            entry.retain(|_| answers.next().is_some_and(is_busy));
+            if entry.is_empty() {
+                entry.extend(items.by_ref().take(entry_len));
+            } else {
+                self.wait(1);
+            }
+        }
+        Ok(())
+    }
+
+    /// Lets time pass. Like a leader, it then writes entries until no work is left.
+    pub(super) fn wait(&mut self, duration_ms: u64) {
+        self.now_ms += duration_ms;
+        loop {
+            self.apply(Vec::new());
+            let ledger = &self.ledger;
+            if !(ledger.has_due_holds() || ledger.has_due_records() || ledger.has_units_to_move()) {
+                return;
+            }
+        }
+    }
+
+    fn apply(&mut self, batches: Vec<CommandBatch>) -> Vec<Answer> {
+        let proposer_time_ms = self.now_ms;
+        let entry = EntryPayload { proposer_term: TERM, proposer_time_ms, grace_ms: 0, batches };
+        let data = entry.encode();
+        let mut answers = CollectedAnswers(Vec::new());
+        let began = thread_cpu_time();
+        let applied = self.ledger.apply(self.ledger.index() + 1, TERM, &data, &mut answers);
+        applied.expect("the entry was just encoded");
+        let (_, longest) = self.steps.last_mut().expect("a step has begun");
+        *longest = (thread_cpu_time() - began).max(*longest);
+        self.ledger.drain_changed(drop);
+        answers.0
+    }
+}
+
+/// Unlike the time on a clock, it does not grow while other programs have the processor.
+pub(crate) fn thread_cpu_time() -> Duration {
+    clock_gettime(ClockId::ThreadCPUTime).try_into().expect("the time is not negative")
+}
