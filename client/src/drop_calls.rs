@@ -130,6 +130,18 @@ impl DropCalls<'_> {
         }
     }
 
+    /// The bytes by which the ledger may still grow. `None` if the leader names no limit.
+    pub async fn ledger_room_bytes(self) -> Result<Option<u64>, Error> {
+        let item = ReadDropItem::new(self.name, DropSubject::Refusals(None), 0);
+        let reply = match self.client.send(RequestItems::ReadDrop(&item)).await {
+            Err(Error::NeedsUpgrade) => return Ok(None),
+            reply => reply?,
+        };
+        let answer = reply.rows::<DropPieceReply>().first().ok_or(Error::Unanswered)?.answer;
+        let [bytes, ..] = answer.numbers();
+        Ok((answer.status() == Some(Status::Done) && bytes > 0).then_some(bytes))
+    }
+
     pub async fn rounds(self) -> Result<Vec<RoundView>, Error> {
         self.list(DropSubject::Rounds, |page: RoundPage| (page.rounds, page.next)).await
     }

@@ -91,6 +91,18 @@ fn the_ledger_must_have_records_and_memory_for_the_drop() {
 }
 
 #[test]
+fn apply_warns_before_a_drop_fills_the_memory_and_the_check_says_so_afterwards() {
+    let shop = TestShop::start_with(&["--memory-max", "64MiB"]);
+    let products: String = (0..8000).map(|sku| format!("products.S{sku}.stock = 1\n")).collect();
+    shop.write("drop.toml", format!("drop = 'big'\nopens = '2097-01-15T10:00Z'\n{products}"));
+    let says = |line, text| String::from_utf8_lossy(&shop.shell(line).stdout).contains(text);
+    let plan = "sluice apply drop.toml --dry-run --json";
+    run(until("a warning", async || says(plan, "needs about 9 MiB of memory")));
+    shop.run("sluice apply drop.toml --yes");
+    run(until("an error", async || says("sluice drop check big --json", "memory_full")));
+}
+
+#[test]
 fn what_cannot_be_read_is_never_ready() {
     let shop = TestShop::start();
     apply(&shop, "shoes", "waiting_room.rate = '5/s'\nproducts.A.stock = 5");

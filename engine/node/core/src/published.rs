@@ -15,6 +15,7 @@
 //! Deliberately not here: the decisions that net threads make from this state.
 
 mod bulletin_board;
+mod memory;
 mod read_indexes;
 mod recent_refusals;
 mod recent_visits;
@@ -48,6 +49,7 @@ use crate::refusal_memory::{RefusalLimits, RefusalMemory};
 use crate::stream::{EventStream, RecentEvents};
 use crate::time::Moment;
 use bulletin_board::BulletinBoard;
+pub use memory::MemoryLevel;
 pub use read_indexes::ReadIndexes;
 pub(crate) use recent_refusals::ItemBuyer;
 pub use recent_refusals::REFUSAL_BYTES;
@@ -61,22 +63,6 @@ use unknown_rooms::UnknownRooms;
 /// How long clients wait before they try again while the leader's gate is shut, in milliseconds.
 const GATE_SHUT_RETRY_MS: u32 = 50;
 
-/// Which requests the memory allows. Confirms and the cancels of holds are always allowed.
-#[derive(Clone, Copy, Debug, PartialEq, Eq, PartialOrd, Ord)]
-pub enum MemoryLevel {
-    /// Nothing may add a record, a product or a ban.
-    Exhausted,
-    /// Buyers can neither reserve nor join a line.
-    Full,
-    /// All requests are allowed.
-    Enough,
-}
-
-impl MemoryLevel {
-    /// All levels in ascending order.
-    pub const ALL: [Self; 3] = [Self::Exhausted, Self::Full, Self::Enough];
-}
-
 /// The state that the replica thread publishes for the net threads of this node. Each node has one,
 /// and all its threads share it. Net threads load [`PublishedState::applied`] before they read
 /// product states.
@@ -89,6 +75,8 @@ pub struct PublishedState {
     is_paused: AtomicBool,
     is_fenced: AtomicBool,
     memory_level: AtomicU8,
+    /// The bytes by which the ledger may still grow. `u64::MAX` without a memory limit.
+    ledger_room_bytes: AtomicU64,
     applied: AppliedCell,
     /// The ledger clock minus the monotonic clock, in milliseconds. The subtraction wraps.
     clock_offset_ms: AtomicU64,
@@ -152,6 +140,7 @@ impl PublishedState {
             write_level: AtomicU8::new(WriteLevel::AllRequests as u8),
             is_paused: AtomicBool::new(false),
             is_fenced: AtomicBool::new(false),
+            ledger_room_bytes: AtomicU64::new(u64::MAX),
             memory_level: AtomicU8::new(MemoryLevel::Enough as u8),
             clock_stop_ms: AtomicU64::new(u64::MAX),
             long_waits: AtomicU64::new(0),
@@ -268,16 +257,6 @@ impl PublishedState {
     /// Publishes which requests the free disk space allows. Returns whether the level has changed.
     pub fn set_write_level(&self, level: WriteLevel) -> bool {
         self.write_level.swap(level as u8, Ordering::Relaxed) != level as u8
-    }
-
-    /// Which requests the memory allows.
-    pub fn memory_level(&self) -> MemoryLevel {
-        MemoryLevel::ALL[usize::from(self.memory_level.load(Ordering::Relaxed))]
-    }
-
-    /// Publishes which requests the memory allows.
-    pub fn set_memory_level(&self, level: MemoryLevel) {
-        self.memory_level.store(level as u8, Ordering::Relaxed);
     }
 
     /// Whether the disk and the memory allow reservations.

@@ -18,6 +18,13 @@ pub(crate) const CHUNK_LEN: usize = 4096;
 /// How often a drop is read while others keep changing it.
 const READS_MAX: usize = 4;
 
+/// What the ledger needs for an offer with its part of the memo, and for a new product.
+const OFFER_BYTES: u64 = 400;
+const PRODUCT_BYTES: u64 = 750;
+
+/// Enough for about 5,000 holds.
+const SPARE_BYTES: u64 = 1 << 20;
+
 /// A drop with its products, and the consumer groups.
 #[derive(Clone, Debug)]
 pub struct DropCatalogue {
@@ -32,6 +39,8 @@ pub struct DropCatalogue {
     pub(crate) line: Option<LineView>,
     /// The units in paid orders of its trials.
     pub(crate) trial_units: u64,
+    /// The bytes by which the ledger may still grow. `None` without a memory limit.
+    pub(crate) ledger_room_bytes: Option<u64>,
     /// `None` if the account may not list them.
     pub(crate) groups: Option<Vec<ListedGroup>>,
     /// Those that it offers, those that a file names, and what these contain.
@@ -101,6 +110,7 @@ impl DropCatalogue {
                 has_keys: client.sale(name.as_str()).await?.is_some_and(|it| !it.keys.is_empty()),
                 line: client.kept_line(name.as_str()).await?.map(|line| line.state),
                 trial_units: read_trial_units(calls).await?,
+                ledger_room_bytes: calls.ledger_room_bytes().await?,
                 groups: read_groups(client).await?,
                 products: Vec::new(),
                 positions: HashMap::new(),
@@ -165,6 +175,23 @@ impl DropCatalogue {
 
     pub(crate) fn lacks_secret(&self) -> bool {
         self.status.as_ref().is_some_and(|status| status.lacks_secret)
+    }
+
+    /// An estimate of the memory for its offers, and for the products that are only planned.
+    pub(crate) fn memory_bytes(&self) -> u64 {
+        let planned = self.products.iter().filter(|product| product.stored.is_none());
+        self.offers().count() as u64 * OFFER_BYTES + planned.count() as u64 * PRODUCT_BYTES
+    }
+
+    /// Whether the ledger has no memory for a single hold.
+    pub(crate) fn is_memory_full(&self) -> bool {
+        self.ledger_room_bytes.is_some_and(|room| room < OFFER_BYTES)
+    }
+
+    /// Whether a few thousand holds and one more drop with these offers would fill the ledger.
+    pub(crate) fn is_memory_low(&self) -> bool {
+        let wanted = SPARE_BYTES + self.offers().count() as u64 * OFFER_BYTES;
+        self.ledger_room_bytes.is_some_and(|room| room < wanted)
     }
 
     async fn read_products(

@@ -70,7 +70,9 @@ impl Frontend {
         let since_ms = published.refusals.leader_since_ms();
         let packed =
             counted.map(|it| published.refused_buyers.read((it, round), since_ms)).to_packed();
-        let rows = DropPieceReply::split(Answer::drop_revision(published.applied(), 0), &packed);
+        // Like the counts, the free memory is not in the ledger. 0 stands for no limit.
+        let room_bytes = published.ledger_room_bytes().map_or(0, |bytes| bytes.max(1));
+        let rows = DropPieceReply::split(Answer::done(published.applied(), room_bytes), &packed);
         self.replies.push(FrameReply { target, items: ReplyItems::from_rows(rows) });
     }
 

@@ -143,6 +143,11 @@ impl MemoryMeter {
         metrics.log_bytes.get() >= self.due_at_log_bytes
     }
 
+    /// Never true without a limit.
+    pub(super) fn has_measured_ledger(&self) -> bool {
+        self.due_at_log_bytes != u64::MAX
+    }
+
     pub(super) fn record_totals(
         &mut self,
         replica: &mut Replica,

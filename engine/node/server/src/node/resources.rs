@@ -128,6 +128,9 @@ impl ResourceMonitor {
         let memory = own.memory.min(allowed.memory);
         shared.published.set_memory_level(memory);
         let metrics = &shared.metrics;
+        if self.memory.has_measured_ledger() {
+            shared.published.set_ledger_room_bytes(metrics.ledger_room_bytes.get());
+        }
         metrics.stopped_by_memory.set((leads && memory < MemoryLevel::Enough).into());
         let disk = own.disk.min(allowed.disk);
         metrics.stopped_by_disks.set((leads && disk < WriteLevel::AllRequests).into());

@@ -189,11 +189,27 @@ impl DropPlan {
         if self.before.is_paused() {
             self.notes.push(drop.remark("is paused, and stays so until you resume it"));
         }
+        self.plan_memory();
         plan_groups(self.after.groups.get_or_insert_default(), &wanted.groups);
         self.changes.extend(self.groups().changes());
         self.obstacles.extend(self.groups().obstacles());
         for remarks in [&mut self.changes, &mut self.differences, &mut self.obstacles] {
             remarks.sort_by_key(|it| (it.subject != drop, it.subject != PlanSubject::WaitingRoom));
+        }
+    }
+
+    fn plan_memory(&mut self) {
+        let Some(room) = self.before.ledger_room_bytes else { return };
+        let growth = self.after.memory_bytes().saturating_sub(self.before.memory_bytes());
+        self.after.ledger_room_bytes = Some(room.saturating_sub(growth));
+        if growth > 0 && self.after.is_memory_low() {
+            self.warnings.push(PlanSubject::Drop.remark(format!(
+                "needs about {} MiB of memory, and the ledger has {} MiB left. A full ledger stops \
+                the holds of all drops. Raise the limit of each node's cgroup or \
+                `limits.memory_max` first",
+                growth.div_ceil(1 << 20),
+                room >> 20
+            )));
         }
     }
 

@@ -65,6 +65,20 @@ pub(super) const DROP_RULES: &[ReadinessRule<DropCatalogue>] = &[
         },
     },
     ReadinessRule {
+        severity: ProblemSeverity::Error,
+        code: "memory_full",
+        message: "The ledger has no memory left, so no drop can hold anything. Raise the limit of \
+            each node's cgroup or `limits.memory_max`.",
+        applies: DropCatalogue::is_memory_full,
+    },
+    ReadinessRule {
+        severity: ProblemSeverity::Hint,
+        code: "memory_low",
+        message: "The ledger has little memory left. See whether it is enough with `sluice status \
+            --drop`.",
+        applies: |drop| drop.is_memory_low() && !drop.is_memory_full(),
+    },
+    ReadinessRule {
         severity: ProblemSeverity::Hint,
         code: "trial_orders",
         message: "Paid orders of a trial still have real units. Return them with `sluice \
