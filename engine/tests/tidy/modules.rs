@@ -1,6 +1,6 @@
 //! Checks the modules directly in the `src/` of each package. Their imports form no cycle, so each
 //! module can be read without the modules that use it. The components from which `Replica` is
-//! built, called its *parts*, do not use `Replica` itself.
+//! built, called its *parts*, do not use `Replica` itself. Few files have the whole ledger.
 //!
 //! A module and its submodules may use each other. An item that the crate root re-exports belongs
 //! to the module that defines it.
@@ -33,6 +33,34 @@ const REPLICA_FILES: &[&str] = &[
     "startup.rs",
     "status.rs",
     "tick.rs",
+];
+
+/// The files in `engine/node/ledger/src/` that have all parts of the ledger.
+const WHOLE_LEDGER_FILES: &[&str] = &[
+    "admission/inquiry.rs",
+    "admission/without_log.rs",
+    "carts/without_log.rs",
+    "drops/sections.rs",
+    "entry_steps.rs",
+    "groups/binding.rs",
+    "image/access_rules.rs",
+    "image/first_release.rs",
+    "image/loader.rs",
+    "image/mod.rs",
+    "lib.rs",
+    "limits/padded_users.rs",
+    "management/forgetting.rs",
+    "old_formats.rs",
+    "reads/forwarded.rs",
+    "reads/key_reader.rs",
+    "reads/view.rs",
+    "restore/admissions.rs",
+    "restore/listed_order.rs",
+    "restore/lossless.rs",
+    "restore/lost_change.rs",
+    "restore/lost_order.rs",
+    "restore/mod.rs",
+    "restore/takeover.rs",
 ];
 
 #[test]
@@ -70,6 +98,20 @@ fn imports_within_a_folder_of_the_ledger_form_no_cycle() {
     }
     assert!(!folders.is_empty(), "no folders were found: the ledger may have moved");
     tidy(&folders.values().flat_map(|code| cycles(&imports(code))).collect::<Vec<_>>());
+}
+
+#[test]
+fn only_the_listed_files_have_the_whole_ledger() {
+    let mut found = Vec::new();
+    for (path, text) in files(&["rs"]) {
+        let Some(file) = path.strip_prefix("engine/node/ledger/src/") else { continue };
+        let code = without_test_modules(&code_only(&text));
+        let mut words = code.split(|c: char| !c.is_alphanumeric() && c != '_');
+        if !is_test(&path) && words.any(|word| matches!(word, "Ledger" | "EntryApplier")) {
+            found.push(file.to_owned());
+        }
+    }
+    assert_eq!(found, WHOLE_LEDGER_FILES, "a rule belongs to a part or a borrower: see lib.rs");
 }
 
 #[test]

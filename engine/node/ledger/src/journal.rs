@@ -34,7 +34,7 @@ impl Journal<'_, '_> {
     }
 
     /// Emits an event about the reservation in this slot, and returns its sequence.
-    #[inline]
+    #[inline(always)]
     pub(crate) fn emit_about(&mut self, change: LedgerChange, slot: u32) -> u64 {
         let OutcomeRecord { product, user, quantity, id, .. } = *self.orders.get(slot);
         let source = TextSource::Record(slot);
@@ -99,7 +99,7 @@ impl Journal<'_, '_> {
     }
 
     /// Refuses if a command cannot be about this id.
-    #[inline]
+    #[inline(always)]
     pub(crate) fn check_id(&self, id: u128) -> Result<(), Refusal> {
         ensure(id != 0, Refusal::missing(RefusedField::Reservation))?;
         let records = &self.orders;

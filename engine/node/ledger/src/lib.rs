@@ -208,17 +208,20 @@ borrower! {
 }
 borrower! {
     /// Decides the requests of buyers. It cannot borrow `Planning`, which removes drops.
-    Checkout<'e> changes [log, stock, orders, deadlines, sales, drops, limits, rooms] reads [groups];
+    Checkout<'e> changes [log, stock, orders, deadlines, sales, drops, limits, rooms]
+        reads [groups];
     fn checkout of EntryApplier
 }
 borrower! {
     /// Creates, changes and removes sales, drops and their rooms.
-    Planning<'e> changes [log, stock, orders, deadlines, sales, drops, limits, rooms] reads [groups];
+    Planning<'e> changes [log, stock, orders, deadlines, sales, drops, limits, rooms]
+        reads [groups];
     fn planning of EntryApplier
 }
 borrower! {
     /// Applies one entry, and lends each command its parts.
-    EntryApplier<'e> changes [log, stock, orders, deadlines, sales, drops, limits, rooms, groups] reads []
+    EntryApplier<'e> changes [log, stock, orders, deadlines, sales, drops, limits, rooms, groups]
+        reads []
 }
 
 /// The result of applying one entry.

@@ -22,9 +22,18 @@ impl LimitCheck<'_> {
     }
 
     fn find_round(&self, slot: u32) -> Option<u32> {
-        let name = DropRound::from_text(self.orders.texts().get(slot).round)?;
-        let round = *self.drops.rounds_by_name.get(&name)?;
-        (self.orders.get(slot).sequence > self.drops.owner(round).after_sequence).then_some(round)
+        let label = self.orders.texts().get(slot).round;
+        if label.is_empty() {
+            return None;
+        }
+        // Most portions belong to the present round of their product, and need no parsing.
+        let row = self.orders.get(slot);
+        let offer = row.product_slot().and_then(|product| self.stock.get(product).offer.as_ref());
+        let round = match offer.and_then(|offer| self.drops.rounds.get(&offer.round)) {
+            Some(present) if present.label == label => present.number,
+            _ => *self.drops.rounds_by_name.get(&DropRound::from_text(label)?)?,
+        };
+        (row.sequence > self.drops.owner(round).after_sequence).then_some(round)
     }
 
     /// Like [`crate::Shelf::choose_rounds`], for a demand whose items are the portions of an order.

@@ -14,7 +14,7 @@ use sluice_protocol::tier::{TierTerms, TierView};
 use super::table::{DropOffers, LedgerDrop, RoundUnits, leads_of};
 use crate::catalogue::offer::ProductOffer;
 use crate::catalogue::sales::{DropMarks, LedgerSale};
-use crate::{Drops, Holds, Offering, Shelf};
+use crate::{Drops, Holds, Offering, Planning, Shelf};
 
 /// The rounds of a product, in the order in which they count.
 #[derive(Clone, Copy, PartialEq, Eq, PartialOrd, Ord)]
@@ -50,22 +50,6 @@ impl Holds<'_, '_> {
         match (&mut self.stock.get_mut(slot).offer, offer) {
             (Some(stored), Some(offer)) => **stored = offer,
             (stored, offer) => *stored = offer.map(Box::new),
-        }
-    }
-
-    /// The caller advances the drop afterwards.
-    pub(super) fn replace_offers(&mut self, sale: u64, offers: Arc<DropOffers>) {
-        let drop = self.drops.drop_mut(sale);
-        drop.leads_ms = leads_of(&offers);
-        let earlier = std::mem::replace(&mut drop.offers, offers);
-        let offers = Arc::clone(&drop.offers);
-        for slot in earlier.keys().filter(|slot| !offers.contains_key(slot)) {
-            self.drops.offered[*slot as usize].retain(|other| *other != sale);
-            self.sales.withdraw_offer(sale, self.stock.get(*slot));
-            self.attach_offer(*slot);
-        }
-        for slot in offers.keys().filter(|slot| !earlier.contains_key(slot)) {
-            self.offering().index_offer(sale, *slot);
         }
     }
 }
@@ -225,6 +209,24 @@ impl Drops {
             }
             round if round.begins_ms <= drop.advanced_ms => RoundRank::Running(round.begins_ms),
             round => RoundRank::Coming(round.begins_ms),
+        }
+    }
+}
+
+impl Planning<'_, '_> {
+    /// The caller advances the drop afterwards.
+    pub(super) fn replace_offers(&mut self, sale: u64, offers: Arc<DropOffers>) {
+        let drop = self.drops.drop_mut(sale);
+        drop.leads_ms = leads_of(&offers);
+        let earlier = std::mem::replace(&mut drop.offers, offers);
+        let offers = Arc::clone(&drop.offers);
+        for slot in earlier.keys().filter(|slot| !offers.contains_key(slot)) {
+            self.drops.offered[*slot as usize].retain(|other| *other != sale);
+            self.sales.withdraw_offer(sale, self.stock.get(*slot));
+            self.holds().attach_offer(*slot);
+        }
+        for slot in offers.keys().filter(|slot| !earlier.contains_key(slot)) {
+            self.offering().index_offer(sale, *slot);
         }
     }
 }

@@ -8,8 +8,8 @@ use sluice_protocol::DropRound;
 use sluice_protocol::drops::{NEVER, RoundTimes};
 
 use super::table::{DropOffers, LedgerRound};
+use crate::Planning;
 use crate::catalogue::offer::NO_ROUND;
-use crate::{Offering, Planning};
 
 /// How long a round waits that is due to be forgotten, but cannot be yet, in milliseconds.
 const FORGET_RETRY_MS: u64 = 60_000;
@@ -47,8 +47,8 @@ impl Planning<'_, '_> {
         let earlier = [drop.round, drop.trial];
         self.drops.set_wake(sale, NEVER);
         self.drops.advanced_ms = now_ms;
-        self.offering().follow_calendar(sale);
-        self.offering().end_trial_if_due(sale);
+        self.follow_calendar(sale);
+        self.end_trial_if_due(sale);
         let lists_ms = self.arrange_draws(sale);
         self.drops.advanced.push((sale, earlier));
         if !self.log.rules().removes_between_commands {
@@ -80,9 +80,9 @@ impl Planning<'_, '_> {
             let Some(wakes_ms) = self.drops.drops.get(&sale).map(|drop| drop.wakes_ms) else {
                 continue;
             };
-            match self.offering().forget_old_rounds(sale) {
+            match self.forget_old_rounds(sale) {
                 Some(forget_ms) => {
-                    self.drops.set_wake(sale, wakes_ms.min(forget_ms).min(self.trim_ms(sale)))
+                    self.drops.set_wake(sale, wakes_ms.min(forget_ms).min(self.trim_ms(sale)));
                 }
                 None => self.remove_drop(sale),
             }
@@ -91,7 +91,7 @@ impl Planning<'_, '_> {
 
     /// Removes a drop with its results. Its orders keep their labels.
     pub(crate) fn remove_drop(&mut self, sale: u64) {
-        self.holds().replace_offers(sale, Arc::new(DropOffers::new()));
+        self.replace_offers(sale, Arc::new(DropOffers::new()));
         let drop = self.drops.drops.remove(&sale).expect("the sale is a drop");
         if self.log.rules().ended_drops {
             let is_room_off = self.sales.is_room_off(sale);
@@ -117,9 +117,7 @@ impl Planning<'_, '_> {
             self.drops.rounds.remove(&number);
         }
     }
-}
 
-impl Offering<'_> {
     /// Revokes the holds of a round. The ban sweep cancels them.
     pub(super) fn revoke_holds(&mut self, round: u32) {
         let round = self.drops.round_mut(round);

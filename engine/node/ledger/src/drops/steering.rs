@@ -70,7 +70,7 @@ impl Planning<'_, '_> {
             return false;
         }
         let rounds: Vec<u32> = self.drops.rounds_from(drop.name, 0).map(|it| it.number).collect();
-        rounds.into_iter().for_each(|round| self.offering().revoke_holds(round));
+        rounds.into_iter().for_each(|round| self.revoke_holds(round));
         self.drops.drop_mut(sale).called_off_ms = Some(self.log.now_ms());
         self.advance_drop(sale);
         true

@@ -251,7 +251,7 @@ impl Limits {
 impl LimitCheck<'_> {
     /// The reason, if a ban of its user or of a key has revoked the hold in this slot, or the end
     /// of its drop has. A round that was called off has holds only until the sweep has ended.
-    #[inline]
+    #[inline(always)]
     pub(crate) fn revocation_reason(&self, slot: u32) -> Option<u32> {
         if self.limits.bans.sweep.is_running() && self.has_lost_round(slot) {
             return Some(REASON_CALLED_OFF);

@@ -95,7 +95,7 @@ impl Stock {
 
     /// Whether a reserve whose product has this name has the number that the name has now. A net
     /// thread has looked it up, and 0 means that it has found none.
-    #[inline]
+    #[inline(always)]
     pub(crate) fn is_current_number(&self, product: u64, name: &[u8]) -> bool {
         let is_live_owner = |slot| {
             let product = self.get(slot);

@@ -187,7 +187,7 @@ impl Holds<'_, '_> {
     }
 
     /// Confirms a hold (held → confirmed), or cancels it if a count has not found its units.
-    #[inline]
+    #[inline(always)]
     fn confirm_hold(
         &mut self,
         slot: u32,

@@ -116,7 +116,7 @@ impl Orders {
     }
 
     /// The head of a [folded order](Self::folded_order), and the paid reservation that it was.
-    #[inline]
+    #[inline(always)]
     pub(super) fn find_folded(&self, id: u128) -> Option<(u32, OutcomeRecord)> {
         self.folded_order(id).map(|head| (head, self.get(head).to_sold(id)))
     }

@@ -64,7 +64,7 @@ impl ShardBins {
         self.states[shard].load(Ordering::Acquire) as u32 as usize
     }
 
-    #[inline]
+    #[inline(always)]
     pub(crate) fn bin(&self, shard: usize, bin: usize) -> &BinWords {
         let (bins, index) = self.locate(shard, bin).expect("the shard has this bin");
         &bins[index]
