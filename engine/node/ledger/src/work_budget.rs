@@ -74,7 +74,7 @@ impl WorkBudget {
                 let steps = work.steps();
                 busy_unless(!*has_any || steps <= self.shared_steps)?;
                 *has_any |= steps > 0;
-                self.busy_sequence = self.busy_sequence.saturating_sub(steps as u64);
+                self.busy_sequence -= steps.min(self.shared_steps) as u64;
                 self.spend(steps);
                 Ok(())
             }

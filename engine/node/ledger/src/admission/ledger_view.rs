@@ -76,9 +76,9 @@ impl AdmissionView for LedgerView<'_> {
 
     #[inline]
     fn product_units(&self, part: &ProductDemand) -> u64 {
-        mutant!(RoundKeepsBuyers =>
-            return self.market.limits.unit_counts().units(self.user, part.known_slot()));
-        self.market.limit_check().product_units_in(part.round, self.user, part.known_slot())
+        let round = part.round;
+        mutant!(RoundKeepsBuyers => let round = crate::catalogue::offer::NO_ROUND);
+        self.market.limit_check().product_units_in(round, self.user, part.known_slot())
     }
 
     #[inline]

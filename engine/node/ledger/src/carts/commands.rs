@@ -92,8 +92,7 @@ impl Checkout<'_, '_> {
         demand.lent_ticket = self.market().lent_ticket(request);
         self.admit_basket((basket, texts.keys), &old, demand)?;
         if let Some((_, refusal)) = demand.first_failure() {
-            mutant!(RefusedCartChanged if !old.is_empty() =>
-                self.holds().cancel_hold(old[0].slot, 0));
+            mutant!(RefusedCartChanged if !old.is_empty() => _ = self.holds().cancel(id.id, 0));
             return Err(BasketFailure::Items(refusal));
         }
         let terms = self.check_new_portions(basket, &old, demand)?;

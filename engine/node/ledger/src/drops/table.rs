@@ -192,6 +192,11 @@ impl Drops {
         self.drops.is_empty()
     }
 
+    /// Whether a drop has advanced, and its due rounds are not removed yet.
+    pub(crate) fn awaits_removals(&self) -> bool {
+        !self.advanced.is_empty()
+    }
+
     pub(crate) fn has(&self, sale: u64) -> bool {
         self.drops.contains_key(&sale)
     }

@@ -117,9 +117,7 @@ impl Ledger {
                 SectionKind::Records => ledger.load_records(access_archive(archive)?, appendix)?,
             }
         }
-        let rows = (ledger.stock.len(), ledger.orders.rows().len());
-        damaged_if(rows != (header.products_len, header.records_len), "rows are missing")?;
-        damaged_if(groups_len != Some(ledger.groups.len()), "consumer groups are missing")?;
+        ledger.check_lengths(&header, groups_len)?;
         ledger.orders.adopt_filter(forgotten.finish()?);
         ledger.load_drops(&drops)?;
         ledger.derive_and_check(&header, join)?;
@@ -127,6 +125,16 @@ impl Ledger {
         ledger.log.load_restores(restore);
         ledger.limits.adopt_padded_users(padded.finish()?);
         Ok(ledger)
+    }
+
+    fn check_lengths(
+        &self,
+        header: &ImageHeader,
+        groups_len: Option<u32>,
+    ) -> Result<(), ImageError> {
+        let rows = (self.stock.len(), self.orders.rows().len());
+        damaged_if(rows != (header.products_len, header.records_len), "rows are missing")?;
+        damaged_if(groups_len != Some(self.groups.len()), "consumer groups are missing")
     }
 
     /// A ledger without rows.

@@ -60,7 +60,15 @@ impl Holds<'_, '_> {
 
     /// Starts a pass for the `waiting` products among `slots`, unless they have had one.
     fn await_pass(&mut self, slots: &[u32], waiting: &[u32]) -> Result<(), Refusal> {
-        if waiting.iter().any(|slot| !self.stock.get(*slot).awaits_limit()) {
+        let products = || waiting.iter().map(|slot| self.stock.get(*slot));
+        let is_new = !products().any(LedgerProduct::awaits_limit);
+        let uncounted = || products().filter(|it| it.has_forgotten_buyers && !it.awaits_limit());
+        if is_new || uncounted().next().is_some() {
+            // A pass that cannot end would only use up the space of new holds.
+            let purchases = self.orders.purchases() as usize;
+            let units: u64 = uncounted().map(|it| it.returns().recorded_units).sum();
+            let totals = purchases.min(units as usize);
+            ensure(totals == 0 || self.book().has_capacity_for(purchases + totals), Refusal::Full)?;
             // Orders of the other products can be folded during the pass.
             self.offering().set_awaits_limit(slots, true);
             self.limits.unrecalled = self.orders.rows().len();
@@ -166,7 +174,7 @@ impl Offering<'_> {
         Ok(())
     }
 
-    fn set_awaits_limit(&mut self, slots: &[u32], awaits: bool) {
+    pub(crate) fn set_awaits_limit(&mut self, slots: &[u32], awaits: bool) {
         for slot in slots.iter().copied() {
             let product = self.stock.get(slot);
             let sale = product.sale;

@@ -173,6 +173,7 @@ impl Planning<'_, '_> {
             current if current == id => {}
             _ => return Err(Refusal::InOtherSale),
         }
+        self.offering().set_awaits_limit(&[slot], false);
         self.sales.remove_member(id, product);
         self.entry.changed_sales.insert(id);
         self.offering().assign_sale(slot, NO_SALE);
@@ -197,6 +198,8 @@ impl Planning<'_, '_> {
             return Err(Refusal::invalid(InvalidCause::SaleUserLimit, limit.into()));
         }
         self.holds().recall_buyers(&slots, limit)?;
+        // A limit of 0 also withdraws one that still waits.
+        self.offering().set_awaits_limit(&slots, false);
         sale.set_per_user_limit(limit);
         let decision = self.store_sale(sale);
         slots.into_iter().for_each(|slot| self.offering().assign_sale(slot, id));

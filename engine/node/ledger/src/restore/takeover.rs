@@ -99,6 +99,7 @@ impl<'a> EntryApplier<'_, 'a> {
             } else {
                 self.take_over(run, tiers, rounds)
             };
+            self.planning().remove_due_rounds();
             let row_at = self.log.at();
             self.log.date_effects(at.time_ms);
             self.log.continue_after(sequence);

@@ -148,8 +148,9 @@ fn a_new_limit_counts_the_buyers_in_steps_while_the_sale_goes_on() {
 #[test]
 fn a_count_without_space_loses_no_order_and_succeeds_with_more_space() {
     let mut shop = TwoReplicas::with_folded_orders(FORMAT, 20_000);
-    assert_eq!([(); 2].map(|()| shop.apply([limit(1)])[0]), [Busy, Full]);
+    assert_eq!([(); 2].map(|()| shop.apply([limit(1)])[0]), [Full, Full]);
     shop.wait(1);
+    assert_eq!(shop.ledger.totals().records, 0);
     assert_eq!(shop.ledger.totals().purchases, BUYERS - 1);
     shop.apply([Batch::RaiseLimits(vec![RaiseLimitsCommand {
         records_max: 99_999,
@@ -159,6 +160,34 @@ fn a_count_without_space_loses_no_order_and_succeeds_with_more_space() {
     shop.wait(1);
     assert_eq!(shop.apply([limit(1)]), [Done]);
     assert!((1..BUYERS).all(|user| shop.ledger.sale_units(1, user) == 1));
+}
+
+#[test]
+fn a_withdrawn_limit_counts_no_further_buyers() {
+    let mut shop = TwoReplicas::with_folded_orders(FORMAT, 99_999);
+    assert_eq!(shop.apply([limit(1), limit(0)]), [Busy, Done]);
+    shop.sell(BUYERS..BUYERS + 5, 3);
+    shop.wait(RETENTION_MS);
+    assert_eq!(shop.ledger.totals().records, 0);
+    shop.reload();
+}
+
+#[test]
+fn the_put_of_a_product_does_not_restart_the_count_of_its_sale() {
+    let mut shop = TwoReplicas::with_sale(FORMAT, 300, 99_999);
+    shop.sell(1..BUYERS, 300);
+    assert_eq!(shop.apply([limit(1)]), [Busy]);
+    shop.wait(1);
+    let mut put = put_command(1, 99_999, HOLD_MS);
+    put.per_user_limit = 5;
+    assert_eq!(shop.apply([Batch::PutProduct(vec![put]), limit(1)]), [Done, Done]);
+}
+
+#[test]
+fn the_change_of_a_large_sale_leaves_room_for_orders() {
+    let mut shop = TwoReplicas::with_sale(FORMAT, ORDER_EVENTS_PER_ENTRY_MAX, 99_999);
+    let basket = Batch::Basket(vec![reserve_command(1, 1, 1, 1).into()]);
+    assert_eq!(shop.apply([limit(1), basket]), [Done, Reserved]);
 }
 
 #[test]
