@@ -5,6 +5,7 @@ from collections.abc import Callable
 from dataclasses import dataclass
 
 from comparison import Difference
+from steps import Page
 
 
 @dataclass(frozen=True)
@@ -27,6 +28,13 @@ def is_old_and_unpaid(it: Difference) -> bool:
     return it.expected.get("order") in it.step.lapsed
 
 
+def has_moved_before_the_night(it: Difference) -> bool:
+    if it.got is not None or not isinstance(it.step.action, Page):
+        return False
+    customer = it.step.action.body["customer"]
+    return it.step.night_users.get(it.expected["order"]) not in (None, customer)
+
+
 def is_about_forgetting(it: Difference) -> bool:
     # These bytes begin the definitions `Forgotten` and `ForgottenVersions`.
     return it.field != "rows" or (it.expected or it.got)["definition"][:2] in ("11", "12")
@@ -38,6 +46,12 @@ ALLOWED = [
         r"list: reservations|customer page: orders|search: orders.names",
         "Holds that have ended unpaid are forgotten after the retention time.",
         is_old_and_unpaid,
+    ),
+    Allowance(
+        "aged",
+        r"customer page: moved_carts",
+        "So is the version that a customer had, before the cart moved to another.",
+        has_moved_before_the_night,
     ),
     Allowance(
         "aged",

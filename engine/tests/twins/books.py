@@ -81,13 +81,15 @@ class Books:
         self.is_after_outage = False
         self.night_sequence = 0
         self.lapsed: frozenset[str] = frozenset()
+        self.night_users: dict[str, str] = {}
 
     def record(self, kind: str, action: Action) -> Json:
         answer = self.twin.perform(action)
         if "sequence" in answer:
             # No two holds may begin in the same millisecond, which tells them apart.
             time.sleep(0.001)
-        self.steps.append(Step(kind, action, answer, self.night_sequence, self.lapsed))
+        step = Step(kind, action, answer, self.night_sequence, self.lapsed, self.night_users)
+        self.steps.append(step)
         self.successes[kind] += is_success(answer)
         return answer
 
@@ -161,6 +163,7 @@ class Books:
         """The retention time ends, so the shop no longer asks about refusals and unpaid orders."""
         self.night_sequence = self.last_sequence()
         self.lapsed |= {order.id for order in self.orders.values() if not order.has_units()}
+        self.night_users = self.night_users | {it.id: it.user for it in self.orders.values()}
         self.orders = {order.id: order for order in self.orders.values() if order.has_units()}
         for order in self.orders.values():
             order.is_folded = order.state == "confirmed"

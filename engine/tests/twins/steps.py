@@ -93,6 +93,8 @@ class Step:
     # The last event before the latest night, and the orders that had ended unpaid by then.
     night_sequence: int
     lapsed: frozenset[str]
+    # The user that each order had in the latest night.
+    night_users: dict[str, str]
     # What the restored twin does and must answer instead, because no event has told it more.
     if_restored: tuple[Action, Json] | None = None
 
