@@ -82,7 +82,7 @@ impl Planning<'_, '_> {
             };
             match self.offering().forget_old_rounds(sale) {
                 Some(forget_ms) => {
-                    self.drops.set_wake(sale, wakes_ms.min(forget_ms).min(self.trim_ms(sale)))
+                    self.drops.set_wake(sale, wakes_ms.min(forget_ms).min(self.trim_ms(sale)));
                 }
                 None => self.remove_drop(sale),
             }

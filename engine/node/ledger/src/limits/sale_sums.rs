@@ -133,8 +133,10 @@ impl Offering<'_> {
             it.is_sale_limited || u64::from(it.summed_sale.max(it.next_summed_sale)) != it.sale
         });
         let mut counts_left = COUNTS_PER_ENTRY + COUNTS_PER_STRAY * urgent.count();
+        // A table does not shrink, so an empty shard counts by its cache lines.
+        let shard_lines = self.limits.unit_counts.table_bytes() as usize / COUNT_SHARDS / 64;
         while counts_left > 0 && self.limits.sale_sums.next_shard < COUNT_SHARDS {
-            counts_left = counts_left.saturating_sub(self.move_next_shard());
+            counts_left = counts_left.saturating_sub(self.move_next_shard().max(shard_lines));
         }
         if self.limits.sale_sums.next_shard == COUNT_SHARDS {
             self.limits.sale_sums.next_shard = 0;

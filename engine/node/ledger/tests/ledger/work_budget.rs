@@ -20,7 +20,7 @@ use sluice_protocol::sale::{PutSaleItem, SaleChange, SaleName, SaleProductItem};
 use sluice_protocol::ticket::KeySecret;
 
 use crate::ledger_support::commands::{TERM, entry_at, put_command, reserve_command};
-use crate::ledger_support::{RecordedEffects, load, sections};
+use crate::ledger_support::{RecordedEffects, apply_unobserved, load, sections};
 
 const RETENTION_MS: u64 = 1000;
 const HOLD_MS: u32 = 60_000;
@@ -170,6 +170,24 @@ fn the_sums_of_a_sale_with_many_products_are_complete_before_its_limit_begins() 
     shop.wait(1);
     assert_eq!((shop.ledger.products_read_by_limit(1), shop.ledger.sale_units(1, 7)), (0, 1));
     assert_eq!(shop.apply([limit(1)]), [Done]);
+}
+
+#[test]
+fn one_entry_does_not_read_all_of_a_large_table_that_is_nearly_empty() {
+    let mut ledger = Ledger::with_capacity(LedgerSettings::default(), HashKey::new(1), 200_000);
+    let open = SaleChange { opens_ms: Some(0), ..SaleChange::default() };
+    let sale = vec![
+        SaleCommand::Put(PutSaleItem::new(name(0), open)),
+        SaleCommand::AddProduct(SaleProductItem::new(name(0), ProductId(1))),
+    ];
+    let batches = vec![
+        Batch::PutProduct(vec![put_command(1, 9, HOLD_MS)]),
+        Batch::Sales(sale),
+        Batch::Reserve(vec![reserve_command(1, 1, 7, 1)]),
+        limit(1),
+    ];
+    apply_unobserved(&mut ledger, 1000, batches);
+    assert_eq!((ledger.has_units_to_move(), ledger.sale_units(1, 7)), (true, 1));
 }
 
 #[test]
