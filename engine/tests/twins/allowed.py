@@ -71,8 +71,8 @@ ALLOWED = [
     ),
     Allowance(
         "restored",
-        r"results: course.curves",
-        "So does the empty curve of a product that was only in carts.",
+        r"results: course(.curves)?",
+        "So does the empty curve of a product or a drop that was only in carts.",
         lambda it: it.got is None and not any(it.expected["sold"]),
     ),
     Allowance(

@@ -87,9 +87,9 @@ class Twin:
         self.start_nodes("data")
         # An event that the sink refuses becomes a dead letter at once, and the test goes on.
         self.call(Call("PUT", GROUP, {"attempts_max": 1}))
-        self.start_sink()
-        until("the sink has joined", lambda: self.call(Call("GET", GROUP))["members"])
+        # A sink asks for definitions after it has joined, and before it reads this first event.
         self.ledger_ms()
+        self.start_sink()
         self.wait_for_sink()
 
     def close(self, how: signal.Signals = signal.SIGKILL) -> None:

@@ -9,6 +9,7 @@ use std::thread;
 use proptest::prelude::*;
 use sluice_core::gate::{BannedUsers, ProductStateCell, PublishedProductState, Tokens};
 use sluice_core::hash_key::HashKey;
+use sluice_core::ledger::outcome::ToAnswer;
 use sluice_protocol::UserId;
 use sluice_protocol::ban::BanTerms;
 use sluice_protocol::response::LedgerPosition;
@@ -185,7 +186,8 @@ fn a_reader_never_sees_a_mix_of_two_bans() {
         scope.spawn(|| {
             let applied = LedgerPosition { index: 1, time_ms: 0 };
             for user in users.iter().cycle().take_while(|_| !done.load(Ordering::Relaxed)) {
-                if let Some(answer) = bans.refusal(*user, applied, 0) {
+                if let Some(refusal) = bans.refusal(*user, applied, 0) {
+                    let answer = refusal.to_answer(applied);
                     assert_eq!(answer.banned_until_ms(), until_ms(*user, answer.ban_reason()));
                 }
             }
