@@ -86,6 +86,11 @@ impl AppendPacer {
         }
     }
 
+    /// Lets all that waits leave with the next messages.
+    pub(super) fn release(&mut self) {
+        self.batches.iter_mut().for_each(|batch| batch.due_ms = 0);
+    }
+
     /// When the next batch must leave.
     pub(super) fn next_due_ms(&self) -> Option<u64> {
         let waiting = self.batches.iter().filter(|batch| !batch.messages.is_empty());

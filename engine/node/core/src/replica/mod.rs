@@ -84,6 +84,7 @@ mod ledger_answers;
 mod ledger_checks;
 mod ledger_clock;
 mod log;
+mod long_entries;
 mod lookup_pacer;
 pub mod membership;
 mod membership_checks;
@@ -197,6 +198,7 @@ pub struct Replica {
     leadership: Leadership,
     hand_over: Option<HandOver>,
     election_timer: ElectionTimer,
+    patience: long_entries::PeerPatience,
     read_indexes: LeaderReadIndexes,
     /// The commit index in the last entries from a leader. A heartbeat does not have it.
     leader_commit: u64,
@@ -310,7 +312,8 @@ impl Replica {
 
     /// Like [`Self::drive`]. If new entries wait for the disk while earlier ones are to be applied,
     /// it first calls `start_writes`. This function may take the log steps and the messages, so
-    /// that the disks work meanwhile. It must pass no input to the replica.
+    /// that the disks work meanwhile. It must pass no input to the replica. The same happens before
+    /// an entry that can take long.
     pub fn drive_with(
         &mut self,
         now: Moment,

@@ -60,7 +60,14 @@ impl Replica {
             self.node.on_persist_ready(number);
         }
         if let Some(last) = committed.last().map(Entry::get_index) {
-            if !entries.is_empty() && !self.snapshots.is_installing() {
+            // See `long_entries`.
+            let clock_ms = self.applied.published().ledger_clock_ms(now);
+            let may_take_long =
+                self.is_gate_open() && self.applied.ledger().advances_drops(u64::MAX, clock_ms);
+            if may_take_long {
+                self.append_pacer.release();
+            }
+            if (may_take_long || !entries.is_empty()) && !self.snapshots.is_installing() {
                 self.drain_outbox(actions);
                 start_writes(self, actions);
             }

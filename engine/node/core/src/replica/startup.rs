@@ -19,6 +19,7 @@ use super::hello_sender::HelloSender;
 use super::leadership::Leadership;
 use super::ledger_clock::LedgerClock;
 use super::log::LogCache;
+use super::long_entries::PeerPatience;
 use super::lookup_pacer::LookupPacer;
 use super::membership::possible_members;
 use super::outbox::ReplicaOutbox;
@@ -92,6 +93,7 @@ impl Replica {
             ledger_clock: LedgerClock::new(config.outage_rules),
             voter_clocks: VoterClocks::new(config.identity.node),
             election_timer: ElectionTimer::new(config.identity.node, config.seed),
+            patience: PeerPatience::default(),
             proposal_queue: ProposalQueue::default(),
             return_pause: ReturnPause::NONE,
             pending_entries: PendingEntries::default(),

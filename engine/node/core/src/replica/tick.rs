@@ -18,6 +18,9 @@ impl Replica {
             return;
         }
         self.peer_identities.tick();
+        if self.patience.tick() {
+            self.node.raft.election_elapsed = 0;
+        }
         if self.election_timer.tick() {
             // This node is in quarantine, so Raft gets no tick and starts no election. But the time
             // since the last heartbeat must still be counted, so that the node can start an
@@ -44,6 +47,11 @@ impl Replica {
         self.snapshots.tick(self.tick_ms());
         self.leave_joint_membership();
         self.check_disk_stall();
+    }
+
+    /// Reports how long a call of [`Self::drive`] has taken in which entries were applied.
+    pub fn record_apply_time(&mut self, duration_ms: u64) {
+        self.patience.record_work(duration_ms);
     }
 
     /// Whether Raft may start an election. It may not in two cases. First, while a received

@@ -10,6 +10,7 @@ use sluice_protocol::sale::{SaleKeyItem, SaleName};
 use sluice_protocol::ticket::{KeySecret, TicketClaims, TicketKey, TicketReserveItem};
 use sluice_protocol::{Status, UserId};
 
+use crate::support::cluster::TestCluster;
 use crate::support::{START_MS, TERMS, TestNode, reserve_item, status};
 
 const SECRET: KeySecret = KeySecret([1; 32]);
@@ -57,6 +58,32 @@ fn no_refusal_of_a_quota_or_its_limit_reaches_the_log() {
         node.run_for_ms(1000);
         assert_eq!(rush(&mut node, 500), (20, 20));
     }
+}
+
+#[test]
+fn a_round_that_takes_long_to_begin_causes_no_election() {
+    let mut cluster = TestCluster::new(3, u64::MAX);
+    let leader = cluster.leader();
+    let opens_ms = cluster.now.system_ms + 3000;
+    let terms = DropTerms::new(DropCalendar::once(opens_ms, opens_ms + 60_000));
+    let bytes = DropChange::from(terms).to_packed();
+    cluster.request(leader, RequestItems::StageDrop(&DropPartItem::split(1, &bytes)));
+    let item = CommitDropItem::new(SaleName::new("drop").unwrap(), 0, 1, bytes.len(), SECRET);
+    assert_eq!(status(cluster.request(leader, RequestItems::CommitDrop(&item))), Status::Done);
+    cluster.node(leader).early_messages = 0;
+    cluster.pass_ticks(80);
+    assert_eq!(cluster.node(leader).early_messages, 0);
+    cluster.pass_ticks(40);
+    assert!(cluster.node(leader).early_messages > 0, "the followers learn of the commit first");
+
+    // The leader stays silent for three election timeouts after the others are done.
+    let term = cluster.node(leader).replica.status().term;
+    cluster.nodes.values_mut().for_each(|node| node.replica.record_apply_time(500));
+    cluster.isolated.insert(leader);
+    cluster.pass_ticks(30);
+    assert!(cluster.nodes.values().all(|node| node.replica.status().term == term));
+    assert!(cluster.node(leader).replica.is_gate_open());
+    assert_ne!(cluster.leader(), leader, "the others do not wait for ever");
 }
 
 #[test]

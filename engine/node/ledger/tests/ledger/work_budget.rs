@@ -113,15 +113,14 @@ impl TwoReplicas {
         self.apply([Batch::StageDrop(DropPartItem::split(1, &bytes))]);
         assert_eq!(self.apply([Batch::CommitDrop(vec![commit])]), [Done]);
     }
+}
 
-    /// Holds one unit of each of the first 100 products.
-    fn hold_basket(&mut self, user: u64) {
-        let item = |id| BasketCommand {
-            item_count: 100,
-            ..reserve_command(user.into(), id, user, 1).into()
-        };
-        assert_eq!(self.apply([Batch::Basket((1..=100).map(item).collect())])[0], Reserved);
-    }
+/// One unit of each of the first 100 products.
+fn large_basket(user: u64) -> impl Iterator<Item = BasketCommand> {
+    (1..=100).map(move |id| BasketCommand {
+        item_count: 100,
+        ..reserve_command(user.into(), id, user, 1).into()
+    })
 }
 
 #[test]
@@ -233,7 +232,9 @@ fn different_kinds_of_large_work_share_the_budget() {
 #[test]
 fn small_commands_cannot_expire_any_number_of_large_orders() {
     let mut shop = TwoReplicas::new(FORMAT, 100, 99_999);
-    (1..=200).for_each(|user| shop.hold_basket(user));
+    for user in 1..=200 {
+        assert_eq!(shop.apply([Batch::Basket(large_basket(user).collect())])[0], Reserved);
+    }
     shop.now_ms += u64::from(HOLD_MS);
     let all = |id| reserve_command(id, 1, 0, 99_999);
     let before = shop.ledger.sequence();
@@ -246,11 +247,13 @@ fn small_commands_cannot_expire_any_number_of_large_orders() {
 fn revoked_orders_wait_if_the_budget_is_used() {
     let mut shop = TwoReplicas::new(FORMAT, 16_000, 99_999);
     shop.add_drop(0, 16_000);
-    (1..=10).for_each(|user| shop.hold_basket(user));
-    shop.apply([Batch::SteerSale(vec![
-        SteerSaleItem::new(name(0), &SteerAction::CallOff).unwrap(),
-    ])]);
-    assert_eq!(shop.ledger.totals().held, 600);
+    let call_off = SteerSaleItem::new(name(0), &SteerAction::CallOff).unwrap();
+    shop.apply([
+        Batch::Basket((1..=120).flat_map(large_basket).collect()),
+        Batch::SteerSale(vec![call_off]),
+    ]);
+    // The drop takes a quarter of the budget, and the baskets leave 288 steps of the rest.
+    assert_eq!(shop.ledger.totals().held, 12_000 - 300);
     shop.reload();
     shop.wait(0);
     assert_eq!(shop.ledger.totals().held, 0);

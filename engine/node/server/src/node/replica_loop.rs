@@ -206,9 +206,13 @@ impl ReplicaLoop {
         self.replica.drive_with(now, &mut self.actions, &mut |replica, actions| {
             if log_wake == LogWake::Now {
                 self.log_queue.push_steps(&self.shared, &self.jobs, actions, log_wake);
-                self.peer_driver.send_messages(actions, replica);
             }
+            self.peer_driver.send_messages(actions, replica);
         });
+        if self.actions.applied_entries > 0 {
+            self.replica
+                .record_apply_time(self.shared.clock.now().mono_ms.saturating_sub(now.mono_ms));
+        }
     }
 
     /// The next time at which the replica has work even if no input arrives, in milliseconds of the

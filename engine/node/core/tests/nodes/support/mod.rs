@@ -80,6 +80,8 @@ pub(crate) struct TestNode {
     pub(crate) proposed_sizes: Vec<(usize, usize)>,
     /// Whether saving a snapshot fails, and how many snapshots the replica has requested.
     pub(crate) snapshots_fail: bool,
+    /// The messages that could leave before entries were applied.
+    pub(crate) early_messages: usize,
     pub(crate) snapshot_count: usize,
     /// Messages for peers, and the results of membership changes.
     pub(crate) messages: Vec<Envelope>,
@@ -193,6 +195,7 @@ impl TestNode {
             now,
             proposed_sizes: Vec::new(),
             snapshots_fail: false,
+            early_messages: 0,
             snapshot_count: 0,
             messages: Vec::new(),
             change_results: Vec::new(),
@@ -224,7 +227,9 @@ impl TestNode {
                 self.replica.submit(request);
             }
             let mut actions = ReplicaActions::default();
-            self.replica.drive(self.now, &mut actions);
+            self.replica.drive_with(self.now, &mut actions, &mut |_, actions| {
+                self.early_messages += actions.messages.len();
+            });
             self.pending_log_steps.append(&mut actions.log_steps);
             self.proposed_sizes.append(&mut actions.proposed_sizes);
             let made_progress = actions.applied_entries > 0 || !actions.completed.is_empty();

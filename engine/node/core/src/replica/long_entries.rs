@@ -1,0 +1,35 @@
+//! Keeps an entry that takes long from causing an election.
+//!
+//! When many large drops begin a round, each replica publishes all their products, and is silent
+//! meanwhile. The leader announces such a commit before it applies it, so all are silent together.
+//! A node that is done then waits for the slower ones.
+
+use super::ticks::TICK_MS;
+
+/// Shorter work is far from any election timeout.
+const WORK_MS_MIN: u64 = 100;
+
+/// The most that this can add to a fail-over.
+const WAIT_MS_MAX: u64 = 2_000;
+
+/// The ticks in which the silence of other nodes does not count.
+#[derive(Debug, Default)]
+pub(super) struct PeerPatience {
+    ticks: u64,
+}
+
+impl PeerPatience {
+    /// It waits longer than it has worked. A leader has more to do, because it also fills the gate.
+    pub(super) fn record_work(&mut self, duration_ms: u64) {
+        if duration_ms >= WORK_MS_MIN {
+            self.ticks = self.ticks.max((2 * duration_ms).min(WAIT_MS_MAX) / TICK_MS);
+        }
+    }
+
+    /// Handles one tick. Returns whether the others may still be working.
+    pub(super) fn tick(&mut self) -> bool {
+        let is_waiting = self.ticks > 0;
+        self.ticks -= u64::from(is_waiting);
+        is_waiting
+    }
+}
