@@ -86,7 +86,7 @@ pub enum BuyerAction {
 #[derive(Clone, Debug)]
 pub enum StaffAction {
     Apply(YearFile),
-    /// The first `apply` is killed after this many requests, and a second one follows.
+    /// The first `apply` is killed after this many commands, and a second one follows.
     ApplyKilled(YearFile, u32),
     ApplyUnchanged {
         overwrites: bool,
