@@ -60,13 +60,7 @@ impl Replica {
             self.node.on_persist_ready(number);
         }
         if let Some(last) = committed.last().map(Entry::get_index) {
-            // See `long_entries`.
-            let clock_ms = self.applied.published().ledger_clock_ms(now);
-            let may_take_long =
-                self.is_gate_open() && self.applied.ledger().advances_drops(u64::MAX, clock_ms);
-            if may_take_long {
-                self.append_pacer.release();
-            }
+            let may_take_long = self.prepare_for_long_entry(now);
             if (may_take_long || !entries.is_empty()) && !self.snapshots.is_installing() {
                 self.drain_outbox(actions);
                 start_writes(self, actions);
@@ -91,6 +85,18 @@ impl Replica {
         }
         self.keep_time(now, !committed.is_empty());
         self.confirm_read_indexes(actions);
+    }
+
+    /// If a round of a drop is due, lets the commit leave at once, and returns `true`.
+    /// `long_entries` says why.
+    fn prepare_for_long_entry(&mut self, now: Moment) -> bool {
+        let clock_ms = self.applied.published().ledger_clock_ms(now);
+        let is_due =
+            self.is_gate_open() && self.applied.ledger().advances_drops(u64::MAX, clock_ms);
+        if is_due {
+            self.append_pacer.release();
+        }
+        is_due
     }
 
     /// Replaces the ledger with a snapshot that Raft has accepted. Returns the index and term of
