@@ -53,7 +53,10 @@ KINDS += ["turn", "single-use ticket", "lost ticket", "late copy after the resto
 TABLES = {name: f"TABLE sluice_{name}" for name in ("orders", "items", "returns", "skipped")}
 # The row 0 has only the position of the sink. The definition `HoldTier` contains a sequence,
 # `TicketUse` the id of a ticket, and `DropPiece` has times after its name and its topic.
-TABLES["changes"] = r"""SELECT sequence, kind, product, product_text, id, id_text, quantity,
+# A kept count, which is kind 24, borrows any product of which its customer still has a record.
+TABLES["changes"] = r"""SELECT sequence, kind, id, id_text, quantity,
+    CASE get_byte(definition, 0) WHEN 24 THEN 0 ELSE product END AS product,
+    CASE get_byte(definition, 0) WHEN 24 THEN '' ELSE product_text END AS product_text,
     regexp_replace(encode(definition, 'hex'), '^(14.{48}).{16}|^(17).{32}|^(16.{66}).*', '\1\2\3')
     AS definition
     FROM sluice_changes WHERE sequence > 0"""
