@@ -77,8 +77,9 @@ async def a_refusal_is_named_after_one_attempt_for_each_node(stage: Stage) -> No
         refusal = canned(wire.response(status, body))
         for kind in ("take", "confirm", "read"):
             stage.proxy.always(kind, refusal)
-        errors = await asyncio.gather(
-            shop.reserve("aborted"),
+        # Its resolve could share a batch with the confirm, and the proxy sees only the first call.
+        errors = [await shop.reserve("aborted")]
+        errors += await asyncio.gather(
             shop.confirm("outcome_unknown", id=stage.name),
             shop.show_product("unavailable", product=stage.name),
         )
