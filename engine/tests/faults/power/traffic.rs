@@ -84,7 +84,7 @@ impl TrafficReader {
         let mut frames = Vec::new();
         while let Some((header, body)) = take_frame(&mut connection.incoming) {
             let operation = match header.kind {
-                FrameType::Request(operation) if operation != Operation::Ping => operation,
+                FrameType::Request(operation) if is_recorded(operation) => operation,
                 _ => continue,
             };
             let (items, texts) = header.split_body(&body).unwrap();
@@ -102,7 +102,7 @@ impl TrafficReader {
         let mut frames = Vec::new();
         while let Some((header, body)) = take_frame(&mut connection.outgoing) {
             let operation = match header.kind {
-                FrameType::Reply(operation) if operation != Operation::Ping => operation,
+                FrameType::Reply(operation) if is_recorded(operation) => operation,
                 _ => continue,
             };
             let calls = connection.open.remove(&header.correlation);
@@ -115,6 +115,11 @@ impl TrafficReader {
         }
         frames
     }
+}
+
+/// Before it changes a drop, a client reads the format of the ledger. That promises no units.
+fn is_recorded(operation: Operation) -> bool {
+    !matches!(operation, Operation::Ping | Operation::ReadDrop)
 }
 
 /// Removes and returns the first complete frame.
