@@ -108,6 +108,7 @@ impl CrashHarness {
     /// Restarts the server and checks all answers of the sale.
     pub(crate) async fn recover(&mut self, load: RunningSale) {
         self.harness.restart();
+        self.harness.wait_until_ready().await;
         self.check_answers(load).await;
     }
 
