@@ -207,6 +207,12 @@ impl ReturnItem {
         Self { id: id.0.into(), ..self }
     }
 
+    /// Returns this item with another order, whoever has bought it.
+    #[must_use]
+    pub fn with_order(self, order: ReservationId) -> Self {
+        Self { order: order.0.into(), user: U64::ZERO, flags: self.flags & !FLAG_HAS_USER, ..self }
+    }
+
     /// What all lines of a return have in common, for [`split_run`].
     pub fn shared(&self) -> (u8, Self) {
         (self.lines, self.with_line(ProductId(0), 0, 0))

@@ -14,6 +14,7 @@ use crate::drops::{Packed, PieceHead};
 use crate::event::Event;
 use crate::key_limit::KeyLimitItem;
 use crate::limits::{NAME_MAX, NOTE_MAX, SALE_KEYS_MAX};
+use crate::payment::{RefundDue, RefundHead, is_payment_id};
 use crate::request::{ProductTerms, RequestItem};
 use crate::returns::ReturnTermsItem;
 use crate::sale::{KeyView, SaleName, SaleSettings, SaleSettingsRecord};
@@ -179,6 +180,8 @@ pub enum Definition<'a> {
     DropPiece(PieceHead, &'a [u8]),
     TicketUse(TicketUse),
     KeptTally(KeptTally, DropRound),
+    /// The payment with this id has bought nothing. Its event needs no `RecordCatalogue` either.
+    Refund(RefundHead, &'a [u8]),
 }
 
 impl<'a> Definition<'a> {
@@ -218,6 +221,10 @@ impl<'a> Definition<'a> {
                 let (kept, round) = KeptTally::read_from_prefix(fields).ok()?;
                 Some(Self::KeptTally(kept, DropRound::from_text(round)?))
             }
+            (25, _) => {
+                let (head, id) = RefundHead::read_from_prefix(fields).ok()?;
+                (head.cause().is_some() && is_payment_id(id)).then_some(Self::Refund(head, id))
+            }
             _ => None,
         }
     }
@@ -246,6 +253,7 @@ impl<'a> Definition<'a> {
             Self::HoldTier(hold) => (20, hold.as_bytes()),
             Self::TicketMove(ticket) => (21, ticket.as_bytes()),
             Self::DropPiece(head, piece) => return [&[22], &head.to_packed()[..], piece].concat(),
+            Self::Refund(head, id) => return [&[25], head.as_bytes(), id].concat(),
             Self::TicketUse(used) => (23, used.as_bytes()),
             Self::KeptTally(kept, round) => {
                 return [&[24], kept.as_bytes(), &round.to_text()[..]].concat();
@@ -274,6 +282,7 @@ impl<'a> Definition<'a> {
                 | Self::TicketMove(_)
                 | Self::TicketUse(_)
                 | Self::KeptTally(..)
+                | Self::Refund(..)
                 | Self::DropPiece(..)
                 | Self::Forgotten(_)
                 | Self::ForgottenVersions(_)
@@ -296,6 +305,16 @@ impl<'a> Definition<'a> {
 }
 
 impl Event {
+    /// The payment that the shop must give back, if this `TermsChanged` says so.
+    pub fn refund_due(&self, texts: &Texts) -> Option<RefundDue> {
+        let Definition::Refund(head, id) = Definition::decode(Definition::bytes_of(self, texts)?)?
+        else {
+            return None;
+        };
+        let payment = str::from_utf8(id).ok()?.to_owned();
+        Some(RefundDue { reference: head.reference, payment, cause: head.cause()? })
+    }
+
     /// The user whom the order system must forget, if this `TermsChanged` says so.
     pub fn forgotten_user(&self, texts: &Texts) -> Option<UserKey> {
         match Definition::decode(Definition::bytes_of(self, texts)?)? {

@@ -6,8 +6,8 @@
 
 use crate::limits::{
     BASKET_LINES_MAX, BASKET_VERSION_MAX, CART_NAME_MAX, HOLD_AGE_MS_MAX, HOLD_MS_MAX,
-    KEY_LIMITS_MAX, LINE_ABSENCE_MS_MAX, ORDER_KEYS_MAX, OUTAGE_LEASE_MS_MAX, RENEWAL_MS_MIN,
-    RETURN_PERIOD_MS_MAX, SALE_NAME_MAX, SALE_USER_LIMIT_MAX, TIME_RANGES_MS,
+    KEY_LIMITS_MAX, LINE_ABSENCE_MS_MAX, ORDER_KEYS_MAX, OUTAGE_LEASE_MS_MAX, PAYMENT_ID_MAX,
+    RENEWAL_MS_MIN, RETURN_PERIOD_MS_MAX, SALE_NAME_MAX, SALE_USER_LIMIT_MAX, TIME_RANGES_MS,
 };
 use crate::response::LedgerPosition;
 use crate::{Answer, RefusedField};
@@ -96,6 +96,8 @@ causes! {
     CartName = (Reservation, 1, CART_NAME_MAX as u64);
     /// A cart has used up the numbers for its orders.
     CartOrders = (Reservation, 1, (u16::MAX - 1).into());
+    /// The id of a payment is empty, too long, or no text.
+    PaymentId = (Reservation, 1, PAYMENT_ID_MAX as u64);
     /// The absence that a line should forgive is too long.
     Absence = (TicketMs, 0, LINE_ABSENCE_MS_MAX.into());
     /// The report of an outage would last too long.

@@ -78,6 +78,7 @@ pub mod old_nodes;
 #[doc(hidden)]
 pub mod operation;
 pub mod outcome;
+pub mod payment;
 #[doc(hidden)]
 pub mod pool;
 pub mod replacement;
@@ -120,7 +121,7 @@ pub use text::{
 pub const PROTOCOL_VERSION: u8 = 1;
 
 /// The newest version of the protocol. Later versions add texts, requests and kinds of events.
-pub const PROTOCOL_VERSION_MAX: u8 = 4;
+pub const PROTOCOL_VERSION_MAX: u8 = 5;
 
 /// The default port of a server for client connections.
 pub const DEFAULT_PORT: u16 = 7400;

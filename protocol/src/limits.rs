@@ -36,6 +36,9 @@ limits! {
     /// The longest name of a cart, in bytes. The ids of its orders add `#` and a number.
     pub const CART_NAME_MAX: usize = NAME_MAX - 6;
 
+    /// The longest id of a payment, in bytes.
+    pub const PAYMENT_ID_MAX: usize = 200;
+
     /// The longest note of a reservation, in bytes.
     pub const NOTE_MAX: usize = 256;
 
@@ -94,6 +97,9 @@ limits! {
 
     /// The highest maximum age that a product can give its holds, in milliseconds.
     pub const HOLD_AGE_MS_MAX: u32 = 2 * HOLD_MS_MAX;
+
+    /// The longest time for which a payment that is not slow keeps its units: 24 hours.
+    pub const PAYMENT_HOLD_MS_MAX: u32 = 24 * 3600 * 1000;
 
     /// The highest value to which an operator can set the maximum number of records in the ledger.
     pub const RECORDS_MAX: u32 = 2_000_000_000;

@@ -12,7 +12,7 @@ mod declaration;
 
 use self::declaration::Effect::{Read, ReadStream, Write};
 use self::declaration::ReplyLength::{Delivery, Each, Page};
-use self::declaration::Role::{Buy, Consume, Issue, Observe, Operate, Support};
+use self::declaration::Role::{Buy, Consume, Issue, Observe, Operate, Returns, Support};
 use self::declaration::WriteLevel::{AllRequests, ExistingReservations, GroupCommands};
 use self::declaration::operations;
 pub use self::declaration::{Declaration, Effect, ReplyLength, Role, WriteLevel};
@@ -37,9 +37,9 @@ use crate::group::{GroupNameItem, JoinOrSeekItem, PutGroupItem};
 use crate::hold::{ExtendItem, HoldAgePutItem, ReserveForItem};
 use crate::key_limit::{KeyLimitItem, KeyLimitReply};
 use crate::limits::{
-    DEAD_LETTERS_PAGE_MAX, GROUP_MEMBERS_MAX, GROUPS_MAX, ITEMS_MAX, KEY_LIMITS_MAX,
-    LINE_ITEMS_MAX, PRODUCT_DRAWS_MAX, PRODUCT_TIERS_MAX, SALE_PRODUCTS_PER_FRAME_MAX,
-    SALES_PAGE_MAX,
+    BASKET_LINES_MAX, DEAD_LETTERS_PAGE_MAX, GROUP_MEMBERS_MAX, GROUPS_MAX, ITEMS_MAX,
+    KEY_LIMITS_MAX, LINE_ITEMS_MAX, PRODUCT_DRAWS_MAX, PRODUCT_TIERS_MAX,
+    SALE_PRODUCTS_PER_FRAME_MAX, SALES_PAGE_MAX,
 };
 use crate::limits_request::RaiseLimitsItem;
 use crate::line::{
@@ -47,6 +47,7 @@ use crate::line::{
     MovePlaceItem, MoveToTierItem, OutageItem, PutLineItem, SignedReply, WishItem,
 };
 use crate::old_nodes::{CheckOldNodesItem, OLD_NODES_MAX, OldNodeReply};
+use crate::payment::{CartIdItem, PayingItem, PurchaseReturnItem, SettleItem};
 use crate::pool::{PendingReply, PoolAckItem, PoolChangeItem, PoolReply, SelectionItem, TakeItem};
 use crate::replacement::{AcceptReplacementsItem, MoveHoldItem, ReplaceItem};
 use crate::request::{
@@ -69,6 +70,24 @@ operations! {
     /// Checks the connection.
     Ping = 0x02, since 1: (), 0 => (), Each; [], ReadStream;
 
+    /// Like HoldCart, for a cart that is one purchase. Its holds have references.
+    HoldPurchase = 0x08, since 5: [CartItem], ITEMS_MAX => Answer, Each;
+        [Buy], Write(AllRequests), texts REQUEST => NONE;
+    /// Like HoldPurchase, with a ticket.
+    HoldPurchaseWithTicket = 0x09, since 5: [TicketCartItem], ITEMS_MAX => Answer, Each;
+        [Buy], Write(AllRequests), texts REQUEST => NONE;
+    /// Says that a payment is under way, so that its goods stay held.
+    AnnouncePayment = 0x0A, since 5: [PayingItem], ITEMS_MAX => Answer, Each;
+        [Buy], Write(ExistingReservations), texts TRACED => NONE;
+    /// Decides whether a payment buys its cart, or must be refunded. A sale has the order's id.
+    Settle = 0x0B, since 5: [SettleItem], ITEMS_MAX => Answer, Each;
+        [Buy], Write(ExistingReservations), texts SETTLE => ID;
+    /// Reads the ordered lines of a cart's last order.
+    QueryCart = 0x0C, since 5: CartIdItem, 1 => ReservationReply, Page(BASKET_LINES_MAX);
+        [Buy, Support, Returns], Read, texts NONE => STORED;
+    /// Takes sold units of a purchase back.
+    ReturnPurchase = 0x0D, since 5: [PurchaseReturnItem], ITEMS_MAX => Answer, Each;
+        [Returns], Write(AllRequests), texts RETURN => NONE;
     /// Reserves units.
     Reserve = 0x10, since 1: [ReserveItem], ITEMS_MAX => Answer, Each;
         [Buy], Write(AllRequests), texts REQUEST => NONE;
@@ -145,7 +164,7 @@ operations! {
         [Operate], Write(AllRequests), texts PRODUCT => NONE;
     /// Takes sold units back.
     Return = 0x2A, since 2: [ReturnItem], ITEMS_MAX => Answer, Each;
-        [Operate], Write(AllRequests), texts RETURN => NONE;
+        [Returns], Write(AllRequests), texts RETURN => NONE;
     /// Sets the products on which a product draws.
     SetDraws = 0x2B, since 2: DrawsItem, 1 => Answer, Each; [Operate], Write(AllRequests);
     /// Reads the products on which a product draws.

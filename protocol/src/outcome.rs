@@ -31,6 +31,7 @@ mod declaration;
 mod details;
 mod hold_outcome;
 mod invalid_field;
+mod payments;
 mod products;
 mod replacements;
 mod reservations;
@@ -47,6 +48,7 @@ pub use self::declaration::{Outcome, ReceivedAnswer};
 pub use self::details::{Detailed, OutcomeDetails};
 pub use self::hold_outcome::HoldOutcome;
 pub use self::invalid_field::InvalidField;
+pub use self::payments::{PayingOutcome, SettleOutcome};
 pub use self::products::{
     DeadLetterOutcome, DrawsOutcome, GroupOutcome, LimitsOutcome, PutProductOutcome, RetireOutcome,
     ReturnOutcome, SealOutcome, SetStockOutcome, StockChangeOutcome,

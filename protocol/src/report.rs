@@ -258,7 +258,7 @@ report_fields! {
     note: String,
     /// The note of the reservation in base64, if it is not UTF-8.
     note_base64: String,
-    /// Why it was cancelled: the `shortfall` of a count, a `changed` order, or a drop `called_off`.
+    /// Why a hold was cancelled, or why the answer to a payment is `refund` or `unknown`.
     cause: &'static str,
     /// The held units that the last count has not found.
     shortfall: u64,
@@ -308,7 +308,7 @@ report_fields! {
     forgotten_early: bool,
     /// True if staff have paused the sale or the drop.
     paused: bool,
-    /// What staff tell buyers about the pause.
+    /// A sentence for the buyer, such as what staff have said about a pause.
     message: String,
     /// When the limit starts afresh.
     renews_ms: u64,
@@ -320,6 +320,10 @@ report_fields! {
     slot_ms: u64,
     /// Whether staff have only tried the drop.
     trial: bool,
+    /// What a payment for this hold must name. In a sold order, what its payment has named.
+    reference: String,
+    /// The provider's id of the payment.
+    payment: String,
 }
 
 /// Why one item of a basket or of a return was refused.

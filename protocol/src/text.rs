@@ -12,17 +12,21 @@
 //! … … the order: its length in one byte, an OrderLink, and the name of the order
 //! … … the keys: their number in one byte, and each BuyerKey
 //! … … the round: its length in one byte, the slot (8 bytes), 1 for a trial, and the drop
+//! … … the payment, if bit 11 is set: its length in one byte, and a PaymentText
 //! … … the trace: the 25 bytes of a TraceParent
 //! ```
 //!
 //! A length of 0 means that there is no such text.
 
 mod buyer_key;
+#[doc(hidden)]
+mod fields;
 mod key;
 #[doc(hidden)]
 mod kinds;
 #[doc(hidden)]
 mod list;
+pub(crate) mod payment;
 mod round;
 mod trace;
 
@@ -33,11 +37,13 @@ use thiserror::Error;
 pub use self::buyer_key::{BuyerKey, BuyerKeyError, KeyKind};
 #[doc(hidden)]
 pub use self::buyer_key::{STORED_KEYS_MAX, keys_from_words, keys_to_text};
+#[doc(hidden)]
+pub use self::fields::{TEXTS_LEN_MAX, TextFields};
 pub use self::key::{ProductKey, ReservationKey, UserKey};
 #[doc(hidden)]
 pub use self::kinds::TextKinds;
 #[doc(hidden)]
-pub use self::list::{TEXTS_LEN_MAX, TextFields, TextList};
+pub use self::list::TextList;
 pub use self::round::DropRound;
 pub use self::trace::{TraceParent, TraceParentError};
 use crate::limits::{NAME_MAX, NOTE_MAX};
@@ -126,6 +132,16 @@ impl Texts {
     /// The round of the drop that has sold these units. `None` outside drops.
     pub fn round(&self) -> Option<DropRound> {
         DropRound::from_text(self.fields().round)
+    }
+
+    /// The reference of a hold. In a sold order and its returns, the one that was paid.
+    pub fn reference(&self) -> Option<payment::Reference> {
+        Some(self.fields().payment_text()?.reference)
+    }
+
+    /// The provider's id of the payment that has bought the order.
+    pub fn payment(&self) -> Option<&str> {
+        as_name(self.fields().payment_text()?.id)
     }
 
     /// The trace of the request that has caused the event. An expiry has none, and neither has a

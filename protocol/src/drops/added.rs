@@ -10,6 +10,10 @@ use super::tagged::added_settings;
 added_settings! {
     /// Those of the drop itself and of its limits.
     pub struct AddedTerms {
+        /// How long a payment that is under way keeps its units. 0 = to the maximum age of a hold.
+        1, since 5: payment_hold_ms: u32,
+        /// The same for a payment that takes days. 0 = no longer than any other.
+        2, since 5: slow_payment_hold_ms: u32,
         #[cfg(feature = "sample-settings")]
         1001, since 5: sample_text: String,
         #[cfg(feature = "sample-settings")]

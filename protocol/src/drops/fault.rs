@@ -52,6 +52,7 @@ faults! {
     TrialTooLate = 26: "A trial must end before the drop starts, and before its early list closes.",
     BadName = 27: "A new name cannot start with '-', and cannot be '.' or '..'.",
     UnknownSetting = 28: "The cluster does not know a setting of the drop. Upgrade its nodes.",
+    BadPaymentHold = 29: "A payment keeps its units for up to 24 hours, and a slow one for 14 days.",
 }
 
 /// A refusal with what it is about. On the wire it is `WrongPhase`, with the fault in `aux`.

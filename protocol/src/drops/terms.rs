@@ -12,8 +12,9 @@ use super::packed::Packed;
 use super::tagged::fault_of_added;
 use crate::key_limit::KeyLimit;
 use crate::limits::{
-    BEACON_GAP_MS_MIN, HOLD_MS_MAX, KEY_LIMITS_MAX, LINE_ABSENCE_MS_DEFAULT, LINE_ABSENCE_MS_MAX,
-    NAME_MAX, PRODUCT_TIERS_MAX, RETURN_PERIOD_MS_MAX, SALE_USER_LIMIT_MAX, STOCK_MAX,
+    BEACON_GAP_MS_MIN, HOLD_AGE_MS_MAX, HOLD_MS_MAX, KEY_LIMITS_MAX, LINE_ABSENCE_MS_DEFAULT,
+    LINE_ABSENCE_MS_MAX, NAME_MAX, PAYMENT_HOLD_MS_MAX, PRODUCT_TIERS_MAX, RETURN_PERIOD_MS_MAX,
+    SALE_USER_LIMIT_MAX, STOCK_MAX,
 };
 use crate::line::{Beacon, BeaconSource, LineAnnouncement, LineSettings};
 use crate::request::ProductTerms;
@@ -222,6 +223,11 @@ impl DropTerms {
             || !self.key_limits.is_sorted_by(|it, next| it.kind.as_str() < next.kind.as_str())
         {
             return Some(DropFault::BadLimit);
+        }
+        if self.added.payment_hold_ms > PAYMENT_HOLD_MS_MAX
+            || self.added.slow_payment_hold_ms > HOLD_AGE_MS_MAX
+        {
+            return Some(DropFault::BadPaymentHold);
         }
         let room = self.room?;
         if let Some(fault) = fault_of_added(&room.added) {

@@ -75,12 +75,13 @@ impl Declaration {
         matches!((self.effect, self.roles), (Effect::Write(_), [Role::Buy | Role::Issue]))
     }
 
-    /// Whether the audit log records the request: it is a change that only an operator makes, or
+    /// Whether the audit log records the request: it is a return, a change by an operator, or one
     /// that changes what a consumer group receives.
     pub fn is_audited(&self) -> bool {
         matches!(
             (self.effect, self.roles),
-            (Effect::Write(WriteLevel::GroupCommands), _) | (Effect::Write(_), [Role::Operate])
+            (Effect::Write(WriteLevel::GroupCommands), _)
+                | (Effect::Write(_), [Role::Operate | Role::Returns])
         )
     }
 }
@@ -150,11 +151,13 @@ pub enum Role {
     /// In the console: find customers, and change their orders and bans. On the other ports: read
     /// what is needed to explain a refusal.
     Support,
+    /// Take sold units back.
+    Returns,
 }
 
 impl Role {
     /// All roles.
-    pub const ALL: [Self; 7] = [
+    pub const ALL: [Self; 8] = [
         Self::Buy,
         Self::Consume,
         Self::Issue,
@@ -162,6 +165,7 @@ impl Role {
         Self::Operate,
         Self::Merchandise,
         Self::Support,
+        Self::Returns,
     ];
 
     /// The name in the accounts file and on the command line.
@@ -181,8 +185,9 @@ impl std::str::FromStr for Role {
 
     fn from_str(text: &str) -> Result<Self, Self::Err> {
         let role = Self::ALL.iter().find(|role| role.name() == text);
-        role.copied()
-            .ok_or("expected buy, consume, issue, merchandise, support, observe or operate")
+        role.copied().ok_or(
+            "expected buy, returns, consume, issue, merchandise, support, observe or operate",
+        )
     }
 }
 

@@ -15,6 +15,7 @@ use std::time::Duration;
 
 use super::hold_outcome::HoldOutcome;
 use crate::line::{LinePhase, Place, SignedReply, WaitStage, WishObstacle};
+use crate::payment::{RefundCause, UnknownCause};
 use crate::report::Report;
 use crate::response::LedgerPosition;
 use crate::sale::RateScope;
@@ -90,6 +91,8 @@ sources! { received, answer;
         None => answer.aux().try_into().ok()?,
     };
     sent_us: u64 = answer.cart().map(|_| answer.numbers()[0])?;
+    refund_cause: RefundCause = RefundCause::from_byte(answer.aux().try_into().ok()?)?;
+    unknown_cause: UnknownCause = UnknownCause::from_byte(answer.aux().try_into().ok()?)?;
     stock: u64 = answer.numbers()[1];
     returnable: u64 = answer.numbers()[0];
     returned: u64 = answer.numbers()[1];

@@ -181,6 +181,9 @@ impl InvalidField {
             Absence => format!("A line forgives an absence of at most {high} ms."),
             OutageLease => format!("The report of an outage lasts at most {high} ms. Renew it."),
             CartName => format!("The name of a cart has 1 to {high} bytes."),
+            PaymentId => {
+                format!("The id of a payment needs 1 to {high} bytes of text, without NUL.")
+            }
             CartOrders => format!("The cart has had {high} holds. Give it a new name."),
             TooManyMoves => {
                 "The hold has moved too often. Cancel it, and reserve with a new id.".to_owned()

@@ -57,6 +57,16 @@ statuses! {
     Cancelled: Decided,
     /// The hold has expired. Unless `final` is true, cancel it before you refund a payment.
     Expired: Decided,
+    /// The cart is paid already, and stays closed. Take no further payment for it.
+    Paid: Decided,
+    /// This payment has bought the cart. This is final.
+    Sold: Decided,
+    /// This payment has bought nothing, and never will. Give the money back. `cause` says why.
+    Refund: Decided,
+    /// Sluice cannot tell whether this payment has bought the cart, so staff must decide.
+    Unknown: Decided,
+    /// Nothing is held for this reference. Settle its payment all the same.
+    NotHeld: Decided,
     /// The change was made, or the read has succeeded.
     Done: Decided,
     /// Too few units are free. Only the `held` units can return without a restock.

@@ -1,8 +1,8 @@
 //! Which texts a request or a reply may have.
 
-/// A set of the five texts, the trace, the keys and the round.
+/// A set of the five texts, the trace, the keys, the round and the payment.
 #[derive(Clone, Copy, Debug, PartialEq, Eq)]
-pub struct TextKinds(pub(super) u8);
+pub struct TextKinds(pub(super) u16);
 
 impl TextKinds {
     pub const NONE: Self = Self(0);
@@ -12,24 +12,28 @@ impl TextKinds {
     pub const NOTE: Self = Self(8);
     pub const REQUEST: Self = Self(15 | Self::TRACE | Self::KEYS);
     pub const CONFIRM: Self = Self(4 | Self::TRACE | Self::KEYS);
+    pub const SETTLE: Self = Self(8 | Self::TRACE | Self::KEYS);
+    pub const TRACED: Self = Self(Self::TRACE);
     pub const RETURN: Self = Self(23 | Self::TRACE);
     pub const REPLACEMENT: Self = Self(Self::RETURN.0 | Self::KEYS);
     pub const TRACED_USER: Self = Self(2 | Self::TRACE);
     pub const TRACED_ID: Self = Self(4 | Self::TRACE);
     pub const TRACED_OWNER: Self = Self(6 | Self::TRACE);
     /// What the ledger stores with a reservation.
-    pub const STORED: Self = Self(31 | Self::KEYS | Self::ROUND);
+    pub const STORED: Self = Self(31 | Self::KEYS | Self::ROUND | Self::PAYMENT);
     /// What an event can have.
     pub const ALL: Self = Self(Self::STORED.0 | Self::TRACE);
-    const TRACE: u8 = 32;
-    pub(super) const KEYS: u8 = 64;
-    pub(super) const ROUND: u8 = 128;
+    const TRACE: u16 = 32;
+    pub(super) const KEYS: u16 = 64;
+    pub(super) const ROUND: u16 = 128;
+    pub(super) const PAYMENT: u16 = 256;
 
     /// This set in a version of the protocol that has texts.
     pub fn in_version(self, version: u8) -> Self {
         let keys = if version < self.keys_since() { Self::KEYS } else { 0 };
         let round = if version < 4 { Self::ROUND } else { 0 };
-        Self(self.0 & !(keys | round))
+        let payment = if version < 5 { Self::PAYMENT } else { 0 };
+        Self(self.0 & !(keys | round | payment))
     }
 
     /// The first version of the protocol in which this set can have keys.
@@ -50,7 +54,7 @@ impl TextKinds {
 
     /// The names of the texts in this set.
     pub fn names(self) -> impl Iterator<Item = &'static str> {
-        let names = ["product", "user", "id", "note", "order", "trace", "keys", "round"]
+        let names = ["product", "user", "id", "note", "order", "trace", "keys", "round", "payment"]
             .into_iter()
             .zip(0..);
         names.filter(move |(_, bit)| self.0 >> bit & 1 == 1).map(|(name, _)| name)
