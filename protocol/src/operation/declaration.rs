@@ -153,11 +153,13 @@ pub enum Role {
     Support,
     /// Take sold units back.
     Returns,
+    /// Take backups, and read the status of the cluster.
+    Backup,
 }
 
 impl Role {
     /// All roles.
-    pub const ALL: [Self; 8] = [
+    pub const ALL: [Self; 9] = [
         Self::Buy,
         Self::Consume,
         Self::Issue,
@@ -166,6 +168,7 @@ impl Role {
         Self::Merchandise,
         Self::Support,
         Self::Returns,
+        Self::Backup,
     ];
 
     /// The name in the accounts file and on the command line.
@@ -186,7 +189,8 @@ impl std::str::FromStr for Role {
     fn from_str(text: &str) -> Result<Self, Self::Err> {
         let role = Self::ALL.iter().find(|role| role.name() == text);
         role.copied().ok_or(
-            "expected buy, returns, consume, issue, merchandise, support, observe or operate",
+            "expected buy, returns, consume, issue, merchandise, support, observe, backup or \
+             operate",
         )
     }
 }
