@@ -4,8 +4,12 @@ It follows the rules of Stripe: a repeated call with the same idempotency key ge
 a payment takes cards until one is charged, and a webhook is repeated until the shop accepts it.
 
     POST /create, /read, /refund   the calls of the shop; requests and answers are forms
+    POST /capture, /void           take or free the money of an authorised payment
     GET and POST /pay/ID           the page on which the buyer pays
     GET /                          counts the charges and the refunds
+
+A payment is `open`, then `paid`, and perhaps `refunded`. With `capture=manual`, a card only makes it
+`authorised`. It then becomes `paid` or `voided`, or `failed` if the bank refuses the capture.
 """
 
 import threading
@@ -19,7 +23,8 @@ Form = dict[str, str]
 
 PAGE = """<!doctype html><h1>Stand-in provider</h1><form method="post">
 <button name="card" value="good">Pay</button>
-<button name="card" value="bad">Pay with a bad card</button></form>"""
+<button name="card" value="bad">Pay with a bad card</button>
+<button name="card" value="lapsing">Pay with a card whose capture fails</button></form>"""
 
 
 class Provider(ThreadingHTTPServer):
@@ -53,9 +58,12 @@ class Provider(ThreadingHTTPServer):
                 return self.payments[number]
             case "read":
                 return self.payments[form["id"]]
+            case "capture":
+                return self.capture(self.payments[form["id"]])
+            case "void":
+                return self.void(self.payments[form["id"]])
             case "refund":
-                self.refunds.append(self.payments[form["id"]])
-                return {}
+                return self.refund(self.payments[form["id"]])
             case _:
                 raise ValueError(f"there is no call {action}")
 
@@ -63,11 +71,40 @@ class Provider(ThreadingHTTPServer):
         """Returns where the buyer goes next, unless the card is declined."""
         payment = self.payments[number]
         url = f"{self.shop}/paid?payment={number}"
-        if payment["state"] == "open" and card == "good":
-            payment["state"] = "paid"
-            self.charges.append(payment)
+        if payment["state"] == "open" and card in ("good", "lapsing"):
+            payment |= {"state": "authorised", "card": card}
+            if payment.get("capture") != "manual":
+                self.capture(payment)
             threading.Thread(target=send_webhook, args=[url], daemon=True).start()
-        return url if payment["state"] == "paid" else None
+        return None if payment["state"] == "open" else url
+
+    def capture(self, payment: Form) -> Form:
+        match payment["state"]:
+            case "open" | "voided":
+                raise ValueError(f"this payment is {payment['state']}, and cannot be captured")
+            case "authorised" if payment["card"] == "lapsing":
+                payment["state"] = "failed"
+            case "authorised":
+                payment["state"] = "paid"
+                self.charges.append(payment)
+        return payment
+
+    def void(self, payment: Form) -> Form:
+        match payment["state"]:
+            case "paid" | "refunded":
+                raise ValueError("this payment is captured, and cannot be voided")
+            case "open" | "authorised":
+                payment["state"] = "voided"
+        return payment
+
+    def refund(self, payment: Form) -> Form:
+        if payment["state"] != "paid":
+            raise ValueError(f"this payment is {payment['state']}, and cannot be refunded")
+        # The tutorial of an earlier release reads a refunded payment again, and expects `paid`.
+        if "reference" in payment:
+            payment["state"] = "refunded"
+        self.refunds.append(payment)
+        return payment
 
 
 class Handler(BaseHTTPRequestHandler):
