@@ -34,7 +34,7 @@ impl Client {
     /// nothing was done. [`Error::NeedsUpgrade`] means that a node runs a release without carts.
     pub async fn hold_cart(&self, cart: &Cart) -> Result<CartResult<CartOutcome>, Error> {
         let send = |stamp| self.decide_cart(CartCall { cart, stamp, confirms: false });
-        if cart.stamp != CartStamp::None || cart.is_passed_on {
+        if cart.stamp != CartStamp::None || cart.is_passed_on || cart.is_purchase {
             return send(cart.stamp).await;
         }
         let own_us = now_us();
@@ -92,6 +92,8 @@ pub fn cart_result<O: Outcome>(cart: &Cart, answers: &[Answer]) -> Result<CartRe
         returned_units: if is_sold { first.numbers()[1] } else { 0 },
         is_forgotten_early: first.is_forgotten_early(),
         details: found.details,
+        reference: first.reference_in(id).filter(|_| cart.is_purchase),
+        is_purchase: cart.is_purchase,
     })
 }
 

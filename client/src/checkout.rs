@@ -130,7 +130,7 @@ impl Client {
         Ok(None)
     }
 
-    /// Takes sold units back: all items of the return, or none. It needs the role `operate`.
+    /// Takes sold units back: all items of the return, or none. It needs the role `returns`.
     ///
     /// # Errors
     /// As [`Client::reserve_order`], for the id of the return.

@@ -13,6 +13,13 @@ use crate::server_failure::{ServerAttempt, ServerFailure, format_attempts};
 use crate::url::UrlError;
 use crate::utc::Utc;
 
+/// [`Error::Forbidden`] can name only the frozen kinds of version 1, and none of their requests
+/// needs the roles of these. So the reply to a similar request stands for them.
+const LATER_ROLES: [(Operation, FrameKind); 2] = [
+    (Operation::Return, FrameKind::RestockReply),
+    (Operation::QueryCart, FrameKind::QueryReservationReply),
+];
+
 /// Why a call has no final answer.
 #[derive(Clone, Debug, PartialEq, Eq, Error)]
 #[non_exhaustive]
@@ -62,7 +69,7 @@ pub enum Error {
     )]
     Forbidden {
         /// The kind of the request. One call can send requests of several kinds. For a request that
-        /// version 1 of the protocol lacks, this is a kind that needs the same roles.
+        /// version 1 of the protocol lacks, this is a kind that stands for the same roles.
         request: FrameKind,
     },
     /// The server was overloaded until the deadline, or its [disk is nearly
@@ -294,6 +301,10 @@ impl Error {
 
     pub(crate) fn forbidden(operation: Operation) -> Self {
         let roles = operation.declaration().roles;
+        if let Some((_, kind)) = LATER_ROLES.iter().find(|(it, _)| it.declaration().roles == roles)
+        {
+            return Self::Forbidden { request: *kind };
+        }
         let similar = Operation::ALL.iter().filter(|other| other.declaration().roles == roles);
         let mut candidates = std::iter::once(&operation).chain(similar);
         let released = candidates.find_map(|candidate| FrameKind::from_byte(*candidate as u8).ok());
@@ -335,7 +346,9 @@ fn busy_text(retry_after_ms: u32) -> String {
 
 /// Names the roles that usually allow a request. The server does not say which one is missing.
 fn needed_roles(request: FrameKind) -> String {
-    let declared = Operation::from_byte(request as u8).map(|request| request.declaration().roles);
+    let later = LATER_ROLES.iter().find(|(_, kind)| *kind == request).map(|(it, _)| *it);
+    let declared =
+        later.or(Operation::from_byte(request as u8)).map(|request| request.declaration().roles);
     let roles = declared.filter(|roles| !roles.is_empty()).unwrap_or(&[Role::Operate]);
     let describe = |role: &Role| match role {
         Role::Consume => "the role consume with this group (* if the request names none)".into(),

@@ -97,7 +97,7 @@
 //!    - `batch`, `products`, `tail`, `watch`: calls that consist of several requests
 //!    - `catalogue`, `order`, `lookup`: products and reservations by name, counts, and lookups
 //!    - `checkout`: baskets, changes, returns and draws; `available`: figures for display
-//!    - `carts`: holds and confirms carts
+//!    - `carts`: holds and confirms carts; `payments`: settles their payments
 //!    - `restore`: the requests of a restored cluster
 //!    - `sales`, `bans`, `ticket_issuer`: the rules on who may buy
 //!    - `read_cache`, `drop_calls`, `drops`: drops and pauses
@@ -155,6 +155,8 @@ pub mod outcome;
 #[doc(hidden)]
 pub mod passed_on;
 mod pauses;
+#[doc(hidden)]
+pub mod payments;
 pub mod pool;
 mod products;
 mod read_cache;
@@ -226,6 +228,9 @@ pub use sluice_protocol::line::order::{Bytes32, Draw};
 pub use sluice_protocol::line::{
     Beacon, BeaconSource, LineAnnouncement, LineChange, LinePhase, LineSettings, LineView, Place,
     PlaceClaims, RoomStatus, Standstill, TierProgress, WaitEstimate, WaitStage, WishObstacle,
+};
+pub use sluice_protocol::payment::{
+    Reference, ReferenceError, RefundCause, RefundDue, UnknownCause,
 };
 pub use sluice_protocol::replacement::ReplacementKind;
 pub use sluice_protocol::request::{ProductTerms, TermsChange};

@@ -1,6 +1,7 @@
 //! The outcomes of requests. [`sluice_protocol::outcome`] declares them, and explains their fields.
 //! If there is no outcome, the call returns an [`crate::Error`].
 
+pub(crate) mod buyer_message;
 mod cart_result;
 mod itemised;
 mod put_report;

@@ -25,7 +25,7 @@ use sluice_protocol::{
 };
 
 pub use self::cart::Cart;
-pub(crate) use self::cart::CartCall;
+pub(crate) use self::cart::{CartCall, check_cart_name};
 pub use self::checkout::{Basket, Return};
 pub use self::named::NamedReserve;
 pub use self::replacement::Replacement;

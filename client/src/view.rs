@@ -4,6 +4,7 @@
 //! here: sending the reads.
 
 use sluice_protocol::limits::STOCK_MAX;
+use sluice_protocol::payment::Reference;
 use sluice_protocol::request::ProductTerms;
 use sluice_protocol::response::{
     LedgerPosition, ProductReply, ProductView, ReservationReply, ReservationView,
@@ -274,6 +275,16 @@ pub struct WholeOrder {
 }
 
 impl WholeOrder {
+    /// What a payment for this hold must name. In a sold order, what its payment has named.
+    pub fn reference(&self) -> Option<Reference> {
+        self.items.first()?.texts.reference()
+    }
+
+    /// The provider's id of the payment that has bought the order.
+    pub fn payment(&self) -> Option<&str> {
+        self.items.first()?.texts.payment()
+    }
+
     pub(crate) fn new(items: Vec<NamedReservation>) -> Option<Self> {
         let first = items.first()?;
         let Reservation { state, is_final, deadline_ms, at, .. } = first.reservation;

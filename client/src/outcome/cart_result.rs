@@ -2,8 +2,10 @@
 
 use sluice_protocol::ReservationKey;
 use sluice_protocol::outcome::Outcome;
-use sluice_protocol::report::Report;
+use sluice_protocol::payment::Reference;
+use sluice_protocol::report::{Report, ReportStatus};
 
+use super::buyer_message::for_buyer;
 use super::itemised::{FailedItem, add_failed_items};
 
 /// The result of holding or confirming a cart.
@@ -28,6 +30,10 @@ pub struct CartResult<O> {
     pub is_forgotten_early: bool,
     /// The cause of a refusal, such as a pause.
     pub details: super::OutcomeDetails,
+    /// That of the hold, if the request was for one purchase.
+    #[doc(hidden)]
+    pub reference: Option<Reference>,
+    pub(crate) is_purchase: bool,
 }
 
 impl<O: Outcome> CartResult<O> {
@@ -42,6 +48,14 @@ impl<O: Outcome> CartResult<O> {
         if self.returned_units > 0 {
             let detail = "The cart was sold, but units have been returned since.";
             report = report.returned(self.returned_units).detail(detail);
+        }
+        if self.is_purchase {
+            if report.status == ReportStatus::Confirmed {
+                report.status = ReportStatus::Paid;
+                report.is_success = false;
+            }
+            report.reference = self.reference.map(|reference| reference.to_string());
+            report = for_buyer(report);
         }
         if self.is_forgotten_early { report.with_forgotten_early() } else { report }
     }

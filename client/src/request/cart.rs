@@ -11,6 +11,7 @@ use sluice_protocol::request::ReserveItem;
 use sluice_protocol::text::{BuyerKey, TextFields};
 use sluice_protocol::ticket::Ticket;
 use sluice_protocol::{ProductId, ProductKey, ReservationId, ReservationKey, TextError, UserKey};
+use smallvec::SmallVec;
 
 use super::checkout::{bytes_of, check_items, request_of};
 use super::{IdOrigin, IdempotentRequest, check_keys, invalid_text, milliseconds, user_texts};
@@ -29,6 +30,7 @@ pub struct Cart {
     pub(crate) items: Vec<(ProductKey, u32)>,
     pub(crate) stamp: CartStamp,
     pub(crate) is_passed_on: bool,
+    pub(crate) is_purchase: bool,
     note: Vec<u8>,
     keys: Vec<BuyerKey>,
     ticket: Option<Ticket>,
@@ -47,6 +49,7 @@ impl Cart {
             items: Vec::new(),
             stamp: CartStamp::None,
             is_passed_on: false,
+            is_purchase: false,
             note: Vec::new(),
             keys: Vec::new(),
             ticket: None,
@@ -111,6 +114,12 @@ impl Cart {
         Self { is_passed_on: true, ..self }
     }
 
+    /// Selects the rules of `docs/reference/payments.md` for a hold.
+    #[doc(hidden)]
+    pub fn one_purchase(self, is_purchase: bool) -> Self {
+        Self { is_purchase, ..self }
+    }
+
     /// Returns the user.
     pub fn user(&self) -> &UserKey {
         &self.user
@@ -136,6 +145,18 @@ impl Cart {
     }
 }
 
+pub(crate) fn check_cart_name(name: &str) -> Result<(), Error> {
+    if (1..=CART_NAME_MAX).contains(&name.len()) && !name.contains('\0') {
+        return Ok(());
+    }
+    let got = format!("a name of {} bytes", name.len());
+    Err(Error::InvalidSetting {
+        setting: "cart",
+        got,
+        allowed: "1 to 122 bytes of UTF-8, without NUL",
+    })
+}
+
 /// One request for a cart.
 #[derive(Clone, Copy)]
 pub(crate) struct CartCall<'a> {
@@ -148,9 +169,15 @@ impl CartCall<'_> {
     pub(crate) fn check(&self) -> Result<(), Error> {
         let cart = self.cart;
         let invalid = |setting, got, allowed| Err(Error::InvalidSetting { setting, got, allowed });
-        if !(1..=CART_NAME_MAX).contains(&cart.name.len()) || cart.name.contains('\0') {
-            let got = format!("a name of {} bytes", cart.name.len());
-            return invalid("cart", got, "1 to 122 bytes of UTF-8, without NUL");
+        check_cart_name(&cart.name)?;
+        const NONE_IN_PURCHASE: &str = "none in a cart that is one purchase";
+        match (self.stamp, &cart.last) {
+            _ if !cart.is_purchase => {}
+            (CartStamp::SentUs(us), _) => {
+                return invalid("sent_us", us.to_string(), NONE_IN_PURCHASE);
+            }
+            (_, Some(last)) => return invalid("last", last.to_string(), NONE_IN_PURCHASE),
+            _ => {}
         }
         user_texts(&cart.user)?;
         check_keys(&cart.keys)?;
@@ -181,11 +208,28 @@ impl CartCall<'_> {
         for (nth, line) in self.lines(attempt).enumerate() {
             texts.product = bytes_of(self.cart.items.get(nth).and_then(|(it, _)| it.text()));
             match self.ticket().map(|ticket| TicketCartItem::new(line, ticket)) {
-                None if self.confirms => visit(RequestItems::ConfirmCart(&[line]), texts),
-                Some(item) => visit(RequestItems::HoldCartWithTicket(&[item]), texts),
-                None => visit(RequestItems::HoldCart(&[line]), texts),
+                Some(item) => visit(self.with_tickets(&[item]), texts),
+                None => visit(self.without_tickets(&[line]), texts),
             }
             texts = TextFields::NONE;
+        }
+    }
+
+    #[inline]
+    fn without_tickets<'a>(&self, lines: &'a [CartItem]) -> RequestItems<'a> {
+        match (self.confirms, self.cart.is_purchase) {
+            (true, _) => RequestItems::ConfirmCart(lines),
+            (false, true) => RequestItems::HoldPurchase(lines),
+            (false, false) => RequestItems::HoldCart(lines),
+        }
+    }
+
+    #[inline]
+    fn with_tickets<'a>(&self, lines: &'a [TicketCartItem]) -> RequestItems<'a> {
+        if self.cart.is_purchase {
+            RequestItems::HoldPurchaseWithTicket(lines)
+        } else {
+            RequestItems::HoldCartWithTicket(lines)
         }
     }
 
@@ -239,12 +283,11 @@ impl IdempotentRequest for CartCall<'_> {
     fn with_item<T>(&self, attempt: u8, visit: impl FnOnce(RequestItems<'_>) -> T) -> T {
         let lines = self.lines(attempt);
         match self.ticket() {
-            None if self.confirms => visit(RequestItems::ConfirmCart(&lines.collect::<Vec<_>>())),
             Some(ticket) => {
                 let items: Vec<_> = lines.map(|line| TicketCartItem::new(line, ticket)).collect();
-                visit(RequestItems::HoldCartWithTicket(&items))
+                visit(self.with_tickets(&items))
             }
-            None => visit(RequestItems::HoldCart(&lines.collect::<Vec<_>>())),
+            None => visit(self.without_tickets(&lines.collect::<SmallVec<[_; 4]>>())),
         }
     }
 

@@ -5,6 +5,7 @@ use std::time::Duration;
 use sluice_protocol::basket::{BasketItem, OrderLink, ReturnItem, TicketBasketItem};
 use sluice_protocol::limits::{BASKET_LINES_MAX, NOTE_MAX};
 use sluice_protocol::operation::RequestItems;
+use sluice_protocol::payment::{PurchaseReturnItem, Reference};
 use sluice_protocol::request::ReserveItem;
 use sluice_protocol::text::TextFields;
 use sluice_protocol::ticket::Ticket;
@@ -209,6 +210,7 @@ pub struct Return {
     id: ReservationKey,
     id_origin: IdOrigin,
     order: ReservationKey,
+    reference: Option<Reference>,
     user: Option<UserKey>,
     pub(crate) items: Vec<(ProductKey, u32)>,
     writes_off: bool,
@@ -222,11 +224,20 @@ impl Return {
             id: new_reservation_id().into(),
             id_origin: IdOrigin::Generated,
             order: order.into(),
+            reference: None,
             user: None,
             items: Vec::new(),
             writes_off: false,
             keeps_limit: false,
         }
+    }
+
+    /// Creates the return of the order that this reference has bought. Its id is `return:` and the
+    /// reference, so a return with items needs [another](Self::with_id).
+    #[doc(hidden)]
+    pub fn of_purchase(reference: Reference) -> Self {
+        let whole = Self::new(reference.cart()).with_id(format!("return:{reference}"));
+        Self { reference: Some(reference), ..whole }
     }
 
     item_list_methods!();
@@ -277,6 +288,11 @@ impl IdempotentRequest for Return {
         self.id_origin
     }
 
+    /// A resolve could block the id of a purchase's return, which its caller must be able to repeat.
+    fn may_resolve(&self) -> bool {
+        self.id_origin != IdOrigin::Unmarked && self.reference.is_none()
+    }
+
     fn texts(&self) -> TextFields<'_> {
         let user = bytes_of(self.user.as_ref().and_then(UserKey::text));
         TextFields { user, id: bytes_of(self.id.text()), ..TextFields::NONE }
@@ -288,8 +304,12 @@ impl IdempotentRequest for Return {
                 .with_terms(self.writes_off, self.keeps_limit);
         let count = self.items.len() as u8;
         let items = self.items.iter().map(|(key, units)| whole.with_line(key.id(), *units, count));
-        let items: Vec<_> = items.chain(self.items.is_empty().then_some(whole)).collect();
-        visit(RequestItems::Return(&items))
+        let lines = items.chain(self.items.is_empty().then_some(whole));
+        let Some(reference) = self.reference else {
+            return visit(RequestItems::Return(&lines.collect::<Vec<_>>()));
+        };
+        let items: Vec<_> = lines.map(|line| PurchaseReturnItem::new(line, reference)).collect();
+        visit(RequestItems::ReturnPurchase(&items))
     }
 
     fn to_request(&self, attempt: u8) -> CallRequest {
@@ -334,6 +354,7 @@ pub(super) fn request_of(
     };
     let mut texts = Vec::new();
     if (0..run.len()).any(|nth| !texts_of(nth).is_empty()) {
+        texts.reserve_exact((0..run.len()).map(|nth| texts_of(nth).encoded_len()).sum());
         (0..run.len()).for_each(|nth| texts_of(nth).encode(&mut texts));
     }
     CallRequest { texts: texts.into(), ..run.into() }

@@ -167,6 +167,7 @@ impl IdempotentRequest for NamedReserve {
         let trace = self.trace.as_ref();
         TextFields {
             round: &[],
+            payment: &[],
             product,
             user,
             id,

@@ -37,7 +37,7 @@ pub(super) fn deliver_reply(
         let has_records = declared.row_len > size_of::<Answer>();
         let answers = if has_records { None } else { parse_items(own) };
         let reply = match answers {
-            Some([answer]) if !waiter.is_batch => CallReply::Answer(*answer),
+            Some([answer]) if !waiter.is_batch && texts.is_empty() => CallReply::Answer(*answer),
             Some(answers) if waiter.is_batch => CallReply::Answers(answers.to_vec()),
             _ if texts.is_empty() => CallReply::Rows(own.to_vec()),
             _ => {

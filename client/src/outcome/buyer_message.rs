@@ -1,0 +1,110 @@
+//! What a shop tells its buyer about an outcome. The ports send these sentences to all packages.
+//!
+//! A sentence names a product only if the ledger knows it, because a buyer can make up other names.
+//! It has no time, which only the shop can show in the buyer's zone.
+
+use std::borrow::Cow;
+
+use sluice_protocol::report::{NumberOrText, Report, ReportStatus as Is};
+use sluice_protocol::ticket::TicketFault;
+
+pub(crate) const PAID: &str = "This order is paid already.";
+pub(crate) const NOT_HELD: &str = "Your items are no longer reserved.";
+pub(crate) const PAUSED: &str = "The sale is paused. Please try again later.";
+pub(crate) const NOT_OPEN: &str = "The sale has not started yet.";
+pub(crate) const CLOSED: &str = "The sale has ended.";
+pub(crate) const UNKNOWN_PRODUCT: &str = "This item is not for sale.";
+
+/// Gives a refusal or a sale its `message`, unless it has one, such as what staff have said about a
+/// pause. Removes an opening time that is none.
+pub fn for_buyer(mut report: Report) -> Report {
+    if report.scheduled == Some(false) {
+        report.opens_ms = None;
+        report.opens_in_ms = None;
+        report.detail = report.detail.filter(|_| report.paused.is_some());
+    }
+    if report.message.is_none() && (!report.is_success || report.status == Is::Sold) {
+        report.message = Some(sentence(&report).into_owned());
+    }
+    report
+}
+
+pub(crate) fn sold_sentence(returned_units: u64, still_sold_units: u64) -> &'static str {
+    match (returned_units, still_sold_units) {
+        (0, _) => "Thank you. Your order is confirmed.",
+        (_, 0) => "This order was taken back or exchanged.",
+        _ => "Your order is confirmed. A part of it was taken back or exchanged.",
+    }
+}
+
+/// `free` is what the buyer could have of the product, and `held` what can still come back.
+pub(crate) fn shortage_sentence(product: Option<&str>, free: u64, held: u64) -> String {
+    let product = product.unwrap_or("this item");
+    match (free, held) {
+        (0, 0) => format!("Sorry, {product} is sold out."),
+        (0, _) => format!("Sorry, {product} is reserved for other buyers. Please try again later."),
+        (1, _) => format!("Sorry, there is not enough of {product}. Only 1 is available."),
+        _ => format!("Sorry, there is not enough of {product}. Only {free} are available."),
+    }
+}
+
+fn sentence(report: &Report) -> Cow<'static, str> {
+    Cow::Borrowed(match report.status {
+        Is::Sold => sold_sentence(report.returned.unwrap_or(0), report.returnable.unwrap_or(0)),
+        Is::Paid | Is::Confirmed => PAID,
+        Is::NotHeld | Is::Expired | Is::Cancelled => NOT_HELD,
+        Is::Insufficient | Is::SoldOut => return shortage_of(report).into(),
+        Is::LimitReached => return limit_sentence(report),
+        Is::NotOpen if report.paused.is_some() => PAUSED,
+        Is::NotOpen => NOT_OPEN,
+        Is::Closed => CLOSED,
+        Is::UnknownProduct => UNKNOWN_PRODUCT,
+        Is::Banned => "We cannot accept this order.",
+        Is::BadTicket => ticket_sentence(report.fault),
+        Is::Limited | Is::Queueing | Is::Unavailable => {
+            "We are busy. Please try again in a moment."
+        }
+        Is::OutcomeUnknown => "We have no answer yet. Please try again in a moment.",
+        Is::Changed => "Your cart has changed in the meantime. Please check it.",
+        Is::NotSold => "These items cannot be returned, or have been returned already.",
+        Is::UnknownReservation | Is::Folded | Is::Unverifiable => {
+            "We cannot find this order, or its time for returns is over."
+        }
+        Is::Sealed | Is::Retired => "We cannot take these items back. Please contact us.",
+        _ => "We cannot process this request. Please contact us.",
+    })
+}
+
+fn shortage_of(report: &Report) -> String {
+    let item = report.failed_items.iter().flatten().find(|item| item.status == report.status);
+    let product = item.and_then(|item| match &item.product {
+        NumberOrText::Text(name) => Some(name.as_str()),
+        NumberOrText::Number(_) => None,
+    });
+    // The number of the whole report can be that of a bundle's part.
+    let free = item.and_then(|item| item.free).or(report.free);
+    shortage_sentence(product, free.unwrap_or(0), report.held.unwrap_or(0))
+}
+
+fn limit_sentence(report: &Report) -> Cow<'static, str> {
+    if report.unpaid_holds.is_some() {
+        return "You have left too many orders of this sale unpaid.".into();
+    }
+    let Some(limit) = report.limit else { return "This order would exceed your limit.".into() };
+    let holder = report.key_name.as_deref().filter(|kind| *kind != "user").unwrap_or("customer");
+    let period = if report.renews_ms.is_some() { " in this period" } else { "" };
+    format!("This order would exceed the limit of {limit} per {holder}{period}.").into()
+}
+
+fn ticket_sentence(fault: Option<&str>) -> &'static str {
+    let is = |cause: TicketFault| fault == Some(cause.name());
+    if is(TicketFault::TooEarly) {
+        "It is not your turn yet."
+    } else if is(TicketFault::Expired) || is(TicketFault::NotAdmitted) {
+        "Your turn is over. Please start again on the page of the sale."
+    } else if is(TicketFault::TooManyUnits) {
+        "Your turn does not cover all of these items."
+    } else {
+        "You need to be admitted first. Please start on the page of the sale."
+    }
+}

@@ -1,0 +1,94 @@
+//! The requests about a payment, as the ports and the command line need them.
+//! `docs/reference/payments.md` has their rules.
+//!
+//! A purchase is held with [`Cart::one_purchase`](crate::Cart::one_purchase), and comes back with
+//! [`Return::of_purchase`](crate::Return::of_purchase). Each call can be repeated, and fails with
+//! [`Error::NeedsUpgrade`] while a node lacks version 5 of the protocol.
+
+use sluice_protocol::cart::cart_order_id;
+use sluice_protocol::operation::RequestItems;
+pub use sluice_protocol::outcome::{PayingOutcome, SettleOutcome};
+use sluice_protocol::payment::{CartIdItem, PayingItem, Reference, SettleItem, is_payment_id};
+use sluice_protocol::report::Report;
+use sluice_protocol::text::{BuyerKey, TextFields};
+use sluice_protocol::{Answer, ReservationKey};
+
+use crate::call::CallRequest;
+use crate::client::Client;
+use crate::error::Error;
+pub use crate::outcome::buyer_message::for_buyer;
+use crate::outcome::{Outcome, OutcomeDetails};
+use crate::request::{check_cart_name, check_keys};
+use crate::view::{NamedReservation, WholeOrder};
+
+/// The result of settling a payment.
+#[derive(Clone, Debug, PartialEq, Eq)]
+#[must_use = "only Sold means that the shop may keep the money"]
+pub struct SettleResult {
+    /// The decision.
+    pub outcome: SettleOutcome,
+    /// The order that the payment has bought.
+    pub order: Option<ReservationKey>,
+    /// What has come back of it.
+    pub details: OutcomeDetails,
+}
+
+impl SettleResult {
+    /// Decodes a final answer with its texts.
+    #[inline]
+    pub fn new(answer: &Answer, texts: TextFields<'_>) -> Result<Self, Error> {
+        let outcome = SettleOutcome::from_answer(answer).ok_or(Error::Unanswered)?;
+        let order = str::from_utf8(texts.id).ok().filter(|id| !id.is_empty()).map(Into::into);
+        let details = match outcome {
+            SettleOutcome::Sold { .. } => OutcomeDetails::from_answer(answer),
+            _ => OutcomeDetails::default(),
+        };
+        Ok(Self { outcome, order, details })
+    }
+
+    /// The report, with the sentence for the buyer.
+    pub fn report(&self) -> Report {
+        let order = self.order.as_ref().map(ToString::to_string);
+        for_buyer(Report { order, ..self.details.add_to(self.outcome.report()) })
+    }
+}
+
+#[doc(hidden)]
+impl Client {
+    /// Says that a payment is under way.
+    pub async fn announce_payment(
+        &self,
+        reference: Reference,
+        is_slow: bool,
+    ) -> Result<PayingOutcome, Error> {
+        self.decide(RequestItems::AnnouncePayment(&[PayingItem::new(reference, is_slow)])).await
+    }
+
+    /// Decides whether a payment buys its cart.
+    pub async fn settle_payment(
+        &self,
+        reference: Reference,
+        payment: &str,
+        keys: &[BuyerKey],
+        is_anew: bool,
+    ) -> Result<SettleResult, Error> {
+        check_keys(keys)?;
+        if !is_payment_id(payment.as_bytes()) {
+            let got = format!("an id of {} bytes", payment.len());
+            let allowed = "1 to 200 bytes of UTF-8, without NUL";
+            return Err(Error::InvalidSetting { setting: "payment", got, allowed });
+        }
+        let item = [SettleItem::new(reference, is_anew)];
+        let texts = TextFields { note: payment.as_bytes(), keys, ..TextFields::NONE };
+        let reply = self.send(CallRequest::new(RequestItems::Settle(&item), texts)).await?;
+        SettleResult::new(&reply.answer().ok_or(Error::Unanswered)?, reply.texts(0))
+    }
+
+    /// Returns the ordered items of a cart's last order, whatever its state is.
+    pub async fn cart_order(&self, cart: &str) -> Result<Option<WholeOrder>, Error> {
+        check_cart_name(cart)?;
+        let item = CartIdItem::new(cart_order_id(cart, 1).id());
+        let items = self.read_named(RequestItems::QueryCart(&item), NamedReservation::from_reply);
+        Ok(WholeOrder::new(items.await?.ok_or(Error::Unanswered)?))
+    }
+}
