@@ -58,8 +58,8 @@ pub struct EventJson {
     /// The note of the reservation in base64, if it is not UTF-8.
     #[serde(skip_serializing_if = "Option::is_none")]
     pub note_base64: Option<String>,
-    /// `shortfall` if a count has not found the units of the cancelled hold, or `changed` if the
-    /// next version of its order follows.
+    /// `shortfall` if a count has not found the units of the cancelled hold, `changed` if the next
+    /// version of its order follows, or `released` if the buyer has emptied the cart.
     #[serde(skip_serializing_if = "Option::is_none")]
     pub cause: Option<&'static str>,
     /// When the count was taken.
@@ -128,6 +128,15 @@ pub struct EventJson {
     /// Whether staff have only tried the drop. Do not ship such an order.
     #[serde(skip_serializing_if = "Option::is_none")]
     pub trial: Option<bool>,
+    /// The reference of the hold. In a sale, a return or a refund, the one that was paid.
+    #[serde(skip_serializing_if = "Option::is_none")]
+    pub reference: Option<String>,
+    /// The provider's id of the payment.
+    #[serde(skip_serializing_if = "Option::is_none")]
+    pub payment: Option<String>,
+    /// Why this payment has bought nothing. Give the money back.
+    #[serde(skip_serializing_if = "Option::is_none")]
+    pub refund: Option<&'static str>,
 }
 
 impl EventJson {
@@ -146,6 +155,10 @@ impl EventJson {
         let periods = &texts.fields().keys[texts.keys().count()..];
         // Not each item of a return has a restock, so these events form no whole.
         let part = order.as_ref().filter(|_| event.kind.has_user());
+        let (reference, payment, refund) = match event.refund_due(texts) {
+            Some(due) => (Some(due.reference), Some(due.payment), Some(due.cause.name())),
+            None => (texts.reference(), texts.payment().map(str::to_owned), None),
+        };
         Self {
             sequence: event.sequence,
             index: event.index,
@@ -186,6 +199,9 @@ impl EventJson {
             drop: round.map(|round| round.drop.to_string()),
             slot_ms: round.map(|round| round.slot_ms).filter(|slot_ms| *slot_ms != 0),
             trial: round.map(|round| round.is_trial),
+            reference: reference.map(|reference| reference.to_string()),
+            payment,
+            refund,
         }
     }
 }

@@ -4,6 +4,7 @@
 //!
 //! - [`views`]: products, reservations, sales, lines and consumer groups
 //! - `declaration`: the macro for such views
+//! - [`carts`]: the read of a cart
 //! - [`drops`]: the state and the results of drops, and what a page shows of a product
 //! - [`refusals`]: what only a read can tell about a refusal
 //! - [`unmet`]: failures whose status looks like a success
@@ -22,6 +23,7 @@
 //!
 //! This crate is internal to Sluice. Its Rust API promises nothing, and can change in any release.
 
+pub mod carts;
 mod declaration;
 pub mod drops;
 pub mod event;

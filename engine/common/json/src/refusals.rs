@@ -61,5 +61,5 @@ pub async fn with_pause_message(
         client.drop_state(sale.as_str()).await.ok()??.pause_message
     };
     let message = Box::pin(read).await;
-    Report { message, ..report }
+    Report { message: message.or(report.message), ..report }
 }

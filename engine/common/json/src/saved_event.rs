@@ -12,6 +12,7 @@ use serde_json::{Map, Value as Json};
 use sluice_client::{Event, EventKind, EventType, EventView, SaleName, Texts, TraceParent};
 use sluice_protocol::basket::{OrderLink, ReturnedUnits};
 use sluice_protocol::limits::NOTE_MAX;
+use sluice_protocol::payment::{PaymentText, is_payment_id};
 use sluice_protocol::replacement::ReplacementKind;
 use sluice_protocol::text::{BuyerKey, DropRound, TextFields, keys_from_words};
 use sluice_protocol::{ProductId, ProductKey, ReservationId, ReservationKey, UserId, UserKey};
@@ -72,6 +73,7 @@ impl<'a> SavedEvent<'a> {
         let note = self.note()?;
         let keys = self.keys(view.user)?;
         let round = self.round()?;
+        let payment = self.payment()?;
         let link = self.link(order.as_ref())?;
         let trace: Option<TraceParent> = self.text("traceparent").and_then(|it| it.parse().ok());
         let forgotten = self.name::<UserKey>("forgotten_user")?;
@@ -83,6 +85,7 @@ impl<'a> SavedEvent<'a> {
             order: &link,
             keys: &keys,
             round: &round,
+            payment: &payment,
             trace: trace.as_ref(),
         };
         Ok((Event::from(view).with_kind(kind), texts.into()))
@@ -134,6 +137,19 @@ impl<'a> SavedEvent<'a> {
         let drop = SaleName::new(&name).ok_or_else(|| invalid("drop"))?;
         let slot_ms = self.number("slot_ms")?.unwrap_or(0);
         Ok(DropRound::new(drop, slot_ms, self.flag("trial") == Some(true)).to_text())
+    }
+
+    /// The event of a refund has both ids in its definition instead.
+    fn payment(self) -> Result<Vec<u8>, String> {
+        if self.get("refund").is_some() {
+            return self.get("definition").map(|_| Vec::new()).ok_or_else(|| missing("definition"));
+        }
+        let Some(reference) = self.name("reference")? else { return Ok(Vec::new()) };
+        let id = self.name::<String>("payment")?.unwrap_or_default();
+        if !id.is_empty() && !is_payment_id(id.as_bytes()) {
+            return Err(invalid("payment"));
+        }
+        Ok(PaymentText { reference, id: id.as_bytes() }.to_text())
     }
 
     fn note(self) -> Result<Vec<u8>, String> {

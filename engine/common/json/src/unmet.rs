@@ -9,7 +9,14 @@ use sluice_protocol::report::{Report, ReportStatus as Is};
 pub fn is_unmet(report: &Report) -> bool {
     let is_state = matches!(
         report.status,
-        Is::Reserved | Is::Confirmed | Is::Cancelled | Is::Expired | Is::Refused | Is::Tombstone
+        Is::Reserved
+            | Is::Confirmed
+            | Is::Cancelled
+            | Is::Expired
+            | Is::Refused
+            | Is::Tombstone
+            | Is::Paid
+            | Is::NotHeld
     );
     is_state && !report.is_success
 }

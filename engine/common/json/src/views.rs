@@ -8,6 +8,7 @@ use sluice_client::{
     ReplaceOutcome, ReservationId, ReservationPage, ReservationState, ReturnTerms, RoomStatus,
     Sale, Texts, TierProgress, WholeOrder,
 };
+use sluice_protocol::payment::REASON_RELEASED;
 use sluice_protocol::report::{NumberOrText, Report, ReportStatus, count, refusal, success};
 
 use crate::declaration::views;
@@ -332,6 +333,8 @@ pub fn reservation_report(found: &NamedReservation) -> Report {
         keys: key_fields(&found.texts),
         returned,
         cause: cause_of(found.reason),
+        reference: found.texts.reference().map(|reference| reference.to_string()),
+        payment: found.texts.payment().map(str::to_owned),
         ..report
     }
     .product(NumberOrText::new(found.product.0, found.texts.product()))
@@ -435,6 +438,7 @@ pub fn cause_of(reason: u32) -> Option<&'static str> {
         REASON_SHORTFALL => Some("shortfall"),
         REASON_CHANGED => Some("changed"),
         REASON_CALLED_OFF => Some("called_off"),
+        REASON_RELEASED => Some("released"),
         _ => None,
     }
 }
