@@ -34,6 +34,10 @@ export const HOLD_CART: Route = {
   operation: "holdCart", method: "PUT", path: "/v1/carts/{cart}", lane: "take", takesId: false,
   query: [], waitMs: 0, isView: false,
 };
+export const SHOW_CART: Route = {
+  operation: "showCart", method: "GET", path: "/v1/carts/{cart}", lane: "ask", takesId: false,
+  query: [], waitMs: 0, isView: true,
+};
 export const CONFIRM_CART: Route = {
   operation: "confirmCart", method: "POST", path: "/v1/carts/{cart}/confirm", lane: "settle",
   takesId: false, query: [], waitMs: 0, isView: false,
@@ -323,4 +327,16 @@ export const TAKE_EVENTS: Route = {
 export const ACK_EVENTS: Route = {
   operation: "ackEvents", method: "POST", path: "/v1/pools/{group}/ack", lane: "settle",
   takesId: false, query: [], waitMs: 0, isView: false,
+};
+export const SETTLE: Route = {
+  operation: "settle", method: "POST", path: "/v1/payments/settle", lane: "settle", takesId: false,
+  query: [], waitMs: 0, isView: false,
+};
+export const ANNOUNCE_PAYMENT: Route = {
+  operation: "announcePayment", method: "POST", path: "/v1/payments/notice", lane: "settle",
+  takesId: false, query: [], waitMs: 0, isView: false,
+};
+export const RETURN_PURCHASE: Route = {
+  operation: "returnPurchase", method: "POST", path: "/v1/payments/return", lane: "ask",
+  takesId: true, query: [], waitMs: 0, isView: false,
 };

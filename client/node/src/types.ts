@@ -4,13 +4,13 @@
 export const VERSION = "0.1.2";
 
 export const STATUSES = [
-  "reserved", "confirmed", "cancelled", "expired", "done", "insufficient", "sold_out",
-  "limit_reached", "not_open", "closed", "banned", "bad_ticket", "limited", "queueing", "refused",
-  "tombstone", "id_conflict", "too_long", "changed", "not_sold", "folded", "unverifiable",
-  "not_accepted", "key_missing", "secret_changed", "nested", "unknown_product",
-  "unknown_reservation", "stock_differs", "sealed", "bad_moment", "retired", "in_use",
-  "unknown_sale", "sale_in_use", "in_other_sale", "key_conflict", "no_key", "has_line", "joined",
-  "admitted", "place_passed", "bad_place", "unknown_line", "wrong_phase", "unknown_group",
+  "reserved", "confirmed", "cancelled", "expired", "paid", "sold", "refund", "unknown", "not_held",
+  "done", "insufficient", "sold_out", "limit_reached", "not_open", "closed", "banned", "bad_ticket",
+  "limited", "queueing", "refused", "tombstone", "id_conflict", "too_long", "changed", "not_sold",
+  "folded", "unverifiable", "not_accepted", "key_missing", "secret_changed", "nested",
+  "unknown_product", "unknown_reservation", "stock_differs", "sealed", "bad_moment", "retired",
+  "in_use", "unknown_sale", "sale_in_use", "in_other_sale", "key_conflict", "no_key", "has_line",
+  "joined", "admitted", "place_passed", "bad_place", "unknown_line", "wrong_phase", "unknown_group",
   "not_member", "parked", "unknown_dead_letter", "gap", "invalid", "too_old", "maybe_forgotten",
   "full", "unavailable", "outcome_unknown", "unauthenticated", "forbidden", "needs_upgrade",
 ] as const;
@@ -74,6 +74,8 @@ export interface Order {
   readonly slotMs?: number;
   /** Whether staff have only tried the drop. */
   readonly trial?: boolean;
+  readonly reference?: string;
+  readonly payment?: string;
 }
 
 /** A reservation in a list. */
@@ -139,6 +141,8 @@ export interface Reservation {
   /** The number that the ledger has given to a product with a name. */
   readonly productNumber?: bigint;
   readonly status: Status;
+  readonly reference?: string;
+  readonly payment?: string;
 }
 
 /** The units and the terms that a new order of a product meets. */
@@ -592,6 +596,9 @@ export interface Event {
   readonly attempts: number;
   /** Whether this is a dead letter that is delivered again. */
   readonly redriven: boolean;
+  readonly reference?: string;
+  readonly payment?: string;
+  readonly refund?: string;
 }
 
 /** The events that a member of a consumer group acknowledges together. */
@@ -826,6 +833,8 @@ export interface Answer {
   readonly trial?: boolean;
   /** After `limit_reached`, the path that lists what the user or the key has. */
   readonly lookup?: string;
+  readonly reference?: string;
+  readonly payment?: string;
   /** The number that the ledger has given to a product with a name. */
   readonly productNumber?: bigint;
   /** Whether a reserve without keys would succeed. */

@@ -26,6 +26,9 @@ BASKET = Route(
 HOLD_CART = Route(
     "holdCart", "PUT", "/v1/carts/{cart}", "take"
 )
+SHOW_CART = Route(
+    "showCart", "GET", "/v1/carts/{cart}", "ask", is_view=True
+)
 CONFIRM_CART = Route(
     "confirmCart", "POST", "/v1/carts/{cart}/confirm", "settle"
 )
@@ -247,4 +250,13 @@ TAKE_EVENTS = Route(
 )
 ACK_EVENTS = Route(
     "ackEvents", "POST", "/v1/pools/{group}/ack", "settle"
+)
+SETTLE = Route(
+    "settle", "POST", "/v1/payments/settle", "settle"
+)
+ANNOUNCE_PAYMENT = Route(
+    "announcePayment", "POST", "/v1/payments/notice", "settle"
+)
+RETURN_PURCHASE = Route(
+    "returnPurchase", "POST", "/v1/payments/return", "ask", takes_id=True
 )

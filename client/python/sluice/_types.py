@@ -8,15 +8,16 @@ from ._record import Record
 __version__ = "0.1.2"
 
 Status = Literal[
-    "reserved", "confirmed", "cancelled", "expired", "done", "insufficient", "sold_out",
-    "limit_reached", "not_open", "closed", "banned", "bad_ticket", "limited", "queueing", "refused",
-    "tombstone", "id_conflict", "too_long", "changed", "not_sold", "folded", "unverifiable",
-    "not_accepted", "key_missing", "secret_changed", "nested", "unknown_product",
-    "unknown_reservation", "stock_differs", "sealed", "bad_moment", "retired", "in_use",
-    "unknown_sale", "sale_in_use", "in_other_sale", "key_conflict", "no_key", "has_line", "joined",
-    "admitted", "place_passed", "bad_place", "unknown_line", "wrong_phase", "unknown_group",
-    "not_member", "parked", "unknown_dead_letter", "gap", "invalid", "too_old", "maybe_forgotten",
-    "full", "unavailable", "outcome_unknown", "unauthenticated", "forbidden", "needs_upgrade",
+    "reserved", "confirmed", "cancelled", "expired", "paid", "sold", "refund", "unknown",
+    "not_held", "done", "insufficient", "sold_out", "limit_reached", "not_open", "closed", "banned",
+    "bad_ticket", "limited", "queueing", "refused", "tombstone", "id_conflict", "too_long",
+    "changed", "not_sold", "folded", "unverifiable", "not_accepted", "key_missing",
+    "secret_changed", "nested", "unknown_product", "unknown_reservation", "stock_differs", "sealed",
+    "bad_moment", "retired", "in_use", "unknown_sale", "sale_in_use", "in_other_sale",
+    "key_conflict", "no_key", "has_line", "joined", "admitted", "place_passed", "bad_place",
+    "unknown_line", "wrong_phase", "unknown_group", "not_member", "parked", "unknown_dead_letter",
+    "gap", "invalid", "too_old", "maybe_forgotten", "full", "unavailable", "outcome_unknown",
+    "unauthenticated", "forbidden", "needs_upgrade",
 ]
 # Later servers may add kinds.
 EventKind = Literal[
@@ -82,6 +83,8 @@ class Order(Record):
     """The regular start of its time slot, or the start of its trial."""
     trial: bool | None = None
     """Whether staff have only tried the drop."""
+    reference: str | None = None
+    payment: str | None = None
 
 
 @dataclass(frozen=True, kw_only=True, repr=False)
@@ -149,6 +152,8 @@ class Reservation(Record):
     product_number: int | None = None
     """The number that the ledger has given to a product with a name."""
     status: Status = "done"
+    reference: str | None = None
+    payment: str | None = None
 
 
 @dataclass(frozen=True, kw_only=True, repr=False)
@@ -633,6 +638,9 @@ class Event(Record):
     """The failed deliveries of the event."""
     redriven: bool
     """Whether this is a dead letter that is delivered again."""
+    reference: str | None = None
+    payment: str | None = None
+    refund: str | None = None
 
 
 @dataclass(frozen=True, kw_only=True, repr=False)
@@ -875,6 +883,8 @@ class Answer(Record):
     """Whether staff have only tried the drop."""
     lookup: str | None = None
     """After `limit_reached`, the path that lists what the user or the key has."""
+    reference: str | None = None
+    payment: str | None = None
     product_number: int | None = None
     """The number that the ledger has given to a product with a name."""
     can_buy: bool | None = None

@@ -174,7 +174,8 @@ class Reader:
         elif operation_id in names.RECORD_OF_OPERATION:
             result = "read" if operation["method"] == "GET" else "record"
             record = self.record(names.RECORD_OF_OPERATION[operation_id], success)
-        route = route_of(operation, is_view=result != "answer")
+        is_shops_read = operation_id in names.OF_SHOP and operation["method"] == "GET"
+        route = route_of(operation, is_view=result != "answer" or is_shops_read)
         doc, options = operation["summary"] + ".", list(fields.values())
         return Call(name, doc, route, arguments, options, result, record, entries, cursor)
 
@@ -220,7 +221,7 @@ def read(description: Schema) -> Model:
     successes = [
         json_of(operations[call.route.operation]["responses"]["200"])
         for call in calls
-        if call.result == "answer"
+        if call.result == "answer" and call.route.operation not in names.OF_SHOP
     ]
     answer = reader.answer([schemas["Problem"], *successes])
     event = json_of(operations["poll"]["responses"]["200"])["properties"]["events"]["items"]

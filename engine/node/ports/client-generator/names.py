@@ -27,8 +27,11 @@ WITHOUT_CALL = {
     "streamEvents": "`consume` and `poll` deliver the same events",
 }
 
+# Only the `Shop` of a package uses these routes, and it has its own results.
+OF_SHOP = {"settle", "announcePayment", "showCart", "returnPurchase"}
+
 # The packages write the methods for these routes themselves.
-WITHOUT_METHOD = {"holdCart", "confirmCart", "setStock"}
+WITHOUT_METHOD = {"holdCart", "confirmCart", "setStock", *OF_SHOP}
 
 # Calls wait only behind those of their own lane. The other calls of batches are in `ask`.
 LANES = {
@@ -37,6 +40,8 @@ LANES = {
     "holdCart": "take",
     "confirm": "settle",
     "confirmCart": "settle",
+    "settle": "settle",
+    "announcePayment": "settle",
     "cancel": "settle",
     "extend": "settle",
     "resolve": "settle",

@@ -6,19 +6,21 @@ use std::time::Duration;
 use schemars::JsonSchema;
 use serde::{Deserialize, Deserializer, de};
 use sluice_client::passed_on::{cart_result, name_drawn_products, visit_cart};
-use sluice_client::{Cart, CartOutcome, CartResult, Client, ConfirmOutcome};
+use sluice_client::{Cart, CartOutcome, CartResult, Client, ConfirmOutcome, ReservationId};
+use sluice_json::carts::cart_view;
 use sluice_json::views::with_cause;
 use sluice_protocol::Answer;
+use sluice_protocol::cart::cart_order_id;
 use sluice_protocol::limits::{BASKET_LINES_MAX, QUANTITY_MAX};
 use sluice_protocol::operation::RequestItems;
 use sluice_protocol::report::{ReportStatus, refusal};
 use sluice_protocol::text::TextFields;
 
 use super::customers::KeysValue;
-use super::reply::{AdapterReply, AdapterResult, BatchReply, HeldBasket, HeldCart};
+use super::reply::{AdapterReply, AdapterResult, BatchReply, HeldBasket, HeldCart, ReplyView};
 use super::reserve::{BuyOptions, HoldValue};
 use super::values::{
-    CartValue, CountValue, IdValue, InputValue, ListValue, NoteBase64Value, NoteValue,
+    CartValue, CountValue, FlagValue, IdValue, InputValue, ListValue, NoteBase64Value, NoteValue,
     ProductValue, StampValue, TicketValue, TraceValue, UserValue,
 };
 
@@ -42,6 +44,12 @@ pub struct ConfirmCartInput {
     pub(super) traceparent: TraceValue,
 }
 
+/// A cart.
+#[derive(Clone, Debug, PartialEq, Eq, Deserialize, JsonSchema)]
+pub struct ShowCartInput {
+    cart: CartValue,
+}
+
 #[derive(Deserialize, JsonSchema)]
 struct HoldCartFields {
     cart: CartValue,
@@ -61,6 +69,8 @@ struct HoldCartFields {
     note: Option<NoteValue>,
     note_base64: Option<NoteBase64Value>,
     keys: Option<KeysValue>,
+    /// Whether the cart sells only once, and its hold gets a `reference` for the payment.
+    one_purchase: Option<FlagValue>,
     #[schemars(skip)]
     traceparent: TraceValue,
 }
@@ -98,6 +108,7 @@ impl HoldCartInput {
         let mut options = BuyOptions::default();
         let mut revision = None;
         let mut sent_us = None;
+        let mut one_purchase = None;
         while let Some(keyword) = rest.split_off_first() {
             let word = rest.split_off_first()?;
             if keyword.eq_ignore_ascii_case(b"ITEM") && items.len() < BASKET_LINES_MAX {
@@ -107,6 +118,8 @@ impl HoldCartInput {
                 revision = Some(StampValue::from_word(word)?);
             } else if keyword.eq_ignore_ascii_case(b"SENT_US") && sent_us.is_none() {
                 sent_us = Some(StampValue::from_word(word)?);
+            } else if keyword.eq_ignore_ascii_case(b"ONE_PURCHASE") && one_purchase.is_none() {
+                one_purchase = Some(FlagValue::from_word(word)?);
             } else {
                 options.read(keyword, word)?;
             }
@@ -123,6 +136,7 @@ impl HoldCartInput {
             note: options.note,
             note_base64: None,
             keys: options.keys,
+            one_purchase,
             traceparent: options.trace.unwrap_or(TraceValue(None)),
         }))
     }
@@ -151,10 +165,11 @@ impl HoldCartInput {
                 order: Some(order),
                 version,
                 revision,
+                reference,
                 ..
             }) => {
                 let hold = HeldBasket { sequence, deadline_ms, repeated };
-                BatchReply::Cart(Box::new(HeldCart { hold, order, version, revision }))
+                BatchReply::Cart(Box::new(HeldCart { hold, order, version, revision, reference }))
             }
             Ok(_) if answers.iter().any(|it| it.refusing_draw().is_some()) => return None,
             Ok(found) => BatchReply::Other(found.report().into()),
@@ -205,11 +220,29 @@ impl ConfirmCartInput {
     }
 }
 
+impl ShowCartInput {
+    pub(super) fn first_id(&self) -> ReservationId {
+        cart_order_id(&self.cart.0, 1).id()
+    }
+
+    pub(super) async fn read(&self, client: &Client) -> AdapterResult {
+        let last = client.cart_order(&self.cart.0).await.map_err(AdapterReply::with_fallback)?;
+        let (report, items) = cart_view(last.as_ref());
+        Ok(AdapterReply::with_view(report, ReplyView::Items(items)))
+    }
+}
+
 impl From<HoldCartFields> for HoldCartInput {
     fn from(fields: HoldCartFields) -> Self {
+        let is_purchase = fields.one_purchase.get() == Some(true);
+        let mut conflict = match (is_purchase, &fields.sent_us, &fields.last) {
+            (true, Some(_), _) => Some(["one_purchase", "sent_us"]),
+            (true, _, Some(_)) => Some(["one_purchase", "last"]),
+            _ => None,
+        };
         let mut cart = to_cart(fields.cart, fields.user, fields.items.0, fields.keys, fields.last)
+            .one_purchase(is_purchase)
             .hold_for(fields.hold_ms.get().map(|ms| Duration::from_millis(ms.into())));
-        let mut conflict = None;
         match (fields.revision.get(), fields.sent_us.get()) {
             (Some(_), Some(_)) => conflict = Some(["revision", "sent_us"]),
             (Some(revision), None) => cart = cart.revision(revision),

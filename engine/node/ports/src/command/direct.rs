@@ -18,6 +18,7 @@ use sluice_protocol::{Answer, ReservationId, Status};
 use super::basket::NewBasketInput;
 use super::carts::{ConfirmCartInput, HoldCartInput};
 use super::customers::KeysValue;
+use super::payments::{PayingInput, SettleInput};
 use super::reply::{AdapterReply, AdapterResult, BatchReply};
 use super::reservations::{CancelInput, ConfirmInput};
 use super::reserve::ReserveInput;
@@ -30,6 +31,8 @@ pub(crate) enum DirectCommand<'a> {
     Basket(&'a NewBasketInput),
     HoldCart(&'a HoldCartInput),
     ConfirmCart(&'a ConfirmCartInput),
+    Settle(&'a SettleInput),
+    AnnouncePayment(&'a PayingInput),
     Confirm(&'a ConfirmInput),
     Cancel(&'a CancelInput),
 }
@@ -70,7 +73,10 @@ impl DirectCommand<'_> {
     pub(crate) fn stage(self) -> DirectStage {
         match self {
             Self::Reserve(_) | Self::HoldCart(_) | Self::Basket(_) => DirectStage::Take,
-            Self::ConfirmCart(_) | Self::Confirm(_) => DirectStage::Confirm,
+            Self::ConfirmCart(_)
+            | Self::Confirm(_)
+            | Self::Settle(_)
+            | Self::AnnouncePayment(_) => DirectStage::Confirm,
             Self::Cancel(_) => DirectStage::Cancel,
         }
     }
@@ -78,7 +84,11 @@ impl DirectCommand<'_> {
     #[inline]
     pub(crate) fn item_count(self) -> usize {
         match self {
-            Self::Reserve(_) | Self::Confirm(_) | Self::Cancel(_) => 1,
+            Self::Reserve(_)
+            | Self::Confirm(_)
+            | Self::Cancel(_)
+            | Self::Settle(_)
+            | Self::AnnouncePayment(_) => 1,
             Self::Basket(it) => it.item_count(),
             // An empty cart has one item too.
             Self::HoldCart(it) => it.cart.item_count().max(1),
@@ -96,6 +106,8 @@ impl DirectCommand<'_> {
             Self::Basket(it) => it.visit_items(visit),
             Self::HoldCart(it) => it.visit_items(visit),
             Self::ConfirmCart(it) => it.visit_items(visit),
+            Self::Settle(it) => it.visit_item(visit),
+            Self::AnnouncePayment(it) => it.visit_item(visit),
             Self::Confirm(it) => visit_texts(&it.id, it.product.as_ref(), |texts| {
                 let keys = KeysValue::of(it.keys.as_ref());
                 let texts = TextFields { keys, trace: it.traceparent.0.as_ref(), ..texts };
@@ -113,9 +125,14 @@ impl DirectCommand<'_> {
         }
     }
 
-    /// Evaluates the answers to the items. As in the client, the first one stands for all.
+    /// Evaluates the answers to the items. As in the client, the first one stands for all, and
+    /// `texts` are its texts.
     #[inline]
-    pub(crate) fn progress_after(self, answers: &[Answer]) -> CommandProgress {
+    pub(crate) fn progress_after(
+        self,
+        answers: &[Answer],
+        texts: &TextFields<'_>,
+    ) -> CommandProgress {
         let status = answers[0].status();
         if matches!(status, Some(Status::Busy | Status::Full | Status::NotLeader)) {
             return CommandProgress::Open;
@@ -126,7 +143,7 @@ impl DirectCommand<'_> {
         if answers[0].is_paused() {
             return CommandProgress::NeedsRead(answers.into());
         }
-        match self.reply_without_read(answers) {
+        match self.reply_without_read(answers, texts) {
             Some(reply) if answers[0].is_forgotten_early() => CommandProgress::Answered(
                 BatchReply::Other(AdapterReply::from(reply).forgotten_early()),
             ),
@@ -149,6 +166,8 @@ impl DirectCommand<'_> {
             Self::Basket(it) => it.reply_after_read(client, answers).await,
             Self::HoldCart(it) => it.reply_after_read(client, answers).await,
             Self::ConfirmCart(it) => it.reply_after_read(client, answers).await,
+            Self::Settle(it) => it.send(client).await,
+            Self::AnnouncePayment(it) => it.send(client).await,
             Self::Confirm(it) => {
                 let found: Detailed<ConfirmOutcome> = outcome(it.id.0.id(), answers[0])?;
                 Ok(with_cause(client, it.id.0.id(), found.report()).await.into())
@@ -158,7 +177,7 @@ impl DirectCommand<'_> {
     }
 
     #[inline]
-    fn reply_without_read(self, answers: &[Answer]) -> Option<BatchReply> {
+    fn reply_without_read(self, answers: &[Answer], texts: &TextFields<'_>) -> Option<BatchReply> {
         match self {
             Self::Reserve(it) => {
                 let reply = BatchReply::from(outcome(it.id(), answers[0]));
@@ -167,6 +186,8 @@ impl DirectCommand<'_> {
             Self::Basket(it) => it.reply_without_read(answers),
             Self::HoldCart(it) => it.reply_without_read(answers),
             Self::ConfirmCart(it) => it.reply_without_read(answers),
+            Self::Settle(_) => Some(SettleInput::reply_to(&answers[0], *texts)),
+            Self::AnnouncePayment(_) => Some(BatchReply::Other(PayingInput::reply_to(&answers[0]))),
             Self::Confirm(it) => {
                 if let Ok(found) = outcome::<Detailed<ConfirmOutcome>>(it.id.0.id(), answers[0])
                     && let ConfirmOutcome::Confirmed { sequence, repeated: false, .. } =

@@ -64,7 +64,7 @@ impl PauseInput {
 }
 
 /// Adds the message to the refusal of a paused sale. It comes from the caches of the node, so the
-/// work of the engine does not grow with the refusals. If a read fails, the refusal has no message.
+/// work of the engine does not grow with the refusals. If a read fails, the refusal stays as it is.
 pub(super) async fn with_message(
     context: &AdapterContext,
     command: &AdapterCommand,
@@ -72,7 +72,7 @@ pub(super) async fn with_message(
 ) -> AdapterReply {
     if reply.report.paused.is_some() {
         let message = Box::pin(pause_message(context, command, &reply.report)).await;
-        reply.report.message = message;
+        reply.report.message = message.or(reply.report.message.take());
     }
     reply
 }

@@ -10,8 +10,8 @@
 //! - `reserve`, `basket`, `reservations`, `checkout`, `replacements`, `customers`, `lookups`,
 //!   `carts`, `products`, `sales`, `lines`, `groups`, `pools`: the inputs, and the longer calls
 //! - `available`, `explanation`: the same for reads for display, and for support
-//! - `drops`: the same for drops, and the message of a pause
-//! - `table_imports`: the names that the rows of the table use
+//! - `payments`: the same for payments; `drops`: for drops, and the message of a pause
+//! - `consumer_table`: the last rows of the table; `table_imports`: the names that its rows use
 //! - `limit_lookup`: whose orders have caused `limit_reached`
 //! - `group_reader`: reads the events of a member; `receipt`: what the member acknowledges
 //! - `values`: the types of the fields in inputs; `rules`: the forms that they accept
@@ -24,6 +24,7 @@ mod available;
 mod basket;
 mod carts;
 mod checkout;
+mod consumer_table;
 mod customers;
 mod declaration;
 mod direct;
@@ -37,6 +38,7 @@ mod limit_lookup;
 mod lines;
 mod lookups;
 mod number_pattern;
+mod payments;
 mod pools;
 mod products;
 mod receipt;
@@ -62,6 +64,8 @@ pub(crate) use self::forwarded::{ForwardedBatch, execute_batch};
 pub(crate) use self::group_reader::GroupReader;
 pub(crate) use self::groups::StreamInput;
 pub(crate) use self::number_pattern::number_pattern;
+pub(crate) use self::payments::SettleInput;
+pub(crate) use self::reply::SOLD_MESSAGE;
 pub use self::reply::{AdapterReply, BatchReply, HeldBasket, HeldCart};
 pub(crate) use self::reply_shapes::RESERVATION;
 pub(crate) use self::reserve::ReserveInput;

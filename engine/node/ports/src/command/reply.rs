@@ -1,11 +1,14 @@
 //! The reply to a command, and the replies to errors of the client.
 
 use std::fmt::Display;
+use std::sync::LazyLock;
 
 use serde::Serialize;
 use sluice_client::passed_on::ReserveResult;
+use sluice_client::payments::for_buyer;
 use sluice_client::{
-    Error, HoldOutcome, ReservationId, ReservationKey, ReserveOutcome, Utc, last_server_time_ms,
+    Error, HoldOutcome, Reference, ReservationId, ReservationKey, ReserveOutcome, Utc,
+    last_server_time_ms,
 };
 use sluice_json::drops::{AvailableJson, DropSalesJson, DropStateJson};
 use sluice_json::key_limits::KeyLimitListJson;
@@ -22,6 +25,11 @@ use sluice_protocol::outcome::Outcome;
 use sluice_protocol::report::{Report, ReportStatus, refusal, success};
 use sluice_protocol::{Answer, FrameKind, RefusedField};
 use sluice_support::PurchaseExplanation;
+
+/// The `message` of [`BatchReply::Sold`].
+pub(crate) static SOLD_MESSAGE: LazyLock<String> = LazyLock::new(|| {
+    for_buyer(success(ReportStatus::Sold)).message.expect("a sale has a sentence")
+});
 
 /// The reply to a command. Serialise it with [`sluice_json::port`].
 #[derive(Clone, Debug, PartialEq, Eq, Serialize)]
@@ -47,6 +55,15 @@ pub enum BatchReply {
         /// The sequence of its event.
         sequence: u64,
     },
+    /// The frequent outcome of a settle: the payment has bought an order, and no unit is back.
+    Sold {
+        /// The sequence of its event.
+        sequence: u64,
+        /// Whether an earlier request has got this outcome.
+        repeated: bool,
+        /// The id of the order.
+        order: Box<str>,
+    },
     /// Any other reply.
     Other(AdapterReply),
 }
@@ -66,6 +83,7 @@ pub struct HeldCart {
     pub(crate) order: ReservationKey,
     pub(crate) version: u16,
     pub(crate) revision: u64,
+    pub(crate) reference: Option<Reference>,
 }
 
 impl HeldBasket {
@@ -95,6 +113,7 @@ impl BatchReply {
             | Self::Basket(_)
             | Self::Cart(_)
             | Self::Confirmed { .. }
+            | Self::Sold { .. }
             | Self::Other(_) => None,
         }
     }
@@ -207,7 +226,12 @@ impl From<BatchReply> for AdapterReply {
             BatchReply::Basket(basket) => basket.report().version(HeldBasket::VERSION).into(),
             BatchReply::Cart(cart) => {
                 let held = cart.hold.report().order(cart.order.to_string());
-                held.version(cart.version).revision(cart.revision).into()
+                let reference = cart.reference.map(|reference| reference.to_string());
+                Report { reference, ..held }.version(cart.version).revision(cart.revision).into()
+            }
+            BatchReply::Sold { sequence, repeated, order } => {
+                let sold = success(ReportStatus::Sold).sequence(sequence).repeated(repeated);
+                for_buyer(sold.order(order)).into()
             }
             BatchReply::Confirmed { sequence } => {
                 success(ReportStatus::Confirmed).sequence(sequence).repeated(false).into()

@@ -35,6 +35,8 @@ pub(crate) const RESERVATION: ReplyShape = report(
         "drop",
         "slot_ms",
         "trial",
+        "reference",
+        "payment",
     ],
 );
 pub(super) const BASKET: ReplyShape = report(
@@ -43,8 +45,16 @@ pub(super) const BASKET: ReplyShape = report(
 );
 pub(super) const CART: ReplyShape = report(
     &["sequence", "repeated", "order", "revision"],
-    &["version", "deadline_ms", "returned", "detail", "forgotten_early"],
+    &["version", "deadline_ms", "returned", "detail", "forgotten_early", "reference"],
 );
+pub(super) const SHOWN_CART: ReplyShape = ReplyShape {
+    sometimes: &["reference", "payment", "order", "user", "note", "note_base64", "deadline_ms"],
+    ..view::<OrderItemsJson>()
+};
+pub(super) const SOLD: ReplyShape =
+    report(&["sequence", "repeated", "order", "message"], &["returned", "returnable", "detail"]);
+pub(super) const RETURN: ReplyShape =
+    report(&["sequence", "repeated"], &["returned", "folded", "unverified", "detail"]);
 pub(super) const MOVE: ReplyShape =
     report(&["sequence", "repeated"], &["deadline_ms", "version", "detail"]);
 pub(super) const REPLACEMENT: ReplyShape =
@@ -61,6 +71,8 @@ pub(super) const ORDER: ReplyShape = ReplyShape {
         "drop",
         "slot_ms",
         "trial",
+        "reference",
+        "payment",
     ],
     ..view::<OrderItemsJson>()
 };

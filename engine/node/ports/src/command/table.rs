@@ -1,11 +1,12 @@
 //! Declares every command of both ports once. The routes, the Redis commands, the OpenAPI document,
 //! the permissions and the audit log follow from this table. `declaration` explains its columns.
+//! The rows for consumer groups and pools follow in `consumer_table`.
 
 use super::table_imports::*;
 
 pub(crate) type CommandDeclaration = CommandColumns<AdapterCommand>;
 
-commands! { |context, client, it|
+with_consumer_rows! { |context, client, it|
     /// Hold units of a product for a user
     Reserve(ReserveInput): Sends(Op::Reserve);
         http "POST /v1/reservations" => RESERVATION;
@@ -68,7 +69,7 @@ commands! { |context, client, it|
         http "PUT /v1/carts/{cart}" => CART;
         redis "CART cart HOLD user [ITEM items: product quantity]... [REVISION revision] \
             [SENT_US sent_us] [LAST last] [TICKET ticket] [HOLD_MS hold_ms] [NOTE note] \
-            [KEY keys]... [TRACEPARENT traceparent]";
+            [KEY keys]... [TRACEPARENT traceparent] [ONE_PURCHASE one_purchase]";
         subject Reservation(it.cart.first_id());
         trace it.traceparent;
         direct DirectCommand::HoldCart(it);
@@ -81,6 +82,35 @@ commands! { |context, client, it|
         subject Reservation(it.cart.first_id());
         trace it.traceparent;
         direct DirectCommand::ConfirmCart(it);
+        call it.send(client).await?;
+    /// Read a cart: the status is reserved, paid or not_held
+    ShowCart(ShowCartInput): Sends(Op::QueryCart);
+        http "GET /v1/carts/{cart}" => SHOWN_CART;
+        redis "CART cart SHOW";
+        subject Reservation(it.first_id());
+        call it.read(client).await?;
+    /// Decide whether a payment buys its cart, or must be refunded
+    Settle(SettleInput): Sends(Op::Settle);
+        http "POST /v1/payments/settle" => SOLD;
+        redis "PAYMENT reference SETTLE payment [KEY keys]... [ANEW anew] [TRACEPARENT traceparent]";
+        subject Reservation(it.reference.0.cart());
+        trace it.traceparent;
+        direct DirectCommand::Settle(it);
+        call it.send(client).await?;
+    /// Keep the units of a reference while its payment is under way
+    AnnouncePayment(PayingInput): Sends(Op::AnnouncePayment);
+        http "POST /v1/payments/notice" => report(&["deadline_ms", "repeated"], &[]);
+        redis "PAYMENT reference NOTICE [SLOW slow] [TRACEPARENT traceparent]";
+        subject Reservation(it.reference.0.cart());
+        trace it.traceparent;
+        direct DirectCommand::AnnouncePayment(it);
+        call it.send(client).await?;
+    /// Take back units that a payment has bought
+    ReturnPurchase(Box<PurchaseReturnInput>): Sends(Op::ReturnPurchase);
+        http "POST /v1/payments/return" => RETURN;
+        redis "PAYMENT reference RETURN id [ITEM items: product quantity]... \
+            [WRITE_OFF write_off] [KEEP_LIMIT keep_limit] [TRACEPARENT traceparent]";
+        trace it.traceparent;
         call it.send(client).await?;
     /// Replace the items of a hold
     ChangeItems(Box<BasketInput<VersionValue<2>, ()>>): Sends(Op::ReserveBasket);
@@ -98,7 +128,7 @@ commands! { |context, client, it|
         call show_order(client, &it.id).await?;
     /// Take sold units back
     ReturnUnits(Box<ReturnInput>): Sends(Op::Return);
-        http "POST /v1/returns" => report(&["sequence", "repeated"], &["returned", "folded", "unverified", "detail"]);
+        http "POST /v1/returns" => RETURN;
         redis "ORDER order RETURN id [ITEM items: product quantity]... [USER user] \
             [WRITE_OFF write_off] [KEEP_LIMIT keep_limit] [TRACEPARENT traceparent]";
         trace it.traceparent;
@@ -428,57 +458,4 @@ commands! { |context, client, it|
         http "DELETE /v1/sales/{sale}/line" => CHANGED;
         redis "LINE sale REMOVE";
         call client.remove_line(it.sale.as_str()).await?.report();
-
-    /// Read a consumer group
-    ShowGroup(GroupInput): Sends(Op::ListGroups), group it.group;
-        http "GET /v1/groups/{group}" => GROUP;
-        call show_group(client, it).await?;
-    /// Create a consumer group, unless it exists
-    CreateGroup(NewGroupInput): Sends(Op::PutGroup), group it.group;
-        http "PUT /v1/groups/{group}" => GROUP;
-        call create_group(client, it).await?;
-    /// Say that the consumers of a group understand exchanges and transfers
-    AcceptExchanges(AcceptExchangesInput): Sends(Op::AcceptReplacements), group it.group;
-        http "POST /v1/groups/{group}/accept-exchanges" => report(&[], &[]);
-        call it.send(client).await?;
-    /// Join a consumer group
-    Join(MemberInput): Sends(Op::Join), group it.group;
-        http "PUT /v1/groups/{group}/members/{member}" => STATUS;
-        call join_group(client, it).await?;
-    /// Leave a consumer group
-    Leave(MemberInput): Sends(Op::Leave), group it.group;
-        http "DELETE /v1/groups/{group}/members/{member}" => STATUS;
-        call leave_group(client, it).await?;
-    /// Wait for the first events that are not acknowledged
-    Poll(PollInput): Sends(Op::Fetch), group it.group;
-        http "POST /v1/groups/{group}/members/{member}/poll?limit&wait_ms" => view::<BatchJson>();
-        call poll(context, it).await?;
-    /// Receive batches as server-sent events
-    StreamEvents(StreamInput): Sends(Op::Fetch), group it.group;
-        http "GET /v1/groups/{group}/members/{member}/events?limit&duration_ms"
-            => ReplyShape { delivery: Streamed, ..view::<BatchJson>() };
-        // The HTTP port opens the stream instead of making this call.
-        call AdapterReply::error(Invalid, "a stream does not fit into one reply: poll instead");
-    /// Acknowledge a batch
-    Ack(AckInput): Sends(Op::Ack), group it.group;
-        http "POST /v1/groups/{group}/ack" => STATUS;
-        call ack(client, it).await?;
-    /// Report that an event could not be processed
-    Nak(NakInput): Sends(Op::Nak), group it.group;
-        http "POST /v1/groups/{group}/nak" => report(&["attempts"], &["retry_after_ms"]);
-        call nak(client, it).await?;
-
-    /// Create a pool, unless it exists
-    CreatePool(NewPoolInput): Sends(Op::CreatePool), group it.group;
-        http "PUT /v1/pools/{group}" => CHANGED;
-        call create_pool(client, it).await?;
-    /// Wait for the next events of a pool
-    TakeEvents(TakeInput): Sends(Op::TakeEvents), group it.group;
-        http "POST /v1/pools/{group}/workers/{worker}/take?limit&wait_ms&claim_after_ms"
-            => view::<TakenEventsJson>();
-        call take_events(context, it).await?;
-    /// Acknowledge single events of a pool
-    AckEvents(AckEventsInput): Sends(Op::AckEvents), group it.group;
-        http "POST /v1/pools/{group}/ack" => CHANGED;
-        call ack_events(client, it).await?;
 }

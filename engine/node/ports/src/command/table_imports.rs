@@ -20,8 +20,9 @@ pub(super) use sluice_support::PurchaseExplanation;
 
 pub(super) use super::available::AvailableInput;
 pub(super) use super::basket::{BasketInput, NewBasketInput};
-pub(super) use super::carts::{ConfirmCartInput, HoldCartInput};
+pub(super) use super::carts::{ConfirmCartInput, HoldCartInput, ShowCartInput};
 pub(super) use super::checkout::*;
+pub(super) use super::consumer_table::with_consumer_rows;
 pub(super) use super::customers::*;
 pub(super) use super::declaration::CommandBasis::{self, IssuesTicket, Sends};
 pub(super) use super::declaration::CommandSubject::{self, Figures, Reservation, WaitingUser};
@@ -33,6 +34,7 @@ pub(super) use super::explanation::ExplanationInput;
 pub(super) use super::groups::*;
 pub(super) use super::lines::*;
 pub(super) use super::lookups::*;
+pub(super) use super::payments::*;
 pub(super) use super::pools::*;
 pub(super) use super::products::*;
 pub(super) use super::replacements::*;

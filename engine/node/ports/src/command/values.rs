@@ -18,6 +18,7 @@ use sluice_protocol::drops::PAUSE_MESSAGE_MAX;
 use sluice_protocol::limits::{
     BASKET_VERSION_MAX, CART_NAME_MAX, NOTE_MAX, QUANTITY_MAX, RETURN_PERIOD_MS_MAX, STOCK_MAX,
 };
+use sluice_protocol::payment::{Reference, is_payment_id};
 use sluice_protocol::text::KeyKind;
 
 use super::arguments::Argument;
@@ -112,6 +113,8 @@ owned_values! {
     IdValue(ReservationKey) = NameRule;
     /// The name of the cart, of up to 122 bytes.
     CartValue(String) = cart_name();
+    /// The provider's id of the payment, of up to 200 bytes.
+    PaymentValue(String) = payment_id();
     /// What buyers are told about the pause, in up to 200 bytes.
     MessageValue(String) = pause_message();
     /// The name of the worker, such as that of its host.
@@ -173,6 +176,8 @@ values! {
     KindValue(KeyKind) = text("[a-z0-9_]{1,8}", "1 to 8 small letters, digits or '_'");
     /// The cluster accepts only keys of the secret with this id from now on.
     SecretIdValue(u32) = secret_id();
+    /// What is paid for, as the hold of the cart has returned it.
+    ReferenceValue(Reference) = text("r[A-Za-z0-9_-]{43}", "the unchanged reference of a hold");
     /// An admission ticket.
     TicketValue(Ticket) = text(TICKET_PATTERN, "150 characters of base64url, without padding");
     /// The signed proof of a join.
@@ -300,6 +305,11 @@ fn cart_name() -> TextRule<String> {
         ((1..=CART_NAME_MAX).contains(&text.len()) && !text.contains('\0')).then(|| text.to_owned())
     };
     TextRule { pattern: r"[^\x00]{1,122}", expected: "a text of 1 to 122 bytes", parse }
+}
+
+fn payment_id() -> TextRule<String> {
+    let parse = |text: &str| is_payment_id(text.as_bytes()).then(|| text.to_owned());
+    TextRule { pattern: r"[^\x00]{1,200}", expected: "a text of 1 to 200 bytes", parse }
 }
 
 fn pause_message() -> TextRule<String> {

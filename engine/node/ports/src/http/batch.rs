@@ -15,9 +15,10 @@ use hyper::StatusCode;
 use serde::Deserialize;
 use serde_json::Value as Json;
 use serde_json::value::RawValue;
-use sluice_client::{ReservationId, ReserveOutcome};
+use sluice_client::ReservationId;
 use sluice_protocol::report::{ReportStatus, StatusClass, success};
 
+use super::frequent_replies::{FREQUENT_REPLY_BYTES, write_frequent_reply};
 use super::problem::{HttpProblem, problem_of};
 use super::released_carts::HttpCaller;
 use super::request::parse_body;
@@ -31,26 +32,27 @@ pub(super) const BATCH_PATH: &str = "/v1/batch";
 /// The most calls in a batch. A net thread parses them without a pause.
 pub(super) const CALLS_MAX: usize = 256;
 
-/// The usual length of the reply to a reserve, rounded up.
-pub(super) const FREQUENT_REPLY_BYTES: usize = 96;
-
 /// The field of a call that names its operation.
 pub(super) const CALL_FIELD: &str = "call";
 
 /// What buyers and consumers cause. A long poll would delay the other calls, and pages of lists
 /// would make a response huge. A proxy can still keep the routes of operators from a shop.
-const BATCHED_COMMANDS: [&str; 24] = [
+const BATCHED_COMMANDS: [&str; 28] = [
     "Reserve",
     "Confirm",
     "ReserveBasket",
     "HoldCart",
+    "Settle",
+    "AnnouncePayment",
     "ConfirmCart",
     "Cancel",
     "Extend",
     "ChangeItems",
     "Resolve",
     "ReturnUnits",
+    "ReturnPurchase",
     "MoveHold",
+    "ShowCart",
     "ShowReservation",
     "ShowOrder",
     "ShowProduct",
@@ -67,7 +69,7 @@ const BATCHED_COMMANDS: [&str; 24] = [
 ];
 
 /// The routes of these commands, each with the names of its fields.
-static BATCHED_ROUTES: LazyLock<[(&HttpRoute, Vec<&str>); 24]> = LazyLock::new(|| {
+static BATCHED_ROUTES: LazyLock<[(&HttpRoute, Vec<&str>); 28]> = LazyLock::new(|| {
     BATCHED_COMMANDS.map(|name| {
         let route = ROUTES.iter().find(|route| route.command.name == name);
         let route = route.expect("the table has the command");
@@ -213,27 +215,6 @@ pub(super) fn is_batched(route: &HttpRoute) -> bool {
     BATCHED_COMMANDS.contains(&route.command.name)
 }
 
-/// Writes the success of a reserve or a confirm without a report. Returns `false` for any other.
-pub(super) fn write_frequent_reply(reply: &BatchReply, body: &mut String) -> bool {
-    let mut digits = itoa::Buffer::new();
-    let repeated = match *reply {
-        BatchReply::Reserve(ReserveOutcome::Reserved {
-            sequence, deadline_ms, repeated, ..
-        }) => {
-            body.extend([r#"{"status":"reserved","sequence":""#, digits.format(sequence)]);
-            body.extend([r#"","deadline_ms":""#, digits.format(deadline_ms)]);
-            repeated
-        }
-        BatchReply::Confirmed { sequence } => {
-            body.extend([r#"{"status":"confirmed","sequence":""#, digits.format(sequence)]);
-            false
-        }
-        _ => return false,
-    };
-    body.extend([r#"","repeated":"#, if repeated { "true}" } else { "false}" }]);
-    true
-}
-
 /// Returns the text of each call.
 fn split(body: &str) -> Result<Vec<&RawValue>, HttpProblem> {
     let invalid = |cause: &str| {
@@ -294,6 +275,7 @@ fn unknown_operation() -> ArgumentError {
 fn ids_of(command: &AdapterCommand) -> [Option<ReservationId>; 2] {
     match (command, command.subject()) {
         (AdapterCommand::ReturnUnits(input), _) => input.own_id_and_order().map(Some),
+        (AdapterCommand::ReturnPurchase(input), _) => input.own_id_and_cart().map(Some),
         (_, CommandSubject::Reservation(id)) => [Some(id), None],
         _ => [None, None],
     }

@@ -25,9 +25,11 @@ const BATCH_BYTES_MAX: usize = 24 * 1024;
 const HEADERS_MAX: usize = 48;
 
 /// Each of these is a `POST` or a `PUT` without query fields, whose response no cache may store.
-static HOT_ROUTES: LazyLock<[&HttpRoute; 8]> = LazyLock::new(|| {
+static HOT_ROUTES: LazyLock<[&HttpRoute; 10]> = LazyLock::new(|| {
     [
         "Reserve",
+        "Settle",
+        "AnnouncePayment",
         "Confirm",
         "Cancel",
         "ReserveBasket",
@@ -181,19 +183,22 @@ fn read_command(
     trace: Option<&[u8]>,
     body: &[u8],
 ) -> Option<AdapterCommand> {
-    let (name, text): (_, Cow<'_, str>) = match (in_path, route.has_id_header) {
-        (Some((name, text)), false) if text.contains('%') => (name, read_segment(text)?.into()),
-        (Some((name, text)), false) => (name, text.into()),
-        (None, true) if key?.ends_with(b"\"") => (ID_FIELD, read_id_header(key?)?.into()),
-        (None, true) => (ID_FIELD, str::from_utf8(key?).ok()?.into()),
-        _ => return None,
+    let of_head: Option<(_, Cow<'_, str>)> = match (in_path, route.has_id_header) {
+        (Some((name, text)), false) if text.contains('%') => {
+            Some((name, read_segment(text)?.into()))
+        }
+        (Some((name, text)), false) => Some((name, text.into())),
+        (None, true) if key?.ends_with(b"\"") => Some((ID_FIELD, read_id_header(key?)?.into())),
+        (None, true) => Some((ID_FIELD, str::from_utf8(key?).ok()?.into())),
+        (None, false) => None,
+        (Some(_), true) => return None,
     };
     let json = if body.is_empty() { "{}" } else { str::from_utf8(body).ok()? };
     let Argument::Object(mut fields) = serde_json::from_str(json).ok()? else { return None };
     if !fields.iter().all(|(name, _)| route.body.iter().any(|known| known == name)) {
         return None;
     }
-    fields.push((name, Argument::Text(&text)));
+    fields.extend(of_head.as_ref().map(|(name, text)| (*name, Argument::Text(text))));
     if let Some(trace) = trace
         && route.command.is_traced()
     {

@@ -5,7 +5,7 @@
 //! - `tunnel`: passes all other requests to hyper
 //! - `handler`: answers one request; `event_stream`: the body with server-sent events
 //! - `openapi`: generates `/openapi.json` from the routes
-//! - `batch`: many calls in one request
+//! - `batch`: many calls in one request; `frequent_replies`: the replies that need no report
 //! - `request`: converts a request to its command
 //! - `leader_hint`: the header that says which node leads
 //! - `lookup_csv`: a page of reservations as CSV
@@ -21,6 +21,7 @@ mod batch;
 mod connection;
 mod event_stream;
 mod framing;
+mod frequent_replies;
 mod handler;
 mod hot_request;
 mod leader_hint;

@@ -8,8 +8,9 @@ use bytes::Buf;
 use hyper::StatusCode;
 use sluice_access::accounts::Login;
 
-use super::batch::{CallBatch, FREQUENT_REPLY_BYTES, write_frequent_reply};
+use super::batch::CallBatch;
 use super::connection::PORT_RULES;
+use super::frequent_replies::{FREQUENT_REPLY_BYTES, write_frequent_reply};
 use super::handler::bearer_token;
 use super::hot_request::{self, HotContent, HotMiss};
 use super::leader_hint::{LEADER_HEADER, leader_hint};

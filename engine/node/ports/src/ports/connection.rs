@@ -10,6 +10,7 @@ use bytes::BytesMut;
 use sluice_access::accounts::Login;
 use sluice_access::role::Permission;
 use sluice_protocol::Answer;
+use sluice_protocol::text::TextFields;
 
 use super::frames::{PortFrontend, SharedFrames};
 use super::tls_records::TlsRecords;
@@ -166,10 +167,16 @@ impl<'a> PortConnection<'a> {
     }
 
     /// Takes the frontend's answers to the items of the command with this index.
-    pub(super) fn answer(&mut self, index: usize, answers: &[Answer], context: &mut PortContext) {
+    pub(super) fn answer(
+        &mut self,
+        index: usize,
+        answers: &[Answer],
+        texts: &TextFields<'_>,
+        context: &mut PortContext,
+    ) {
         let (_, commands) = self.session.batch().expect("a batch waits for all its answers");
         let command = commands[index].direct().expect("only a direct command has items");
-        self.progress[index] = command.progress_after(answers);
+        self.progress[index] = command.progress_after(answers, texts);
         self.unanswered -= 1;
         if self.unanswered > 0 {
             return;

@@ -1,7 +1,7 @@
 //! The Redis connections and the HTTP connections of one net thread, as a state machine without
 //! sockets.
 //!
-//! On the leader, the reserves, baskets, confirms and cancels of one turn go to the thread's own
+//! On the leader, the holds, settles, confirms and cancels of one turn go to the thread's own
 //! frontend, in one frame for each kind. All other batches of the turn go to the adapter threads.
 //! So do those for which the frontend has no capacity: the client then waits in the fair queue for
 //! them.
@@ -19,6 +19,7 @@ use std::net::TcpStream;
 use std::time::Instant;
 
 use sluice_protocol::Answer;
+use sluice_protocol::text::TextList;
 
 use self::connection::{PortConnection, PortContext};
 pub use self::frames::PortFrontend;
@@ -190,20 +191,22 @@ impl<'a> PortLoop<'a> {
         }
     }
 
-    /// Takes the answers to the frame with this number.
+    /// Takes the answers to the frame with this number, and their texts.
     ///
     /// # Panics
     /// If no such frame waits, or if it has another number of items.
-    pub fn answered(&mut self, number: u64, mut answers: &[Answer]) {
+    pub fn answered(&mut self, number: u64, mut answers: &[Answer], texts: &TextList) {
         let frame = self.context.frames.take_answered(number);
         assert_eq!(frame.item_count, answers.len(), "each item has one answer");
         for batch in frame.owners.chunk_by(|first, second| first.connection == second.connection) {
             let item_count = batch.iter().map(|owner| owner.item_count).sum();
+            let mut first = frame.item_count - answers.len();
             let mut of_batch = answers.split_off(..item_count).expect("the lengths are equal");
             self.change(batch[0].connection, |connection, context| {
                 for owner in batch {
                     let own = of_batch.split_off(..owner.item_count).expect("the sum is equal");
-                    connection.answer(owner.command, own, context);
+                    connection.answer(owner.command, own, &texts.get(first), context);
+                    first += owner.item_count;
                 }
             });
         }

@@ -2,15 +2,17 @@
 //!
 //! The reply to a command `SLUICE.*` is the same in RESP2 and RESP3: an array of strings.
 
+use std::io::Write;
+
 use serde::Serialize;
-use sluice_client::ReserveOutcome;
+use sluice_client::{Reference, ReserveOutcome};
 use sluice_json::unmet;
 use sluice_protocol::outcome::Outcome;
 use sluice_protocol::report::{ReportStatus, StatusClass};
 
 use super::array::write_array;
 use super::encoder::RespEncoder;
-use crate::command::{AdapterReply, BatchReply, HeldBasket, HeldCart};
+use crate::command::{AdapterReply, BatchReply, HeldBasket, HeldCart, SOLD_MESSAGE};
 
 /// The field `detail` of `limit_reached`. It is constant, because a refusal must stay cheap.
 const LOOKUP_ADVICE: &str = "see SLUICE.USER user RESERVATIONS LIMIT_OF product";
@@ -45,7 +47,10 @@ impl RespEncoder {
             BatchReply::Reserve(outcome) => self.reserve_outcome(outcome, form),
             BatchReply::Basket(basket) => self.held_basket(*basket, form),
             BatchReply::Cart(cart) if form == ReplyForm::Array => self.held_cart(cart),
-            BatchReply::Cart(_) | BatchReply::Confirmed { .. } => {
+            BatchReply::Sold { sequence, repeated, order } if form == ReplyForm::Array => {
+                self.sold(*sequence, *repeated, order);
+            }
+            BatchReply::Cart(_) | BatchReply::Confirmed { .. } | BatchReply::Sold { .. } => {
                 self.reply(&reply.clone().into(), form);
             }
             BatchReply::Other(reply) => self.reply(reply, form),
@@ -142,7 +147,7 @@ impl RespEncoder {
 
     fn held_cart(&mut self, cart: &HeldCart) {
         let mut digits = itoa::Buffer::new();
-        self.array(13);
+        self.array(if cart.reference.is_some() { 15 } else { 13 });
         self.bulk(ReportStatus::Reserved.name());
         self.pair("sequence", digits.format(cart.hold.sequence));
         self.pair("deadline_ms", digits.format(cart.hold.deadline_ms));
@@ -150,6 +155,22 @@ impl RespEncoder {
         self.pair("order", cart.order.text().expect("no UUID has a #"));
         self.pair("version", digits.format(cart.version));
         self.pair("revision", digits.format(cart.revision));
+        if let Some(reference) = cart.reference {
+            let mut text = [0; Reference::TEXT_LEN];
+            write!(&mut text[..], "{reference}").expect("each reference has this length");
+            self.bulk("reference");
+            self.bulk(text);
+        }
+    }
+
+    fn sold(&mut self, sequence: u64, repeated: bool, order: &str) {
+        let mut digits = itoa::Buffer::new();
+        self.array(9);
+        self.bulk(ReportStatus::Sold.name());
+        self.pair("sequence", digits.format(sequence));
+        self.pair("repeated", digits.format(u8::from(repeated)));
+        self.pair("order", order);
+        self.pair("message", SOLD_MESSAGE.as_str());
     }
 
     fn fields(&mut self, reply: &impl Serialize, form: ReplyForm) {

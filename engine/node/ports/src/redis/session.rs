@@ -303,11 +303,15 @@ impl<'a> RedisSession<'a> {
 
     /// Whether the batch has space for a command, and none on which it may depend.
     fn may_add(&self, command: &AdapterCommand) -> bool {
-        use AdapterCommand::{ChangeItems, HoldCart, MoveHold, Reserve, ReserveBasket};
+        use AdapterCommand::{
+            AnnouncePayment, ChangeItems, HoldCart, MoveHold, Reserve, ReserveBasket, Settle,
+        };
         use CommandSubject::{Figures, Reservation, WaitingUser, Whole};
         let takes_units = match command {
             Reserve(_) | ReserveBasket(_) | ChangeItems(_) | MoveHold(_) => true,
             HoldCart(input) => input.cart.item_count() > 0,
+            // A late payment needs free units, and its refund would be final.
+            Settle(_) | AnnouncePayment(_) => true,
             _ => false,
         };
         if self.frees_units && takes_units {

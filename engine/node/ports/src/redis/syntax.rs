@@ -4,6 +4,7 @@ use super::encoder::quote;
 use super::replies::ReplyForm;
 use crate::command::{
     AdapterCommand, Argument, CommandDeclaration, HoldCartInput, NewBasketInput, ReserveInput,
+    SettleInput,
 };
 
 /// The syntax of one row of the table. Several rows can have the same verb.
@@ -52,6 +53,11 @@ pub(super) fn parse(
     {
         return Ok((AdapterCommand::HoldCart(Box::new(input)), form));
     }
+    if rows[0].verb == "PAYMENT"
+        && let Some(input) = SettleInput::from_words(arguments)
+    {
+        return Ok((AdapterCommand::Settle(input), form));
+    }
     match read(rows, arguments) {
         // A name or a note can be the text `JSON`. The command is then incomplete without it.
         Err(why) if form == ReplyForm::Json => {
@@ -97,7 +103,9 @@ impl RedisSyntax {
     fn read(&self, mut words: &[&[u8]]) -> Result<AdapterCommand, String> {
         let mut fields = self.clause.read(&mut words)?;
         // Words cannot say that a list is empty.
-        if self.verb == "CART" && fields.iter().all(|(name, _)| *name != "items") {
+        if matches!(self.command.name, "HoldCart" | "ConfirmCart")
+            && fields.iter().all(|(name, _)| *name != "items")
+        {
             fields.push(("items", Argument::List(Vec::new())));
         }
         let command = (self.command.parse)(&Argument::Object(fields));

@@ -311,6 +311,10 @@ public final class Answer extends View {
     /** After {@code limit_reached}, the path that lists what the user or the key has. */
     public String lookup() { return text("lookup"); }
 
+    public String reference() { return text("reference"); }
+
+    public String payment() { return text("payment"); }
+
     /** The number that the ledger has given to a product with a name. */
     public Long productNumber() { return number("product_number"); }
 
@@ -490,6 +494,8 @@ public final class Answer extends View {
         public Builder slotMs(long value) { return set("slot_ms", Long.toUnsignedString(value)); }
         public Builder trial(boolean value) { return set("trial", value); }
         public Builder lookup(String value) { return set("lookup", value); }
+        public Builder reference(String value) { return set("reference", value); }
+        public Builder payment(String value) { return set("payment", value); }
         public Builder productNumber(long value) {
             return set("product_number", Long.toUnsignedString(value));
         }

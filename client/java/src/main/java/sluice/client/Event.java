@@ -139,6 +139,12 @@ public final class Event extends View {
     /** Whether this is a dead letter that is delivered again. */
     public boolean redriven() { return isSet("redriven"); }
 
+    public String reference() { return text("reference"); }
+
+    public String payment() { return text("payment"); }
+
+    public String refund() { return text("refund"); }
+
     /** Starts a value of this class, for an option or for a test. */
     public static Builder builder() {
         return new Builder();
@@ -204,5 +210,8 @@ public final class Event extends View {
         public Builder trial(boolean value) { return set("trial", value); }
         public Builder attempts(long value) { return set("attempts", value); }
         public Builder redriven(boolean value) { return set("redriven", value); }
+        public Builder reference(String value) { return set("reference", value); }
+        public Builder payment(String value) { return set("payment", value); }
+        public Builder refund(String value) { return set("refund", value); }
     }
 }

@@ -63,6 +63,10 @@ public final class Order extends View {
     /** Whether staff have only tried the drop. */
     public Boolean trial() { return flag("trial"); }
 
+    public String reference() { return text("reference"); }
+
+    public String payment() { return text("payment"); }
+
     /** Starts a value of this class, for an option or for a test. */
     public static Builder builder() {
         return new Builder();
@@ -100,5 +104,7 @@ public final class Order extends View {
         public Builder drop(String value) { return set("drop", value); }
         public Builder slotMs(long value) { return set("slot_ms", Long.toUnsignedString(value)); }
         public Builder trial(boolean value) { return set("trial", value); }
+        public Builder reference(String value) { return set("reference", value); }
+        public Builder payment(String value) { return set("payment", value); }
     }
 }

@@ -105,6 +105,10 @@ public final class Reservation extends View {
 
     public Status status() { return constant("status", Status.UNKNOWN); }
 
+    public String reference() { return text("reference"); }
+
+    public String payment() { return text("payment"); }
+
     /** Starts a value of this class, for an option or for a test. */
     public static Builder builder() {
         return new Builder();
@@ -160,5 +164,7 @@ public final class Reservation extends View {
             return set("product_number", Long.toUnsignedString(value));
         }
         public Builder status(Status value) { return set("status", value); }
+        public Builder reference(String value) { return set("reference", value); }
+        public Builder payment(String value) { return set("payment", value); }
     }
 }

@@ -31,6 +31,9 @@ final class Routes {
     static final Route HOLD_CART = new Route(
         "holdCart", "PUT", "/v1/carts/{cart}", Route.Kind.TAKE,
         false, List.of(), 0, false);
+    static final Route SHOW_CART = new Route(
+        "showCart", "GET", "/v1/carts/{cart}", Route.Kind.ASK,
+        false, List.of(), 0, true);
     static final Route CONFIRM_CART = new Route(
         "confirmCart", "POST", "/v1/carts/{cart}/confirm", Route.Kind.SETTLE,
         false, List.of(), 0, false);
@@ -247,6 +250,15 @@ final class Routes {
     static final Route ACK_EVENTS = new Route(
         "ackEvents", "POST", "/v1/pools/{group}/ack", Route.Kind.SETTLE,
         false, List.of(), 0, false);
+    static final Route SETTLE = new Route(
+        "settle", "POST", "/v1/payments/settle", Route.Kind.SETTLE,
+        false, List.of(), 0, false);
+    static final Route ANNOUNCE_PAYMENT = new Route(
+        "announcePayment", "POST", "/v1/payments/notice", Route.Kind.SETTLE,
+        false, List.of(), 0, false);
+    static final Route RETURN_PURCHASE = new Route(
+        "returnPurchase", "POST", "/v1/payments/return", Route.Kind.ASK,
+        true, List.of(), 0, false);
 
     private Routes() {}
 }

@@ -1,0 +1,151 @@
+//! The inputs and the calls of the commands about a payment.
+
+use schemars::JsonSchema;
+use serde::Deserialize;
+use sluice_client::payments::{PayingOutcome, SettleOutcome, SettleResult, for_buyer};
+use sluice_client::{Client, Error, ReservationId, Return};
+use sluice_protocol::Answer;
+use sluice_protocol::operation::RequestItems;
+use sluice_protocol::outcome::Outcome;
+use sluice_protocol::payment::{PayingItem, SettleItem};
+use sluice_protocol::text::TextFields;
+
+use super::checkout::{ItemInput, ItemsValue};
+use super::customers::KeysValue;
+use super::reply::{AdapterReply, AdapterResult, BatchReply};
+use super::values::{FlagValue, IdValue, InputValue, PaymentValue, ReferenceValue, TraceValue};
+
+/// A payment that is under way.
+#[derive(Clone, Debug, PartialEq, Eq, Deserialize, JsonSchema)]
+pub struct PayingInput {
+    pub(super) reference: ReferenceValue,
+    /// Whether the payment takes days, as a bank transfer does.
+    slow: Option<FlagValue>,
+    #[schemars(skip)]
+    pub(super) traceparent: TraceValue,
+}
+
+/// A payment that the provider has authorised or taken.
+#[derive(Clone, Debug, PartialEq, Eq, Deserialize, JsonSchema)]
+pub struct SettleInput {
+    pub(super) reference: ReferenceValue,
+    payment: PaymentValue,
+    keys: Option<KeysValue>,
+    /// Decides after `unknown`. Staff must have checked that no earlier answer has had an effect.
+    anew: Option<FlagValue>,
+    #[schemars(skip)]
+    pub(super) traceparent: TraceValue,
+}
+
+/// Units of a purchase that come back once.
+#[derive(Clone, Debug, PartialEq, Eq, Deserialize, JsonSchema)]
+pub struct PurchaseReturnInput {
+    /// The id of this return: a UUID of version 7, or a text.
+    id: IdValue,
+    /// The reference that was paid.
+    reference: ReferenceValue,
+    /// What comes back. Default: all units that are left.
+    items: Option<ItemsValue>,
+    /// Whether the units leave the stock, instead of being sold again.
+    write_off: Option<FlagValue>,
+    /// Whether the units still count towards the limits of the buyer.
+    keep_limit: Option<FlagValue>,
+    #[schemars(skip)]
+    pub(super) traceparent: TraceValue,
+}
+
+impl PayingInput {
+    pub(super) async fn send(&self, client: &Client) -> AdapterResult {
+        let outcome = client.announce_payment(self.reference.get(), self.is_slow()).await?;
+        Ok(for_buyer(outcome.report()).into())
+    }
+
+    pub(super) fn visit_item(&self, visit: impl FnOnce(RequestItems<'_>, TextFields<'_>)) {
+        let item = PayingItem::new(self.reference.get(), self.is_slow());
+        let texts = TextFields { trace: self.traceparent.0.as_ref(), ..TextFields::NONE };
+        visit(RequestItems::AnnouncePayment(&[item]), texts);
+    }
+
+    pub(super) fn reply_to(answer: &Answer) -> AdapterReply {
+        match PayingOutcome::from_answer(answer) {
+            Some(outcome) => for_buyer(outcome.report()).into(),
+            None => Error::Unanswered.into(),
+        }
+    }
+
+    fn is_slow(&self) -> bool {
+        self.slow.get() == Some(true)
+    }
+}
+
+impl SettleInput {
+    /// Reads `SLUICE.PAYMENT reference SETTLE payment` without serde. After `None`, the syntax in
+    /// the table reads its options, or says what is wrong.
+    pub(crate) fn from_words(words: &[&[u8]]) -> Option<Self> {
+        let [reference, action, payment] = words else { return None };
+        if !action.eq_ignore_ascii_case(b"SETTLE") {
+            return None;
+        }
+        Some(Self {
+            reference: ReferenceValue::from_word(reference)?,
+            payment: PaymentValue::from_word(payment)?,
+            keys: None,
+            anew: None,
+            traceparent: TraceValue(None),
+        })
+    }
+
+    pub(super) async fn send(&self, client: &Client) -> AdapterResult {
+        let keys = KeysValue::of(self.keys.as_ref());
+        let reference = self.reference.get();
+        let found = client.settle_payment(reference, &self.payment.0, keys, self.is_anew()).await?;
+        Ok(found.report().into())
+    }
+
+    #[inline]
+    pub(super) fn visit_item(&self, visit: impl FnOnce(RequestItems<'_>, TextFields<'_>)) {
+        let item = SettleItem::new(self.reference.get(), self.is_anew());
+        let texts = TextFields {
+            note: self.payment.0.as_bytes(),
+            keys: KeysValue::of(self.keys.as_ref()),
+            trace: self.traceparent.0.as_ref(),
+            ..TextFields::NONE
+        };
+        visit(RequestItems::Settle(&[item]), texts);
+    }
+
+    #[inline]
+    pub(super) fn reply_to(answer: &Answer, texts: TextFields<'_>) -> BatchReply {
+        if let Some(SettleOutcome::Sold { sequence, repeated, .. }) = Outcome::from_answer(answer)
+            && answer.order_returns().is_none_or(|(returned, _)| returned == 0)
+            && let Ok(order) = str::from_utf8(texts.id)
+            && !order.is_empty()
+        {
+            return BatchReply::Sold { sequence, repeated, order: order.into() };
+        }
+        BatchReply::Other(match SettleResult::new(answer, texts) {
+            Ok(found) => found.report().into(),
+            Err(error) => error.into(),
+        })
+    }
+
+    fn is_anew(&self) -> bool {
+        self.anew.get() == Some(true)
+    }
+}
+
+impl PurchaseReturnInput {
+    pub(crate) fn own_id_and_cart(&self) -> [ReservationId; 2] {
+        [self.id.0.id(), self.reference.0.cart()]
+    }
+
+    pub(super) async fn send(&self, client: &Client) -> AdapterResult {
+        let request = Return::of_purchase(self.reference.get())
+            .with_id(&self.id.0)
+            .passed_on()
+            .items(self.items.iter().flat_map(|items| &items.0).map(ItemInput::to_pair))
+            .write_off(self.write_off.get() == Some(true))
+            .keep_limit(self.keep_limit.get() == Some(true));
+        Ok(for_buyer(client.return_units(&request).await?.report()).into())
+    }
+}

@@ -1,0 +1,60 @@
+//! Writes the replies that nearly each purchase gets, with the bytes of their reports but without
+//! building these.
+
+use std::fmt::Write;
+
+use sluice_client::ReserveOutcome;
+
+use crate::command::{BatchReply, SOLD_MESSAGE};
+
+/// The usual length of the reply to a hold, rounded up.
+pub(super) const FREQUENT_REPLY_BYTES: usize = 256;
+
+/// Returns `false`, and writes nothing, if the reply needs its report.
+pub(super) fn write_frequent_reply(reply: &BatchReply, body: &mut String) -> bool {
+    let mut digits = itoa::Buffer::new();
+    match *reply {
+        BatchReply::Reserve(ReserveOutcome::Reserved {
+            sequence, deadline_ms, repeated, ..
+        }) => write_start("reserved", sequence, Some(deadline_ms), repeated, body),
+        BatchReply::Confirmed { sequence } => write_start("confirmed", sequence, None, false, body),
+        BatchReply::Cart(ref cart) => {
+            let Some(order) = cart.order.text().filter(|it| is_plain(it)) else { return false };
+            let hold = cart.hold;
+            write_start("reserved", hold.sequence, Some(hold.deadline_ms), hold.repeated, body);
+            body.extend([r#","order":""#, order, r#"","version":"#, digits.format(cart.version)]);
+            body.extend([r#","revision":""#, digits.format(cart.revision), "\""]);
+            if let Some(reference) = cart.reference {
+                write!(body, r#","reference":"{reference}""#).expect("a string takes any text");
+            }
+        }
+        BatchReply::Sold { sequence, repeated, ref order } if is_plain(order) => {
+            write_start("sold", sequence, None, repeated, body);
+            body.extend([r#","order":""#, order, r#"","message":""#, SOLD_MESSAGE.as_str(), "\""]);
+        }
+        _ => return false,
+    }
+    body.push('}');
+    true
+}
+
+#[inline]
+fn write_start(
+    status: &str,
+    sequence: u64,
+    deadline_ms: Option<u64>,
+    repeated: bool,
+    body: &mut String,
+) {
+    let mut digits = itoa::Buffer::new();
+    body.extend([r#"{"status":""#, status, r#"","sequence":""#, digits.format(sequence)]);
+    if let Some(deadline_ms) = deadline_ms {
+        body.extend([r#"","deadline_ms":""#, digits.format(deadline_ms)]);
+    }
+    body.extend([r#"","repeated":"#, if repeated { "true" } else { "false" }]);
+}
+
+/// Whether JSON has this text without an escape.
+fn is_plain(text: &str) -> bool {
+    text.bytes().all(|byte| byte >= b' ' && byte != b'"' && byte != b'\\')
+}
