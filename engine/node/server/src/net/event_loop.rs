@@ -148,7 +148,8 @@ impl EventLoop {
         let has_replica_work = self.context.requests.flush(&mut replies);
         for reply in replies.drain(..) {
             if reply.target.connection == SHARED_FRAME {
-                reply.items.visit_answers(|all| ports.answered(reply.target.correlation, all));
+                let number = reply.target.correlation;
+                reply.items.visit_answers(|all| ports.answered(number, all, reply.items.texts()));
                 continue;
             }
             self.change(reply.target.connection, |connection, context| {
