@@ -84,7 +84,7 @@ operations! {
         [Buy], Write(ExistingReservations), texts SETTLE => ID;
     /// Reads the ordered lines of a cart's last order.
     QueryCart = 0x0C, since 5: CartIdItem, 1 => ReservationReply, Page(BASKET_LINES_MAX);
-        [Buy, Support, Returns], Read, texts NONE => STORED;
+        [Buy, Support, Returns], Read, texts ID => STORED;
     /// Takes sold units of a purchase back.
     ReturnPurchase = 0x0D, since 5: [PurchaseReturnItem], ITEMS_MAX => Answer, Each;
         [Returns], Write(AllRequests), texts RETURN => NONE;

@@ -19,6 +19,9 @@ pub trait EffectSink {
     /// batch.
     fn on_answer(&mut self, answer: Answer);
 
+    /// Reports the id of the order that the next answer is about. Only a sold payment has one.
+    fn on_answer_text(&mut self, _: &[u8]) {}
+
     /// Reports a committed change of a product or a reservation. Sequences start at 1 and have no
     /// gaps during the life of the cluster.
     fn on_event(&mut self, event: LedgerEvent);

@@ -6,6 +6,7 @@
 
 use sluice_protocol::UserId;
 use sluice_protocol::key_limit::KeyLimitItem;
+use sluice_protocol::payment::SettleItem;
 use sluice_protocol::text::TextFields;
 
 use crate::EntryApplier;
@@ -112,6 +113,24 @@ impl<'a> EntryApplier<'_, 'a> {
             Batch::MoveHold(items) => self
                 .apply_each(items, |applier, item| applier.checkout().move_hold(&read_item(item))),
             Batch::ReplaceOrder(items) => self.checkout().apply_replacements(items),
+
+            // Payments.
+            Batch::Settle(items) => self.apply_prefetched(
+                items,
+                |applier, items| {
+                    applier.orders.prefetch(items.iter().map(|item| {
+                        let item: SettleItem = read_item(item);
+                        item.reference.cart().0
+                    }));
+                },
+                |applier, item| applier.checkout().settle(&read_item(item)),
+            ),
+            Batch::AnnouncePayment(items) => self.apply_each(items, |applier, item| {
+                applier.checkout().announce_payment(&read_item(item))
+            }),
+            Batch::ReturnPurchase(items) => self
+                .checkout()
+                .apply_purchase_returns(&items.iter().map(read_item).collect::<Vec<_>>()),
 
             // Products and their stock.
             Batch::PutProduct(items) => {

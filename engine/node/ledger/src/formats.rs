@@ -106,6 +106,9 @@ impl Formats {
     /// The first format of entries and snapshots in which a line forgives absences.
     pub const ABSENCES_FROM: u8 = 4;
 
+    /// The first format of entries and snapshots with references and payments.
+    pub const PAYMENTS_FROM: u8 = 5;
+
     /// The newest formats that two builds both read.
     pub fn shared_with(self, other: Self) -> Self {
         Self {

@@ -87,9 +87,10 @@ impl Journal<'_, '_> {
             TextSource::None => TextFields::NONE,
             TextSource::Command => self.entry.texts,
             TextSource::Definition(texts) => texts.fields(),
-            TextSource::Record(slot) => {
-                TextFields { trace: self.entry.texts.trace, ..self.orders.texts().get(slot) }
-            }
+            TextSource::Record(slot) => TextFields {
+                trace: self.entry.texts.trace,
+                ..self.orders.texts().get(slot).for_clients()
+            },
         };
         let product = self.stock.get(product_slot).name();
         let texts = TextFields { product, trace: others.trace.filter(|_| is_traced), ..others };

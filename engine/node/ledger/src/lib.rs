@@ -20,7 +20,7 @@
 //! - `work_budget`: how much these commands may do
 //! - [`admission`]: whether a user may have units; [`demand`]: what a request wants of each product
 //! - `orders`: the requests of buyers, from a reserve to a return; `payment`: a confirm under way
-//! - `carts`: makes the hold of a cart equal to its items
+//! - `carts`: makes the hold of a cart equal to its items; `payments`: sells it to one payment
 //! - `lifetime`: how long holds and records last, and count towards limits
 //! - `management`: the commands of the staff
 //! - `lines`: the waiting rooms of sales
@@ -70,6 +70,7 @@ mod old_formats;
 mod orders;
 pub mod outcome;
 mod payment;
+mod payments;
 mod reads;
 mod records;
 mod restore;

@@ -144,7 +144,13 @@ impl Market<'_> {
     }
 
     /// Sets the offer of a known product, whose tier is set, and the units that it replaces.
-    fn add_offer(&self, demand: &mut BasketDemand, nth: usize, user: u64, old: &[OldPortion]) {
+    pub(super) fn add_offer(
+        &self,
+        demand: &mut BasketDemand,
+        nth: usize,
+        user: u64,
+        old: &[OldPortion],
+    ) {
         let wanted = &mut demand.products[nth];
         let slot = wanted.known_slot();
         let scope = wanted.scope();

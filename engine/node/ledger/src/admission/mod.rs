@@ -30,6 +30,7 @@
 mod basket;
 mod fields;
 mod inquiry;
+pub(crate) mod late;
 pub(crate) mod ledger_view;
 mod rule;
 mod scope;

@@ -9,6 +9,7 @@ use sluice_protocol::text::BuyerKey;
 
 use super::basket::OldPortion;
 use super::ledger_view::Promises;
+use crate::admission::late::LateGoods;
 use crate::command::{BasketCommand, ReserveCommand};
 use crate::demand::BasketDemand;
 use crate::fault::mutant;
@@ -69,6 +70,20 @@ impl Checkout<'_, '_> {
     ) -> Result<(), Refusal> {
         loop {
             self.market().assess_expired_order(head, portions, demand);
+            if !self.sweep_for(demand)? {
+                return Ok(());
+            }
+        }
+    }
+
+    /// Decides a late payment, with the keys of its request. The refusals are in `demand`.
+    pub(crate) fn admit_late_goods(
+        &mut self,
+        goods: LateGoods,
+        demand: &mut BasketDemand,
+    ) -> Result<(), Refusal> {
+        loop {
+            self.market().assess_late_goods(goods, self.entry.texts.keys, demand)?;
             if !self.sweep_for(demand)? {
                 return Ok(());
             }

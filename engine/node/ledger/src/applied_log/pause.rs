@@ -95,6 +95,16 @@ impl AppliedLog {
         state.missing_from_ms = state.missing_from_ms.max(until_ms);
     }
 
+    /// Notes whether the restore that ends now has all answers of its lost cluster.
+    pub(crate) fn note_completeness(&mut self, accepts_risk: bool) {
+        let state = &mut self.restore;
+        if state.status().is_lossless() {
+            state.complete.lossless.push(state.gap_end());
+        } else if accepts_risk && state.is_caught_up && state.catalogue.is_complete {
+            state.complete.vouched.push(state.gap_end());
+        }
+    }
+
     pub(crate) fn end_pause(&mut self) {
         self.restore.is_paused = false;
         self.restore.added_units.clear();

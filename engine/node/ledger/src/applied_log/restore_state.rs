@@ -20,6 +20,9 @@ const LATER_FIELDS: [u8; 8] = [0xff; 8];
 /// The start of the same fields in a ledger that records admissions, which needs format 4.
 const WITH_ADMISSIONS: [u8; 8] = [0xfe; 8];
 
+/// The start of an appendix of format 5, which has [`CompleteRestores`] and one of the others.
+const WITH_COMPLETE: [u8; 8] = [0xfd; 8];
+
 /// [`RestoreStatus`] explains most fields. The default is a ledger that was never restored.
 #[derive(Archive, Serialize, Deserialize, Clone, Debug, Default, PartialEq, Eq)]
 pub(crate) struct RestoreState {
@@ -45,6 +48,16 @@ pub(crate) struct RestoreState {
     /// in format 4, so a stream whose connectors are gone gets no further events.
     #[rkyv(with = Skip)]
     pub(crate) records_admissions: bool,
+    #[rkyv(with = Skip)]
+    pub(crate) complete: CompleteRestores,
+}
+
+/// The last skipped sequence of each restore that lacks no answer to a payment.
+#[derive(Archive, Serialize, Deserialize, Clone, Debug, Default, PartialEq, Eq)]
+pub(crate) struct CompleteRestores {
+    pub(crate) lossless: Vec<u64>,
+    /// The operator has said that the catch-up had all events.
+    pub(crate) vouched: Vec<u64>,
 }
 
 /// A node of a cluster that a restore has replaced. Without any address, it stands for all nodes
@@ -87,6 +100,23 @@ impl RestoreState {
         self.skipped.iter().any(|(first, last)| (*first..=*last).contains(&sequence))
     }
 
+    /// The last skipped sequence of the first restore that may have lost events after this one.
+    pub(crate) fn first_loss_after(&self, sequence: u64) -> Option<u64> {
+        self.losses_after(sequence).next()
+    }
+
+    /// Whether a lost cluster may have ended the hold that has begun with this event.
+    #[inline]
+    pub(crate) fn doubts_hold(&self, sequence: u64) -> bool {
+        self.losses_after(sequence).any(|gap_end| !self.complete.vouched.contains(&gap_end))
+    }
+
+    #[inline]
+    fn losses_after(&self, sequence: u64) -> impl Iterator<Item = u64> {
+        let ends = self.skipped.iter().map(|(_, last)| *last);
+        ends.filter(move |last| *last >= sequence && !self.complete.lossless.contains(last))
+    }
+
     pub(crate) fn status(&self) -> RestoreStatus {
         let numbers = [self.last_known, self.gap_end(), self.missing_from_ms, self.counts_from_ms];
         let clusters = [self.origin, self.previous];
@@ -99,6 +129,15 @@ impl RestoreState {
 
     /// A state that format 2 can have gets the bytes of this format.
     pub(crate) fn to_appendix(&self) -> Vec<u8> {
+        if self.complete == CompleteRestores::default() {
+            return self.to_older_appendix();
+        }
+        let parts = (self.complete.clone(), self.to_older_appendix());
+        let archive = rkyv::to_bytes::<rancor::Failure>(&parts).expect("memory has space");
+        [&WITH_COMPLETE[..], &archive].concat()
+    }
+
+    fn to_older_appendix(&self) -> Vec<u8> {
         if self.catalogue != CatalogueState::default() || !self.old_nodes.is_empty() {
             let parts = (self.clone(), self.catalogue.clone(), self.old_nodes.clone());
             let archive = rkyv::to_bytes::<rancor::Failure>(&parts).expect("memory has space");
@@ -125,6 +164,14 @@ impl RestoreState {
     }
 
     fn decode(bytes: &[u8]) -> Result<Self, rancor::Failure> {
+        let Some(archive) = bytes.strip_prefix(&WITH_COMPLETE) else {
+            return Self::decode_older(bytes);
+        };
+        let (complete, older) = rkyv::from_bytes::<(CompleteRestores, Vec<u8>), _>(archive)?;
+        Ok(Self { complete, ..Self::decode_older(&older)? })
+    }
+
+    fn decode_older(bytes: &[u8]) -> Result<Self, rancor::Failure> {
         let Some((start @ (&LATER_FIELDS | &WITH_ADMISSIONS), archive)) =
             bytes.split_first_chunk::<8>()
         else {

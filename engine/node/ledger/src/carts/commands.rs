@@ -3,7 +3,8 @@
 
 use std::mem::take;
 
-use sluice_protocol::ReservationState::{Confirmed, Expired, Held};
+use sluice_protocol::ReservationState::{Confirmed, Held};
+use sluice_protocol::payment::REASON_RELEASED;
 use sluice_protocol::text::TextFields;
 
 use super::plan::{CartRequest, CartStep};
@@ -65,7 +66,7 @@ impl Checkout<'_, '_> {
                 ensure(cart.row_slot.is_some() || self.book().has_capacity(), Refusal::Full)?;
                 let row = self.stamped(request, &cart, order.id.number, cart.row_slot.is_none());
                 self.orders.store_cart(cart.row_slot, row);
-                let decision = Err(self.book().earlier_outcome(self.orders.get(order.head)));
+                let decision = Err(self.book().already_held(order.head));
                 let version = self.orders.order(order.head).version();
                 Ok(CartOutcome { decision, number: row.number, version, revision: row.revision })
             }
@@ -95,22 +96,24 @@ impl Checkout<'_, '_> {
             mutant!(RefusedCartChanged if !old.is_empty() => _ = self.holds().cancel(id.id, 0));
             return Err(BasketFailure::Items(refusal));
         }
-        let terms = self.check_new_portions(basket, &old, demand)?;
+        let mut terms = self.check_new_portions(basket, &old, demand)?;
+        let ended = cart.last.as_ref().map(|order| order.head).filter(|_| old.is_empty());
+        if request.terms().is_purchase() || ended.is_some_and(|it| self.orders.mark(it).is_some()) {
+            terms = terms.of_purchase(cart.row.key, id.number);
+        }
         let records = demand.records() + usize::from(cart.row_slot.is_none());
         let ticket_records = if uses_ticket { TICKET_RECORDS } else { 0 };
         ensure(self.book().has_capacity_for(records + ticket_records), Refusal::Full)?;
-        match &cart.last {
-            // A late payment would otherwise sell it beside the new hold.
-            Some(order) if order.state == Expired => self.orders.forbid_confirm(order.head),
-            Some(order) if order.state == Confirmed => {
-                self.orders.hide_effect(cart.row.key, self.orders.get(order.head).time_ms);
-            }
-            _ => {}
+        if let Some(order) = cart.last.as_ref().filter(|order| order.state == Confirmed) {
+            self.orders.hide_effect(cart.row.key, self.orders.get(order.head).time_ms);
         }
-        let (_, reserved) = self.store_basket(&basket[0], texts, demand, &terms, &old);
+        let (head, reserved) = self.store_basket(&basket[0], texts, demand, &terms, &old);
         self.report_taken(demand, 0);
         let row = self.stamped(request, cart, id.number, true);
         self.orders.store_cart(cart.row_slot, row);
+        if id.number > 1 {
+            self.orders.follow_in_cart(ended, head);
+        }
         if uses_ticket {
             self.holds().use_up_ticket(ticket_id, id.id);
             self.journal().announce_ticket_use(ticket_id, id.id);
@@ -138,10 +141,12 @@ impl Checkout<'_, '_> {
         let mut outcome = Outcome::CartWasEmpty;
         match last {
             Some(order) if order.state == Held => {
-                outcome = Outcome::Cancelled { sequence: self.holds().cancel_hold(order.head, 0) };
+                let reason = self.orders.mark(order.head).map_or(0, |_| REASON_RELEASED);
+                outcome =
+                    Outcome::Cancelled { sequence: self.holds().cancel_hold(order.head, reason) };
             }
-            Some(order) if order.state == Expired => self.orders.forbid_confirm(order.head),
-            _ => {}
+            Some(order) => self.orders.supersede(order.head),
+            None => {}
         }
         let next = match (&cart.next, last) {
             (Some(next), _) => next.number,
@@ -194,8 +199,8 @@ impl Checkout<'_, '_> {
         CartRow {
             key: cart.row.key,
             number,
-            revision: if terms.is_time || terms.stamp == 0 { counted } else { terms.stamp },
-            sent_us: cart.row.sent_us.max(if terms.is_time { terms.stamp } else { 0 }),
+            revision: if terms.is_time() || terms.stamp == 0 { counted } else { terms.stamp },
+            sent_us: cart.row.sent_us.max(if terms.is_time() { terms.stamp } else { 0 }),
             changed_ms: self.log.at_ms(),
             is_emptied: false,
             is_alone: false,

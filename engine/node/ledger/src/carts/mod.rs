@@ -5,12 +5,13 @@
 //! systems, sinks and restores need no rule for carts, and a hold that a client has made under such
 //! an id is part of the cart. One further row has the revision, and the number of the last order.
 //!
-//! - `search`: finds the last order of a cart
+//! - `search`: finds the last order of a cart; `by_key`: without its name
 //! - `plan`: what a request must do with it; `without_log`: the answers that need no log entry
 //! - `commands`: does it
 //! - `single_use`: lets a single-use ticket serve only one order
 //! - `rows`: stores the row of a cart, and frees it with its order
 
+mod by_key;
 mod commands;
 mod plan;
 mod rows;
@@ -18,4 +19,6 @@ mod search;
 mod single_use;
 mod without_log;
 
+pub(crate) use by_key::NamedCart;
+pub(crate) use search::CartOrderId;
 pub use without_log::CartCheck;

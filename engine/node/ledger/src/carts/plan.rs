@@ -92,8 +92,8 @@ impl OrderBook<'_> {
         if let Some(refusal) = self.closed_outcome(request, cart) {
             return Ok(CartStep::Unchanged(refusal));
         }
-        let CartTerms { stamp, is_time, .. } = request.terms();
-        let known = if is_time { cart.row.sent_us } else { cart.row.revision };
+        let stamp = request.terms().stamp;
+        let known = if request.terms().is_time() { cart.row.sent_us } else { cart.row.revision };
         mutant!(LateCopyUndoesCart if stamp < known => let known = 0);
         let is_repeat = match stamp.cmp(&known) {
             _ if stamp == 0 => false,
@@ -116,7 +116,7 @@ impl OrderBook<'_> {
             _ if request.is_empty() => CartStep::Empty,
             (Some(order), None) if self.holds_all_of(order, request) => {
                 if is_repeat || (stamp == 0 && cart.row_slot.is_some()) {
-                    let held = self.earlier_outcome(self.orders.get(order.head));
+                    let held = self.already_held(order.head);
                     return Ok(CartStep::Unchanged(self.outcome_about(cart, order, Err(held))));
                 }
                 CartStep::Keep(order)
@@ -141,11 +141,20 @@ impl OrderBook<'_> {
         cart: &FoundCart<'_>,
     ) -> Option<CartOutcome> {
         let order = cart.last.as_ref().filter(|order| order.state == Confirmed)?;
-        let CartTerms { stamp, is_time, .. } = request.terms();
-        if is_time && !self.orders.order(order.head).is_sold_after(stamp / 1000) {
+        let terms = request.terms();
+        let paid = self.orders.order(order.head);
+        let is_closed = !terms.is_time()
+            || terms.is_purchase()
+            || paid.is_paid_purchase()
+            || paid.is_sold_after(terms.stamp / 1000)
+            || (request.is_empty()
+                && self.log.rules().keeps_paid_carts
+                && paid.returned_and_sold().1 > 0);
+        if !is_closed {
             return None;
         }
-        let refusal = self.orders.sold_outcome(order.head, self.is_order_of(order, request));
+        let is_repeat = !terms.is_purchase() && self.is_order_of(order, request);
+        let refusal = self.orders.sold_outcome(order.head, is_repeat);
         Some(self.outcome_about(cart, order, Err(refusal)))
     }
 
@@ -176,12 +185,33 @@ impl OrderBook<'_> {
         }
     }
 
-    /// A request without a note or keys keeps those of the hold.
+    /// The outcome for a hold that is right already. A takeover can have changed its sequence, but
+    /// the client needs that of its reference.
+    pub(super) fn already_held(&self, head: u32) -> Refusal {
+        let mut hold = *self.orders.get(head);
+        hold.sequence = self.orders.reference(head).map_or(hold.sequence, |it| it.sequence());
+        self.earlier_outcome(&hold)
+    }
+
+    /// Whether a hold has a reference of its own, whose payment would get a certain answer.
+    fn has_sound_reference(&self, order: &CartOrder<'_>) -> bool {
+        self.orders.reference(order.head).is_some_and(|it| {
+            (it.number(), it.version())
+                == (order.id.number, self.orders.order(order.head).version())
+                && !self.log.restore().doubts_hold(it.sequence())
+        })
+    }
+
+    /// A request without keys keeps those of the hold. Outside purchases, so it is with the note.
     fn holds_all_of(&self, order: &CartOrder<'_>, request: CartRequest<'_>) -> bool {
         let given = request.own_texts();
         let stored = self.orders.texts().get(order.head);
+        let is_current = match request.terms().is_purchase() {
+            true => given.note == stored.note && self.has_sound_reference(order),
+            false => given.note.is_empty() || given.note == stored.note,
+        };
         self.is_order_of(order, request)
-            && (given.note.is_empty() || given.note == stored.note)
+            && is_current
             && given.keys.iter().all(|key| stored.keys.contains(key))
     }
 

@@ -4,6 +4,8 @@
 //! The row of a cart with an order is in no list, and the order frees it. A row that is *alone* is
 //! among the ended records, like a tombstone.
 
+use sluice_protocol::Texts;
+
 use super::search::CartOrderId;
 use crate::records::cart_row::{CartPlace, CartRow};
 use crate::{Filing, Orders};
@@ -88,13 +90,15 @@ impl Filing<'_> {
 impl Orders {
     /// Adds the row of a cart, or replaces the one in a slot.
     #[inline]
-    pub(super) fn store_cart(&mut self, slot: Option<u32>, row: CartRow) {
+    pub(crate) fn store_cart(&mut self, slot: Option<u32>, row: CartRow) {
         let slot = match slot {
             Some(slot) => {
                 if CartRow::from(self.get(slot)).is_alone {
                     self.delist(slot);
                 }
+                let name = Texts::from(self.texts().get(slot));
                 self.replace(slot, row.into());
+                self.add_texts(slot, name.fields());
                 slot
             }
             None => self.insert(row.into()),

@@ -11,14 +11,14 @@ use crate::records::cart_row::{CartPlace, CartRow};
 
 /// One of the ids of a cart.
 #[derive(Clone)]
-pub(super) struct CartOrderId<'a> {
-    pub(super) number: u16,
-    pub(super) id: u128,
-    pub(super) text: Cow<'a, [u8]>,
+pub(crate) struct CartOrderId<'a> {
+    pub(crate) number: u16,
+    pub(crate) id: u128,
+    pub(crate) text: Cow<'a, [u8]>,
 }
 
 impl CartOrderId<'_> {
-    pub(super) fn new(cart: &str, number: u16) -> Self {
+    pub(crate) fn new(cart: &str, number: u16) -> Self {
         let key = cart_order_id(cart, number);
         let text = key.text().expect("no UUID has a #").as_bytes().to_vec();
         Self { number, id: key.id().0, text: text.into() }
@@ -26,22 +26,35 @@ impl CartOrderId<'_> {
 }
 
 /// An order of a cart that has taken units.
-pub(super) struct CartOrder<'a> {
-    pub(super) id: CartOrderId<'a>,
+pub(crate) struct CartOrder<'a> {
+    pub(crate) id: CartOrderId<'a>,
     /// The slot of its head, or of the first portion of its purchase record.
-    pub(super) head: u32,
-    pub(super) state: ReservationState,
+    pub(crate) head: u32,
+    pub(crate) state: ReservationState,
 }
 
 /// What the ledger has under the name of a cart.
-pub(super) struct FoundCart<'a> {
+pub(crate) struct FoundCart<'a> {
     /// A cart without a stored row has one with zeros.
-    pub(super) row: CartRow,
-    pub(super) row_slot: Option<u32>,
-    pub(super) last: Option<CartOrder<'a>>,
+    pub(crate) row: CartRow,
+    pub(crate) row_slot: Option<u32>,
+    pub(crate) last: Option<CartOrder<'a>>,
     /// The first unused id. `None` while the last order keeps the cart: it is held, or it is sold
     /// and neither folded nor returned.
-    pub(super) next: Option<CartOrderId<'a>>,
+    pub(crate) next: Option<CartOrderId<'a>>,
+}
+
+impl FoundCart<'_> {
+    pub(super) fn into_owned(self) -> FoundCart<'static> {
+        let own = |CartOrderId { number, id, text }| CartOrderId {
+            number,
+            id,
+            text: text.into_owned().into(),
+        };
+        let last =
+            self.last.map(|CartOrder { id, head, state }| CartOrder { id: own(id), head, state });
+        FoundCart { row: self.row, row_slot: self.row_slot, last, next: self.next.map(own) }
+    }
 }
 
 impl Orders {

@@ -7,6 +7,7 @@ use sluice_protocol::binding::BindGroupItem;
 use sluice_protocol::drops::{CommitDropItem, DropPartItem, SteerSaleItem};
 use sluice_protocol::key_limit::KeyLimitItem;
 use sluice_protocol::line::{JoinLineItem, JoinOnceItem};
+use sluice_protocol::payment::{PayingItem, PurchaseReturnItem, SettleItem};
 use sluice_protocol::replacement::{AcceptReplacementsItem, MoveHoldItem, ReplaceItem};
 use sluice_protocol::restore::{ResumeItem, TakeOverItem};
 use sluice_protocol::returns::ReturnTermsItem;
@@ -117,6 +118,9 @@ command_lists! {
     ForgetUser: u64,
     MovePlace: ArchivedMovePlaceCommand,
     Cart: ArchivedCartCommand,
+    Settle: SettleItem,
+    AnnouncePayment: PayingItem,
+    ReturnPurchase: PurchaseReturnItem,
     CartWithTicketId: Archived<(CartCommand, u128)>,
     ReuseName: Archived<(PutProductCommand, u32)>,
 }

@@ -6,6 +6,10 @@ use sluice_protocol::cart::CartStamp;
 
 use super::BasketCommand;
 
+/// The flags of [`CartTerms`].
+const IS_TIME: u8 = 1;
+const IS_PURCHASE: u8 = 2;
+
 /// One item of a cart. All its items follow each other in one batch.
 #[derive(Archive, Serialize, Deserialize, Clone, Copy, Debug, PartialEq, Eq)]
 pub struct CartCommand {
@@ -21,8 +25,7 @@ pub struct CartCommand {
 pub struct CartTerms {
     /// The revision or the time of the request. 0 = none.
     pub stamp: u64,
-    /// Whether `stamp` is a time.
-    pub is_time: bool,
+    flags: u8,
     /// The user to whom a line has given the request's ticket, or else the user of the request.
     pub ticket_holder: u64,
     /// The id in the request's ticket, if this is single-use. Otherwise 0.
@@ -33,12 +36,30 @@ pub struct CartTerms {
 impl CartTerms {
     /// Creates the terms of a request.
     pub fn new(stamp: CartStamp, ticket_holder: u64) -> Self {
-        let (stamp, is_time) = match stamp {
-            CartStamp::Revision(stamp) => (stamp, false),
-            CartStamp::SentUs(stamp) => (stamp, true),
-            _ => (0, false),
+        let (stamp, flags) = match stamp {
+            CartStamp::Revision(stamp) => (stamp, 0),
+            CartStamp::SentUs(stamp) => (stamp, IS_TIME),
+            _ => (0, 0),
         };
-        Self { stamp, is_time, ticket_holder, ticket_id: 0 }
+        Self { stamp, flags, ticket_holder, ticket_id: 0 }
+    }
+
+    /// These terms for a cart that is one purchase.
+    #[must_use]
+    pub fn as_purchase(self) -> Self {
+        Self { flags: self.flags | IS_PURCHASE, ..self }
+    }
+
+    /// Whether `stamp` is a time.
+    #[inline]
+    pub fn is_time(&self) -> bool {
+        self.flags & IS_TIME != 0
+    }
+
+    /// Whether the cart is one purchase, whose holds have references.
+    #[inline]
+    pub fn is_purchase(&self) -> bool {
+        self.flags & IS_PURCHASE != 0
     }
 }
 
@@ -54,7 +75,7 @@ impl CartCommand {
     #[inline]
     pub fn shared(&self) -> (u8, impl PartialEq + use<>) {
         let (item_count, shared) = self.item.shared();
-        (item_count, (shared, self.terms.stamp, self.terms.is_time))
+        (item_count, (shared, self.terms.stamp, self.terms.flags))
     }
 }
 
@@ -63,7 +84,7 @@ impl From<&ArchivedCartCommand> for CartCommand {
     fn from(command: &ArchivedCartCommand) -> Self {
         let terms = CartTerms {
             stamp: command.terms.stamp.to_native(),
-            is_time: command.terms.is_time,
+            flags: command.terms.flags,
             ticket_holder: command.terms.ticket_holder.to_native(),
             ticket_id: 0,
         };

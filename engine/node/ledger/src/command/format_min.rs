@@ -35,6 +35,12 @@ impl CommandBatch {
             Self::MovePlace(commands) if commands.iter().any(changes_tier) => {
                 Formats::ABSENCES_FROM
             }
+            Self::Cart(items) if items.iter().any(|it| it.terms.is_purchase()) => {
+                Formats::PAYMENTS_FROM
+            }
+            Self::CartWithTicketId(items) if items.iter().any(|it| it.0.terms.is_purchase()) => {
+                Formats::PAYMENTS_FROM
+            }
             Self::TakeOver(items) if items.iter().any(TakeOverItem::is_tier) => {
                 Formats::LASTING_ORDERS_FROM
             }
@@ -92,6 +98,9 @@ impl CommandBatch {
                 formats.fold(Formats::DROPS_FROM, u8::max)
             }
             Self::CommitDrop(_) | Self::SteerSale(_) => Formats::DROPS_FROM,
+            Self::Settle(_) | Self::AnnouncePayment(_) | Self::ReturnPurchase(_) => {
+                Formats::PAYMENTS_FROM
+            }
             Self::JoinLineOnce(_) => Formats::ABSENCES_FROM,
             Self::RecordCatalogue(_) => Formats::DEFINITIONS_FROM,
         }

@@ -36,6 +36,7 @@ use sluice_protocol::drops::{ADDED_SETTINGS_FROM, CommitDropItem, DropPartItem, 
 use sluice_protocol::key_limit::KeyLimitItem;
 use sluice_protocol::limits_request::RaiseLimitsItem;
 use sluice_protocol::line::{JoinLineItem, JoinOnceItem};
+use sluice_protocol::payment::{PayingItem, PurchaseReturnItem, SettleItem};
 use sluice_protocol::replacement::{AcceptReplacementsItem, MoveHoldItem, ReplaceItem};
 use sluice_protocol::request::{PUT_UNLIMITED, PutProductItem};
 use sluice_protocol::restore::{ResumeItem, TakeOverItem};
@@ -205,6 +206,12 @@ pub enum CommandBatch {
     /// How an entry stores `Cart` with single-use tickets. If each cart had room for such an id,
     /// a full frame without tickets would not fit into an entry.
     CartWithTicketId(Vec<(CartCommand, u128)>),
+    /// Decide whether payments buy their carts.
+    Settle(#[rkyv(with = Map<WireBytes<32>>)] Vec<SettleItem>),
+    /// Keep holds while their payments are under way.
+    AnnouncePayment(#[rkyv(with = Map<WireBytes<32>>)] Vec<PayingItem>),
+    /// Take sold units of purchases back.
+    ReturnPurchase(#[rkyv(with = Map<WireBytes<88>>)] Vec<PurchaseReturnItem>),
 }
 
 /// Refusals of unmarked requests that one process has given without the log.

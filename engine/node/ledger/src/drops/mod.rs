@@ -30,6 +30,7 @@ mod kept_tallies;
 mod limits;
 mod notices;
 mod offers;
+mod payments;
 mod products;
 mod reads;
 mod restored;

@@ -106,6 +106,10 @@ rules! {
     trims_ended_drops: 5,
     /// The counts that a drop keeps of forgotten users have events.
     announces_kept_tallies: 5,
+    /// A takeover repeats refunds, and its end says whether payments may have lost their answers.
+    repeats_payments: 5,
+    /// A request without items never empties a cart that has sold units.
+    keeps_paid_carts: 5,
 }
 
 impl Rules {

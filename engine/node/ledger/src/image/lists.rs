@@ -43,7 +43,9 @@ impl<'p> OrderBook<'p> {
                 || (is_stock_change(row) && is_retired(row))
         };
         let is_unlisted = |row: &&OutcomeRecord| {
-            row.anchored_head().is_some() || (row.is_cart() && !row.counts_as_tombstone())
+            row.anchored_head().is_some()
+                || row.is_refund()
+                || (row.is_cart() && !row.counts_as_tombstone())
         };
         let unlisted = self.orders.rows().iter().filter(is_unlisted).count();
         let mut listed = free

@@ -10,6 +10,7 @@
 use rkyv::{deserialize, rancor};
 use sluice_protocol::limits::{NAME_MAX, QUANTITY_MAX, RETURN_PERIOD_MS_MAX, STOCK_MAX};
 use sluice_protocol::response::LedgerPosition;
+use sluice_protocol::text::TextFields;
 use sluice_protocol::{ReservationState, Status};
 
 use crate::catalogue::product::LedgerProduct;
@@ -321,7 +322,10 @@ impl Ledger {
             return *record == OutcomeRecord::free_row(record.next) && texts.is_empty();
         }
         if record.is_cart() {
-            return record.is_valid_cart() && texts.is_empty();
+            return record.is_valid_cart() && TextFields { id: &[], ..texts }.is_empty();
+        }
+        if record.is_refund() {
+            return record.is_valid_refund(texts);
         }
         if record.is_purchase() {
             let first_product = PurchaseExtras::from_text(texts.order).first_product.get();

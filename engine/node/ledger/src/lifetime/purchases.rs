@@ -113,6 +113,7 @@ impl Filing<'_> {
         if self.orders.answers_for_folded_orders() {
             texts.id = if portion.is_first { self.orders.order_name(slot) } else { &[] };
             texts.note = stored.note;
+            texts.payment = stored.for_clients().payment;
             texts.round = self.orders.texts().get(slot).round;
             texts.order = extras.as_text();
         }

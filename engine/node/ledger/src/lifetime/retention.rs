@@ -6,7 +6,8 @@
 //!   no consumer group needs its events. If the product or its sale has a per-user limit, the units
 //!   of the reservation are added to the user's *buyer total*. A purchase record remains for the
 //!   return period: see `purchases`.
-//! - Buyer totals, restocks, write-offs and returns stay until their product is retired.
+//! - Buyer totals, restocks, write-offs and returns stay until their product is retired. But see
+//!   `endings` for the returns of purchases.
 //!
 //! During a grace period, no record reaches the end of its retention time, because clients retry
 //! their requests after an outage and must still get the stored outcomes.
@@ -44,6 +45,7 @@ impl Holds<'_, '_> {
         }
         self.forget_ended_periods();
         self.filing().forget_old_purchases();
+        self.forget_due_endings();
     }
 
     /// Stores a refusal. Evicts the oldest one if there are too many.
@@ -115,7 +117,7 @@ impl Holds<'_, '_> {
     }
 
     /// Forgets or folds a record that is the first of its list.
-    fn forget_record(&mut self, slot: u32, folding_into: &mut Option<u32>) {
+    pub(super) fn forget_record(&mut self, slot: u32, folding_into: &mut Option<u32>) {
         self.orders.delist(slot);
         let record = *self.orders.get(slot);
         if record.is_cart() {

@@ -52,7 +52,7 @@ impl<'p> OrderBook<'p> {
 
     pub(crate) fn record_texts(self, slot: u32) -> TextFields<'p> {
         let record = self.orders.get(slot);
-        let stored = self.orders.texts().get(slot);
+        let stored = self.orders.texts().get(slot).for_clients();
         match record.product_slot() {
             Some(product) => TextFields { product: self.stock.get(product).name(), ..stored },
             // A refusal has the number of its product, or else the unknown name.

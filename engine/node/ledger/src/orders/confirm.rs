@@ -20,7 +20,7 @@ use crate::lifetime::expiry;
 use crate::outcome::{Decision, Outcome, Refusal, ToAnswer, ensure};
 use crate::payment::OrderPayment;
 use crate::records::row::OutcomeRecord;
-use crate::{Checkout, Holds, Orders};
+use crate::{Checkout, Holds, OrderBook, Orders};
 
 impl Checkout<'_, '_> {
     pub(crate) fn confirm(&mut self, id: u128) -> Decision {
@@ -63,23 +63,14 @@ impl Checkout<'_, '_> {
     /// Confirms all portions of an expired order, or makes its expiry final.
     #[inline(never)]
     fn confirm_expired_order(&mut self, head: u32) -> Decision {
-        let (slots, portions): (Vec<_>, Vec<_>) =
-            self.orders.portion_records(head).into_iter().unzip();
+        let portions: Vec<_> = self.orders.order(head).portions().map(|it| *it.row).collect();
         let mut demand = take(&mut self.entry.demand);
         let result = self.check_expired_order(head, &portions, &mut demand);
         self.entry.demand = demand;
         if let Err(reason) = result {
             return Err(self.orders.fail_late_confirm(head, reason));
         }
-        let sequence = self.log.sequence() + 1;
-        let mut payment = OrderPayment::default();
-        for (slot, portion) in slots.into_iter().zip(&portions) {
-            let is_counted =
-                self.holds().add_user_units(portion.user, portion.product, portion.quantity.into());
-            assert!(is_counted, "the unit counts were checked");
-            self.holds().sell_expired(slot, portion, &mut payment);
-        }
-        Ok(Outcome::Confirmed { sequence, is_forgotten_early: false })
+        Ok(self.holds().sell_expired_order(head))
     }
 
     /// The error is the reason for which the portions cannot have their units again.
@@ -150,7 +141,7 @@ impl Checkout<'_, '_> {
 
     /// Reports the refusal of a confirm, and returns it.
     #[cold]
-    fn report_payment(&mut self, head: &OutcomeRecord, refusal: Refusal) -> Refusal {
+    pub(crate) fn report_payment(&mut self, head: &OutcomeRecord, refusal: Refusal) -> Refusal {
         let told = refusal.to_answer(self.log.at());
         let product = self.stock.get(head.product).id;
         self.entry.effects.on_refused_payment(UserId(head.user), product.into(), &told);
@@ -161,20 +152,13 @@ impl Checkout<'_, '_> {
 impl Holds<'_, '_> {
     /// Confirms all portions, or cancels them if a count has not found the units of one.
     #[inline(never)]
-    pub(super) fn confirm_held_order(
+    pub(crate) fn confirm_held_order(
         &mut self,
         head: u32,
         part_of: Option<ReplacementKind>,
     ) -> Decision {
         let portions = self.orders.portion_records(head);
-        let lacks_units = |(_, portion): &(u32, OutcomeRecord)| {
-            let product = self.stock.get(portion.product);
-            let own = portions.iter().filter(|(_, other)| other.product == portion.product);
-            product.shortfall() > 0
-                && own.map(|(_, it)| u64::from(it.quantity)).sum::<u64>() + product.shortfall()
-                    > product.held()
-        };
-        if portions.iter().any(lacks_units) {
+        if self.book().lacks_counted_units(&portions) {
             self.cancel_hold(head, REASON_SHORTFALL);
             return Err(self.book().earlier_outcome(self.orders.get(head)));
         }
@@ -204,6 +188,19 @@ impl Holds<'_, '_> {
         expiry::remove_hold(self.orders, self.deadlines, product, slot);
         product.sell_held(record.quantity);
         Ok(self.record_confirmation(slot, record, payment))
+    }
+
+    /// Sells free units to all portions of an expired order, which has passed all checks.
+    pub(crate) fn sell_expired_order(&mut self, head: u32) -> Outcome {
+        let sequence = self.log.sequence() + 1;
+        let mut payment = OrderPayment::default();
+        for (slot, portion) in self.orders.portion_records(head) {
+            let is_counted =
+                self.add_user_units(portion.user, portion.product, portion.quantity.into());
+            assert!(is_counted, "the unit counts were checked");
+            self.sell_expired(slot, &portion, &mut payment);
+        }
+        Outcome::Confirmed { sequence, is_forgotten_early: false }
     }
 
     /// Sells free units to an expired hold. They already count towards the limits of its user.
@@ -243,6 +240,20 @@ impl Holds<'_, '_> {
     }
 }
 
+impl OrderBook<'_> {
+    /// Whether a count has not found the units of one of these portions of a hold.
+    pub(crate) fn lacks_counted_units(&self, portions: &[(u32, OutcomeRecord)]) -> bool {
+        let lacks_units = |(_, portion): &(u32, OutcomeRecord)| {
+            let product = self.stock.get(portion.product);
+            let own = portions.iter().filter(|(_, other)| other.product == portion.product);
+            product.shortfall() > 0
+                && own.map(|(_, it)| u64::from(it.quantity)).sum::<u64>() + product.shortfall()
+                    > product.held()
+        };
+        portions.iter().any(lacks_units)
+    }
+}
+
 impl Orders {
     /// Makes the expiry final, unless a confirm in a later entry may succeed.
     fn fail_late_confirm(&mut self, slot: u32, reason: Refusal) -> Refusal {
@@ -261,6 +272,7 @@ impl Orders {
     /// Forbids a later confirmation of an expired hold.
     pub(crate) fn forbid_confirm(&mut self, slot: u32) {
         mutant!(ExpiredHoldConfirmed => return);
+        self.change_mark(slot, |state| state.is_superseded = false);
         if self.get(slot).is_final == 0 {
             for portion in self.portions_of(slot) {
                 self.make_final(portion);
@@ -268,7 +280,7 @@ impl Orders {
         }
     }
 
-    fn portion_records(&self, head: u32) -> Vec<(u32, OutcomeRecord)> {
+    pub(crate) fn portion_records(&self, head: u32) -> Vec<(u32, OutcomeRecord)> {
         self.order(head).portions().map(|it| (it.slot, *it.row)).collect()
     }
 }

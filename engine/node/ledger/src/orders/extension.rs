@@ -29,11 +29,17 @@ impl Holds<'_, '_> {
             let wanted_ms = deadline_ms;
             return Err(Refusal::HoldTooLong { wanted_ms, deadline_ms: hold.time_ms, latest_ms });
         }
-        for slot in portions {
+        Ok(self.postpone_hold(slot, began_ms, deadline_ms))
+    }
+
+    /// Gives all portions of a hold a later deadline, which has passed all checks.
+    pub(crate) fn postpone_hold(&mut self, head: u32, began_ms: u64, deadline_ms: u64) -> Outcome {
+        for slot in self.orders.portions_of(head) {
             self.reschedule_hold(slot, deadline_ms, (deadline_ms - began_ms) as u32);
             self.journal().emit_about(LedgerChange::Extended { deadline_ms }, slot);
         }
-        Ok(Outcome::Reserved { sequence: hold.sequence, deadline_ms, is_forgotten_early: false })
+        let sequence = self.orders.get(head).sequence;
+        Outcome::Reserved { sequence, deadline_ms, is_forgotten_early: false }
     }
 }
 

@@ -7,16 +7,25 @@ use crate::demand::{BasketDemand, ProductDemand};
 use crate::outcome::Refusal;
 
 /// What all new portions of an order have in common.
+#[derive(Clone, Copy)]
 pub(crate) struct HoldTerms {
     pub(super) length_ms: u32,
     pub(super) deadline_ms: u64,
     pub(super) allows_late_confirm: bool,
+    /// For a hold with a reference, the key of its cart and its number there.
+    pub(super) purchase: Option<(u128, u16)>,
+}
+
+impl HoldTerms {
+    pub(crate) fn of_purchase(self, cart: u128, number: u16) -> Self {
+        Self { purchase: Some((cart, number)), ..self }
+    }
 }
 
 impl<'p> OrderCheck<'p> {
     /// A new basket has the strictest terms of its ordered products. Refuses if it
     /// names a hold time that one of them does not allow.
-    pub(super) fn new_hold_terms(
+    pub(crate) fn new_hold_terms(
         &self,
         first: &BasketCommand,
         demand: &BasketDemand,
@@ -38,6 +47,7 @@ impl<'p> OrderCheck<'p> {
             length_ms,
             deadline_ms: self.log.at_ms().saturating_add(length_ms.into()),
             allows_late_confirm: self.allows_late_confirm(demand),
+            purchase: None,
         })
     }
 
@@ -54,6 +64,7 @@ impl<'p> OrderCheck<'p> {
             length_ms: self.book().length_ms(head),
             deadline_ms: head.time_ms,
             allows_late_confirm: self.allows_late_confirm(demand),
+            purchase: None,
         };
         let left_ms = kept.deadline_ms.saturating_sub(self.log.at_ms());
         let left_ms = left_ms.clamp(1, kept.length_ms.into()) as u32;

@@ -54,7 +54,12 @@ pub(crate) fn named_portions<T>(portions: &[T], is_component: impl Fn(&T) -> boo
 }
 
 /// An item that the ledger derives from an order.
-fn item_without_ticket(id: u128, product: u64, user: u64, quantity: u32) -> BasketCommand {
+pub(crate) fn item_without_ticket(
+    id: u128,
+    product: u64,
+    user: u64,
+    quantity: u32,
+) -> BasketCommand {
     let ticket = TicketVerdict::Absent;
     ReserveCommand { id, product, user, quantity, ticket, hold_ms: None }.into()
 }

@@ -44,9 +44,14 @@ impl Checkout<'_, '_> {
             let moved = EarlierOutcome::Moved { sequence, deadline_ms: hold.time_ms, version };
             return Err(Refusal::Already(moved));
         }
+        self.give_hold(head, user, self.entry.texts.user)
+    }
+
+    /// Gives a hold its next version, for the user with this number and this name.
+    pub(crate) fn give_hold(&mut self, head: u32, user: u64, name: &[u8]) -> Decision {
         let items = self.book().next_version(head, user)?;
         let mut demand = take(&mut self.entry.demand);
-        let decision = self.hold_for_new_owner(&items, &mut demand);
+        let decision = self.hold_for_new_owner(&items, name, &mut demand);
         self.entry.demand = demand;
         decision
     }
@@ -54,6 +59,7 @@ impl Checkout<'_, '_> {
     fn hold_for_new_owner(
         &mut self,
         items: &[BasketCommand],
+        name: &[u8],
         demand: &mut BasketDemand,
     ) -> Decision {
         let first = &items[0];
@@ -63,8 +69,7 @@ impl Checkout<'_, '_> {
         let terms = self.check_new_portions(items, &old, demand).map_err(BasketFailure::refusal)?;
         let anchor = self.orders.find(first.reserve.id).expect("the hold has its id");
         let stored = Texts::from(self.orders.texts().get(anchor));
-        let texts =
-            TextFields { id: stored.fields().id, user: self.entry.texts.user, ..TextFields::NONE };
+        let texts = TextFields { id: stored.fields().id, user: name, ..TextFields::NONE };
         let head = self.holds().replace_portions(first, texts, demand, &terms, &old);
         self.report_taken(demand, 0);
         let sequence = self.orders.get(head).sequence;

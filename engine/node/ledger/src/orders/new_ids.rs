@@ -69,7 +69,7 @@ impl OrderBook<'_> {
     }
 
     /// Checks that no client has used the id of a later portion. The caller has checked the first.
-    pub(super) fn check_portion_ids(
+    pub(crate) fn check_portion_ids(
         &self,
         id: u128,
         version: u16,

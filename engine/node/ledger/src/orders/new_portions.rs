@@ -3,6 +3,7 @@
 use std::mem::take;
 
 use sluice_protocol::basket::{OrderLink, REASON_CHANGED, line_id};
+use sluice_protocol::payment::{PaymentText, Reference};
 use sluice_protocol::replacement::ReplacementKind;
 use sluice_protocol::text::TextFields;
 use sluice_protocol::{ReservationState, Texts};
@@ -19,7 +20,7 @@ use crate::records::row::{IdPayload, OutcomeRecord};
 impl Holds<'_, '_> {
     /// Cancels the old portions and holds the new ones. Returns the slot of the first. A shortfall
     /// is paid last, so that the hold can keep the units that it had.
-    pub(super) fn replace_portions(
+    pub(crate) fn replace_portions(
         &mut self,
         first: &BasketCommand,
         texts: TextFields<'_>,
@@ -28,7 +29,10 @@ impl Holds<'_, '_> {
         old: &[OldPortion],
     ) -> u32 {
         let earlier = Texts::from(self.orders.texts().get(old[0].slot));
-        let note = if texts.note.is_empty() { earlier.fields().note } else { texts.note };
+        let keeps_note = texts.note.is_empty() && terms.purchase.is_none();
+        let note = if keeps_note { earlier.fields().note } else { texts.note };
+        let own = earlier.reference().map(|it| (it.cart().0, it.number()));
+        let terms = &HoldTerms { purchase: terms.purchase.or(own), ..*terms };
         let change = LedgerChange::Cancelled { reason: REASON_CHANGED };
         for portion in old {
             self.end_portion(portion.slot, change, self.log.at_ms());
@@ -37,12 +41,13 @@ impl Holds<'_, '_> {
         let records = &mut self.orders;
         let anchor = records.find(first.reserve.id).expect("a change has found its hold");
         records.set_anchor(anchor, head);
+        records.inherit_notices(old[0].slot, head);
         old.iter().for_each(|portion| self.pay_shortfall(portion.product));
         head
     }
 
     /// Holds the units of all portions, and returns the slot of the first.
-    pub(super) fn insert_portions(
+    pub(crate) fn insert_portions(
         &mut self,
         first: &BasketCommand,
         texts: TextFields<'_>,
@@ -57,6 +62,9 @@ impl Holds<'_, '_> {
         let deadline_ms = terms.deadline_ms;
         let mut link = take(&mut self.entry.link_buffer);
         let mut head = None;
+        let reference = terms.purchase.map(|(cart, number)| {
+            Reference::new(cart.into(), self.log.sequence() + 1, number, version)
+        });
         for ((wanted, quantity, is_component), portion) in demand.portions().zip(1..) {
             let id = line_id(order, version, portion);
             let product_slot = wanted.known_slot();
@@ -88,9 +96,21 @@ impl Holds<'_, '_> {
             if let Some(round) = self.drops.round(wanted.round) {
                 link.extend_from_slice(&round.label);
             }
-            let (order, round) = link.split_at(link_len);
-            let stored =
-                TextFields { product: &[], id: name, order, keys: &demand.keys, round, ..texts };
+            let round_end = link.len();
+            if let Some(reference) = reference {
+                PaymentText { reference, id: &[] }.append_to(&mut link);
+            }
+            let (order, round, payment) =
+                (&link[..link_len], &link[link_len..round_end], &link[round_end..]);
+            let stored = TextFields {
+                product: &[],
+                id: name,
+                order,
+                keys: &demand.keys,
+                round,
+                payment,
+                ..texts
+            };
             self.store_texts(slot, stored);
             self.add_key_units(slot, quantity.into());
             let is_first = !is_component && part_of.is_none();

@@ -117,7 +117,7 @@ impl<'a> Checkout<'_, 'a> {
         let item = &request.first.line;
         let is_exchange = request.first.kind() == ReplacementKind::Exchange;
         let adds_stock = is_exchange && !item.writes_off();
-        let plan = self.choose_plan(item, request.texts, &request.old_units, adds_stock)?;
+        let plan = self.choose_plan(item, request.texts, &request.old_units, adds_stock, None)?;
         ensure(plan.order.evidence != Evidence::Forgotten, Refusal::OrderForgotten)?;
         // The same bundle would take a further unit of the part that has come back earlier.
         if plan.refusal().is_none() && plan.lacks_parts && request.new_units.is_empty() {

@@ -129,6 +129,9 @@ impl Holds<'_, '_> {
         let Some((slot, record)) = self.find_order(id)? else {
             return self.insert_tombstone(id);
         };
+        if !self.orders.texts().is_unused() && !record.has_state(Confirmed) {
+            self.orders.change_mark(slot, |state| state.is_cancelled = true);
+        }
         match record.state() {
             Held => Ok(Outcome::Cancelled { sequence: self.cancel_hold(slot, reason) }),
             Confirmed => Err(self.orders.too_late(slot)),

@@ -7,6 +7,7 @@
 //! Deliberately not here: which units of an order can come back (`sold_order`).
 
 use sluice_protocol::basket::{OrderLink, ReturnItem, ReturnedUnits, line_id};
+use sluice_protocol::payment::Reference;
 use sluice_protocol::replacement::ReplacementKind;
 use sluice_protocol::text::{BuyerKey, TextFields};
 use sluice_protocol::{RefusedField, ReservationState, UserId};
@@ -36,11 +37,13 @@ impl From<Refusal> for RunRefusal {
 impl<'a> Checkout<'_, 'a> {
     pub(crate) fn apply_returns(&mut self, stored: &[[u8; size_of::<ReturnItem>()]]) -> u32 {
         let items: Vec<ReturnItem> = stored.iter().map(read_item).collect();
-        self.apply_runs(&items, ReturnItem::shared, Self::take_back)
+        self.apply_runs(&items, ReturnItem::shared, |it, items, texts| {
+            it.take_back(items, texts, None)
+        })
     }
 
     /// Executes and answers a batch of returns or replacements.
-    pub(super) fn apply_runs<T: PartialEq>(
+    pub(crate) fn apply_runs<T: PartialEq>(
         &mut self,
         items: &[T],
         shared: fn(&T) -> (u8, T),
@@ -61,6 +64,7 @@ impl<'a> Checkout<'_, 'a> {
         &mut self,
         items: &[ReturnItem],
         texts: &[TextFields<'a>],
+        reference: Option<Reference>,
     ) -> Result<Outcome, RunRefusal> {
         self.journal().check_event_limit()?;
         let first = &items[0];
@@ -77,7 +81,7 @@ impl<'a> Checkout<'_, 'a> {
             && self.log.rules().repeats_new_owners
             && ReplacementKind::of_return_id(own.id) == Some(ReplacementKind::Transfer);
         let adds_stock = !first.writes_off() && !repeats_transfer;
-        let plan = self.choose_plan(first, own, &named, adds_stock)?;
+        let plan = self.choose_plan(first, own, &named, adds_stock, reference)?;
         if let Some(refusal) = plan.refusal() {
             // The operator may allow the return, and send it again.
             if refusal != Refusal::Unverifiable {
@@ -101,16 +105,24 @@ impl<'a> Checkout<'_, 'a> {
         texts: TextFields<'_>,
         named: &NamedUnits<'_>,
         adds_stock: bool,
+        reference: Option<Reference>,
     ) -> Result<ReturnPlan, Refusal> {
         let mut refused = Vec::new();
         for order in self.book().find_sold_orders(item, texts) {
+            let is_named = order.evidence == Evidence::Paid
+                && self.orders.reference(order.first_slot()) == reference;
+            // A source of a takeover can have the reference of a return, but not that of its order.
+            if reference.is_some() && !is_named && !self.log.is_paused() {
+                continue;
+            }
             if order.evidence == Evidence::Forgotten && (named.is_empty() || item.user().is_none())
             {
                 return Err(Refusal::OrderForgotten);
             }
-            let plan = self.order_check().plan_return(order, named, adds_stock);
+            let mut plan = self.order_check().plan_return(order, named, adds_stock);
             plan.demand.check_quantities()?;
             if plan.refusal().is_none() {
+                plan.reference = reference.filter(|_| is_named);
                 return Ok(plan);
             }
             refused.push(plan);
@@ -143,6 +155,11 @@ impl Holds<'_, '_> {
         let user = order.user;
         let mut link = Vec::new();
         let portions = plan.portions().len() as u16;
+        let purchase = plan.reference.map(|_| order.first_slot());
+        let payment = &purchase
+            .and_then(|head| self.orders.mark(head))
+            .map_or(Vec::new(), |mark| mark.to_text());
+        let end_ms = purchase.map(|head| self.book().return_end_ms(head));
         for ((wanted, quantity, is_component), portion) in plan.portions().zip(1..) {
             let id = line_id(item.id(), 1, portion);
             let product_slot = wanted.known_slot();
@@ -162,8 +179,11 @@ impl Holds<'_, '_> {
                 .write(names.id, &mut link);
             let name = if portion == 1 { name } else { &[] };
             let round = &sold.map_or(Vec::new(), |it| records.texts().get(it.slot).round.to_vec());
-            let texts = TextFields { id: name, order: &link, keys: &[], round, ..names };
+            let texts = TextFields { id: name, order: &link, keys: &[], round, payment, ..names };
             records.add_texts(slot, texts);
+            if let Some(end_ms) = end_ms {
+                records.end_at(slot, end_ms);
+            }
             let product = self.stock.get_mut(product_slot);
             records.push_to(&mut product.stock_changes, slot);
             units.part_of = part_of;

@@ -6,6 +6,7 @@
 
 use sluice_protocol::Texts;
 use sluice_protocol::basket::ReturnItem;
+use sluice_protocol::payment::Reference;
 use sluice_protocol::text::TextFields;
 
 use super::NamedItem;
@@ -84,6 +85,8 @@ pub(super) struct ReturnPlan {
     pub(super) lacks_parts: bool,
     /// For each ordered product of the demand, why its units cannot come back.
     pub(super) failures: Vec<Option<Refusal>>,
+    /// The reference that the return has named. Its records then end with those of the order.
+    pub(super) reference: Option<Reference>,
 }
 
 impl ReturnPlan {
@@ -141,8 +144,14 @@ impl OrderCheck<'_> {
         adds_stock: bool,
     ) -> ReturnPlan {
         let demand = self.returned_demand(&order, named);
-        let mut plan =
-            ReturnPlan { order, demand, parts: vec![], lacks_parts: false, failures: vec![] };
+        let mut plan = ReturnPlan {
+            order,
+            demand,
+            parts: vec![],
+            lacks_parts: false,
+            failures: vec![],
+            reference: None,
+        };
         if self.log.rules().returns_parts {
             plan.fit_to_parts(self.log.rules().mixed_returns);
         }

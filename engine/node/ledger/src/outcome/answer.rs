@@ -41,6 +41,7 @@ impl ToAnswer for Outcome {
                 Answer::returned(at, sequence, units, is_unverified)
             }
             Self::Tombstone { doubt } => doubt.add_to(Answer::tombstone(at)),
+            Self::Refund { sequence, cause } => Answer::refund(at, sequence, cause, false),
             Self::CartWasEmpty => Answer::cart_was_empty(at),
             Self::ProductExisted { sequence, current } => {
                 current.add_to(Answer::done(at, sequence))
@@ -128,6 +129,8 @@ impl ToAnswer for Refusal {
             Self::HoldTooLong { wanted_ms, deadline_ms, latest_ms } => {
                 Answer::too_long(at, wanted_ms, deadline_ms, latest_ms)
             }
+            Self::Refunded { sequence, cause } => Answer::refund(at, sequence, cause, true),
+            Self::PaymentUnknown { cause } => Answer::payment_unknown(at, cause),
             Self::NotSold { returnable } => Answer::not_sold(at, returnable),
             Self::CapacityNotOrdered => Answer::not_sold(at, 0).with_capacity(true),
             Self::OrderForgotten => Answer::order_folded(at),

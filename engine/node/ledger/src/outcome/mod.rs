@@ -6,6 +6,7 @@
 mod answer;
 mod refusal;
 
+use sluice_protocol::payment::RefundCause;
 use sluice_protocol::restore::listed::OrderStanding;
 use sluice_protocol::stock::CountEffect;
 
@@ -30,6 +31,7 @@ pub(crate) enum Outcome {
     Returned { sequence: u64, units: u64, is_unverified: bool },
     Tombstone { doubt: IdDoubt },
     CartWasEmpty,
+    Refund { sequence: u64, cause: RefundCause },
 
     // Commands of the staff
     ProductExisted { sequence: u64, current: CurrentStock },

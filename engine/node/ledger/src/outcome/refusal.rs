@@ -6,6 +6,7 @@ use sluice_protocol::ban::BanTerms;
 use sluice_protocol::drops::DropRefusal;
 use sluice_protocol::limits::QUANTITY_MAX;
 use sluice_protocol::line::{LinePhase, WaitStage, WishObstacle};
+use sluice_protocol::payment::{RefundCause, UnknownCause};
 use sluice_protocol::text::KeyKind;
 use sluice_protocol::ticket::TicketFault;
 use sluice_protocol::{InvalidCause, RefusedField, ReservationState, Status};
@@ -52,6 +53,10 @@ pub enum Refusal {
     HoldExpired { sequence: u64 },
     HoldConfirmed { sequence: u64 },
     HoldTooLong { wanted_ms: u64, deadline_ms: u64, latest_ms: u64 },
+
+    // Payments
+    Refunded { sequence: u64, cause: RefundCause },
+    PaymentUnknown { cause: UnknownCause },
 
     // Returns and replacements
     NotSold { returnable: u64 },

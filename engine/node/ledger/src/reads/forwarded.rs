@@ -39,6 +39,7 @@ macro_rules! forward {
 
 forward! { to book():
     fn return_terms(product: ProductId) -> Answer;
+    fn cart_replies(key: ReservationId, text: &[u8]) -> (Vec<ReservationReply>, TextList);
     fn reservation_texts(id: ReservationId) -> TextFields<'_>;
     fn hold_ages(now_ms: u64, holds_max: usize) -> HoldAges;
     fn reservation(id: ReservationId) -> Option<(ReservationState, ReservationView)>;

@@ -1,7 +1,8 @@
 //! The reply to a query for one id.
 
+use sluice_protocol::limits::BASKET_LINES_MAX;
 use sluice_protocol::response::{ReservationReply, ReservationView};
-use sluice_protocol::text::TextFields;
+use sluice_protocol::text::{TextFields, TextList};
 use sluice_protocol::{Answer, ProductId, ReservationId, ReservationState, Texts, UserId};
 
 use crate::OrderBook;
@@ -67,6 +68,21 @@ impl OrderBook<'_> {
         };
         reply.record = ReservationView { id, ..reply.record.into() }.into();
         (reply, texts)
+    }
+
+    /// The ordered portions of a cart's last order. `key` is the id `NAME#1`. Only a cart without
+    /// references can need its `text`.
+    pub(crate) fn cart_replies(
+        &self,
+        key: ReservationId,
+        text: &[u8],
+    ) -> (Vec<ReservationReply>, TextList) {
+        let mut texts = TextList::new();
+        let last = self.orders.named_cart(key.0, text).ok().and_then(|cart| cart.found.last);
+        let portions = last.iter().flat_map(|it| self.orders.order(it.head).ordered_portions());
+        let rows = portions.take(BASKET_LINES_MAX).enumerate();
+        let rows = rows.map(|(nth, it)| self.listed_reply(it.slot, |own| texts.set(nth, own)));
+        (rows.collect(), texts)
     }
 
     /// The reply for one row of a lookup. `keep` gets its texts.

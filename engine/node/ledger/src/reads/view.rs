@@ -100,6 +100,7 @@ impl Ledger {
         lists.retired_totals.len > 0
             || self.limits.tallies().unswept() > 0
             || self.book().has_due_purchases()
+            || self.orders.endings().first_due(self.log.cutoff_ms()).is_some()
             || self.limit_check().is_recall_due()
             || self.limit_check().first_ended_total().is_some()
             || (self.limits.bans().sweep().is_running() && !self.is_paused())

@@ -6,15 +6,18 @@
 //! - `lookup_index`: where the records of a user or a product may be
 //! - `id_horizon`: recognises forgotten ids; `forgotten`: those among them that were sold
 //! - `purchase_rows`: the rows of folded orders; `cart_row`: that of a cart
+//! - `mark`: the reference and the payment of an order; `endings`: refunds and returns that end
 
 pub(crate) mod cart_row;
 mod changes;
+pub(crate) mod endings;
 mod forgetting;
 pub(crate) mod forgotten;
 pub(crate) mod id_horizon;
 mod links;
 pub(crate) mod list;
 pub(crate) mod lookup_index;
+mod mark;
 pub(crate) mod order;
 pub(crate) mod purchase_rows;
 pub(crate) mod row;

@@ -181,11 +181,19 @@ impl<'a> LedgerOrder<'a> {
         CartPlace::parse(self.head.records.order_name(self.head.slot))
     }
 
-    /// Whether it is held, or is sold and neither folded nor returned.
+    /// Whether it is held, or is sold and neither folded nor returned. A purchase always keeps it.
     #[inline]
     pub(crate) fn keeps_its_cart(self) -> bool {
         let row = self.head.row;
-        row.has_state(Held) || (row.has_state(Confirmed) && self.returned_and_sold().1 > 0)
+        row.has_state(Held)
+            || (row.has_state(Confirmed) && self.returned_and_sold().1 > 0)
+            || self.is_paid_purchase()
+    }
+
+    /// Whether it is sold, and has a reference.
+    #[inline]
+    pub(crate) fn is_paid_purchase(self) -> bool {
+        self.head.is_paid() && self.head.records.mark(self.head.slot).is_some()
     }
 
     /// Whether a caller's time certainly precedes the payment. Before the folding, the caller's
@@ -197,6 +205,7 @@ impl<'a> LedgerOrder<'a> {
     /// Whether it stays the last of its cart, if an order with this sequence is taken over. A
     /// folded one never does.
     pub(crate) fn outranks(self, sequence: u64) -> bool {
-        self.head.row.has_taken_units() && self.head.row.sequence > sequence
+        self.head.row.has_taken_units()
+            && (self.head.row.sequence > sequence || self.is_paid_purchase())
     }
 }

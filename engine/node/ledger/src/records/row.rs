@@ -48,10 +48,12 @@ pub(crate) enum IdUse {
     Cart = 8,
     /// A request to set the stock that has changed nothing: see `stock_target`.
     Stock = 9,
+    /// The row has no id. It has a payment that has bought nothing: see `endings`.
+    Refund = 10,
 }
 
 impl IdUse {
-    const ALL: [Self; 10] = [
+    const ALL: [Self; 11] = [
         Self::None,
         Self::Reserve,
         Self::Restock,
@@ -62,6 +64,7 @@ impl IdUse {
         Self::Purchase,
         Self::Cart,
         Self::Stock,
+        Self::Refund,
     ];
 
     /// The fewest units that a request of this kind may name.
@@ -355,6 +358,12 @@ impl OutcomeRecord {
             && !self.is_buyer_total()
             && !self.is_purchase()
             && !self.is_cart()
+            && !self.is_refund()
+    }
+
+    #[inline]
+    pub(crate) fn is_refund(&self) -> bool {
+        self.kind == IdUse::Refund as u8
     }
 
     #[inline]

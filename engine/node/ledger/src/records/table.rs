@@ -20,6 +20,7 @@ use rkyv::{Archive, Deserialize, Serialize};
 use sluice_protocol::ReservationState;
 use sluice_protocol::text::{BuyerKey, TextFields};
 
+use super::endings::Endings;
 use super::forgotten::ForgottenOrders;
 use super::id_horizon::IdHorizon;
 use crate::records::list::{RECORDS_PER_CHUNK, RecordList, RecordRows};
@@ -101,6 +102,7 @@ pub(crate) struct Orders {
     /// Number of keys in the texts of reservations. Each may need a row when it is folded.
     pub(super) key_rows: u32,
     pub(super) horizon: IdHorizon,
+    pub(super) endings: Endings,
     /// `None` before the first entry with the rule `lasting_orders`.
     pub(super) forgotten: Option<ForgottenOrders>,
 }
@@ -118,6 +120,7 @@ impl Orders {
             purchases: 0,
             key_rows: 0,
             horizon: IdHorizon::default(),
+            endings: Endings::default(),
             forgotten: None,
         }
     }
@@ -207,7 +210,9 @@ impl Orders {
     }
 
     pub(crate) fn table_bytes(&self) -> u64 {
-        self.ids.memory_bytes() + self.index.as_ref().map_or(0, LookupIndex::memory_bytes)
+        self.ids.memory_bytes()
+            + self.endings.memory_bytes()
+            + self.index.as_ref().map_or(0, LookupIndex::memory_bytes)
     }
 
     #[inline]
@@ -241,7 +246,11 @@ impl Orders {
     }
 
     #[inline]
-    fn find_row(&self, id: u128, has_kind: impl Fn(&OutcomeRecord) -> bool) -> Option<u32> {
+    pub(super) fn find_row(
+        &self,
+        id: u128,
+        has_kind: impl Fn(&OutcomeRecord) -> bool,
+    ) -> Option<u32> {
         let hash = self.hash(id);
         let hash_part = position_hash(hash);
         let is_wanted = |entry: &RecordSlot| {
@@ -379,6 +388,7 @@ impl Orders {
                             other.id == row.id
                                 && other.is_buyer_total() == row.is_buyer_total()
                                 && other.is_cart() == row.is_cart()
+                                && other.is_refund() == row.is_refund()
                                 && !(row.is_purchase() || other.is_purchase())
                         };
                         match ids.find(hash, |entry| entry.hash_part == hash_part, is_same) {
@@ -402,6 +412,7 @@ impl Orders {
             self.purchases -= 1;
         } else {
             self.remove_from_index(record.id, slot);
+            self.remove_ending(slot);
         }
         self.remove_texts(slot);
         *self.rows.get_mut(slot) = OutcomeRecord::free_row(self.list_heads.free);
@@ -438,6 +449,7 @@ impl Orders {
             self.purchases += 1;
             return true;
         }
+        self.add_ending(slot);
         let keys = self.keys_of(slot).len() as u32;
         self.key_rows += keys;
         keys == 0 || record.has_taken_units()

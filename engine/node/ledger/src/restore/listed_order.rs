@@ -38,15 +38,16 @@ impl EntryApplier<'_, '_> {
             let forgotten_ms = self.forgotten_before_ms(&portions);
             return Ok(Outcome::Standing { standing, forgotten_ms });
         }
-        match standing {
-            OrderStanding::Known | OrderStanding::Different => {
-                Ok(Outcome::taken_over(false, false))
-            }
+        let outcome = match standing {
+            OrderStanding::Different => return Ok(Outcome::taken_over(false, false)),
+            OrderStanding::Known => Ok(Outcome::taken_over(false, false)),
             OrderStanding::Outdated => self.end_listed_hold(order, &portions, rounds),
             OrderStanding::Unknown | OrderStanding::Unsold => {
                 self.insert_listed(order, &portions, rounds)
             }
-        }
+        }?;
+        self.complete_purchase(order.id);
+        Ok(outcome)
     }
 
     /// Whether a list has given the ledger the payment of this order.

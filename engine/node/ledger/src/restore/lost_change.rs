@@ -6,6 +6,7 @@
 use sluice_protocol::basket::DrawsItem;
 use sluice_protocol::definition::{Definition, ProductDefinition, SaleDefinition};
 use sluice_protocol::limits::{SALES_MAX, STOCK_MAX};
+use sluice_protocol::payment::{PaymentText, RefundHead};
 use sluice_protocol::request::{PUT_ALLOW_LATE_CONFIRMS, PUT_FORBID_LATE_CONFIRMS};
 use sluice_protocol::restore::TakeOverItem;
 use sluice_protocol::returns::ReturnTermsItem;
@@ -54,6 +55,7 @@ fn subject(definition: &Definition<'_>, product: u64, sequence: u64) -> Option<(
         Definition::Tier(item) => Some((256 + u16::from(item.tier), product)),
         Definition::HoldTier(_)
         | Definition::TicketUse(_)
+        | Definition::Refund(..)
         | Definition::Restock
         | Definition::WriteOff
         | Definition::Seal
@@ -72,6 +74,7 @@ impl EntryApplier<'_, '_> {
         let is_known = |it: &Definition<'_>| match it {
             Definition::DropPiece(..) => self.log.rules().repeats_drops,
             Definition::TicketUse(_) => self.log.rules().repeats_ticket_uses,
+            Definition::Refund(..) => self.log.rules().repeats_payments,
             Definition::KeptTally(..) => self.log.rules().announces_kept_tallies,
             _ => true,
         };
@@ -82,7 +85,9 @@ impl EntryApplier<'_, '_> {
         let subject = subject(&definition, item.product().0, sequence);
         let restore = self.log.restore();
         let last_repeated = subject.and_then(|it| restore.catalogue.repeated.get(&it));
-        if sequence <= last_repeated.copied().unwrap_or(restore.last_known) {
+        // The refund in a shop's own list has no sequence.
+        let is_listed = sequence == 0 && matches!(definition, Definition::Refund(..));
+        if sequence <= last_repeated.copied().unwrap_or(restore.last_known) && !is_listed {
             return Ok(false);
         }
 
@@ -165,12 +170,27 @@ impl EntryApplier<'_, '_> {
             Definition::Seal => Ok(self.warehouse().seal(product.0)?.has_changed()),
             Definition::Retire => self.repeat_retirement(self.stock.find_product(product.0)?),
             Definition::TicketMove(ticket) => Ok(self.repeat_ticket_move(ticket)),
+            Definition::Refund(refund, id) => self.repeat_refund(refund, id, item.sequence()),
             Definition::TicketUse(used) => self.holds().repeat_ticket_use(used),
             Definition::DropPiece(head, piece) => self.planning().repeat_piece(head, piece),
             Definition::HoldTier(_) | Definition::OmittedBans | Definition::OmittedBuyers => {
                 Ok(false)
             }
         }
+    }
+
+    fn repeat_refund(
+        &mut self,
+        refund: &RefundHead,
+        id: &[u8],
+        sequence: u64,
+    ) -> Result<bool, Refusal> {
+        let is_new =
+            self.orders.find_refund(PaymentText { reference: refund.reference, id }).is_none();
+        if is_new {
+            self.filing().store_refund(refund, id, sequence)?;
+        }
+        Ok(is_new)
     }
 
     fn repeat_creation(

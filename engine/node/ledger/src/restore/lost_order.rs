@@ -10,7 +10,7 @@ use sluice_protocol::limits::{HOLD_AGE_MS_MAX, QUANTITY_MAX, STOCK_MAX};
 use sluice_protocol::restore::TakeOverItem;
 use sluice_protocol::restore::rows::UNKNOWN_DEADLINE;
 use sluice_protocol::text::TextFields;
-use sluice_protocol::{RefusedField, ReservationState};
+use sluice_protocol::{RefusedField, ReservationId, ReservationState};
 
 use crate::EntryApplier;
 use crate::effect::LedgerChange;
@@ -69,6 +69,24 @@ impl EntryApplier<'_, '_> {
             return Ok(Outcome::taken_over(true, false));
         }
         self.insert_new_portions(first, &new, tiers, state, rounds)
+    }
+
+    /// Adds to an order what its row says about its payment, also if the ledger has had the order.
+    pub(super) fn complete_purchase(&mut self, order: ReservationId) {
+        let Some(payment) = self.entry.texts.payment_text() else { return };
+        let Some(slot) = self.orders.find_lasting(order.0, |it| it.has_taken_units()) else {
+            return;
+        };
+        let head = self.orders.head_of(slot);
+        let lacks_payment = self.orders.mark(head).is_none_or(|mark| mark.id.is_empty());
+        match self.orders.portion(head).state() {
+            Confirmed if lacks_payment && !payment.id.is_empty() => {
+                self.orders.mark_as_paid(head, payment);
+            }
+            Held => self.holds().infer_notices(head),
+            _ => {}
+        }
+        self.orders.name_cart(head);
     }
 
     /// Gives the portions of a hold their last state, or sells those of an expired one.
@@ -281,7 +299,11 @@ impl EntryApplier<'_, '_> {
         }
         let slot = self.orders.insert(record);
         let name = if id == item.id().0 { self.entry.texts.id } else { &[] };
-        let texts = TextFields { product: &[], id: name, order: &link, round, ..self.entry.texts };
+        // No reference may sell half a basket.
+        let is_marked = is_whole || first.state() == Confirmed as u8;
+        let payment = if is_marked { self.entry.texts.payment } else { &[] };
+        let texts =
+            TextFields { product: &[], id: name, order: &link, round, payment, ..self.entry.texts };
         self.holds().store_texts(slot, texts);
         if let Some(sale) = self.limit_check().sale_of_turn(slot) {
             if self.log.rules().repeats_admissions {

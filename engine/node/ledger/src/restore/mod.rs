@@ -54,6 +54,8 @@ impl EntryApplier<'_, '_> {
             Batch::Cancel(items) => items.len(),
             Batch::Extend(items) => items.len(),
             Batch::Return(items) => items.len(),
+            Batch::Settle(items) | Batch::AnnouncePayment(items) => items.len(),
+            Batch::ReturnPurchase(items) => items.len(),
             Batch::SetStock(items) => items.len(),
             Batch::MoveHold(items) => items.len(),
             Batch::ReplaceOrder(items) => items.len(),
@@ -114,6 +116,9 @@ impl EntryApplier<'_, '_> {
         } else if !item.accepts_risk() && self.lacks_counts() {
             return Err(Refusal::CountsMissing);
         } else {
+            if self.log.rules().repeats_payments {
+                self.log.note_completeness(item.accepts_risk());
+            }
             self.log.end_pause();
             // The takeover can have given holds to users who were banned already.
             if self.log.rules().resume_sweeps_bans && self.limits.bans().rows().len() > 0 {

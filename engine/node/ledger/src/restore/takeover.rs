@@ -149,7 +149,9 @@ impl<'a> EntryApplier<'_, 'a> {
                 self.take_over_stock_change(run).map(|it| Outcome::taken_over(it, false))
             }
             Some(state @ (Held | Confirmed | Cancelled | Expired)) if first.version() > 0 => {
-                Ok(self.take_over_order(run, tiers, state, rounds)?)
+                let outcome = self.take_over_order(run, tiers, state, rounds)?;
+                self.complete_purchase(first.id());
+                Ok(outcome)
             }
             _ => Err(Refusal::out_of_range(RefusedField::Event, first.sequence(), 0, high).into()),
         }
@@ -203,7 +205,8 @@ impl<'a> EntryApplier<'_, 'a> {
             return Err(Refusal::missing(RefusedField::Product).into());
         }
         let texts = [self.entry.texts];
-        self.checkout().take_back(&items, &texts).map_err(|refusal| match refusal {
+        let reference = texts[0].payment_text().map(|it| it.reference);
+        self.checkout().take_back(&items, &texts, reference).map_err(|refusal| match refusal {
             RunRefusal::Whole(refusal) => refusal.into(),
             RunRefusal::Items(refused) => {
                 // In every format, this refusal has the time of the entry.

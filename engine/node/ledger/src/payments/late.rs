@@ -1,0 +1,174 @@
+//! Takes the goods of a reference again, after its hold has ended or changed. Every check comes
+//! before the first change.
+//!
+//! If that hold has only expired, it is sold itself. Otherwise the goods become the next version
+//! or the next hold of the cart, so that order systems and restores see ordinary events.
+
+use sluice_protocol::ReservationState::{Expired, Held};
+use sluice_protocol::Texts;
+use sluice_protocol::payment::{PaymentText, RefundCause};
+use sluice_protocol::text::TextFields;
+
+use super::settle::NoSale;
+use crate::Checkout;
+use crate::admission::late::{LateGoods, LateRounds};
+use crate::carts::NamedCart;
+use crate::command::BasketCommand;
+use crate::demand::BasketDemand;
+use crate::orders::item_without_ticket;
+use crate::outcome::{Refusal, ensure};
+use crate::records::cart_row::CartRow;
+
+/// Goods that have passed admission.
+pub(super) struct LatePlan {
+    goods: LateGoods,
+    pub(super) demand: BasketDemand,
+}
+
+impl Checkout<'_, '_> {
+    /// Returns the head of the sold order.
+    pub(super) fn sell_late(
+        &mut self,
+        goods: u32,
+        cart: &NamedCart,
+        payment: PaymentText<'_>,
+        is_anew: bool,
+    ) -> Result<u32, NoSale> {
+        let plan = self.plan_late(goods, cart, is_anew).inspect_err(|failure| {
+            if let NoSale::Refund(_) = failure {
+                let ended = *self.orders.get(goods);
+                self.report_payment(&ended, Refusal::HoldExpired { sequence: ended.sequence });
+            }
+        })?;
+        self.limit_check().check_required_keys(&plan.demand)?;
+        let ended = plan.goods.head;
+        if plan.goods.rounds == LateRounds::Own
+            && cart.head_if(Expired) == Some(ended)
+            && self.orders.get(ended).is_final == 0
+        {
+            let portions = self.orders.portions_of(ended);
+            let keys = &plan.demand.keys;
+            let further = keys.len().saturating_sub(self.orders.keys_of(ended).len());
+            ensure(self.book().has_capacity_for(portions.len() * further), Refusal::Full)?;
+            portions.into_iter().for_each(|slot| self.holds().replace_keys(slot, keys));
+            self.orders.mark_as_paid(ended, payment);
+            self.holds().sell_expired_order(ended);
+            return Ok(ended);
+        }
+        let head = self.hold_again(&plan, cart)?;
+        self.orders.mark_as_paid(head, payment);
+        self.holds().confirm_held_order(head, None).expect("no product has a shortfall");
+        Ok(head)
+    }
+
+    /// Decides whether the goods of the version with this head can be taken now.
+    pub(super) fn plan_late(
+        &mut self,
+        goods: u32,
+        cart: &NamedCart,
+        is_anew: bool,
+    ) -> Result<LatePlan, NoSale> {
+        // After a login, the last hold has the buyer's account.
+        let last = cart.found.last.as_ref().map(|order| order.head);
+        let head = last.filter(|it| self.orders.have_same_goods(*it, goods)).unwrap_or(goods);
+        self.check_ended_hold(head, is_anew)?;
+        self.limit_check().check_secret(self.entry.texts.keys)?;
+        let goods = LateGoods { head, replaced: cart.head_if(Held), rounds: LateRounds::Own };
+        let mut result = Err(RefundCause::TooLate.into());
+        for rounds in [LateRounds::Own, LateRounds::Present] {
+            let goods = LateGoods { rounds, ..goods };
+            if matches!(result, Err(NoSale::Refund(_))) && self.limit_check().has_rounds_for(goods)
+            {
+                result = self.admit_late(goods).map(|demand| LatePlan { goods, demand });
+            }
+        }
+        result
+    }
+
+    fn check_ended_hold(&self, head: u32, is_anew: bool) -> Result<(), RefundCause> {
+        let limits = self.limit_check();
+        let order = self.orders.order(head);
+        ensure(
+            !order.portions().any(|it| limits.is_in_called_off_round(it.slot)),
+            RefundCause::Cancelled,
+        )?;
+        ensure(limits.revocation_reason(head).is_none(), RefundCause::Banned)?;
+        // A restore makes each end of a hold final, because the shop may have refunded it.
+        let may_sell = order.head.row.is_final == 0
+            || self.orders.mark_state(head).is_superseded
+            || (is_anew
+                && order.ordered_portions().all(|it| limits.terms_allow_late_confirm(it.slot)));
+        ensure(may_sell, RefundCause::TooLate)?;
+        let is_on_sale =
+            order.portions().all(|it| self.stock.get(it.row.product).can_resell(it.row));
+        ensure(is_on_sale, RefundCause::SoldOut)
+    }
+
+    fn admit_late(&mut self, goods: LateGoods) -> Result<BasketDemand, NoSale> {
+        let mut demand = BasketDemand::default();
+        self.admit_late_goods(goods, &mut demand)?;
+        demand.first_failure().map_or(Ok(()), |(_, refusal)| Err(refusal))?;
+        let ended = *self.orders.get(goods.head);
+        let mut contested = Vec::new();
+        for wanted in &demand.products {
+            let product = self.stock.get(wanted.known_slot());
+            ensure(product.shortfall() == 0, RefundCause::SoldOut)?;
+            ensure(self.limits.can_count(ended.user, &demand, wanted), Refusal::Full)?;
+            // No line has promised the units that a running round leaves to other orders.
+            if wanted.growth() > 0 && product.sells_in(wanted.round) {
+                let mut further = ended.with_tier(wanted.tier, 0);
+                further.product = wanted.known_slot();
+                further.quantity = wanted.growth() as u32;
+                contested.push(further);
+            }
+        }
+        self.ensure_unpromised(&contested)?;
+        Ok(demand)
+    }
+
+    /// Makes the goods the hold of their cart, and returns its head.
+    pub(super) fn hold_again(&mut self, plan: &LatePlan, cart: &NamedCart) -> Result<u32, NoSale> {
+        let LatePlan { goods, demand } = plan;
+        let last = cart.found.last.as_ref().expect("the goods are of this cart");
+        // A cart that has used up its ids can take no further hold.
+        let (id, version) = match &cart.found.next {
+            Some(next) => (next, 1),
+            None => {
+                (&last.id, self.book().unused_version(last.head).or(Err(RefundCause::TooLate))?)
+            }
+        };
+        let has_ids = self.book().check_portion_ids(id.id, version, demand.portions().len());
+        has_ids.or(Err(RefundCause::TooLate))?;
+        let records = demand.records() + usize::from(cart.found.row_slot.is_none());
+        ensure(self.book().has_capacity_for(records), Refusal::Full)?;
+
+        let user = self.orders.get(goods.head).user;
+        let first = BasketCommand { version, ..item_without_ticket(id.id, 0, user, 0) };
+        let terms = self.order_check().new_hold_terms(&first, demand)?;
+        let terms = terms.of_purchase(cart.found.row.key, id.number);
+        let stored = Texts::from(self.orders.texts().get(goods.head));
+        let TextFields { user: name, note, .. } = stored.fields();
+        let texts = TextFields { id: &id.text, user: name, note, ..TextFields::NONE };
+        let head = match goods.replaced {
+            Some(hold) => {
+                let old = self.limit_check().held_portions(hold, user);
+                self.holds().replace_portions(&first, texts, demand, &terms, &old)
+            }
+            None => self.holds().insert_portions(&first, texts, demand, &terms, None),
+        };
+        self.report_taken(demand, 0);
+        let changed_ms = self.log.at_ms();
+        let row = CartRow {
+            number: id.number,
+            changed_ms,
+            is_emptied: false,
+            is_alone: false,
+            ..cart.found.row
+        };
+        self.orders.store_cart(cart.found.row_slot, row);
+        if version == 1 {
+            self.orders.follow_in_cart(Some(last.head), head);
+        }
+        Ok(head)
+    }
+}

@@ -1,0 +1,99 @@
+//! Keeps the goods of a reference while its payment is under way. No notice renews a hold, so no
+//! buyer keeps units for ever.
+
+use sluice_protocol::ReservationState::{Confirmed, Held};
+use sluice_protocol::limits::HOLD_AGE_MS_MAX;
+use sluice_protocol::payment::PayingItem;
+
+use super::settle::NoSale;
+use crate::carts::NamedCart;
+use crate::outcome::{Decision, IdDoubt, Refusal, ensure};
+use crate::{Checkout, Holds, OrderCheck};
+
+const NOT_HELD: Refusal =
+    Refusal::UnknownOrder { doubt: IdDoubt { horizon_ms: 0, is_forgotten_early: false } };
+
+impl Checkout<'_, '_> {
+    pub(crate) fn announce_payment(&mut self, item: &PayingItem) -> Decision {
+        let cart = self.current_cart(item.reference.cart().0)?;
+        if let Some(sold) = cart.head_if(Confirmed) {
+            return Err(self.orders.too_late(sold));
+        }
+        let goods = self.book().goods_of(item.reference, &cart).or(Err(NOT_HELD))?;
+        let hold = match cart.head_if(Held) {
+            Some(hold) if self.orders.have_same_goods(hold, goods) => hold,
+            None if item.is_slow() => self.hold_for_slow_payment(goods, &cart)?,
+            _ => return Err(NOT_HELD),
+        };
+        self.holds().keep_for_payment(hold, item)
+    }
+
+    fn hold_for_slow_payment(&mut self, goods: u32, cart: &NamedCart) -> Result<u32, Refusal> {
+        let last = cart.found.last.as_ref().expect("the goods are of this cart");
+        ensure(!self.orders.mark_state(last.head).has_waited, NOT_HELD)?;
+        let refusal = |failure| match failure {
+            NoSale::Refund(_) => NOT_HELD,
+            NoSale::Undecided(refusal) => refusal,
+        };
+        let plan = self.plan_late(goods, cart, false).map_err(refusal)?;
+        let mut rounds = plan.demand.ordered().iter().map(|wanted| wanted.round);
+        ensure(rounds.all(|round| self.drops.slow_payment_hold_ms(round) > 0), NOT_HELD)?;
+        self.hold_again(&plan, cart).map_err(refusal)
+    }
+}
+
+impl Holds<'_, '_> {
+    fn keep_for_payment(&mut self, head: u32, item: &PayingItem) -> Decision {
+        let hold = *self.orders.get(head);
+        let began_ms = hold.time_ms.saturating_sub(self.book().length_ms(&hold).into());
+        let now_ms = self.log.at_ms();
+        let mut state = self.orders.mark_state(head);
+        let mut deadline_ms = 0;
+        if !state.is_announced {
+            state.is_announced = true;
+            deadline_ms = self.order_check().payment_deadline_ms(head, began_ms, now_ms);
+        }
+        let slow_ms = self.order_check().slow_payment_hold_ms(head);
+        if item.is_slow() && slow_ms > 0 && !state.has_waited {
+            state.has_waited = true;
+            state.awaited = item.reference.sequence();
+            deadline_ms = deadline_ms.max(now_ms.saturating_add(slow_ms.into()));
+        }
+        self.orders.change_mark(head, |stored| *stored = state);
+        let deadline_ms = deadline_ms.min(began_ms.saturating_add(HOLD_AGE_MS_MAX.into()));
+        if deadline_ms <= hold.time_ms {
+            return Err(self.book().earlier_outcome(&hold));
+        }
+        Ok(self.postpone_hold(head, began_ms, deadline_ms))
+    }
+
+    /// No event says that a hold has had a notice. But after a takeover, its length shows it.
+    pub(crate) fn infer_notices(&mut self, head: u32) {
+        let hold = self.orders.get(head);
+        let length_ms = self.book().length_ms(hold);
+        let is_extended = length_ms > self.stock.get(hold.product).selling_hold_ms();
+        let slow_ms = self.order_check().slow_payment_hold_ms(head);
+        self.orders.change_mark(head, |state| {
+            state.is_announced |= is_extended;
+            state.has_waited |= is_extended && (1..=length_ms).contains(&slow_ms);
+        });
+    }
+}
+
+impl OrderCheck<'_> {
+    fn payment_deadline_ms(&self, head: u32, began_ms: u64, now_ms: u64) -> u64 {
+        let limits = self.limit_check();
+        let deadline = |slot| match self.drops.payment_hold_ms(limits.round_of(slot)) {
+            0 => began_ms.saturating_add(limits.hold_age_of(slot).into()),
+            hold_ms => now_ms.saturating_add(hold_ms.into()),
+        };
+        self.orders.order(head).ordered_portions().map(|it| deadline(it.slot)).min().unwrap_or(0)
+    }
+
+    /// 0 unless each ordered product waits for a slow payment.
+    fn slow_payment_hold_ms(&self, head: u32) -> u32 {
+        let ordered = self.orders.order(head).ordered_portions();
+        let rounds = ordered.map(|it| self.limit_check().round_of(it.slot));
+        rounds.map(|round| self.drops.slow_payment_hold_ms(round)).min().unwrap_or(0)
+    }
+}
