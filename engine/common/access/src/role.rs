@@ -25,6 +25,8 @@ pub enum Permission<'a> {
     Merchandise,
     /// Find customers in the console, and change their orders and bans.
     Support,
+    /// Take backups, and read the events that follow them.
+    Backup,
     /// Make any other change, or read any other data.
     Operate,
 }
@@ -87,6 +89,7 @@ impl Account {
             Permission::Observe => (Role::Observe, ALL_GROUPS),
             Permission::Merchandise => (Role::Merchandise, ALL_GROUPS),
             Permission::Support => (Role::Support, ALL_GROUPS),
+            Permission::Backup => (Role::Backup, ALL_GROUPS),
             Permission::Operate => (Role::Operate, ALL_GROUPS),
         };
         if self.has_role(role, group) { Ok(()) } else { Err(self.error(role, group)) }
@@ -96,6 +99,8 @@ impl Account {
         let names_group = || self.groups.iter().any(|name| name == group || name == ALL_GROUPS);
         self.roles.contains(&role) && (role != Role::Consume || names_group())
             || self.roles.contains(&Role::Operate)
+            // The status tells a backup when the secrets have changed.
+            || (role == Role::Observe && self.roles.contains(&Role::Backup))
     }
 
     fn error(&self, role: Role, group: &str) -> PermissionError {

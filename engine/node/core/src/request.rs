@@ -21,8 +21,8 @@ use crate::ledger::command::CommandBatch;
 use crate::ledger::command::log_entry::ENTRY_BYTES_MAX;
 use crate::refusal_memory::CopyKey;
 
-/// The size of an entry without its command batches, rounded up.
-pub(crate) const ENTRY_OVERHEAD_BYTES: usize = 64;
+/// The size of an entry that has no batch but `PauseLines`, rounded up.
+pub(crate) const ENTRY_OVERHEAD_BYTES: usize = 48;
 
 /// The commands of one request must fit into one entry.
 pub(crate) const BATCH_LEN_MAX: usize = ENTRY_BYTES_MAX - ENTRY_OVERHEAD_BYTES;
@@ -82,6 +82,8 @@ pub enum ReplicaOperation {
     ReadReservations(Vec<ReservationId>),
     /// Reads a page of reservations.
     ListReservations(ListReservationsItem),
+    /// Reads the last order of the cart whose first order has this id.
+    ReadCart(ReservationId),
     /// Judges purchases without making them.
     ReadPurchases(Vec<PurchaseItem>),
     /// Reads products.
@@ -178,6 +180,20 @@ impl ReplyItems {
         Self::Rows { row_len: size_of::<Row>(), bytes, texts }
     }
 
+    /// Like [`Self::from_named_rows`], for texts that are a list already.
+    pub fn with_texts<Row: IntoBytes + Immutable>(rows: &[Row], texts: TextList) -> Self {
+        Self::Rows { row_len: size_of::<Row>(), bytes: rows.as_bytes().to_vec(), texts }
+    }
+
+    /// The texts of the rows, or of the events of a delivery.
+    pub fn texts(&self) -> &TextList {
+        static NONE: TextList = TextList::new();
+        match self {
+            Self::Answers(_) => &NONE,
+            Self::Rows { texts, .. } | Self::Delivery(_, _, texts) => texts,
+        }
+    }
+
     /// Appends the texts of the rows, if any row has one. It leaves out what the version lacks.
     #[inline]
     pub fn encode_texts(&self, version: u8, out: &mut Vec<u8>) {
@@ -238,10 +254,14 @@ impl ReplyItems {
         assert_eq!(out.len() - start, self.len() * row_len, "the rows have the declared type");
     }
 
-    /// Passes all answers to the closure, in one or several slices. Events contain no answers.
+    /// Passes all answers to the closure, in one slice unless the rows have records. Events contain
+    /// no answers.
     pub fn visit_answers(&self, mut visit: impl FnMut(&[Answer])) {
         match self {
             Self::Answers(answers) => visit(answers),
+            Self::Rows { row_len, bytes, .. } if *row_len == size_of::<Answer>() => {
+                visit(<[Answer]>::ref_from_bytes(bytes).expect("each row is an answer"));
+            }
             Self::Rows { row_len, bytes, .. } => {
                 for row in bytes.chunks_exact(*row_len) {
                     visit(&[Answer::read_from_prefix(row).expect("a row starts with an answer").0]);
@@ -314,6 +334,7 @@ impl ReplicaRequest {
             ReplicaOperation::ReadPurchases(items) => items.len(),
             ReplicaOperation::ListProducts { .. }
             | ReplicaOperation::ListReservations(_)
+            | ReplicaOperation::ReadCart(_)
             | ReplicaOperation::ListGroups(_)
             | ReplicaOperation::ListMembers(_)
             | ReplicaOperation::ReadBinding(_)

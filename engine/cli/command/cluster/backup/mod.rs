@@ -246,9 +246,14 @@ fn request_backup(
     has_all_events: bool,
 ) -> Result<impl Read + use<>, CommandError> {
     let [newer @ .., first] = if has_all_events {
-        ["/backup?events=all&format=3", "/backup?events=all&format=2", "/backup?events=all"]
+        [
+            "/backup?events=all&format=4",
+            "/backup?events=all&format=3",
+            "/backup?events=all&format=2",
+            "/backup?events=all",
+        ]
     } else {
-        ["/backup?format=3", "/backup?format=2", "/backup"]
+        ["/backup?format=4", "/backup?format=3", "/backup?format=2", "/backup"]
     };
     for path in newer {
         match node.get_as_of(path, Duration::ZERO) {

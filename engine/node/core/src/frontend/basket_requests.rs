@@ -3,6 +3,7 @@
 
 use sluice_protocol::Answer;
 use sluice_protocol::basket::{BasketItem, split_run};
+use sluice_protocol::operation::Operation;
 use sluice_protocol::request::ReserveItem;
 use sluice_protocol::response::LedgerPosition;
 use sluice_protocol::text::BuyerKey;
@@ -26,7 +27,7 @@ pub(super) trait RunItem: Sized {
 
     fn reserve(&self) -> &ReserveItem;
 
-    fn to_command(&self) -> Self::Command;
+    fn to_command(&self, operation: Operation) -> Self::Command;
 
     /// The number of items in the run from `start` on, and their answer if they are invalid.
     fn check_run(
@@ -68,6 +69,7 @@ impl Frontend {
         let is_confirmed = read_index <= self.published.read_indexes.last_confirmed();
         let applied = self.published.applied();
         let texts = frame.texts.clone();
+        let operation = frame.target.operation;
         let term = self.gate.as_ref().map_or(0, |gate| gate.term());
         let serial = self.next_serial();
         let mut frame = PendingFrame::new(frame, serial, items.len());
@@ -75,7 +77,8 @@ impl Frontend {
         frame.has_baskets = true;
         let key = self.pending_frames.insert(frame) as u32;
         let mut routed = RoutedRequests::new(Some(key), applied);
-        let commands: Vec<_> = items.iter().map(|item| parts(item).0.to_command()).collect();
+        let commands: Vec<_> =
+            items.iter().map(|item| parts(item).0.to_command(operation)).collect();
         let mut start = 0;
         let mut spare = None;
         while start < commands.len() {
@@ -250,7 +253,7 @@ impl RunItem for BasketItem {
         &self.reserve
     }
 
-    fn to_command(&self) -> BasketCommand {
+    fn to_command(&self, _: Operation) -> BasketCommand {
         BasketCommand {
             reserve: to_reserve(&self.reserve),
             hold_ms: self.hold_ms(),

@@ -6,6 +6,7 @@ use sluice_protocol::Answer;
 use sluice_protocol::basket::split_run;
 use sluice_protocol::cart::CartItem;
 use sluice_protocol::limits::ATTEMPT_UNMARKED;
+use sluice_protocol::operation::Operation;
 use sluice_protocol::request::ReserveItem;
 use sluice_protocol::response::LedgerPosition;
 use sluice_protocol::ticket::Ticket;
@@ -22,8 +23,8 @@ use crate::request::FrameTexts;
 impl Frontend {
     /// The log decides each confirm.
     pub(super) fn confirm_carts(&mut self, frame: NewFrame, items: &[CartItem]) {
-        let mut commands: Vec<CartCommand> = items.iter().map(CartItem::to_command).collect();
-        commands.iter_mut().for_each(|command| command.item.confirms = true);
+        let commands: Vec<_> =
+            items.iter().map(|it| it.to_command(Operation::ConfirmCart)).collect();
         self.submit_runs(frame, &commands, CartCommand::shared, CommandBatch::Cart);
     }
 }
@@ -35,11 +36,18 @@ impl RunItem for CartItem {
         &self.reserve
     }
 
-    fn to_command(&self) -> CartCommand {
+    fn to_command(&self, operation: Operation) -> CartCommand {
         let reserve = to_reserve(&self.reserve);
-        let item =
-            BasketCommand { hold_ms: self.hold_ms(), item_count: self.lines, ..reserve.into() };
-        CartCommand { item, terms: CartTerms::new(self.stamp(), reserve.user) }
+        let item = BasketCommand {
+            hold_ms: self.hold_ms(),
+            item_count: self.lines,
+            confirms: operation == Operation::ConfirmCart,
+            ..reserve.into()
+        };
+        let terms = CartTerms::new(self.stamp(), reserve.user);
+        let is_purchase =
+            matches!(operation, Operation::HoldPurchase | Operation::HoldPurchaseWithTicket);
+        CartCommand { item, terms: if is_purchase { terms.as_purchase() } else { terms } }
     }
 
     fn check_run(

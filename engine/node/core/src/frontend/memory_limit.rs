@@ -21,6 +21,7 @@ impl Frontend {
             | ReserveBasket(_)
             | ReserveBasketWithTicket(_)
             | HoldCartWithTicket(_)
+            | HoldPurchaseWithTicket(_)
             | MoveHold(_)
             | MovePlace(_)
             | ImportBuyers(_)
@@ -30,7 +31,9 @@ impl Frontend {
             | ClaimTicket(_)
             | ClaimItems(_) => true,
             // An empty cart ends a hold.
-            HoldCart(items) => is_exhausted || items.iter().any(|it| it.reserve.quantity() > 0),
+            HoldCart(items) | HoldPurchase(items) => {
+                is_exhausted || items.iter().any(|it| it.reserve.quantity() > 0)
+            }
 
             // Operators add little, so they may continue for longer.
             PutProduct(_)
@@ -41,6 +44,7 @@ impl Frontend {
             | SetCount(_)
             | SetStock(_)
             | Return(_)
+            | ReturnPurchase(_)
             | ReplaceOrder(_)
             | PutTier(_)
             | StageDrop(_)
@@ -48,6 +52,8 @@ impl Frontend {
             | AddBan(_) => is_exhausted,
             // An unknown id would become a tombstone.
             Cancel(items) | Resolve(items) => is_exhausted && self.has_unknown_id(items),
+            // The buyer is paying or has paid, so these pass even if they add a record.
+            AnnouncePayment(_) | Settle(_) => false,
             // These writes need little or no new memory, or help to free some.
             Confirm(_)
             | Extend(_)
@@ -99,7 +105,7 @@ impl Frontend {
             QueryReservation(_) | ListReservations(_) | QueryProduct(_) | ListProducts(_)
             | ListDraws(_) | QueryReturnTerms(_) | QueryAvailability(_) | SignTicket(_)
             | ListSales(_) | ListSaleProducts(_) | ListTiers(_) | ListKeyLimits(_)
-            | ReadDrop(_) | ListBans(_) | QueryLine(_) => false,
+            | ReadDrop(_) | ListBans(_) | QueryLine(_) | QueryCart(_) => false,
             Fetch(_) | QueryStream(_) | QueryQueuePosition(_) => false,
             ListGroups(_) | ListMembers(_) | QueryBinding(_) | ListDeadLetters(_)
             | TakeEvents(_) | ChangePool(_) | ListPending(_) | QueryPool(_) | QueryRestore(_)

@@ -8,6 +8,7 @@ use sluice_protocol::drops::{DropFault, DropRefusal, DropSubject};
 use sluice_protocol::hold::{ExtendItem, HoldAgePutItem};
 use sluice_protocol::line::MoveToTierItem;
 use sluice_protocol::operation::Operation;
+use sluice_protocol::payment::PurchaseReturnItem;
 use sluice_protocol::replacement::ReplaceItem;
 use sluice_protocol::request::{ReservationIdItem, StockChangeItem};
 use sluice_protocol::ticket::Ticket;
@@ -34,8 +35,10 @@ impl Frontend {
             R::ReserveFor(items) => return self.submit_reserves(frame, items, now),
             R::ReserveBasket(all) => return self.submit_baskets(frame, all, |it| (it, None), now),
             R::ReserveBasketWithTicket(all) => return self.submit_baskets(frame, all, parts, now),
-            R::HoldCart(all) => return self.submit_baskets(frame, all, |it| (it, None), now),
-            R::HoldCartWithTicket(all) => {
+            R::HoldCart(all) | R::HoldPurchase(all) => {
+                return self.submit_baskets(frame, all, |it| (it, None), now);
+            }
+            R::HoldCartWithTicket(all) | R::HoldPurchaseWithTicket(all) => {
                 return self.submit_baskets(frame, all, |it| (&it.line, Some(&it.ticket)), now);
             }
             R::ConfirmCart(items) => return self.confirm_carts(frame, items),
@@ -53,6 +56,15 @@ impl Frontend {
             }
             R::QueryReservation(ids) => ReplicaOperation::ReadReservations(each(ids, |id| id.id())),
             R::ListReservations(item) => ReplicaOperation::ListReservations(*item),
+
+            // Payments.
+            R::AnnouncePayment(items) => Commands(Batch::AnnouncePayment(items.to_vec())),
+            R::Settle(items) => Commands(Batch::Settle(items.to_vec())),
+            R::ReturnPurchase(items) => {
+                let shared = PurchaseReturnItem::shared;
+                return self.submit_runs(frame, items, shared, Batch::ReturnPurchase);
+            }
+            R::QueryCart(item) => ReplicaOperation::ReadCart(item.cart()),
 
             // Products and their stock.
             R::PutProduct(items) => Commands(Batch::PutProduct(each(items, From::from))),

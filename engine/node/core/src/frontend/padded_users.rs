@@ -104,6 +104,9 @@ mod tests {
     fn each_write_that_names_a_user_is_found_with_its_offset() {
         let found = Operation::ALL.iter().filter_map(|it| Some((*it, offset_of_named_user(*it)?)));
         let expected = [
+            (Operation::HoldPurchase, 24),
+            (Operation::HoldPurchaseWithTicket, 24),
+            (Operation::ReturnPurchase, 40),
             (Operation::Reserve, 24),
             (Operation::ReserveWithTicket, 24),
             (Operation::ReserveFor, 24),

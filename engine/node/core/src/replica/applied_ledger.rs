@@ -9,9 +9,10 @@ use sluice_protocol::{Answer, ProductId, UserId};
 
 use super::publisher::{self, EffectCollector, Publisher};
 use crate::gate::{Gate, PublishedSale};
+use crate::ledger::command::CommandBatch;
 use crate::ledger::{Image, Ledger};
 use crate::published::PublishedState;
-use crate::request::ReplicaRequest;
+use crate::request::{ReplicaOperation, ReplicaRequest, ReplyItems};
 use crate::stream::EventLogStep;
 
 /// Events are published early once their texts have this many bytes, because small entries about
@@ -44,6 +45,8 @@ pub(super) struct AppliedLedger {
     answers: Vec<Answer>,
     /// The changes of free units in the last entry, for which the gate gains or loses tokens.
     credits: Vec<(ProductId, i64)>,
+    /// The ids of the orders that the last entry has settled, at the positions of their answers.
+    answer_texts: TextList,
     /// Events of applied entries that are not published yet.
     events: Vec<EventRecord>,
     event_texts: TextList,
@@ -61,6 +64,7 @@ impl AppliedLedger {
             publisher,
             answers: Vec::new(),
             credits: Vec::new(),
+            answer_texts: TextList::new(),
             events: Vec::new(),
             event_texts: TextList::new(),
             ban_changes: Vec::new(),
@@ -105,6 +109,7 @@ impl AppliedLedger {
         let mut collector = EffectCollector {
             published: self.publisher.published(),
             answers: &mut self.answers,
+            answer_texts: &mut self.answer_texts,
             credits: &mut self.credits,
             events: &mut self.events,
             event_texts: &mut self.event_texts,
@@ -135,17 +140,23 @@ impl AppliedLedger {
         gate: Option<&Arc<Gate>>,
         completed: &mut Vec<Box<ReplicaRequest>>,
     ) {
-        let mut answers = self.answers.drain(..);
+        let texts = std::mem::take(&mut self.answer_texts);
+        let mut start = 0;
         for mut request in requests {
-            let request_answers: Vec<_> = answers.by_ref().take(request.len()).collect();
-            assert_eq!(
-                request_answers.len(),
-                request.len(),
-                "the ledger returns one answer for each command"
-            );
-            publisher::reconcile_tokens(&mut request, request_answers, gate);
+            let own = start..start + request.len();
+            start = own.end;
+            let answers = self.answers.get(own.clone()).expect("each command has an answer");
+            publisher::reconcile_tokens(&mut request, answers, gate);
+            request.reply_items = match request.operation {
+                // Such a request is always a whole frame, so its rows are the reply.
+                ReplicaOperation::Commands(CommandBatch::Settle(_)) => {
+                    ReplyItems::with_texts(answers, own.map(|nth| texts.get(nth)).collect())
+                }
+                _ => ReplyItems::Answers(answers.to_vec()),
+            };
             completed.push(request);
         }
+        self.answers.clear();
     }
 
     /// Publishes the changed bans and product states, and the applied index.

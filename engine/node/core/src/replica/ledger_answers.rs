@@ -27,7 +27,9 @@ pub(super) fn answer_query(applied: &AppliedLedger, request: &mut ReplicaRequest
     let at = ledger.position();
     let texts = &request.texts;
     request.reply_items = match &request.operation {
-        ReplicaOperation::ReadReservations(_) | ReplicaOperation::ListReservations(_)
+        ReplicaOperation::ReadReservations(_)
+        | ReplicaOperation::ListReservations(_)
+        | ReplicaOperation::ReadCart(_)
             if ledger.awaits_takeover() =>
         {
             return request.answer_all(Answer::busy(Answer::RESTORED_RETRY_MS));
@@ -44,11 +46,13 @@ pub(super) fn answer_query(applied: &AppliedLedger, request: &mut ReplicaRequest
         }
         ReplicaOperation::ListReservations(item) => {
             match ledger.reservation_page(item, texts.get(0_usize).user) {
-                Ok((rows, texts)) => ReplyItems::from_named_rows(
-                    rows.into_iter().enumerate().map(|(nth, row)| (row, texts.get(nth))),
-                ),
+                Ok((rows, texts)) => ReplyItems::with_texts(&rows, texts),
                 Err(answer) => ReplyItems::Answers(vec![answer]),
             }
+        }
+        ReplicaOperation::ReadCart(cart) => {
+            let (rows, texts) = ledger.cart_replies(*cart, texts.get(0_usize).id);
+            ReplyItems::with_texts(&rows, texts)
         }
         ReplicaOperation::ReadProducts(ids) => ReplyItems::from_named_rows(
             ids.iter().enumerate().map(|(nth, id)| product(ledger, *id, texts.get(nth).product)),

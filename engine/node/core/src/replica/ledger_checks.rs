@@ -6,6 +6,7 @@ use std::sync::Arc;
 use sluice_protocol::text::TextFields;
 use sluice_protocol::{Answer, Status};
 
+use crate::formats::Formats;
 use crate::frontend::BUSY_RETRY_MS;
 use crate::gate::{Gate, LentTokens};
 use crate::ledger::CartCheck;
@@ -156,8 +157,10 @@ impl LedgerCheck<'_> {
         if let Some(limited) = of_item(&request.fallback_answers, start) {
             return Err(limited);
         }
-        // The proposal waits until all members know carts.
-        if !self.ledger.answers_for_folded_orders() {
+        // The proposal waits until all members know this kind of cart.
+        let is_too_new =
+            items[0].terms.is_purchase() && self.ledger.format_min() < Formats::PAYMENTS_FROM;
+        if is_too_new || !self.ledger.answers_for_folded_orders() {
             return Ok(Vec::new());
         }
         let texts: Vec<TextFields<'_>> =

@@ -9,6 +9,7 @@ use std::collections::VecDeque;
 use sluice_ledger::Ledger;
 use sluice_ledger::command::{ReserveCommand, TicketVerdict};
 use sluice_protocol::ProductKey;
+use sluice_protocol::definition::Definition;
 use sluice_protocol::text::TextFields;
 
 use crate::formats::Formats;
@@ -95,6 +96,16 @@ fn remove_needless_texts(request: &mut ReplicaRequest) {
     request.texts = FrameTexts::default();
 }
 
+/// Whether a takeover or a nak repeats a reference or a refund.
+fn has_payment_texts(request: &ReplicaRequest) -> bool {
+    let is_takeover = matches!(command_batch(request), CommandBatch::TakeOver(_));
+    request.command_texts().any(|texts| {
+        !texts.payment.is_empty()
+            || (is_takeover
+                && matches!(Definition::decode(texts.note), Some(Definition::Refund(..))))
+    })
+}
+
 impl ProposalQueue {
     pub(super) fn push(&mut self, request: Box<ReplicaRequest>) {
         self.bytes += encoded_len(&request);
@@ -155,6 +166,7 @@ impl ProposalQueue {
             command_batch(request).format_min() > format
                 || (!request.texts.is_empty() && Formats::TEXTS_FROM > format)
                 || (keys_from > format && request.texts.has_keys())
+                || (Formats::PAYMENTS_FROM > format && has_payment_texts(request))
         };
         self.remove_where(is_newer)
     }

@@ -21,7 +21,7 @@ use crate::ledger::command::{ArchivedHandedRefusals, CommandBatch};
 use crate::ledger::effect::{EffectSink, LedgerEvent};
 use crate::ledger::{Ledger, LedgerSale, LineVisit, ProductState};
 use crate::published::{ItemBuyer, PublishedState};
-use crate::request::{ReplicaOperation, ReplicaRequest, ReplyItems};
+use crate::request::{ReplicaOperation, ReplicaRequest};
 use crate::stream::{EventBlock, EventLogStep};
 
 /// The replica returns tokens to the first stripe. Net threads find them there when their own
@@ -63,6 +63,7 @@ pub(super) struct Publisher {
 pub(super) struct EffectCollector<'a> {
     pub(super) published: &'a PublishedState,
     pub(super) answers: &'a mut Vec<Answer>,
+    pub(super) answer_texts: &'a mut TextList,
     /// Changes of the free units: the product and the sum of its changes, in the order of the
     /// effects.
     pub(super) credits: &'a mut Vec<(ProductId, i64)>,
@@ -77,6 +78,10 @@ pub(super) struct EffectCollector<'a> {
 impl EffectSink for EffectCollector<'_> {
     fn on_answer(&mut self, answer: Answer) {
         self.answers.push(answer);
+    }
+
+    fn on_answer_text(&mut self, id: &[u8]) {
+        self.answer_texts.set(self.answers.len(), TextFields { id, ..TextFields::NONE });
     }
 
     fn on_event(&mut self, event: LedgerEvent) {
@@ -330,13 +335,13 @@ impl Publisher {
     }
 }
 
-/// Stores the ledger's answers in a request, and reconciles its tokens with them.
+/// Reconciles the tokens of a request with the ledger's answers.
 ///
 /// If the ledger took the units, the tokens are used up. If it did not, they return to the gate. If
 /// the ledger took units for which the request had no tokens, they are subtracted from the gate.
 pub(super) fn reconcile_tokens(
     request: &mut ReplicaRequest,
-    answers: Vec<Answer>,
+    answers: &[Answer],
     gate: Option<&Arc<Gate>>,
 ) {
     let ReplicaOperation::Commands(batch) = &request.operation else {
@@ -349,7 +354,7 @@ pub(super) fn reconcile_tokens(
             request.gate.as_ref().is_some_and(|request_gate| Arc::ptr_eq(request_gate, gate));
         match batch {
             CommandBatch::Reserve(items) => {
-                for (position, (item, answer)) in items.iter().zip(&answers).enumerate() {
+                for (position, (item, answer)) in items.iter().zip(answers).enumerate() {
                     let has_tokens =
                         is_same_gate && request.has_tokens.get(position).copied().unwrap_or(false);
                     if has_tokens == took_units(answer) {
@@ -368,7 +373,7 @@ pub(super) fn reconcile_tokens(
                 }
             }
             CommandBatch::WriteOff(items) => {
-                for (item, _) in items.iter().zip(&answers).filter(|(_, answer)| took_units(answer))
+                for (item, _) in items.iter().zip(answers).filter(|(_, answer)| took_units(answer))
                 {
                     if let Some(product_gate) = gate.product_gate(ProductId(item.product)) {
                         product_gate.tokens.debit(u64::from(item.quantity));
@@ -380,5 +385,4 @@ pub(super) fn reconcile_tokens(
     }
     request.lent_tokens.put_back_from(0, RETURN_STRIPE);
     request.gate = None;
-    request.reply_items = ReplyItems::Answers(answers);
 }

@@ -51,13 +51,11 @@ pub(crate) struct FollowedState {
 }
 
 /// What a client wants in a backup.
-#[derive(Clone, Copy, Debug, Default)]
+#[derive(Clone, Copy, Debug)]
 pub(crate) struct BackupContents {
     pub(crate) has_all_events: bool,
-    /// This needs format 2, which released clients cannot check.
-    pub(crate) has_members: bool,
-    /// Whether events name the rounds of drops. This needs format 3.
-    pub(crate) has_rounds: bool,
+    /// The newest format that the client can check.
+    pub(crate) format: u32,
 }
 
 /// A backup that is ready to be written.
@@ -66,7 +64,7 @@ pub(crate) struct FrozenBackup<'a> {
     events: MutexGuard<'a, EventReader>,
     header: BackupHeader,
     image: Image,
-    has_rounds: bool,
+    format: u32,
 }
 
 impl BackupSource {
@@ -98,7 +96,7 @@ impl BackupSource {
     pub(crate) fn freeze(
         &self,
         index: u64,
-        BackupContents { has_all_events, has_members, has_rounds }: BackupContents,
+        BackupContents { has_all_events, format }: BackupContents,
     ) -> Result<FrozenBackup<'_>, String> {
         let key = self.read_key()?;
         let events = self.events.try_lock_for(WAIT_MAX).ok_or("another backup is running")?;
@@ -120,10 +118,10 @@ impl BackupSource {
             events_after: unneeded.max(published.stream.recent.range().first - 1).min(sequence),
             secrets: (secrets.len() / SECRET_LEN) as u64,
             sealed_secrets: key.map(|key| key.seal(secrets)).unwrap_or_default(),
-            members: has_members
+            members: (format > 1)
                 .then(|| addresses::of_running_node(&self.shared, &self.client_address)),
         };
-        Ok(FrozenBackup { source: self, events, header, image, has_rounds })
+        Ok(FrozenBackup { source: self, events, header, image, format })
     }
 
     /// `None` if the node has no key. The error is a message.
@@ -164,7 +162,7 @@ impl BackupSource {
 
 impl FrozenBackup<'_> {
     pub(crate) fn write(mut self, output: impl Write) -> io::Result<()> {
-        let mut writer = BackupWriter::start(output, &self.header, self.has_rounds)?;
+        let mut writer = BackupWriter::start(output, &self.header, self.format)?;
         for section in self.image.sections() {
             writer.write(&BackupRecord::Section(section))?;
         }

@@ -13,7 +13,7 @@ use sluice_protocol::{Answer, Status};
 use super::labels::{RejectionReason, Role};
 
 /// The kinds of requests that reserve units. Each item of a basket counts as one request.
-pub const RESERVE_KINDS: [Operation; 7] = [
+pub const RESERVE_KINDS: [Operation; 9] = [
     Operation::Reserve,
     Operation::ReserveWithTicket,
     Operation::ReserveFor,
@@ -21,6 +21,8 @@ pub const RESERVE_KINDS: [Operation; 7] = [
     Operation::ReserveBasketWithTicket,
     Operation::HoldCart,
     Operation::HoldCartWithTicket,
+    Operation::HoldPurchase,
+    Operation::HoldPurchaseWithTicket,
 ];
 
 /// The number of a request is the index of its row. `Operation::ALL` is in ascending order.

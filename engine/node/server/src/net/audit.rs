@@ -11,6 +11,7 @@ use sluice_adapter::audit_text;
 use sluice_core::frontend::{FrameReply, ReplyTarget};
 use sluice_core::request::FrameTexts;
 use sluice_core::session::RequestItems;
+use sluice_protocol::payment::SettleItem;
 
 /// The changes of one net thread that have no answer yet. The thread calls [`Self::record_request`]
 /// for each allowed frame, and [`Self::record_reply`] for each reply.
@@ -89,6 +90,8 @@ fn is_change(items: RequestItems<'_>) -> bool {
         // The commit makes the change, which can have thousands of parts.
         RequestItems::StageDrop(_) => false,
         RequestItems::CommitDrop(item) => !item.is_preview(),
+        // Staff have decided that an earlier answer does not count.
+        RequestItems::Settle(items) => items.iter().any(SettleItem::is_anew),
         _ => items.operation().declaration().is_audited(),
     }
 }

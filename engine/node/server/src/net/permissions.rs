@@ -39,6 +39,9 @@ pub(super) fn check_frame(
             account.roles.contains(&Role::Operate)
         }
         _ if account.check_request(items.operation(), ALL_GROUPS).is_ok() => true,
+        // A backup follows all events, but acts in no group.
+        RecordCatalogue(_) if account.check(Permission::Backup).is_ok() => true,
+        Fetch(item) if item.member.group_id() == 0 => account.check(Permission::Backup).is_ok(),
         // The rest is what the role `consume` allows if the account names only some groups.
         QueryStream(_) | RecordCatalogue(_) => account.roles.contains(&Role::Consume),
         ListGroups(item) | ListMembers(item) | QueryPool(item) => consumes(item.name()),
@@ -52,8 +55,6 @@ pub(super) fn check_frame(
         AckEvents(items) => items.iter().all(|item| consumes(item.name)),
         ChangePool(item) => consumes(item.name),
         ListPending(item) => consumes(item.name),
-        // Reading without a group needs all groups.
-        Fetch(item) if item.member.group_id() == 0 => false,
         Fetch(item) => return check_ids(account, [item.member.group_id()], published),
         Leave(item) => return check_ids(account, [item.group_id()], published),
         ListDeadLetters(item) => return check_ids(account, [item.group_id()], published),
@@ -73,6 +74,8 @@ pub(super) fn check_frame(
         | ListReservations(_) => false,
         ReserveBasket(_) | ReserveBasketWithTicket(_) | MoveHold(_) | ReplaceOrder(_) => false,
         HoldCart(_) | HoldCartWithTicket(_) | ConfirmCart(_) => false,
+        HoldPurchase(_) | HoldPurchaseWithTicket(_) | QueryCart(_) => false,
+        AnnouncePayment(_) | Settle(_) | ReturnPurchase(_) => false,
         PutProduct(_) | PutProductWithHoldAge(_) | ReuseName(_) => false,
         SetDraws(_) | SetReturnTerms(_) | Restock(_) | WriteOff(_) | SetCount(_) | SetStock(_)
         | Seal(_) | Retire(_) | QueryProduct(_) | ListProducts(_) | ListDraws(_)

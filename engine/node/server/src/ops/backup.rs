@@ -62,7 +62,7 @@ pub(super) fn routes<S: Clone + Send + Sync + 'static>(
         .route("/backup", get(backup))
         .route("/backup/stored", post(stored))
         .route("/backup/following", post(following))
-        .route_layer(from_fn_with_state((guard.clone(), Permission::Operate), guard::require))
+        .route_layer(from_fn_with_state((guard.clone(), Permission::Backup), guard::require))
         .with_state((Arc::clone(source), Arc::clone(dashboard)))
 }
 
@@ -75,7 +75,7 @@ async fn backup(
     let Some(contents) = parse_query(uri.query().unwrap_or("")) else {
         return error_response(
             StatusCode::BAD_REQUEST,
-            "the parameters are events=all, and format=2 or format=3",
+            "the parameters are events=all, and format=2, 3 or 4",
         );
     };
     let (Some(source), Some(adapter)) = (source.get().cloned(), dashboard.adapter.get()) else {
@@ -147,15 +147,13 @@ async fn following(
 }
 
 fn parse_query(query: &str) -> Option<BackupContents> {
-    let mut contents = BackupContents::default();
+    let mut contents = BackupContents { has_all_events: false, format: 1 };
     for pair in query.split_terminator('&') {
         match pair {
             "events=all" => contents.has_all_events = true,
-            "format=2" => contents.has_members = true,
-            "format=3" => {
-                contents.has_members = true;
-                contents.has_rounds = true;
-            }
+            "format=2" => contents.format = 2,
+            "format=3" => contents.format = 3,
+            "format=4" => contents.format = 4,
             _ => return None,
         }
     }

@@ -3,7 +3,6 @@
 //! Each record ends with a checksum of the file so far. So a reader can trust each record at once,
 //! and notices a lost, repeated or foreign one. Only the last record says that the file is whole.
 
-use std::borrow::Cow;
 use std::io::{self, Read, Write};
 
 use crc32fast::Hasher;
@@ -20,12 +19,12 @@ use crate::snapshot::SECTION_LEN_MAX;
 /// The first bytes of each backup.
 pub const MAGIC: [u8; 8] = *b"SLUICEBK";
 
-/// The newest format. This build also reads and writes format 2, whose events lack the rounds of
-/// drops, and format 1, which also lacks the members.
-pub const FORMAT: u32 = 3;
+/// The newest format. This build also reads and writes the older ones. The events of format 3 lack
+/// payments, those of format 2 also the rounds of drops, and format 1 also lacks the members.
+pub const FORMAT: u32 = 4;
 
-/// The last version of the protocol whose texts the readers of the older formats know.
-const VERSION_WITHOUT_ROUNDS: u8 = 3;
+/// For each format from 1 on, the last version of the protocol whose texts its readers know.
+const TEXT_VERSIONS: [u8; FORMAT as usize] = [3, 3, 4, 5];
 
 const HEADER: u32 = 1;
 const SECTION: u32 = 2;
@@ -113,13 +112,9 @@ pub struct BackupWriter<W> {
 }
 
 impl<W: Write> BackupWriter<W> {
-    /// Writes the header. Without members the format is 1, and without `has_rounds` at most 2.
-    pub fn start(mut output: W, header: &BackupHeader, has_rounds: bool) -> io::Result<Self> {
-        let format = match header.members {
-            None => 1,
-            Some(_) if has_rounds => FORMAT,
-            Some(_) => 2,
-        };
+    /// Writes the header. It has members unless the format is 1.
+    pub fn start(mut output: W, header: &BackupHeader, format: u32) -> io::Result<Self> {
+        assert_eq!(header.members.is_none(), format == 1, "only format 1 lacks the members");
         let start = [&MAGIC[..], &format.to_le_bytes()].concat();
         let mut crc = Hasher::new();
         crc.update(&start);
@@ -143,10 +138,7 @@ impl<W: Write> BackupWriter<W> {
             BackupRecord::Events(block) => {
                 let events = block.events();
                 let mut texts = Vec::new();
-                let known = match self.format {
-                    FORMAT => Cow::Borrowed(block.texts()),
-                    _ => block.texts().in_version(VERSION_WITHOUT_ROUNDS),
-                };
+                let known = block.texts().in_version(TEXT_VERSIONS[self.format as usize - 1]);
                 if !known.is_empty() {
                     known.encode(events.len(), &mut texts);
                 }
