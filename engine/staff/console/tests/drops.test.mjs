@@ -173,6 +173,7 @@ testSteps("the drops of the console", {
       Start: "2098-01-01T00:00", End: "2098-02-01T00:00", "Time slots": "10:00-12:00, 20:00-21:00",
       "Quota of each product": "10", "Share of the presale": "30%",
       "Most units a day": "2", "A day begins at": "06:00", "Most unpaid carts": "3",
+      "Minutes to finish a payment": "45", "Days for a bank transfer": "5",
       "New capacity": "HALL", Places: "500",
     })) await field(label).fill(text);
     await button("Add the tier").click();
@@ -194,6 +195,7 @@ testSteps("the drops of the console", {
     for (const text of [
       'drop = "summer-2"', '"20:00-21:00"', "quota = 10", "presale = 3", '"30m"',
       'renews_at = "06:00"', "unpaid_holds = 3", "HALL = 1", "set_aside = 2", "Größe 7",
+      '\npayment_hold = "45m"', 'slow_payment_hold = "5d"',
     ]) assert.ok(file.includes(text), text);
     await link("Edit").click();
     await button("Review and save").click();

@@ -138,6 +138,8 @@ function orderItem(order, actions, isMarked) {
     h("div", {}, paragraphs(order.sentences)),
     order.links.map(relatedOrder),
     order.note !== null && note("The shop's note: ", name(order.note)),
+    order.payment !== null && note("Payment: ", name(order.payment)),
+    order.reference !== null && note("Reference for the payment: ", name(order.reference)),
     order.owner !== null && note("Customer: ", link(customerAddress(order.owner), order.owner)),
     h("div", { class: "line note" }, products, keys),
   );

@@ -159,6 +159,28 @@ function keyLimitFields(form, kind, label, hint) {
   ];
 }
 
+/** @param {Form} form */
+function paymentFields(form) {
+  const minutes = bound(
+    ["payment_hold"],
+    { value: toMinutes(form.payment_hold ?? ""), inputmode: "numeric" },
+    (text) => (form.payment_hold = text && fromMinutes(text)),
+  );
+  const days = bound(
+    ["slow_payment_hold"],
+    { value: form.slow_payment_hold?.replace(/^(\d+)d$/, "$1"), inputmode: "numeric" },
+    (text) => (form.slow_payment_hold = text?.replace(/^\d+$/, "$&d")),
+  );
+  return [
+    field("Minutes to finish a payment", minutes, "They count from the start of the payment."),
+    field(
+      "Days for a bank transfer",
+      days,
+      "Nobody else can buy the units in this time. If it is empty, a transfer gets no extra time.",
+    ),
+  ];
+}
+
 /** @param {Form} form @param {ProductEditor} products */
 export function limitsCard(form, products) {
   const number = (/** @type {"limit" | "unpaid_holds"} */ key) =>
@@ -184,6 +206,7 @@ export function limitsCard(form, products) {
       hold,
       "After this time, the units of an unpaid cart go to somebody else.",
     ),
+    isDrop(form) && paymentFields(form),
     isDrop(form) &&
       field(
         "Most unpaid carts",

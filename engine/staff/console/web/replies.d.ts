@@ -80,6 +80,8 @@ export type DropForm = {
   closes?: string;
   slots?: Array<string>;
   unpaid_holds?: string;
+  payment_hold?: string;
+  slow_payment_hold?: string;
   keep_results?: string;
   limit?: string;
   key_limits?: Record<string, {
@@ -798,6 +800,8 @@ export type ToldOrder = {
   links: Array<RelatedOrder>;
   items: Array<ToldItem>;
   note: string | null;
+  payment: string | null;
+  reference: string | null;
   keys: Array<string>;
   owner: string | null;
   deadline_ms: number;

@@ -7,6 +7,7 @@ use serde::Serialize;
 use sluice_client::{
     Ban, Client, Error, NamedReservation, REASON_SHORTFALL, ReservationState, UserKey,
 };
+use sluice_protocol::payment::REASON_RELEASED;
 use sluice_protocol::stock::REASON_CALLED_OFF;
 
 use crate::told_trail::{RelatedOrder, ToldTrail, ordered_items};
@@ -24,6 +25,10 @@ pub(crate) struct ToldOrder {
     links: Vec<RelatedOrder>,
     items: Vec<ToldItem>,
     note: Option<String>,
+    /// The provider's id of the payment that has bought it.
+    payment: Option<String>,
+    /// What a payment for it names.
+    reference: Option<String>,
     /// Its hashed cards and addresses. Each has a story of its own.
     keys: Vec<String>,
     /// The customer, if this is the story of a key.
@@ -77,6 +82,8 @@ impl OrderTeller<'_> {
             links: trail.links,
             items: rows().map(ToldItem::new).collect(),
             note: note.map(|note| String::from_utf8_lossy(note).into_owned()),
+            payment: rows().find_map(|row| row.texts.payment()).map(str::to_owned),
+            reference: rows().find_map(|row| row.texts.reference()).map(|it| it.to_string()),
             keys: first.texts.keys().map(|key| key.to_string()).collect(),
             owner: (first.user != self.asked.id()).then(|| first.user_key().to_string()),
             deadline_ms: first.deadline_ms,
@@ -104,7 +111,9 @@ impl OrderTeller<'_> {
                     late.to_owned(),
                 ]
             }
-
+            _ if order.reason == REASON_RELEASED => {
+                vec![format!("Had {items} in the cart, and released it at {ended}.")]
+            }
             _ => {
                 let told = format!("Had {items} in the cart. The order was cancelled at {ended}.");
                 [told].into_iter().chain(self.cause_of_cancel(order)).collect()
@@ -152,6 +161,7 @@ fn labels(trails: &[ItemTrail]) -> Vec<String> {
         (_, ReservationState::Confirmed) => has_units.then(|| "Paid".to_owned()),
         (_, ReservationState::Held) => Some("In the cart".to_owned()),
         (_, ReservationState::Expired) => Some("Not paid".to_owned()),
+        _ if first.item.reason == REASON_RELEASED => Some("Released by the buyer".to_owned()),
         _ => Some("Cancelled".to_owned()),
     });
     let mut verbs: BTreeSet<_> =

@@ -9,6 +9,7 @@ use serde::{Deserialize, Serialize};
 use sluice_client::{
     Lookup, NamedReservation, ProductId, REASON_CHANGED, ReservationPage, ReservationState,
 };
+use sluice_protocol::payment::REASON_RELEASED;
 use sluice_support::ItemTrail;
 
 use super::figures::{ChosenRound, ProductFigures, ShownDrop};
@@ -186,12 +187,14 @@ impl OrderSearch<'_> {
 }
 
 fn order_row((found, trail): (&NamedReservation, &ItemTrail)) -> OrderListRow {
+    let mut remarks = trail.remarks();
+    remarks.extend((found.reason == REASON_RELEASED).then(|| "released by the buyer".to_owned()));
     OrderListRow {
         order: found.order_key().to_string(),
         customer: found.user_key().to_string(),
         product: found.product_key().to_string(),
         units: found.quantity,
-        remarks: trail.remarks(),
+        remarks,
         is_in_bundle: found.is_drawn(),
         time_ms: if found.ended_ms > 0 { found.ended_ms } else { found.deadline_ms },
     }

@@ -36,6 +36,12 @@ pub(crate) struct DropFileTable {
     /// How often one customer may hold units in a round without paying.
     #[schemars(with = "Option<LimitSchema>")]
     pub(crate) unpaid_holds: FileField,
+    /// How long a payment that is under way keeps its units, such as "30m". At most "24h".
+    #[schemars(with = "Option<String>")]
+    pub(crate) payment_hold: FileField,
+    /// The same for a bank transfer or a debit, such as "5d". At most "14d".
+    #[schemars(with = "Option<String>")]
+    pub(crate) slow_payment_hold: FileField,
     /// How long the results of a round are kept. The default is "90d".
     #[schemars(with = "Option<String>")]
     pub(crate) keep_results: FileField,

@@ -7,7 +7,8 @@ use sluice_client::{BeaconSchedule, BeaconSource};
 use sluice_input::parse_line_rate;
 use sluice_protocol::drops::{AddedCalendar, AddedTerms, BeaconTerms, NEVER, RoomTerms};
 use sluice_protocol::limits::{
-    LINE_PERIOD_MS_MAX, LINE_PERIOD_MS_MIN, RETURN_PERIOD_MS_MAX, SALE_USER_LIMIT_MAX,
+    HOLD_AGE_MS_MAX, LINE_PERIOD_MS_MAX, LINE_PERIOD_MS_MIN, PAYMENT_HOLD_MS_MAX,
+    RETURN_PERIOD_MS_MAX, SALE_USER_LIMIT_MAX,
 };
 use toml::Value;
 
@@ -66,7 +67,7 @@ impl FieldReader<'_> {
         }
         let keep_ms = self.span(&file.keep_results, 0..=RETURN_PERIOD_MS_MAX)?;
         Ok(DropRules {
-            added: AddedTerms::default(),
+            added: self.added_terms(file)?,
             added_calendar: AddedCalendar::default(),
             zone: self.zone.clone().unwrap_or_default().name().to_owned(),
             opens_ms,
@@ -81,6 +82,15 @@ impl FieldReader<'_> {
             room: file.waiting_room.as_ref().map(|room| self.room(room)).transpose()?,
             keep_ms: keep_ms.unwrap_or(default_terms().keep_ms),
         })
+    }
+
+    fn added_terms(&self, file: &DropFileTable) -> Result<AddedTerms, DropError> {
+        // 0 is refused, because the ledger would take it for no key, and still extend the hold.
+        let hold = |field, ms_max: u32| self.span(field, 1..=ms_max.into());
+        let mut added = default_terms().added;
+        added.payment_hold_ms = hold(&file.payment_hold, PAYMENT_HOLD_MS_MAX)?.unwrap_or(0);
+        added.slow_payment_hold_ms = hold(&file.slow_payment_hold, HOLD_AGE_MS_MAX)?.unwrap_or(0);
+        Ok(added)
     }
 
     fn slots(&self, list: &FileValue) -> Result<SlotPlan, DropError> {

@@ -25,6 +25,8 @@ pub fn write_drop_file(catalogue: &DropCatalogue) -> String {
     file.plain("slots", rules.slots.map(|slots| Value::from(slots.texts())));
     file.number("limit", rules.limit.into());
     file.number("unpaid_holds", rules.unpaid_holds.into());
+    file.span("payment_hold", rules.added.payment_hold_ms.into());
+    file.span("slow_payment_hold", rules.added.slow_payment_hold_ms.into());
     file.plain("needs_ticket", rules.needs_ticket.then_some(true));
     file.rate("user_rate", rules.user_rate);
     file.rate("sale_rate", rules.sale_rate);

@@ -4,7 +4,7 @@ use std::collections::{BTreeMap, BTreeSet};
 
 use sluice_client::BeaconSchedule;
 use sluice_input::format_rate;
-use sluice_protocol::drops::{BeaconTerms, DropCalendar, NEVER, RoomTerms};
+use sluice_protocol::drops::{AddedTerms, BeaconTerms, DropCalendar, NEVER, RoomTerms};
 
 use super::DropPlan;
 use super::merge::{MergeSides, SettingMerge};
@@ -83,7 +83,6 @@ impl DropPlan {
             merge.setting("time zone", sides.map(|it| &it.zone), String::clone)
         };
         DropRules {
-            added: sides.ledger.added.clone(),
             added_calendar: sides.ledger.added_calendar.clone(),
             zone: zone_name.clone(),
             opens_ms: merge.setting("opens", sides.map(|it| it.opens_ms), time),
@@ -95,6 +94,7 @@ impl DropPlan {
                 sides.map(|it| it.unpaid_holds),
                 count,
             ),
+            added: merge.added_terms(sides.map(|it| &it.added)),
             key_limits: merge.key_limits(sides.map(|it| &it.key_limits)),
             needs_ticket: merge.setting(
                 "buyers need a ticket",
@@ -215,6 +215,16 @@ impl DropPlan {
 }
 
 impl SettingMerge<'_> {
+    fn added_terms(&mut self, sides: MergeSides<&AddedTerms>) -> AddedTerms {
+        let span = |ms: u32| if ms == 0 { "not set".to_owned() } else { format_span(ms.into()) };
+        let mut added = sides.ledger.clone();
+        added.payment_hold_ms =
+            self.setting("time to finish a payment", sides.map(|it| it.payment_hold_ms), span);
+        added.slow_payment_hold_ms =
+            self.setting("time for a bank transfer", sides.map(|it| it.slow_payment_hold_ms), span);
+        added
+    }
+
     fn key_limits(
         &mut self,
         sides: MergeSides<&BTreeMap<String, KeyRule>>,
