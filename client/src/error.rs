@@ -222,6 +222,15 @@ pub enum Error {
     /// The runtime on which the client was created has ended. Nothing was done.
     #[error("the runtime of this client has ended; nothing was done; create a new client")]
     RuntimeStopped,
+    /// The servers have found a mistake in a call of a [`Shop`](crate::Shop). Nothing was done.
+    #[error("the request was rejected as {status}: {detail}")]
+    #[non_exhaustive]
+    Rejected {
+        /// Such as `invalid`, `key_missing` or `secret_changed`.
+        status: &'static str,
+        /// What is wrong.
+        detail: String,
+    },
 }
 
 impl Error {
@@ -258,6 +267,7 @@ impl Error {
             | Self::Unresolved { .. }
             | Self::TooOld { .. }
             | Self::MaybeForgotten { .. }
+            | Self::Rejected { .. }
             | Self::RuntimeStopped => false,
         }
     }

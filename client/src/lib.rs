@@ -6,15 +6,22 @@
 //! # let url = server.url();
 //! # let runtime = tokio::runtime::Builder::new_current_thread().enable_all().build()?;
 //! # runtime.block_on(async {
-//! use sluice_client::{Client, ReserveOutcome, ProductTerms};
+//! # let staff = sluice_client::Client::connect(&url).await?;
+//! # assert!(staff.put_product("SNK-AIR-42", 100, Default::default()).await?.is_done());
+//! use sluice_client::shop::{HoldResult, Settlement};
+//! use sluice_client::{Cart, Shop};
 //!
-//! let client = Client::connect(&url).await?; // sluice://127.0.0.1:7400
-//! let terms = ProductTerms { per_user_limit: 1, hold_ms: 900_000, ..ProductTerms::default() };
-//! assert!(client.put_product("SNK-AIR-42", 100, terms).await?.is_done());
+//! let shop = Shop::connect(&url).await?; // sluice://127.0.0.1:7400
+//! let reference = match shop.hold(Cart::new("cart-1", "ada").item("SNK-AIR-42", 1)).await? {
+//!     HoldResult::Held { reference, .. } => reference,
+//!     other => return Err(format!("start no payment: {other:?}").into()),
+//! };
 //!
-//! match client.reserve("SNK-AIR-42", "ada", 1).await? {
-//!     ReserveOutcome::Reserved { id, .. } => assert!(client.confirm(id).await?.is_confirmed()),
-//!     refused => println!("refused: {refused:?}"),
+//! // Your provider authorises a payment for this reference, and calls it `pay-1`.
+//! match shop.settle(reference, "pay-1").await? {
+//!     Settlement::Sold { order, .. } => println!("capture the payment, and then ship {order}"),
+//!     Settlement::Refund { message, .. } => println!("void the payment: {message}"),
+//!     other => println!("ship nothing: {other:?}"),
 //! }
 //! # Ok(())
 //! # })
@@ -51,7 +58,8 @@
 //! not show are internal, except the deprecated names of the first release.
 //!
 //! # Overview
-//! - [`Client`], [`Builder`], [`ClientTls`]: the requests, and the settings
+//! - [`Shop`]: all that a checkout needs. `examples/quickstart.rs` is a complete program
+//! - [`Client`], [`Builder`], [`ClientTls`]: all other requests, and the settings
 //! - [`Reserve`], [`NamedReserve`], [`StockChange`], [`Count`]: requests with an id
 //! - [`Cart`]: the hold of a cart as one request; [`StockTarget`]: the same for a stock
 //! - [`Basket`], [`Return`], [`WholeOrder`]: orders with several items, their changes and returns
@@ -106,6 +114,7 @@
 //!    - `member_requests`: single requests of a group's member, for the HTTP port
 //!    - `node_events`: the events of one particular node, for the other nodes of its cluster
 //!    - `builder`: the settings of a client, and its creation
+//!    - [`shop`]: the calls of a shop, with their own results
 //!    - `first_release`: deprecated aliases for the names of the first release
 
 mod available;
@@ -173,6 +182,7 @@ mod sales;
 mod send_queues;
 mod server_failure;
 mod session;
+pub mod shop;
 mod staff;
 pub mod statement;
 mod tail;
@@ -218,6 +228,7 @@ pub use request::{
     StockTarget,
 };
 pub use server_failure::{ServerAttempt, ServerFailure};
+pub use shop::Shop;
 pub use sluice_protocol::availability::ProductAvailability;
 pub use sluice_protocol::ban::BanTerms;
 pub use sluice_protocol::basket::{REASON_CHANGED, ReturnedUnits};

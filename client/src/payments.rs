@@ -83,8 +83,14 @@ impl Client {
         let reply = self.send(CallRequest::new(RequestItems::Settle(&item), texts)).await?;
         SettleResult::new(&reply.answer().ok_or(Error::Unanswered)?, reply.texts(0))
     }
+}
 
-    /// Returns the ordered items of a cart's last order, whatever its state is.
+impl Client {
+    /// Returns the ordered items of a cart's last order. Unlike [`Shop::show`](crate::Shop::show),
+    /// it also has one that has expired or was cancelled.
+    ///
+    /// # Errors
+    /// As those of a [`Shop`](crate::Shop).
     pub async fn cart_order(&self, cart: &str) -> Result<Option<WholeOrder>, Error> {
         check_cart_name(cart)?;
         let item = CartIdItem::new(cart_order_id(cart, 1).id());

@@ -1,7 +1,8 @@
-//! Shares reads about sales between tasks. For each sale, at most one read is in flight, and its
-//! result is reused for a short time. So is an error.
+//! Shares reads about sales or products between tasks. For each, at most one read is in flight, and
+//! its result is reused for a short time. So is an error.
 
 use std::collections::HashMap;
+use std::hash::Hash;
 use std::sync::{Arc, Mutex, PoisonError};
 use std::time::Duration;
 
@@ -15,12 +16,12 @@ use crate::error::Error;
 type CacheSlot<T> = tokio::sync::Mutex<Option<(Instant, Result<T, Error>)>>;
 
 #[derive(Debug)]
-pub(crate) struct ReadCache<T> {
+pub(crate) struct ReadCache<T, K = SaleName> {
     age_max: Duration,
-    slots: Mutex<HashMap<SaleName, Arc<CacheSlot<T>>>>,
+    slots: Mutex<HashMap<K, Arc<CacheSlot<T>>>>,
 }
 
-impl<T: Clone> ReadCache<T> {
+impl<T: Clone, K: Eq + Hash> ReadCache<T, K> {
     pub(crate) fn new(age_max: Duration) -> Self {
         Self { age_max, slots: Mutex::default() }
     }
@@ -28,7 +29,7 @@ impl<T: Clone> ReadCache<T> {
     /// `read` is awaited only if the last result is too old, or outdated.
     pub(crate) async fn get(
         &self,
-        name: SaleName,
+        name: K,
         is_outdated: impl FnOnce(&T) -> bool,
         read: impl Future<Output = Result<T, Error>>,
     ) -> Result<T, Error> {
@@ -44,7 +45,7 @@ impl<T: Clone> ReadCache<T> {
         result
     }
 
-    fn slot(&self, name: SaleName) -> Arc<CacheSlot<T>> {
+    fn slot(&self, name: K) -> Arc<CacheSlot<T>> {
         let mut slots = self.slots.lock().unwrap_or_else(PoisonError::into_inner);
         // Requests for sales that do not exist must not fill the memory.
         if slots.len() > 2 * SALES_MAX {

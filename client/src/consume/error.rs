@@ -51,6 +51,14 @@ pub enum ConsumeError {
         /// The sequence of the last valid event before it.
         after: u64,
     },
+    /// [`Shop::consume`](crate::Shop::consume) has met a [gap](crate::ConsumerMessage::Gap).
+    #[error("the events {from} to {to} were deleted before the group has read them; reconcile")]
+    Gap {
+        /// The first sequence that may be missing.
+        from: u64,
+        /// The last missing sequence.
+        to: u64,
+    },
 }
 
 impl ConsumeError {
@@ -60,9 +68,10 @@ impl ConsumeError {
         match self {
             Self::Call(error) => error.is_retryable(),
             Self::Revoked(_) | Self::Damaged { .. } => true,
-            Self::UnknownGroup { .. } | Self::IsPool { .. } | Self::InvalidGroupSettings(_) => {
-                false
-            }
+            Self::Gap { .. }
+            | Self::UnknownGroup { .. }
+            | Self::IsPool { .. }
+            | Self::InvalidGroupSettings(_) => false,
         }
     }
 }

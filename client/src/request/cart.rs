@@ -18,8 +18,7 @@ use super::{IdOrigin, IdempotentRequest, check_keys, invalid_text, milliseconds,
 use crate::call::CallRequest;
 use crate::error::Error;
 
-/// All that a user has in a cart. Pass it to [`Client::hold_cart`](crate::Client::hold_cart) after
-/// each edit, and to [`Client::confirm_cart`](crate::Client::confirm_cart) after the payment.
+/// All that a user has in a cart. Pass it to [`Shop::hold`](crate::Shop::hold) after each edit.
 #[derive(Clone, Debug, PartialEq, Eq)]
 #[must_use = "a cart does nothing until a client sends it"]
 pub struct Cart {
@@ -70,7 +69,8 @@ impl Cart {
     }
 
     /// Names a number from 1 that your shop raises with each edit, and when the user changes. A
-    /// request with a lower one changes nothing. Without it, the time of each call orders them.
+    /// request with a lower one changes nothing. Without it, a `Shop` applies them as they arrive,
+    /// and `Client::hold_cart` orders them by the time of each call.
     pub fn revision(self, revision: u64) -> Self {
         Self { stamp: CartStamp::Revision(revision), ..self }
     }
@@ -94,7 +94,8 @@ impl Cart {
         Self { keys: keys.into_iter().collect(), ..self }
     }
 
-    /// Adds up to 256 bytes to each event of the hold. Without a note, a hold keeps its own.
+    /// Adds up to 256 bytes to each event of the hold. Without a note, a `Shop` removes that of the
+    /// hold, and `Client::hold_cart` keeps it.
     pub fn with_note(self, note: impl Into<Vec<u8>>) -> Self {
         Self { note: note.into(), ..self }
     }

@@ -1,0 +1,166 @@
+//! The calls of a [`Shop`], and their results. `docs/reference/payments.md` has the rules.
+//!
+//! - `refusal`, `results`: what the calls return
+//! - `offer`: what a page shows
+//! - `returns`: takes units back
+//! - `events`: follows sales, returns and refunds
+
+mod events;
+mod offer;
+mod refusal;
+mod results;
+mod returns;
+
+use std::sync::Arc;
+use std::time::Duration;
+
+pub use self::events::{OrderMovement, ShopEvent};
+use self::offer::OfferCache;
+pub use self::offer::OfferResult;
+use self::refusal::rejection;
+pub use self::refusal::{ItemRefusal, RefusalReason, ShopRefusal};
+pub use self::results::{
+    HoldResult, PayingResult, ReleaseResult, Settlement, ShownCart, ShownItem,
+};
+pub use self::returns::{TakeBack, TakeBackResult};
+use crate::outcome::buyer_message::{NOT_HELD, PAID, sold_sentence};
+use crate::outcome::{CartOutcome, CartResult, Outcome, OutcomeDetails};
+use crate::payments::{PayingOutcome, SettleOutcome, SettleResult};
+use crate::{BuyerKey, Cart, Client, Error, Reference, TraceParent};
+
+/// All that a checkout needs. Cloning it is cheap, and calls of many tasks share their frames.
+///
+/// [Hold](Self::hold) a cart, let your provider authorise a payment for its reference, and
+/// [settle](Self::settle) this payment. Capture it after `Sold`, and ship only then. If the capture
+/// fails for good, [take the order back](Self::take_back).
+///
+/// # Errors
+/// A call repeats itself until Sluice answers, or until its [deadline](Self::with_deadline). You
+/// can safely repeat each call after an error. While a node is older than version 0.1.2, `hold`
+/// fails with [`Error::NeedsUpgrade`], and holds nothing.
+#[derive(Clone, Debug)]
+pub struct Shop {
+    client: Client,
+    cache: Arc<OfferCache>,
+}
+
+impl Shop {
+    /// Connects as [`Client::connect`] does.
+    pub async fn connect(url: &str) -> Result<Self, Error> {
+        Client::connect(url).await.map(Self::new)
+    }
+
+    /// Uses the connections and the settings of a client, such as its token.
+    pub fn new(client: Client) -> Self {
+        Self { client, cache: Arc::default() }
+    }
+
+    /// Like [`Client::with_deadline`].
+    #[must_use]
+    pub fn with_deadline(&self, deadline: Duration) -> Self {
+        Self { client: self.client.with_deadline(deadline), cache: Arc::clone(&self.cache) }
+    }
+
+    /// Like [`Client::traced`].
+    #[must_use]
+    pub fn traced(&self, trace: impl Into<Option<TraceParent>>) -> Self {
+        Self { client: self.client.traced(trace), cache: Arc::clone(&self.cache) }
+    }
+
+    /// Holds exactly the items of this cart. A refusal changes nothing. One name is one purchase,
+    /// so take a new one after each.
+    pub async fn hold(&self, cart: Cart) -> Result<HoldResult, Error> {
+        if cart.items.is_empty() {
+            let allowed = "1 to 100 items; `release` empties a cart";
+            return Err(Error::InvalidSetting { setting: "items", got: "0".to_owned(), allowed });
+        }
+        Ok(match self.client.hold_cart(&cart.one_purchase(true)).await? {
+            CartResult {
+                outcome: CartOutcome::Reserved { deadline_ms, .. },
+                reference: Some(reference),
+                order: Some(order),
+                ..
+            } => HoldResult::Held { reference, order, deadline_ms },
+            CartResult { outcome: CartOutcome::AlreadyConfirmed { .. }, .. } => {
+                HoldResult::Paid { message: PAID }
+            }
+            refused => {
+                let mut refusal = ShopRefusal::new(refused.report())?;
+                if refusal.reason == RefusalReason::Paused {
+                    Box::pin(self.explain_pause(&mut refusal)).await;
+                }
+                HoldResult::Refused(refusal)
+            }
+        })
+    }
+
+    /// Frees the units of a cart. Only its name, its user and its revision matter.
+    pub async fn release(&self, mut cart: Cart) -> Result<ReleaseResult, Error> {
+        cart.items.clear();
+        let result = self.client.hold_cart(&cart.one_purchase(true)).await?;
+        Ok(match result.outcome {
+            CartOutcome::Emptied { .. } => ReleaseResult::Released {},
+            CartOutcome::AlreadyConfirmed { .. } => ReleaseResult::Paid { message: PAID },
+            _ => ReleaseResult::Refused(ShopRefusal::new(result.report())?),
+        })
+    }
+
+    /// Keeps the units while the buyer is on the provider's page, for the drop's `payment_hold`.
+    pub async fn paying(&self, reference: Reference) -> Result<PayingResult, Error> {
+        paying_result(self.client.announce_payment(reference, false).await?)
+    }
+
+    /// Keeps the units for a bank transfer or a debit, for the drop's `slow_payment_hold`.
+    pub async fn paying_slowly(&self, reference: Reference) -> Result<PayingResult, Error> {
+        paying_result(self.client.announce_payment(reference, true).await?)
+    }
+
+    /// Decides whether a payment buys its cart. Take the reference and the id of the payment from
+    /// your provider, and never from the browser. A repeat gets the same decision.
+    pub async fn settle(&self, reference: Reference, payment: &str) -> Result<Settlement, Error> {
+        self.settle_with_keys(reference, payment, &[]).await
+    }
+
+    /// Like [`Self::settle`], with keys that are known only now, such as that of the card.
+    pub async fn settle_with_keys(
+        &self,
+        reference: Reference,
+        payment: &str,
+        keys: &[BuyerKey],
+    ) -> Result<Settlement, Error> {
+        let SettleResult { outcome, order, details } =
+            self.client.settle_payment(reference, payment, keys, false).await?;
+        Ok(match outcome {
+            SettleOutcome::Sold { repeated, .. } => {
+                let order = order.ok_or(Error::Unanswered)?;
+                let OutcomeDetails { returned_units, still_sold_units, .. } = details;
+                let message = sold_sentence(returned_units, still_sold_units);
+                if returned_units > 0 && still_sold_units == 0 {
+                    return Ok(Settlement::Returned { order, message });
+                }
+                Settlement::Sold { order, repeated, returned_units, message }
+            }
+            SettleOutcome::Refund { refund_cause: reason, .. } => {
+                Settlement::Refund { reason, message: reason.message() }
+            }
+            SettleOutcome::Unknown { unknown_cause: reason, .. } => {
+                Settlement::Unknown { reason, message: reason.message() }
+            }
+            other => return Err(rejection(&other.report())),
+        })
+    }
+
+    /// Reads a cart by its name.
+    pub async fn show(&self, cart: &str) -> Result<ShownCart, Error> {
+        Ok(self.client.cart_order(cart).await?.map_or(ShownCart::Empty {}, ShownCart::new))
+    }
+}
+
+fn paying_result(outcome: PayingOutcome) -> Result<PayingResult, Error> {
+    match outcome {
+        PayingOutcome::Held { deadline_ms, .. } => Ok(PayingResult::Kept { deadline_ms }),
+        PayingOutcome::Paid { .. } => Ok(PayingResult::Paid { message: PAID }),
+        PayingOutcome::NotHeld { .. } => Ok(PayingResult::NotHeld { message: NOT_HELD }),
+        other => Err(rejection(&other.report())),
+    }
+}

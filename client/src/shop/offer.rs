@@ -1,0 +1,124 @@
+//! What a page shows about a product.
+
+use std::slice;
+use std::time::Duration;
+
+use sluice_protocol::limits::STOCK_MAX;
+
+use super::{RefusalReason, Shop, ShopRefusal};
+use crate::outcome::buyer_message::{CLOSED, NOT_OPEN, PAUSED, UNKNOWN_PRODUCT, shortage_sentence};
+use crate::read_cache::ReadCache;
+use crate::{Error, ProductAvailability, ProductKey, SaleName};
+
+/// How long the settings of a sale are reused. So a call in a rush costs one request.
+const AGE_MAX: Duration = Duration::from_millis(250);
+
+/// The result of [`Shop::offer`]. Times are in milliseconds since 1970.
+#[derive(Clone, Debug, PartialEq, Eq)]
+#[non_exhaustive]
+pub enum OfferResult {
+    /// A user without a tier can buy it now.
+    #[non_exhaustive]
+    OnSale {
+        /// The units that are free, unless nothing limits them.
+        units: Option<u64>,
+        /// The most units for one user.
+        limit: Option<u32>,
+        /// When the sale closes.
+        closes_ms: Option<u64>,
+        /// Whether a cart needs a ticket, such as that of a waiting room.
+        needs_ticket: bool,
+    },
+    /// Such a user cannot.
+    #[non_exhaustive]
+    NotOnSale {
+        /// `NotOpen`, `Paused`, `Closed`, `SoldOut`, `AllHeld` or `UnknownProduct`.
+        reason: RefusalReason,
+        /// A sentence for the buyer.
+        message: String,
+        /// When the sale opens, if that is known.
+        opens_ms: Option<u64>,
+    },
+}
+
+#[derive(Debug)]
+pub(super) struct OfferCache {
+    needs_ticket: ReadCache<bool>,
+    pause_messages: ReadCache<Option<String>, ProductKey>,
+}
+
+impl Default for OfferCache {
+    fn default() -> Self {
+        Self { needs_ticket: ReadCache::new(AGE_MAX), pause_messages: ReadCache::new(AGE_MAX) }
+    }
+}
+
+impl Shop {
+    /// Says what a page shows about a product. It is for display: only [`Shop::hold`] decides.
+    pub async fn offer(&self, product: impl Into<ProductKey>) -> Result<OfferResult, Error> {
+        let product = product.into();
+        let not_on_sale = |reason, message: &str, opens_ms| {
+            Ok(OfferResult::NotOnSale { reason, message: message.to_owned(), opens_ms })
+        };
+        let Some(found) = self.availability(&product).await? else {
+            return not_on_sale(RefusalReason::UnknownProduct, UNKNOWN_PRODUCT, None);
+        };
+        let schedule = found.schedule();
+        if schedule.has_closed(found.at.time_ms) {
+            return not_on_sale(RefusalReason::Closed, CLOSED, None);
+        }
+        if found.is_paused {
+            let message = Box::pin(self.pause_message(&product)).await;
+            return not_on_sale(RefusalReason::Paused, message.as_deref().unwrap_or(PAUSED), None);
+        }
+        if !schedule.has_opened(found.at.time_ms) {
+            return not_on_sale(RefusalReason::NotOpen, NOT_OPEN, schedule.opening().time_ms());
+        }
+        if found.for_public == 0 {
+            let kept = found.held + found.available;
+            let reason = if kept > 0 { RefusalReason::AllHeld } else { RefusalReason::SoldOut };
+            return not_on_sale(reason, &shortage_sentence(None, 0, kept), None);
+        }
+        Ok(OfferResult::OnSale {
+            units: Some(found.for_public).filter(|units| *units < STOCK_MAX),
+            limit: [found.per_user_limit, found.sale_limit].into_iter().filter(|it| *it > 0).min(),
+            closes_ms: schedule.closing_ms(),
+            needs_ticket: self.needs_ticket(found.sale).await?,
+        })
+    }
+
+    /// Replaces the message with what staff have said, if anything.
+    pub(super) async fn explain_pause(&self, refusal: &mut ShopRefusal) {
+        if let Some(item) = refusal.items.iter().find(|item| item.reason == RefusalReason::NotOpen)
+            && let Some(message) = self.pause_message(&item.product).await
+        {
+            refusal.message = message;
+        }
+    }
+
+    async fn availability(
+        &self,
+        product: &ProductKey,
+    ) -> Result<Option<ProductAvailability>, Error> {
+        Ok(self.client.availability(slice::from_ref(product)).await?.pop().flatten())
+    }
+
+    async fn needs_ticket(&self, sale: Option<SaleName>) -> Result<bool, Error> {
+        let Some(name) = sale else { return Ok(false) };
+        let read = async {
+            let sale = self.client.sale(name.as_str()).await?;
+            Ok(sale.is_some_and(|sale| sale.settings.requires_ticket))
+        };
+        self.cache.needs_ticket.get(name, |_| false, read).await
+    }
+
+    /// A failed read must not hide the pause.
+    async fn pause_message(&self, product: &ProductKey) -> Option<String> {
+        let read = async {
+            let sale = self.availability(product).await?.and_then(|found| found.sale);
+            let Some(sale) = sale else { return Ok(None) };
+            Ok(self.client.drop_state(sale.as_str()).await?.and_then(|state| state.pause_message))
+        };
+        self.cache.pause_messages.get(product.clone(), |_| false, read).await.ok()?
+    }
+}

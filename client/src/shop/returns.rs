@@ -1,0 +1,87 @@
+//! Takes back units that a payment has bought.
+
+use super::{Shop, ShopRefusal};
+use crate::{Error, ProductKey, Reference, ReservationKey, Return, ReturnOutcome};
+
+/// What comes back. Pass it to [`Shop::take_back`].
+#[derive(Clone, Debug, PartialEq, Eq)]
+#[must_use = "a return does nothing until a shop sends it"]
+pub struct TakeBack {
+    request: Return,
+    names_items: bool,
+}
+
+/// The result of [`Shop::take_back`].
+#[derive(Clone, Debug, PartialEq, Eq)]
+#[must_use = "the return may have been refused"]
+#[non_exhaustive]
+pub enum TakeBackResult {
+    /// The units have come back.
+    #[non_exhaustive]
+    TakenBack {
+        /// Whether an earlier call has taken them back.
+        repeated: bool,
+    },
+    /// Nothing has changed.
+    Refused(ShopRefusal),
+}
+
+impl TakeBack {
+    /// All that is left of the order that this reference has bought.
+    pub fn all(reference: Reference) -> Self {
+        Self { request: Return::of_purchase(reference), names_items: false }
+    }
+
+    /// These products with their quantities. The id names this return, so that it counts once.
+    pub fn items(
+        reference: Reference,
+        id: impl Into<ReservationKey>,
+        items: impl IntoIterator<Item = (impl Into<ProductKey>, u32)>,
+    ) -> Self {
+        Self { request: Return::of_purchase(reference).with_id(id).items(items), names_items: true }
+    }
+
+    /// Replaces the id, which is `return:` and the reference for [`Self::all`].
+    pub fn with_id(self, id: impl Into<ReservationKey>) -> Self {
+        Self { request: self.request.with_id(id), ..self }
+    }
+
+    /// Removes the units from the stock, instead of selling them again.
+    pub fn write_off(self, writes_off: bool) -> Self {
+        Self { request: self.request.write_off(writes_off), ..self }
+    }
+
+    /// Lets the units still count towards the limits of their buyer.
+    pub fn keep_limit(self, keeps_limit: bool) -> Self {
+        Self { request: self.request.keep_limit(keeps_limit), ..self }
+    }
+}
+
+impl From<Reference> for TakeBack {
+    fn from(reference: Reference) -> Self {
+        Self::all(reference)
+    }
+}
+
+impl Shop {
+    /// Takes sold units back. A [`Reference`] stands for all that are left. It needs the role
+    /// `returns`.
+    pub async fn take_back(&self, units: impl Into<TakeBack>) -> Result<TakeBackResult, Error> {
+        let TakeBack { request, names_items } = units.into();
+        // The request would take all units back.
+        if names_items && request.items.is_empty() {
+            let allowed = "1 to 100 items";
+            return Err(Error::InvalidSetting { setting: "items", got: "0".to_owned(), allowed });
+        }
+        let result = match self.client.return_units(&request).await {
+            // That error would advise a resolve.
+            Err(Error::Unresolved { .. }) => return Err(Error::Unanswered),
+            result => result?,
+        };
+        Ok(match result.outcome {
+            ReturnOutcome::Done { .. } => TakeBackResult::TakenBack { repeated: false },
+            ReturnOutcome::Repeated { .. } => TakeBackResult::TakenBack { repeated: true },
+            _ => TakeBackResult::Refused(ShopRefusal::new(result.report())?),
+        })
+    }
+}
