@@ -152,9 +152,12 @@ pub enum SluiceCommand {
     Key(admission::customer::BuyerKeyHashArgs),
     /// Remove the name, the notes and the keys of a customer, and tell the order systems
     Forget(Box<admission::customer::ForgetArgs>),
-    /// Hold the items of a cart after each edit, and confirm them after the payment
+    /// Hold the items of a cart after each edit, and show it
     #[command(subcommand)]
     Cart(stock::cart::CartSubcommand),
+    /// Decide whether a payment buys its cart, and take a purchase back
+    #[command(subcommand)]
+    Payment(Box<stock::payment::PaymentSubcommand>),
     /// Reserve units of a product for a user
     Reserve(Box<stock::reservation::ReserveArgs>),
     /// Reserve several items for a user: all of them, or none
@@ -250,6 +253,7 @@ impl SluiceCli {
             SluiceCommand::Key(args) => args.run(),
             SluiceCommand::Forget(args) => args.run(),
             SluiceCommand::Cart(command) => command.run(),
+            SluiceCommand::Payment(command) => command.run(),
             SluiceCommand::Reserve(args) => args.run(),
             SluiceCommand::Basket(args) => args.run(),
             SluiceCommand::Change(args) => args.run(),

@@ -13,7 +13,7 @@ const DESCRIPTION_COLUMN: usize = 17;
 /// Each heading with its commands. The test of the generated reference requires that each command
 /// is in exactly one group.
 const GROUPS: &[(&str, &str)] = &[
-    ("Commands to start with", "demo serve apply drop cart status"),
+    ("Commands to start with", "demo serve apply drop cart payment status"),
     ("Commands for those who prepare a drop", "rehearse product door line ban"),
     (
         "Commands for support staff",
@@ -37,8 +37,8 @@ const EXAMPLES: &str = "\
 A first drop, while `sluice serve` runs (`sluice apply --help` shows the file):
   sluice apply drop.toml
   sluice drop start sneakers
-  sluice cart hold cart-1 SNK-AIR-42 --user ada
-  sluice cart confirm cart-1 SNK-AIR-42 --user ada";
+  sluice cart hold cart-1 SNK-AIR-42 --user ada --one-purchase
+  sluice payment settle REFERENCE pay-1";
 
 /// Replaces the flat list of commands in the help.
 pub(crate) fn with_groups(sluice: Command) -> Command {

@@ -1,13 +1,16 @@
-//! `sluice cart hold` and `confirm`.
+//! `sluice cart hold`, `show` and `confirm`.
 
 use std::time::Duration;
 
 use clap::{Args, Subcommand};
 use serde_json::json;
-use sluice_client::{Cart, Client, ProductKey, ReservationKey, Ticket, UserKey};
+use sluice_client::payments::for_buyer;
+use sluice_client::{
+    Cart, Client, ProductKey, ReservationKey, ReservationState, Ticket, UserKey, WholeOrder,
+};
 use sluice_json::refusals::with_pause_message;
 use sluice_json::views::with_cause;
-use sluice_protocol::report::Report;
+use sluice_protocol::report::{Report, ReportStatus, success};
 
 use super::checkout::{parse_item, with_items};
 use crate::command::input::arguments::{
@@ -17,23 +20,32 @@ use crate::command::input::arguments::{
 use crate::command::input::buyer_keys::BuyerKeyArgs;
 use crate::command::input::time::parse_duration;
 use crate::command::input::trace::TraceArgs;
-use crate::command::output::{CommandError, CommandOutput, Exit, stored_user_json};
+use crate::command::output::{
+    CommandError, CommandOutput, Exit, product_json, stored_user_json, user_json,
+};
 use crate::command::server_client::ServerArgs;
 
-/// The end of the help of both subcommands.
 const EXAMPLES: &str = "\
+Examples:
+  sluice cart hold cart-1 SNK-AIR-42 LACES=2 --user ada --one-purchase
+  sluice cart show cart-1";
+
+const CONFIRM_EXAMPLES: &str = "\
 Examples:
   sluice cart hold cart-1 SNK-AIR-42 LACES=2 --user ada
   sluice cart confirm cart-1 SNK-AIR-42 LACES=2 --user ada";
 
-/// Hold and confirm carts.
+/// Hold, show and confirm carts.
 #[derive(Debug, Subcommand)]
 pub enum CartSubcommand {
     /// Make the hold of a cart equal to these items. Without items, the hold ends
     #[command(after_help = EXAMPLES)]
     Hold(Box<CartHoldArgs>),
-    /// Sell the hold of a cart, if it has this user and these items
+    /// Show what a cart holds, or what its payment has bought
     #[command(after_help = EXAMPLES)]
+    Show(Box<CartShowArgs>),
+    /// Sell the hold of a cart without a payment's id, if it has this user and these items
+    #[command(after_help = CONFIRM_EXAMPLES)]
     Confirm(Box<CartArgs>),
 }
 
@@ -41,6 +53,7 @@ impl CartSubcommand {
     pub(crate) fn run(&self) -> Exit {
         match self {
             Self::Hold(args) => args.run(),
+            Self::Show(args) => args.run(),
             Self::Confirm(args) => args.confirm(),
         }
     }
@@ -102,6 +115,9 @@ impl CartArgs {
 /// Arguments of `sluice cart hold`.
 #[derive(Debug, Args)]
 pub struct CartHoldArgs {
+    /// Print a reference for `sluice payment`, and keep the cart closed once it is paid
+    #[arg(long, conflicts_with = "last")]
+    one_purchase: bool,
     /// Change nothing if the cart has had a higher number [default: the time orders the requests]
     #[arg(long, value_name = "N", value_parser = parse_revision)]
     revision: Option<u64>,
@@ -123,6 +139,7 @@ impl CartHoldArgs {
         let cart = self
             .cart
             .to_cart()
+            .one_purchase(self.one_purchase)
             .hold_for(self.hold)
             .with_note(self.note.clone().unwrap_or_default());
         let cart = self.revision.into_iter().fold(cart, Cart::revision);
@@ -130,9 +147,55 @@ impl CartHoldArgs {
         self.cart.remote.run(async |client| {
             let report = self.cart.trace.apply(&client).hold_cart(&cart).await?.report();
             let report = with_pause_message(&client, None, report).await;
+            let report = if self.one_purchase { for_buyer(report) } else { report };
             let output = self.cart.output(&client, "cart hold", &report).await?;
             Ok(output.note_if(report.failed_items.is_some(), "The cart is as it was."))
         })
+    }
+}
+
+/// Arguments of `sluice cart show`.
+#[derive(Debug, Args)]
+pub struct CartShowArgs {
+    /// Name of the cart, such as cart-7
+    name: String,
+    #[command(flatten)]
+    remote: ServerArgs,
+}
+
+impl CartShowArgs {
+    fn run(&self) -> Exit {
+        self.remote.run(async |client| {
+            let order = client.cart_order(&self.name).await?;
+            match order.as_ref().map(|order| (order, order.state)) {
+                Some((order, ReservationState::Held)) => self
+                    .output(order, success(ReportStatus::Reserved).deadline_ms(order.deadline_ms)),
+                Some((order, ReservationState::Confirmed)) => {
+                    self.output(order, success(ReportStatus::Paid))
+                }
+                _ => {
+                    let fields = json!({ "cart": self.name });
+                    let empty =
+                        CommandOutput::of("cart show", fields, &success(ReportStatus::NotHeld))?;
+                    Ok(empty.json_only(json!({ "items": [] })))
+                }
+            }
+        })
+    }
+
+    fn output(&self, order: &WholeOrder, report: Report) -> Result<CommandOutput, CommandError> {
+        let report = Report {
+            reference: order.reference().map(|reference| reference.to_string()),
+            payment: order.payment().map(str::to_owned),
+            note: order.items[0].texts.note().map(|note| String::from_utf8_lossy(note).into()),
+            ..report.order(order.id.to_string()).at(order.at)
+        };
+        let items = order.items.iter().map(|item| {
+            let product = product_json(&item.product_key());
+            json!({ "product": product, "quantity": item.quantity, "returned": item.returned })
+        });
+        let fields = json!({ "cart": self.name, "user": user_json(&order.user) });
+        Ok(CommandOutput::of("cart show", fields, &report)?.table("items", items))
     }
 }
 

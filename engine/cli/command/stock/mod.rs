@@ -4,7 +4,7 @@
 //! - `change`: `sluice product restock`, `write-off` and `set-stock`
 //! - `count`: `sluice product count`
 //! - `checkout`: `sluice basket`, `change`, `return` and `product draw`
-//! - `cart`: `sluice cart`
+//! - `cart`: `sluice cart`; `payment`: `sluice payment`
 //! - `replacement`: `sluice move`, `exchange` and `transfer`
 //! - `return_terms`: `sluice product returns`
 //! - `import`, `export`: `sluice product import` and `export`
@@ -24,6 +24,7 @@ mod import;
 pub(super) mod list;
 pub(super) mod lookup;
 pub(super) mod open_products;
+pub(super) mod payment;
 pub(super) mod product;
 mod product_output;
 pub(super) mod replacement;
