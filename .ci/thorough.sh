@@ -35,7 +35,7 @@ declare -A parts=(
     [upgrade-71fa258f]="upgrade_from_71fa258f"
     [upgrade-856d6e24]="upgrade_from_856d6e24"
     [upgrade-eeea3107]="upgrade_from_eeea3107 install_clients clients_with_eeea3107"
-    [upgrade-93e47def]="upgrade_from_93e47def"
+    [upgrade-93e47def]="upgrade_from_93e47def shop_with_93e47def"
     [install-packages]="install_from_packages"
     [install-git]="install_from_git"
 )
@@ -347,6 +347,10 @@ upgrade_from_93e47def() { upgrade_from 93e47def second_release --skip fourth_rel
 # Today's packages use a node of this release.
 clients_with_eeea3107() {
     engine/tests/clients/check fall-back "$clients_folder" "$target"/released/eeea3107/target/debug
+}
+
+shop_with_93e47def() {
+    PYTHONPATH=client/python python3 -B client/python/tests/older_node.py "$target"/released/93e47def/target/debug/sluice
 }
 
 # upgrade_from COMMIT SKIPPED...: builds a release, and upgrades a cluster of it while it sells. Also

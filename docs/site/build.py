@@ -65,7 +65,7 @@ def build_book(stage: Path, tools: Path, site: Path) -> None:
 
 
 def build_api_pages(stage: Path, tools: Path, api: Path) -> None:
-    pdoc = ["sluice", "sluice.testing", "--no-show-source", f"--output-directory={api / 'python'}"]
+    pdoc = ["sluice", "sluice.shop", "sluice.testing", "--no-show-source", f"--output-directory={api / 'python'}"]
     run(tools / "python/bin/python", "-B", HERE / "python_api.py", *pdoc, PYTHONPATH=str(PYTHON.parent))
 
     # The copy finds the types of Node among the tools.

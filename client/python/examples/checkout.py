@@ -1,10 +1,14 @@
 import os
 
 import sluice
+from sluice.shop import Held, Sold
 
-with sluice.Client(os.environ["SLUICE_NODES"]) as client:
-    hold = client.hold_cart(os.environ["CART"], "ada", {"SNK-AIR-42": 1})
-    print("cart:", hold.status)
-    if hold.status == "reserved":
-        # Ada pays here, with the hold's id and version as the idempotency key.
-        print(client.confirm(hold.id, version=hold.version).status)
+cart = os.environ["CART"]
+with sluice.Shop(os.environ["SLUICE_NODES"]) as shop:
+    match shop.hold(cart, "ada", {"SNK-AIR-42": 1}):
+        case Held(reference):
+            # Ada pays here, with the reference as the idempotency key.
+            result = shop.settle(reference, f"payment-of-{cart}")
+            print(f"sold {result.order}" if isinstance(result, Sold) else result.message)
+        case refusal:
+            print(refusal.message)

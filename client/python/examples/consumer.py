@@ -3,8 +3,15 @@ import signal
 import threading
 
 import sluice
+from sluice.shop import ItemSold, ShopEvent
+
+
+def handle(event: ShopEvent) -> None:
+    if isinstance(event, ItemSold):
+        print("sold", event.order, flush=True)
+
 
 stop = threading.Event()
 signal.signal(signal.SIGTERM, lambda *_: stop.set())
-with sluice.Client(os.environ["SLUICE_NODES"]) as client:
-    client.consume("orders", lambda event: print(event.kind, event.id, flush=True), stop=stop)
+with sluice.Shop(os.environ["SLUICE_NODES"]) as shop:
+    shop.consume("orders", handle, stop=stop)

@@ -1,11 +1,16 @@
-"""The client of Sluice. A refusal is an `Answer`, and a call without one raises a `SluiceError`."""
+"""The client of Sluice. Begin with `Shop`. `Client` has the calls of staff and the older ones.
+
+A refusal is a result, and a call without a result raises a `SluiceError`.
+"""
 
 from ._async import AsyncClient
+from ._async_shop import AsyncShop
 from ._errors import Aborted, Gap, OutcomeUnknown, Rejected, SluiceError, Unavailable
 from ._keys import buyer_key
 from ._listing import AsyncListing, Listing
 from ._plain import Client
 from ._request import Items
+from ._shop import Shop
 from ._types import (
     Announcement,
     Answer,
@@ -45,6 +50,7 @@ __all__ = [
     "Answer",
     "AsyncClient",
     "AsyncListing",
+    "AsyncShop",
     "Availability",
     "Ban",
     "Beacon",
@@ -75,6 +81,7 @@ __all__ = [
     "RoundResults",
     "Sale",
     "SaleKey",
+    "Shop",
     "Slot",
     "SluiceError",
     "Status",

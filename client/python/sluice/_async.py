@@ -129,9 +129,10 @@ class AsyncClient(Settings[Connections], Calls[Coroutine[Any, Any, Answer]], Asy
         hold_ms: int | None = None,
         note: str | None = None,
         keys: Iterable[str] | None = None,
+        timeout: float | None = None,
     ) -> Answer:
         """Like `Client.hold_cart`."""
-        wanted = Cart(cart, user, items, last)
+        wanted = Cart(cart, user, items, last, timeout)
         terms = {"revision": revision, "hold_ms": hold_ms, "note": note, "keys": keys}
         return await reach_async(self._goals.hold_cart(self, wanted, ticket, terms))
 
@@ -143,9 +144,10 @@ class AsyncClient(Settings[Connections], Calls[Coroutine[Any, Any, Answer]], Asy
         *,
         keys: Iterable[str] | None = None,
         last: str | None = None,
+        timeout: float | None = None,
     ) -> Answer:
         """Like `Client.confirm_cart`."""
-        return await reach_async(Cart(cart, user, items, last).confirm(self, keys))
+        return await reach_async(Cart(cart, user, items, last, timeout).confirm(self, keys))
 
     async def return_once(
         self, order: str, key: str, *, items: Items | None = None, write_off: bool = False

@@ -3,6 +3,7 @@
 import time
 from collections import Counter
 from collections.abc import Iterable, Mapping
+from functools import partial
 from typing import Any
 
 from . import _fallback
@@ -21,12 +22,15 @@ CART_BYTES_MAX = 122
 class Cart:
     """The arguments that a hold and a confirm share."""
 
-    def __init__(self, name: str, user: str | int, items: Items, last: str | None) -> None:
+    def __init__(
+        self, name: str, user: str | int, items: Items, last: str | None, timeout: float | None
+    ) -> None:
         if user is None:
             raise TypeError("user is None")
         if not name:
             raise ValueError("name the cart")
         self.name, self.user = str(name), str(user)
+        self.timeout = timeout
         self.items: Counter[str] = Counter()
         for product, quantity in items.items() if isinstance(items, Mapping) else items:
             if quantity:
@@ -37,13 +41,24 @@ class Cart:
 
     def send(self, client: Any, route: Route, options: Fields) -> Goal[Answer]:
         fields = {"cart": self.name, "user": self.user, "items": self.items, "last": self.last}
-        answer: Answer = yield client._call(route, fields | options, None, None)
+        answer: Answer = yield client._call(route, fields | options, self.timeout, None)
         # `dataclasses.replace` would cost more than the call.
         vars(answer)["id"] = answer.order or self.first_id
         return answer
 
     def confirm(self, client: Any, keys: Iterable[str] | None) -> Goal[Answer]:
         return self.send(client, CONFIRM_CART, {"keys": keys})
+
+
+class TimedCalls:
+    """Gives each call of a client this timeout."""
+
+    def __init__(self, client: Any, timeout: float | None) -> None:
+        self._client = client
+        self._timeout = timeout
+
+    def __getattr__(self, call: str) -> Any:
+        return partial(getattr(self._client, call), timeout=self._timeout)
 
 
 class Goals:
@@ -62,7 +77,7 @@ class Goals:
         request = self._send_cart(client, cart, options | {"ticket": ticket})
         if options:
             return (yield from request)
-        loop = _fallback.CartLoop(client, cart.user, cart.items, ticket)
+        loop = _fallback.CartLoop(TimedCalls(client, cart.timeout), cart.user, cart.items, ticket)
         if len(cart.name.encode()) > CART_BYTES_MAX:
             return (yield from loop.hold(cart.first_id))
         if time.monotonic() < self._fallback_until:

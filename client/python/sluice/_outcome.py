@@ -14,7 +14,7 @@ from ._id_order import key_of
 from ._ids import id_of_ticket
 from ._reply import Failure, Reply
 from ._request import Fields, Request, Route
-from ._routes import CANCEL, RESOLVE, RETURN_UNITS
+from ._routes import CANCEL, RESOLVE, RETURN_PURCHASE, RETURN_UNITS
 from ._steps import Attempt, Steps, Turn, Waiter
 from ._types import Status
 
@@ -87,7 +87,7 @@ class Call(Attempt):
             self._leave()
 
     def is_outcome(self, result: Reply | Failure) -> TypeGuard[Reply]:
-        is_known = type(result) is Reply and result.answer.status in OUTCOMES
+        is_known = type(result) is Reply and result.status in OUTCOMES
         return is_known and self.request.route is not RESOLVE
 
     def finish(self, result: Reply | Failure) -> Steps[Reply]:
@@ -115,7 +115,7 @@ class Call(Attempt):
 def finish(cluster: Cluster, first: Attempt, result: Reply | Failure, is_own: bool) -> Steps[Reply]:
     """Goes on after a first attempt. `is_own` says whether the client has made the id."""
     request = first.request
-    if not request.route.takes_id or request.route is RETURN_ONCE:
+    if not request.route.takes_id or request.route in (RETURN_ONCE, RETURN_PURCHASE):
         reply = yield from _ask(cluster, first, result, in_doubt=False)
     else:
         reply = yield from _decide(cluster, first, result, is_own)

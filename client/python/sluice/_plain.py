@@ -141,6 +141,7 @@ class Client(Settings[Sockets], Calls[Answer], Reads):
         hold_ms: int | None = None,
         note: str | None = None,
         keys: Iterable[str] | None = None,
+        timeout: float | None = None,
     ) -> Answer:
         """Makes the hold of a cart equal to these items, and gives it to this user.
 
@@ -157,8 +158,9 @@ class Client(Settings[Sockets], Calls[Answer], Reads):
         :param hold_ms: How long a new hold lasts. Default: the shortest hold time of the products.
         :param note: Up to 256 bytes that each event of the hold has.
         :param keys: Hashes of a card or an address, with one of each kind.
+        :param timeout: The seconds for each request, instead of those of the client.
         """
-        wanted = Cart(cart, user, items, last)
+        wanted = Cart(cart, user, items, last, timeout)
         terms = {"revision": revision, "hold_ms": hold_ms, "note": note, "keys": keys}
         return reach(self._goals.hold_cart(self, wanted, ticket, terms))
 
@@ -170,12 +172,13 @@ class Client(Settings[Sockets], Calls[Answer], Reads):
         *,
         keys: Iterable[str] | None = None,
         last: str | None = None,
+        timeout: float | None = None,
     ) -> Answer:
         """Sells the hold of a cart, if it has this user and exactly these items.
 
         Otherwise the answer is `changed`, or `unknown_reservation` if the hold is long gone.
         """
-        return reach(Cart(cart, user, items, last).confirm(self, keys))
+        return reach(Cart(cart, user, items, last, timeout).confirm(self, keys))
 
     def return_once(
         self, order: str, key: str, *, items: Items | None = None, write_off: bool = False

@@ -1,18 +1,28 @@
 """How an attempt ends, and what a document of the server means."""
 
+from copy import copy
 from dataclasses import dataclass, replace
 from typing import Any, TypeVar
 
+from . import _routes as routes
 from ._errors import Rejected
 from ._record import Json, Layout, Record
 from ._request import Request
-from ._routes import CONFIRM_CART, HOLD_CART, SET_STOCK
 from ._types import Answer
 
 R = TypeVar("R", bound=Record)
 ANSWERS = Layout(Answer)
-# Release eeea3107 lacks these.
-LATER_ROUTES = (HOLD_CART, CONFIRM_CART, SET_STOCK)
+HOLD_PURCHASE = copy(routes.HOLD_CART)
+# Their results come straight from the document.
+SHOP_ROUTES = {
+    HOLD_PURCHASE,
+    routes.ANNOUNCE_PAYMENT,
+    routes.SETTLE,
+    routes.SHOW_CART,
+    routes.RETURN_PURCHASE,
+}
+# An older node lacks these.
+LATER_ROUTES = {routes.HOLD_CART, routes.CONFIRM_CART, routes.SET_STOCK, *SHOP_ROUTES}
 
 
 @dataclass(frozen=True)
@@ -31,10 +41,27 @@ class Failure:
 class Reply:
     # The HTTP status.
     code: int
-    answer: Answer
+    status: str
     document: Json
+    request: Request
     # Whether an earlier attempt may have arrived, or may still arrive.
     in_doubt: bool = False
+    _answer: Answer | None = None
+
+    @property
+    def answer(self) -> Answer:
+        if self._answer is None:
+            is_success = self.code == 200
+            fields = {} if is_success and self.request.route.is_view else self.document
+            ok = is_success and self.status != "queueing"
+            id = self.request.id or self.document.get("id", "")
+            self._answer = ANSWERS.read(fields, {"status": self.status, "ok": ok, "id": id})
+        return self._answer
+
+    @answer.setter
+    def answer(self, answer: Answer) -> None:
+        self._answer = answer
+        self.status = answer.status
 
     def record(self, kind: type[R]) -> R:
         if not self.answer.ok:
@@ -52,18 +79,24 @@ def decode(code: int, document: Any, request: Request) -> Reply | Failure | None
         # The error of a gateway can also have a code, such as `expired`.
         if type(status) is not str or code != 200 and type(document["status"]) is not int:
             return None
-        ok, id = code == 200 and status != "queueing", request.id or document.get("id", "")
-        fields = {} if code == 200 and request.route.is_view else document
-        answer: Answer = ANSWERS.read(fields, {"status": status, "ok": ok, "id": id})
+        reply = Reply(code, status, document, request)
+        if request.route in SHOP_ROUTES and code in (200, 409, 429):
+            return reply
+        if request.route.is_view and code == 200:
+            return reply
+        answer = reply.answer
     except (ValueError, KeyError, TypeError, AttributeError):
         return None
     if request.route in LATER_ROUTES and _lacks_route(code, answer):
         detail = "a node runs a release without this request: upgrade all nodes"
-        answer = replace(answer, status="needs_upgrade", detail=detail)
+        if request.route in SHOP_ROUTES:
+            detail += " to version 0.1.2 or later"
+        reply.answer = replace(answer, status="needs_upgrade", detail=detail)
     if code >= 500:
         return Failure(f"{status}: {answer.detail}", retry_after_ms=answer.retry_after_ms or 0)
-    return Reply(code, answer, document)
+    return reply
 
 
 def _lacks_route(code: int, answer: Answer) -> bool:
-    return answer.status == "invalid" and (code in (404, 405) or answer.field == "call")
+    is_unknown = code in (404, 405) or answer.field in ("call", "one_purchase")
+    return answer.status == "invalid" and is_unknown

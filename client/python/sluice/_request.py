@@ -132,6 +132,8 @@ def _with_query(target: str, name: str, escaped: str) -> str:
 def _json(name: str, value: Any) -> str:
     if type(value) is int:
         return str(value) if value < 2**53 else f'"{value}"'
+    if type(value) is bool:
+        return "true" if value else "false"
     if isinstance(value, str):
         return string(value)
     if name in ("items", "new_items", "draws"):

@@ -3,7 +3,7 @@
 import math
 import os
 from collections.abc import Callable, Iterable, Mapping
-from typing import Any, Generic, TypeVar
+from typing import Any, Generic, TypedDict, TypeVar
 
 from ._goals import Goals
 from ._headers import common_headers
@@ -13,6 +13,21 @@ from ._tls import Tls
 from ._trace import of_current_span
 
 State = TypeVar("State")
+
+
+class Options(TypedDict, total=False):
+    """The options of `Settings`, which a shop passes on."""
+
+    token: str | None
+    ca_file: str | os.PathLike[str] | None
+    cert_file: str | os.PathLike[str] | None
+    key_file: str | os.PathLike[str] | None
+    headers: Mapping[str, str] | None
+    timeout: float
+    attempt_timeout: float
+    resolve_timeout: float
+    calls_max: int
+    trace: Callable[[], str | None]
 
 
 class Settings(Generic[State]):

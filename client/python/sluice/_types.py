@@ -687,7 +687,7 @@ class FailedItem(Record):
 
 @dataclass(frozen=True, kw_only=True, repr=False)
 class Answer(Record):
-    """A yes or a no. It is true if it is `ok`."""
+    """A yes or a no. It is true if it is `ok`, unless `can_buy` is false."""
 
     status: Status
     """The outcome."""
@@ -907,4 +907,4 @@ class Answer(Record):
     """The id of the key that has signed it."""
 
     def __bool__(self) -> bool:
-        return self.ok
+        return self.ok and self.can_buy is not False

@@ -4,7 +4,9 @@ import json
 import os
 import subprocess
 import tempfile
+import tomllib
 from importlib import metadata
+from pathlib import Path
 from typing import Self
 
 FLAGS = [
@@ -33,13 +35,14 @@ class Server:
         """
         binary = binary or os.environ.get("SLUICE_BINARY") or _installed_server() or "sluice"
         # The settings of a developer's own node must not reach this one.
-        environment = {
+        self._environment = {
             name: it for name, it in os.environ.items() if not name.startswith("SLUICE_")
         }
+        self._binary = binary
         self._data = tempfile.TemporaryDirectory(prefix="sluice-")
         command = [binary, "serve", f"--data={self._data.name}", *FLAGS]
         try:
-            self._process = subprocess.Popen(command, env=environment, stdout=subprocess.PIPE)
+            self._process = subprocess.Popen(command, env=self._environment, stdout=subprocess.PIPE)
         except OSError as error:
             self._data.cleanup()
             raise RuntimeError(
@@ -50,6 +53,7 @@ class Server:
         line = b""
         try:
             line = self._process.stdout.readline()
+            self._native_url: str = json.loads(line)["url"]
             self.url: str = json.loads(line)["http"]
             """The URL of the HTTP port."""
         except (ValueError, KeyError):
@@ -57,6 +61,15 @@ class Server:
         finally:
             if not hasattr(self, "url"):
                 self.stop()
+
+    def apply(self, file: str | os.PathLike[str], *, start: bool = False) -> None:
+        """Applies the file of a drop, as `sluice apply` does.
+
+        :param start: Whether the drop opens now, whatever time the file has.
+        """
+        self._run("apply", os.path.abspath(file))
+        if start:
+            self._run("drop", "start", tomllib.loads(Path(file).read_text("utf-8"))["drop"])
 
     def stop(self) -> None:
         """Ends the node, and deletes its data."""
@@ -69,3 +82,11 @@ class Server:
 
     def __exit__(self, *_: object) -> None:
         self.stop()
+
+    def _run(self, *words: str) -> None:
+        command = [self._binary, *words, "--yes", f"--server={self._native_url}"]
+        end = subprocess.run(
+            command, env=self._environment, input="", capture_output=True, text=True, check=False
+        )
+        if end.returncode:
+            raise RuntimeError(f"sluice {' '.join(words)} has failed:\n{end.stdout}{end.stderr}")

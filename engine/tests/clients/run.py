@@ -93,7 +93,11 @@ async def check_checkouts(node: servers.Node, checkouts: list[str]) -> None:
         page = ROOT / "docs/start/packages.md"
         assert source.read_text() in page.read_text(), f"{page} does not show {source}"
         await node.command("product", "restock", "SNK-AIR-42", "1")
-        runs = [(1, "cart: reserved\nconfirmed"), (1, "cart: confirmed"), (2, "cart: insufficient")]
+        runs = [
+            (1, f"sold {language}-1#1"),
+            (1, "This order is paid already."),
+            (2, "Sorry, SNK-AIR-42 is sold out."),
+        ]
         for cart, expected in runs:
             environment = {"SLUICE_NODES": f"{node.http},{node.http}", "CART": f"{language}-{cart}"}
             printed = await servers.output([program], environment)
@@ -110,7 +114,7 @@ async def check_consumer(node: servers.Node, checkout: str) -> None:
     await node.ask("PUT", f"products/{language}", stock=1)
     await node.command("basket", language, "--user=ada", f"--id={language}", "--confirm")
     worker = await servers.start([Path(program).with_name("consumer")], {"SLUICE_NODES": node.http})
-    assert await worker.stdout.readline() == f"confirmed {language}\n".encode()
+    assert await worker.stdout.readline() == f"sold {language}\n".encode()
     worker.terminate()
     await worker.wait()
     group = await node.ask("GET", "groups/orders")

@@ -53,7 +53,7 @@ from ._record import Record
 
 """
 
-TRUTH = "\n    def __bool__(self) -> bool:\n        return self.ok\n"
+TRUTH = "\n    def __bool__(self) -> bool:\n        return self.ok and self.can_buy is not False\n"
 
 
 def wrap(text: str, indent: int) -> str:
@@ -84,7 +84,7 @@ def literal(name: str, values: list[str]) -> str:
 
 def record(it: Record) -> str:
     is_answer = it.name == "Answer"
-    doc = it.doc + (" It is true if it is `ok`." if is_answer else "")
+    doc = it.doc + (" It is true if it is `ok`, unless `can_buy` is false." if is_answer else "")
     text = "\n\n@dataclass(frozen=True, kw_only=True, repr=False)\n"
     text += f'class {it.name}(Record):\n    """{doc}"""\n\n'
     for field in it.fields:

@@ -1,0 +1,152 @@
+"""The eight calls of a shop, for threads."""
+
+from collections.abc import Callable, Iterable
+from typing import Self, Unpack
+
+from . import _routes as routes
+from . import _shop_wire as wire
+from . import shop
+from ._consumer import Stop
+from ._plain import Client
+from ._reply import HOLD_PURCHASE
+from ._request import Items
+from ._settings import Options
+
+
+class Shop:
+    """Holds carts and settles their payments. Threads can share it. `sluice.shop` has the results.
+
+    A call repeats itself for `timeout` seconds, and then raises a `SluiceError`. It is always safe
+    to call it again.
+    """
+
+    def __init__(self, nodes: Client | str | Iterable[str], **options: Unpack[Options]) -> None:
+        """Takes the arguments of `Client`, or such a client, which `close` then leaves open."""
+        if isinstance(nodes, Client) and options:
+            raise TypeError("a shop has the options of its client: pass them to the client")
+        self.client = nodes if isinstance(nodes, Client) else Client(nodes, **options)
+        """For all other calls."""
+        self._owns_client = self.client is not nodes
+
+    def offer(
+        self, product: str | int, *, timeout: float | None = None
+    ) -> shop.OnSale | shop.NotOnSale:
+        """Says what a product's page shows to the public."""
+        fields = {"product": product}
+        return wire.read_offer(self.client._read(routes.SHOW_AVAILABLE, fields, timeout, None))
+
+    def hold(
+        self,
+        cart: str,
+        user: str | int,
+        items: Items,
+        *,
+        ticket: str | None = None,
+        note: str | None = None,
+        keys: Iterable[str] | None = None,
+        revision: int | None = None,
+        timeout: float | None = None,
+    ) -> shop.Held | shop.Paid | shop.Refused:
+        """Holds exactly these items. Start a payment only after `Held`, and else show `message`.
+
+        :param cart: The name of one purchase. Take a new one when it is paid.
+        :param ticket: The header `Sluice-Ticket` from a door.
+        :param note: Up to 256 bytes that each event of the order has.
+        :param keys: Results of `buyer_key`, with one of each kind.
+        :param revision: A number from 1 that you raise with each edit, so that an old call loses.
+        """
+        fields = wire.release_fields(cart, user, revision)
+        fields |= wire.hold_fields(items, ticket, note, keys)
+        return wire.read_hold(self.client._read(HOLD_PURCHASE, fields, timeout, None))
+
+    def release(
+        self,
+        cart: str,
+        user: str | int,
+        *,
+        revision: int | None = None,
+        timeout: float | None = None,
+    ) -> shop.Released | shop.Paid | shop.Refused:
+        """Frees the units of a cart."""
+        fields = wire.release_fields(cart, user, revision)
+        return wire.read_release(self.client._read(HOLD_PURCHASE, fields, timeout, None))
+
+    def paying(
+        self, reference: str, *, slow: bool = False, timeout: float | None = None
+    ) -> shop.Kept | shop.Paid | shop.NotHeld:
+        """Keeps the units while a payment is under way, as long as the drop's file allows.
+
+        :param slow: Whether the payment takes days, as a bank transfer does.
+        """
+        fields = {"reference": reference, "slow": slow}
+        return wire.read_notice(self.client._read(routes.ANNOUNCE_PAYMENT, fields, timeout, None))
+
+    def settle(
+        self,
+        reference: str,
+        payment: str,
+        *,
+        keys: Iterable[str] | None = None,
+        timeout: float | None = None,
+    ) -> shop.Sold | shop.Returned | shop.Refund | shop.Unknown:
+        """Decides whether a payment buys the goods of its reference. A repeat decides nothing anew.
+
+        :param reference: Take it from your provider's record, and never from the browser.
+        :param payment: The provider's id of the payment.
+        :param keys: Results of `buyer_key`, such as that of the card.
+        """
+        fields = {"reference": reference, "payment": payment, "keys": keys}
+        return wire.read_decision(self.client._read(routes.SETTLE, fields, timeout, None))
+
+    def show(
+        self, cart: str, *, timeout: float | None = None
+    ) -> shop.HeldCart | shop.PaidCart | shop.EmptyCart:
+        """Reads a cart."""
+        return wire.read_cart(self.client._read(routes.SHOW_CART, {"cart": cart}, timeout, None))
+
+    def take_back(
+        self,
+        reference: str,
+        *,
+        items: Items | None = None,
+        id: str | None = None,
+        write_off: bool = False,
+        keep_limit: bool = False,
+        timeout: float | None = None,
+    ) -> shop.TakenBack | shop.Refused:
+        """Returns units of the reference that was paid. This needs the role `returns`.
+
+        :param items: Default: all that are left.
+        :param id: Names this return among all others, so that it counts once. `items` needs it.
+        :param write_off: Whether the units are not sold again.
+        :param keep_limit: Whether they still count towards the limits of the buyer.
+        """
+        fields = wire.return_fields(reference, items, id, write_off, keep_limit)
+        return wire.read_return(self.client._read(routes.RETURN_PURCHASE, fields, timeout, None))
+
+    def consume(
+        self,
+        group: str,
+        handler: Callable[[shop.ShopEvent], object],
+        *,
+        member: int | None = None,
+        stop: Stop | None = None,
+        on_gap: Callable[[int, int], object] | None = None,
+    ) -> None:
+        """Passes each sale, return and refund to the handler, at least once.
+
+        It leaves out the parts of bundles, trials and transfers. `Client.consume` has the options.
+        """
+        handle = wire.event_handler(handler)
+        self.client.consume(group, handle, member=member, stop=stop, on_gap=on_gap)
+
+    def close(self) -> None:
+        """Closes the client, if the shop has made it."""
+        if self._owns_client:
+            self.client.close()
+
+    def __enter__(self) -> Self:
+        return self
+
+    def __exit__(self, *_: object) -> None:
+        self.close()

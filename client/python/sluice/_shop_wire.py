@@ -1,0 +1,200 @@
+"""The requests of a shop, and what their replies mean. Only an error builds an `Answer`."""
+
+from collections.abc import Callable, Iterable, Mapping
+from typing import Any
+
+from . import shop
+from ._errors import Rejected
+from ._record import Json
+from ._reply import Reply
+from ._request import Fields, Items
+from ._types import Event
+
+UNLIMITED = 2**40
+# The shop must correct these, and a buyer cannot.
+MISTAKES = ("key_missing", "secret_changed")
+NOT_ON_SALE = {
+    "not_open": "The sale has not started yet.",
+    "paused": "The sale is paused. Please try again later.",
+    "closed": "The sale has ended.",
+    "sold_out": "Sorry, this is sold out.",
+    "all_held": "All units are in other carts. Some may come back.",
+    "unknown_product": "This item is not for sale.",
+}
+
+
+def release_fields(cart: str, user: str | int, revision: int | None) -> Fields:
+    if user is None:
+        raise TypeError("user is None")
+    return {"cart": cart, "one_purchase": True, "user": str(user), "items": (), "revision": revision}
+
+
+def hold_fields(
+    items: Items, ticket: str | None, note: str | None, keys: Iterable[str] | None
+) -> Fields:
+    """What a hold has in addition to a release."""
+    wanted = _pairs(items, "call release to empty a cart")
+    return {"items": wanted, "ticket": ticket or None, "note": note, "keys": keys}
+
+
+def return_fields(
+    reference: str, items: Items | None, id: str | None, write_off: bool, keep_limit: bool
+) -> Fields:
+    if items is not None and not id:
+        raise ValueError("a return of items needs an id, so that a repeat counts once")
+    return {
+        "id": id or f"return:{reference}",
+        "reference": reference,
+        "items": None if items is None else _pairs(items, "leave items out to take back all"),
+        "write_off": write_off,
+        "keep_limit": keep_limit,
+    }
+
+
+def read_offer(reply: Reply) -> shop.OnSale | shop.NotOnSale:
+    if reply.status == "unknown_product":
+        return _not_on_sale("unknown_product")
+    if reply.code != 200:
+        raise Rejected(reply.answer)
+    found = reply.document
+    state = found.get("state", "open")
+    if state in ("paused", "closed"):
+        return _not_on_sale(state)
+    if state != "open":
+        return _not_on_sale("not_open", _number(found, "opens_ms"))
+    units = int(found["for_public" if "for_public" in found else "available"])
+    if not units:
+        may_come_back = _number(found, "held") or _number(found, "available")
+        return _not_on_sale("all_held" if may_come_back else "sold_out")
+    limits = filter(None, (_number(found, "per_user_limit"), _number(found, "sale_limit")))
+    return shop.OnSale(
+        units if units < UNLIMITED else None,
+        min(limits, default=None),
+        _number(found, "closes_ms") or None,
+        found.get("needs_ticket", False),
+    )
+
+
+def read_hold(reply: Reply) -> shop.Held | shop.Paid | shop.Refused:
+    found = reply.document
+    if reply.status == "reserved":
+        return shop.Held(found["reference"], found["order"], int(found["deadline_ms"]))
+    return shop.Paid(found["message"]) if reply.status == "paid" else _refused(reply)
+
+
+def read_release(reply: Reply) -> shop.Released | shop.Paid | shop.Refused:
+    if reply.status == "cancelled":
+        return shop.Released()
+    return shop.Paid(reply.document["message"]) if reply.status == "paid" else _refused(reply)
+
+
+def read_notice(reply: Reply) -> shop.Kept | shop.Paid | shop.NotHeld:
+    match reply.status:
+        case "reserved":
+            return shop.Kept(int(reply.document["deadline_ms"]))
+        case "paid":
+            return shop.Paid(reply.document["message"])
+        case "not_held":
+            return shop.NotHeld(reply.document["message"])
+    raise Rejected(reply.answer)
+
+
+def read_decision(reply: Reply) -> shop.Sold | shop.Returned | shop.Refund | shop.Unknown:
+    found = reply.document
+    match reply.status:
+        case "sold":
+            returned = int(found.get("returned", 0))
+            if returned and not _number(found, "returnable"):
+                return shop.Returned(found["order"], found["message"])
+            return shop.Sold(found["order"], found["repeated"], returned, found["message"])
+        case "refund":
+            return shop.Refund(found["cause"], found["message"])
+        case "unknown":
+            return shop.Unknown(found["cause"], found["message"])
+    raise Rejected(reply.answer)
+
+
+def read_cart(reply: Reply) -> shop.HeldCart | shop.PaidCart | shop.EmptyCart:
+    if reply.code != 200:
+        raise Rejected(reply.answer)
+    if reply.status == "not_held":
+        return shop.EmptyCart()
+    found = reply.document
+    items = {it["product"]: int(it["quantity"]) for it in found["items"]}
+    order = (found["order"], found["user"], items, found.get("note"))
+    if reply.status == "reserved":
+        return shop.HeldCart(found.get("reference"), *order, int(found["deadline_ms"]))
+    returned = {it["product"]: int(it["returned"]) for it in found["items"]}
+    return shop.PaidCart(found.get("reference"), found.get("payment"), *order, returned)
+
+
+def read_return(reply: Reply) -> shop.TakenBack | shop.Refused:
+    if reply.status == "done":
+        return shop.TakenBack(reply.document["repeated"])
+    return _refused(reply, "We cannot take these items back.")
+
+
+def event_handler(handler: Callable[[shop.ShopEvent], object]) -> Callable[[Event], object]:
+    return lambda event: handler(it) if (it := _shop_event(event)) else None
+
+
+def _shop_event(event: Event) -> shop.ShopEvent | None:
+    if event.refund and event.reference and event.payment:
+        return shop.RefundDue(event.sequence, event.reference, event.payment, event.refund)
+    if event.kind not in ("confirmed", "returned"):
+        return None
+    if event.drawn or event.trial or event.part_of == "transfer":
+        return None
+    return (shop.ItemSold if event.kind == "confirmed" else shop.ItemReturned)(
+        sequence=event.sequence,
+        order=event.order or event.id or "",
+        user=event.user or "",
+        product=event.product,
+        quantity=event.quantity or 0,
+        note=event.note,
+        reference=event.reference,
+        payment=event.payment,
+        is_exchange=event.part_of == "exchange",
+    )
+
+
+def _pairs(items: Items, advice: str) -> list[tuple[str, int]]:
+    pairs = items.items() if isinstance(items, Mapping) else list(items)
+    if isinstance(pairs, list) and any(isinstance(pair, Mapping | str) for pair in pairs):
+        raise TypeError("items must be pairs or a mapping, such as {'SNK-AIR-42': 1}")
+    wanted = [(str(product), quantity) for product, quantity in pairs if quantity != 0]
+    if not wanted:
+        raise ValueError(f"items has no units: {advice}")
+    return wanted
+
+
+def _refused(reply: Reply, message: str = "We cannot do this right now.") -> shop.Refused:
+    if reply.status in MISTAKES:
+        raise Rejected(reply.answer)
+    found = reply.document
+    limits_units = "unpaid_holds" not in found
+    items = tuple(
+        shop.RefusedItem(
+            it["product"],
+            it["status"],
+            _number(it, "free"),
+            _number(it, "limit") if limits_units else None,
+        )
+        for it in found.get("failed_items", ())
+    )
+    return shop.Refused(
+        "paused" if found.get("paused") else found.get("refusal", reply.status),
+        found.get("message", message),
+        items,
+        _number(found, "opens_ms"),
+        _number(found, "retry_after_ms"),
+    )
+
+
+def _not_on_sale(reason: Any, opens_ms: int | None = None) -> shop.NotOnSale:
+    return shop.NotOnSale(reason, NOT_ON_SALE[reason], opens_ms)
+
+
+def _number(document: Json, name: str) -> int | None:
+    value = document.get(name)
+    return None if value is None else int(value)

@@ -1,0 +1,213 @@
+"""The results of `sluice.Shop`. Tell them apart with `match`.
+
+A refusal is false. The results of `settle` are neither true nor false, because each needs its own
+step. A `message` is an English sentence for the buyer, and a time is in milliseconds since 1970.
+"""
+
+from dataclasses import dataclass, field
+from typing import Literal, NoReturn
+
+from ._types import Status
+
+
+class _Refusal:
+    __slots__ = ()
+
+    def __bool__(self) -> Literal[False]:
+        return False
+
+
+class _Decision:
+    __slots__ = ()
+
+    def __bool__(self) -> NoReturn:
+        raise TypeError("settle has more than two results: match Sold, Returned, Refund and Unknown")
+
+
+@dataclass(slots=True)
+class OnSale:
+    """The public can buy the product now. `None` means that there is no such bound."""
+
+    units: int | None = None
+    limit: int | None = None
+    """The most units for one customer."""
+    closes_ms: int | None = None
+    needs_ticket: bool = False
+
+
+@dataclass(slots=True)
+class NotOnSale(_Refusal):
+    """The public cannot buy the product now. After `all_held`, units may come back."""
+
+    reason: Literal["not_open", "paused", "closed", "sold_out", "all_held", "unknown_product"]
+    message: str
+    opens_ms: int | None = None
+
+
+@dataclass(slots=True)
+class Held:
+    """The units wait for a payment."""
+
+    reference: str
+    """Store it with the payment at your provider, and use it as the idempotency key."""
+    order: str
+    deadline_ms: int
+
+
+@dataclass(slots=True)
+class Paid(_Refusal):
+    """The cart is paid already. Another purchase needs a new name."""
+
+    message: str
+
+
+@dataclass(slots=True)
+class RefusedItem:
+    """An item that has caused a refusal."""
+
+    product: str
+    reason: Status
+    free: int | None = None
+    limit: int | None = None
+    """The most units for one customer, if the item exceeds them."""
+
+
+@dataclass(slots=True)
+class Refused(_Refusal):
+    """Nothing has changed."""
+
+    reason: Status | Literal["paused"]
+    message: str
+    items: tuple[RefusedItem, ...] = ()
+    opens_ms: int | None = None
+    retry_after_ms: int | None = None
+
+
+@dataclass(slots=True)
+class Released:
+    """The cart holds nothing."""
+
+
+@dataclass(slots=True)
+class Kept:
+    """The units wait for the payment until the deadline."""
+
+    deadline_ms: int
+
+
+@dataclass(slots=True)
+class NotHeld(_Refusal):
+    """Nothing is held for the reference. If its payment arrives, settle it all the same."""
+
+    message: str
+
+
+@dataclass(slots=True)
+class Sold(_Decision):
+    """This payment has bought the order. Capture it, also if the answer is `repeated`."""
+
+    order: str
+    repeated: bool = False
+    returned_units: int = 0
+    message: str = ""
+
+
+@dataclass(slots=True)
+class Returned(_Decision):
+    """This payment has bought the order, but all its units have come back or were exchanged."""
+
+    order: str
+    message: str
+
+
+@dataclass(slots=True)
+class Refund(_Decision):
+    """This payment has bought nothing, and never will. Void it, or refund it."""
+
+    reason: str
+    message: str
+
+
+@dataclass(slots=True)
+class Unknown(_Decision):
+    """Neither ship nor refund. Staff must decide."""
+
+    reason: str
+    message: str
+
+
+@dataclass(slots=True)
+class HeldCart:
+    """A cart with a hold. One from `Client.hold_cart` has no reference."""
+
+    reference: str | None
+    order: str
+    user: str
+    items: dict[str, int]
+    note: str | None
+    deadline_ms: int
+
+
+@dataclass(slots=True)
+class PaidCart:
+    """A sold cart. One that a confirm has sold has no payment."""
+
+    reference: str | None
+    payment: str | None
+    order: str
+    user: str
+    items: dict[str, int]
+    note: str | None = None
+    returned: dict[str, int] = field(default_factory=dict)
+    """The units of each product that have come back."""
+
+
+@dataclass(slots=True)
+class EmptyCart(_Refusal):
+    """A cart that is neither held nor paid."""
+
+
+@dataclass(slots=True)
+class TakenBack:
+    """The units have come back."""
+
+    repeated: bool = False
+
+
+@dataclass(slots=True)
+class _ItemEvent:
+    sequence: int
+    order: str
+    user: str
+    product: str
+    quantity: int
+    note: str | None = None
+    reference: str | None = None
+    payment: str | None = None
+    is_exchange: bool = False
+
+
+class ItemSold(_ItemEvent):
+    """Ship these units when the payment is captured."""
+
+    __slots__ = ()
+
+
+class ItemReturned(_ItemEvent):
+    """These units have come back."""
+
+    __slots__ = ()
+
+
+@dataclass(slots=True)
+class RefundDue:
+    """A payment has got `Refund`."""
+
+    sequence: int
+    reference: str
+    payment: str
+    reason: str
+
+
+ShopEvent = ItemSold | ItemReturned | RefundDue
+"""What the handler of `consume` gets."""

@@ -1,0 +1,162 @@
+"""Each result of `Shop` and `AsyncShop`, from a real node."""
+
+import asyncio
+import threading
+import time
+from contextlib import closing
+
+import pytest
+import sluice
+from sluice import _reply
+from sluice import shop as results
+
+DROP = """
+drop = "sneakers"
+products.SHOE = { stock = 3, limit = 2, hold = "10m" }
+[groups.orders]
+"""
+
+
+class Awaited:
+    """Lets the same test use `AsyncShop`."""
+
+    def __init__(self, url, runner):
+        self.shop, self.runner = sluice.AsyncShop(url, timeout=60), runner
+
+    def __getattr__(self, name):
+        call = getattr(self.shop, name)
+        return lambda *arguments, **options: self.runner.run(call(*arguments, **options))
+
+
+@pytest.fixture(params=["plain", "async"])
+def shop(request, sluice_server):
+    with asyncio.Runner() as runner:
+        url = sluice_server.url
+        shop = sluice.Shop(url, timeout=60) if request.param == "plain" else Awaited(url, runner)
+        with closing(shop):
+            yield shop
+
+
+@pytest.fixture
+def drop(tmp_path):
+    (tmp_path / "drop.toml").write_text(DROP)
+    return tmp_path / "drop.toml"
+
+
+def test_a_purchase_builds_no_answer(shop, sluice_server, drop, monkeypatch):
+    sluice_server.apply(drop, start=True)
+    with monkeypatch.context() as patch:
+        patch.setattr(_reply, "ANSWERS", None)
+        reference = buy_and_return(shop)
+    events, stop = [], threading.Event()
+
+    def handle(event):
+        events.append(event)
+        if len(events) == 4:
+            stop.set()
+
+    shop.consume("orders", handle, stop=stop)
+    sequences = [event.sequence for event in events]
+    order, ids = ("A/1#1", "ada", "SHOE"), ("gift", reference, "pi_1")
+    assert events == [
+        results.ItemSold(sequences[0], *order, 2, *ids),
+        results.RefundDue(sequences[1], reference, "pi_2", "paid_twice"),
+        results.ItemReturned(sequences[2], *order, 1, *ids),
+        results.ItemReturned(sequences[3], *order, 1, *ids),
+    ]
+
+
+def buy_and_return(shop):
+    assert shop.offer("SHOE") == results.OnSale(units=3, limit=2)
+    assert shop.show("A/1") == results.EmptyCart()
+    held = shop.hold("A/1", "ada", {"SHOE": 2}, note="gift")
+    assert held and held == shop.hold("A/1", "ada", [("SHOE", 2)], note="gift")
+    reference, order = held.reference, ("A/1#1", "ada", {"SHOE": 2}, "gift")
+    assert shop.show("A/1") == results.HeldCart(reference, *order, held.deadline_ms)
+    refused = shop.hold("B", "bob", {"SHOE": 2})
+    assert not refused and refused.items == (results.RefusedItem("SHOE", "insufficient", 1),)
+    assert shop.paying(reference).deadline_ms > held.deadline_ms
+
+    assert [shop.settle(reference, "pi_1").repeated for _ in range(2)] == [False, True]
+    assert shop.settle(reference, "pi_2").reason == "paid_twice"
+    for it in (shop.hold("A/1", "ada", {"SHOE": 2}), shop.release("A/1", "ada"), shop.paying(reference)):
+        assert isinstance(it, results.Paid) and not it
+
+    for repeated in (False, True):
+        assert shop.take_back(reference, items={"SHOE": 1}, id="R-1") == results.TakenBack(repeated)
+        assert shop.take_back(reference, items={"SHOE": 2}, id="R-2").reason == "not_sold"
+    assert shop.settle(reference, "pi_1").returned_units == 1
+    assert shop.show("A/1") == results.PaidCart(reference, "pi_1", *order, {"SHOE": 1})
+    assert shop.take_back(reference, write_off=True)
+    assert isinstance(shop.settle(reference, "pi_1"), results.Returned)
+    assert shop.offer("SHOE").units == 2
+    return reference
+
+
+def test_a_refusal_says_why(shop, sluice_server, sluice_client, drop):
+    def refusals():
+        both = shop.offer("SHOE"), shop.hold("C", "cleo", {"SHOE": 1})
+        assert not any(both) and all(it.message for it in both)
+        return [(it.reason, it.opens_ms) for it in both]
+
+    assert refusals() == [("unknown_product", None)] * 2
+    sluice_server.apply(drop)
+    assert refusals() == [("not_open", None)] * 2
+    assert not sluice_client.explain_purchase("cleo", "SHOE")
+    sluice_server.apply(drop, start=True)
+    assert sluice_client.explain_purchase("cleo", "SHOE")
+    sluice_client.pause_drop("sneakers")
+    assert refusals() == [("paused", None)] * 2
+    sluice_client.resume_drop("sneakers")
+    ada, bob = shop.hold("A", "ada", {"SHOE": 2}), shop.hold("B", "bob", {"SHOE": 1}, revision=2)
+    assert refusals() == [("all_held", None), ("insufficient", None)]
+    assert shop.release("B", "bob", revision=1).reason == "changed"
+    assert shop.release("B", "bob") == results.Released()
+    assert isinstance(shop.paying(bob.reference), results.NotHeld)
+    assert isinstance(shop.settle(bob.reference, "pi_1"), results.Sold)
+    assert sluice_client.confirm_cart("A", "ada", {"SHOE": 2}, timeout=60)
+    assert shop.offer("SHOE").reason == "sold_out"
+    unknown = shop.settle(ada.reference, "pi_2")
+    assert (type(unknown), unknown.reason) == (results.Unknown, "sold_without_id")
+
+    opens_ms = int(time.time() + 3600) * 1000
+    sluice_client.put_product("LATER", stock=1, opens_ms=opens_ms)
+    assert shop.offer("LATER").opens_ms == shop.hold("D", "dan", {"LATER": 1}).opens_ms == opens_ms
+    drop.write_text('drop = "line"\nproducts.BOOT.stock = 1\n[waiting_room]')
+    sluice_server.apply(drop, start=True)
+    assert shop.offer("BOOT").needs_ticket
+
+
+def test_calls_share_batches(sluice_server, sluice_client):
+    async def buy(shop, cart):
+        if held := await shop.hold(cart, cart, {"SHOE": 1}):
+            assert await shop.paying(held.reference)
+            assert (await shop.settle(held.reference, cart)).order == f"{cart}#1"
+            assert await shop.take_back(held.reference, write_off=True)
+        return type(await shop.show(cart))
+
+    async def rush():
+        async with sluice.AsyncShop(sluice_server.url, timeout=60) as shop:
+            return await asyncio.gather(*(buy(shop, f"cart-{it}") for it in range(60)))
+
+    sluice_client.put_product("SHOE", stock=40)
+    carts = asyncio.run(rush())
+    assert (carts.count(results.PaidCart), carts.count(results.EmptyCart)) == (40, 20)
+
+
+def test_a_mistake_is_an_error(sluice_shop, sluice_server, drop):
+    shop = sluice_shop
+    drop.write_text(DROP.replace("limit", "limmit"))
+    for error, text, call in (
+        (RuntimeError, "limmit", lambda: sluice_server.apply(drop)),
+        (ValueError, "call release", lambda: shop.hold("A", "ada", {"SHOE": 0})),
+        (TypeError, "pairs", lambda: shop.hold("A", "ada", [{"product": "SHOE", "quantity": 1}])),
+        (ValueError, "needs an id", lambda: shop.take_back("R", items={"SHOE": 1})),
+        (ValueError, "no units", lambda: shop.take_back("R", items={}, id="R-1")),
+        (sluice.Rejected, "reference", lambda: shop.settle("A#1", "pi_1")),
+        (ValueError, "timeout", lambda: shop.client.hold_cart("A", "ada", {}, timeout=0)),
+        (TypeError, "options", lambda: sluice.Shop(shop.client, timeout=1)),
+        (TypeError, "match", lambda: bool(results.Sold("A#1"))),
+    ):
+        with pytest.raises(error, match=text):
+            call()
