@@ -18,6 +18,7 @@ use crate::client::Client;
 use crate::error::Error;
 pub use crate::outcome::buyer_message::for_buyer;
 use crate::outcome::{Outcome, OutcomeDetails};
+use crate::request::id_texts;
 use crate::request::{check_cart_name, check_keys};
 use crate::view::{NamedReservation, WholeOrder};
 
@@ -93,8 +94,10 @@ impl Client {
     /// As those of a [`Shop`](crate::Shop).
     pub async fn cart_order(&self, cart: &str) -> Result<Option<WholeOrder>, Error> {
         check_cart_name(cart)?;
-        let item = CartIdItem::new(cart_order_id(cart, 1).id());
-        let items = self.read_named(RequestItems::QueryCart(&item), NamedReservation::from_reply);
+        let key = cart_order_id(cart, 1);
+        let item = CartIdItem::new(key.id());
+        let request = CallRequest::new(RequestItems::QueryCart(&item), id_texts(&key)?);
+        let items = self.read_named(request, NamedReservation::from_reply);
         Ok(WholeOrder::new(items.await?.ok_or(Error::Unanswered)?))
     }
 }

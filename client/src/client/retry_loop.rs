@@ -99,7 +99,7 @@ impl Client {
     /// Like [`Self::read`], for rows with texts.
     pub(crate) async fn read_named<Row: FromBytes + KnownLayout + Immutable + Unaligned, T>(
         &self,
-        item: RequestItems<'_>,
+        item: impl Into<CallRequest>,
         view: fn(&Row, TextFields<'_>) -> Option<T>,
     ) -> Result<Option<Vec<T>>, Error> {
         let reply = self.send(item).await?;
