@@ -136,7 +136,11 @@ apple_target() {
 }
 
 # Runs the examples of the manual.
-manual() { python3 -B engine/tests/manual/examples.py "$built" "$clients_folder" --libraries "$libraries"; }
+manual() {
+    "$libraries"/python/bin/python -m pip --python "$clients_folder"/python/venv/bin/python install \
+        --quiet --disable-pip-version-check stripe==17.2.0
+    python3 -B engine/tests/manual/examples.py "$built" "$clients_folder" --libraries "$libraries"
+}
 
 # Builds the site of the manual, checks its links, and reads it in a browser.
 site() {

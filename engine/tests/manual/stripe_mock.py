@@ -1,0 +1,141 @@
+"""The part of Stripe's API that the manual uses, with a clock that a test can move.
+
+The rules come from Stripe's pages on idempotent requests and on holds, and from the comments of its library.
+"""
+
+import hashlib
+import hmac
+import json
+import threading
+import time
+from http.server import BaseHTTPRequestHandler, HTTPServer
+from urllib.parse import parse_qsl, urlsplit
+
+HOUR = 3600
+DAY = 24 * HOUR
+WEBHOOK_SECRET = "whsec_mock"
+METADATA = "payment_intent_data[metadata]["
+
+
+class Rejection(Exception):
+    def __init__(self, message, kind="invalid_request_error"):
+        self.body = {"error": {"type": kind, "message": message}}
+
+
+class Stripe:
+    def __init__(self):
+        self.now = int(time.time())
+        self.keys, self.sessions, self.payments, self.refunds = {}, {}, {}, []
+        self.fails_captures = False
+        server = HTTPServer(("127.0.0.1", 0), Handler)
+        server.stripe = self
+        self.url = f"http://127.0.0.1:{server.server_port}"
+        threading.Thread(target=server.serve_forever, daemon=True).start()
+
+    def wait(self, seconds):
+        """Keys last 24 hours, a page until `expires_at`, and the authorisation of a card 7 days."""
+        self.now += seconds
+        self.keys = {key: saved for key, saved in self.keys.items() if saved[0] + DAY > self.now}
+        for session in self.sessions.values():
+            if session["status"] == "open" and session["expires_at"] <= self.now:
+                session["status"] = "expired"
+                self.payments.get(session["payment_intent"], {})["status"] = "canceled"
+        for payment in self.payments.values():
+            if payment["status"] == "requires_capture" and payment["created"] + 7 * DAY <= self.now:
+                payment["status"] = "canceled"
+
+    def pay(self, url, method="card"):
+        """The buyer submits Stripe's page, with a `card`, a `declined` one, or a `debit`."""
+        session = self.sessions[url.rsplit("/", 1)[1]]
+        if session["status"] != "open":
+            raise Rejection(f"the page is {session['status']}")
+        form = session["form"]
+        is_manual = form.get("payment_method_options[card][capture_method]") == "manual"
+        of_card = "requires_capture" if is_manual else "succeeded"
+        payment = {
+            "object": "payment_intent",
+            "id": session["id"].replace("cs_", "pi_"),
+            "created": self.now,
+            "status": {"card": of_card, "declined": "requires_payment_method", "debit": "processing"}[method],
+            "metadata": {key[len(METADATA) : -1]: form[key] for key in form if key.startswith(METADATA)},
+        }
+        session.update(payment_intent=payment["id"], status="open" if method == "declined" else "complete")
+        self.payments[payment["id"]] = payment
+        return payment
+
+    def event(self, payment):
+        """The body and the signature of a webhook."""
+        body, now = json.dumps({"object": "event", "data": {"object": payment}}), int(time.time())
+        digest = hmac.new(WEBHOOK_SECRET.encode(), f"{now}.{body}".encode(), hashlib.sha256)
+        return body.encode(), f"t={now},v1={digest.hexdigest()}"
+
+    def post(self, path, form, key):
+        if len(key) > 255:
+            raise Rejection("the idempotency key is too long")
+        if not key or key not in self.keys:
+            self.keys[key] = (self.now, (path, form), dict(self.change(path, form)))
+        _, request, reply = self.keys[key]
+        if request != (path, form):
+            raise Rejection("the key was used with other parameters", "idempotency_error")
+        return reply
+
+    def change(self, path, form):
+        match path:
+            case ["checkout", "sessions"]:
+                return self.create_session(form)
+            case ["payment_intents", name, "capture" | "cancel" as action]:
+                payment = self.payments[name]
+                if payment["status"] != "requires_capture" or (action == "capture" and self.fails_captures):
+                    raise Rejection(f"cannot {action} this payment")
+                payment["status"] = "succeeded" if action == "capture" else "canceled"
+                return payment
+            case ["refunds"]:
+                if self.payments[form["payment_intent"]]["status"] != "succeeded" or form in self.refunds:
+                    raise Rejection("nothing is left to refund")
+                self.refunds.append(form)
+                return {"object": "refund", **form}
+        raise Rejection(f"no such path: {path}")
+
+    def create_session(self, form):
+        expires_at = int(form.get("expires_at", self.now + DAY))
+        if not HOUR // 2 <= expires_at - self.now <= DAY:
+            raise Rejection("a page lasts from 30 minutes to 24 hours")
+        name = f"cs_{len(self.sessions)}"
+        self.sessions[name] = {
+            "object": "checkout.session",
+            "id": name,
+            "url": f"{self.url}/pay/{name}",
+            "status": "open",
+            "expires_at": expires_at,
+            "payment_intent": None,
+            "form": form,
+        }
+        return self.sessions[name]
+
+    def get(self, path, query):
+        if path[0] == "payment_intents":
+            return self.payments[path[1]]
+        rows = {"refunds": self.refunds, "sessions": self.sessions.values()}[path[-1]]
+        return {"object": "list", "data": [row for row in rows if query.items() <= row.items()]}
+
+
+class Handler(BaseHTTPRequestHandler):
+    def do_GET(self):
+        url, stripe = urlsplit(self.path), self.server.stripe
+        path = url.path.removeprefix("/v1/").split("/")
+        form = dict(parse_qsl(self.rfile.read(int(self.headers.get("Content-Length", 0))).decode()))
+        try:
+            if self.command == "GET":
+                status, reply = 200, stripe.get(path, dict(parse_qsl(url.query)))
+            else:
+                status, reply = 200, stripe.post(path, form, self.headers.get("Idempotency-Key", ""))
+        except Rejection as rejection:
+            status, reply = 400, rejection.body
+        self.send_response(status)
+        self.end_headers()
+        self.wfile.write(json.dumps(reply).encode())
+
+    do_POST = do_GET
+
+    def log_message(self, *_):
+        pass
