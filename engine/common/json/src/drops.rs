@@ -15,6 +15,12 @@ views! {
         /// Those that users without a tier can reserve now. 0 unless the state is `open`.
         #[serde(skip_serializing_if = "Option::is_none")]
         for_public: Option<u64> = Some(found.for_public),
+        /// The units that can still become available, such as those in holds.
+        #[serde(skip_serializing_if = "Option::is_none")]
+        held: Option<u64> = Some(found.held),
+        /// Whether a hold needs a ticket. Only `available` has it, while `for_public` is not 0.
+        #[serde(skip_serializing_if = "Option::is_none")]
+        needs_ticket: Option<bool> = None,
         /// For these users: `unscheduled`, `scheduled`, `open`, `paused` or `closed`.
         #[serde(skip_serializing_if = "Option::is_none")]
         state: Option<&'static str> = Some(phase_of(found).name()),

@@ -133,12 +133,13 @@ fn a_page_gets_the_slots_the_quota_and_the_results() {
 
     let mut offer = json!({
         "available": "4", "for_public": "2", "state": "open", "opens_ms": start, "closes_ms": end,
-        "per_user_limit": 3, "sale_limit": 0, "drop": "drop",
+        "per_user_limit": 3, "sale_limit": 0, "drop": "drop", "held": "1",
     });
     let product = http.done("GET /v1/products/SEAT");
     assert_eq!(json!([product["free"], product["offer"]]), json!(["19", offer]));
     assert_eq!(http.done("GET /v1/products")["products"][1]["offer"], offer);
     offer["status"] = "done".into();
+    offer["needs_ticket"] = false.into();
     assert_eq!(http.done("GET /v1/products/SEAT/available"), offer);
 
     let sales = http.done(&format!("GET /v1/drops/drop/results?slot_ms={start}"));

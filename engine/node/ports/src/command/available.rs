@@ -2,7 +2,7 @@
 
 use schemars::JsonSchema;
 use serde::Deserialize;
-use sluice_client::{Error, ProductKey};
+use sluice_client::{Error, ProductAvailability, ProductKey};
 use sluice_json::drops::AvailableJson;
 use sluice_protocol::report::ReportStatus::{Unavailable, UnknownProduct};
 use tokio::time::timeout;
@@ -39,7 +39,10 @@ impl AvailableInput {
                 let figures = read_figures(context, &[Some(product.clone())]).await?;
                 let available = context.node.stock.show(&figures)[0].ok_or(UnknownProduct)?;
                 ReplyView::Available(match &figures[0] {
-                    Some(StockFigure::Whole(found)) => found.into(),
+                    Some(StockFigure::Whole(found)) => AvailableJson {
+                        needs_ticket: needs_ticket(context, found).await?,
+                        ..found.into()
+                    },
                     _ => AvailableJson { available, ..AvailableJson::default() },
                 })
             }
@@ -51,7 +54,24 @@ pub(super) async fn read_figures(
     context: &AdapterContext,
     products: &[Option<ProductKey>],
 ) -> AdapterResult<Vec<Option<StockFigure>>> {
-    let read = context.node.stock.read(context.client(), products);
+    read_in_time(context, context.node.stock.read(context.client(), products)).await
+}
+
+async fn needs_ticket(
+    context: &AdapterContext,
+    found: &ProductAvailability,
+) -> AdapterResult<Option<bool>> {
+    if found.for_public == 0 {
+        return Ok(None);
+    }
+    let Some(sale) = found.sale else { return Ok(Some(false)) };
+    read_in_time(context, context.drop_cache().needs_ticket(sale.as_str())).await.map(Some)
+}
+
+async fn read_in_time<T>(
+    context: &AdapterContext,
+    read: impl Future<Output = Result<T, Error>>,
+) -> AdapterResult<T> {
     match timeout(context.node.limits.deadline, read).await {
         Err(_) | Ok(Err(Error::Unanswered)) => Err(AdapterReply::error(
             Unavailable,
