@@ -12,6 +12,7 @@ use zerocopy::{FromBytes, Immutable, IntoBytes, KnownLayout, Unaligned};
 use super::error::StatementIntegrityError;
 use super::purchases::{PURCHASE, PurchaseRecord, StatementPurchase};
 use super::record::{RECORD_LEN, parse};
+use super::refunds::{REFUND, RefundRecord, StatementRefund};
 use super::returns::{RETIRED, RETURN, RETURNED, ReturnRecord, StatementReturn};
 
 /// A part of the texts of the next record that has another kind.
@@ -36,15 +37,20 @@ pub struct StatementDetails {
     pub counts: Vec<StatementCount>,
     /// All units that have come back, for each product that has any.
     pub returned: BTreeMap<ProductId, u64>,
-    /// The lines of returns, in the order of their sequences.
+    /// The lines of returns, in the order of their sequences. A node forgets the return of a
+    /// payment when it forgets its order.
     pub returns: Vec<StatementReturn>,
     /// The products whose returns the node may have forgotten, with the sequence of their
     /// retirement.
     pub retired: BTreeMap<ProductId, u64>,
     /// The purchase records, by sequence, if the request had `purchases=true` or `version=3`.
     pub purchases: Vec<StatementPurchase>,
-    /// Whether the statement has version 3, whose texts include the buyer keys.
+    /// Whether the statement has version 3 or later, whose texts include the buyer keys.
     pub has_keys: bool,
+    /// Whether the statement has version 4, whose texts include references and payments.
+    pub has_payments: bool,
+    /// The refunds that the node remembers, by sequence. Only version 4 has them.
+    pub refunds: Vec<StatementRefund>,
 }
 
 impl StatementDetails {
@@ -53,7 +59,11 @@ impl StatementDetails {
         ProductKey::from_parts(product, self.names.get(&product).map(String::as_str))
     }
 
-    /// Reads a record of a kind that only version 2 has.
+    pub(super) fn of_version(version: u8) -> Self {
+        Self { has_keys: version >= 3, has_payments: version >= 4, ..Self::default() }
+    }
+
+    /// Reads a record of a kind that version 1 lacks.
     pub(super) fn read(
         &mut self,
         kind: u8,
@@ -70,6 +80,7 @@ impl StatementDetails {
             PURCHASE => {
                 self.purchases.push(parse::<PurchaseRecord>(bytes).with_texts(texts.take()?));
             }
+            REFUND => self.refunds.push(parse::<RefundRecord>(bytes).with_texts(&texts.take()?)?),
             _ => return Err(StatementIntegrityError::Damaged("unexpected record type")),
         }
         Ok(())
@@ -258,7 +269,7 @@ mod tests {
             returned: [(ProductId(8), 4)].into(),
             returns: vec![StatementReturn { quantity: 4, keeps_limit: true, ..Default::default() }],
             purchases: vec![StatementPurchase { version: 2, is_drawn: true, ..Default::default() }],
-            has_keys: false,
+            ..StatementDetails::default()
         }
     }
 

@@ -9,70 +9,43 @@
 //!
 //! Version 2 has further kinds of records, for texts, shortfalls, counts and returns. A node writes
 //! it only on request. Version 3 has the same kinds, with buyer keys and all purchase records.
+//! Version 4 adds payments and refunds.
 //!
 //! Deliberately not here: HTTP, and the computation of a statement.
 
 use std::io::{self, Read};
+use std::ops::RangeInclusive;
 
 use sluice_protocol::folded::FoldedSales;
+use sluice_protocol::payment::PaymentText;
 use sluice_protocol::text::{TextFields, Texts};
-use sluice_protocol::{ClusterId, NodeId, ProductId, ReservationId, ReservationState, UserId};
+use sluice_protocol::{ProductId, ReservationId, ReservationState, UserId};
 use zerocopy::little_endian::{U32, U64, U128};
 use zerocopy::{FromBytes, Immutable, IntoBytes, KnownLayout, Unaligned};
 
 use super::details::{CountRecord, StatementDetails, TEXTS, TextParts, TextsRecord};
 use super::entry::StatementEntry;
 use super::error::StatementIntegrityError;
+pub use super::header::StatementHeader;
+use super::header::{HeaderRecord, parse_header};
 use super::merge::{ProductTotals, StatementTotals};
-use super::purchases::{PURCHASE, PurchaseRecord, StatementPurchase};
+use super::purchases::{PurchaseRecord, StatementPurchase};
 pub use super::record::RECORD_LEN;
 use super::record::parse;
+use super::refunds::{REFUND, RefundRecord, StatementRefund};
 use super::returns::ReturnRecord;
 
-const MAGIC: [u8; 8] = *b"SLUSTMT1";
-const MAGIC_DETAILED: [u8; 8] = *b"SLUSTMT2";
-const MAGIC_WITH_KEYS: [u8; 8] = *b"SLUSTMT3";
 /// The offset of the byte with the kind of a record.
 const KIND_AT: usize = 56;
 /// The offset of the checksum in the trailer.
 const CHECKSUM_AT: usize = 60;
 
 // The kinds of records.
-const HEADER: u8 = 1;
 const ENTRY: u8 = 2;
 const PRODUCT: u8 = 3;
 const TRAILER: u8 = 4;
 /// The sums of the folded reservations of a product. This record follows that of the product.
 const FOLDED: u8 = 5;
-
-/// Identifies a statement: the cluster, the node, and the last event that it includes.
-#[derive(Clone, Copy, Debug, PartialEq, Eq)]
-pub struct StatementHeader {
-    /// The cluster.
-    pub cluster: ClusterId,
-    /// The node that produced the statement.
-    pub node: NodeId,
-    /// The sequence of the last event that the statement includes.
-    pub sequence: u64,
-    /// The log index of that event. 0 if the node no longer has the event, or if there was none.
-    pub index: u64,
-    /// The ledger time of that event, in milliseconds since 1970. 0 if `index` is 0.
-    pub time_ms: u64,
-}
-
-/// The first record of a statement: an encoded [`StatementHeader`].
-#[derive(FromBytes, IntoBytes, KnownLayout, Immutable, Unaligned)]
-#[repr(C)]
-struct HeaderRecord {
-    magic: [u8; 8],
-    cluster: U128,
-    node: U64,
-    sequence: U64,
-    index: U64,
-    time_ms: U64,
-    kind: u8,
-    reserved: [u8; 7],
-}
 
 /// The record of one reservation.
 #[derive(FromBytes, IntoBytes, KnownLayout, Immutable, Unaligned)]
@@ -153,33 +126,30 @@ pub struct StatementWriter {
 impl StatementWriter {
     /// Starts a statement with its header.
     pub fn new(header: &StatementHeader) -> Self {
-        Self::with_magic(header, MAGIC)
+        Self::in_version(header, 1)
     }
 
     /// Starts a statement of version 2. Only such a statement may get texts and details.
     #[doc(hidden)]
     pub fn detailed(header: &StatementHeader) -> Self {
-        Self::with_magic(header, MAGIC_DETAILED)
+        Self::in_version(header, 2)
     }
 
-    /// Starts a statement of version 3. Only its texts may have keys.
+    /// Starts a statement of version 3. Earlier ones have no keys.
     #[doc(hidden)]
     pub fn with_keys(header: &StatementHeader) -> Self {
-        Self::with_magic(header, MAGIC_WITH_KEYS)
+        Self::in_version(header, 3)
     }
 
-    fn with_magic(header: &StatementHeader, magic: [u8; 8]) -> Self {
+    /// Starts a statement of version 4. Only such a statement may get payments and refunds.
+    #[doc(hidden)]
+    pub fn with_payments(header: &StatementHeader) -> Self {
+        Self::in_version(header, 4)
+    }
+
+    fn in_version(header: &StatementHeader, version: u8) -> Self {
         let mut writer = Self { bytes: Vec::new(), checksum: crc32fast::Hasher::new(), entries: 0 };
-        writer.write_record(&HeaderRecord {
-            magic,
-            cluster: U128::new(header.cluster.0),
-            node: U64::new(header.node.0),
-            sequence: U64::new(header.sequence),
-            index: U64::new(header.index),
-            time_ms: U64::new(header.time_ms),
-            kind: HEADER,
-            reserved: [0; 7],
-        });
+        writer.write_record(&HeaderRecord::new(header, version));
         writer
     }
 
@@ -212,6 +182,14 @@ impl StatementWriter {
     pub fn write_purchase(&mut self, item: &StatementPurchase) {
         self.write_texts(item.texts.fields());
         self.write_record(&PurchaseRecord::new(item));
+    }
+
+    /// Appends a refund.
+    #[doc(hidden)]
+    pub fn write_refund(&mut self, refund: &StatementRefund) {
+        let payment = PaymentText { reference: refund.reference, id: refund.payment.as_bytes() };
+        self.write_texts(TextFields { payment: &payment.to_text(), ..TextFields::NONE });
+        self.write_record(&RefundRecord::new(refund));
     }
 
     /// Returns the number of bytes in the buffer.
@@ -281,6 +259,9 @@ impl StatementWriter {
         for item in &details.purchases {
             self.write_purchase(item);
         }
+        for refund in &details.refunds {
+            self.write_refund(refund);
+        }
         let mut trailer = TrailerRecord {
             entries: U64::new(self.entries),
             products: U64::new(totals.products.len() as u64),
@@ -317,11 +298,11 @@ pub fn read_statement(
     source: impl Read,
     mut on_entry: impl FnMut(StatementEntry),
 ) -> Result<(StatementHeader, StatementTotals), StatementIntegrityError> {
-    let (header, totals, _) = read_with_magic(source, MAGIC, |entry, _| on_entry(entry))?;
+    let (header, totals, _) = read_versions(source, 1..=1, |entry, _| on_entry(entry))?;
     Ok((header, totals))
 }
 
-/// Like [`read_statement`], for the response to `/statement?version=2` or `3`. Each reservation
+/// Like [`read_statement`], for the response to `/statement?version=2` to `4`. Each reservation
 /// comes with its texts.
 ///
 /// # Errors
@@ -330,20 +311,19 @@ pub fn read_detailed_statement(
     source: impl Read,
     on_entry: impl FnMut(StatementEntry, Texts),
 ) -> Result<(StatementHeader, StatementTotals, StatementDetails), StatementIntegrityError> {
-    read_with_magic(source, MAGIC_DETAILED, on_entry)
+    read_versions(source, 2..=4, on_entry)
 }
 
-fn read_with_magic(
+fn read_versions(
     mut source: impl Read,
-    magic: [u8; 8],
+    versions: RangeInclusive<u8>,
     mut on_entry: impl FnMut(StatementEntry, Texts),
 ) -> Result<(StatementHeader, StatementTotals, StatementDetails), StatementIntegrityError> {
     let mut checksum = crc32fast::Hasher::new();
     let header_bytes = read_record(&mut source)?;
     checksum.update(&header_bytes);
-    let has_keys = magic == MAGIC_DETAILED && header_bytes.starts_with(&MAGIC_WITH_KEYS);
-    let header = parse_header(&header_bytes, if has_keys { MAGIC_WITH_KEYS } else { magic })?;
-    let mut details = StatementDetails { has_keys, ..StatementDetails::default() };
+    let (header, version) = parse_header(&header_bytes, versions)?;
+    let mut details = StatementDetails::of_version(version);
     let mut texts = TextParts::default();
     let mut entries = 0_u64;
     let mut totals = StatementTotals::default();
@@ -351,7 +331,7 @@ fn read_with_magic(
     // reservations, listed or folded, are added here, and those of all products are subtracted, the
     // result must be 0.
     let mut hash_difference = 0_u128;
-    let has_details = magic == MAGIC_DETAILED;
+    let has_details = version >= 2;
     loop {
         let bytes = read_record(&mut source)?;
         match bytes[KIND_AT] {
@@ -375,7 +355,7 @@ fn read_with_magic(
             FOLDED => {
                 hash_difference = hash_difference.wrapping_add(add_folded(&bytes, &mut totals)?);
             }
-            kind @ TEXTS..=PURCHASE if has_details => details.read(kind, &bytes, &mut texts)?,
+            kind @ TEXTS..=REFUND if has_details => details.read(kind, &bytes, &mut texts)?,
             TRAILER => {
                 checksum.update(&bytes[..CHECKSUM_AT]);
                 let trailer = parse::<TrailerRecord>(&bytes);
@@ -390,6 +370,7 @@ fn read_with_magic(
                     ));
                 }
                 details.purchases.sort_unstable_by_key(|item| item.sequence);
+                details.refunds.sort_by_key(|refund| refund.sequence);
                 return check_end(&mut source).map(|()| (header, totals, details));
             }
             _ => return Err(StatementIntegrityError::Damaged("unexpected record type")),
@@ -414,25 +395,6 @@ fn read_record(source: &mut impl Read) -> Result<[u8; RECORD_LEN], StatementInte
         }
         Err(error) => Err(error.into()),
     }
-}
-
-fn parse_header(
-    bytes: &[u8; RECORD_LEN],
-    magic: [u8; 8],
-) -> Result<StatementHeader, StatementIntegrityError> {
-    let record = parse::<HeaderRecord>(bytes);
-    if record.magic != magic || record.kind != HEADER {
-        return Err(StatementIntegrityError::Damaged(
-            "the header is not that of a stock statement of this version",
-        ));
-    }
-    Ok(StatementHeader {
-        cluster: ClusterId(record.cluster.get()),
-        node: NodeId(record.node.get()),
-        sequence: record.sequence.get(),
-        index: record.index.get(),
-        time_ms: record.time_ms.get(),
-    })
 }
 
 fn parse_entry(bytes: &[u8; RECORD_LEN]) -> Result<StatementEntry, StatementIntegrityError> {

@@ -21,9 +21,11 @@ pub mod encoding;
 mod entry;
 mod error;
 mod forgettings;
+mod header;
 mod merge;
 mod purchases;
 mod record;
+mod refunds;
 mod returns;
 #[cfg(test)]
 mod tests;
@@ -36,4 +38,5 @@ pub use error::StatementIntegrityError;
 pub use forgettings::Forgettings;
 pub use merge::{ProductTotals, StatementMerger, StatementTotals};
 pub use purchases::StatementPurchase;
+pub use refunds::StatementRefund;
 pub use returns::StatementReturn;

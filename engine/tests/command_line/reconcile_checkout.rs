@@ -113,7 +113,7 @@ fn returns_of_folded_orders_are_compared_and_those_of_retired_products_by_their_
         })
         .await;
         store.sql("DELETE FROM sluice_returns WHERE id_text = 'R-1'");
-        assert_prints(compare(&["--repair"]), 1, &["retired product SHOE-43: 2 / 1", "1 written"]);
+        assert_prints(compare(&["--repair"]), 1, &["of product SHOE-43: 2 / 1", "1 written"]);
         assert_prints(compare(&[]), 0, &[]);
         sink.stop();
 

@@ -153,6 +153,8 @@ fn summary(
     };
     let output = output
         .fields(json!({ "taken_over": taken_over, "known": known, "all_findings": rows.len() }));
+    let output = output.field("refunds", report.refunds);
+    let output = if report.refunds == 0 { output.hide(&["refunds"]) } else { output };
     lost_catalogue::describe(output, report, status)
         .table("findings", rows.into_iter().take(limit))
         .note_if(!refused.is_empty(), "refused: correct the row, and run the command again.")

@@ -24,7 +24,9 @@ use sluice_sink::reconcile::{
 use super::catch_up;
 use super::printed_commands::PrintedCommands;
 use super::reconcile_databases::{DatabaseArgs, OrderTargets, in_shard};
-use super::reconcile_output::{ReconcileSummary, ReportNames, finding_line, return_line};
+use super::reconcile_output::{
+    ReconcileSummary, ReportNames, finding_line, refund_line, return_line,
+};
 use super::reconcile_repair::RepairRun;
 use super::record_files::RecordFiles;
 use super::table_owner::{TableOwnerArgs, rewind_groups};
@@ -191,7 +193,9 @@ impl ReconcileArgs {
 
         let mut databases = targets.connect(self.repair, self.database_timeout()).await?;
         let (reports, plan) = self.compare(client, &mut databases, statement, &texts).await?;
-        let is_equal = reports.orders.is_equal() && reports.returns.is_equal();
+        let is_equal = reports.orders.is_equal()
+            && reports.returns.is_equal()
+            && reports.refunds.missing.is_empty();
         if self.repair && !is_equal {
             let purchases = match texts.purchases() {
                 Some(purchases) => purchases,
@@ -208,16 +212,18 @@ impl ReconcileArgs {
             };
             repair.run(&mut databases, self.remote.is_json()).await?;
         }
-        let ComparisonReports { orders: report, returns, .. } = reports;
+        let ComparisonReports { orders: report, returns, refunds, .. } = reports;
         let ReconcileReport { equal, missing, extra, different, .. } = report;
         let mut detail =
             format!("{equal} equal, {missing} missing, {extra} extra, {different} different");
         let wrong_returns = returns.findings.len() as u64;
         detail.extend((!returns.is_equal()).then_some("; the returns differ"));
+        let missing_refunds = refunds.missing.len() as u64;
+        detail.extend((missing_refunds > 0).then_some("; refunds are missing"));
         Ok(ReportedReconciliation {
             source: targets.name.clone(),
             result: if is_equal { ReportedResult::Equal } else { ReportedResult::Different },
-            differences: missing + extra + different + wrong_returns,
+            differences: missing + extra + different + wrong_returns + missing_refunds,
             sequence: Some(sequence),
             detail: Some(detail),
         })
@@ -265,13 +271,19 @@ impl ReconcileArgs {
             printer::try_print(&return_line(finding, self.remote.is_json()))?;
             listed += 1;
         }
+        for (refund, _) in reports.refunds.missing.iter().zip(listed..self.limit) {
+            printer::try_print(&refund_line(databases[0].shard, refund, self.remote.is_json()))?;
+            listed += 1;
+        }
         if self.repair {
             repair.add_returns(returns);
+            repair.add_refunds(&reports.refunds);
         }
         let summary = ReconcileSummary {
             sequence,
             report,
             returns,
+            refunds: &reports.refunds,
             accepted: &reports.sums.accepted,
             listed,
             names,
@@ -354,14 +366,17 @@ impl ReconcileArgs {
         let at = self.at.map_or(String::new(), |at| format!("&at={at}"));
         let path = format!("/statement?wait_ms={}{at}", self.wait.as_millis());
         let ops = self.ops_client()?;
-        let mut body = ops.get_as_of(&format!("{path}&version=3"), self.wait);
-        if body.as_ref().is_err_and(|error| error.json()["status"] == HTTP_BAD_REQUEST) {
-            if !self.remote.is_json() {
-                printer::report(
-                    "warning: this node is older, so keys and reasons are not compared",
-                );
+        let mut body = ops.get_as_of(&format!("{path}&version=4"), self.wait);
+        for (version, lacking) in [(3, "payments"), (2, "keys and reasons")] {
+            if !body.as_ref().is_err_and(|error| error.json()["status"] == HTTP_BAD_REQUEST) {
+                break;
             }
-            body = ops.get_as_of(&format!("{path}&version=2"), self.wait);
+            if !self.remote.is_json() {
+                printer::report(&format!(
+                    "warning: this node is older, so {lacking} are not compared"
+                ));
+            }
+            body = ops.get_as_of(&format!("{path}&version={version}"), self.wait);
         }
         let statement = match body {
             Err(error) if error.json()["status"] == HTTP_BAD_REQUEST => {

@@ -4,10 +4,12 @@
 use std::collections::{BTreeSet, HashMap};
 
 use serde_json::{Value as Json, json};
+use sluice_client::statement::StatementRefund;
 use sluice_client::{Client, Error, Product, ProductId, ProductKey, ReservationKey, Texts, Utc};
 use sluice_protocol::limits::ITEMS_MAX;
 use sluice_sink::Shard;
 use sluice_sink::reconcile::database::RecordedCount;
+use sluice_sink::reconcile::payments::RefundsReport;
 use sluice_sink::reconcile::session::OrderDatabase;
 use sluice_sink::reconcile::{
     Difference, Finding, ReconcileReport, ReturnFinding, ReturnsReport, SkippedEvent,
@@ -81,6 +83,7 @@ pub(super) struct ReconcileSummary<'a> {
     pub(super) sequence: u64,
     pub(super) report: &'a ReconcileReport,
     pub(super) returns: &'a ReturnsReport,
+    pub(super) refunds: &'a RefundsReport,
     /// The products with a difference that `--accept-lost` has recorded.
     pub(super) accepted: &'a BTreeSet<ProductId>,
     /// The number of findings that were printed.
@@ -105,8 +108,8 @@ impl ReconcileSummary<'_> {
             ..
         } = report;
         let mut text = String::new();
-        let findings = missing + extra + different + self.returns.findings.len() as u64;
-        let unlisted = findings.saturating_sub(self.listed);
+        let others = self.returns.findings.len() + self.refunds.missing.len();
+        let unlisted = (missing + extra + different + others as u64).saturating_sub(self.listed);
         if unlisted > 0 {
             text += &format!("… and {unlisted} more: raise --limit to list them\n");
         }
@@ -155,6 +158,7 @@ impl ReconcileSummary<'_> {
             );
         }
         text += &self.returns_text();
+        text += &self.refunds_text();
         text += &self.shortfalls_text();
         wrap(&text)
     }
@@ -199,7 +203,7 @@ impl ReconcileSummary<'_> {
         let shortfalls =
             names.shortfalls.as_ref().map(|all| all.iter().map(shortfall).collect::<Json>());
         json!({
-            "ok": report.is_equal() && self.returns.is_equal(),
+            "ok": report.is_equal() && self.returns.is_equal() && self.refunds.missing.is_empty(),
             "sequence": sequence, "equal": report.equal, "missing": report.missing,
             "extra": report.extra, "different": report.different, "not_retained": report.forgotten,
             "began_after": report.began_after, "before_start": report.before_start,
@@ -209,6 +213,7 @@ impl ReconcileSummary<'_> {
             "accepted_products": self.accepted_json(),
             "counts": counts.collect::<Json>(), "counts_total": self.counts_total, "shortfalls": shortfalls,
             "returns": self.returns_json(),
+            "refunds": { "equal": self.refunds.equal, "missing": self.refunds.missing.len() },
         })
     }
 
@@ -258,10 +263,17 @@ impl ReconcileSummary<'_> {
                  accepts the rest"
             };
             text += &format!(
-                "DIFFERENT: returned units of the retired product {product}: {server} / {table}. {advice}\n"
+                "DIFFERENT: units in the old returns of product {product}: {server} / {table}. {advice}\n"
             );
         }
         text
+    }
+
+    fn refunds_text(&self) -> String {
+        match (self.refunds.equal, self.refunds.missing.len()) {
+            (0, 0) => String::new(),
+            (equal, missing) => format!("refunds: {equal} equal, {missing} missing\n"),
+        }
     }
 
     fn counts_text(&self) -> String {
@@ -376,6 +388,19 @@ pub(super) fn return_line(finding: &ReturnFinding, as_json: bool) -> String {
     )
 }
 
+pub(super) fn refund_line(shard: Shard, refund: &StatementRefund, as_json: bool) -> String {
+    let StatementRefund { sequence, reference, payment, .. } = refund;
+    let cause = refund.cause.name();
+    if !as_json {
+        return text_line(shard, &format!("missing refund {payment}  event {sequence}: {cause}"));
+    }
+    let object = json!({
+        "refund_finding": "missing", "reference": reference.to_string(), "payment": payment,
+        "cause": cause, "sequence": sequence,
+    });
+    json_line(shard, object)
+}
+
 fn text_line(shard: Shard, text: &str) -> String {
     let place = if shard == Shard::WHOLE { String::new() } else { format!(" ({shard})") };
     format!("{}\n", wrap(&format!("{}{place}", printable(text))))
@@ -442,6 +467,7 @@ mod tests {
             sequence: 9,
             report: &report,
             returns: &ReturnsReport::default(),
+            refunds: &RefundsReport::default(),
             accepted: &BTreeSet::new(),
             listed: 0,
             names,

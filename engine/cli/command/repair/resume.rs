@@ -5,7 +5,7 @@
 use std::time::Duration;
 
 use clap::Args;
-use sluice_client::{Error, Status};
+use sluice_client::{Error, RestoreStatus, Status};
 use sluice_protocol::restore::ResumeItem;
 
 use super::lost_catalogue;
@@ -63,7 +63,8 @@ impl ResumeArgs {
                 Some(Status::Done) => old_nodes.describe(
                     CommandOutput::success("selling", fields)
                         .field("changed", answer.has_changed())
-                        .hide(hidden),
+                        .hide(hidden)
+                        .note_if(answer.has_changed(), payments_note(&status, self.accept_risk)),
                 ),
                 Some(Status::WrongPhase) => CommandOutput::refusal("not_caught_up", fields).note(
                     "Run `sluice reconcile --catch-up` first. Without any record of the orders, \
@@ -75,10 +76,24 @@ impl ResumeArgs {
                     .note(
                         "Missing sales may have taken units of these products. Set their unsold \
                          units with `sluice product count`, or add --accept-risk.",
-                    ),
+                    )
+                    .note(payments_note(&status, false)),
                 _ => return Err(Error::Unanswered.into()),
             }))
         })
+    }
+}
+
+/// What a settle answers for a reference of the lost cluster.
+fn payments_note(status: &RestoreStatus, accepts_risk: bool) -> &'static str {
+    if status.is_lossless() {
+        "Payments that are under way settle as usual."
+    } else if accepts_risk && status.is_caught_up() && status.has_catalogue() {
+        "A payment that is under way sells while its own hold lasts. Later it gets `unknown`: look \
+         for it at your provider, and decide with `sluice payment settle --anew`."
+    } else {
+        "A payment that is under way gets `unknown`, because the lost cluster may have answered \
+         it. Look for it at your provider, and decide with `sluice payment settle --anew`."
     }
 }
 

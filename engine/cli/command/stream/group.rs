@@ -172,9 +172,11 @@ impl GroupCreateArgs {
         }
         let name = || json!({ "group": self.name });
         let exists = |group: &Group| CommandOutput::refusal("exists", name()).at(group.at);
+        let selects = |kind: EventType| change.kinds.is_some_and(|kinds| kinds & kind.bit() != 0);
+        let lacks_refunds = selects(EventType::Confirmed) && !selects(EventType::TermsChanged);
         let output = |word, outcome: GroupOutcome| {
             CommandOutput::of("group create", name(), &outcome.report())
-                .map(|output| output.named(word))
+                .map(|output| output.named(word).note_if(lacks_refunds, NO_REFUNDS))
         };
         let before = client.group(&self.name).await?;
         if self.pool || before.is_some_and(|group| group.is_pool) {
@@ -256,6 +258,8 @@ impl GroupCreateArgs {
 /// The cancellation reason for dead letters of held reservations. `None` disables the cancellation.
 #[derive(Clone, Copy, Debug)]
 struct DeadLetterCancelReason(Option<u32>);
+
+const NO_REFUNDS: &str = "This group gets no refunds. They have the kind terms-changed.";
 
 /// The argument that selects all event kinds or all products.
 const ALL: &str = "all";

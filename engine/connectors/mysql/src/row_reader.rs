@@ -1,14 +1,17 @@
-//! Reads orders, returns, counts and changes. Each function takes the columns in the order of its
-//! query.
+//! Reads orders, returns, refunds, counts and changes. Each function takes the columns in the order
+//! of its query.
 
 use mysql_async::Row;
 use mysql_async::prelude::FromValue;
-use sluice_client::statement::StatementReturn;
+use sluice_client::statement::{StatementRefund, StatementReturn};
 use sluice_client::{ProductId, ProductKey, ReservationId, ReservationKey, Texts, UserId};
 use sluice_protocol::basket::OrderLink;
 use sluice_protocol::restore::rows::SavedChange;
 use sluice_sink::orders::TEXT_COLUMNS;
 use sluice_sink::orders::customers::{KEY_COLUMN, with_stored_keys};
+use sluice_sink::orders::payments::{
+    PAYMENT_COLUMNS, REFUND_COLUMNS, stored_refund, with_stored_payment,
+};
 use sluice_sink::orders::rounds::with_stored_round;
 use sluice_sink::reconcile::database::{RecordedCount, stored_texts};
 use sluice_sink::{Order, OrderState};
@@ -59,6 +62,10 @@ impl RowReader {
         Ok(with_stored_round(texts, self.text()?.as_deref(), self.take()?, self.take()?))
     }
 
+    fn with_payment(&mut self, texts: Texts) -> Result<Texts, MysqlError> {
+        Ok(with_stored_payment(texts, self.text()?.as_deref(), self.text()?.as_deref()))
+    }
+
     fn invalid(&self) -> MysqlError {
         let columns = self.row.columns_ref();
         let table = columns[0].table_str();
@@ -72,11 +79,12 @@ impl RowReader {
 
 pub(crate) fn select_orders(table: &str, present: LaterColumns, clauses: &str) -> String {
     let round = selected_round(present.order_rounds);
+    let payment = selected_payment(present.order_payments);
     let keys = if present.keys { KEY_COLUMN } else { "NULL" };
     let times = in_ms(["deadline", "reserved_at", "updated_at"]);
     format!(
         "SELECT reservation, product, user_id, quantity, state, reason, sequence, {times}, \
-         {TEXT_COLUMNS}, {round}, {keys} FROM {table} {clauses}"
+         {TEXT_COLUMNS}, {payment}, {round}, {keys} FROM {table} {clauses}"
     )
 }
 
@@ -96,17 +104,19 @@ pub(crate) fn order(mut row: RowReader) -> Result<(Order, Texts), MysqlError> {
         updated_ms: row.take()?,
     };
     let texts = row.texts()?;
+    let texts = row.with_payment(texts)?;
     let texts = row.with_round(texts)?;
     Ok((order, with_stored_keys(texts, order.user, row.text()?.as_deref())))
 }
 
 pub(crate) fn select_returns(table: &str, present: LaterColumns, clauses: &str) -> String {
     let round = selected_round(present.return_rounds);
+    let payment = selected_payment(present.return_payments);
     let time = in_ms(["returned_at"]);
     format!(
         "SELECT sequence, id, product, user_id, quantity, written_off <> 0, keeps_limit <> 0, \
          {time}, product_text, user_text, id_text, NULL, order_id, order_text, version, item, \
-         item_count, drawn, {round} FROM {table} {clauses}"
+         item_count, drawn, {payment}, {round} FROM {table} {clauses}"
     )
 }
 
@@ -121,8 +131,23 @@ pub(crate) fn returned_item(mut row: RowReader) -> Result<StatementReturn, Mysql
     item.keeps_limit = row.take()?;
     item.time_ms = row.take()?;
     let texts = row.texts()?;
+    let texts = row.with_payment(texts)?;
     item.texts = row.with_round(texts)?;
     Ok(item)
+}
+
+pub(crate) fn select_refunds(table: &str, clauses: &str) -> String {
+    format!("SELECT {REFUND_COLUMNS} FROM {table} {clauses}")
+}
+
+pub(crate) fn refund(mut row: RowReader) -> Result<StatementRefund, MysqlError> {
+    let [reference, payment, cause]: [String; 3] = [row.take()?, row.take()?, row.take()?];
+    stored_refund(&reference, &payment, &cause, row.take()?).ok_or_else(|| {
+        MysqlError::Invalid(format!(
+            "the refund of payment {payment:?} has a reference or a cause that the sink never \
+             writes. Correct or delete the row"
+        ))
+    })
 }
 
 pub(crate) fn select_counts(table: &str, clauses: &str) -> String {
@@ -162,6 +187,10 @@ pub(crate) fn change(mut row: RowReader) -> Result<SavedChange, MysqlError> {
         quantity: row.take()?,
         definition: row.take()?,
     })
+}
+
+fn selected_payment(has_columns: bool) -> &'static str {
+    if has_columns { PAYMENT_COLUMNS } else { "NULL, NULL" }
 }
 
 fn selected_round(has_columns: bool) -> String {

@@ -14,17 +14,34 @@ const EXACT_COLLATIONS: [&str; 2] = ["utf8mb4_0900_bin", "utf8mb4_nopad_bin"];
 
 pub(crate) const NO_SUCH_TABLE: u16 = 1146;
 
+/// The errors for a table that is missing, is forbidden to this login, or has other columns.
+pub(crate) const NOT_READABLE: [u16; 3] = [NO_SUCH_TABLE, 1142, 1054];
+
 /// A set of the columns that the tables of an earlier release may lack.
 #[derive(Clone, Copy, Debug, Default)]
 pub(crate) struct LaterColumns {
     pub(crate) keys: bool,
     pub(crate) order_rounds: bool,
     pub(crate) return_rounds: bool,
+    pub(crate) order_payments: bool,
+    pub(crate) return_payments: bool,
+    /// The whole table of refunds.
+    pub(crate) refunds: bool,
 }
 
 impl LaterColumns {
-    pub(crate) const KEYS: Self = Self { keys: true, order_rounds: false, return_rounds: false };
-    pub(crate) const ROUNDS: Self = Self { keys: false, order_rounds: true, return_rounds: true };
+    const NONE: Self = Self {
+        keys: false,
+        order_rounds: false,
+        return_rounds: false,
+        order_payments: false,
+        return_payments: false,
+        refunds: false,
+    };
+    pub(crate) const KEYS: Self = Self { keys: true, ..Self::NONE };
+    pub(crate) const ROUNDS: Self = Self { order_rounds: true, return_rounds: true, ..Self::NONE };
+    pub(crate) const PAYMENTS: Self =
+        Self { order_payments: true, return_payments: true, refunds: true, ..Self::NONE };
 }
 
 pub(crate) struct TableDefinition {
@@ -90,16 +107,15 @@ impl TableDefinition {
         self.columns.lines().filter_map(|line| line.trim().split_once(' '))
     }
 
-    /// Each server executes only the comment with its own collation.
     fn create_sql(&self, table: &str, more: &[(&'static str, &'static str)]) -> String {
         let columns = self.columns().chain(more.iter().copied());
         let columns: String = columns.map(|(name, kind)| format!("`{name}` {kind}, ")).collect();
         let indexes: String = self.indexes.iter().map(|name| format!(", KEY ({name})")).collect();
         let key = self.primary_key;
-        let [mysql, mariadb] = EXACT_COLLATIONS;
+        let collation = exact_collation();
         format!(
             "CREATE TABLE IF NOT EXISTS {table} ({columns}PRIMARY KEY ({key}){indexes}) \
-             ENGINE = InnoDB CHARACTER SET utf8mb4 /*!80017 COLLATE {mysql} */ /*M! COLLATE {mariadb} */"
+             ENGINE = InnoDB {collation}"
         )
     }
 }
@@ -125,6 +141,12 @@ impl MysqlConnection {
             Ok(())
         }
     }
+}
+
+/// Each server executes only the comment with its own collation.
+pub(crate) fn exact_collation() -> String {
+    let [mysql, mariadb] = EXACT_COLLATIONS;
+    format!("CHARACTER SET utf8mb4 /*!80017 COLLATE {mysql} */ /*M! COLLATE {mariadb} */")
 }
 
 pub(crate) struct ExistingColumn {

@@ -25,6 +25,7 @@ use tokio_postgres::types::Type;
 use tokio_postgres::{Client, IsolationLevel, Row, RowStream, Transaction};
 
 use crate::orders::customers::has_key_column;
+use crate::orders::payments::{selected_payment, with_payment};
 use crate::orders::rounds::{selected_round, with_round};
 use crate::orders::texts::{TEXT_COLUMNS, has_text_columns, stores_unicode, texts_from_row};
 use crate::orders::{COLUMNS, Order, order_from_row, returns};
@@ -207,9 +208,13 @@ pub(crate) async fn select_orders(
     clauses: &str,
 ) -> Result<OrderStream, DatabaseReadError> {
     let keys = if has_key_column(transaction, orders).await? { KEY_COLUMN } else { "NULL::text" };
+    let payment = selected_payment(transaction, orders).await?;
     let round = selected_round(transaction, orders).await?;
-    let texts =
-        if has_texts { format!(", {keys}, {TEXT_COLUMNS}, {round}") } else { String::new() };
+    let texts = if has_texts {
+        format!(", {keys}, {TEXT_COLUMNS}, {payment}, {round}")
+    } else {
+        String::new()
+    };
     let rows =
         query(transaction, &format!("SELECT {COLUMNS}{texts} FROM {orders} {clauses}")).await?;
     Ok(OrderStream { rows: Box::pin(rows), table: orders.clone(), has_texts })
@@ -272,7 +277,7 @@ impl OrderStream {
                 return Ok((self.read(Ok(row))?, Texts::default()));
             }
             let first = COLUMNS.split(',').count() + 1;
-            let texts = with_round(texts_from_row(&row, first)?, &row)?;
+            let texts = with_payment(with_round(texts_from_row(&row, first)?, &row)?, &row)?;
             let keys: Option<String> = row.try_get(first - 1)?;
             let order = self.read(Ok(row))?;
             Ok((order, with_stored_keys(texts, order.user, keys.as_deref())))

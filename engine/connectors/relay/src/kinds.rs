@@ -1,6 +1,6 @@
 //! The kinds of events that a relay publishes.
 
-use sluice_client::EventType;
+use sluice_client::{Delivery, EventType};
 
 /// A set of kinds. [`Self::ALL`] also has those that later releases add.
 #[derive(Clone, Copy, Debug, PartialEq, Eq)]
@@ -16,6 +16,21 @@ impl RelayedKinds {
 
     pub(crate) fn contains(self, kind: EventType) -> bool {
         self.0 & kind.bit() != 0
+    }
+
+    /// What to tell the operator if this is a refund that the relay leaves out. Nobody guesses its
+    /// kind, and it stands for money.
+    pub(crate) fn missed_refund(self, delivery: &Delivery) -> Option<String> {
+        let event = delivery.true_event();
+        if self.contains(event.kind) {
+            return None;
+        }
+        let refund = event.refund_due(delivery.texts())?;
+        Some(format!(
+            "left out event {}, the refund of payment {:?}. To get refunds, add terms-changed to \
+             --kinds",
+            event.sequence, refund.payment
+        ))
     }
 
     /// The part of a destination's identity. Stored bindings depend on this text.

@@ -328,6 +328,9 @@ impl PushLoop<'_> {
                 let event = *delivery.true_event();
                 // An operator has asked for a redriven event, whatever its kind is.
                 if !self.relay.kinds.contains(event.kind) && !delivery.is_redriven() {
+                    if let Some(advice) = self.relay.kinds.missed_refund(&delivery) {
+                        (self.on_notice)(RelayNotice::Advice(&advice));
+                    }
                     let _ = delivery.ack();
                     return;
                 }

@@ -182,6 +182,9 @@ impl<'a, D: Destination> RelaySession<'a, D> {
                 ConsumerMessage::Event(delivery) => {
                     let message =
                         TrueMessage::new(*delivery.true_event(), delivery.texts().clone());
+                    if let Some(advice) = self.kinds.missed_refund(&delivery) {
+                        on_notice(RelayNotice::Advice(&advice));
+                    }
                     self.retain_delivery(delivery);
                     self.publish_in_order(&message).await?;
                 }

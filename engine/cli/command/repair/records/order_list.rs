@@ -8,14 +8,20 @@ use std::path::{Path, PathBuf};
 
 use clap::{Args, ValueEnum, ValueHint};
 use serde_json::{Value as Json, json};
+use sluice_client::statement::StatementRefund;
 use sluice_client::{Client, Error, Product, ProductKey, RestoreStatus, Status};
 use sluice_input::TextEncoding;
 use sluice_protocol::Answer;
+use sluice_protocol::definition::Definition;
+use sluice_protocol::payment::{PaymentText, RefundCause};
 use sluice_protocol::restore::listed::ListedHead;
 use sluice_protocol::restore::rows::TakeOverRun;
 use sluice_protocol::text::TextFields;
 use sluice_sink::reconcile::catch_up::CatchUpReport;
-use sluice_stock_file::orders::{FileOrder, OrderFile, OrderFileError, read_order_file};
+use sluice_sink::reconcile::record::saved_refund;
+use sluice_stock_file::orders::{
+    FileOrder, FilePayment, FilePayments, OrderFile, OrderFileError, read_order_file,
+};
 
 use super::verdict::{OrderFacts, OrderVerdict};
 use crate::command::input::file::{input_name, is_standard_input, usage_error};
@@ -77,6 +83,7 @@ pub(crate) struct ListReport {
     older: u64,
     skipped_orders: u64,
     skipped_rows: u64,
+    incomplete_payments: u64,
 }
 
 impl ListReport {
@@ -87,6 +94,13 @@ impl ListReport {
             "skipped_orders": self.skipped_orders,
             "skipped_rows": self.skipped_rows,
         });
+        let output = match self.incomplete_payments {
+            0 => output,
+            rows => output.field("incomplete_payments", rows).note(
+                "incomplete payments: these rows lack a reference or a payment, so a settle can \
+                 get `unknown`. Add both, and run the command again.",
+            ),
+        };
         output
             .fields(fields)
             .note(
@@ -99,9 +113,10 @@ impl ListReport {
             .note_if(!self.has_states, "The file has no states, so all its orders count as paid.")
             .note_if(
                 !self.different.is_empty(),
-                "different: the ledger has sold this order, and the file has other items or a \
-                 cancellation. If units came back, send the return after `sluice resume`. If \
-                 that was an exchange or a transfer, keep your order system from refunding it.",
+                "different: the ledger has sold this order, and the file has other items, another \
+                 payment or a cancellation. If units came back, send the return after `sluice \
+                 resume`. If that was an exchange or a transfer, keep your order system from \
+                 refunding it.",
             )
     }
 }
@@ -142,9 +157,10 @@ impl OrderList<'_> {
         let columns = self.file.columns.clone();
         let has_states = self.file.has_states;
         let mut report = ListReport { columns, has_states, ..ListReport::default() };
+        report.incomplete_payments = self.file.payments.incomplete_rows;
         let products = self.find_products(client).await?;
         report.skipped_rows = self.remove_unknown_products(&products)?;
-        let requests = ListRequests { client, products: &products };
+        let requests = ListRequests { client, products: &products, payments: &self.file.payments };
         let lacking = self.compare(&requests, status, &mut report).await?;
         for (order, answer) in lacking.iter().zip(requests.send(&lacking, false).await?) {
             total.guessed_rounds += u64::from(answer.has_guessed_round());
@@ -152,6 +168,16 @@ impl OrderList<'_> {
                 Status::Done if answer.has_changed() => total.taken_over += 1,
                 Status::Done => report.known += 1,
                 refusal => total.refused.push((order.id.clone(), refusal)),
+            }
+        }
+        let refunds = &self.file.payments.refunds;
+        let runs: Vec<_> = refunds.iter().map(|refund| requests.run_of_refund(refund)).collect();
+        for (refund, answer) in refunds.iter().zip(requests.send_runs(&runs).await?) {
+            match answer.status().ok_or(Error::Unanswered)? {
+                Status::Done => total.refunds += u64::from(answer.has_changed()),
+                // This payment has bought the cart.
+                Status::IdConflict => report.different.push(refund.order.to_string()),
+                refusal => total.refused.push((refund.order.clone(), refusal)),
             }
         }
         total.known += report.known;
@@ -180,7 +206,7 @@ impl OrderList<'_> {
             }
         }
         self.file.orders.retain(|order| !order.items.is_empty());
-        if self.file.orders.is_empty() {
+        if self.file.orders.is_empty() && !rows.is_empty() {
             let advice = "No row has a product of the cluster: check the column and --server";
             return Err(
                 rows_error("unknown_products", &self.name, &rows).with_lines(&[advice.into()])
@@ -214,6 +240,10 @@ impl OrderList<'_> {
             };
             match facts.verdict() {
                 OrderVerdict::TakeOver => lacking.push(order),
+                // The ledger may lack only its payment.
+                OrderVerdict::Known if requests.payments.of_order(&order.id).is_some() => {
+                    lacking.push(order)
+                }
                 OrderVerdict::Known => report.known += 1,
                 OrderVerdict::Older => report.older += 1,
                 OrderVerdict::Different => report.different.push(order.id.to_string()),
@@ -239,6 +269,7 @@ impl OrderList<'_> {
 struct ListRequests<'a> {
     client: &'a Client,
     products: &'a HashMap<ProductKey, Product>,
+    payments: &'a FilePayments,
 }
 
 impl ListRequests<'_> {
@@ -247,15 +278,7 @@ impl ListRequests<'_> {
         let mut answers: Vec<Answer> = Vec::new();
         for part in orders.chunks(PART_ORDERS) {
             let runs: Vec<_> = part.iter().map(|order| self.run_of(order, is_question)).collect();
-            let mut rest = &runs[..];
-            while !rest.is_empty() {
-                let new = self.client.take_over(rest).await?;
-                if let Some(full) = new.iter().find(|it| it.status() == Some(Status::Full)) {
-                    return Err(Error::Full { retry_after_ms: full.retry_after_ms() });
-                }
-                rest = &rest[new.len()..];
-                answers.extend(new);
-            }
+            answers.extend(self.send_runs(&runs).await?);
             if orders.len() > PART_ORDERS {
                 let [done, all] = [answers.len(), orders.len()].map(|it| grouped(it as u64));
                 let step = if is_question { "compared" } else { "sent" };
@@ -263,6 +286,28 @@ impl ListRequests<'_> {
             }
         }
         Ok(answers)
+    }
+
+    async fn send_runs(&self, mut rest: &[TakeOverRun]) -> Result<Vec<Answer>, Error> {
+        let mut answers = Vec::new();
+        while !rest.is_empty() {
+            let new = self.client.take_over(rest).await?;
+            if let Some(full) = new.iter().find(|it| it.status() == Some(Status::Full)) {
+                return Err(Error::Full { retry_after_ms: full.retry_after_ms() });
+            }
+            rest = &rest[new.len()..];
+            answers.extend(new);
+        }
+        Ok(answers)
+    }
+
+    /// A list has neither the sequence nor the cause of a refund.
+    fn run_of_refund(&self, refund: &FilePayment) -> TakeOverRun {
+        let is_paid = self.payments.paid.contains_key(&refund.reference.cart());
+        let cause = if is_paid { RefundCause::PaidTwice } else { RefundCause::Cancelled };
+        let change = saved_refund(&StatementRefund::new(0, refund.reference, &refund.id, cause));
+        let definition = Definition::decode(&change.definition).expect("the row was checked");
+        change.to_run(change.product.id(), &definition)
     }
 
     fn run_of(&self, order: &FileOrder, is_question: bool) -> TakeOverRun {
@@ -276,7 +321,10 @@ impl ListRequests<'_> {
             items.map(|item| (self.products[&item.product].id, item.quantity, false)).collect();
         let [user, id] =
             [order.user.text(), order.id.text()].map(|text| text.unwrap_or_default().as_bytes());
-        let texts = TextFields { user, id, ..TextFields::NONE }.into();
+        let payment = &self.payments.of_order(&order.id).map_or(Vec::new(), |paid| {
+            PaymentText { reference: paid.reference, id: paid.id.as_bytes() }.to_text()
+        });
+        let texts = TextFields { user, id, payment, ..TextFields::NONE }.into();
         TakeOverRun::new(head.items(&lines), texts)
     }
 

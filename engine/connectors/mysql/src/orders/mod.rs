@@ -1,4 +1,5 @@
-//! An event handler that writes one row for each reservation, count, change, and item of a return.
+//! An event handler that writes one row for each reservation, count, change, refund, and item of a
+//! return.
 //!
 //! - `tables`: their definitions; `later_columns`: the columns that they may lack
 //! - `rows`: their values
@@ -13,11 +14,14 @@ use sluice_sink::Order;
 use sluice_sink::orders::changes::{CHANGE_COLUMNS, ChangeSpan, change_rows};
 use sluice_sink::orders::customers::KEY_COLUMN;
 use sluice_sink::orders::forgetting::{forget, is_forgetting};
+use sluice_sink::orders::payments::{
+    PAYMENT_COLUMNS, REFUND_COLUMNS, RefundRow, has_reference, refund_rows,
+};
 use sluice_sink::orders::reuse::{assign_returns, runs_without_reuse, separate_purchases};
 use sluice_sink::orders::rounds::{ROUND_COLUMNS, has_round};
 use sluice_sink::orders::{CAUSE_REUSED_ID, COLUMNS, MergedColumns, RowMerge, TEXT_COLUMNS, fold};
 
-use self::later_columns::ROUND_TYPES;
+use self::later_columns::{PAYMENT_TYPES, ROUND_TYPES};
 use self::stored::MysqlRows;
 use self::upsert::{overwrite, upsert};
 use crate::connection::MysqlConnection;
@@ -38,21 +42,22 @@ const TABLE_DEFAULT: &str = "sluice_orders";
 const NAME_CHARS_MAX: usize = 56;
 
 /// A [`MysqlHandler`] that stores the latest state of each reservation in one row of
-/// `sluice_orders`. It also keeps `sluice_counts`, `sluice_returns`, the view `sluice_items`, and
-/// `sluice_changes` if it may create this table.
+/// `sluice_orders`. It also keeps `sluice_counts`, `sluice_returns`, `sluice_refunds`, the view
+/// `sluice_items`, and `sluice_changes` if it may create this table.
 #[derive(Clone, Debug)]
 pub struct MysqlOrders {
     /// This name and the others are quoted.
     pub(crate) orders: String,
     pub(crate) counts: String,
     pub(crate) returns: String,
+    pub(crate) refunds: String,
     items: String,
     pub(crate) changes: String,
     /// Whether `prepare` has found the table of changes.
     has_changes: bool,
     pub(crate) present: LaterColumns,
     /// The columns for which an event waits. `None` before `prepare`: a handler that makes a new
-    /// value for each call could never get them, so it stores neither keys nor rounds.
+    /// value for each call could never get them, so it stores no keys, rounds or payments.
     needed: Option<LaterColumns>,
     /// The first event that the sink has got since `prepare`.
     first_sequence: Option<u64>,
@@ -67,8 +72,8 @@ impl Default for MysqlOrders {
 }
 
 impl MysqlOrders {
-    /// Uses this table of the URL's database, with `NAME_counts`, `NAME_returns`, `NAME_changes`
-    /// and `NAME_items`.
+    /// Uses this table of the URL's database, with `NAME_counts`, `NAME_returns`, `NAME_refunds`,
+    /// `NAME_changes` and `NAME_items`.
     ///
     /// # Errors
     /// [`MysqlError::Invalid`] unless the name has 1 to 56 letters, digits, `_` or `-`.
@@ -86,6 +91,7 @@ impl MysqlOrders {
             orders: format!("`{table}`"),
             counts: companion("counts"),
             returns: companion("returns"),
+            refunds: companion("refunds"),
             items: companion("items"),
             changes: companion("changes"),
             has_changes: false,
@@ -117,6 +123,12 @@ impl MysqlOrders {
                 row.extend([",", &rows::round(texts)]);
             }
         }
+        if self.present.order_payments {
+            columns.extend([", ", PAYMENT_COLUMNS]);
+            for (row, (_, texts)) in rows.iter_mut().zip(orders) {
+                row.extend([",", &rows::payment(texts)]);
+            }
+        }
         upsert(db, &self.orders, &columns, (&rows, &String::clone), overwrite(&columns)).await
     }
 
@@ -134,7 +146,23 @@ impl MysqlOrders {
                 row.extend([",", &rows::round(&line.texts)]);
             }
         }
+        if self.present.return_payments {
+            columns.extend([", ", PAYMENT_COLUMNS]);
+            for (row, line) in rows.iter_mut().zip(lines) {
+                row.extend([",", &rows::payment(&line.texts)]);
+            }
+        }
         upsert(db, &self.returns, &columns, (&rows, &String::clone), overwrite(&columns)).await
+    }
+
+    /// Inserts the rows that the table lacks.
+    pub(crate) async fn write_refunds(
+        &self,
+        db: &mut MysqlConnection,
+        refunds: &[RefundRow],
+    ) -> Result<(), MysqlError> {
+        let keep = RowMerge { assignments: "cause = o.cause".to_owned(), condition: "TRUE" };
+        upsert(db, &self.refunds, REFUND_COLUMNS, (refunds, &rows::refund), keep).await
     }
 
     /// All members write the row of the span, so this comes last in a transaction.
@@ -181,6 +209,7 @@ impl MysqlOrders {
         let counts: Vec<_> = named.iter().filter_map(rows::count).collect();
         let columns = tables::COUNTS.column_names();
         upsert(db, &self.counts, &columns, (&counts, &String::clone), overwrite(&columns)).await?;
+        self.write_refunds(db, &refund_rows(named)).await?;
         let items = fold::returned_items(named);
         self.write_returns(db, &items).await?;
         let users: Vec<_> = items.iter().map(|item| item.user).collect();
@@ -202,6 +231,7 @@ impl MysqlOrders {
             has_traceparent: true,
             has_keys: self.present.keys,
             has_rounds: self.present.order_rounds,
+            has_payments: self.present.order_payments,
             knows_persons: true,
         });
         // InnoDB is faster in the order of the key.
@@ -232,11 +262,14 @@ impl MysqlOrders {
             self.present.keys && orders.iter().any(|(_, texts)| !texts.fields().keys.is_empty());
         let has_rounds =
             self.present.order_rounds && orders.iter().any(|(_, texts)| has_round(texts));
+        let has_payments =
+            self.present.order_payments && orders.iter().any(|(_, texts)| has_reference(texts));
         let mut columns = vec![COLUMNS];
         columns.extend(has_texts.then_some(TEXT_COLUMNS));
         columns.extend((!traces.is_empty()).then_some("traceparent"));
         columns.extend(has_keys.then_some(KEY_COLUMN));
         columns.extend(has_rounds.then_some(ROUND_COLUMNS));
+        columns.extend(has_payments.then_some(PAYMENT_COLUMNS));
         let row = |(order, texts): &(Order, Texts)| {
             let mut row = rows::order(order);
             if has_texts {
@@ -251,6 +284,9 @@ impl MysqlOrders {
             }
             if has_rounds {
                 row.extend([",", &rows::round(texts)]);
+            }
+            if has_payments {
+                row.extend([",", &rows::payment(texts)]);
             }
             row
         };
@@ -273,11 +309,18 @@ impl MysqlHandler for MysqlOrders {
             Err(error) if error.is_transient() => return Err(error),
             result => result.is_ok(),
         };
+        // A login that may not create this table works until the first reference arrives.
+        if let Err(error) = tables::REFUNDS.create_or_check(db, &self.refunds).await
+            && error.is_transient()
+        {
+            return Err(error);
+        }
         self.first_sequence = None;
+        let later = [ROUND_TYPES, PAYMENT_TYPES].concat();
         let Self { orders, counts, returns, items, .. } = self;
-        tables::ORDERS.create_with_or_check(db, orders, ROUND_TYPES).await?;
+        tables::ORDERS.create_with_or_check(db, orders, &later).await?;
         tables::COUNTS.create_or_check(db, counts).await?;
-        tables::RETURNS.create_with_or_check(db, returns, ROUND_TYPES).await?;
+        tables::RETURNS.create_with_or_check(db, returns, &later).await?;
         create_if_missing(db, items, &tables::items_sql(items, orders, returns)).await?;
         let needed = *self.needed.get_or_insert_default();
         self.add_columns(db, needed).await

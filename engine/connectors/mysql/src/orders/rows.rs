@@ -5,6 +5,7 @@ use sluice_client::{Event, Texts};
 use sluice_sink::Order;
 use sluice_sink::orders::changes::ChangeRow;
 use sluice_sink::orders::customers::key_text;
+use sluice_sink::orders::payments::RefundRow;
 use sluice_sink::orders::rounds::slot_ms_of;
 use sluice_sink::orders::{link_of, order_name};
 
@@ -39,6 +40,23 @@ pub(super) fn round(texts: &Texts) -> String {
     let Some(round) = texts.round() else { return "NULL,NULL,NULL".to_owned() };
     let slot = Nullable(slot_ms_of(round).map(TimeMs));
     format!("{},{slot},{}", Text(round.drop.as_str()), round.is_trial)
+}
+
+pub(super) fn payment(texts: &Texts) -> String {
+    let Some(reference) = texts.reference() else { return "NULL,NULL".to_owned() };
+    format!("'{reference}',{}", name(texts.payment()))
+}
+
+pub(super) fn refund(RefundRow { refund, decided_ms }: &RefundRow) -> String {
+    format!(
+        "'{}',{},'{}',{},{},{}",
+        refund.reference,
+        Text(&refund.payment),
+        refund.cause.name(),
+        refund.sequence,
+        Id(refund.reference.cart().0),
+        Nullable(decided_ms.map(TimeMs))
+    )
 }
 
 /// `None` if the event is no count.

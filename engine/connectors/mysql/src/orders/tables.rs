@@ -1,5 +1,5 @@
-//! The tables of orders, counts, changes and returns, and the view of items. They have the same
-//! columns as in PostgreSQL.
+//! The tables of orders, counts, changes, returns and refunds, and the view of items. They have the
+//! same columns as in PostgreSQL.
 
 use sluice_client::REASON_CHANGED;
 
@@ -83,6 +83,18 @@ pub(super) const RETURNS: TableDefinition = TableDefinition {
         returned_at datetime(3) NOT NULL",
     primary_key: "sequence",
     indexes: &["order_id", "order_text"],
+};
+
+pub(super) const REFUNDS: TableDefinition = TableDefinition {
+    columns: "
+        reference varchar(44) NOT NULL
+        payment varchar(200) NOT NULL
+        cause varchar(32) NOT NULL
+        sequence bigint unsigned NOT NULL
+        cart_id binary(16) NOT NULL
+        decided_at datetime(3)",
+    primary_key: "reference, payment",
+    indexes: &[],
 };
 
 /// The rows of the current version of each order. Rows are from the same step if they agree in

@@ -5,12 +5,13 @@ use std::time::Duration;
 
 use futures_util::{StreamExt, TryFutureExt};
 use mysql_async::prelude::Queryable;
-use sluice_client::statement::StatementReturn;
+use sluice_client::statement::{StatementRefund, StatementReturn};
 use sluice_client::{ClusterId, ReservationId, Texts};
 use sluice_protocol::restore::rows::SavedChange;
 use sluice_sink::Order;
 use sluice_sink::cursors::{Cursors, PartitionProgress};
 use sluice_sink::database::StoredRow;
+use sluice_sink::orders::payments::RefundRow;
 use sluice_sink::orders::stored::RowTable;
 use sluice_sink::reconcile::database::{
     NewNumbers, OrderTransaction, RecordedCount, SavedOrders, SavedProgress, SinkTable, SqlCall,
@@ -23,7 +24,7 @@ use crate::database::upsert_sql;
 use crate::error::MysqlError;
 use crate::orders::MysqlOrders;
 use crate::row_reader::{self, RowReader};
-use crate::schema::{LaterColumns, NO_SUCH_TABLE};
+use crate::schema::{LaterColumns, NO_SUCH_TABLE, NOT_READABLE};
 use crate::values::{Binary, Id, Text, list};
 
 /// A connection waits while other databases are read, and a result while the servers are asked.
@@ -36,9 +37,6 @@ const LIFT_LIMITS: &str = "SET wait_timeout = 28800, net_write_timeout = 28800, 
 /// Each statement that replaces numbers reads a whole table. With more products, it could exceed a
 /// `max_allowed_packet` of 1 MiB.
 const PRODUCTS_PER_STATEMENT: usize = 2_000;
-
-/// The errors for a table that is missing, is forbidden to this login, or has other columns.
-const NOT_READABLE: [u16; 3] = [NO_SUCH_TABLE, 1142, 1054];
 
 impl MysqlOrders {
     /// These tables for a reconciliation. It fails with a [`MysqlError`].
@@ -126,6 +124,10 @@ impl SavedOrders for MysqlTables {
 
     fn prepare_rounds(&mut self) -> SqlCall<'_> {
         self.add_columns(LaterColumns::ROUNDS)
+    }
+
+    fn prepare_payments(&mut self) -> SqlCall<'_> {
+        self.add_columns(LaterColumns::PAYMENTS)
     }
 
     fn find_sink<'a>(&'a mut self, group: &'a str, watch: Duration) -> SqlCall<'a, Option<String>> {
@@ -217,6 +219,13 @@ impl OrderTransaction for &mut MysqlTables {
         Box::pin(rows.try_flatten_stream())
     }
 
+    fn refunds<'a>(&'a mut self, clauses: &'a str) -> SqlRows<'a, StatementRefund> {
+        if !self.names.present.refunds {
+            return futures_util::stream::empty().boxed();
+        }
+        self.stream(row_reader::select_refunds(&self.names.refunds, clauses), row_reader::refund)
+    }
+
     fn number_of_counts<'a>(&'a mut self, clauses: &'a str) -> SqlCall<'a, u64> {
         let select = format!("SELECT count(*) FROM {} {clauses}", self.names.counts);
         call(async move { Ok(self.db.rows::<u64>(&select).await?.into_iter().sum()) })
@@ -228,6 +237,10 @@ impl OrderTransaction for &mut MysqlTables {
 
     fn write_returns<'a>(&'a mut self, items: &'a [StatementReturn]) -> SqlCall<'a> {
         call(self.names.write_returns(&mut self.db, items))
+    }
+
+    fn write_refunds<'a>(&'a mut self, rows: &'a [RefundRow]) -> SqlCall<'a> {
+        call(self.names.write_refunds(&mut self.db, rows))
     }
 
     fn update<'a>(&'a mut self, table: RowTable, clauses: &'a str) -> SqlCall<'a> {
@@ -283,6 +296,8 @@ impl OrderTransaction for &mut MysqlTables {
         let name = match table {
             SinkTable::Orders => self.names.orders.as_str(),
             SinkTable::Returns => &self.names.returns,
+            SinkTable::Refunds if !self.names.present.refunds => return call(async { Ok(()) }),
+            SinkTable::Refunds => &self.names.refunds,
             SinkTable::Counts => &self.names.counts,
             SinkTable::Changes => &self.names.changes,
             SinkTable::Skipped => "sluice_skipped",

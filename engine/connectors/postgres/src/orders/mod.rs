@@ -1,14 +1,15 @@
 //! An event handler that writes one row for each reservation to a table.
 //!
 //! One statement writes the states of a batch, with one array per column. A second one moves the
-//! deadlines, if the batch has extensions. Three more record its counts, its returns and its
-//! changes.
+//! deadlines, if the batch has extensions. Four more record its counts, its returns, its refunds
+//! and its changes.
 //!
 //! - `row`: the table definition
 //! - `texts`: the columns for names, notes and baskets; `rounds`: those for the round of a drop
 //! - `counts`: the table of counts
 //! - `changes`: the table of changes of the catalogue and the stock
 //! - `returns`: the table of returns
+//! - `payments`: the columns for references and payments; `refunds`: the table of refunds
 //! - `items`: the view with the current items of each order
 //! - `writer`: writes the rows of a batch; `stored`: reads and changes earlier ones
 //! - `upgrade`: adds all of these when the first event needs them
@@ -18,6 +19,7 @@ use sluice_sink::orders::MergedColumns;
 use sluice_sink::orders::changes::{ChangeSpan, change_rows};
 use sluice_sink::orders::customers::have_keys;
 use sluice_sink::orders::forgetting::{forget, is_forgetting};
+use sluice_sink::orders::payments::need_payments;
 use sluice_sink::orders::reuse::runs_without_reuse;
 use sluice_sink::orders::rounds::need_rounds;
 use tokio_postgres::{Client, Transaction};
@@ -29,6 +31,8 @@ pub(crate) mod changes;
 pub(crate) mod counts;
 pub(crate) mod customers;
 mod items;
+pub(crate) mod payments;
+pub(crate) mod refunds;
 pub(crate) mod returns;
 pub(crate) mod rounds;
 mod row;
@@ -64,6 +68,7 @@ pub struct OrdersTable {
     columns: MergedColumns,
     has_seen_keys: bool,
     has_seen_drop: bool,
+    has_seen_reference: bool,
     /// Whether the view of items exists, or the sink has found that it cannot create it.
     is_view_settled: bool,
     /// Whether `prepare` has found a table of changes that the sink can write.
@@ -88,6 +93,7 @@ impl OrdersTable {
             columns: MergedColumns::default(),
             has_seen_keys: false,
             has_seen_drop: false,
+            has_seen_reference: false,
             is_view_settled: false,
             has_changes: false,
             first_sequence: None,
@@ -106,8 +112,8 @@ impl OrdersTable {
         ORDERS_SCHEMA.create_sql(&self.table)
     }
 
-    /// The SQL that adds the columns and indexes for texts, the tables of counts, returns and
-    /// changes, and the view of items. It is for the same installations. Run it after
+    /// The SQL that adds the columns and indexes for texts, the tables of counts, returns, refunds
+    /// and changes, and the view of items. It is for the same installations. Run it after
     /// [`Self::create_sql`].
     pub fn upgrade_sql(&self) -> String {
         let parts = [
@@ -119,6 +125,9 @@ impl OrdersTable {
             returns::create_sql,
             rounds::add_columns_sql,
             rounds::add_to_returns_sql,
+            payments::add_columns_sql,
+            |orders: &TableName| payments::add_columns_sql(&returns::returns_table(orders)),
+            refunds::create_sql,
             items::create_sql,
             changes::create_sql,
         ];
@@ -165,6 +174,10 @@ impl OrdersTable {
         if self.has_seen_drop && !columns.has_rounds {
             columns.has_rounds = rounds::has_round_columns(db, &self.table).await?;
         }
+        self.has_seen_reference |= need_payments(events);
+        if self.has_seen_reference && !columns.has_payments {
+            columns.has_payments = payments::has_payment_columns(db, &self.table).await?;
+        }
         if !self.is_view_settled && items::is_expected(events) {
             upgrade::ensure_text_columns(db, &self.table).await?;
             self.is_view_settled = upgrade::try_items_and_returns(db, &self.table).await?;
@@ -193,12 +206,13 @@ impl EventHandler for OrdersTable {
     }
 
     async fn prepare(&mut self, client: &Client) -> Result<(), EventHandlerError> {
-        let indexes = texts::indexes_sql(&self.table);
-        ORDERS_SCHEMA.create_with_or_check(client, &self.table, &indexes).await?;
+        let more = texts::indexes_sql(&self.table) + &refunds::create_sql(&self.table);
+        ORDERS_SCHEMA.create_with_or_check(client, &self.table, &more).await?;
         self.columns.has_traceparent = texts::has_traceparent(client, &self.table).await?;
         self.columns.has_keys = customers::has_key_column(client, &self.table).await?;
         self.columns.has_texts = texts::has_text_columns(client, &self.table).await?;
         self.columns.has_rounds = rounds::has_round_columns(client, &self.table).await?;
+        self.columns.has_payments = payments::has_payment_columns(client, &self.table).await?;
         self.has_changes = changes::prepare(client, &self.table).await?;
         self.is_view_settled = false;
         self.first_sequence = None;

@@ -4,10 +4,12 @@
 //! release writes it, and a return needs no row there.
 
 use sluice_client::statement::StatementReturn;
+use sluice_sink::orders::payments::PAYMENT_COLUMNS;
 use sluice_sink::orders::rounds::ROUND_COLUMNS;
 use tokio_postgres::types::{ToSql, Type};
 use tokio_postgres::{GenericClient, Row, Transaction};
 
+use super::payments::{PaymentArrays, has_payment_columns, selected_payment, with_payment};
 use super::rounds::{RoundArrays, has_round_columns, selected_round, with_round};
 use super::texts::{TextArrays, index_sql, texts_from_row};
 use crate::schema::{SchemaError, TableName, TableSchema, has_columns};
@@ -54,7 +56,9 @@ const RETURNS_SCHEMA: TableSchema = TableSchema {
   returned_at timestamptz NOT NULL,
   round_drop text,
   round_slot timestamptz,
-  round_trial boolean
+  round_trial boolean,
+  reference varchar(44),
+  payment varchar(200)
 )",
 };
 
@@ -92,11 +96,24 @@ pub(crate) async fn is_readable(
     }
 }
 
-pub(crate) async fn has_rounds(
-    db: &impl GenericClient,
-    orders: &TableName,
-) -> Result<bool, SchemaError> {
-    has_round_columns(db, &returns_table(orders)).await
+/// Which of the later columns the table has.
+#[derive(Clone, Copy)]
+pub(crate) struct ReturnColumns {
+    has_rounds: bool,
+    has_payments: bool,
+}
+
+impl ReturnColumns {
+    pub(crate) async fn find(
+        db: &impl GenericClient,
+        orders: &TableName,
+    ) -> Result<Self, SchemaError> {
+        let table = returns_table(orders);
+        Ok(Self {
+            has_rounds: has_round_columns(db, &table).await?,
+            has_payments: has_payment_columns(db, &table).await?,
+        })
+    }
 }
 
 /// The query for [`from_row`], if the table is readable.
@@ -110,8 +127,10 @@ pub(crate) async fn select_sql(
     }
     let table = returns_table(orders);
     let round = selected_round(db, &table).await?;
+    let payment = selected_payment(db, &table).await?;
     Ok(Some(format!(
-        "SELECT {BEFORE_NOTE}, NULL::bytea, {AFTER_NOTE}, {round} FROM {table} {clauses}"
+        "SELECT {BEFORE_NOTE}, NULL::bytea, {AFTER_NOTE}, {payment}, {round} \
+         FROM {table} {clauses}"
     )))
 }
 
@@ -126,7 +145,7 @@ pub(crate) fn from_row(row: &Row) -> Result<StatementReturn, tokio_postgres::Err
     line.is_written_off = row.try_get(5)?;
     line.keeps_limit = row.try_get(6)?;
     line.time_ms = row.try_get::<_, TimeMs>(7)?.0;
-    line.texts = with_round(texts_from_row(row, 8)?, row)?;
+    line.texts = with_payment(with_round(texts_from_row(row, 8)?, row)?, row)?;
     Ok(line)
 }
 
@@ -136,11 +155,8 @@ pub(crate) async fn write(
     orders: &TableName,
     lines: &[StatementReturn],
     is_unicode: bool,
-    has_rounds: bool,
+    present: ReturnColumns,
 ) -> Result<(), tokio_postgres::Error> {
-    if lines.is_empty() {
-        return Ok(());
-    }
     let sequences: Vec<_> = lines.iter().map(|line| bigint(line.sequence)).collect();
     let ids: Vec<_> = lines.iter().map(|line| Uuid(line.id.0)).collect();
     let products: Vec<_> = lines.iter().map(|line| Numeric(line.product.0)).collect();
@@ -151,6 +167,7 @@ pub(crate) async fn write(
     let times: Vec<_> = lines.iter().map(|line| TimeMs(line.time_ms)).collect();
     let texts = TextArrays::new(lines.iter().map(|line| &line.texts), is_unicode);
     let rounds = RoundArrays::new(lines.iter().map(|line| &line.texts));
+    let payments = PaymentArrays::new(lines.iter().map(|line| &line.texts), is_unicode);
     let mut parameters: Vec<(&(dyn ToSql + Sync), Type)> = vec![
         (&sequences, Type::INT8_ARRAY),
         (&ids, Type::UUID_ARRAY),
@@ -164,7 +181,11 @@ pub(crate) async fn write(
     parameters.extend(texts.parameters());
     parameters.retain(|(_, kind)| *kind != Type::BYTEA_ARRAY);
     let mut columns = format!("{BEFORE_NOTE}, {AFTER_NOTE}");
-    if has_rounds {
+    if present.has_payments {
+        columns.extend([", ", PAYMENT_COLUMNS]);
+        parameters.extend(payments.parameters());
+    }
+    if present.has_rounds {
         columns.extend([", ", ROUND_COLUMNS]);
         parameters.extend(rounds.parameters());
     }

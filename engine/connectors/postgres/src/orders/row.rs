@@ -48,7 +48,9 @@ pub(crate) const ORDERS_SCHEMA: TableSchema = TableSchema {
   traceparent text,
   round_drop text,
   round_slot timestamptz,
-  round_trial boolean
+  round_trial boolean,
+  reference varchar(44),
+  payment varchar(200)
 ) WITH (fillfactor = 75)",
 };
 

@@ -10,6 +10,7 @@ use sluice_sink::orders::stored::{RowTable, StoredPersons, StoredRows};
 use tokio_postgres::Transaction;
 
 use super::customers::has_key_column;
+use super::payments::{selected_payment, with_payment};
 use super::rounds::{selected_round, with_round};
 use super::row::order_from_row;
 use super::texts::{TEXT_COLUMNS, has_text_columns, texts_from_row};
@@ -47,12 +48,15 @@ impl StoredRows for PostgresRows<'_> {
         }
         let keys = if has_key_column(db, orders).await? { KEY_COLUMN } else { "NULL::text" };
         let round = selected_round(db, orders).await?;
+        let payment = selected_payment(db, orders).await?;
         let key_column = COLUMNS.split(',').count();
-        let select =
-            format!("SELECT {COLUMNS}, {keys}, {TEXT_COLUMNS}, {round} FROM {orders} {clauses}");
+        let select = format!(
+            "SELECT {COLUMNS}, {keys}, {TEXT_COLUMNS}, {payment}, {round} FROM {orders} {clauses}"
+        );
         for row in db.query_typed(&select, &[]).await? {
             let order = order_from_row(&row).map_err(EventHandlerError::Fatal)?;
             let texts = with_round(texts_from_row(&row, key_column + 1)?, &row)?;
+            let texts = with_payment(texts, &row)?;
             rows.push((order, with_stored_keys(texts, order.user, row.try_get(key_column)?)));
         }
         Ok(rows)

@@ -7,7 +7,7 @@
 use tokio_postgres::Transaction;
 use tokio_postgres::types::Type;
 
-use super::{counts, customers, items, returns, rounds, texts};
+use super::{counts, customers, items, payments, refunds, returns, rounds, texts};
 use crate::postgres_error::{PostgresErrorClass, classify};
 use crate::schema::{SchemaError, TableName, has_columns};
 
@@ -64,6 +64,27 @@ pub(crate) async fn ensure_round_columns(
         && !has_columns(transaction, &returns::returns_table(orders), &rounds::COLUMN_TYPES).await?
     {
         sql.push(rounds::add_to_returns_sql(orders));
+    }
+    if sql.is_empty() { Ok(()) } else { extend(transaction, orders, sql.join(" ")).await }
+}
+
+/// Adds the columns for payments and the table of refunds, unless they exist.
+pub(crate) async fn ensure_payments(
+    transaction: &Transaction<'_>,
+    orders: &TableName,
+) -> Result<(), SchemaError> {
+    let mut tables = vec![orders.clone()];
+    if returns::is_readable(transaction, orders).await? {
+        tables.push(returns::returns_table(orders));
+    }
+    let mut sql = Vec::new();
+    for table in &tables {
+        if !has_columns(transaction, table, &payments::COLUMN_TYPES).await? {
+            sql.push(payments::add_columns_sql(table));
+        }
+    }
+    if !refunds::exists(transaction, orders).await? {
+        sql.push(refunds::create_sql(orders));
     }
     if sql.is_empty() { Ok(()) } else { extend(transaction, orders, sql.join(" ")).await }
 }

@@ -1,19 +1,22 @@
-//! Writes the orders, counts and returns of some events.
+//! Writes the orders, counts, returns and refunds of some events.
 
 use std::collections::HashMap;
 
 use sluice_client::{Event, EventType, ReservationId, Texts, TraceParent};
 use sluice_sink::Order;
 use sluice_sink::orders::customers::{KEY_COLUMN, have_keys, key_text};
+use sluice_sink::orders::payments::{PAYMENT_COLUMNS, has_reference, need_payments, refund_rows};
 use sluice_sink::orders::reuse::{assign_returns, separate_purchases};
 use sluice_sink::orders::rounds::{ROUND_COLUMNS, has_round, need_rounds};
 use sluice_sink::orders::{CAUSE_REUSED_ID, COLUMNS, MergedColumns, REUSED_ID, RowMerge, fold};
 use tokio_postgres::types::{ToSql, Type};
 
+use super::payments::PaymentArrays;
+use super::returns::ReturnColumns;
 use super::rounds::RoundArrays;
 use super::stored::PostgresRows;
 use super::texts::{TEXT_COLUMNS, TextArrays, link_of, stores_unicode};
-use super::{counts, returns, upgrade};
+use super::{counts, refunds, returns, upgrade};
 use crate::handler::EventHandlerError;
 use crate::values::{Numeric, TimeMs, Uuid, bigint};
 
@@ -56,6 +59,11 @@ impl<'a> OrderWriter<'a> {
             upgrade::ensure_round_columns(db, orders).await?;
             columns.has_rounds = true;
         }
+        let has_refunds = events.iter().any(|(event, texts)| event.refund_due(texts).is_some());
+        if (has_returns || has_refunds || !columns.has_payments) && need_payments(events) {
+            upgrade::ensure_payments(db, orders).await?;
+            columns.has_payments = true;
+        }
         let is_unicode = (has_texts || has_counts(events)) && stores_unicode(db).await?;
         Ok(Self { rows, columns, is_unicode, traces: HashMap::new() })
     }
@@ -75,9 +83,13 @@ impl<'a> OrderWriter<'a> {
         if has_counts(named) {
             counts::write(db, orders, named, self.is_unicode).await?;
         }
+        refunds::write(db, orders, &refund_rows(named)).await?;
         let items = fold::returned_items(named);
-        let has_rounds = !items.is_empty() && returns::has_rounds(db, orders).await?;
-        returns::write(db, orders, &items, self.is_unicode, has_rounds).await?;
+        if items.is_empty() {
+            return Ok(());
+        }
+        let present = ReturnColumns::find(db, orders).await?;
+        returns::write(db, orders, &items, self.is_unicode, present).await?;
         let users: Vec<_> = items.iter().map(|item| item.user).collect();
         assign_returns(&mut self.rows, &users).await
     }
@@ -117,11 +129,14 @@ impl<'a> OrderWriter<'a> {
         let orders = || rows.iter().map(|(order, _)| order);
         let texts = || rows.iter().map(|(_, texts)| texts);
         let rounds = texts().any(has_round).then(|| RoundArrays::new(texts()));
+        let payments =
+            texts().any(has_reference).then(|| PaymentArrays::new(texts(), self.is_unicode));
         let texts = texts().any(has_texts).then(|| TextArrays::new(texts(), self.is_unicode));
         let further = self.further_columns(rows);
         let mut columns = vec![COLUMNS];
         columns.extend(texts.is_some().then_some(TEXT_COLUMNS));
         columns.extend(rounds.is_some().then_some(ROUND_COLUMNS));
+        columns.extend(payments.is_some().then_some(PAYMENT_COLUMNS));
         columns.extend(further.iter().map(|(column, _)| *column));
         let reservations: Vec<_> = orders().map(|order| Uuid(order.reservation.0)).collect();
         let products: Vec<_> = orders().map(|order| Numeric(order.product.0)).collect();
@@ -147,6 +162,7 @@ impl<'a> OrderWriter<'a> {
         ];
         parameters.extend(texts.iter().flat_map(TextArrays::parameters));
         parameters.extend(rounds.iter().flat_map(RoundArrays::parameters));
+        parameters.extend(payments.iter().flat_map(PaymentArrays::parameters));
         for (_, values) in &further {
             parameters.push((values, Type::TEXT_ARRAY));
         }

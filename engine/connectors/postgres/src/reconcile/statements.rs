@@ -7,12 +7,13 @@ use std::borrow::BorrowMut;
 use std::collections::BTreeMap;
 use std::time::Duration;
 
-use futures_util::{Stream, TryFutureExt, TryStreamExt, stream};
-use sluice_client::statement::StatementReturn;
+use futures_util::{Stream, StreamExt, TryFutureExt, TryStreamExt, stream};
+use sluice_client::statement::{StatementRefund, StatementReturn};
 use sluice_client::{ClusterId, ReservationId, Texts};
 use sluice_protocol::restore::rows::SavedChange;
 use sluice_sink::cursors::Cursors;
 use sluice_sink::orders::customers::{KEY_COLUMN, key_text};
+use sluice_sink::orders::payments::{PAYMENT_COLUMNS, RefundRow, has_reference};
 use sluice_sink::orders::rounds::{ROUND_COLUMNS, has_round};
 use sluice_sink::orders::stored::RowTable;
 use sluice_sink::reconcile::ComparisonError;
@@ -27,13 +28,16 @@ use super::error::ReconcileError;
 use super::live_sink::find_sink;
 use crate::connection::{setting_ms, transaction_settings_sql};
 use crate::orders::customers::has_key_column;
+use crate::orders::payments::{PaymentArrays, has_payment_columns};
+use crate::orders::returns::ReturnColumns;
 use crate::orders::rounds::{RoundArrays, has_round_columns};
 use crate::orders::stored::update_sql;
 use crate::orders::texts::{TEXT_COLUMNS, TextArrays, has_text_columns, link_of, stores_unicode};
 use crate::orders::upgrade::{
-    ensure_items_and_returns, ensure_key_column, ensure_round_columns, ensure_text_columns,
+    ensure_items_and_returns, ensure_key_column, ensure_payments, ensure_round_columns,
+    ensure_text_columns,
 };
-use crate::orders::{COLUMNS, Order, changes, counts, returns};
+use crate::orders::{COLUMNS, Order, changes, counts, refunds, returns};
 use crate::schema::TableName;
 use crate::snapshot::{
     DatabaseReadError, begin_snapshot, read_groups, read_progress, select_orders, select_returns,
@@ -99,6 +103,7 @@ struct PostgresOrderTransaction<'t> {
     has_texts: bool,
     has_keys: bool,
     has_rounds: bool,
+    has_payments: bool,
     /// Whether this transaction has made sure that baskets and returns fit.
     has_links: bool,
 }
@@ -116,6 +121,10 @@ impl PostgresOrderTransaction<'_> {
         if !self.has_rounds && has_round(texts) {
             ensure_round_columns(&self.db, self.orders).await?;
             self.has_rounds = true;
+        }
+        if !self.has_payments && has_reference(texts) {
+            ensure_payments(&self.db, self.orders).await?;
+            self.has_payments = true;
         }
         if !self.has_links && link_of(texts).is_some() {
             ensure_items_and_returns(&self.db, self.orders).await?;
@@ -165,6 +174,20 @@ impl OrderTransaction for PostgresOrderTransaction<'_> {
         })
     }
 
+    fn refunds<'a>(&'a mut self, clauses: &'a str) -> SqlRows<'a, StatementRefund> {
+        rows(async move {
+            let is_readable = refunds::is_readable(&self.db, self.orders).await?;
+            let select = is_readable.then(|| refunds::select_sql(self.orders, clauses));
+            let table = refunds::refunds_table(self.orders);
+            let damaged = move || DatabaseReadError::Damaged {
+                table: table.clone(),
+                why: "no sink has written its reference, payment or cause".into(),
+            };
+            let stored = select_rows(&self.db, select, refunds::from_row).await?;
+            Ok(stored.map(move |row| row?.ok_or_else(&damaged)))
+        })
+    }
+
     fn number_of_counts<'a>(&'a mut self, clauses: &'a str) -> SqlCall<'a, u64> {
         reading(async move {
             if !counts::exists(&self.db, self.orders).await? {
@@ -193,6 +216,7 @@ impl OrderTransaction for PostgresOrderTransaction<'_> {
             ];
             let keys = vec![key_text(texts)];
             let rounds = RoundArrays::new([texts]);
+            let payments = PaymentArrays::new([texts], self.is_unicode);
             let texts = self.has_texts.then(|| TextArrays::new([texts], self.is_unicode));
             let mut columns = vec![COLUMNS];
             let mut parameters = numbers.to_vec();
@@ -205,6 +229,10 @@ impl OrderTransaction for PostgresOrderTransaction<'_> {
             if self.has_rounds {
                 columns.push(ROUND_COLUMNS);
                 parameters.extend(rounds.parameters());
+            }
+            if self.has_payments {
+                columns.push(PAYMENT_COLUMNS);
+                parameters.extend(payments.parameters());
             }
             let upsert = upsert_sql(self.orders, &columns.join(", "));
             self.db.execute_typed(&upsert, &parameters).await?;
@@ -220,8 +248,18 @@ impl OrderTransaction for PostgresOrderTransaction<'_> {
             if items.iter().any(|item| has_round(&item.texts)) {
                 ensure_round_columns(&self.db, self.orders).await?;
             }
-            let has_rounds = returns::has_rounds(&self.db, self.orders).await?;
-            Ok(returns::write(&self.db, self.orders, items, self.is_unicode, has_rounds).await?)
+            if items.iter().any(|item| has_reference(&item.texts)) {
+                ensure_payments(&self.db, self.orders).await?;
+            }
+            let present = ReturnColumns::find(&self.db, self.orders).await?;
+            Ok(returns::write(&self.db, self.orders, items, self.is_unicode, present).await?)
+        })
+    }
+
+    fn write_refunds<'a>(&'a mut self, rows: &'a [RefundRow]) -> SqlCall<'a> {
+        writing(async move {
+            ensure_payments(&self.db, self.orders).await?;
+            Ok(refunds::write(&self.db, self.orders, rows).await?)
         })
     }
 
@@ -272,6 +310,10 @@ impl OrderTransaction for PostgresOrderTransaction<'_> {
             let name = match table {
                 SinkTable::Orders => self.orders.to_string(),
                 SinkTable::Returns => returns::returns_table(self.orders).to_string(),
+                SinkTable::Refunds if !refunds::is_readable(&self.db, self.orders).await? => {
+                    return Ok(());
+                }
+                SinkTable::Refunds => refunds::refunds_table(self.orders).to_string(),
                 SinkTable::Counts => counts::counts_table(self.orders).to_string(),
                 SinkTable::Changes => changes::changes_table(self.orders).to_string(),
                 SinkTable::Skipped => self.tables.skipped.to_string(),
@@ -303,6 +345,7 @@ async fn open<'t>(
     let has_texts = has_text_columns(&db, orders).await?;
     let has_keys = has_texts && has_key_column(&db, orders).await?;
     let has_rounds = has_round_columns(&db, orders).await?;
+    let has_payments = has_payment_columns(&db, orders).await?;
     Ok(Box::new(PostgresOrderTransaction {
         db,
         tables,
@@ -311,6 +354,7 @@ async fn open<'t>(
         has_texts,
         has_keys,
         has_rounds,
+        has_payments,
         has_links: false,
     }))
 }

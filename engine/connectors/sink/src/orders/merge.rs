@@ -6,6 +6,7 @@
 use sluice_client::REASON_CHANGED;
 
 use super::customers::KEY_COLUMN;
+use super::payments::PAYMENT_COLUMNS;
 use super::rounds::ROUND_COLUMNS;
 use super::row::TEXT_COLUMNS;
 
@@ -29,6 +30,7 @@ pub struct MergedColumns {
     pub has_traceparent: bool,
     pub has_keys: bool,
     pub has_rounds: bool,
+    pub has_payments: bool,
     /// Whether the events come with their texts. Then a missing name, note or key is forgotten.
     pub knows_persons: bool,
 }
@@ -54,6 +56,9 @@ impl RowMerge {
         parts.extend(columns.has_keys.then(|| person(KEY_COLUMN)));
         if columns.has_rounds {
             parts.extend(ROUND_COLUMNS.split(", ").map(of_round));
+        }
+        if columns.has_payments {
+            parts.extend(PAYMENT_COLUMNS.split(", ").map(of_one_use));
         }
         if columns.has_traceparent {
             parts.push(format!(

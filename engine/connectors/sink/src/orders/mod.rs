@@ -6,6 +6,7 @@
 //! - `merge`: merges such a row into the stored one
 //! - `customers`: the column of buyer keys; `forgetting`: removes a person from all rows
 //! - `rounds`: the columns for the round of a drop
+//! - `payments`: the columns for references and payments, and the rows of refunds
 //! - `earlier`: the rows of a purchase whose id was used again; `reuse`: makes them
 //! - `stored`: the statements that forgetting and reuse need from a database
 
@@ -16,6 +17,7 @@ pub mod earlier;
 pub mod fold;
 pub mod forgetting;
 mod merge;
+pub mod payments;
 pub mod reuse;
 pub mod rounds;
 mod row;

@@ -48,7 +48,9 @@ impl SumDifferences {
             }
         }
         for (product, (server, table)) in returns.retired.clone() {
-            let hash = hash_words(&[product.0, server.wrapping_sub(table)]);
+            // The hash must stay the same when the server forgets these returns too.
+            let older = returns.units_before_start.get(&product).copied().unwrap_or(0);
+            let hash = hash_words(&[product.0, (server + older).wrapping_sub(table)]);
             if stored.contains(&hash) {
                 found.accepted.insert(product);
                 returns.retired.remove(&product);

@@ -1,5 +1,6 @@
-//! Compares the keys, the round and the reason of a row, and finds a name or a note that the
-//! servers have forgotten. No difference repeats what is forgotten, because reports end up in logs.
+//! Compares the keys, the round, the payment and the reason of a row, and finds a name or a note
+//! that the servers have forgotten. No difference repeats what is forgotten, because reports end up
+//! in logs.
 
 use std::collections::HashMap;
 use std::sync::Arc;
@@ -10,6 +11,7 @@ use sluice_protocol::text::keys_to_text;
 
 use super::compare;
 use super::finding::Difference;
+use super::payments::payment_differences;
 use super::rounds::{ReservationRounds, round_difference};
 use super::sales::{StatementSales, is_mark, with_person_of_purchase};
 use crate::orders::customers::KEY_COLUMN;
@@ -24,6 +26,10 @@ pub(super) struct BuyerComparison {
     pub(super) forgettings: Forgettings,
     persons: HashMap<ReservationId, PersonOutline>,
     rounds: ReservationRounds,
+    /// The text `payment` of each reservation that has one.
+    payments: HashMap<ReservationId, Box<[u8]>>,
+    /// Whether the encoding of the database has all characters.
+    pub(super) is_unicode: bool,
     /// The reason of each sale after the statement, by sequence.
     later_reasons: HashMap<u64, Option<u64>>,
 }
@@ -48,6 +54,10 @@ impl PersonOutline {
 impl BuyerComparison {
     pub(super) fn add_reservation(&mut self, id: ReservationId, texts: &Texts) {
         self.rounds.set(id, texts);
+        match texts.fields().payment {
+            [] => self.payments.remove(&id),
+            payment => self.payments.insert(id, payment.into()),
+        };
         if has_person(texts) {
             self.persons.insert(id, PersonOutline::of(texts));
         } else {
@@ -77,6 +87,8 @@ impl BuyerComparison {
         }
         let mut differences = self.person_differences(entry, self.persons.get(&entry.id), texts);
         differences.extend(round_difference(self.rounds.get(entry.id), texts));
+        let payment = self.payments.get(&entry.id).map_or(&[][..], |payment| payment);
+        differences.extend(self.payment_differences(payment, texts));
         // Any other reason differs from the entry itself.
         if entry.state == ReservationState::Confirmed && row.reason.is_none_or(is_mark) {
             differences.extend(self.reason_difference(entry, row, texts));
@@ -99,8 +111,16 @@ impl BuyerComparison {
         let mut differences = compare::differences(&entry, &Order { reason: None, ..*row });
         differences.extend(self.person_differences(&entry, Some(&person), texts));
         differences.extend(round_difference(known.round(), texts));
+        differences.extend(self.payment_differences(known.fields().payment, texts));
         differences.extend(self.reason_difference(&entry, row, &known));
         (!differences.is_empty()).then_some((entry, differences))
+    }
+
+    pub(super) fn payment_differences(&self, server: &[u8], row: &Texts) -> Vec<Difference> {
+        if !self.sales.knows_payments {
+            return Vec::new();
+        }
+        payment_differences(server, row, self.is_unicode)
     }
 
     fn person_differences(

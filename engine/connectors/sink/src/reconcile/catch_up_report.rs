@@ -23,6 +23,8 @@ pub struct CatchUpReport {
     pub catalogue_changes: u64,
     /// The restocks and write-offs that it has repeated.
     pub stock_changes: u64,
+    /// The refunds that it has taken over.
+    pub refunds: u64,
     /// The held and sold baskets of which the record has only a part.
     pub split: Vec<ReservationKey>,
     /// The orders that the ledger has refused. If there are any, it has not caught up.
@@ -124,9 +126,11 @@ impl CatchUpReport {
         let moves_units = matches!(definition, Some(Definition::Restock | Definition::WriteOff));
         let is_about_ticket =
             matches!(definition, Some(Definition::TicketMove(_) | Definition::TicketUse(_)));
+        let is_refund = matches!(definition, Some(Definition::Refund(..)));
         match (status == Status::Done, moves_units) {
             (true, true) => self.stock_changes += u64::from(answer.has_changed()),
             (true, false) if is_about_ticket => {}
+            (true, false) if is_refund => self.refunds += u64::from(answer.has_changed()),
             (true, false) => self.catalogue_changes += u64::from(answer.has_changed()),
             (false, true) => self.left_out.push((run.texts.id_key(item.id()), status)),
             (false, false) => {

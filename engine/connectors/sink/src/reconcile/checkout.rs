@@ -1,7 +1,8 @@
 //! The baskets and the returns in a reconciliation. Only a statement of version 2 has them.
 //!
 //! Returns are compared one by one, by the sequences of their events, also if their orders are
-//! folded. Of a retired product, the server keeps only the sum of the returned units.
+//! folded. Of a retired product, and of payments whose return period is over, the server keeps only
+//! the sum of the returned units.
 
 use std::collections::{BTreeMap, BTreeSet, HashMap};
 use std::fmt;
@@ -63,10 +64,12 @@ pub struct ReturnsReport {
     pub before_start: u64,
     /// The items that are not equal, in the order of their sequences.
     pub findings: Vec<ReturnFinding>,
-    /// For each product that was retired after the start of the sink, the units of the returns that
-    /// the server has forgotten: on the server, and in the table. The first has all of them, also
-    /// those from before that start.
+    /// For each product, the units of the returns that the server has forgotten: on the server, and
+    /// in the table. It forgets those of a retired product, and that of a payment with its order.
+    /// The first number also has those from before the start of the sink.
     pub retired: BTreeMap<ProductId, (u64, u64)>,
+    /// The units of the items in `before_start`.
+    pub(super) units_before_start: BTreeMap<ProductId, u64>,
 }
 
 impl ReturnsReport {
@@ -196,6 +199,8 @@ impl CheckoutComparison {
         if self.buyers.sales.knows_buyers {
             differences.extend(round_difference(item.texts.round(), &row.texts));
         }
+        differences
+            .extend(self.buyers.payment_differences(item.texts.fields().payment, &row.texts));
         let is_forgotten = item.texts.user().is_none()
             || self.buyers.forgettings.covers_user(item.user, item.sequence);
         if self.buyers.sales.knows_buyers && is_forgotten && row.texts.user().is_some() {
@@ -214,6 +219,7 @@ impl CheckoutComparison {
         {
             if item.sequence <= began_after[partition_of(item.product) as usize] {
                 self.report.before_start += 1;
+                *self.report.units_before_start.entry(item.product).or_default() += item.quantity;
             } else {
                 self.add_finding(shard, "missing", item, Vec::new());
             }

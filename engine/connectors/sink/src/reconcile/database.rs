@@ -5,7 +5,7 @@ use std::time::Duration;
 
 use futures_util::future::BoxFuture;
 use futures_util::stream::BoxStream;
-use sluice_client::statement::StatementReturn;
+use sluice_client::statement::{StatementRefund, StatementReturn};
 use sluice_client::{ClusterId, ProductId, ProductKey, ReservationId, ReservationKey, Texts};
 use sluice_protocol::basket::OrderLink;
 use sluice_protocol::limits::{NAME_MAX, NOTE_MAX};
@@ -16,6 +16,7 @@ use super::error::ComparisonError;
 use super::finding::{MissingEvents, SkippedEvent};
 use crate::cursors::{Cursors, PartitionProgress};
 use crate::orders::Order;
+use crate::orders::payments::RefundRow;
 use crate::orders::stored::RowTable;
 
 /// Statements in progress. The caller limits their time.
@@ -52,6 +53,11 @@ pub trait SavedOrders: Send {
         Box::pin(async { Ok(()) })
     }
 
+    /// The same for the columns of payments, and the table of refunds.
+    fn prepare_payments(&mut self) -> SqlCall<'_> {
+        Box::pin(async { Ok(()) })
+    }
+
     /// Describes the session of a running sink, if one shows within `watch`. It changes nothing.
     fn find_sink<'a>(&'a mut self, group: &'a str, watch: Duration) -> SqlCall<'a, Option<String>>;
 }
@@ -75,6 +81,9 @@ pub trait OrderTransaction: Send {
     /// There are no rows if the table is missing, or if this account may not read it.
     fn changes<'a>(&'a mut self, clauses: &'a str) -> SqlRows<'a, SavedChange>;
 
+    /// There are no rows if the table is missing.
+    fn refunds<'a>(&'a mut self, clauses: &'a str) -> SqlRows<'a, StatementRefund>;
+
     fn number_of_counts<'a>(&'a mut self, clauses: &'a str) -> SqlCall<'a, u64>;
 
     /// Inserts or overwrites a row.
@@ -84,6 +93,9 @@ pub trait OrderTransaction: Send {
 
     /// Whether the table of orders has the columns for texts and baskets.
     fn has_texts(&self) -> bool;
+
+    /// Inserts the rows that the table lacks.
+    fn write_refunds<'a>(&'a mut self, rows: &'a [RefundRow]) -> SqlCall<'a>;
 
     /// Inserts or overwrites rows.
     fn write_returns<'a>(&'a mut self, items: &'a [StatementReturn]) -> SqlCall<'a>;
@@ -110,6 +122,7 @@ pub trait OrderTransaction: Send {
 pub enum SinkTable {
     Orders,
     Returns,
+    Refunds,
     Counts,
     Changes,
     Skipped,
@@ -117,15 +130,24 @@ pub enum SinkTable {
 }
 
 impl SinkTable {
-    pub const ALL: [Self; 6] =
-        [Self::Orders, Self::Returns, Self::Counts, Self::Changes, Self::Skipped, Self::Gaps];
+    pub const ALL: [Self; 7] = [
+        Self::Orders,
+        Self::Returns,
+        Self::Refunds,
+        Self::Counts,
+        Self::Changes,
+        Self::Skipped,
+        Self::Gaps,
+    ];
 
     /// The condition for the rows of events after `last`. `group` is an expression.
     pub fn rows_after(self, group: &str, last: u64) -> String {
         match self {
             Self::Skipped => format!("group_name = {group} AND sequence > {last}"),
             Self::Gaps => format!("group_name = {group} AND to_sequence > {last}"),
-            Self::Orders | Self::Returns | Self::Counts => format!("sequence > {last}"),
+            Self::Orders | Self::Returns | Self::Refunds | Self::Counts => {
+                format!("sequence > {last}")
+            }
             Self::Changes => format!("sequence > {last} OR (sequence = 0 AND product > {last})"),
         }
     }

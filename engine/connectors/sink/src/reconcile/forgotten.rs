@@ -1,7 +1,7 @@
 //! Finds what the tables lack of the orders and returns that a statement has only as sums.
 //!
 //! A folded sale comes from its event. If that is deleted, it comes from its purchase record, which
-//! has all but the times of the hold. The returns of a retired product come only from their events.
+//! has all but the times of the hold. Forgotten returns come only from their events.
 
 use std::collections::{BTreeMap, HashMap, HashSet};
 use std::time::Duration;
@@ -68,7 +68,7 @@ impl ForgottenRows {
 struct RowSearch {
     /// The products whose folded orders differ.
     folded: BTreeMap<ProductId, FoldedComparison>,
-    /// The retired products of which returns are missing.
+    /// The products of which forgotten returns are missing.
     retired: HashSet<ProductId>,
     /// By their ids and times, because an id can have several purchases.
     stored_sales: HashMap<(ReservationId, u64), Order>,

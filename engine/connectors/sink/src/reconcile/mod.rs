@@ -35,7 +35,7 @@
 //! - `compare`, `names`, `checkout`: compare orders, their names, and baskets and returns
 //! - `folded`: names the folded orders that a table lacks
 //! - `accepted`: the differences of sums that an operator has accepted
-//! - `rounds`: the round of a drop in each row
+//! - `rounds`: the round of a drop in each row; `payments`: its payment, and the refunds
 //! - `buyers`: compares keys, reasons and forgettings; `sales`: what a statement says about them
 //! - `finding`, `error`: the results
 //! - `forgotten`: rebuilds rows from events and purchase records
@@ -76,6 +76,8 @@ mod lost_products;
 mod names;
 #[doc(hidden)]
 pub mod older_tables;
+#[doc(hidden)]
+pub mod payments;
 #[doc(hidden)]
 pub mod reconciliation;
 #[doc(hidden)]

@@ -18,6 +18,7 @@ use super::error::ComparisonError;
 use super::finding::{Finding, ReconcileReport};
 use super::folded::PurchaseComparison;
 use super::names::{product_names, text_differences};
+use super::payments::RefundsReport;
 use super::server_side::{DetailedStatement, entries_as_of, last_event_of};
 use super::session::{OpenTables, OrderDatabase, assert_complete, each_row, find_order, within};
 use crate::consistency::{PartitionRanges, receives};
@@ -34,6 +35,7 @@ const POLL_INTERVAL: Duration = Duration::from_millis(200);
 pub struct ComparisonReports {
     pub orders: ReconcileReport,
     pub returns: ReturnsReport,
+    pub refunds: RefundsReport,
     pub sums: SumDifferences,
     /// The cursors of each database, for a repair.
     pub cursors: Vec<Cursors>,
@@ -75,8 +77,14 @@ pub async fn compare(
     let orders = OrderComparison::new(sequence, on_finding);
     let sales = statement.checkout.as_ref().map(|it| Arc::clone(&it.buyers.sales));
     let purchases = PurchaseComparison::new(sales.filter(|it| it.knows_buyers).unwrap_or_default());
-    let mut run =
-        ComparisonRun { client, orders, purchases, accepted: BTreeSet::new(), checkout: None };
+    let mut run = ComparisonRun {
+        client,
+        orders,
+        purchases,
+        accepted: BTreeSet::new(),
+        checkout: None,
+        refunds: RefundsReport::default(),
+    };
     let mut cursors = Vec::new();
     for (index, statement) in std::iter::repeat_n(statement, databases.len()).enumerate() {
         let added = run.add_database(&mut databases[index], statement, replica_timeout).await;
@@ -92,7 +100,7 @@ pub async fn compare(
     orders.skipped.sort_by_key(|event| event.sequence);
     orders.gaps.sort_by_key(|gap| (gap.from, gap.to));
     orders.gaps.dedup();
-    Ok(ComparisonReports { orders, returns, sums, cursors })
+    Ok(ComparisonReports { orders, returns, refunds: run.refunds, sums, cursors })
 }
 
 struct ComparisonRun<'a, F> {
@@ -100,6 +108,7 @@ struct ComparisonRun<'a, F> {
     orders: OrderComparison<F>,
     purchases: PurchaseComparison,
     accepted: BTreeSet<u128>,
+    refunds: RefundsReport,
     /// That of the last database.
     checkout: Option<CheckoutComparison>,
 }
@@ -108,7 +117,7 @@ impl<F: FnMut(Shard, &Finding)> ComparisonRun<'_, F> {
     async fn add_database(
         &mut self,
         database: &mut OrderDatabase<'_>,
-        statement: DetailedStatement,
+        mut statement: DetailedStatement,
         replica_timeout: Duration,
     ) -> Result<(), ComparisonError> {
         let client = self.client;
@@ -125,6 +134,13 @@ impl<F: FnMut(Shard, &Finding)> ComparisonRun<'_, F> {
             let cursors =
                 table_cursors(&tables.progress, header.sequence, group_cursor, group.last)?;
             let Some(missing) = replica_lag(client, &name, &mut tables, &cursors).await? else {
+                if let Some(checkout) = &mut statement.checkout {
+                    checkout.buyers.is_unicode = tables.progress.is_unicode;
+                    if tables.shard.index() == 0 {
+                        let refunds = &checkout.buyers.sales.refunds;
+                        self.refunds = RefundsReport::compare(refunds, &mut tables).await?;
+                    }
+                }
                 self.add_rows(&mut tables, statement, &cursors).await?;
                 let report = &mut self.orders.report;
                 report.cursors = tables.progress.cursors.done_through;
@@ -332,6 +348,7 @@ async fn replica_lag(
         let condition = format!("WHERE sequence = {}", event.sequence);
         if row.is_none_or(|(order, _)| order.sequence < event.sequence)
             && within(timeout, tables.sql.returns(&condition).try_next()).await?.is_none()
+            && within(timeout, tables.sql.refunds(&condition).try_next()).await?.is_none()
         {
             return Ok(Some(event.sequence));
         }

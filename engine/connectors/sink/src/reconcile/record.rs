@@ -5,9 +5,13 @@
 
 use std::collections::HashMap;
 
-use sluice_client::statement::StatementReturn;
-use sluice_client::{Event, EventType, ReservationId, ReservationState, RestoreStatus, Texts};
+use sluice_client::statement::{StatementRefund, StatementReturn};
+use sluice_client::{
+    Event, EventType, ProductId, ReservationId, ReservationState, RestoreStatus, Texts,
+};
 use sluice_protocol::basket::REASON_CHANGED;
+use sluice_protocol::definition::Definition;
+use sluice_protocol::payment::RefundHead;
 use sluice_protocol::restore::rows::{SavedChange, SavedRow, UNKNOWN_DEADLINE};
 
 use super::catalogue_doubt::CatalogueDoubt;
@@ -218,6 +222,13 @@ fn order_row(event: &Event, texts: &Texts) -> Option<SavedRow> {
     }
 }
 
+/// The change that makes a ledger remember a refund for the default return period.
+pub fn saved_refund(refund: &StatementRefund) -> SavedChange {
+    let head = RefundHead::new(refund.reference, 0, refund.cause);
+    let definition = Definition::Refund(head, refund.payment.as_bytes());
+    SavedChange::new(refund.sequence, 0, ProductId(0).into(), &definition)
+}
+
 pub(super) fn saved_return(line: &StatementReturn) -> SavedRow {
     SavedRow {
         id: line.id,
@@ -234,7 +245,7 @@ pub(super) fn saved_return(line: &StatementReturn) -> SavedRow {
 
 #[cfg(test)]
 mod tests {
-    use sluice_client::{EventKind, EventView, ProductId, UserId};
+    use sluice_client::{EventKind, EventView, UserId};
 
     use super::*;
 

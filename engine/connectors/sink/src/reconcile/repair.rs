@@ -19,18 +19,20 @@ use super::checkout::ReturnsReport;
 use super::error::ComparisonError;
 use super::finding::{Finding, ReconcileReport, RepairCounts};
 use super::forgotten::ForgottenRows;
+use super::payments::RefundsReport;
 use super::repaired_row::{RepairFacts, RowRepair};
 use super::rounds::ROUND_FIELD;
 use super::server_side::{StatementTexts, read_forgettings};
 use super::session::{OpenTables, OrderDatabase, each_row, within};
 use crate::consistency::PartitionRanges;
 use crate::cursors::Cursors;
+use crate::orders::payments::{RefundRow, has_reference};
 use crate::orders::reuse::{assign_returns, separate_purchases};
 use crate::orders::rounds::has_round;
 use crate::orders::{Order, OrderState};
 use crate::shard::Shard;
 
-/// The returns in one statement, which must end within the timeout.
+/// The returns or refunds in one statement, which must end within the timeout.
 const RETURNS_PER_STATEMENT: usize = 1_000;
 
 /// The folded sales whose stored rows are in memory at once.
@@ -41,6 +43,7 @@ const SALES_PER_CHECK: usize = 1_000;
 pub struct RepairPlan {
     entries: Vec<StatementEntry>,
     returns: Vec<StatementReturn>,
+    refunds: Vec<RefundRow>,
     forgotten: ForgottenRows,
     /// The held rows that the servers do not have.
     extra_holds: Vec<Order>,
@@ -69,6 +72,11 @@ impl RepairPlan {
         self.returns.extend(on_server.map(|finding| finding.item.clone()));
     }
 
+    pub fn add_refunds(&mut self, report: &RefundsReport) {
+        let missing = report.missing.iter().cloned();
+        self.refunds.extend(missing.map(|refund| RefundRow { refund, decided_ms: None }));
+    }
+
     /// Adds what the statement has only as sums, and the holds whose end was in a gap. Call it
     /// after the last finding.
     pub fn add_forgotten(&mut self, mut rows: ForgottenRows, report: &ReconcileReport) {
@@ -85,6 +93,9 @@ impl RepairPlan {
         // An event has more than the purchase record of a finding.
         self.entries.retain(|entry| !rows.sales.contains_key(&entry.sequence));
         self.returns.append(&mut rows.returns);
+        // A product can have both forgotten and listed returns, and the events have all of them.
+        self.returns.sort_by_key(|item| item.sequence);
+        self.returns.dedup_by_key(|item| item.sequence);
         self.forgotten = rows;
         for (product, sums) in &report.folded {
             self.folded_through.insert(*product, sums.server.last_sequence);
@@ -140,6 +151,10 @@ impl RepairPlan {
             within(timeout, tables.sql.write_returns(items)).await?;
             counts.written += items.len() as u64;
         }
+        for rows in self.refunds.chunks(RETURNS_PER_STATEMENT).filter(|_| shard.index() == 0) {
+            within(timeout, tables.sql.write_refunds(rows)).await?;
+            counts.written += rows.len() as u64;
+        }
         // An item of an earlier purchase can have an id that the later order does not use.
         for sales in sales.chunks(SALES_PER_CHECK) {
             separate_purchases(&mut tables, sales.to_vec()).await?;
@@ -169,6 +184,13 @@ impl RepairPlan {
             || self.returns.iter().any(|it| has_round(&it.texts))
         {
             within(database.timeout, database.tables.prepare_rounds()).await?;
+        }
+        if !self.refunds.is_empty()
+            || texts.has_references()
+            || sales.values().any(|(_, it)| has_reference(it))
+            || self.returns.iter().any(|it| has_reference(&it.texts))
+        {
+            within(database.timeout, database.tables.prepare_payments()).await?;
         }
         Ok(())
     }

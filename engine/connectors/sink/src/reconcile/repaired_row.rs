@@ -20,6 +20,7 @@ use super::server_side::{StatementTexts, last_event_of};
 use super::session::{OpenTables, each_row, find_order, within};
 use crate::orders::earlier::{earlier_id, is_earlier, to_earlier};
 use crate::orders::forgetting::has_person;
+use crate::orders::payments::{has_reference, with_payment_of};
 use crate::orders::reuse::separate_purchases;
 use crate::orders::rounds::with_round_of;
 use crate::orders::{Order, OrderState, link_of, order_name};
@@ -94,7 +95,8 @@ impl<'a, 'b> RowRepair<'a, 'b> {
         let may_be_split = self.is_taken_over(entry) && link_of(&texts).is_none();
         let split = stored_texts.clone().filter(|it| may_be_split && link_of(it).is_some());
         let split = split.map(|it| with_round_of(it, &texts));
-        let texts = self.with_present_person(entry, split.unwrap_or(texts), stored_texts).await?;
+        let texts = self.with_known_payment(split.unwrap_or(texts), stored_texts.as_ref());
+        let texts = self.with_present_person(entry, texts, stored_texts).await?;
         let mut order = completed(order, stored);
         if order.state == OrderState::Sold && !has_event {
             order.reason = self.reason_without_event(&order, stored, &texts);
@@ -110,7 +112,7 @@ impl<'a, 'b> RowRepair<'a, 'b> {
     ) -> Result<bool, ComparisonError> {
         let mut texts = self.completed_from_table(sale, texts).await?;
         if let Some((_, purchase)) = self.facts.texts.folded(&sale.to_entry()) {
-            texts = with_person_of_purchase(&texts, &purchase);
+            texts = with_payment_of(with_person_of_purchase(&texts, &purchase), &purchase);
         }
         let mut stored = self.find(earlier_id(sale.sequence)).await?;
         let mut purchase = stored.as_ref().map(|(row, texts)| row.link(texts).order());
@@ -131,7 +133,8 @@ impl<'a, 'b> RowRepair<'a, 'b> {
                 return Ok(false);
             }
         }
-        let stored = stored.map(|(row, _)| row);
+        let (stored, stored_texts) = stored.unzip();
+        let texts = self.with_known_payment(texts, stored_texts.as_ref());
         let reason = sale.reason.or_else(|| self.reason_without_event(sale, stored, &texts));
         let order = Order { reason, ..completed(*sale, stored) };
         self.folded_sales.push((order, texts.clone()));
@@ -192,6 +195,15 @@ impl<'a, 'b> RowRepair<'a, 'b> {
     ) -> Option<u64> {
         let sale = Order { reason: stored.and_then(|row| row.reason), ..*sale };
         self.facts.texts.sales.reason_of(&sale, texts)
+    }
+
+    /// A statement before version 4 has no payments, so then the stored one stays.
+    fn with_known_payment(&self, texts: Texts, stored: Option<&Texts>) -> Texts {
+        let is_known = self.facts.texts.sales.knows_payments || has_reference(&texts);
+        match stored {
+            Some(stored) if !is_known => with_payment_of(texts, stored),
+            _ => texts,
+        }
     }
 
     /// A statement of version 2 has no keys and no rounds, so then the stored ones stay.

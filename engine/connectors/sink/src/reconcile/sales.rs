@@ -3,7 +3,7 @@
 
 use std::collections::HashMap;
 
-use sluice_client::statement::{StatementDetails, StatementPurchase};
+use sluice_client::statement::{StatementDetails, StatementPurchase, StatementRefund};
 use sluice_client::{ReplacementKind, ReservationId, ReservationKey, Texts};
 use sluice_protocol::basket::{OrderLink, line_id};
 use sluice_protocol::text::TextFields;
@@ -15,6 +15,9 @@ pub(super) struct StatementSales {
     /// Whether the statement has version 3. An earlier one lacks keys and rounds, and can ignore a
     /// forgetting.
     pub(super) knows_buyers: bool,
+    /// Whether it has version 4, and so references, payments and refunds.
+    pub(super) knows_payments: bool,
+    pub(super) refunds: Vec<StatementRefund>,
     /// Sorted by sequence.
     pub(super) purchases: Vec<StatementPurchase>,
     /// For the id of each new order, the kind and the time of the return that has its name.
@@ -24,7 +27,7 @@ pub(super) struct StatementSales {
 }
 
 impl StatementSales {
-    /// Takes the purchase records out of the details.
+    /// Takes the purchase records and the refunds out of the details.
     pub(super) fn take_from(details: &mut StatementDetails) -> Self {
         let mut replacements: HashMap<_, Vec<_>> = HashMap::new();
         for item in &details.returns {
@@ -36,6 +39,8 @@ impl StatementSales {
         }
         Self {
             knows_buyers: details.has_keys,
+            knows_payments: details.has_payments,
+            refunds: std::mem::take(&mut details.refunds),
             purchases: std::mem::take(&mut details.purchases),
             replacements,
             returns_lost_through: details.retired.values().copied().max().unwrap_or(0),

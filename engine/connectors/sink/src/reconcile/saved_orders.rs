@@ -1,5 +1,7 @@
 //! The two steps of a catch-up that use a database: it is read, and then given to the cluster.
 
+use std::collections::HashSet;
+
 use futures_util::TryStreamExt;
 use sluice_client::{
     Client, ClusterId, Error, EventType, GroupSettings, ReservationState, RestoreStatus, Texts,
@@ -12,7 +14,7 @@ use sluice_protocol::text::TextFields;
 use super::catch_up_error::CatchUpError;
 use super::database::{NewNumbers, RecordedCount};
 use super::error::ComparisonError;
-use super::record::{Record, saved_return};
+use super::record::{Record, saved_refund, saved_return};
 use super::session::{OpenTables, OrderDatabase, assert_complete, each_row, within};
 use crate::cursors::{Cursors, PartitionProgress};
 use crate::orders::changes::ChangeSpan;
@@ -142,6 +144,14 @@ impl Record {
             _ => self.changes.push(change),
         };
         each_row(tables.timeout, tables.sql.changes(&lost), add).await?;
+        // A change also has the period of its refund, but a sink can work without that table.
+        let known: HashSet<u64> = self.changes.iter().map(|change| change.sequence).collect();
+        each_row(tables.timeout, tables.sql.refunds(&lost), |refund| {
+            if !known.contains(&refund.sequence) {
+                self.changes.push(saved_refund(&refund));
+            }
+        })
+        .await?;
         let through = complete_through(&tables.progress.cursors, span, status.last_known());
         self.unstored.push((through + 1, u64::MAX));
         coverage.last_recorded = coverage.last_recorded.max(span.map_or(0, |span| span.last));

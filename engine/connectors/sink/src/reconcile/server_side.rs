@@ -20,6 +20,7 @@ use super::error::ComparisonError;
 use super::sales::{StatementSales, with_person_of_purchase};
 use crate::orders::Order;
 use crate::orders::forgetting::has_person;
+use crate::orders::payments::{has_reference, with_payment_of};
 use crate::orders::rounds::has_round;
 
 /// How long one read of the stream waits for new events.
@@ -51,7 +52,7 @@ pub struct DetailedStatement {
 
 impl DetailedStatement {
     /// Reads the response to `/statement?version=2`. With version 3, keys, reasons and forgotten
-    /// users are compared too.
+    /// users are compared too, and with version 4 payments.
     ///
     /// # Errors
     /// As [`read_detailed_statement`].
@@ -131,6 +132,11 @@ impl StatementTexts {
         self.kept.values().chain(folded).any(|texts| !texts.fields().keys.is_empty())
     }
 
+    pub(super) fn has_references(&self) -> bool {
+        let folded = self.sales.purchases.iter().map(|item| &item.texts);
+        self.kept.values().chain(folded).any(has_reference)
+    }
+
     /// The row that a purchase record gives to this entry, if it is folded.
     pub(super) fn folded(&self, entry: &StatementEntry) -> Option<(Order, Texts)> {
         self.sales.folded(entry.sequence).filter(|(sale, _)| sale.reservation == entry.id)
@@ -152,7 +158,8 @@ impl StatementTexts {
             return Some(older);
         };
         let TextFields { user, note, keys, .. } = known.fields();
-        Some(TextFields { user, note, keys, ..older.fields() }.into())
+        // A list of orders can have added a payment since the event.
+        Some(with_payment_of(TextFields { user, note, keys, ..older.fields() }.into(), &known))
     }
 }
 

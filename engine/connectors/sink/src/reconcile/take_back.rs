@@ -57,6 +57,7 @@ pub async fn take_back(
         let with_units = format!("{foreign} AND state IN ('held', 'sold')");
         each_row(timeout, sql.orders(&with_units), |_| rows += 1).await.map_err(failed)?;
         each_row(timeout, sql.returns(&foreign), |_| rows += 1).await.map_err(failed)?;
+        each_row(timeout, sql.refunds(&foreign), |_| rows += 1).await.map_err(failed)?;
     }
     if rows > 0 && !may_delete_orders {
         return Ok(TakeBackOutcome::HasForeignOrders { rows });

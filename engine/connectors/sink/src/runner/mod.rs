@@ -13,12 +13,12 @@ use std::mem;
 use std::pin::pin;
 use std::time::Duration;
 
-use sluice_client::Consumer;
+use sluice_client::{Consumer, EventType};
 use sluice_connector_base::{
     Backoff, DestinationIdentity, GroupBinder, read_group, unless_stopped,
 };
 use sluice_protocol::event::PARTITIONS;
-use tokio::time::{Instant, sleep, sleep_until};
+use tokio::time::{Instant, sleep, sleep_until, timeout};
 
 use self::newest_orders::NewestOrders;
 use crate::batch_limit::BatchLimit;
@@ -29,6 +29,7 @@ use crate::error::SinkError;
 use crate::failure::EventRefusal;
 use crate::notice::{SinkCounts, SinkNotice};
 use crate::open_deliveries::OpenDeliveries;
+use crate::orders::payments::has_reference;
 use crate::received::{ReceivedMessages, ReceivedNotice};
 use crate::settings::SinkSettings;
 use crate::transaction::{AppliedCounts, TransactionJob};
@@ -74,6 +75,8 @@ struct SinkRunner<'a> {
     is_checked: bool,
     /// The warning of the last connection, which is not repeated.
     warning: Option<String>,
+    /// Whether the sink has looked if its group gets the refunds.
+    has_checked_refunds: bool,
     batch_limit: BatchLimit,
     backoff: Backoff,
     /// Whether this sink has joined the group as a member.
@@ -108,6 +111,7 @@ impl<'a> SinkRunner<'a> {
             is_connected: false,
             is_checked: false,
             warning: None,
+            has_checked_refunds: false,
             batch_limit: BatchLimit::NONE,
             backoff: Backoff::new(PAUSE_MIN, PAUSE_MAX),
             has_joined: false,
@@ -220,12 +224,33 @@ impl<'a> SinkRunner<'a> {
             self.ensure_ready().await?;
             self.checked_epoch = received.epoch;
         }
+        if !self.has_checked_refunds
+            && received.deliveries.iter().any(|it| has_reference(it.texts()))
+        {
+            self.warn_of_missed_refunds().await;
+        }
         let blocked_partitions =
             self.apply_deliveries(OpenDeliveries::new(mem::take(&mut received.deliveries))).await?;
         while let Some(dead_letter) = received.redriven.pop() {
             self.apply_deliveries(OpenDeliveries::new(vec![dead_letter])).await?;
         }
         Ok(blocked_partitions)
+    }
+
+    /// If the servers do not answer, the next reference leads to another attempt.
+    async fn warn_of_missed_refunds(&mut self) {
+        let name = self.sink.consumer.group_name().to_owned();
+        let found = timeout(CHECK_INTERVAL / 2, self.sink.consumer.client().group(&name)).await;
+        let Ok(Ok(Some(group))) = found else { return };
+        self.has_checked_refunds = true;
+        let gets_refunds = group.settings.selected_kinds() & EventType::TermsChanged.bit() != 0;
+        if !gets_refunds && self.sink.shard.index() == 0 {
+            let message = format!(
+                "group {name} gets no refunds, because it does not select the kind terms-changed. \
+                 Run `sluice group create {name} --update --kind all`. A repair adds earlier ones"
+            );
+            self.notify(&SinkNotice::Warning { message });
+        }
     }
 
     /// Applies the events of these deliveries in transactions that are as large as possible. If a

@@ -1,6 +1,6 @@
 //! Reads an image without building a ledger. Returns the products, the reservations that took
-//! units, the counts, the returns and the purchase records, each with its texts. Stock statements
-//! use it.
+//! units, the counts, the returns, the purchase records and the refunds, each with its texts. Stock
+//! statements use it.
 //!
 //! The reader processes one section at a time. So its memory is limited to one section and one id
 //! per product, independent of the size of the state. It checks the checksums of the sections, but
@@ -13,6 +13,7 @@
 use sluice_protocol::ReservationState::{Cancelled, Confirmed, Expired, Held};
 use sluice_protocol::event::{Event, EventKind, EventType, EventView};
 use sluice_protocol::folded::FoldedSales;
+use sluice_protocol::payment::RefundCause;
 use sluice_protocol::response::{ProductView, ReservationView};
 use sluice_protocol::text::{TextFields, TextList};
 use sluice_protocol::{ProductId, ReservationId, ReservationState, UserId};
@@ -46,6 +47,8 @@ pub enum ImageRow {
     Return(Event),
     /// A portion of a purchase record.
     Purchase(ImagePurchase),
+    /// A refund, with the sequence of its event. Its texts have both ids.
+    Refund(u64, RefundCause),
 }
 
 /// What the ledger keeps of one portion of a folded order.
@@ -267,6 +270,10 @@ impl LedgerImageReader {
         let state = record.state();
         let product = self.products.get(record.product as usize).copied();
         let product = product.ok_or(Damaged("a record refers to a product that does not exist"));
+        if record.is_refund() {
+            let cause = record.refund_cause().ok_or(Damaged("a refund has an unknown cause"))?;
+            return Ok(Some(ImageRow::Refund(record.sequence, cause)));
+        }
         if record.is_purchase() {
             return Ok(Some(ImageRow::Purchase(purchase_row(record, product?))));
         }

@@ -10,6 +10,7 @@
 use sluice_protocol::ReservationState::{Cancelled, Confirmed, Expired, Held};
 use sluice_protocol::basket::line_id;
 use sluice_protocol::limits::BASKET_LINES_MAX;
+use sluice_protocol::payment::Reference;
 use sluice_protocol::restore::TakeOverItem;
 use sluice_protocol::restore::listed::{ListedHead, OrderStanding};
 use sluice_protocol::{InvalidCause, ProductId, ReservationId, UserKey};
@@ -60,6 +61,12 @@ impl EntryApplier<'_, '_> {
             && head.sequence >= self.log.restore().gap_end().saturating_sub(PORTIONS_MAX.into())
     }
 
+    /// The id of the payment that has bought the cart of this reference.
+    pub(super) fn payment_of_cart(&self, reference: Reference) -> Option<&[u8]> {
+        let sold = self.orders.named_cart(reference.cart().0, &[]).ok()?.head_if(Confirmed)?;
+        Some(self.orders.mark(sold)?.id).filter(|id| !id.is_empty())
+    }
+
     fn listed_head(&mut self, run: &[TakeOverItem]) -> Result<ListedHead, Refusal> {
         let first = &run[0];
         let items = run.len() as u64;
@@ -106,6 +113,11 @@ impl EntryApplier<'_, '_> {
     ) -> Result<OrderStanding, Refusal> {
         let is_sold = order.state == Confirmed;
         let conflict = Refusal::IdConflict;
+        if let Some(listed) = self.entry.texts.payment_text().filter(|it| !it.id.is_empty())
+            && self.payment_of_cart(listed.reference).is_some_and(|id| id != listed.id)
+        {
+            return Ok(OrderStanding::Different);
+        }
         // A record beside a purchase is from a request that was repeated after the folding.
         let purchases = self.orders.find_purchases(order.id.0);
         if purchases.iter().any(|slot| self.orders.get(*slot).user == order.user.0) {

@@ -185,6 +185,10 @@ impl EntryApplier<'_, '_> {
         id: &[u8],
         sequence: u64,
     ) -> Result<bool, Refusal> {
+        // A list also calls a payment refunded if it has bought goods that came back.
+        if sequence == 0 && self.payment_of_cart(refund.reference) == Some(id) {
+            return Err(Refusal::IdConflict);
+        }
         let is_new =
             self.orders.find_refund(PaymentText { reference: refund.reference, id }).is_none();
         if is_new {

@@ -42,10 +42,16 @@ const BUILD_TIME_MAX: Duration = Duration::from_secs(600);
 const RETRY_AFTER_SECONDS: u32 = 1;
 
 /// What a statement of version 2 contains.
-const VERSION_2: StatementParts =
-    StatementParts { has_counts: true, has_texts: true, has_purchases: false, has_keys: false };
+const VERSION_2: StatementParts = StatementParts {
+    has_counts: true,
+    has_texts: true,
+    has_purchases: false,
+    has_keys: false,
+    has_payments: false,
+};
 const VERSION_3: StatementParts =
     StatementParts { has_purchases: true, has_keys: true, ..VERSION_2 };
+const VERSION_4: StatementParts = StatementParts { has_payments: true, ..VERSION_3 };
 
 /// The builder of stock statements. It is empty until the node has loaded its state.
 pub(super) type StatementBuilderSlot = Arc<OnceLock<Arc<StatementBuilder>>>;
@@ -118,7 +124,8 @@ fn parse_query(
                 "1" => request.parts = StatementParts::default(),
                 "2" => request.parts = VERSION_2,
                 "3" => request.parts = VERSION_3,
-                _ => return Err(expected("1, 2 or 3")),
+                "4" => request.parts = VERSION_4,
+                _ => return Err(expected("1, 2, 3 or 4")),
             },
             _ => {
                 return Err(format!(
@@ -254,6 +261,7 @@ fn write_statement(
     pieces: &PieceSender,
 ) -> Result<(), StatementError> {
     let mut writer = match parts {
+        StatementParts { has_payments: true, .. } => StatementWriter::with_payments(&source.header),
         StatementParts { has_keys: true, .. } => StatementWriter::with_keys(&source.header),
         StatementParts { has_texts: true, .. } => StatementWriter::detailed(&source.header),
         _ => StatementWriter::new(&source.header),
@@ -262,6 +270,7 @@ fn write_statement(
         match row {
             StatementRow::Reservation(entry, texts) => writer.write_entry_with_texts(entry, texts),
             StatementRow::Purchase(item) => writer.write_purchase(item),
+            StatementRow::Refund(refund) => writer.write_refund(refund),
         }
         if writer.len() < PIECE_LEN { Ok(()) } else { send(pieces, Ok(writer.take_bytes().into())) }
     })?;
@@ -335,7 +344,7 @@ mod tests {
             assert!(parse_query(query, true).is_err(), "{query}");
         }
         assert_eq!(parse_query("product=a+b%2B%26", true).unwrap().1, Some("a b+&".into()));
-        assert!(parse_query("version=4", false).is_err());
+        assert!(parse_query("version=5", false).is_err());
         assert!(parse_query("product=3", false).is_err(), "a statement always covers all products");
     }
 }

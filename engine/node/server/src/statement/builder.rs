@@ -11,7 +11,7 @@ use parking_lot::Mutex;
 use sluice_client::statement::encoding::StatementHeader;
 use sluice_client::statement::{
     StatementDelta, StatementDetails, StatementEntry, StatementMerger, StatementPurchase,
-    StatementTotals,
+    StatementRefund, StatementTotals,
 };
 use sluice_core::ledger::Image;
 use sluice_core::ledger::image::reader::ImageRow;
@@ -52,6 +52,7 @@ pub(crate) struct ReaderDisconnected;
 pub(crate) enum StatementRow<'a> {
     Reservation(&'a StatementEntry, TextFields<'a>),
     Purchase(&'a StatementPurchase),
+    Refund(&'a StatementRefund),
 }
 
 /// How writing a statement ended.
@@ -264,6 +265,10 @@ impl StatementSource<'_> {
             ImageRow::Purchase(item) => replay
                 .add_purchase(&item, texts)
                 .map_or(Ok(()), |item| write(StatementRow::Purchase(&item)))
+                .map_err(|ReaderDisconnected| WriteError::Disconnected),
+            ImageRow::Refund(sequence, cause) => replay
+                .base_refund(sequence, cause, texts)
+                .map_or(Ok(()), |refund| write(StatementRow::Refund(&refund)))
                 .map_err(|ReaderDisconnected| WriteError::Disconnected),
             ImageRow::Product(view, product) => {
                 replay.add_base_product(&view, &product, texts.product);

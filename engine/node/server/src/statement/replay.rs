@@ -7,10 +7,11 @@ use std::collections::HashMap;
 
 use sluice_client::statement::{
     Forgettings, StatementCount, StatementDetails, StatementEntry, StatementIntegrityError,
-    StatementPurchase, StatementReturn, StatementTotals,
+    StatementPurchase, StatementRefund, StatementReturn, StatementTotals,
 };
 use sluice_core::ledger::image::reader::{ImageCount, ImageProduct, ImagePurchase};
 use sluice_protocol::event::{Event, EventType};
+use sluice_protocol::payment::RefundCause;
 use sluice_protocol::response::ProductView;
 use sluice_protocol::text::{TextFields, Texts};
 use sluice_protocol::{ProductId, ReservationId};
@@ -28,6 +29,8 @@ pub(crate) struct StatementParts {
     pub(crate) has_purchases: bool,
     /// Whether texts have keys and rounds, which readers of version 2 may not know.
     pub(crate) has_keys: bool,
+    /// Whether texts have references and payments, and refunds are listed.
+    pub(crate) has_payments: bool,
 }
 
 /// Pass it the events after the base state, then the rows of this state, and call [`Self::finish`].
@@ -60,7 +63,8 @@ impl DetailsReplay {
 
     /// The memory that the events have taken, as a number of changed reservations.
     pub(super) fn weight(&self) -> usize {
-        self.details.counts.len() + self.details.returns.len() + self.text_bytes / BYTES_PER_CHANGE
+        let StatementDetails { counts, returns, refunds, .. } = &self.details;
+        counts.len() + returns.len() + refunds.len() + self.text_bytes / BYTES_PER_CHANGE
     }
 
     pub(super) fn apply(&mut self, event: &Event, texts: TextFields<'_>) {
@@ -79,6 +83,8 @@ impl DetailsReplay {
         } else if event.kind == EventType::Returned {
             *self.details.returned.entry(product).or_default() += quantity;
             self.list_return(event, texts);
+        } else if event.kind == EventType::TermsChanged && self.parts.has_payments {
+            self.details.refunds.extend(StatementRefund::from_event(event, &texts.into()));
         } else if event.stand_in().kind.has_reservation() && self.parts.has_texts {
             let own = TextFields { product: &[], ..texts };
             if self.new_texts.insert(id, own.into()).is_none() {
@@ -157,6 +163,16 @@ impl DetailsReplay {
         None
     }
 
+    /// `None` unless the statement lists refunds.
+    pub(super) fn base_refund(
+        &self,
+        sequence: u64,
+        cause: RefundCause,
+        texts: TextFields<'_>,
+    ) -> Option<StatementRefund> {
+        StatementRefund::from_texts(sequence, &self.selected(texts).into(), cause)
+    }
+
     /// The texts of a reservation. `in_base` are those of its id in the base state.
     pub(super) fn texts_of<'a>(
         &'a self,
@@ -185,9 +201,8 @@ impl DetailsReplay {
         }
         for (product, sold) in totals.products.iter().map(|totals| (totals.product, totals.sold)) {
             let unmatched = self.unmatched_returns.get(&product).copied().unwrap_or(0);
-            let is_explained =
-                unmatched == 0 || (unmatched > 0 && self.details.retired.contains_key(&product));
-            if !is_explained || self.details.returned.get(&product) > Some(&sold) {
+            // The ledger forgets the returns of retired products, and those of old payments.
+            if unmatched < 0 || self.details.returned.get(&product) > Some(&sold) {
                 return Err(StatementIntegrityError::Unbalanced { product });
             }
         }
@@ -205,6 +220,8 @@ impl DetailsReplay {
     }
 
     fn selected<'a>(&self, texts: TextFields<'a>) -> TextFields<'a> {
+        let payment = if self.parts.has_payments { texts.for_clients().payment } else { &[] };
+        let texts = TextFields { payment, ..texts };
         if self.parts.has_keys { texts } else { TextFields { round: &[], ..texts.without_keys() } }
     }
 

@@ -3,6 +3,7 @@
 //! Each meaning has lists of folded names, and the first list with a match decides. Names that may
 //! stand for different values are in one list, so that a file with both is refused.
 
+use super::payments::resembles_reference;
 use crate::delimited::{DelimitedRows, DelimitedText};
 use crate::layout::HEADER_ROWS_MAX;
 use crate::table::{TableRow, TableRows, quote_all};
@@ -32,6 +33,8 @@ const QUANTITY_NAMES: &[&str] =
 const STATE_NAMES: &[&str] =
     &["paymentstatus financialstatus", "status orderstatus orderstate", "state"];
 
+const PAYMENT_NAMES: &[&str] = &["paymentid", "payment"];
+
 /// In a row, the first of these columns with a time counts. The time of a last change is not among
 /// them: it would make an old order look new.
 const TIME_NAMES: &str = "paidat paiddate datepaid confirmedat soldat createdat created orderedat \
@@ -46,6 +49,9 @@ pub(super) struct OrderColumns {
     pub(super) state: Option<usize>,
     pub(super) drawn: Option<usize>,
     pub(super) times: Vec<usize>,
+    pub(super) reference: Option<usize>,
+    /// Several are an error only if the file has references.
+    pub(super) payments: Vec<usize>,
     headers: Vec<String>,
 }
 
@@ -81,7 +87,27 @@ impl OrderColumns {
     pub(super) fn names(&self) -> Vec<String> {
         let necessary = [self.id, self.user, self.product, self.quantity].into_iter();
         let columns = necessary.chain(self.state).chain(self.times.iter().copied());
+        let payment = self.reference.and(self.payments.first().copied());
+        let columns = columns.chain(self.reference).chain(payment);
         columns.map(|column| self.headers[column].clone()).collect()
+    }
+
+    /// Reads rows until one shows which column has the references.
+    pub(super) fn find_references(&mut self, mut rows: DelimitedRows<'_>) -> Result<(), String> {
+        let is_named = |column: &usize| fold_name(&self.headers[*column]).contains("reference");
+        let named: Vec<usize> = (0..self.headers.len()).filter(is_named).collect();
+        while self.reference.is_none()
+            && !named.is_empty()
+            && let Some(row) = rows.next_row()?
+        {
+            self.reference = named.iter().copied().find(|it| resembles_reference(row.text(*it)));
+        }
+        if self.reference.is_some() && self.payments.len() != 1 {
+            return Err("it has references, so it needs exactly one column `payment` with your \
+                provider's ids"
+                .to_owned());
+        }
+        Ok(())
     }
 
     /// Whether a row is a comment, a sum, or the header of a file that was appended.
@@ -142,6 +168,8 @@ impl<'a> HeaderRow<'a> {
             state: self.state_column()?,
             drawn: self.only(&["drawn"], "drawn units")?,
             times: TIME_NAMES.split(' ').flat_map(|name| self.matches(&[name])).collect(),
+            reference: None,
+            payments: self.matches(PAYMENT_NAMES),
             headers: (0..width).map(|column| self.row.text(column).to_owned()).collect(),
         })
     }

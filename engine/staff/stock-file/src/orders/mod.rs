@@ -1,12 +1,14 @@
 //! Reads a shop's export of its orders: a text table with one row for each item of an order.
 //!
 //! - `columns`: finds the header, and the meaning of its columns
+//! - `payments`: references, payments and refunds
 //! - `state`: the words for the states of an order
 //! - `time`: the span in which a written time lies
 //!
 //! Deliberately not here: the ledger, which `sluice reconcile --catch-up` compares with the file.
 
 mod columns;
+mod payments;
 mod state;
 mod time;
 
@@ -21,6 +23,7 @@ use sluice_protocol::text::TextError;
 use sluice_protocol::{ProductKey, ReservationId, ReservationKey, ReservationState, UserKey};
 
 use self::columns::{OrderColumns, find_columns};
+pub use self::payments::{FilePayment, FilePayments};
 use crate::delimited::DelimitedText;
 use crate::reader::ROUNDED_BITS_REFUSED;
 use crate::stock::FILE_BYTES_MAX;
@@ -60,8 +63,10 @@ pub struct OrderFile {
     pub columns: Vec<String>,
     /// Whether one of them has the states. Otherwise all orders are confirmed.
     pub has_states: bool,
-    /// At least one order.
+    /// At least one order, unless there is a refund.
     pub orders: Vec<FileOrder>,
+    /// The payments of these orders, and the refunds.
+    pub payments: FilePayments,
 }
 
 /// Why a file of orders was refused. Each cause names the way out.
@@ -91,8 +96,16 @@ pub fn read_order_file(
     input.take(FILE_BYTES_MAX + 1).read_to_end(&mut bytes).map_err(|error| error.to_string())?;
     crate::check_size(bytes.len() as u64)?;
     let text = DelimitedText::new(bytes, encoding).map_err(|error| error.to_string())?;
-    let (columns, mut rows) = find_columns(&text)?;
-    let mut reader = OrderReader { columns: &columns, orders: Vec::new(), places: HashMap::new() };
+    let (mut columns, rows) = find_columns(&text)?;
+    columns.find_references(rows)?;
+    let (_, mut rows) = find_columns(&text)?;
+    let mut reader = OrderReader {
+        columns: &columns,
+        orders: Vec::new(),
+        places: HashMap::new(),
+        payments: FilePayments::default(),
+        refunded: None,
+    };
     let mut faults = Vec::new();
     let mut faulty_id = String::new();
     while let Some(row) = rows.next_row()? {
@@ -106,15 +119,20 @@ pub fn read_order_file(
             id.clone_into(&mut faulty_id);
         }
     }
-    let orders = reader.orders;
+    let OrderReader { orders, payments, .. } = reader;
     if !faults.is_empty() {
         return Err(OrderFileError::Rows(faults));
     }
-    if orders.is_empty() {
+    if orders.is_empty() && payments.refunds.is_empty() {
         return Err("it has a header, but no orders".to_owned().into());
     }
-    check_rounding(&orders)?;
-    Ok(OrderFile { columns: columns.names(), has_states: columns.state.is_some(), orders })
+    check_rounding(&orders, &payments)?;
+    Ok(OrderFile {
+        columns: columns.names(),
+        has_states: columns.state.is_some(),
+        orders,
+        payments,
+    })
 }
 
 struct OrderReader<'a> {
@@ -122,6 +140,9 @@ struct OrderReader<'a> {
     orders: Vec<FileOrder>,
     /// The position of each order in `orders`.
     places: HashMap<ReservationId, usize>,
+    payments: FilePayments,
+    /// The order in the last row, if this was a refund.
+    refunded: Option<ReservationId>,
 }
 
 impl OrderReader<'_> {
@@ -141,6 +162,9 @@ impl OrderReader<'_> {
             Some(column) => state::read_state(row.value(column)?)?,
             None => Some(ReservationState::Confirmed),
         };
+        if self.read_payment(row, &id, state)? {
+            return Ok(());
+        }
         let item = read_item(row, columns)?;
         if let Some(place) = self.places.get(&id.id()) {
             return self.orders[*place].add(user, state, item);
@@ -151,6 +175,37 @@ impl OrderReader<'_> {
         self.places.insert(id.id(), self.orders.len());
         self.orders.push(FileOrder { id, user, state, time_ms, items: vec![item] });
         Ok(())
+    }
+
+    /// Returns whether the row is a refund, which says nothing about the order of its cart.
+    fn read_payment(
+        &mut self,
+        row: &TableRow<'_>,
+        id: &ReservationKey,
+        state: Option<ReservationState>,
+    ) -> Result<bool, String> {
+        let columns = self.columns;
+        let follows_refund = self.refunded.take() == Some(id.id()) && state.is_none();
+        let is_refund = follows_refund || state::is_refund(row.text_of(columns.state));
+        let state = state.or_else(|| Some(self.orders[*self.places.get(&id.id())?].state));
+        if !is_refund && state != Some(ReservationState::Confirmed) {
+            return Ok(false);
+        }
+        match self.payments.read(row, id, columns.reference, columns.payments.first().copied())? {
+            Some(payment) if follows_refund && !self.payments.is_refunded(&payment) => {
+                return Err(
+                    "the state of this payment is missing: write paid or refunded".to_owned()
+                );
+            }
+            Some(payment) if is_refund => {
+                self.payments.add_refund(payment, row.text(columns.id))?
+            }
+            Some(payment) => return self.payments.add_paid(payment).map(|()| false),
+            None if follows_refund => {}
+            None => return Ok(false),
+        }
+        self.refunded = Some(id.id());
+        Ok(true)
     }
 }
 
@@ -220,11 +275,16 @@ fn read_item(row: &TableRow<'_>, columns: &OrderColumns) -> Result<FileItem, Str
 }
 
 /// A spreadsheet keeps only 15 digits of a number, so another user or order would get the units.
-fn check_rounding(orders: &[FileOrder]) -> Result<(), String> {
+fn check_rounding(orders: &[FileOrder], payments: &FilePayments) -> Result<(), String> {
     let ids = orders.iter().filter_map(|order| order.id.text()?.parse().ok());
     let users = orders.iter().filter(|it| it.user.text().is_none()).map(|it| it.user.id().0);
-    for (kind, found) in [("order ids", find_rounded_ids(ids)), ("users", find_rounded_ids(users))]
-    {
+    let payments =
+        payments.paid.values().chain(&payments.refunds).filter_map(|it| it.id.parse().ok());
+    for (kind, found) in [
+        ("order ids", find_rounded_ids(ids)),
+        ("users", find_rounded_ids(users)),
+        ("payments", find_rounded_ids(payments)),
+    ] {
         if let Some((example, ROUNDED_BITS_REFUSED..)) = found {
             return Err(format!(
                 "its {kind} look rounded by a spreadsheet, such as {example}: export them as text"

@@ -17,15 +17,24 @@ const WORDS: [(ReservationState, &str); 4] = [
     (Expired, "expired"),
 ];
 
+/// Whether a state says that the shop has given the payment back.
+pub(super) fn is_refund(cell: &str) -> bool {
+    is_among(&folded_word(cell), "refunded voided")
+}
+
 /// `None` if the cell is empty.
 pub(super) fn read_state(cell: &str) -> Result<Option<ReservationState>, String> {
     if cell.is_empty() {
         return Ok(None);
     }
-    // WooCommerce stores its states with this prefix.
-    let word = fold_name(cell.strip_prefix("wc-").unwrap_or(cell));
+    let word = folded_word(cell);
     match WORDS.iter().find(|(_, words)| is_among(&word, words)) {
         Some((state, _)) => Ok(Some(*state)),
         None => Err(format!("{} is no state: write paid, held, cancelled or expired", quote(cell))),
     }
+}
+
+/// WooCommerce stores its states with a prefix.
+fn folded_word(cell: &str) -> String {
+    fold_name(cell.strip_prefix("wc-").unwrap_or(cell))
 }
