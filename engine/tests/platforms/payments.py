@@ -143,7 +143,7 @@ class History:
         self.link.cut()
 
     async def lose_answer(self) -> None:
-        self.link.cut_after(b"confirm")
+        self.link.cut_after(b"settle")
 
     async def mend(self) -> None:
         self.link.mend()

@@ -5,8 +5,10 @@ import sys
 from pathlib import Path
 
 import aiohttp
+import payments
 import plug_in_surface
 import world
+from link import Link
 from oscar_shop import OscarShop
 from shops import Shop
 from situations import Situations
@@ -32,10 +34,35 @@ async def crash_after_the_sale(drop: Situations) -> None:
     raise AssertionError("the worker has not crashed")
 
 
+async def switch_to_today(shop: Shop, today: Path, release: str) -> None:
+    await shop.stop()
+    shop.folder = today
+    await servers.output(shop.command("migrate"), shop.environment)
+    shop.folder = today / release / "after"
+    await shop.start()
+
+
+async def finish_begun_payments(shop: Shop, release: str, sluice: str) -> None:
+    """At the upgrade, one hold has expired, one lasts, and one order waits for Sluice."""
+    today = shop.folder
+    shop.folder = today / release / "before"
+
+    class History(payments.History):
+        async def upgrade(self) -> None:
+            await switch_to_today(shop, today, release)
+
+    before = ["linger 0", "begin 1", "begin 2", "require_tickets", "charge 2", "cut", "webhook 2"]
+    steps = [*before, "upgrade", "mend", "charge 0", "charge 1"]
+    async with world.cluster(sluice, 1) as [node], Link(node.http) as link, shop.running([link]):
+        await shop.hand_over()
+        await Situations(shop, node).has(20, 0, 0)
+        assert await History(shop, node, link).play(3, [1, 1, 1], steps) == {"orders": 3}
+    print(f"{shop.NAME}: the payments that {release} has begun get their orders", flush=True)
+
+
 async def upgrade(shop: Shop, recorded: Path, sluice: str) -> None:
     release = recorded.parents[1].name
     today = shop.folder
-    migrate = shop.command("migrate")
     shop.folder = today / release / "before"
     await shop.populate()
     await check_list(shop, recorded)
@@ -52,10 +79,7 @@ async def upgrade(shop: Shop, recorded: Path, sluice: str) -> None:
         await paying.begin()
         await drop.has(14 - orphans, 2, 4 + orphans)
 
-        await shop.stop()
-        await servers.output(migrate, shop.environment)
-        shop.folder = today / release / "after"
-        await shop.start()
+        await switch_to_today(shop, today, release)
 
         await paying.pay()
         await drop.has(14 - orphans, 0, 6 + orphans)
@@ -76,6 +100,9 @@ async def main(folder: str, sluice: str, *names: str) -> None:
         for recorded in plug_in_surface.recorded_lists(kind.NAME):
             async with world.postgres() as postgres:
                 await upgrade(kind(Path(folder), postgres), recorded, sluice)
+                # The shops of this release have no payment service.
+                if (release := recorded.parents[1].name) != "eeea3107":
+                    await finish_begun_payments(kind(Path(folder), postgres), release, sluice)
 
 
 asyncio.run(main(*sys.argv[1:]))
