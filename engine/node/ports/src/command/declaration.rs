@@ -22,7 +22,7 @@
 //!   list.
 //! - `subject`, optional: What the command concerns. Without it, it runs alone in a pipeline.
 //! - `trace`, optional: The trace that the client adds to the call. A reserve carries its own.
-//! - `direct`, optional: The command as a net thread passes it to its frontend.
+//! - `direct`, optional: The command as a net thread passes it to its frontend, or an `Option`.
 //! - `call`: It gives a report, a view or a reply, and can use `.await` and `?`.
 
 use schemars::{JsonSchema, Schema, SchemaGenerator};
@@ -170,7 +170,7 @@ macro_rules! commands {
 
             #[inline]
             pub(crate) fn direct(&self) -> Option<DirectCommand<'_>> {
-                match self { $(Self::$name($it) => first!($(Some($direct),)? None),)* }
+                match self { $(Self::$name($it) => first!($($direct.into(),)? None),)* }
             }
 
             /// The caller must have checked the permission. Each call has a box of its own, so the

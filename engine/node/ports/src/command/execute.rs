@@ -19,6 +19,7 @@ impl AdapterCommand {
     /// Whether the audit log records the command.
     pub(crate) fn is_audited(&self) -> bool {
         self.basis().operation().is_some_and(|operation| operation.declaration().is_audited())
+            || matches!(self, Self::Settle(input) if input.is_anew())
     }
 }
 

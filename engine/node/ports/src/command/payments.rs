@@ -129,7 +129,7 @@ impl SettleInput {
         })
     }
 
-    fn is_anew(&self) -> bool {
+    pub(super) fn is_anew(&self) -> bool {
         self.anew.get() == Some(true)
     }
 }

@@ -95,7 +95,8 @@ with_consumer_rows! { |context, client, it|
         redis "PAYMENT reference SETTLE payment [KEY keys]... [ANEW anew] [TRACEPARENT traceparent]";
         subject Reservation(it.reference.0.cart());
         trace it.traceparent;
-        direct DirectCommand::Settle(it);
+        // The direct way has no audit log.
+        direct (!it.is_anew()).then_some(DirectCommand::Settle(it));
         call it.send(client).await?;
     /// Keep the units of a reference while its payment is under way
     AnnouncePayment(PayingInput): Sends(Op::AnnouncePayment);
