@@ -10,7 +10,7 @@
 mod kinds;
 pub mod texts;
 
-pub use kinds::{KINDS, KINDS_OF_VERSION_2, KINDS_OF_VERSION_3, KINDS_OF_VERSION_4, KindRow, kind};
+pub use kinds::{KINDS, KINDS_OF_VERSION_2, KINDS_OF_VERSION_3, KindRow, kind};
 
 /// Length of a frame header, in bytes.
 pub const HEADER_LEN: usize = 32;
@@ -76,9 +76,21 @@ pub fn parse_header(bytes: &[u8], version: u8) -> Result<Option<ReferenceHeader>
     let has_reply_texts = version >= 2
         && matches!(
             row.kind,
-            0x94 | 0x95 | 0x99 | 0xa4 | 0xac | 0xb8 | 0xbb | 0xc7 | 0xce | 0xe1 | 0xe4 | 0xe5
+            0x8b | 0x8c
+                | 0x94
+                | 0x95
+                | 0x99
+                | 0xa4
+                | 0xac
+                | 0xb8
+                | 0xbb
+                | 0xc7
+                | 0xce
+                | 0xe1
+                | 0xe4
+                | 0xe5
         );
-    if length > row.body_max + if has_reply_texts { 1024 * 823 } else { 0 } {
+    if length > row.body_max + if has_reply_texts { 1024 * 1329 } else { 0 } {
         return Err(BODY_TOO_LONG);
     }
     Ok(Some(ReferenceHeader {
@@ -88,7 +100,8 @@ pub fn parse_header(bytes: &[u8], version: u8) -> Result<Option<ReferenceHeader>
         count: number(&bytes[10..12]) as u16,
         budget_ms: number(&bytes[12..16]) as u32,
         correlation: number(&bytes[16..24]),
-        allows_texts: version >= 2 && texts::allowed(row.kind) != [false; 5],
+        allows_texts: version >= 2
+            && (texts::allowed(row.kind) != [false; 5] || texts::allows_trace(row.kind)),
     }))
 }
 
@@ -120,10 +133,12 @@ pub fn check_body(header: &ReferenceHeader, frame: &[u8]) -> Result<(), u16> {
 /// of this kind have no flags.
 pub fn item_flags(kind: u8) -> Option<(usize, u64)> {
     match kind {
+        0x08 | 0x09 => Some((53, 1)),           // HoldPurchase
+        0x0a | 0x0b => Some((28, 1)),           // AnnouncePayment, Settle
         0x19 => Some((25, 1)),                  // ListReservations
         0x20 | 0x27 | 0x29 => Some((40, 255)),  // PutProduct
         0x1a | 0x1b => Some((44, 0x01ff_ffff)), // ReserveBasket, with the version and the lines
-        0x2a => Some((52, 0x07ff)),             // Return, with the lines
+        0x0d | 0x2a => Some((52, 0x07ff)),      // Return, with the lines
         0x2e => Some((60, 0x03ff_ffff)),        // TakeOver, with the lines and the state
         0x2f => Some((12, 15)),                 // Resume
         0x30 | 0x60 => Some((44, 1)),           // PutGroup
@@ -179,7 +194,7 @@ pub fn parse_hello(body: &[u8]) -> Result<String, u16> {
         return Err(BAD_LENGTH);
     }
     let name = String::from_utf8(body[8..8 + name_len].to_vec()).map_err(|_| BAD_TEXT)?;
-    if !(body[0]..=body[1]).any(|version| (1..=4).contains(&version)) {
+    if !(body[0]..=body[1]).any(|version| (1..=5).contains(&version)) {
         return Err(NO_COMMON_VERSION);
     }
     Ok(name)
@@ -221,7 +236,7 @@ pub fn parse_stream(bytes: &[u8]) -> Vec<(usize, ClientMessage)> {
             Ok(Some((len, message))) => {
                 if version == 0 {
                     // The message is a hello. Its second byte is the client's highest version.
-                    version = bytes[at + HEADER_LEN + 1].min(4);
+                    version = bytes[at + HEADER_LEN + 1].min(5);
                 }
                 at += len;
                 messages.push((at, message));

@@ -220,7 +220,7 @@ pub const KINDS_OF_VERSION_3: [KindRow; 18] = [
 ];
 
 /// The kinds that version 4 adds.
-pub const KINDS_OF_VERSION_4: [KindRow; 26] = [
+const KINDS_OF_VERSION_4: [KindRow; 26] = [
     row(0x5d, 176, (1, 256), REQUEST_BODY_MAX, &[(52, 56), (169, 176)]),
     row(0xdd, 160, (1, 256), REPLY_BODY_MAX, &[]),
     row(0x5e, 56, (1, 256), REQUEST_BODY_MAX, &[(41, 48)]),
@@ -249,10 +249,33 @@ pub const KINDS_OF_VERSION_4: [KindRow; 26] = [
     row(0xfe, 112, (0, 64), REPLY_BODY_MAX, &[]),
 ];
 
+/// The kinds that version 5 adds.
+const KINDS_OF_VERSION_5: [KindRow; 12] = [
+    row(0x08, 64, (1, 1024), REQUEST_BODY_MAX, &[(37, 40), (54, 64)]),
+    row(0x88, 48, (1, 1024), REPLY_BODY_MAX, &[]),
+    row(0x09, 176, (1, 372), REQUEST_BODY_MAX, &[(37, 40), (54, 64)]),
+    row(0x89, 48, (1, 372), REPLY_BODY_MAX, &[]),
+    row(0x0a, 32, (1, 1024), REQUEST_BODY_MAX, &[(29, 32)]),
+    row(0x8a, 48, (1, 1024), REPLY_BODY_MAX, &[]),
+    row(0x0b, 32, (1, 1024), REQUEST_BODY_MAX, &[(29, 32)]),
+    row(0x8b, 48, (1, 1024), REPLY_BODY_MAX, &[]),
+    row(0x0c, 16, (1, 1), REQUEST_BODY_MAX, &[]),
+    row(0x8c, 112, (0, 100), REPLY_BODY_MAX, &[]),
+    row(0x0d, 88, (1, 744), REQUEST_BODY_MAX, &[(54, 56), (84, 88)]),
+    row(0x8d, 48, (1, 744), REPLY_BODY_MAX, &[]),
+];
+
 /// Returns the specification of a kind in a version of the protocol.
 pub fn kind(number: u8, version: u8) -> Option<KindRow> {
     let second = KINDS_OF_VERSION_2.into_iter().filter(|_| version >= 2);
     let third = KINDS_OF_VERSION_3.into_iter().filter(|_| version >= 3);
     let fourth = KINDS_OF_VERSION_4.into_iter().filter(|_| version >= 4);
-    KINDS.into_iter().chain(second).chain(third).chain(fourth).find(|row| row.kind == number)
+    let fifth = KINDS_OF_VERSION_5.into_iter().filter(|_| version >= 5);
+    KINDS
+        .into_iter()
+        .chain(second)
+        .chain(third)
+        .chain(fourth)
+        .chain(fifth)
+        .find(|row| row.kind == number)
 }

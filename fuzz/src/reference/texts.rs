@@ -10,14 +10,24 @@ pub const LINK_LEN: usize = 24;
 pub fn allowed(kind: u8) -> [bool; 5] {
     match kind {
         0x2e | 0x3a => [true; 5],
-        0x10 | 0x16 | 0x17 | 0x1a | 0x1b | 0x68..=0x6a => [true, true, true, true, false],
-        0x2a => [true, true, true, false, true],
+        0x08 | 0x09 | 0x10 | 0x16 | 0x17 | 0x1a | 0x1b | 0x68..=0x6a => {
+            [true, true, true, true, false]
+        }
+        0x0d | 0x2a => [true, true, true, false, true],
         0x15 | 0x20 | 0x27 | 0x29 | 0x67 => [true, false, false, false, false],
         0x19 | 0x4c | 0x54 | 0x5a | 0x5c..=0x5e => [false, true, false, false, false],
-        0x11..=0x14 | 0x18 | 0x1c | 0x21 | 0x22 | 0x28 | 0x6b => [false, false, true, false, false],
-        0x61 | 0x63 | 0x65 => [false, false, false, true, false],
+        0x0c | 0x11..=0x14 | 0x18 | 0x1c | 0x21 | 0x22 | 0x28 | 0x6b => {
+            [false, false, true, false, false]
+        }
+        0x0b | 0x61 | 0x63 | 0x65 => [false, false, false, true, false],
         _ => [false; 5],
     }
+}
+
+/// Whether the items of a request may have a trace.
+pub fn allows_trace(kind: u8) -> bool {
+    matches!(kind, 0x08..=0x0b | 0x0d | 0x10..=0x12 | 0x16..=0x18 | 0x1a..=0x1c)
+        || matches!(kind, 0x2a | 0x3a | 0x54 | 0x5e | 0x68..=0x6a)
 }
 
 /// Returns the texts of each item, or `None` if they are invalid.
@@ -48,8 +58,7 @@ pub fn parse(kind: u8, count: u16, mut bytes: &[u8]) -> Option<Vec<ItemTexts>> {
             item[4] = order.to_vec();
         }
         if has_trace {
-            let is_allowed = matches!(kind, 0x10..=0x12 | 0x16..=0x18 | 0x1a..=0x1c | 0x2a | 0x3a | 0x54 | 0x5e | 0x68..=0x6a);
-            item[5] = bytes.split_off(..25).filter(|_| is_allowed)?.to_vec();
+            item[5] = bytes.split_off(..25).filter(|_| allows_trace(kind))?.to_vec();
         }
     }
     bytes.is_empty().then_some(items)

@@ -40,7 +40,7 @@ fn a_request_shows_each_byte_except_those_of_keys_and_signatures() {
             Operation::PutLine => 104..size_of::<PutLineItem>(),
             Operation::ReserveWithTicket => 120..size_of::<TicketReserveItem>(),
             Operation::ReserveFor | Operation::ReserveBasketWithTicket => 128..160,
-            Operation::HoldCartWithTicket => 144..176,
+            Operation::HoldCartWithTicket | Operation::HoldPurchaseWithTicket => 144..176,
             Operation::ClaimTicket | Operation::ClaimItems | Operation::LeaveLine => {
                 128..size_of::<ClaimItem>()
             }
@@ -57,7 +57,7 @@ fn a_request_shows_each_byte_except_those_of_keys_and_signatures() {
         let unchecked = match operation {
             Operation::ReserveWithTicket => 42..44,
             Operation::ReserveFor | Operation::ReserveBasketWithTicket => 50..52,
-            Operation::HoldCartWithTicket => 66..68,
+            Operation::HoldCartWithTicket | Operation::HoldPurchaseWithTicket => 66..68,
             Operation::ClaimTicket | Operation::ClaimItems | Operation::LeaveLine => 52..56,
             Operation::MovePlace | Operation::MovePlaceToTier => 60..64,
             Operation::BindTicket => 10..12,

@@ -33,6 +33,7 @@ const RELEASED: &[(InvalidCause, RefusedField, [u64; 2], &str, &str)] = &[
     (TooManyMoves, Sequence, [1, 65_535], "sequence", "moved too often"),
     (CartName, Reservation, [1, 122], "reservation", "name of a cart"),
     (CartOrders, Reservation, [1, 65_534], "reservation", "a new name"),
+    (PaymentId, Reservation, [1, 200], "reservation", "a payment"),
     (Absence, TicketMs, [0, 3_600_000], "absence_ms", "an absence"),
     (OutageLease, WaveMs, [0, 60_000], "lease_ms", "an outage"),
     (StateFilter, Reservation, [0, 4], "reservation", "The state"),

@@ -20,3 +20,4 @@ mod tickets;
 mod version_2;
 mod version_3;
 mod version_4;
+mod version_5;

@@ -11,6 +11,7 @@ use sluice_protocol::event::{EventKind, EventType};
 use sluice_protocol::line::{LinePhase, SignedReply, WaitStage, WishObstacle};
 use sluice_protocol::operation::{Effect, Operation, ReplyLength};
 use sluice_protocol::outcome::{self, Outcome};
+use sluice_protocol::payment::{RefundCause, UnknownCause};
 use sluice_protocol::sale::RateScope;
 use sluice_protocol::text::TextKinds;
 use sluice_protocol::ticket::TicketFault;
@@ -194,6 +195,12 @@ fn numbers() -> String {
         ),
         list("## States", "The `state` of an [answer](#answer).", ReservationState::ROWS),
         list("## Refused fields", "The `aux` of `Invalid`.", RefusedField::ROWS),
+        list("## Causes of a refund", "The `aux` of a refund.", RefundCause::ROWS),
+        list(
+            "## Causes of an unknown payment",
+            "The `aux` of `Gap` after a Settle.",
+            UnknownCause::ROWS,
+        ),
         list("## Ticket faults", "The `aux` of `BadTicket`.", TicketFault::ROWS),
         list("## Faults of a drop", "The `aux` of `WrongPhase` about a drop.", &of_drops),
         list("## Rate limits", "The `a` of `Limited`.", RateScope::ROWS),
@@ -232,6 +239,8 @@ fn outcomes() -> String {
     let rows = [
         outcome_row::<outcome::ReserveOutcome>,
         outcome_row::<outcome::CartOutcome>,
+        outcome_row::<outcome::PayingOutcome>,
+        outcome_row::<outcome::SettleOutcome>,
         outcome_row::<outcome::ExtendOutcome>,
         outcome_row::<outcome::ConfirmOutcome>,
         outcome_row::<outcome::CancelOutcome>,

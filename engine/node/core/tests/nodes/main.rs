@@ -24,6 +24,7 @@ mod late_confirms;
 mod membership;
 mod memory;
 mod names;
+mod payments;
 mod peer_messages;
 mod publish_order;
 mod random_crashes;

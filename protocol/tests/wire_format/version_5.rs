@@ -1,0 +1,98 @@
+//! The bytes that version 5 adds. They are written by hand, and must not change.
+
+use sluice_protocol::basket::ReturnItem;
+use sluice_protocol::cart::{CartItem, TicketCartItem};
+use sluice_protocol::definition::Definition;
+use sluice_protocol::operation::RequestItems;
+use sluice_protocol::payment::{
+    CartIdItem, PayingItem, PaymentText, PurchaseReturnItem, Reference, RefundCause, RefundHead,
+    SettleItem, UnknownCause,
+};
+use sluice_protocol::response::LedgerPosition;
+use sluice_protocol::text::{TEXTS_LEN_MAX, TextFields, TextKinds, TextList};
+use sluice_protocol::{Answer, ProductId, ReservationId};
+use zerocopy::{FromZeros, IntoBytes};
+
+use crate::version_4::bytes;
+
+const REFERENCE_TEXT: &str = "rAQAAAAAAAAAAAAAAAAAAAAkAAAAAAAAAAgADAC0rSJ0";
+
+fn reference() -> Reference {
+    Reference::new(ReservationId(1), 9, 2, 3)
+}
+
+fn around_reference(before: &[u8], after: &[u8]) -> Vec<u8> {
+    [before, &bytes(28, &[(0, 1), (16, 9), (24, 2), (26, 3)]), after].concat()
+}
+
+fn check(request: RequestItems<'_>, kind: u8, bytes: &[u8]) {
+    assert_eq!((request.operation() as u8, request.bytes()), (kind, bytes));
+    assert_eq!(request.operation().declaration().since, 5);
+}
+
+#[test]
+fn the_requests_have_their_bytes() {
+    use RequestItems::*;
+    check(HoldPurchase(&[CartItem::new_zeroed()]), 0x08, &[0; 64]);
+    check(HoldPurchaseWithTicket(&[TicketCartItem::new_zeroed()]), 0x09, &[0; 176]);
+    for flag in [false, true] {
+        let item = around_reference(&[], &[flag.into(), 0, 0, 0]);
+        check(AnnouncePayment(&[PayingItem::new(reference(), flag)]), 0x0A, &item);
+        check(Settle(&[SettleItem::new(reference(), flag)]), 0x0B, &item);
+    }
+    check(QueryCart(&CartIdItem::new(ReservationId(1))), 0x0C, &bytes(16, &[(0, 1)]));
+    let line = ReturnItem::new_zeroed().with_line(ProductId(4), 5, 6);
+    let item = around_reference(&bytes(56, &[(32, 4), (48, 5), (52, 6)]), &[0; 4]);
+    check(ReturnPurchase(&[PurchaseReturnItem::new(line, reference())]), 0x0D, &item);
+}
+
+#[test]
+fn the_answers_have_their_bytes() {
+    let at = LedgerPosition::default();
+    let check = |answer: Answer, set: &[(usize, u8)]| assert_eq!(answer.as_bytes(), bytes(48, set));
+    check(Answer::refund(at, 9, RefundCause::SoldOut, false), &[(0, 3), (1, 3), (4, 2), (24, 9)]);
+    check(Answer::refund(at, 9, RefundCause::TooLate, true), &[(0, 5), (1, 3), (4, 6), (24, 9)]);
+    check(Answer::payment_unknown(at, UnknownCause::Evicted), &[(0, 31), (4, 2)]);
+    let held = Answer::reserved(at, 9, 8).of_cart(2, 3, 4);
+    assert_eq!(held.reference_in(ReservationId(1)), Some(reference()));
+}
+
+#[test]
+fn a_reference_has_its_documented_text_and_no_changed_one_is_read() {
+    assert!(include_str!("../../../docs/internals/protocol.md").contains(REFERENCE_TEXT));
+    assert_eq!(reference().to_string(), REFERENCE_TEXT);
+    assert_eq!(REFERENCE_TEXT.parse(), Ok(reference()));
+    for at in 0..REFERENCE_TEXT.len() {
+        for other in ('!'..='~').filter(|other| !REFERENCE_TEXT[at..].starts_with(*other)) {
+            let text = format!("{}{other}{}", &REFERENCE_TEXT[..at], &REFERENCE_TEXT[at + 1..]);
+            assert!(text.parse::<Reference>().is_err(), "{text}");
+        }
+    }
+}
+
+#[test]
+fn only_version_5_has_the_text_of_a_payment() {
+    let payment = PaymentText { reference: reference(), id: b"pi" }.to_text();
+    let list =
+        TextList::from_iter([TextFields { id: b"c", payment: &payment, ..TextFields::NONE }]);
+    for version in 2..=5 {
+        let mut encoded = Vec::new();
+        list.in_version(version).encode(1, &mut encoded);
+        let expected = match version {
+            5 => around_reference(&[0, 0, 1, 0, 8, b'c', 31], &[2, b'p', b'i']),
+            _ => vec![0, 0, 1, 0, 0, b'c'],
+        };
+        assert_eq!(encoded, expected);
+        assert_eq!(list.check(TextKinds::ALL.in_version(version)).is_ok(), version == 5);
+    }
+    assert!(list.check(TextKinds::REQUEST).is_err(), "only the ledger chooses a reference");
+    assert_eq!(TEXTS_LEN_MAX, 1329);
+}
+
+#[test]
+fn the_event_of_a_refund_has_its_bytes() {
+    let refund = Definition::Refund(RefundHead::new(reference(), 7, RefundCause::Banned), b"pi");
+    let note = around_reference(&[25], &[7, 0, 0, 0, 0, 0, 0, 0, 4, b'p', b'i']);
+    assert_eq!(refund.encode(), note);
+    assert_eq!(Definition::decode(&note).unwrap().encode(), note);
+}
