@@ -23,6 +23,9 @@ credentialsSecret: ""
 accounts:
   shop:
     roles: [buy, issue]
+# With true, shop also gets the role returns, and backup gets the role backup instead of operate. All nodes
+# must have version 0.1.2 or later. Default: true for a new `helm install`, and an upgrade keeps the roles.
+newRoles: null
 
 # Argo CD and `helm template` cannot read the cluster. With them, a job creates the missing secrets and
 # keeps the others. It has a Role for this. `helm install` and `helm upgrade` need no job.

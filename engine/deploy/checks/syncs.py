@@ -1,5 +1,6 @@
 """Applies the rendered chart in the order of Argo CD, and fails if a secret changes unasked."""
 
+import base64
 import json
 from pathlib import Path
 from typing import Any
@@ -68,7 +69,10 @@ def upgrade_a_release_of_helm() -> None:
 
 def install_with_helm_into_a_new_namespace() -> None:
     run("helm", "install", "sluice", packed_chart(), "--create-namespace", "-n", "new", "--set", f"{STOPPED},{STAFF}")
-    assert "helpdesk.token" in api("/api/v1/namespaces/new/secrets/sluice-credentials")["data"]
+    run("helm", "upgrade", "sluice", packed_chart(), "-n", "new", "--reuse-values")
+    credentials = api("/api/v1/namespaces/new/secrets/sluice-credentials")["data"]
+    assert "helpdesk.token" in credentials
+    assert b'"returns"' in base64.b64decode(credentials["accounts.toml"])
     assert not api("/apis/batch/v1/namespaces/new/jobs")["items"]
 
 

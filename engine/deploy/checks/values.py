@@ -1,5 +1,6 @@
 """Renders the chart with good and bad values. It needs Helm, but no cluster."""
 
+import base64
 import json
 import os
 import re
@@ -52,6 +53,13 @@ def accept_each_role_of_the_manual() -> None:
     assert {"buy", "support"} <= set(roles), roles
     fields = f"roles={{{','.join(roles)}}}", "groups={*}", "people={ada@shop.example}", "teams={customer care}"
     assert "customer care" in render(*(f"accounts.staff\\.eu.{field}" for field in fields))
+
+
+def give_new_roles_only_to_nodes_that_know_them() -> None:
+    for role in '"returns"', 'roles = ["backup"]':
+        for values, is_given in ("newRoles=true", True), ("newRoles=false", False), ("", False):
+            [accounts] = re.findall(r"accounts\.toml: (.*)", render("secretsJob.enabled=false", values))
+            assert (role in base64.b64decode(accounts).decode()) == is_given, (role, values)
 
 
 def give_each_pod_the_pull_policy() -> None:
@@ -110,6 +118,7 @@ with tempfile.TemporaryDirectory() as folder:
     for step in [
         refuse_bad_values,
         accept_each_role_of_the_manual,
+        give_new_roles_only_to_nodes_that_know_them,
         give_each_pod_the_pull_policy,
         work_as_a_subchart,
         monitor_each_part_that_has_metrics,

@@ -38,6 +38,10 @@ impl ClusterSecurity {
         let security = Self { certificates, client_tls, accounts, tokens };
         let mut text = String::new();
         for (role, token) in Role::ALL.into_iter().zip(&security.tokens) {
+            // Benchmarks also start released nodes, which cannot read these roles.
+            if matches!(role, Role::Returns | Role::Backup) {
+                continue;
+            }
             fs::write(security.token_file(role), token.reveal())?;
             text += &format!("[{role}]\nroles = ['{role}']\ntokens = ['{}']\n", token.hash());
             if role == Role::Consume {
@@ -56,7 +60,7 @@ impl ClusterSecurity {
         flags.flat_map(|(name, path)| [name.to_owned(), path.display().to_string()]).collect()
     }
 
-    /// The token of the account with this role.
+    /// The token of the account with this role. `returns` and `backup` have no account.
     pub fn token(&self, role: Role) -> &str {
         self.tokens[role as usize].reveal()
     }

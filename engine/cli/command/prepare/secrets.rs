@@ -41,9 +41,10 @@ pub(super) fn prepare_accounts(
     let before = read_accounts(folder)?;
     let mut accounts = before.clone();
     let mut required = vec![(ADMIN.to_owned(), vec![Role::Operate])];
-    required.extend(services.iter().map(|service| (service.account(), roles_of(service.kind))));
-    let optional =
-        [("shop".to_owned(), vec![Role::Buy]), ("monitor".to_owned(), vec![Role::Observe])];
+    let has_new_roles = allows_new_roles(&before);
+    required.extend(services.iter().map(|it| (it.account(), roles_of(it.kind, has_new_roles))));
+    let shop = if has_new_roles { vec![Role::Buy, Role::Returns] } else { vec![Role::Buy] };
+    let optional = [("shop".to_owned(), shop), ("monitor".to_owned(), vec![Role::Observe])];
     for (name, roles) in required.iter().chain(&optional) {
         let path = token_path(name);
         if rotated.contains(name) {
@@ -91,10 +92,18 @@ fn read_accounts(folder: &ProductionFolder) -> Result<AccountsFile, CommandError
     AccountsFile::read(&folder.path(ACCOUNTS)).map_err(|error| folder.error(ACCOUNTS, error.why))
 }
 
-fn roles_of(kind: ServiceKind) -> Vec<Role> {
+/// A node of release 93e47def does not start with the role `returns` or `backup`. So an existing
+/// file gets them only after the operator has used one.
+fn allows_new_roles(accounts: &AccountsFile) -> bool {
+    let mut roles = accounts.entries.values().flat_map(|account| &account.roles);
+    accounts.entries.is_empty() || roles.any(|role| matches!(role, Role::Returns | Role::Backup))
+}
+
+fn roles_of(kind: ServiceKind, has_new_roles: bool) -> Vec<Role> {
     match kind {
         ServiceKind::Door => vec![Role::Buy, Role::Issue],
         ServiceKind::Connector => vec![Role::Consume],
+        ServiceKind::Backup if has_new_roles => vec![Role::Backup],
         ServiceKind::Backup => vec![Role::Operate],
         ServiceKind::Node => unreachable!("a node has the cluster secret instead of an account"),
     }

@@ -10,6 +10,21 @@ template would make new ones each time. Only there does the list of secrets lack
 {{- end -}}
 {{- end }}
 
+{{/*
+Whether the chart gives out the roles returns and backup. A node of release 93e47def does not start with them,
+so by default only a new installation gets them. With the job, nothing shows that it is new.
+*/}}
+{{- define "sluice.hasNewRoles" -}}
+{{- if kindIs "bool" .Values.newRoles -}}
+{{- if .Values.newRoles }}true{{ end -}}
+{{- else -}}
+{{- $old := lookup "v1" "Secret" .Release.Namespace (include "sluice.credentialsSecret" .) -}}
+{{- if $old -}}
+{{- if dig "data" "accounts.toml" "" $old | b64dec | contains "roles = [\"backup\"]" }}true{{ end -}}
+{{- else if lookup "v1" "Secret" .Release.Namespace "" }}true{{ end -}}
+{{- end -}}
+{{- end }}
+
 {{/* All accounts without their tokens, as YAML. */}}
 {{- define "sluice.accounts" -}}
 {{- $operator := dict "roles" (list "operate") }}
@@ -26,6 +41,12 @@ template would make new ones each time. Only there does the list of secrets lack
 {{- fail (print "accounts." $account ": the role consume needs groups, and other roles have none") }}
 {{- end }}
 {{- $_ := set $accounts $account $entry }}
+{{- end }}
+{{- if include "sluice.hasNewRoles" . }}
+{{- $_ := set $accounts "backup" (dict "roles" (list "backup")) }}
+{{- with $accounts.shop }}
+{{- $_ := set $accounts "shop" (set (deepCopy .) "roles" (append .roles "returns" | uniq)) }}
+{{- end }}
 {{- end }}
 {{- /* No node would start with such a name. */}}
 {{- range $account, $entry := $accounts }}
