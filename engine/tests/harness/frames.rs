@@ -53,6 +53,18 @@ pub fn calls_in(items: RequestItems<'_>, texts: &TextList) -> Option<Vec<FrameCa
         R::HoldCart(items) => carts(items, texts, false, |item| (*item, None)),
         R::HoldCartWithTicket(items) => carts(items, texts, false, |it| (it.line, Some(it.ticket))),
         R::ConfirmCart(items) => carts(items, texts, true, |item| (*item, None)),
+        R::HoldPurchase(items) => purchases(carts(items, texts, false, |item| (*item, None))),
+        R::HoldPurchaseWithTicket(items) => {
+            purchases(carts(items, texts, false, |it| (it.line, Some(it.ticket))))
+        }
+        R::AnnouncePayment(items) => each(items, texts, Call::AnnouncePayment),
+        R::Settle(items) => each(items, texts, Call::Settle),
+        R::ReturnPurchase(items) => runs(
+            items,
+            texts,
+            |it| (it.line.product(), it.line.quantity(), it.line.lines),
+            |first, items| Call::ReturnPurchase(first.line, items, first.reference),
+        ),
         R::Extend(items) => each(items, texts, Call::Extend),
         R::Confirm(items) => each(items, texts, Call::Confirm),
         R::ConfirmVersion(items) => each(items, texts, Call::ConfirmVersion),
@@ -165,6 +177,7 @@ pub fn calls_in(items: RequestItems<'_>, texts: &TextList) -> Option<Vec<FrameCa
         R::QueryRestore(_)
         | R::CheckOldNodes(_)
         | R::QueryReturnTerms(_)
+        | R::QueryCart(_)
         | R::QueryAvailability(_)
         | R::ListKeyLimits(_)
         | R::ReadDrop(_)
@@ -268,9 +281,22 @@ fn carts<T>(
         position += usize::from(first.lines);
         let number = call.texts.id().and_then(|id| id.strip_prefix("cart-")?.strip_suffix("#1"));
         let cart = number.and_then(|it| it.parse().ok()).expect("a checked cart is named cart-N");
-        call.request = RecordedRequest::Cart(CartRequest { cart, basket, stamp: first.stamp() });
+        call.request = RecordedRequest::Cart(CartRequest {
+            cart,
+            basket,
+            stamp: first.stamp(),
+            is_purchase: false,
+        });
     }
     calls
+}
+
+fn purchases(mut carts: Vec<FrameCall>) -> Vec<FrameCall> {
+    for call in &mut carts {
+        let RecordedRequest::Cart(cart) = &mut call.request else { unreachable!() };
+        cart.is_purchase = true;
+    }
+    carts
 }
 
 fn baskets<T>(

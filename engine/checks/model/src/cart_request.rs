@@ -19,6 +19,8 @@ pub struct CartRequest {
     pub basket: BasketRequest,
     /// What orders it among the other requests for the cart.
     pub stamp: CartStamp,
+    /// Whether the cart is one purchase. A confirm never says so.
+    pub is_purchase: bool,
 }
 
 impl CartRequest {
@@ -36,6 +38,7 @@ impl CartRequest {
     /// Its commands, without a verdict on the ticket.
     pub fn commands(&self) -> Vec<CartCommand> {
         let terms = CartTerms::new(self.stamp, self.basket.shared.reserve.user().0);
+        let terms = if self.is_purchase { terms.as_purchase() } else { terms };
         let command = |item| CartCommand { item: basket_line(&item), terms };
         self.basket.wire_items().into_iter().map(command).collect()
     }
@@ -44,13 +47,14 @@ impl CartRequest {
 pub(crate) fn cart_runs(items: &[CartCommand], texts: &[Texts]) -> Vec<ItemRun<CartCommand>> {
     split_runs(items, texts, |CartCommand { item, terms }| {
         let order = (item.reserve.id, item.reserve.user, item.hold_ms, item.version, item.confirms);
-        (item.item_count, (order, terms.stamp, terms.is_time))
+        (item.item_count, (order, terms.stamp, terms.is_time(), terms.is_purchase()))
     })
 }
 
 pub(crate) fn cart_command(run: &ItemRun<CartCommand>) -> LogCommand {
     let items = run.items.iter().map(|command| command.item).collect();
     let mut command = basket_command(&ItemRun { items, texts: run.texts.clone(), wrong_len: None });
-    command.payload[5] = hash_of((run.items[0].terms.stamp, run.items[0].terms.is_time));
+    let terms = run.items[0].terms;
+    command.payload[5] = hash_of((terms.stamp, terms.is_time(), terms.is_purchase()));
     LogCommand { kind: CommandKind::Cart, ..command }
 }

@@ -5,6 +5,7 @@
 use sluice_ledger::command::{BasketCommand, ReserveCommand, TicketVerdict};
 use sluice_protocol::basket::{BasketItem, ReturnItem};
 use sluice_protocol::limits::BASKET_LINES_MAX;
+use sluice_protocol::payment::{PurchaseReturnItem, Reference};
 use sluice_protocol::replacement::ReplaceItem;
 use sluice_protocol::request::ReserveItem;
 use sluice_protocol::text::TextFields;
@@ -45,6 +46,15 @@ impl RunItems {
         let others = [whole.fields()].into_iter().chain(std::iter::repeat(TextFields::NONE));
         let pairs = self.iter().zip(others);
         pairs.map(|(item, it)| TextFields { product: item.name.as_bytes(), ..it }.into()).collect()
+    }
+
+    /// Like [`Self::to_return`], for the purchase with this reference.
+    pub fn to_purchase_return(
+        self,
+        shared: ReturnItem,
+        paid: Reference,
+    ) -> Vec<PurchaseReturnItem> {
+        self.to_return(shared).into_iter().map(|line| PurchaseReturnItem::new(line, paid)).collect()
     }
 
     /// The items of a return that otherwise equal `shared`.
@@ -158,6 +168,13 @@ pub(crate) fn return_command(ItemRun { items, texts, .. }: &ItemRun<ReturnItem>)
     let hash = hash_items(items.iter().map(|it| (it.product().0, it.quantity())), texts);
     let payload = [hash, hash_of(items[0].shared().1.as_bytes())];
     LogCommand::new(CommandKind::Return, items[0].id().0, payload)
+}
+
+pub(crate) fn purchase_return_command(run: &ItemRun<PurchaseReturnItem>) -> LogCommand {
+    let items = run.items.iter().map(|item| item.line).collect();
+    let mut command = return_command(&ItemRun { items, texts: run.texts.clone(), wrong_len: None });
+    command.payload[2] = hash_of(run.items[0].reference);
+    LogCommand { kind: CommandKind::ReturnPurchase, ..command }
 }
 
 /// `shared` returns the length that an item names for its run, and all else that the items of a run

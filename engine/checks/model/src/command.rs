@@ -9,6 +9,7 @@ use sluice_ledger::command::{
 };
 use sluice_protocol::ban::UserIdItem;
 use sluice_protocol::basket::{DrawsItem, ReturnItem};
+use sluice_protocol::payment::{PayingItem, PurchaseReturnItem, SettleItem};
 use sluice_protocol::replacement::{MoveHoldItem, ReplaceItem};
 use sluice_protocol::request::PUT_MUST_EXIST;
 use sluice_protocol::restore::{ResumeItem, TakeOverItem};
@@ -21,8 +22,8 @@ use zerocopy::{IntoBytes, transmute};
 use crate::access_operation::AccessOperation;
 use crate::cart_request::{cart_command, cart_runs};
 use crate::checkout_request::{
-    ItemRun, basket_command, basket_runs, replace_command, replace_runs, return_command,
-    return_runs,
+    ItemRun, basket_command, basket_runs, purchase_return_command, replace_command, replace_runs,
+    return_command, return_runs, split_runs,
 };
 use crate::group_operation::GroupOperation;
 use crate::line_request::LoggedLineCommand;
@@ -38,6 +39,12 @@ pub enum ModelCommand {
     Basket(ItemRun<BasketCommand>),
     /// Holds or confirms a cart.
     Cart(ItemRun<CartCommand>),
+    /// Settles a payment.
+    Settle(SettleItem),
+    /// Says that a payment is under way.
+    AnnouncePayment(PayingItem),
+    /// Takes sold units of a purchase back.
+    ReturnPurchase(ItemRun<PurchaseReturnItem>),
     /// Gives the hold with this id a later deadline.
     Extend(u128, u64),
     /// Confirms a reservation.
@@ -103,6 +110,7 @@ impl ModelCommand {
             Self::Basket(run) => run.items.len(),
             Self::Cart(run) => run.items.len(),
             Self::Return(run) => run.items.len(),
+            Self::ReturnPurchase(run) => run.items.len(),
             Self::ReplaceOrder(run) => run.items.len(),
             Self::TakeOver(items, _) => items.len(),
             _ => 1,
@@ -122,13 +130,20 @@ impl ModelCommand {
                 let command = LogCommand::new(Kind::Reserve, item.id, payload);
                 LogCommand { duration_ms: item.hold_ms, ..command }
             }
-            Self::Basket(_) | Self::Cart(_) | Self::Return(_) | Self::ReplaceOrder(_)
+            Self::Basket(_)
+            | Self::Cart(_)
+            | Self::Return(_)
+            | Self::ReturnPurchase(_)
+            | Self::ReplaceOrder(_)
                 if position > 0 =>
             {
                 LogCommand::new(Kind::LaterItem, 0, [position as u64])
             }
             Self::Basket(run) => basket_command(run),
             Self::Cart(run) => cart_command(run),
+            Self::Settle(item) => hashed(Kind::Settle, item.as_bytes()),
+            Self::AnnouncePayment(item) => hashed(Kind::AnnouncePayment, item.as_bytes()),
+            Self::ReturnPurchase(run) => purchase_return_command(run),
             Self::Return(run) => return_command(run),
             Self::MoveHold(it) => {
                 LogCommand::new(Kind::MoveHold, it.id().0, [it.from().0, it.user().0])
@@ -222,6 +237,15 @@ fn decode_batch(batch: &ArchivedCommandBatch, texts: BatchTexts<'_>) -> Vec<(Mod
             let items: Vec<ReturnItem> = all.iter().map(|it| transmute!(*it)).collect();
             let runs = return_runs(&items, &texts.decode(all.len()));
             runs.into_iter().map(Command::Return).map(without_texts).collect()
+        }
+        Batch::Settle(all) => texts.each(all, |it| Command::Settle(transmute!(*it))),
+        Batch::AnnouncePayment(all) => {
+            texts.each(all, |it| Command::AnnouncePayment(transmute!(*it)))
+        }
+        Batch::ReturnPurchase(all) => {
+            let items: Vec<PurchaseReturnItem> = all.iter().map(|it| transmute!(*it)).collect();
+            let runs = split_runs(&items, &texts.decode(all.len()), PurchaseReturnItem::shared);
+            runs.into_iter().map(Command::ReturnPurchase).map(without_texts).collect()
         }
         Batch::MoveHold(all) => texts.each(all, |it| Command::MoveHold(transmute!(*it))),
         Batch::ReplaceOrder(all) => {

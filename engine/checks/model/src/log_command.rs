@@ -21,6 +21,12 @@ pub enum CommandKind {
     Basket,
     /// The hold or the confirm of a whole cart. It has the answer to its first item.
     Cart,
+    /// Settles a payment.
+    Settle,
+    /// Says that a payment is under way.
+    AnnouncePayment,
+    /// A whole return that names a reference. It has the answer to its first item.
+    ReturnPurchase,
     /// A whole return. It has the answer to its first item.
     Return,
     /// Gives a hold to another user.

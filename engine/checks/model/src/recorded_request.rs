@@ -10,6 +10,7 @@ use sluice_protocol::basket::{DrawsItem, ReturnItem, VersionItem, line_id};
 use sluice_protocol::hold::{ExtendItem, HoldAgePutItem, ReserveForItem};
 use sluice_protocol::limits::ATTEMPT_UNMARKED;
 use sluice_protocol::limits_request::RaiseLimitsItem;
+use sluice_protocol::payment::{PayingItem, Reference, SettleItem};
 use sluice_protocol::pool::{PoolAckItem, PoolChangeItem, TakeItem};
 use sluice_protocol::replacement::MoveHoldItem;
 use sluice_protocol::request::{
@@ -42,6 +43,12 @@ pub enum RecordedRequest {
     Basket(BasketRequest),
     /// Hold or confirm a cart.
     Cart(CartRequest),
+    /// Settle the payment whose id is the note of the call.
+    Settle(SettleItem),
+    /// Say that a payment is under way.
+    AnnouncePayment(PayingItem),
+    /// Like [`Self::Return`], for the purchase with this reference.
+    ReturnPurchase(ReturnItem, RunItems, Reference),
     /// Confirm a reservation, unless it has another version.
     ConfirmVersion(VersionItem),
     /// Take sold units back: what all items share, and their units.
@@ -156,6 +163,13 @@ impl RecordedRequest {
                 texts: items.texts(texts),
                 wrong_len: None,
             }),
+            Self::Settle(item) => Command::Settle(*item),
+            Self::AnnouncePayment(item) => Command::AnnouncePayment(*item),
+            Self::ReturnPurchase(shared, items, paid) => Command::ReturnPurchase(ItemRun {
+                items: items.to_purchase_return(*shared, *paid),
+                texts: items.texts(texts),
+                wrong_len: None,
+            }),
             Self::MoveHold(item) => Command::MoveHold(*item),
             Self::Replace(request) => Command::ReplaceOrder(ItemRun {
                 items: request.wire_items(),
@@ -232,7 +246,9 @@ impl RecordedRequest {
     /// The items of a basket or of a return.
     pub fn run(&self) -> Option<RunItems> {
         match self {
-            Self::Basket(BasketRequest { items, .. }) | Self::Return(_, items) => Some(*items),
+            Self::Basket(BasketRequest { items, .. })
+            | Self::Return(_, items)
+            | Self::ReturnPurchase(_, items, _) => Some(*items),
             Self::Replace(request) => Some(request.items),
             Self::Cart(cart) => Some(cart.basket.items),
             _ => None,
@@ -313,6 +329,9 @@ impl RecordedRequest {
             Self::Extend(_) => CommandKind::Extend,
             Self::Basket(_) => CommandKind::Basket,
             Self::Cart(_) => CommandKind::Cart,
+            Self::Settle(_) => CommandKind::Settle,
+            Self::AnnouncePayment(_) => CommandKind::AnnouncePayment,
+            Self::ReturnPurchase(..) => CommandKind::ReturnPurchase,
             Self::ConfirmVersion(_) => CommandKind::ConfirmVersion,
             Self::Return(..) => CommandKind::Return,
             Self::MoveHold(_) => CommandKind::MoveHold,

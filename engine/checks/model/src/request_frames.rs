@@ -27,6 +27,11 @@ impl RecordedRequest {
             Self::ReserveFor(item) => encode(R::ReserveFor(&[item])),
             Self::Basket(basket) => encode_basket(&basket),
             Self::Cart(cart) => encode_cart(&cart),
+            Self::Settle(item) => encode(R::Settle(&[item])),
+            Self::AnnouncePayment(item) => encode(R::AnnouncePayment(&[item])),
+            Self::ReturnPurchase(shared, items, paid) => {
+                encode(R::ReturnPurchase(&items.to_purchase_return(shared, paid)))
+            }
             Self::ConfirmVersion(item) => encode(R::ConfirmVersion(&[item])),
             Self::Return(shared, items) => encode(R::Return(&items.to_return(shared))),
             Self::MoveHold(item) => encode(R::MoveHold(&[item])),
@@ -122,9 +127,19 @@ fn encode_cart(cart: &CartRequest) -> EncodedFrame {
     if cart.basket.shared.confirms() {
         return encode(R::ConfirmCart(&items));
     }
-    let Some(ticket) = cart.basket.ticket else { return encode(R::HoldCart(&items)) };
+    let Some(ticket) = cart.basket.ticket else {
+        return encode(if cart.is_purchase {
+            R::HoldPurchase(&items)
+        } else {
+            R::HoldCart(&items)
+        });
+    };
     let items: Vec<_> = items.into_iter().map(|line| TicketCartItem::new(line, ticket)).collect();
-    encode(R::HoldCartWithTicket(&items))
+    encode(if cart.is_purchase {
+        R::HoldPurchaseWithTicket(&items)
+    } else {
+        R::HoldCartWithTicket(&items)
+    })
 }
 
 fn encode_group_operation(operation: GroupOperation) -> EncodedFrame {

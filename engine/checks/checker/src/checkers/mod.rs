@@ -29,6 +29,7 @@
 //! - 23, [`PageChecker`]: the pages of a lookup skip and repeat nothing.
 //! - 24, [`orders`]: the lines of an order change together, and only sold units come back.
 //! - 25, [`pools`]: a pool passes no event that its workers have not acknowledged.
+//! - 26, [`payments`]: a payment has one answer, and buys its own goods. A cart sells once.
 //! - [`groups`]: each member of a consumer group receives the correct events.
 //!
 //! The other modules:
@@ -68,6 +69,7 @@ mod node_disks;
 pub mod orders;
 pub mod outcome;
 pub mod oversell;
+pub mod payments;
 pub mod pools;
 pub mod quorum;
 pub mod raft;
@@ -342,7 +344,7 @@ impl Checkers {
             return Ok(());
         }
         self.run_checkers.time.check_clock(node, ledger.position())?;
-        if index.is_multiple_of(FULL_CHECK_EVERY_ENTRIES) {
+        if index.is_multiple_of(setup::FULL_CHECK_EVERY_ENTRIES) {
             self.run_checkers.check_ledger(node, ledger)
         } else {
             Ok(())
@@ -489,12 +491,8 @@ impl Checkers {
             ("pages", self.pages.checks),
             ("honest buyers", self.honest_buyers.checks),
         ]);
-        counts.checkout_cases = self.timeline().checkout_cases().collect();
+
         counts.copy_cases = self.copies.cases;
         Ok(counts)
     }
 }
-
-/// If disks are unreliable, the complete ledger is checked after each entry whose index is a
-/// multiple of this number. The check reads all reservations, so it is too slow for every entry.
-const FULL_CHECK_EVERY_ENTRIES: u64 = 256;

@@ -15,8 +15,8 @@ use super::claim::Claim;
 use super::replicas::AppliedEntries;
 use super::setup::{CheckCounts, CheckerSetup, LOST_CLUSTER, first_ledger};
 use super::{
-    conservation, existence, finality, limits, linearizability, outcome, oversell, raft, replicas,
-    time,
+    conservation, existence, finality, limits, linearizability, outcome, oversell, payments, raft,
+    replicas, time,
 };
 
 /// The checkers, the calls of the clients, and the model's timeline. Report all requests, replies
@@ -35,6 +35,8 @@ pub(crate) struct RunCheckers {
     pub(crate) time: time::TimeChecker,
     pub(crate) replicas: replicas::ReplicaChecker,
     pub(crate) raft: raft::RaftChecker,
+    retention_ms: u64,
+    payment_checks: u64,
 }
 
 impl RunCheckers {
@@ -52,6 +54,8 @@ impl RunCheckers {
             time: time::TimeChecker::default(),
             replicas: replicas::ReplicaChecker::new(settings, digest_every),
             raft: raft::RaftChecker::default(),
+            retention_ms: settings.retention_ms,
+            payment_checks: 0,
         }
     }
 
@@ -150,7 +154,7 @@ impl RunCheckers {
     }
 
     /// Checks all replies together after the run has ended.
-    pub(crate) fn check_totals(&mut self) -> [Result<(), Violation>; 4] {
+    pub(crate) fn check_totals(&mut self) -> [Result<(), Violation>; 5] {
         let calls = self.history.calls();
         let events: Vec<_> =
             self.timeline.events_after(0).iter().map(|(event, _)| *event).collect();
@@ -159,6 +163,8 @@ impl RunCheckers {
             self.oversell.check_replies(calls),
             self.oversell.check_counts(&events),
             self.limits.check_replies(calls),
+            payments::check_run(calls, self.timeline.events_after(0), self.retention_ms)
+                .map(|checks| self.payment_checks = checks),
         ]
     }
 
@@ -178,7 +184,10 @@ impl RunCheckers {
             }
         }
         counts.logged_requests = self.finality.logged_requests(self.history.calls());
+        counts.checkout_cases = self.timeline.checkout_cases().collect();
+        counts.payment_cases = self.timeline.payment_cases().collect();
         counts.checks = [
+            ("payments", self.payment_checks),
             ("conservation", self.conservation.checks),
             ("oversell", self.oversell.checks),
             ("linearizability", self.linearizability.checks),

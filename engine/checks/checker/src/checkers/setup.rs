@@ -7,7 +7,7 @@ use sluice_core::ledger::Ledger;
 use sluice_core::ledger::settings::LedgerSettings;
 use sluice_core::refusal_memory::RefusalLimits;
 use sluice_core::replica::disk::{HardState, LogEntry, Membership};
-use sluice_model::model::CheckoutCase;
+use sluice_model::model::{CheckoutCase, PaymentCase};
 use sluice_protocol::ClusterId;
 use sluice_protocol::event::EventRecord;
 use sluice_protocol::operation::Operation;
@@ -114,6 +114,8 @@ pub struct CheckCounts {
     pub copy_cases: Vec<CopyCase>,
     /// Each occurrence of a rare case of a checkout in the log.
     pub checkout_cases: Vec<CheckoutCase>,
+    /// Those of payments.
+    pub payment_cases: Vec<PaymentCase>,
     /// For each kind of request, the calls whose answer the model has computed from the log.
     pub logged_requests: BTreeMap<Operation, u64>,
 }
@@ -159,3 +161,7 @@ macro_rules! violation {
     };
 }
 pub(crate) use violation;
+
+/// If disks are unreliable, the complete ledger is checked after each entry whose index is a
+/// multiple of this number. The check reads all reservations, so it is too slow for every entry.
+pub(super) const FULL_CHECK_EVERY_ENTRIES: u64 = 256;

@@ -77,6 +77,12 @@ fn stored_texts<'a>(reply: &RecordedReply, timeline: &'a Timeline) -> Vec<TextFi
             let found = events.iter().map(|event| timeline.event_with_texts(event.sequence()));
             found.map(|it| it.map_or(TextFields::NONE, |(_, texts)| texts.fields())).collect()
         }
+        RecordedReply::Answer(answer) => {
+            let mut sales =
+                timeline.applied_entry(index).into_iter().flat_map(|it| &it.sold_orders);
+            let id = sales.find(|(sold, _)| sold == answer).map_or(&[][..], |(_, name)| name);
+            vec![TextFields { id, ..TextFields::NONE }]
+        }
         _ => Vec::new(),
     }
 }

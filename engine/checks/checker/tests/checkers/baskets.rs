@@ -58,7 +58,12 @@ fn refuse_cart(run: &mut ScriptedRun, quantity: u32, shortage: Answer) -> CheckR
         items: RunItems::new(&[RunItem { product, name: "", quantity }]),
         ticket: None,
     };
-    let request = RecordedRequest::Cart(CartRequest { cart: 1, basket, stamp: CartStamp::None });
+    let request = RecordedRequest::Cart(CartRequest {
+        cart: 1,
+        basket,
+        stamp: CartStamp::None,
+        is_purchase: false,
+    });
     let mut call = RecordedCall::new(1, 1, request, run.now_us);
     call.texts = TextFields { id: order.text().unwrap().as_bytes(), ..TextFields::NONE }.into();
     let call = run.checkers.on_request(call);

@@ -46,6 +46,10 @@ pub struct AppliedEntry {
     pub verdicts: Vec<(usize, TicketVerdict)>,
     /// The commands about lines with their answers, in order.
     pub line_commands: Vec<(LoggedLineCommand, Answer)>,
+    /// Each answer `sold`, with the name of its order.
+    pub sold_orders: Vec<(Answer, Vec<u8>)>,
+    /// The sequences of the new lines that only have units of an earlier order or hold.
+    pub(super) regained: Vec<u64>,
     /// The public state of each line after the entry.
     pub lines: Vec<LineView>,
     pub(super) room_debts: Vec<(SaleName, RoomDebts)>,
@@ -76,6 +80,8 @@ impl AppliedEntry {
             answers: Vec::new(),
             verdicts: Vec::new(),
             line_commands: Vec::new(),
+            sold_orders: Vec::new(),
+            regained: Vec::new(),
             lines: state.lines.values().map(ModelLine::view).collect(),
             room_debts: promising.map(|(name, line)| (*name, RoomDebts::of(line))).collect(),
             products: Vec::new(),

@@ -19,10 +19,11 @@ use sluice_protocol::{
 
 use super::access::{ModelAccess, ModelSale, ProductOffer, tier_of};
 use super::cart_rows::ModelCart;
-use super::checkout_case::{CheckoutCase, DropCase};
+use super::checkout_case::{CheckoutCase, DropCase, PaymentCase};
 use super::drops::RowRounds;
 use super::horizon::ModelHorizon;
 use super::order_record::ModelPurchase;
+use super::payments::PaymentNotes;
 use super::product::ModelProduct;
 use super::record::{ModelRecord, RecordKind};
 use super::shop_state::ShopState;
@@ -58,6 +59,12 @@ pub struct EntryChanges {
     pub cases: Vec<CheckoutCase>,
     /// Those of drops.
     pub drop_cases: Vec<DropCase>,
+    /// Those of payments.
+    pub payment_cases: Vec<PaymentCase>,
+    /// Each answer `sold`, with the name of its order.
+    pub sold_orders: Vec<(Answer, Vec<u8>)>,
+    /// The sequences of the new lines that only have units of an earlier order or hold.
+    pub(super) regained: Vec<u64>,
 }
 
 /// A command and its answer.
@@ -247,6 +254,7 @@ impl<'a> ModelApplier<'a> {
             returned: 0,
             return_terms: [false; 3],
             is_unverified: false,
+            notes: PaymentNotes::default(),
         }
     }
 
@@ -289,6 +297,10 @@ impl<'a> ModelApplier<'a> {
     /// Reports a rare case, if it has occurred.
     pub(super) fn note(&mut self, case: CheckoutCase, has_occurred: bool) {
         self.changed.cases.extend(has_occurred.then_some(case));
+    }
+
+    pub(super) fn note_payment(&mut self, case: PaymentCase, has_occurred: bool) {
+        self.changed.payment_cases.extend(has_occurred.then_some(case));
     }
 
     /// Subtracts units from the units of the user.

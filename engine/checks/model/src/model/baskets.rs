@@ -7,6 +7,7 @@ use sluice_ledger::settings::SWEEP_RETRY_MS;
 use sluice_protocol::basket::{DrawsItem, REASON_CHANGED, line_id};
 use sluice_protocol::definition::Definition;
 use sluice_protocol::limits::QUANTITY_MAX;
+use sluice_protocol::payment::{PaymentText, Reference};
 use sluice_protocol::text::TextFields;
 use sluice_protocol::{Answer, RefusedField, ReservationState, Status, Texts};
 
@@ -233,8 +234,7 @@ impl ModelApplier<'_> {
         }
         let mut record = self.new_record(RecordKind::Reservation, 0, reserve.user, 0);
         let products = items.iter().map(|item| self.selling_product(item.reserve.product));
-        let mut ordered = plan.lines.iter().filter(|line| !line.is_drawn);
-        record.is_final = ordered.any(|it| !self.product_in(it.round, it.product).late_confirms);
+        record.is_final = self.forbids_late_confirms(plan);
         if let Some((_, old)) = self.shop().lines(reserve.id).first() {
             (record.began_ms, record.deadline_ms) = (old.began_ms, old.deadline_ms);
             let left_ms = old.deadline_ms.saturating_sub(self.at.time_ms).max(1);
@@ -259,6 +259,20 @@ impl ModelApplier<'_> {
         self.check_line_ids(reserve.id, version, plan.lines.len())?;
         let refusal = self.check_can_record(reserve.id, version > 1 || is_single_use(items));
         refusal.or(self.check_space(plan.records())).map_or(Ok(record), Err)
+    }
+
+    pub(super) fn forbids_late_confirms(&self, plan: &OrderPlan) -> bool {
+        let mut ordered = plan.lines.iter().filter(|line| !line.is_drawn);
+        ordered.any(|it| !self.product_in(it.round, it.product).late_confirms)
+    }
+
+    /// The text with the reference of the version whose events come next. Empty outside purchases.
+    fn next_reference(&self, plan: &OrderPlan, old: &[StoredLine], version: u16) -> Vec<u8> {
+        let earlier = old.first().and_then(|(_, line)| self.state.reference_of(line));
+        let place = plan.purchase.or(earlier.map(|it| (it.cart().0, it.number())));
+        let Some((cart, number)) = place else { return Vec::new() };
+        let reference = Reference::new(cart.into(), self.state.sequence + 1, number, version);
+        PaymentText { reference, id: &[] }.to_text()
     }
 
     /// Cancels the old lines of an order, and reserves those of a plan of which none fails.
@@ -288,7 +302,11 @@ impl ModelApplier<'_> {
             old_note = self.state.texts(line.texts).note.to_vec();
             self.end_line(*id, ReservationState::Cancelled, REASON_CHANGED, self.at.time_ms);
         }
-        texts.note = if texts.note.is_empty() { &old_note } else { texts.note };
+        if texts.note.is_empty() && plan.purchase.is_none() {
+            texts.note = &old_note;
+        }
+        let reference = self.next_reference(plan, &old, version);
+        texts.payment = &reference;
         let (sequence, lines) = (self.state.sequence + 1, plan.lines.len() as u16);
         for (line, planned) in (1..).zip(&plan.lines) {
             let (id, is_drawn) = (line_id(order.into(), version, line).0, planned.is_drawn);
@@ -303,6 +321,11 @@ impl ModelApplier<'_> {
             self.texts =
                 TextFields { id: id_text, order: &fifth, keys: &plan.keys, round, ..texts }.into();
             self.start_hold(id, record);
+            if plan.is_late
+                || plan.beyond(&plan.old.lines, |it| it.is_like(planned) && !it.is_drawn) == 0
+            {
+                self.changed.regained.push(self.state.sequence);
+            }
             let is_ordered = items.iter().any(|item| item.reserve.product == product);
             self.note(CheckoutCase::OrderedAndDrawn, is_drawn && is_ordered);
         }
@@ -311,6 +334,7 @@ impl ModelApplier<'_> {
         self.texts = Texts::default();
         if version > 1 {
             self.keep_record(order).changed_to = Some(version);
+            self.pass_notices_on(&old, order);
             self.note(CheckoutCase::Changed, true);
             self.note(CheckoutCase::HoldShortened, shared.deadline_ms < old[0].1.deadline_ms);
         }

@@ -9,7 +9,7 @@ use sluice_protocol::{Answer, InvalidCause, ReservationId, Texts};
 
 use super::cart_rows::ModelCart;
 use super::record::ModelRecord;
-use super::shop_state::{ShopState, StoredLine, named_items};
+use super::shop_state::{ShopState, StoredLine, named_items, ordered};
 
 /// A request for a cart.
 pub(super) struct SentCart<'a> {
@@ -25,6 +25,7 @@ pub(super) struct LastOrder {
 }
 
 /// All that the state has under the name of a cart.
+#[derive(Default)]
 pub(super) struct KnownCart {
     pub(super) key: u128,
     pub(super) is_stored: bool,
@@ -99,14 +100,22 @@ impl dyn ShopState + '_ {
     /// The error is the answer to an invalid request.
     pub(super) fn find_cart(&self, request: &SentCart<'_>) -> Result<KnownCart, Answer> {
         self.invalid_cart(&request.items, request.texts).map_or(Ok(()), Err)?;
-        let key = request.order_id(1);
+        self.search_cart(request.name().1, |number| request.order_id(number))
+    }
+
+    /// The search begins at `first_number` if the cart has no row.
+    pub(super) fn search_cart(
+        &self,
+        first_number: u16,
+        order_id: impl Fn(u16) -> u128,
+    ) -> Result<KnownCart, Answer> {
+        let key = order_id(1);
         let is_stored = self.cart(key).is_some();
-        let row = self
-            .cart(key)
-            .unwrap_or(ModelCart { number: request.name().1, ..ModelCart::default() });
+        let row =
+            self.cart(key).unwrap_or(ModelCart { number: first_number, ..ModelCart::default() });
         let mut last = None;
         for number in row.number..u16::MAX {
-            let id = request.order_id(number);
+            let id = order_id(number);
             let lines = match (self.record(id), self.purchase(id)) {
                 (Some(_), _) => self.lines(id),
                 (None, Some(purchase)) => purchase.unfolded(),
@@ -119,7 +128,9 @@ impl dyn ShopState + '_ {
                 continue;
             }
             let is_sold = lines.iter().any(|(_, line)| !line.is_drawn() && line.sold() > 0);
-            let is_kept = first.state == Held || (is_sold && self.record(id).is_some());
+            let is_kept = first.state == Held
+                || (is_sold && self.record(id).is_some())
+                || self.names().is_paid_purchase(&first);
             // A sale says nothing about a later hold, even if this hold is forgotten.
             let had_later_hold = match is_stored {
                 true => {
@@ -138,17 +149,22 @@ impl dyn ShopState + '_ {
     }
 
     /// The hold of the cart must be neither due nor revoked.
-    pub(super) fn cart_action(&self, request: &SentCart<'_>, cart: &KnownCart) -> CartAction {
+    pub(super) fn cart_action(
+        &self,
+        request: &SentCart<'_>,
+        cart: &KnownCart,
+        format: u8,
+    ) -> CartAction {
         let answer = |answer| CartAction::Answer(cart.describe(answer));
         let stamp = request.terms.stamp;
         let paid = cart.last.as_ref().filter(|order| order.first().state == Confirmed);
-        if let Some(paid) = paid.filter(|paid| self.closes_cart(paid, request)) {
-            return match self.has_user_and_items(paid, request) {
+        if let Some(paid) = paid.filter(|paid| self.closes_cart(paid, request, format)) {
+            return match self.has_user_and_items(paid, request) && !request.terms.is_purchase() {
                 true => answer(self.outcome_of_lines(&paid.lines)),
                 false => answer(Answer::already_confirmed(self.at(), paid.first().sequence)),
             };
         }
-        let latest = if request.terms.is_time { cart.row.sent_us } else { cart.row.revision };
+        let latest = if request.terms.is_time() { cart.row.sent_us } else { cart.row.revision };
         let is_repeat = stamp != 0 && stamp == latest && self.was_last_request(request, cart);
         if (1..=latest).contains(&stamp) && !is_repeat {
             return answer(Answer::cart_outdated(self.at(), cart.row.sent_us));
@@ -168,7 +184,7 @@ impl dyn ShopState + '_ {
         match cart.last.as_ref().filter(|hold| cart.is_kept && self.is_right(hold, request)) {
             None => CartAction::Hold,
             Some(hold) if is_repeat || (stamp == 0 && cart.is_stored) => {
-                answer(self.outcome_of_lines(&hold.lines))
+                answer(self.already_held(hold.first()))
             }
             Some(_) => CartAction::Restamp,
         }
@@ -206,15 +222,28 @@ impl dyn ShopState + '_ {
             && self.newest_purchase(id).is_none()
     }
 
+    /// The answer has the sequence of the reference, even if a takeover has given the hold another.
+    pub(super) fn already_held(&self, hold: &ModelRecord) -> Answer {
+        let sequence = self.names().reference_of(hold).map_or(hold.sequence, |it| it.sequence());
+        Answer::already(self.at(), Held, sequence, hold.deadline_ms)
+    }
+
     pub(super) fn has_user_and_items(&self, order: &LastOrder, request: &SentCart<'_>) -> bool {
         order.first().user == request.items[0].reserve.user
             && self.are_same_lines(&order.lines, named_items(&request.items, request.texts))
     }
 
     /// Only a request with a time can pass a paid order, and not one from before a folded sale.
-    fn closes_cart(&self, paid: &LastOrder, request: &SentCart<'_>) -> bool {
+    fn closes_cart(&self, paid: &LastOrder, request: &SentCart<'_>, format: u8) -> bool {
+        if request.terms.is_purchase() || self.names().is_paid_purchase(paid.first()) {
+            return true;
+        }
+        if format >= 5 && request.is_empty() && ordered(&paid.lines).any(|line| line.sold() > 0) {
+            return true;
+        }
         let is_folded = self.record(request.order_id(paid.number)).is_none();
-        !request.terms.is_time || (is_folded && request.terms.stamp / 1000 <= paid.first().ended_ms)
+        !request.terms.is_time()
+            || (is_folded && request.terms.stamp / 1000 <= paid.first().ended_ms)
     }
 
     /// Whether nothing shows that the last accepted request was another one.
@@ -230,6 +259,11 @@ impl dyn ShopState + '_ {
     fn is_right(&self, hold: &LastOrder, request: &SentCart<'_>) -> bool {
         let sent = request.texts[0].fields();
         let stored = self.names().texts(hold.first().texts);
+        if request.terms.is_purchase()
+            && (sent.note != stored.note || !self.has_usable_reference(hold.number, hold.first()))
+        {
+            return false;
+        }
         self.has_user_and_items(hold, request)
             && [stored.note, &[]].contains(&sent.note)
             && sent.keys.iter().all(|key| stored.keys.contains(key))

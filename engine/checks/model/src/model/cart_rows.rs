@@ -4,6 +4,7 @@ use sluice_protocol::cart::{cart_order_id, split_cart_order_id};
 
 use super::applier::ModelApplier;
 use super::checkout_case::CheckoutCase;
+use super::stored_texts::StoredTexts;
 
 /// The highest number that an order of a cart can have.
 pub(super) const LAST_NUMBER: u16 = u16::MAX - 1;
@@ -18,6 +19,8 @@ pub(super) struct ModelCart {
     /// When it has last accepted a request, or has lost its order.
     pub(super) changed_ms: u64,
     pub(super) is_emptied: bool,
+    /// The id of a later hold with a reference. It finds the cart when the first is forgotten.
+    pub(super) name: StoredTexts,
     /// If no order keeps it, its position among the ended records. It then counts as a tombstone.
     pub(super) alone_at: Option<u64>,
 }

@@ -2,6 +2,7 @@
 
 use sluice_ledger::command::{CartCommand, TicketVerdict};
 use sluice_protocol::ReservationState::{Cancelled, Confirmed, Expired, Held};
+use sluice_protocol::payment::REASON_RELEASED;
 use sluice_protocol::sale::SaleName;
 use sluice_protocol::text::TextFields;
 use sluice_protocol::{Answer, ReservationState, Status, Texts};
@@ -28,7 +29,7 @@ impl ModelApplier<'_> {
         if request.items[0].confirms {
             return Err(self.confirm_cart(&request, &cart));
         }
-        match self.shop().cart_action(&request, &cart) {
+        match self.shop().cart_action(&request, &cart, self.format) {
             CartAction::Answer(answer) => {
                 self.note(CheckoutCase::CartOutdated, answer.status() == Some(Status::IdConflict));
                 Err(answer)
@@ -81,7 +82,11 @@ impl ModelApplier<'_> {
         let items = self.shop().basket_of_cart(request, cart)?;
         let sent = request.texts[0].fields();
         self.check_secret(sent.keys)?;
-        let plan = OrderPlan::of_basket(self.shop(), &items, sent.keys, self.format)?;
+        let mut plan = OrderPlan::of_basket(self.shop(), &items, sent.keys, self.format)?;
+        let ended = cart.last.as_ref().filter(|_| !cart.is_kept);
+        let had_reference = ended.is_some_and(|it| self.state.reference_of(it.first()).is_some());
+        plan.purchase =
+            (request.terms.is_purchase() || had_reference).then_some((cart.key, cart.number));
         self.sweep_for(
             |it| plan.reasons(it.shop(), &items),
             |it| plan.meets_promise(it.shop(), &items),
@@ -106,12 +111,22 @@ impl ModelApplier<'_> {
         let reserved = self.store_lines(&plan, &items, &texts, shared);
         let reserved = self.shop().with_early_warning(reserved, items[0].reserve.id);
         let row = self.stamped_row(request, cart, true);
-        self.store_cart(cart.key, row, false);
+        self.move_cart_on(cart, row, items[0].reserve.id);
         if uses_ticket {
             self.store_marks(ticket_marks(request.terms.ticket_id, items[0].reserve.id));
             self.record_ticket_use(request.terms.ticket_id, items[0].reserve.id);
         }
         Ok(vec![reserved.of_cart(cart.number, items[0].version, row.revision); items.len()])
+    }
+
+    /// Stores the row of a cart that has got a new hold or a new version of this order.
+    pub(super) fn move_cart_on(&mut self, cart: &KnownCart, row: ModelCart, order: u128) {
+        self.store_cart(cart.key, row, false);
+        if let Some(ended) = cart.last.as_ref().filter(|_| !cart.is_kept) {
+            self.make_expiry_final(ended);
+            self.pass_notices_on(&ended.lines, order);
+        }
+        self.keep_cart_name(self.shop().lines(order)[0]);
     }
 
     pub(super) fn store_marks(&mut self, ids: [u128; 2]) {
@@ -129,7 +144,6 @@ impl ModelApplier<'_> {
     /// A hold of this user is about to replace or to follow the last order of a cart.
     fn follow_order(&mut self, order: &LastOrder, key: u128, user: u64) {
         let first = order.first();
-        self.make_expiry_final(order);
         if first.state == Confirmed {
             self.doubt(key, first.ended_ms);
         }
@@ -140,8 +154,9 @@ impl ModelApplier<'_> {
     }
 
     fn make_expiry_final(&mut self, order: &LastOrder) {
-        for (id, _) in order.lines.iter().filter(|(_, line)| line.state == Expired) {
-            self.record_mut(*id).is_final = true;
+        if order.first().state == Expired && !order.first().is_final {
+            self.forbid_confirm(&order.lines);
+            self.record_mut(order.lines[0].0).notes.is_passed = true;
         }
     }
 
@@ -152,7 +167,8 @@ impl ModelApplier<'_> {
         cart.row = self.stamped_row(request, &cart, !cart.is_stored);
         self.store_cart(cart.key, cart.row, false);
         self.note(CheckoutCase::CartRestamped, true);
-        cart.describe(self.shop().outcome(request.order_id(cart.number)))
+        let hold = cart.last.as_ref().expect("the hold is right");
+        cart.describe(self.shop().already_held(hold.first()))
     }
 
     /// A request without a stamp leaves no row for a cart that has none.
@@ -170,7 +186,9 @@ impl ModelApplier<'_> {
             row.number = order.number;
             self.make_expiry_final(order);
             if cart.is_kept {
-                answer = Answer::cancelled(self.at, self.end_hold(order.lines[0].0, Cancelled, 0));
+                let reason = self.state.reference_of(order.first()).map_or(0, |_| REASON_RELEASED);
+                answer =
+                    Answer::cancelled(self.at, self.end_hold(order.lines[0].0, Cancelled, reason));
                 self.note(CheckoutCase::CartEmptied, true);
             }
         }
@@ -198,12 +216,13 @@ impl ModelApplier<'_> {
             number: cart.number,
             revision: cart.row.revision.saturating_add(is_change.into()),
             sent_us: cart.row.sent_us,
+            name: cart.row.name,
             changed_ms: self.at.time_ms,
             ..ModelCart::default()
         };
         match request.terms.stamp {
             0 => {}
-            time_us if request.terms.is_time => row.sent_us = time_us,
+            time_us if request.terms.is_time() => row.sent_us = time_us,
             revision => row.revision = revision,
         }
         row

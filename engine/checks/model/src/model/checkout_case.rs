@@ -155,3 +155,47 @@ cases! {
     /// A start that had passed has moved into the future, and has got a new draw.
     DrawnAgain,
 }
+
+cases! {
+    PaymentCase:
+    /// A payment has got `sold` again.
+    SaleRepeated,
+    /// A payment has got `refund` again.
+    RefundRepeated,
+    /// Another payment had bought the cart.
+    PaidTwice,
+    /// An old reference has bought a later hold with the same goods.
+    LaterHoldSold,
+    /// A payment has bought a hold that had only expired.
+    ExpiredHoldSold,
+    /// The goods of an old reference have become the next hold of their cart.
+    HeldAgain,
+    /// A hold of other goods has given way to them.
+    OtherGoodsReplaced,
+    /// They had drawn lines.
+    LateBundle,
+    /// They had a tier.
+    LateInTier,
+    /// They had keys.
+    LateWithKeys,
+    /// A hold waits for a slow payment.
+    SlowPaymentAwaited,
+    /// Its notice has taken the units again.
+    HeldForSlowPayment,
+    /// A return has named a reference.
+    PurchaseReturned,
+    /// Another round has served a late payment. The simulator need only reach the cases above.
+    ServedByOtherRound,
+    /// A hold has got a new reference, because its payment was refunded.
+    ReferenceRenewed,
+    /// Staff have let a payment be decided whose answer may be gone.
+    DecidedAnew,
+    /// A reference from before a restore has sold.
+    SoldAfterRestore,
+    /// A refund has given way to a newer one.
+    RefundEvicted,
+    /// A refund was forgotten after its period.
+    RefundEnded,
+    /// A return was forgotten after its order.
+    ReturnEnded,
+}

@@ -7,7 +7,8 @@ use std::collections::BTreeMap;
 use sluice_ledger::Ledger;
 use sluice_protocol::{ProductId, ReservationId, UserId};
 
-use super::timeline::Timeline;
+use super::shop_state::ShopState;
+use super::timeline::{PastState, Timeline};
 
 impl Timeline {
     /// Compares a ledger with the model at the ledger's index.
@@ -103,6 +104,26 @@ impl Timeline {
             self.check_equal(&reply.answer.has_consent(), &expected.accepts_replacements)?;
         }
         Ok(())
+    }
+
+    /// Compares the read of the cart whose first order has this id.
+    ///
+    /// # Errors
+    /// A description of the first difference.
+    pub fn compare_cart(&self, key: ReservationId, ledger: &Ledger) -> Result<(), String> {
+        let at = ledger.position();
+        let shop: &dyn ShopState = &PastState(self, at);
+        let cart = shop.referred_cart(key.0);
+        let lines = cart.last().into_iter().flatten().filter(|(_, line)| !line.is_drawn());
+        let expected = lines.map(|(id, line)| match shop.record(*id) == Some(*line) {
+            true => self.record_reply(*id, Some(line), at),
+            false => self.folded_reply(*id, line, at),
+        });
+        let (rows, texts) = ledger.cart_replies(key, &[]);
+        self.check_equal(&rows, &expected.collect())?;
+        (0..rows.len()).try_for_each(|nth| {
+            self.check_equal(&texts.get(nth), &self.row_texts(&rows[nth]).fields())
+        })
     }
 
     /// The timeline has only the newest state of a restore.

@@ -29,11 +29,11 @@ impl ModelApplier<'_> {
         let erased = self.erase(item.user().0);
         let sequence = self.state.sequence + 1;
         for product in &products {
-            self.record_forgetting(*product, &Definition::Forgotten(item), name.fields());
+            self.record_for_shop(*product, &Definition::Forgotten(item), name.fields());
         }
         for (order, version) in self.moved_orders(item.user().0) {
             let versions = Definition::ForgottenVersions(VersionItem::new(order.into(), version));
-            self.record_forgetting(products[0], &versions, TextFields::NONE);
+            self.record_for_shop(products[0], &versions, TextFields::NONE);
         }
         self.keep_bare_counts(counts);
         if self.state.records_catalogue {
@@ -52,7 +52,13 @@ impl ModelApplier<'_> {
         Ok(answer)
     }
 
-    fn record_forgetting(&mut self, product: u64, what: &Definition<'_>, name: TextFields<'_>) {
+    /// Records a definition that order systems get even without `RecordCatalogue`.
+    pub(super) fn record_for_shop(
+        &mut self,
+        product: u64,
+        what: &Definition<'_>,
+        name: TextFields<'_>,
+    ) {
         self.record_event(EventKind::TermsChanged, product, (0, 0), (0, 0));
         if let Some((_, texts)) = self.changed.events.last_mut() {
             let product = self.state.product_name(product);

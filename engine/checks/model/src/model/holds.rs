@@ -1,8 +1,8 @@
 //! Starts and ends holds. The lines of an order always end together.
 
-use sluice_protocol::ReservationState;
 use sluice_protocol::basket::REASON_CHANGED;
-use sluice_protocol::event::EventKind;
+use sluice_protocol::event::{EventKind, EventType};
+use sluice_protocol::{Answer, ReservationState};
 
 use super::applier::ModelApplier;
 use super::record::ModelRecord;
@@ -48,6 +48,23 @@ impl ModelApplier<'_> {
         self.add_hold(id, &new);
         *self.record_mut(id) = new;
         self.changed.products.insert(old.product);
+    }
+
+    /// Gives all lines of a hold a later deadline.
+    pub(super) fn postpone(&mut self, id: u128, deadline_ms: u64) -> Answer {
+        let lines = self.shop().lines(id);
+        for &(id, old) in &lines {
+            self.move_deadline(id, ModelRecord { deadline_ms, ..old });
+            let numbers = (old.quantity.into(), deadline_ms);
+            self.record_event(EventType::Extended, old.product, (id, old.user), numbers);
+        }
+        Answer::reserved(self.at, lines[0].1.sequence, deadline_ms)
+    }
+
+    /// Makes an expiry final, for payments too.
+    pub(super) fn forbid_confirm(&mut self, lines: &[StoredLine]) {
+        lines.iter().for_each(|(id, _)| self.record_mut(*id).is_final = true);
+        self.record_mut(lines[0].0).notes.is_passed = false;
     }
 
     fn remove_hold(&mut self, id: u128, record: &ModelRecord) {

@@ -117,7 +117,7 @@ impl ModelApplier<'_> {
             let is_unpaid =
                 matches!(line.state, ReservationState::Held | ReservationState::Expired);
             if is_unpaid && (line.order(id), line.version()) == (order, version) {
-                self.record_mut(id).is_final = true;
+                self.forbid_confirm(&[(id, line)]);
             }
         }
     }

@@ -19,6 +19,7 @@
 //!   whether an id may have had one. `purchase_history` has them at each index.
 //! - `carts`: the commands of `docs/reference/checkout.md`. `cart_plan` decides what a request must
 //!   do, and `cart_rows` how long a revision is remembered.
+//! - `payments`: references, and the requests that name one
 //! - `access`: sales, bans, and what a product offers to a tier. `sale_commands`, `ban_commands`
 //!   and `tier_commands` change them. `ticket` verifies tickets, with `signature`.
 //! - `lines`: the commands about lines. `line_state` is one line, `line_waves` chooses its users,
@@ -31,6 +32,7 @@
 //! - `catalogue`: the events about changes, with their definitions
 //! - `restore_state`, `pause`: a restored ledger. `takeover` repeats what it lacks.
 //! - `timeline`: the state at each index, with an `applied_entry` for each
+//! - `openings`: when the units of a new hold have gone on sale
 //! - `answers` decides whether a reply is correct at its index.
 //!   `access_history` does the same for sales, tiers and bans, `line_history` for lines, and
 //!   `lookups` for pages of reservations. `comparison` compares a ledger with the model.
@@ -80,11 +82,13 @@ mod lookups;
 mod lost_places;
 mod moved_places;
 mod names;
+mod openings;
 mod order_keys;
 mod order_plan;
 mod order_record;
 mod past_order;
 mod pause;
+mod payments;
 mod pools;
 mod product;
 mod purchase_history;
@@ -115,7 +119,7 @@ pub use self::access::{ModelAccess, ModelSale, ProductOffer};
 pub use self::answers::unlogged_refusals;
 pub use self::applied_entry::AppliedEntry;
 pub use self::applier::{CommandAnswer, EntryChanges, ModelApplier};
-pub use self::checkout_case::{CheckoutCase, DropCase};
+pub use self::checkout_case::{CheckoutCase, DropCase, PaymentCase};
 pub use self::groups::ModelGroup;
 pub use self::horizon::id_time_ms;
 pub use self::line_state::{ModelPromise, sha256};

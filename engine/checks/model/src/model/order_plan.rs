@@ -46,6 +46,10 @@ pub(super) struct OrderPlan {
     pub(super) old: OldUnits,
     /// Whether the lines become a hold that is not confirmed at once.
     pub(super) stays_unpaid: bool,
+    /// Whether they are the goods of an earlier hold, and so no further unpaid hold.
+    pub(super) is_late: bool,
+    /// The key of a cart and a number in it, if the lines get a reference and a note of their own.
+    pub(super) purchase: Option<(u128, u16)>,
 }
 
 /// What the new lines take the place of.
@@ -69,7 +73,7 @@ pub(super) struct OldUnits {
 
 impl OldUnits {
     /// The lines of a hold, for a request of this user.
-    fn of_hold(shop: &dyn ShopState, stored: &[StoredLine], user: u64) -> Self {
+    pub(super) fn of_hold(shop: &dyn ShopState, stored: &[StoredLine], user: u64) -> Self {
         let lines = as_planned(shop, stored);
         let is_own = stored.iter().all(|(_, line)| line.user == user);
         let keys = stored.first().map(|(_, line)| shop.names().texts(line.texts).keys.to_vec());
@@ -195,7 +199,15 @@ impl OrderPlan {
         let leaves_period = old.leaves_period || enters_renewing_round(shop, &lines, &old);
         earlier.retain(|key| !leaves_period || key.period_start_ms().is_none());
         let keys = order_keys(shop, user, &lines, given, &earlier)?;
-        Ok(Self { user, lines, keys, old, stays_unpaid: !items[0].confirms })
+        Ok(Self {
+            user,
+            lines,
+            keys,
+            old,
+            stays_unpaid: !items[0].confirms,
+            is_late: false,
+            purchase: None,
+        })
     }
 
     /// The plan of a late confirm.
@@ -207,6 +219,8 @@ impl OrderPlan {
             keys,
             old: OldUnits::default(),
             stays_unpaid: false,
+            is_late: false,
+            purchase: None,
         }
     }
 

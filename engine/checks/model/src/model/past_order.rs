@@ -1,5 +1,7 @@
 //! The order that a return or an exchange names. It can be stored, folded or forgotten.
 
+use sluice_protocol::payment::Reference;
+use sluice_protocol::text::TextFields;
 use sluice_protocol::{ReservationState, Texts};
 
 use super::order_plan::{PlannedLine, sum_units};
@@ -42,6 +44,21 @@ impl PastOrder {
             PastLines::Stored(lines) => Some(lines[nth].1),
             PastLines::Purchased(_, lines) => Some(lines[nth].record),
             PastLines::Forgotten => None,
+        }
+    }
+
+    pub(super) fn stored_lines(&self) -> Vec<StoredLine> {
+        match &self.lines {
+            PastLines::Stored(lines) => lines.clone(),
+            PastLines::Purchased(_, lines) => lines.iter().map(|it| (it.id, it.record)).collect(),
+            PastLines::Forgotten => Vec::new(),
+        }
+    }
+
+    /// A return has the payment of its order only if it names the reference that was paid.
+    pub(super) fn keep_payment_of(&mut self, paid: Option<Reference>) {
+        if self.texts.reference() != paid || self.is_unpaid() || self.is_forgotten() {
+            self.texts = TextFields { payment: &[], ..self.texts.fields() }.into();
         }
     }
 

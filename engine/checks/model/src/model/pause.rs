@@ -82,8 +82,9 @@ impl ModelApplier<'_> {
     pub(super) fn must_await_resume(&self, command: &ModelCommand) -> bool {
         use AccessOperation::Forget;
         use ModelCommand::{
-            Access, Basket, Cancel, Cart, Confirm, ConfirmVersion, Extend, MoveHold, ReplaceOrder,
-            Reserve, Resolve, Retire, Return, Seal, SetStock,
+            Access, AnnouncePayment, Basket, Cancel, Cart, Confirm, ConfirmVersion, Extend,
+            MoveHold, ReplaceOrder, Reserve, Resolve, Retire, Return, ReturnPurchase, Seal,
+            SetStock, Settle,
         };
         self.state.restore.is_paused
             && matches!(
@@ -91,6 +92,9 @@ impl ModelApplier<'_> {
                 Reserve(_)
                     | Basket(_)
                     | Cart(_)
+                    | Settle(_)
+                    | AnnouncePayment(_)
+                    | ReturnPurchase(_)
                     | Extend(..)
                     | Confirm(_)
                     | ConfirmVersion(..)
@@ -130,6 +134,9 @@ impl ModelApplier<'_> {
             return Err(Answer::status_only(self.at, Status::InUse));
         }
 
+        if self.format >= 5 && item.accepts_risk() && restore.has_catalogue {
+            restore.vouched.push(restore.gap_end());
+        }
         restore.is_paused = false;
         restore.added_units.clear();
         restore.repeated.clear();

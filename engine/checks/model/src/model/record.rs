@@ -4,6 +4,7 @@ use sluice_protocol::response::{LedgerPosition, ReservationView};
 use sluice_protocol::{Answer, ProductId, ReservationId, ReservationState, Status, UserId};
 
 use super::order_record::ModelLink;
+use super::payments::PaymentNotes;
 use super::stored_texts::StoredTexts;
 
 /// The hold time, which is `u32::MAX` if a request has chosen the deadline. Then the sequence of
@@ -85,6 +86,7 @@ pub struct ModelRecord {
     pub(super) return_terms: [bool; 3],
     /// Whether the order of a return was forgotten.
     pub(super) is_unverified: bool,
+    pub(super) notes: PaymentNotes,
 }
 
 impl ModelRecord {

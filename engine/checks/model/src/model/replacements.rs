@@ -19,7 +19,7 @@ use super::past_order::PastLines;
 use super::record::RecordKind;
 use super::returns::TriedReturn;
 use super::shop_state::NamedItem;
-use super::shop_state::ShopState;
+use super::shop_state::{ShopState, StoredLine, ordered};
 
 /// The parts of an exchange or a transfer.
 struct SplitRequest<'t> {
@@ -56,6 +56,17 @@ impl SplitRequest<'_> {
     }
 }
 
+/// The items that give a version of an order the goods of these lines.
+pub(super) fn next_items(
+    lines: &[StoredLine],
+    order: u128,
+    user: u64,
+    version: u16,
+) -> Vec<BasketCommand> {
+    let items = ordered(lines).map(|line| basket_item(order, user, line.product, line.quantity));
+    items.map(|item| BasketCommand { version, ..item }).collect()
+}
+
 fn basket_item(id: u128, user: u64, product: u64, quantity: u32) -> BasketCommand {
     let ticket = TicketVerdict::Absent;
     ReserveCommand { id, product, user, quantity, ticket, hold_ms: None }.into()
@@ -70,7 +81,7 @@ impl ModelApplier<'_> {
             Some(purchase) => purchase.unfolded(),
             None => self.addressed_lines(id)?,
         };
-        let (first_id, first) = lines[0];
+        let first = lines[0].1;
         let outcome = self.shop().outcome_of_lines(&lines);
         match first.state {
             state if state.took_nothing() => return Err(self.shop().with_doubt(outcome, id)),
@@ -86,22 +97,28 @@ impl ModelApplier<'_> {
             }
             _ => return Err(outcome),
         }
+        let sent = self.texts.clone();
+        self.give_hold(&lines, to, sent.fields().user)
+            .inspect(|_| self.note(CheckoutCase::Moved, true))
+    }
+
+    /// Gives a hold its next version, for the user with this number and this name.
+    pub(super) fn give_hold(
+        &mut self,
+        lines: &[StoredLine],
+        to: u64,
+        name: &[u8],
+    ) -> Result<Answer, Answer> {
+        let (first_id, first) = lines[0];
         let order = first.order(first_id);
         let version = self.shop().unused_version(order, first.version())?;
-        let ordered = lines.iter().filter(|(_, line)| !line.is_drawn());
-        let items: Vec<_> = ordered
-            .map(|(_, it)| BasketCommand {
-                version,
-                ..basket_item(order, to, it.product, it.quantity)
-            })
-            .collect();
+        let items = next_items(lines, order, to, version);
         let plan = OrderPlan::of_basket(self.shop(), &items, &[], self.format)?;
         let reasons = self.sweep_for(|it| plan.reasons(it.shop(), &items), |_| false)?;
         reasons.into_iter().flatten().next().map_or(Ok(()), Err)?;
         let id_text = self.state.texts(self.state.records[&order].texts).id;
-        let texts = TextFields { id: id_text, user: self.texts.fields().user, ..TextFields::NONE };
+        let texts = TextFields { id: id_text, user: name, ..TextFields::NONE };
         let answer = self.hold_lines(&plan, &items, &texts.into())?;
-        self.note(CheckoutCase::Moved, true);
         Ok(answer.with_version(version))
     }
 
@@ -266,7 +283,7 @@ impl ModelApplier<'_> {
         let item = &request.first.line;
         let adds_stock = request.first.recipient().is_none() && !item.writes_off();
         let unknown = Answer::status_only(self.at, Status::UnknownReservation);
-        let best = self.best_return(item, request.sent, &request.old, adds_stock)?;
+        let best = self.best_return(item, request.sent, &request.old, adds_stock, None)?;
         let tried = best.ok_or_else(|| self.refuse_return(request.id(), unknown))?;
         if tried.order.is_forgotten() {
             return Err(Answer::order_folded(self.at));

@@ -2,7 +2,6 @@
 
 use sluice_ledger::command::{ReserveCommand, TicketVerdict};
 use sluice_ledger::settings::{FULL_RETRY_MS, SWEEP_RETRY_MS};
-use sluice_protocol::event::EventType;
 use sluice_protocol::stock::REASON_SHORTFALL;
 use sluice_protocol::{Answer, RefusedField, ReservationState, Status};
 
@@ -286,12 +285,7 @@ impl ModelApplier<'_> {
             return Answer::too_long(self.at, deadline_ms, first.deadline_ms, latest_ms);
         }
         self.note(CheckoutCase::LinesExtended, lines.len() > 1);
-        for (id, old) in lines {
-            self.move_deadline(id, ModelRecord { deadline_ms, ..old });
-            let numbers = (old.quantity.into(), deadline_ms);
-            self.record_event(EventType::Extended, old.product, (id, old.user), numbers);
-        }
-        Answer::reserved(self.at, first.sequence, deadline_ms)
+        self.postpone(id, deadline_ms)
     }
 
     /// Like [`Self::confirm`], unless the reservation has another version.
@@ -355,7 +349,7 @@ impl ModelApplier<'_> {
     }
 
     /// Whether the warehouse has the units of a hold. It may lack them after a count.
-    fn units_exist(&self, lines: &[StoredLine]) -> bool {
+    pub(super) fn units_exist(&self, lines: &[StoredLine]) -> bool {
         lines.iter().all(|(_, line)| {
             let product = &self.state.products[&line.product];
             let own = lines.iter().filter(|(_, other)| other.product == line.product);
@@ -390,22 +384,22 @@ impl ModelApplier<'_> {
         if !has_units {
             return Ok(false);
         }
-        // A line promises only the units of its own round.
-        let contested = lines.iter().map(|(_, line)| line).filter(|line| {
-            let own = self.drops().round_of(line).filter(|it| self.drops().is_running(*it));
-            [None, own].contains(&self.shop().present_round(line.product))
-        });
+        let contested =
+            lines.iter().filter(|(_, it)| self.is_contested(self.drops().round_of(it), it.product));
         let holds: Vec<_> =
-            contested.map(|it| (it.product, it.tier, u64::from(it.quantity))).collect();
-        if self.are_units_promised(&holds) {
-            if holds.iter().any(|hold| self.sweep(hold.0, |_| false) == SweepResult::Exhausted) {
-                return Err(Answer::busy(SWEEP_RETRY_MS));
-            }
-            if self.are_units_promised(&holds) {
-                return Ok(false);
-            }
+            contested.map(|(_, it)| (it.product, it.tier, u64::from(it.quantity))).collect();
+        Ok(!self.stay_promised(&holds)? && !self.shop().is_discontinued(&first))
+    }
+
+    /// Whether a line has promised these units, even after a sweep. The error is `Busy`.
+    pub(super) fn stay_promised(&mut self, holds: &[(u64, u8, u64)]) -> Result<bool, Answer> {
+        if !self.are_units_promised(holds) {
+            return Ok(false);
         }
-        Ok(!self.shop().is_discontinued(&first))
+        if holds.iter().any(|hold| self.sweep(hold.0, |_| false) == SweepResult::Exhausted) {
+            return Err(Answer::busy(SWEEP_RETRY_MS));
+        }
+        Ok(self.are_units_promised(holds))
     }
 
     /// Cancels a reservation. If the id is unknown, it gets a tombstone, so that a late reserve
@@ -419,13 +413,18 @@ impl ModelApplier<'_> {
             Err(_) if !self.state.records.contains_key(&id) => return self.resolve(id),
             Err(answer) => return answer,
         };
+        if self.state.reference_of(&lines[0].1).is_some()
+            && lines[0].1.state != ReservationState::Confirmed
+        {
+            self.record_mut(lines[0].0).notes.is_cancelled_by_staff = true;
+        }
         match lines[0].1.state {
             ReservationState::Held => {
                 Answer::cancelled(self.at, self.end_hold(id, ReservationState::Cancelled, reason))
             }
             ReservationState::Confirmed => Answer::already_confirmed(self.at, lines[0].1.sequence),
             ReservationState::Expired => {
-                lines.iter().for_each(|(id, _)| self.record_mut(*id).is_final = true);
+                self.forbid_confirm(&lines);
                 self.existing_outcome(id)
             }
             _ => self.pin_outcome(id),

@@ -29,6 +29,8 @@ pub(super) enum CataloguePart {
 pub(super) struct ModelRestore {
     /// For each restore, the sequence before its gap, and the last one in it.
     pub(super) gaps: Vec<(u64, u64)>,
+    /// The ends of the gaps for which the operator has said that the catch-up was complete.
+    pub(super) vouched: Vec<u64>,
     pub(super) origin: u128,
     pub(super) previous: u128,
     pub(super) last_known: u64,
@@ -52,6 +54,16 @@ impl ModelRestore {
     /// Whether only a lost cluster can have had an event with this sequence.
     pub(super) fn skips(&self, sequence: u64) -> bool {
         self.gaps.iter().any(|(after, last)| *after < sequence && sequence <= *last)
+    }
+
+    /// The end of the gap of each restore since the event with this sequence.
+    pub(super) fn gap_ends_from(&self, sequence: u64) -> impl Iterator<Item = u64> {
+        self.gaps.iter().map(|(_, last)| *last).filter(move |last| sequence <= *last)
+    }
+
+    /// Whether each restore since this event has had a complete catch-up.
+    pub(super) fn is_vouched_for(&self, sequence: u64) -> bool {
+        self.gap_ends_from(sequence).all(|end| self.vouched.contains(&end))
     }
 
     pub(super) fn stream_upto(&self, last: u64) -> EventStream<'_> {

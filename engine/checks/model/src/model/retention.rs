@@ -92,6 +92,7 @@ impl ModelApplier<'_> {
         let totals = self.state.buyer_totals.len() + self.state.released_totals.len();
         self.state.records.len() - self.state.refusals.len()
             + self.state.carts.len()
+            + self.state.payments.refunds.len()
             + totals
             + self.stored_keys()
     }
@@ -212,6 +213,7 @@ impl ModelApplier<'_> {
         }
         self.forget_ended_periods();
         self.forget_old_purchases();
+        self.forget_old_payments();
     }
 
     /// Folds the oldest confirmed line, which has this id.
@@ -252,7 +254,7 @@ impl ModelApplier<'_> {
         }
     }
 
-    fn forget_unsold(&mut self, id: u128) {
+    pub(super) fn forget_unsold(&mut self, id: u128) {
         let record = self.forget(id);
         if record.state == ReservationState::Applied {
             self.doubt(id, record.ended_ms);
@@ -333,6 +335,7 @@ impl ModelApplier<'_> {
     /// Removes a record, and does not move the id horizon.
     pub(super) fn remove(&mut self, id: u128) -> ModelRecord {
         self.changed.ids.insert(id);
+        self.state.payments.return_ends_ms.remove(&id);
         self.state.records.remove(&id).expect("the id has a record")
     }
 }

@@ -3,12 +3,13 @@
 use sluice_protocol::basket::{ReturnItem, line_id};
 use sluice_protocol::event::EventType;
 use sluice_protocol::limits::QUANTITY_MAX;
+use sluice_protocol::payment::Reference;
 use sluice_protocol::text::TextFields;
 use sluice_protocol::{Answer, RefusedField, ReservationState, Status, Texts};
 
 use super::applier::ModelApplier;
 use super::bundle_parts::named_lines;
-use super::checkout_case::{CheckoutCase, DropCase};
+use super::checkout_case::{CheckoutCase, DropCase, PaymentCase};
 use super::order_plan::{PlannedLine, parts, plan_lines, refusal_answers, sum_units};
 use super::order_record::{ModelLink, PurchasedLine};
 use super::past_order::{PastLines, PastOrder};
@@ -30,6 +31,7 @@ impl ModelApplier<'_> {
         &mut self,
         items: &[ReturnItem],
         texts: &[Texts],
+        paid: Option<Reference>,
     ) -> Result<Vec<Answer>, Answer> {
         let (first, id, sent) = (&items[0], items[0].id().0, texts[0].fields());
         let named = self.returned_items(items, texts)?;
@@ -43,7 +45,7 @@ impl ModelApplier<'_> {
         let is_old_transfer =
             self.format >= 3 && self.state.restore.is_paused && sent.id.starts_with(b"transfer:");
         let best =
-            self.best_return(first, sent, &named, !first.writes_off() && !is_old_transfer)?;
+            self.best_return(first, sent, &named, !first.writes_off() && !is_old_transfer, paid)?;
         let TriedReturn { order, lines, reasons, .. } =
             best.ok_or_else(|| self.refuse_return(id, unknown))?;
         if let Some(reason) = reasons.iter().flatten().next() {
@@ -71,8 +73,12 @@ impl ModelApplier<'_> {
         sent: TextFields<'_>,
         named: &[NamedItem<'_>],
         adds_stock: bool,
+        paid: Option<Reference>,
     ) -> Result<Option<TriedReturn>, Answer> {
-        let orders = self.past_orders(item, sent);
+        let mut orders = self.past_orders(item, sent);
+        orders.iter_mut().for_each(|order| order.keep_payment_of(paid));
+        // The source of a takeover can lack the reference of the order.
+        orders.retain(|order| order.texts.reference() == paid || self.state.restore.is_paused);
         let tried = orders.into_iter().map(|order| self.try_return(item, named, order, adds_stock));
         let tried: Vec<TriedReturn> = tried.collect::<Result<_, _>>()?;
         let rank =
@@ -189,8 +195,9 @@ impl ModelApplier<'_> {
         });
         let stored = stored.map(|record| {
             let lines = self.shop().lines(id);
-            let TextFields { user: owner, keys, .. } = self.state.texts(lines[0].1.texts);
-            let texts = TextFields { user: owner, keys, ..self.state.texts(record.texts) }.into();
+            let TextFields { user: owner, keys, payment, .. } = self.state.texts(lines[0].1.texts);
+            let texts =
+                TextFields { user: owner, keys, payment, ..self.state.texts(record.texts) }.into();
             PastOrder { user: lines[0].1.user, texts, lines: PastLines::Stored(lines) }
         });
         folded.sort_by_key(|(_, purchase)| std::cmp::Reverse(purchase.confirmed_ms));
@@ -334,9 +341,15 @@ impl ModelApplier<'_> {
         }
         let round = &sold.map(|it| self.drops().stamp_of(&it)).unwrap_or_default();
         let (id_text, fifth) = (std::mem::take(&mut self.texts), link.text(names.id));
-        self.texts =
-            TextFields { user: names.user, order: &fifth, keys: &[], round, ..id_text.fields() }
-                .into();
+        self.texts = TextFields {
+            user: names.user,
+            order: &fifth,
+            keys: &[],
+            round,
+            payment: names.payment,
+            ..id_text.fields()
+        }
+        .into();
         let is_unnamed = link.version == 0 && !order.is_forgotten();
         let bits = u64::from(writes_off) + 2 * u64::from(keeps_limit) + 8 * u64::from(is_unnamed);
         let detail = bits + if link.version == 0 { 0 } else { order_line << 16 };
@@ -350,6 +363,10 @@ impl ModelApplier<'_> {
         let is_unverified = order.is_forgotten();
         let record = ModelRecord { state, sequence, link, return_terms, is_unverified, ..record };
         self.store_record(id, record);
+        if !names.payment.is_empty() {
+            self.keep_return(id, &order.stored_lines());
+            self.note_payment(PaymentCase::PurchaseReturned, true);
+        }
         self.texts = Texts::default();
     }
 

@@ -120,7 +120,7 @@ impl Timeline {
             Err(invalid) => return self.check_all_equal(answers, invalid),
         };
         cart.last.iter().try_for_each(|order| self.check_not_ending(order.first(), at))?;
-        match shop.cart_action(&request, &cart) {
+        match shop.cart_action(&request, &cart, FORMAT) {
             CartAction::Answer(answer) => self.check_all_equal(answers, answer),
             CartAction::Hold => match shop.basket_of_cart(&request, &cart) {
                 Ok(items) => self.check_unlogged_refusal(call, &items, answers),

@@ -212,3 +212,8 @@ pub(super) fn named_items<'a>(items: &[BasketCommand], texts: &'a [Texts]) -> Ve
     let pairs = items.iter().map(|item| item.reserve).zip(texts);
     pairs.map(|(item, texts)| (item.product, texts.fields().product, item.quantity)).collect()
 }
+
+/// The lines that are not drawn.
+pub(super) fn ordered(lines: &[StoredLine]) -> impl Iterator<Item = &ModelRecord> {
+    lines.iter().map(|(_, line)| line).filter(|line| !line.is_drawn())
+}

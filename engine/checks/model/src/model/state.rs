@@ -16,6 +16,7 @@ use super::groups::ModelGroup;
 use super::horizon::ModelHorizon;
 use super::line_state::ModelLine;
 use super::order_record::{BuyerTotal, ModelPurchases};
+use super::payments::ModelPayments;
 use super::product::{ModelProduct, StockMovement};
 use super::record::{ExpiryOrder, ModelRecord};
 use super::restore_state::{EventStream, ModelRestore};
@@ -56,6 +57,7 @@ pub struct ModelState {
     pub(super) doubted_since: BTreeMap<u128, u64>,
     /// The rows of carts, by the id of their first order.
     pub(super) carts: BTreeMap<u128, ModelCart>,
+    pub(super) payments: ModelPayments,
     pub(super) horizon: ModelHorizon,
     pub(super) products: BTreeMap<u64, ModelProduct>,
     pub(super) records: BTreeMap<u128, ModelRecord>,
@@ -146,6 +148,7 @@ impl ModelState {
             purchases: ModelPurchases::default(),
             doubted_since: BTreeMap::new(),
             carts: BTreeMap::new(),
+            payments: ModelPayments::default(),
             horizon: ModelHorizon::default(),
             products: BTreeMap::new(),
             records: BTreeMap::new(),

@@ -21,7 +21,7 @@ use super::access::{ModelAccess, ModelSale, ProductOffer};
 use super::applied_entry::AppliedEntry;
 use super::applier::{EntryChanges, ModelApplier};
 use super::cart_rows::ModelCart;
-use super::checkout_case::{CheckoutCase, DropCase};
+use super::checkout_case::{CheckoutCase, DropCase, PaymentCase};
 use super::groups::ModelGroup;
 use super::horizon::ModelHorizon;
 use super::order_record::ModelPurchase;
@@ -75,6 +75,7 @@ pub struct Timeline {
     commands: BTreeMap<LogCommand, Vec<(u64, Answer)>>,
     cases: Vec<CheckoutCase>,
     drop_cases: Vec<DropCase>,
+    payment_cases: Vec<PaymentCase>,
     pub(super) purchases: PurchaseHistory,
     carts: BTreeMap<u128, ValueHistory<Option<ModelCart>>>,
 }
@@ -168,6 +169,7 @@ impl Timeline {
             commands: BTreeMap::new(),
             cases: Vec::new(),
             drop_cases: Vec::new(),
+            payment_cases: Vec::new(),
             purchases: PurchaseHistory::default(),
             carts: BTreeMap::new(),
         }
@@ -196,6 +198,7 @@ impl Timeline {
         self.events.append(&mut changed.events);
         self.cases.append(&mut changed.cases);
         self.drop_cases.append(&mut changed.drop_cases);
+        self.payment_cases.append(&mut changed.payment_cases);
         let is_void = answers.is_none();
         let answers = answers.unwrap_or_default();
         for (command, answer) in &answers {
@@ -209,6 +212,8 @@ impl Timeline {
             is_void,
             answers,
             verdicts: changed.verdicts,
+            sold_orders: changed.sold_orders,
+            regained: changed.regained,
             line_commands: changed.line_commands,
             products: changed.products.into_iter().collect(),
             ids: changed.ids.into_iter().collect(),
@@ -267,6 +272,11 @@ impl Timeline {
     /// Each occurrence of a rare case of a drop.
     pub fn drop_cases(&self) -> impl Iterator<Item = DropCase> {
         self.drop_cases.iter().copied()
+    }
+
+    /// Each occurrence of a rare case of a payment.
+    pub fn payment_cases(&self) -> impl Iterator<Item = PaymentCase> {
+        self.payment_cases.iter().copied()
     }
 
     /// The last replayed index.

@@ -14,6 +14,7 @@
 //! - `drops`: shops that run drops
 //! - `found_bugs`: the differences that were errors of the ledger
 //! - `pair`: the ledger and the model
+//! - `purchases`: chooses requests for purchases and their payments
 //! - `shop`: chooses the commands of buyers and operators
 //! - `record`: what a catch-up makes of the events of a lost cluster
 
@@ -24,6 +25,7 @@ mod customers;
 mod drops;
 mod found_bugs;
 mod pair;
+mod purchases;
 mod record;
 mod shop;
 
@@ -124,7 +126,7 @@ fn carts_and_folded_orders_follow_the_model_through_images_and_an_upgrade() {
         let mut shop = RandomShop::with_limits(seed, records_max, 3);
         let older_entries = shop.pick(&[0, 50]);
         shop.live_long(older_entries);
-        shop.pair.upgrade(4);
+        shop.pair.upgrade(if seed % 4 < 2 { 4 } else { 5 });
         for _ in 0..10 {
             shop.live_long(15);
             let user = shop.keys().first().map_or(shop.user().into(), |key| key.number());

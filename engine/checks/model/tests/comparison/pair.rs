@@ -45,12 +45,17 @@ pub(crate) struct LedgerAndModel {
 #[derive(Debug, Default, PartialEq)]
 struct EntryEffects {
     answers: Vec<Answer>,
+    sold_orders: Vec<Vec<u8>>,
     events: Vec<(Event, Texts)>,
 }
 
 impl EffectSink for EntryEffects {
     fn on_answer(&mut self, answer: Answer) {
         self.answers.push(answer);
+    }
+
+    fn on_answer_text(&mut self, order: &[u8]) {
+        self.sold_orders.push(order.to_vec());
     }
 
     fn on_event(&mut self, event: LedgerEvent) {
@@ -198,6 +203,7 @@ impl LedgerAndModel {
                 assert_eq!(actual, expected, "{payload:?}");
             }
         }
+        assert!(applied.sold_orders.iter().map(|it| &it.1).eq(&actual.sold_orders), "{payload:?}");
         assert_eq!(actual.events, self.model.events_after(last_event), "{payload:?}");
         if let Err(difference) = self.model.compare_ledger(&self.ledger) {
             panic!("{difference}, after {payload:?}");

@@ -9,7 +9,7 @@ mod paths;
 use std::collections::BTreeMap;
 use std::fmt;
 
-use sluice_model::model::CheckoutCase;
+use sluice_model::model::{CheckoutCase, PaymentCase};
 use sluice_protocol::Status;
 use sluice_protocol::operation::{Effect, Operation};
 
@@ -22,6 +22,7 @@ pub struct Coverage {
     statuses: BTreeMap<u8, u64>,
     requests: BTreeMap<Operation, u64>,
     checkout_cases: [u64; CheckoutCase::ALL.len()],
+    payment_cases: [u64; PaymentCase::ALL.len()],
 }
 
 impl Default for Coverage {
@@ -31,6 +32,7 @@ impl Default for Coverage {
             statuses: BTreeMap::new(),
             requests: BTreeMap::new(),
             checkout_cases: [0; CheckoutCase::ALL.len()],
+            payment_cases: [0; PaymentCase::ALL.len()],
         }
     }
 }
@@ -44,6 +46,11 @@ impl Coverage {
     /// Counts a rare case of a checkout. See [`Self::missing`].
     pub fn count_case(&mut self, case: CheckoutCase) {
         self.checkout_cases[case as usize] += 1;
+    }
+
+    /// Counts a rare case of a payment.
+    pub fn count_payment(&mut self, case: PaymentCase) {
+        self.payment_cases[case as usize] += 1;
     }
 
     /// Counts a status that a client received.
@@ -73,6 +80,7 @@ impl Coverage {
     /// Adds the counts of another run.
     pub fn absorb(&mut self, other: &Self) {
         let cases = self.checkout_cases.iter_mut().zip(&other.checkout_cases);
+        let cases = cases.chain(self.payment_cases.iter_mut().zip(&other.payment_cases));
         for (own, added) in self.paths.iter_mut().zip(&other.paths).chain(cases) {
             *own += added;
         }
@@ -96,7 +104,15 @@ impl Coverage {
             PATHS.iter().zip(&self.paths).map(|((_, name, _), count)| ((*name).to_owned(), *count));
         let cases = CheckoutCase::ALL.iter().map(|case| format!("checkout: {case:?}"));
         let writes = self.writes().map(|(it, count)| (format!("request: {it:?}"), count));
-        paths.chain(cases.zip(self.checkout_cases)).chain(writes).chain(statuses).collect()
+        // The model's test `comparison` requires the other cases.
+        let payments = PaymentCase::ALL.iter().filter(|it| **it <= PaymentCase::PurchaseReturned);
+        let payments = payments.map(|case| format!("payment: {case:?}")).zip(self.payment_cases);
+        paths
+            .chain(cases.zip(self.checkout_cases))
+            .chain(payments)
+            .chain(writes)
+            .chain(statuses)
+            .collect()
     }
 
     /// Returns the names of required paths, requests and statuses that never occurred.

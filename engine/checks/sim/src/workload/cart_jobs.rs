@@ -12,6 +12,7 @@ use sluice_protocol::{Answer, ProductId, ReservationId, Status, UserId};
 use super::checkout_jobs::{CheckoutUser, VOUCHER, one};
 use super::choices::{SECOND_US, follow_up_requests};
 use super::client_job::JobSteps;
+use super::payers::blank_payment;
 use crate::coverage::Path;
 
 /// The longest delay of the copy of a first attempt. It is longer than any hold in a drop.
@@ -82,6 +83,12 @@ impl CheckoutUser<'_> {
             let late_us = steps[0].0 + self.random.log_uniform(SECOND_US / 10, LATE_US_MAX);
             self.add_job(late_us, vec![(0, steps[0].1)]);
         }
+        if let Request::Cart(first @ CartRequest { is_purchase: true, .. }) = steps[0].1 {
+            // The buyer pays in another tab, perhaps for the second time.
+            let edited_us: u64 = steps.iter().map(|(after_us, _)| after_us).sum();
+            let late_us = edited_us + self.delay_us(20);
+            self.add_job(late_us, vec![(0, payment_of(first))]);
+        }
         self.add_job(0, steps);
     }
 
@@ -117,8 +124,11 @@ pub(super) fn order_of_cart(cart: u64, number: u16) -> ReservationId {
     cart_order_id(&format!("cart-{cart}"), number).id()
 }
 
-/// The confirm for the user and the items of this request.
+/// The payment of a purchase, or else the confirm for the user and the items of this request.
 pub(super) fn payment_of(mut cart: CartRequest) -> Request {
+    if cart.is_purchase {
+        return blank_payment(cart.basket.shared.reserve.id());
+    }
     cart.basket.shared = BasketItem::new(cart.basket.shared.reserve, 0, 1, 0, true);
     Request::Cart(cart)
 }
@@ -134,5 +144,6 @@ pub(super) fn cart_request(
         if items.is_empty() { RunItems::new(&[RunItem::default()]) } else { RunItems::new(items) };
     let basket =
         BasketRequest { shared: BasketItem::new(buyer, 0, 1, 0, false), items, ticket: None };
-    CartRequest { cart, basket, stamp }
+    let is_purchase = !matches!(stamp, CartStamp::SentUs(_)) && !cart.is_multiple_of(11);
+    CartRequest { cart, basket, stamp, is_purchase }
 }

@@ -10,8 +10,8 @@ use sluice_model::access_operation::AccessOperation;
 use sluice_model::checkout_request::RunItem;
 use sluice_model::history::RecordedRequest as Request;
 use sluice_protocol::drops::{
-    CommitDropItem, DropCalendar, DropChange, DropPartItem, DropTerms, NEVER, OfferTerms,
-    OfferTier, Packed, ProductChange, SlotSeries, SteerAction, SteerSaleItem,
+    ChangeHead, CommitDropItem, DropCalendar, DropChange, DropPartItem, DropTerms, NEVER,
+    OfferTerms, OfferTier, ProductChange, SlotSeries, SteerAction, SteerSaleItem,
 };
 use sluice_protocol::key_limit::{KeyLimit, Renewal};
 use sluice_protocol::request::{ProductTerms, PutProductItem, ReserveItem};
@@ -154,6 +154,8 @@ fn plan_drops(plan: &RunPlan, random: &mut SimRng) -> JobSteps {
     slots.calendar.slots.push(SlotSeries { starts: every(period_ms, 0), ends });
     slots.limit = *random.pick(&[0, 3]);
     slots.unpaid_holds = *random.pick(&[0, 1, 2]);
+    slots.added.payment_hold_ms = 4000;
+    slots.added.slow_payment_hold_ms = 15_000;
     let daily = KeyLimit::new(KeyKind::USER, 4).renewing(every(2 * period_ms, 0));
     slots.key_limits.extend(random.chance(1, 2).then_some(daily));
 
@@ -208,7 +210,7 @@ pub(super) fn commit(
     change: &DropChange,
     random: &mut SimRng,
 ) -> JobSteps {
-    let (number, bytes) = (random.next_u64(), change.to_packed());
+    let (number, bytes) = (random.next_u64(), ChangeHead::of(change).pack_change(change));
     let item = CommitDropItem::new(name, revision, number, bytes.len(), secret(name, 2));
     let parts = DropPartItem::split(number, &bytes).into_iter().map(AccessOperation::StageDrop);
     parts.chain([AccessOperation::CommitDrop(item)]).map(|it| (0, Request::Access(it))).collect()

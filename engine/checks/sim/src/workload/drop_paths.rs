@@ -16,6 +16,10 @@ pub(super) fn path_of(request: &Request, answer: &Answer, timeline: &Timeline) -
     match request {
         Request::Cart(cart) if answer.cart().is_some() => cart_path(cart, answer, timeline),
         Request::Cart(cart) => refused_cart_path(cart, answer, timeline),
+        Request::Settle(_) if answer.status() == Some(Status::Confirmed) => {
+            let (_, texts) = timeline.event_with_texts(answer.sequence())?;
+            DropRound::from_text(texts.fields().round).map(|_| Path::CartPaidInDrop)
+        }
         _ => older_path(request, answer, timeline),
     }
 }

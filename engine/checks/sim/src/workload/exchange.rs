@@ -40,6 +40,7 @@ impl SimWorkload {
         if self.jobs[job].pending_frame.is_some() {
             return Ok(None);
         }
+        self.payers.fill_in(&mut self.jobs[job]);
         let batched = std::mem::take(&mut self.jobs[job].batched_jobs);
         let jobs: Vec<usize> = std::iter::once(job).chain(batched).collect();
         let requests: Vec<RecordedRequest> =
@@ -148,6 +149,7 @@ impl SimWorkload {
             }
             context.checkers.on_reply(*call, context.now_us, reply)?;
             if let Some(answer) = &answer {
+                self.payers.on_answer(request, answer);
                 let WorkloadContext { now_us, checkers, coverage, .. } = context;
                 self.access_paths.count((request, answer), *now_us, checkers.timeline(), coverage);
             }
@@ -256,9 +258,12 @@ impl SimWorkload {
         let job = &mut self.jobs[job_index];
         // A buyer keeps the hold if a change is refused, and a shop can mend a refused return.
         let goes_on = job.requests.pop_front().is_some_and(|done| {
-            use RecordedRequest::{Cart, Group, MoveHold, Replace, Return};
+            use RecordedRequest::{
+                AnnouncePayment, Cart, Group, MoveHold, Replace, Return, ReturnPurchase, Settle,
+            };
             done.request.is_change()
                 || matches!(done.request, Cart(_) | Return(..) | MoveHold(_) | Replace(_))
+                || matches!(done.request, Settle(_) | AnnouncePayment(_) | ReturnPurchase(..))
                 || matches!(done.request, Group(GroupOperation::Accept(_)))
         });
         // The remaining requests use the same id. The server may know it, so they are not first

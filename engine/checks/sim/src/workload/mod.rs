@@ -6,7 +6,7 @@
 //! - `copy_jobs`: the additional jobs in a run with unmarked requests
 //! - `checkout_jobs`: the additional jobs in a run with baskets, changes and returns
 //! - `drop_jobs`: the staff and the buyers of drops; `drop_paths`: the rules that they have reached
-//! - `cart_jobs`: the buyers with carts, in drops and outside them
+//! - `cart_jobs`: the buyers with carts, in drops and outside them; `payers`: their payments
 //! - `extension_jobs`: the additional jobs in a run in which requests choose deadlines
 //! - `line_jobs`, `line_users`: the additional jobs in a run with a line
 //! - `text_jobs`: the additional jobs in a run with texts; `vocabulary`: the texts of all its jobs
@@ -42,6 +42,7 @@ mod jobs;
 mod line_jobs;
 mod line_users;
 mod outgoing_frame;
+mod payers;
 mod sale_jobs;
 mod text_jobs;
 mod ticket_jobs;
@@ -64,6 +65,7 @@ use self::consumers::SimConsumers;
 pub(crate) use self::line_jobs::line_sizes;
 use self::line_users::LineUsers;
 pub(crate) use self::outgoing_frame::FrameRequest;
+use self::payers::CartPayers;
 use self::upkeep_jobs::LOST_CARTS;
 use crate::coverage::Coverage;
 use crate::plan::RunPlan;
@@ -116,6 +118,7 @@ pub(crate) struct SimWorkload {
     uses_texts: bool,
     access_paths: AccessPaths,
     line_users: LineUsers,
+    payers: CartPayers,
     pub(crate) consumers: SimConsumers,
 }
 
@@ -135,6 +138,7 @@ impl SimWorkload {
             uses_texts: plan.uses_texts,
             access_paths: AccessPaths::default(),
             line_users: LineUsers::new(plan),
+            payers: CartPayers::new(plan),
             consumers: SimConsumers::new(plan),
             retries_max: if plan.mode == crate::plan::RunMode::Small { 3 } else { 10 },
         }
@@ -157,6 +161,10 @@ impl SimWorkload {
         let cart = match request {
             RecordedRequest::Cart(request) => request.cart,
             RecordedRequest::TakeOver(item) if LOST_CARTS.contains(&item.user().0) => item.user().0,
+            RecordedRequest::Settle(item) => {
+                let payment = payers::payment_id(job, item);
+                return TextFields { note: payment.as_bytes(), ..texts.fields() }.into();
+            }
             _ => return texts,
         };
         let order = CartRequest::first_order(cart);

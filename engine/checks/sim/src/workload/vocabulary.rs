@@ -60,6 +60,8 @@ pub(super) fn texts_of(request: &Request, is_twin: bool, frame: u64) -> Texts {
             Request::Confirm(_)
                 | Request::ConfirmVersion(_)
                 | Request::Cancel(_)
+                | Request::Settle(_)
+                | Request::AnnouncePayment(_)
                 | Request::Extend(_)
                 | Request::Return(..)
                 | Request::MoveHold(_)
@@ -71,6 +73,7 @@ pub(super) fn texts_of(request: &Request, is_twin: bool, frame: u64) -> Texts {
     let (product, user, id) = (product.as_bytes(), user.as_bytes(), id.as_bytes());
     TextFields {
         round: &[],
+        payment: &[],
         product,
         user,
         id,
@@ -88,13 +91,16 @@ pub(super) fn buyer_key(kind: &str, number: u128) -> BuyerKey {
     BuyerKey::new(&secret, kind, &(number % 3).to_string()).expect("the key is valid")
 }
 
-/// Half of the baskets have an address. Half of the carts and most confirms of a version have a
-/// card.
+/// Half of the baskets have an address. Half of the carts and payments, and most confirms of a
+/// version, have a card.
 fn keys_of(request: &Request) -> Vec<BuyerKey> {
     let id = request.id().unwrap_or(0) >> 3;
     match request {
         Request::Basket(_) if id % 2 == 1 => vec![buyer_key("address", id / 2)],
         Request::Cart(it) if it.cart % 2 == 1 => vec![buyer_key("card", (it.cart / 2).into())],
+        Request::Settle(it) if it.reference.sequence() % 2 == 1 => {
+            vec![buyer_key("card", it.reference.sequence().into())]
+        }
         Request::ConfirmVersion(_) if !id.is_multiple_of(5) => vec![buyer_key("card", id)],
         _ => Vec::new(),
     }

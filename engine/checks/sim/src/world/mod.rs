@@ -298,6 +298,7 @@ impl World {
             }
         }
         check_counts.checkout_cases.iter().for_each(|case| self.coverage.count_case(*case));
+        check_counts.payment_cases.iter().for_each(|case| self.coverage.count_payment(*case));
         self.coverage.count_requests(&check_counts.logged_requests);
         check_counts.copy_cases.iter().for_each(|case| self.coverage.hit((*case).into()));
         RunOutcome {

@@ -8,7 +8,6 @@
 use std::collections::BTreeMap;
 
 use sluice_core::replica::{CLOCK_TOLERANCE_MS, OUTAGE_MS};
-use sluice_model::log_command::CommandKind;
 use sluice_model::model::Timeline;
 use sluice_protocol::event::EventType;
 
@@ -74,24 +73,8 @@ impl TrueTimeChecker {
     /// Describes an event, and returns the earliest true time at which it may happen.
     fn earliest_time(&self, timeline: &Timeline, sequence: u64, error_ms: u64) -> (&str, u64) {
         let (event, texts) = timeline.event_with_texts(sequence).expect("the event is committed");
-        // The times of a product apply neither to drawn units nor to those that a change keeps.
-        let has_times = texts.order().is_none_or(|line| !line.is_drawn && line.version == 1);
         match event.kind {
-            EventType::Reserved if has_times => {
-                // The same entry may change the terms before or after the reservation.
-                let tier = timeline.record(event.id.0, event.index).map_or(0, |record| record.tier);
-                let opens_ms = |index| {
-                    timeline
-                        .selling_offer(event.product.0, tier, index)
-                        .map_or(0, |offer| offer.opens_ms)
-                };
-                // A sale or a tier can even change twice, so such an entry is not checked.
-                let entry = timeline.applied_entry(event.index).expect("the entry is committed");
-                if entry.answers.iter().any(|(command, _)| command.kind == CommandKind::Access) {
-                    return ("a product is open", 0);
-                }
-                ("a product is open", opens_ms(event.index - 1).min(opens_ms(event.index)))
-            }
+            EventType::Reserved => ("a product is open", timeline.opening_ms(event, texts)),
             EventType::Expired => {
                 let record = timeline.record(event.id.0, event.index - 1);
                 let deadline_ms = record.map_or(0, |record| record.deadline_ms);

@@ -34,7 +34,7 @@ fn seeds_with_drops() -> impl Iterator<Item = u64> {
 }
 
 #[test]
-fn runs_with_faults_reach_each_path_of_drops() {
+fn runs_with_faults_reach_each_path_of_drops_and_payments() {
     let (mut coverage, mut missing) = (Coverage::default(), Vec::new());
     for seed in seeds_with_drops().take(16) {
         let outcome = run(seed, RunMode::Liveness, SPAN_US, &RunScope::default(), false);
@@ -42,7 +42,7 @@ fn runs_with_faults_reach_each_path_of_drops() {
         assert_eq!(outcome.failure, None);
         coverage.absorb(&outcome.coverage);
         missing = coverage.missing();
-        missing.retain(|path| path.starts_with("drop:"));
+        missing.retain(|path| path.starts_with("drop:") || path.starts_with("payment:"));
         println!("these are missing: {missing:?}");
         if missing.is_empty() {
             return;

@@ -84,8 +84,17 @@ impl ModelApplier<'_> {
         let draft = self.drops().drafts.get(&item.change()).map(|(bytes, _)| bytes);
         let bytes = draft.filter(|it| it.len() == item.size() as usize);
         let change = ChangeHead::unpack_change(bytes.ok_or(DropFault::Incomplete)?, self.format);
-        let (_, change) =
+        let (head, mut change) =
             change.filter(|_| item.secret.0 != [0; 32]).ok_or(DropFault::Malformed)?;
+        // A sender cannot change the settings that it does not know.
+        if let Some(kept) = self.drops().all.get(&item.name).map(|drop| &drop.terms.added) {
+            if head.last_known < 1 {
+                change.terms.added.payment_hold_ms = kept.payment_hold_ms;
+            }
+            if head.last_known < 2 {
+                change.terms.added.slow_payment_hold_ms = kept.slow_payment_hold_ms;
+            }
+        }
         if !change.products.is_empty() {
             self.record_notice(item.name, &DropNotice::Beginning);
         }

@@ -41,7 +41,7 @@ impl ModelApplier<'_> {
 
     /// Call it when the lines of a plan are held.
     pub(in crate::model) fn begin_unpaid_holds(&mut self, plan: &OrderPlan) {
-        let ordered = plan.lines.iter().filter(|line| !line.is_drawn);
+        let ordered = plan.lines.iter().filter(|line| !line.is_drawn && !plan.is_late);
         for round in ordered.filter_map(|line| line.round).collect::<BTreeSet<_>>() {
             if plan.begins_hold_in(round) && self.drops().owner(round).terms.unpaid_holds > 0 {
                 *self.round_mut(round).unpaid_holds.entry(plan.user).or_default() += 1;

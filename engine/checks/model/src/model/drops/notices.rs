@@ -55,7 +55,7 @@ impl ModelApplier<'_> {
             slot_ms: self.drops().rounds[&drop.round].name.slot_ms,
             memo: (drop.memo != memo).then_some(drop.memo),
         };
-        self.record_notice(name, &DropNotice::Revision(revision.into()));
+        self.record_notice(name, &DropNotice::Revision(revision.wrapped().into()));
     }
 
     /// Only the last piece of a notice changes anything. Returns whether it has.
@@ -75,7 +75,9 @@ impl ModelApplier<'_> {
         let name = head.name;
         let before = self.state.access.clone();
         match DropNotice::from_packed(&bytes).ok_or(DropFault::Malformed)? {
-            DropNotice::Revision(revision) => self.repeat_revision(name, *revision)?,
+            DropNotice::Revision(revision) => {
+                self.repeat_revision(name, revision.unwrapped(self.format)?)?
+            }
             DropNotice::Steering(action) => return self.repeat_steering(name, &action),
             DropNotice::Removal if self.has_holds(name) => return Err(DropFault::UnitsInUse.into()),
             DropNotice::Removal if self.drops().all.contains_key(&name) => self.remove_drop(name),

@@ -9,6 +9,7 @@ use super::state::{ModelDrop, ModelDrops, RoundId};
 use crate::model::access::{ProductOffer, earlier};
 use crate::model::applier::ModelApplier;
 use crate::model::product::ModelProduct;
+use crate::model::record::ModelRecord;
 use crate::model::shop_state::ShopState;
 
 /// The units that an unlimited product counts as.
@@ -187,6 +188,31 @@ impl ModelApplier<'_> {
     /// The same in the round that a new order joins.
     pub(in crate::model) fn selling_product(&self, id: u64) -> ModelProduct {
         self.product_in(self.shop().present_round(id), id)
+    }
+
+    /// Whether a waiting room can have promised these units. It promises only those of its round.
+    pub(in crate::model) fn is_contested(&self, round: Option<RoundId>, product: u64) -> bool {
+        let own = round.filter(|it| self.drops().is_running(*it));
+        [None, own].contains(&self.shop().present_round(product))
+    }
+
+    /// The round that sells the product of a line now, if it serves the late payments of others.
+    pub(in crate::model) fn serving_round(&self, line: &ModelRecord) -> Option<RoundId> {
+        let drops = self.drops();
+        let round = self.shop().present_round(line.product).filter(|it| drops.is_running(*it))?;
+        let sale = &self.state.access.sales[&drops.drop_name(round)];
+        let has_quota = drops.present_quota(round, line.product) != NO_QUOTA;
+        if has_quota || drops.owner(round).terms.room.is_some() || sale.settings.requires_ticket {
+            return None;
+        }
+        let was_trial = line.round_line.is_some_and(|nth| drops.lines[nth].name.is_trial);
+        if was_trial || drops.rounds[&round].name.is_trial || sale.pause.is_some() {
+            return None;
+        }
+        let offer = self.shop().selling_offer(line.product, 0)?;
+        let is_open =
+            offer.opens_ms <= self.at.time_ms && !(1..=self.at.time_ms).contains(&offer.closes_ms);
+        (is_open || line.is_drawn()).then_some(round)
     }
 
     /// Chooses the present round of each product anew. Call it after each command.

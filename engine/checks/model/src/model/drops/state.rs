@@ -133,6 +133,10 @@ impl ModelDrops {
         self.rounds[&round].name.drop
     }
 
+    pub(in crate::model) fn has_round(&self, round: RoundId) -> bool {
+        self.rounds.contains_key(&round)
+    }
+
     pub(in crate::model) fn owner(&self, round: RoundId) -> &ModelDrop {
         &self.all[&self.drop_name(round)]
     }

@@ -21,7 +21,11 @@ impl ModelApplier<'_> {
         let (id, sequence) = (item.product().0, item.sequence());
         let (note, restore) = (self.texts.fields().note.to_vec(), &self.state.restore);
         let is_known = |it: &Definition<'_>| {
-            self.format >= 5 || !matches!(it, Definition::TicketUse(_) | Definition::KeptTally(..))
+            self.format >= 5
+                || !matches!(
+                    it,
+                    Definition::TicketUse(_) | Definition::KeptTally(..) | Definition::Refund(..)
+                )
         };
         let Some(definition) = Definition::decode(&note).filter(is_known) else {
             let high = restore.gap_end();
@@ -30,7 +34,8 @@ impl ModelApplier<'_> {
         self.check_range(RefusedField::Sequence, sequence, 0..=restore.gap_end())?;
         let part = changed_part(&definition, id, sequence);
         let repeated = part.and_then(|part| restore.repeated.get(&part));
-        if sequence <= *repeated.unwrap_or(&restore.last_known) {
+        let is_listed = sequence == 0 && matches!(definition, Definition::Refund(..));
+        if sequence <= *repeated.unwrap_or(&restore.last_known) && !is_listed {
             return Ok(false);
         }
 
@@ -93,6 +98,7 @@ impl ModelApplier<'_> {
             Definition::Seal => has_event(self.seal(id)),
             Definition::Retire => self.repeat_retirement(id),
             Definition::TicketMove(ticket) => Ok(self.repeat_ticket_move(ticket)),
+            Definition::Refund(head, payment) => self.repeat_refund(head, payment, item.sequence()),
             Definition::TicketUse(used) => self.repeat_ticket_use(used),
             Definition::DropPiece(head, piece) => {
                 self.repeat_piece(head, piece).map_err(|refusal| refusal.answer(self.at))
@@ -236,6 +242,7 @@ fn changed_part(definition: &Definition<'_>, product: u64, sequence: u64) -> Opt
         Definition::DropPiece(head, _) => Some(CataloguePart::Drop(head.name, head.topic)),
         Definition::HoldTier(_)
         | Definition::TicketUse(_)
+        | Definition::Refund(..)
         | Definition::Restock
         | Definition::WriteOff
         | Definition::Seal

@@ -66,7 +66,10 @@ impl ModelApplier<'_> {
         let record = self.shop().lines(named).first().map(|(_, it)| *it);
         let record = record.filter(|it| it.refused_with.is_none() || it.is_final);
         if row.number != number {
-            if record.is_some_and(|it| it.has_taken_units() && it.sequence > first.sequence()) {
+            if record.is_some_and(|it| {
+                it.has_taken_units()
+                    && (it.sequence > first.sequence() || self.state.is_paid_purchase(&it))
+            }) {
                 return;
             }
             let order = record.or(self.shop().purchase(named).map(|it| it.lines[0].record));

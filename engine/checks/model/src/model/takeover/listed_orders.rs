@@ -47,11 +47,13 @@ impl ModelApplier<'_> {
                 self.forgotten_before_ms(&order),
             ));
         }
-        match standing {
-            OrderStanding::Known | OrderStanding::Different => Ok(RowEffect::NONE),
+        let effect = match standing {
+            OrderStanding::Different => return Ok(RowEffect::NONE),
+            OrderStanding::Known => Ok(RowEffect::NONE),
             OrderStanding::Outdated => self.end_listed_hold(order),
             OrderStanding::Unknown | OrderStanding::Unsold => self.add_listed_order(order),
-        }
+        };
+        effect.inspect(|_| self.repeat_payment(row[0].id().0))
     }
 
     /// Whether a list has given the ledger the sale of this order.
@@ -88,6 +90,11 @@ impl ModelApplier<'_> {
     fn standing_of(&self, order: &ListedOrder) -> Result<OrderStanding, Answer> {
         let (id, user, listed_state) = (order.head.id.0, order.head.user.0, order.head.state);
         let conflict = Answer::status_only(self.at, Status::IdConflict);
+        if let Some(listed) = self.texts.fields().payment_text().filter(|it| !it.id.is_empty())
+            && self.buying_payment(listed.reference).is_some_and(|id| id != listed.id)
+        {
+            return Ok(OrderStanding::Different);
+        }
         let mut purchases = self.state.purchases.known.iter().filter(|it| it.order == id);
         if purchases.clone().any(|purchase| purchase.user == user) {
             return Ok(OrderStanding::Known);

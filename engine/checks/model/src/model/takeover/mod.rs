@@ -106,7 +106,7 @@ impl ModelApplier<'_> {
         match ReservationState::from_byte(first.state()) {
             Some(Applied) => self.repeat_return_or_count(row).map(RowEffect::whole),
             Some(state @ (Held | Confirmed | Cancelled | Expired)) if first.version() > 0 => {
-                self.repeat_order(row, tiers, state)
+                self.repeat_order(row, tiers, state).inspect(|_| self.repeat_payment(first.id().0))
             }
             _ => Err(malformed),
         }

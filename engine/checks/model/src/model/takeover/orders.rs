@@ -261,7 +261,10 @@ impl ModelApplier<'_> {
         let fifth = link.map(|link| link.text(texts.id)).unwrap_or_default();
         let id_text = if id == item.id().0 { texts.id } else { &[] };
         let round = &self.drops().stamp_of(&record);
-        self.texts = TextFields { id: id_text, order: &fifth, round, ..texts }.into();
+        // No reference sells a part of its goods.
+        let payment =
+            if is_whole || first.state() == Confirmed as u8 { texts.payment } else { &[] };
+        self.texts = TextFields { id: id_text, order: &fifth, round, payment, ..texts }.into();
         self.store_record(id, record);
         self.texts = row_texts;
         (id, record)

@@ -101,7 +101,7 @@ impl ModelApplier<'_> {
         }
         let mut texts = vec![Texts::default(); items.len()];
         texts[0] = self.texts.clone();
-        Ok(self.take_back(&items, &texts)?[0])
+        Ok(self.take_back(&items, &texts, texts[0].reference())?[0])
     }
 
     fn repeat_count(&mut self, item: &TakeOverItem) -> Result<Answer, Answer> {

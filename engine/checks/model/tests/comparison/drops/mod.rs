@@ -3,6 +3,7 @@
 //!
 //! - `changes`: chooses terms, offers and changes of products
 //! - `days`: chooses what buyers and staff do; `visitors`: what the users of a waiting room do
+//! - `payments`: buyers who pay with references
 //! - `restores`: a shop that is lost, and catches up
 //! - `every_command`: each kind of command, for a drop of each age
 //! - `extremes`: values that no shop means, for the ledger alone
@@ -13,6 +14,7 @@ mod days;
 mod every_command;
 mod extremes;
 mod found_bugs;
+mod payments;
 mod restores;
 mod visitors;
 
@@ -51,6 +53,8 @@ fn drops_follow_the_model_through_images() {
     missing.retain(|fault| {
         ![DropFault::TooMany, DropFault::BadName, DropFault::UnknownSetting].contains(fault)
     });
+    // The test of payments requires this one.
+    missing.retain(|fault| *fault != DropFault::BadPaymentHold);
     assert!(cases.is_empty() && missing.is_empty(), "no run has reached {cases:?} {missing:?}");
     assert!(answers.iter().any(Answer::is_paused));
     assert!(answers.iter().any(Answer::is_too_many_unpaid));

@@ -33,6 +33,7 @@ use super::kinds::{
     BatchVariant, CommandVariant, GroupVariant, LineVariant, SaleVariant, SteerVariant,
 };
 use crate::drops::days::{DropShop, steer};
+use crate::purchases::settle;
 use crate::record::{draw_record, take_over};
 use crate::shop::{SentOrder, basket_items, run_texts};
 
@@ -66,6 +67,11 @@ impl DropShop {
         self.pair.apply(0, batches);
     }
 
+    fn hold_purchase(&mut self) {
+        let hold = self.change_purchase();
+        self.pair.apply(0, hold);
+    }
+
     fn batches_of(&mut self, kind: BatchVariant) -> Vec<Batch> {
         use BatchVariant as Kind;
         match kind {
@@ -82,6 +88,19 @@ impl DropShop {
             Kind::CartWithTicketId => self.cart(true),
             Kind::Confirm | Kind::ConfirmVersion | Kind::Cancel | Kind::Resolve | Kind::Extend => {
                 self.first_with(kind, |shop| shop.follow_up())
+            }
+            Kind::Settle => {
+                self.hold_purchase();
+                let (item, payment) = self.payment();
+                settle(item, &payment, &self.keys())
+            }
+            Kind::AnnouncePayment => {
+                self.hold_purchase();
+                self.announce_payment()
+            }
+            Kind::ReturnPurchase => {
+                self.apply_kind(CommandVariant::Batch(Kind::Settle));
+                self.return_purchase()
             }
             Kind::Return => self.take_back(),
             Kind::MoveHold => self.move_hold(),

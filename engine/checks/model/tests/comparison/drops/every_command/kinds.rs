@@ -24,7 +24,7 @@ macro_rules! kinds {
 
 kinds! { BatchVariant of CommandBatch:
     Reserve, ReserveFor, Basket, Cart, CartWithTicketId, Confirm, ConfirmVersion, Cancel, Resolve,
-    Extend, Return, MoveHold, ReplaceOrder,
+    Extend, Return, MoveHold, ReplaceOrder, Settle, AnnouncePayment, ReturnPurchase,
     PutProduct, PutProductWithHoldAge, ReuseName, SetDraws, SetReturnTerms, Restock, WriteOff,
     SetCount, SetStock, Seal, Retire,
     Sales, SetKeyLimit, ForgetUser, PutTier, AddBan, RemoveBan, ImportBuyers,

@@ -1,0 +1,114 @@
+//! Keeps the units of a reference while its payment is under way.
+
+use sluice_protocol::ReservationState::{Confirmed, Held};
+use sluice_protocol::drops::AddedTerms;
+use sluice_protocol::payment::PayingItem;
+use sluice_protocol::{Answer, Status};
+
+use super::references::ReferredCart;
+use super::settling::PaymentFailure;
+use crate::model::applier::ModelApplier;
+use crate::model::checkout_case::PaymentCase;
+use crate::model::drops::RoundId;
+use crate::model::record::ModelRecord;
+use crate::model::shop_state::{StoredLine, ordered};
+
+/// No hold gets older than 14 days.
+pub(super) const OLDEST_HOLD_MS: u64 = 14 * 86_400_000;
+
+impl ModelApplier<'_> {
+    /// `Err` contains a refusal.
+    pub(in crate::model) fn announce_payment(
+        &mut self,
+        item: &PayingItem,
+    ) -> Result<Answer, Answer> {
+        let cart = self.cart_of(item.reference);
+        if let Some(sale) = cart.last_if(Confirmed) {
+            return Err(Answer::already_confirmed(self.at, sale[0].1.sequence));
+        }
+        let goods = self.goods_of(item.reference, &cart).or(Err(self.not_held()))?;
+        let hold = match cart.last_if(Held) {
+            Some(hold) if self.state.are_same_goods(hold, &goods) => hold.to_vec(),
+            None if item.is_slow() => self.hold_for_slow_payment(&goods, &cart)?,
+            _ => return Err(self.not_held()),
+        };
+
+        let (id, ModelRecord { mut notes, began_ms, deadline_ms, .. }) = hold[0];
+        let mut wanted_ms = 0;
+        if !notes.has_had_notice {
+            notes.has_had_notice = true;
+            wanted_ms = ordered(&hold).map(|line| self.payment_end_ms(line)).min().unwrap_or(0);
+        }
+        if item.is_slow() && !notes.has_waited && self.slow_wait_ms(&hold) > 0 {
+            notes.has_waited = true;
+            notes.awaited = Some(item.reference);
+            wanted_ms = wanted_ms.max(self.at.time_ms.saturating_add(self.slow_wait_ms(&hold)));
+            self.note_payment(PaymentCase::SlowPaymentAwaited, true);
+        }
+        self.record_mut(id).notes = notes;
+        let wanted_ms = wanted_ms.min(began_ms.saturating_add(OLDEST_HOLD_MS));
+        Ok(if wanted_ms > deadline_ms {
+            self.postpone(id, wanted_ms)
+        } else {
+            self.shop().outcome(id)
+        })
+    }
+
+    /// A hold that is taken over has had the notices that can explain its length.
+    pub(super) fn guess_notices(&mut self, hold: &[StoredLine]) {
+        let (id, first) = hold[0];
+        let length_ms = first.deadline_ms - first.began_ms;
+        let is_extended = length_ms > self.selling_product(first.product).terms.hold_ms.into();
+        if is_extended && self.state.reference_of(&first).is_some() {
+            self.record_mut(id).notes.has_had_notice = true;
+            self.record_mut(id).notes.has_waited |=
+                (1..=length_ms).contains(&self.slow_wait_ms(hold));
+        }
+    }
+
+    fn hold_for_slow_payment(
+        &mut self,
+        goods: &[StoredLine],
+        cart: &ReferredCart,
+    ) -> Result<Vec<StoredLine>, Answer> {
+        let not_held = self.not_held();
+        let refusal = |failure| match failure {
+            PaymentFailure::Refund(_) => not_held,
+            PaymentFailure::Open(answer) => answer,
+        };
+        if cart.last().is_some_and(|lines| lines[0].1.notes.has_waited) {
+            return Err(not_held);
+        }
+        let late = self.late_order(goods, cart, false).map_err(refusal)?;
+        let mut named = late.plan.lines.iter().filter(|line| !line.is_drawn);
+        if named.any(|line| self.payment_terms(line.round).slow_payment_hold_ms == 0) {
+            return Err(not_held);
+        }
+        let hold = self.hold_again(&late, cart).map_err(refusal)?;
+        self.note_payment(PaymentCase::HeldForSlowPayment, true);
+        Ok(hold)
+    }
+
+    fn payment_end_ms(&self, line: &ModelRecord) -> u64 {
+        let round = self.drops().round_of(line);
+        match self.payment_terms(round).payment_hold_ms {
+            0 => {
+                line.began_ms.saturating_add(self.product_in(round, line.product).longest_hold_ms())
+            }
+            hold_ms => self.at.time_ms.saturating_add(hold_ms.into()),
+        }
+    }
+
+    fn slow_wait_ms(&self, hold: &[StoredLine]) -> u64 {
+        let terms = ordered(hold).map(|line| self.payment_terms(self.drops().round_of(line)));
+        terms.map(|it| it.slow_payment_hold_ms).min().map_or(0, u64::from)
+    }
+
+    fn payment_terms(&self, round: Option<RoundId>) -> AddedTerms {
+        round.map(|round| self.drops().owner(round).terms.added.clone()).unwrap_or_default()
+    }
+
+    fn not_held(&self) -> Answer {
+        Answer::status_only(self.at, Status::UnknownReservation)
+    }
+}

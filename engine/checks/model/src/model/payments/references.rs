@@ -1,0 +1,175 @@
+//! Finds the cart and the goods of a reference, and says whether an answer may be gone.
+
+use sluice_protocol::ReservationState::{self, Cancelled, Confirmed, Held};
+use sluice_protocol::basket::{REASON_CHANGED, line_id};
+use sluice_protocol::cart::{cart_order_id, split_cart_order_id};
+use sluice_protocol::payment::{
+    PaymentText, REASON_RELEASED, Reference, RefundCause, UnknownCause,
+};
+
+use super::endings::refund_id;
+use crate::model::applier::ModelApplier;
+use crate::model::cart_plan::KnownCart;
+use crate::model::record::ModelRecord;
+use crate::model::shop_state::{ShopState, StoredLine};
+
+/// A reference stops selling with this many further holds of its cart.
+const FURTHER_HOLDS: u16 = 100;
+
+/// The cart of a reference. One that is forgotten has neither a name nor an order.
+#[derive(Default)]
+pub(in crate::model) struct ReferredCart {
+    pub(super) name: String,
+    pub(super) known: KnownCart,
+}
+
+impl ReferredCart {
+    pub(in crate::model) fn last(&self) -> Option<&[StoredLine]> {
+        self.known.last.as_ref().map(|order| &order.lines[..])
+    }
+
+    pub(super) fn last_if(&self, state: ReservationState) -> Option<&[StoredLine]> {
+        self.last().filter(|lines| lines[0].1.state == state)
+    }
+
+    pub(super) fn order_id(&self, number: u16) -> u128 {
+        cart_order_id(&self.name, number).id().0
+    }
+}
+
+impl dyn ShopState + '_ {
+    /// The lines of the order that has taken units under an id, even if it is folded.
+    pub(super) fn lasting_lines(&self, id: u128) -> Option<Vec<StoredLine>> {
+        match self.record(id).filter(ModelRecord::has_taken_units) {
+            Some(_) => Some(self.lines(id)),
+            None => Some(self.purchase(id)?.unfolded()),
+        }
+    }
+
+    /// The cart whose first order has this id.
+    pub(in crate::model) fn referred_cart(&self, key: u128) -> ReferredCart {
+        let of_order = self.lasting_lines(key).map(|lines| self.names().order_name(&lines[0].1));
+        let of_row = self.cart(key).map(|row| self.names().texts(row.name).id);
+        let Some((name, _)) = of_order.into_iter().chain(of_row).find_map(split_cart_order_id)
+        else {
+            return ReferredCart::default();
+        };
+        let known = self.search_cart(1, |number| cart_order_id(name, number).id().0);
+        ReferredCart { name: name.to_owned(), known: known.expect("no test uses up a cart") }
+    }
+
+    /// Whether a hold has a reference that it may give out again.
+    pub(in crate::model) fn has_usable_reference(&self, number: u16, hold: &ModelRecord) -> bool {
+        self.names().reference_of(hold).is_some_and(|it| {
+            (it.number(), it.version()) == (number, hold.version())
+                && self.names().restore.is_vouched_for(it.sequence())
+        })
+    }
+}
+
+impl ModelApplier<'_> {
+    /// Finds the cart after its due and revoked holds have ended.
+    pub(super) fn cart_of(&mut self, reference: Reference) -> ReferredCart {
+        loop {
+            let cart = self.shop().referred_cart(reference.cart().0);
+            if cart.last_if(Held).is_none_or(|hold| self.update_order(hold[0].0) == hold) {
+                return cart;
+            }
+        }
+    }
+
+    /// The id of the payment that has bought the cart of a reference.
+    pub(in crate::model) fn buying_payment(&self, reference: Reference) -> Option<&[u8]> {
+        self.state
+            .payment_of(&self.shop().referred_cart(reference.cart().0).last_if(Confirmed)?[0].1)
+    }
+
+    /// The hold of the cart, if it has this reference.
+    pub(super) fn own_hold<'c>(
+        &self,
+        reference: Reference,
+        cart: &'c ReferredCart,
+    ) -> Option<&'c [StoredLine]> {
+        cart.last_if(Held).filter(|hold| self.state.reference_of(&hold[0].1) == Some(reference))
+    }
+
+    /// What a reference buys. The error says why it no longer sells.
+    pub(super) fn goods_of(
+        &self,
+        reference: Reference,
+        cart: &ReferredCart,
+    ) -> Result<Vec<StoredLine>, RefundCause> {
+        if let Some(hold) = self.own_hold(reference, cart) {
+            return Ok(hold.to_vec());
+        }
+        let last = cart.known.last.as_ref().ok_or(RefundCause::TooLate)?.number;
+        let holds = (reference.number()..=last).map(|it| self.shop().lines(cart.order_id(it)));
+        let holds: Vec<_> = holds.filter(|lines| !lines.is_empty()).collect();
+        let waiting = holds.iter().find(|lines| lines[0].1.notes.awaited == Some(reference));
+        let goods =
+            waiting.cloned().or(self.own_lines(reference, cart)).ok_or(RefundCause::TooLate)?;
+        if !self.is_in_time(&goods) || last.saturating_sub(reference.number()) >= FURTHER_HOLDS {
+            return Err(RefundCause::TooLate);
+        }
+        let is_cancelled = |hold: &ModelRecord| {
+            let is_by_buyer = [REASON_RELEASED, REASON_CHANGED].contains(&hold.reason);
+            (hold.state == Cancelled && !is_by_buyer) || hold.notes.is_cancelled_by_staff
+        };
+        if holds.iter().any(|lines| is_cancelled(&lines[0].1)) {
+            return Err(RefundCause::Cancelled);
+        }
+        Ok(goods)
+    }
+
+    /// Why a payment without a stored answer may have had one.
+    pub(super) fn gone_answer(
+        &self,
+        payment: PaymentText<'_>,
+        cart: &ReferredCart,
+    ) -> Option<UnknownCause> {
+        let issued = payment.reference.sequence();
+        if self.own_hold(payment.reference, cart).is_some() {
+            return (!self.state.restore.is_vouched_for(issued)).then_some(UnknownCause::Lost);
+        }
+        // If the lost cluster had this sale, it has refunded each other payment.
+        let sale = cart.last_if(Confirmed).map(|lines| lines[0].1);
+        let mut losses = self.state.restore.gap_ends_from(issued);
+        if issued > self.state.sequence || losses.any(|end| sale.is_none_or(|it| it.sequence > end))
+        {
+            return Some(UnknownCause::Lost);
+        }
+
+        let has_lost_refund = self.shop().is_doubted(refund_id(payment));
+        let own = self.own_lines(payment.reference, cart);
+        if own.as_ref().is_some_and(|lines| self.is_in_time(lines))
+            || self.goods_of(payment.reference, cart).is_ok()
+        {
+            // Each answer outlasts its reference, unless the ledger has needed the space.
+            let was_full = self.state.horizon.lacks_recent_sales(self.state.cutoff_ms);
+            return (has_lost_refund && was_full).then_some(UnknownCause::Evicted);
+        }
+        let paid = sale.and_then(|line| self.state.reference_of(&line));
+        let is_of_this_sale = paid.is_some_and(|paid| paid.sequence() <= issued);
+        if has_lost_refund
+            || (self.shop().is_doubted(payment.reference.cart().0) && !is_of_this_sale)
+        {
+            return Some(UnknownCause::Evicted);
+        }
+        let is_foreign = own.is_none() && sale.is_none() && self.state.horizon.untimed_ms == 0;
+        is_foreign.then_some(UnknownCause::Lost)
+    }
+
+    /// The lines that are left of the version which has got this reference.
+    fn own_lines(&self, reference: Reference, cart: &ReferredCart) -> Option<Vec<StoredLine>> {
+        let id = line_id(cart.order_id(reference.number()).into(), reference.version(), 1).0;
+        let first = self.shop().record(id).filter(ModelRecord::has_taken_units)?;
+        (self.state.reference_of(&first)? == reference).then(|| self.shop().lines_of_version(id))
+    }
+
+    fn is_in_time(&self, lines: &[StoredLine]) -> bool {
+        let first = lines[0].1;
+        let end_ms = if first.state == Held { first.deadline_ms } else { first.ended_ms };
+        self.state.cutoff_ms < end_ms.saturating_add(self.state.retention_ms)
+            && lines.len() == first.link.map_or(1, |link| link.lines.into())
+    }
+}

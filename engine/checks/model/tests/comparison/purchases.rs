@@ -1,0 +1,104 @@
+//! Chooses requests for carts that are one purchase, and for their payments.
+
+use sluice_ledger::command::{CancelCommand, CartCommand, CartTerms, CommandBatch as Batch};
+use sluice_protocol::basket::ReturnItem;
+use sluice_protocol::cart::{CartStamp, cart_order_id};
+use sluice_protocol::event::EventType;
+use sluice_protocol::payment::{PayingItem, PurchaseReturnItem, Reference, SettleItem};
+use sluice_protocol::text::{BuyerKey, TextFields};
+use sluice_protocol::{ProductId, ReservationId};
+
+use crate::shop::{RandomShop, SentOrder, basket_items, run_texts, texts_batch};
+
+impl RandomShop {
+    /// A few carts are in use at a time, and some buyers come back to an old one.
+    pub(crate) fn recent_cart(&mut self) -> String {
+        format!("p{}", (self.sent.len() / 10).saturating_sub(self.pick(&[0, 0, 0, 1, 1, 2, 6])))
+    }
+
+    /// Some requests are those of a client that knows no purchases.
+    pub(crate) fn change_purchase(&mut self) -> Vec<Batch> {
+        let name = self.recent_cart();
+        let id = cart_order_id(&name, 1).id().0;
+        let earlier = self.orders.iter().rfind(|order| order.id == id).cloned();
+        let mut order = earlier.unwrap_or_else(|| purchase(&name, self.user(), self.item()));
+        order.version = 1;
+        match self.random.u32(..10) {
+            0..3 => order.items = vec![self.item()],
+            3 => order.items.push(self.item()),
+            4 => order.user = self.user(),
+            5 => order.keys = self.keys(),
+            _ => {}
+        }
+        self.orders.push(order.clone());
+        if self.one_in(8) {
+            order.items = vec![(0, 0)];
+        }
+        let revision = CartStamp::Revision(1 + self.sent.len() as u64 / 2);
+        let terms = CartTerms::new(self.pick(&[revision, CartStamp::None]), order.user);
+        match self.random.u32(..25) {
+            0 => cart(&order, terms, true),
+            1 => cart(&order, CartTerms::new(CartStamp::SentUs(u64::MAX / 2), order.user), false),
+            _ => cart(&order, terms.as_purchase(), false),
+        }
+    }
+
+    /// A reference has few payments, so many are repeated.
+    pub(crate) fn payment(&mut self) -> (SettleItem, String) {
+        let reference = self.reference(EventType::Reserved);
+        let id = format!("pay-{}-{}", reference.sequence(), self.pick(&[1, 1, 1, 2]));
+        (
+            SettleItem::new(reference, self.one_in(12)),
+            if self.one_in(80) { String::new() } else { id },
+        )
+    }
+
+    pub(crate) fn announce_payment(&mut self) -> Vec<Batch> {
+        let item = PayingItem::new(self.reference(EventType::Reserved), self.one_in(2));
+        vec![Batch::AnnouncePayment(vec![item])]
+    }
+
+    pub(crate) fn return_purchase(&mut self) -> Vec<Batch> {
+        let kind = if self.one_in(6) { EventType::Reserved } else { EventType::Confirmed };
+        let reference = self.reference(kind);
+        let id = u128::from(reference.sequence()) << 20 | self.pick(&[1, 1, 2]);
+        let line = ReturnItem::new(id.into(), ReservationId(0), None);
+        let line = line.with_terms(self.one_in(6), self.one_in(6));
+        let (product, units) = if self.one_in(2) { (0, 0) } else { (self.item().0, 1) };
+        let line = line.with_line(ProductId(product), units, 1);
+        vec![Batch::ReturnPurchase(vec![PurchaseReturnItem::new(line, reference)])]
+    }
+
+    pub(crate) fn cancel_as_staff(&mut self) -> Vec<Batch> {
+        let id = cart_order_id(&self.recent_cart(), self.pick(&[1, 1, 2, 3])).id().0;
+        vec![Batch::Cancel(vec![CancelCommand { id, reason: 0 }])]
+    }
+
+    /// Usually that of a recent event of this kind. A few are from another cluster.
+    fn reference(&mut self, kind: EventType) -> Reference {
+        let window = self.pick(&[1, 2, 3, 5, 40]);
+        let events = self.pair.model.events_after(0).iter().rev().filter(|it| it.0.kind == kind);
+        let known: Vec<_> =
+            events.filter_map(|(_, texts)| texts.reference()).take(window).collect();
+        if known.is_empty() || self.one_in(40) {
+            let cart = cart_order_id(&self.recent_cart(), 1).id();
+            return Reference::new(cart, self.pick(&[1, 1 << 40]), 1, 1);
+        }
+        self.pick(&known)
+    }
+}
+
+pub(crate) fn purchase(cart: &str, user: u64, item: (u64, u32)) -> SentOrder {
+    let id = cart_order_id(cart, 1).id().0;
+    SentOrder { id, user, name: format!("{cart}#1"), version: 1, items: vec![item], keys: vec![] }
+}
+
+pub(crate) fn cart(order: &SentOrder, terms: CartTerms, confirms: bool) -> Vec<Batch> {
+    let items = basket_items(order, confirms).into_iter().map(|item| CartCommand { item, terms });
+    vec![run_texts(order), Batch::Cart(items.collect())]
+}
+
+pub(crate) fn settle(item: SettleItem, payment: &str, keys: &[BuyerKey]) -> Vec<Batch> {
+    let texts = TextFields { note: payment.as_bytes(), keys, ..TextFields::NONE };
+    vec![texts_batch([texts]), Batch::Settle(vec![item])]
+}

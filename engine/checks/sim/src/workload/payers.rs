@@ -1,0 +1,86 @@
+//! The payments for carts that are one purchase.
+//!
+//! A job cannot know a reference in advance. So it has a settle with a *blank* one, which is
+//! replaced with the requests of a payment when its turn comes.
+
+use std::collections::BTreeMap;
+
+use sluice_model::checkout_request::{RunItem, RunItems};
+use sluice_model::history::RecordedRequest as Request;
+use sluice_protocol::basket::ReturnItem;
+use sluice_protocol::payment::{PayingItem, Reference, SettleItem};
+use sluice_protocol::{Answer, ReservationId, Status};
+
+use super::choices::SECOND_US;
+use super::client_job::{ClientJob, JobRequest};
+use crate::plan::RunPlan;
+use crate::random::SimRng;
+
+/// What the shop knows about its carts.
+#[derive(Debug)]
+pub(super) struct CartPayers {
+    random: SimRng,
+    /// The references that each cart has got, each with the first item of its request.
+    references: BTreeMap<ReservationId, Vec<(Reference, RunItem)>>,
+}
+
+/// Pays the cart whose first order has this id.
+pub(super) fn blank_payment(cart: ReservationId) -> Request {
+    Request::Settle(SettleItem::new(Reference::new(cart, 0, 0, 0), false))
+}
+
+/// Each job makes one payment for a reference, and repeats it.
+pub(super) fn payment_id(job: usize, item: &SettleItem) -> String {
+    format!("pay-{job}-{}", item.reference.sequence())
+}
+
+impl CartPayers {
+    pub(super) fn new(plan: &RunPlan) -> Self {
+        Self { random: plan.random("payers", 0), references: BTreeMap::new() }
+    }
+
+    pub(super) fn on_answer(&mut self, request: &Request, answer: &Answer) {
+        if let Request::Cart(cart) = request
+            && cart.is_purchase
+            && matches!(answer.status(), Some(Status::Reserved | Status::Already))
+            && let Some(reference) = answer.reference_in(cart.basket.shared.reserve.id())
+            && let Some(item) = cart.basket.items.iter().next()
+        {
+            self.references.entry(reference.cart()).or_default().push((reference, item));
+        }
+    }
+
+    /// Replaces the next request of a job, if it has a blank reference.
+    pub(super) fn fill_in(&mut self, job: &mut ClientJob) {
+        if let Some(Request::Settle(item)) = job.requests.front().map(|next| next.request)
+            && item.reference.sequence() == 0
+        {
+            job.requests.pop_front();
+            for request in self.draw_payment(item.reference).into_iter().rev() {
+                let after_us = self.random.log_uniform(1000, SECOND_US);
+                job.requests.push_front(JobRequest { after_us, request });
+            }
+        }
+    }
+
+    /// Half of the buyers pay in their oldest tab. A cart without a reference gets only a notice.
+    fn draw_payment(&mut self, blank: Reference) -> Vec<Request> {
+        let random = &mut self.random;
+        let Some(known) = self.references.get(&blank.cart()) else {
+            return vec![Request::AnnouncePayment(PayingItem::new(blank, false))];
+        };
+        let (reference, item) = known[if random.chance(1, 2) { 0 } else { known.len() - 1 }];
+        let notice = Request::AnnouncePayment(PayingItem::new(reference, random.chance(2, 3)));
+        let settle = Request::Settle(SettleItem::new(reference, false));
+        let line = ReturnItem::new(ReservationId(random.next_u64().into()), ReservationId(0), None);
+        let back = *random.pick(&[RunItem::default(), RunItem { quantity: 1, ..item }]);
+        let send_back = Request::ReturnPurchase(line, RunItems::new(&[back]), reference);
+        match random.below(6) {
+            0 => vec![settle, settle],
+            1 => vec![settle, send_back, send_back, settle],
+            2 => vec![notice, settle],
+            3 => vec![notice, notice, settle],
+            _ => vec![settle],
+        }
+    }
+}
