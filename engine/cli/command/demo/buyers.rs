@@ -211,10 +211,10 @@ impl DemoBuyers {
         }
     }
 
-    /// Sends a confirm until it is answered.
+    /// Settles the payment until this is answered.
     async fn pay(self: Rc<Self>, client: RecordingClient, cart: RequestIndex) {
         loop {
-            if let Some(claim) = client.confirm_cart(cart).await {
+            if let Some(claim) = client.settle_cart(cart).await {
                 let is_paid = matches!(claim, OutcomeClaim::Confirmed { .. });
                 self.funnel.borrow_mut().paid += u64::from(is_paid);
                 return;

@@ -66,7 +66,7 @@ const DEMO_TIMEOUT: Duration = Duration::from_secs(120);
 const TIME_PER_ATTEMPT: Duration = Duration::from_micros(400);
 
 /// Initial capacity of the audit log, in percent of the attempts. The log stores one answer for
-/// each attempt, and the additional answers to confirms, emptied carts and retries.
+/// each attempt, and the additional answers to payments, emptied carts and retries.
 const ANSWERS_PER_ATTEMPT_PERCENT: u64 = 110;
 
 /// Connections of the client whose buyers wait for their answers.

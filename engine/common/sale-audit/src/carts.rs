@@ -3,7 +3,7 @@
 //! Its holds are the orders `NAME#1`, `NAME#2` and so on, and the log has a request for each. The
 //! first one stands for the cart. The log stores no texts, because it can have millions of carts.
 
-use sluice_client::{Cart, LedgerPosition, ProductId, ReservationKey, UserKey};
+use sluice_client::{Cart, LedgerPosition, ProductId, Reference, ReservationKey, UserKey};
 
 use super::{AuditLog, AuditedAnswer, InitialTerms, OutcomeClaim, RequestIndex, RequestPurpose};
 
@@ -20,8 +20,6 @@ pub(super) struct CartLink {
     pub(super) next: Option<RequestIndex>,
     /// The number in the id of the order.
     pub(super) number: u16,
-    /// 0 until an answer has named the order as a hold.
-    pub(super) version: u16,
     /// Only the first order counts them.
     pub(super) calls: CartCalls,
 }
@@ -56,7 +54,7 @@ impl AuditLog {
     ) -> RequestIndex {
         let first = RequestIndex(self.requests.len() as u32);
         let calls = CartCalls::default();
-        let link = CartLink { buyer, first, next: None, number: 1, version: 0, calls };
+        let link = CartLink { buyer, first, next: None, number: 1, calls };
         self.add_order(product, quantity, link)
     }
 
@@ -67,7 +65,7 @@ impl AuditLog {
             let request = self.request(order);
             let link = self.link(order);
             let next = link.next.unwrap_or_else(|| {
-                let link = CartLink { number, version: 0, ..link };
+                let link = CartLink { number, ..link };
                 self.add_order(request.product, request.quantity, link)
             });
             self.link_mut(order).next = Some(next);
@@ -82,8 +80,8 @@ impl AuditLog {
         std::iter::successors(Some(self.link(cart).first), |order| self.link(*order).next)
     }
 
-    pub(super) fn last_known_hold(&self, cart: RequestIndex) -> Option<RequestIndex> {
-        self.orders(cart).filter(|order| self.link(*order).version > 0).last()
+    pub(super) fn last_known_hold(&self, cart: RequestIndex) -> Option<(RequestIndex, Reference)> {
+        self.orders(cart).filter_map(|order| Some((order, *self.references.get(&order)?))).last()
     }
 
     /// Records that the cart will be held, and returns the request.
@@ -121,10 +119,6 @@ impl AuditLog {
         self.link(self.link(cart).first).calls
     }
 
-    pub(super) fn order_key(&self, order: RequestIndex) -> ReservationKey {
-        order_key(self.request(order).product, &self.link(order))
-    }
-
     pub(super) fn link(&self, order: RequestIndex) -> CartLink {
         self.request(order).cart.expect("the request is an order of a cart")
     }
@@ -143,7 +137,11 @@ impl AuditLog {
 
     fn without_items(&self, cart: RequestIndex) -> Cart {
         let link = self.link(cart);
+        let calls = self.calls(cart);
+        // Each call has a higher revision, and so stops the delayed requests of earlier ones.
         Cart::new(cart_name(self.request(cart).product, &link), buyer_name(link.buyer))
+            .one_purchase(true)
+            .revision(u64::from(calls.holds) + u64::from(calls.emptyings))
     }
 }
 

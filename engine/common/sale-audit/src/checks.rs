@@ -236,6 +236,11 @@ fn check_answer_against_state(
                     && sequence < reservation.sequence),
             "its answer says expired, but its final state or sequence differs",
         ),
+        OutcomeClaim::Refunded => (
+            reservation.state == ReservationState::Expired
+                && reservation.ended_ms <= answer.at.time_ms,
+            "its payment was refunded, but it was held or sold",
+        ),
         OutcomeClaim::Applied { sequence, .. } => (
             reservation.state == ReservationState::Applied && is_same_event(sequence),
             "its answer says stock changed, but its final state or sequence differs",

@@ -35,7 +35,7 @@ mod tests;
 
 use std::collections::BTreeMap;
 
-use sluice_client::{LedgerPosition, ProductId, ProductKey, ReservationId, UserId};
+use sluice_client::{LedgerPosition, ProductId, ProductKey, Reference, ReservationId, UserId};
 
 use carts::CartLink;
 pub use carts::buyer_name;
@@ -112,6 +112,8 @@ pub struct RequestIndex(u32);
 pub struct AuditLog {
     products: BTreeMap<ProductId, InitialTerms>,
     skus: BTreeMap<ProductId, ProductKey>,
+    /// Those of the orders that an answer has named as a hold.
+    references: BTreeMap<RequestIndex, Reference>,
     requests: Vec<AuditedRequest>,
     answers: Vec<AuditedAnswer>,
 }
@@ -123,6 +125,7 @@ impl AuditLog {
         Self {
             products: BTreeMap::new(),
             skus: BTreeMap::new(),
+            references: BTreeMap::new(),
             requests: Vec::with_capacity(ids),
             answers: Vec::with_capacity(ids),
         }

@@ -6,9 +6,10 @@
 
 #![deny(clippy::wildcard_enum_match_arm, reason = "a new outcome needs a claim")]
 
+use sluice_client::payments::SettleOutcome;
 use sluice_client::{
-    CancelOutcome, CartOutcome, ConfirmOutcome, HoldOutcome, LedgerPosition, ReserveOutcome,
-    Resolution, Status, StockChangeOutcome, TicketFault,
+    CancelOutcome, CartOutcome, ConfirmOutcome, HoldOutcome, LedgerPosition, RefundCause,
+    ReserveOutcome, Resolution, Status, StockChangeOutcome, TicketFault,
 };
 
 /// What an answer claims about an id.
@@ -26,6 +27,8 @@ pub enum OutcomeClaim {
     Cancelled { sequence: u64, first: bool },
     /// The units were returned at the deadline.
     Expired { sequence: u64, is_final: bool },
+    /// The hold had expired, and its payment has bought nothing.
+    Refunded,
     /// The id changed the stock.
     Applied { sequence: u64, first: bool },
     /// The id took nothing. For `Insufficient` and `SoldOut`, `figures` contains the free and the
@@ -128,7 +131,7 @@ pub(super) fn from_hold(outcome: &CartOutcome) -> (OutcomeClaim, LedgerPosition)
         CartOutcome::Reserved { sequence, deadline_ms, repeated, at } => {
             (OutcomeClaim::Held { sequence, deadline_ms, first: !repeated }, at)
         }
-        CartOutcome::Confirmed { sequence, at } => {
+        CartOutcome::AlreadyConfirmed { sequence, at } => {
             (OutcomeClaim::Confirmed { sequence, first: false }, at)
         }
         CartOutcome::Insufficient { free, held, at, .. } => {
@@ -146,7 +149,7 @@ pub(super) fn from_hold(outcome: &CartOutcome) -> (OutcomeClaim, LedgerPosition)
             (OutcomeClaim::refused(Status::Limited), LedgerPosition::default())
         }
         CartOutcome::Emptied { .. }
-        | CartOutcome::AlreadyConfirmed { .. }
+        | CartOutcome::Confirmed { .. }
         | CartOutcome::Changed { .. }
         | CartOutcome::IdConflict { .. }
         | CartOutcome::UnknownProduct { .. }
@@ -211,6 +214,26 @@ pub(super) fn from_confirm(outcome: &ConfirmOutcome) -> (OutcomeClaim, LedgerPos
         | ConfirmOutcome::KeyMissing { .. }
         | ConfirmOutcome::SecretChanged { .. }
         | ConfirmOutcome::Invalid(_) => unexpected(),
+        _ => unexpected(),
+    }
+}
+
+/// Returns the claim of an answer to the only payment of a cart, and its ledger position.
+pub(super) fn from_settle(outcome: &SettleOutcome) -> (OutcomeClaim, LedgerPosition) {
+    match *outcome {
+        SettleOutcome::Sold { sequence, repeated, at } => {
+            (OutcomeClaim::Confirmed { sequence, first: !repeated }, at)
+        }
+        SettleOutcome::Refund {
+            refund_cause: RefundCause::SoldOut | RefundCause::LimitReached,
+            at,
+            ..
+        } => (OutcomeClaim::Refunded, at),
+        SettleOutcome::Refund { .. }
+        | SettleOutcome::Unknown { .. }
+        | SettleOutcome::KeyMissing { .. }
+        | SettleOutcome::SecretChanged { .. }
+        | SettleOutcome::Invalid(_) => unexpected(),
         _ => unexpected(),
     }
 }

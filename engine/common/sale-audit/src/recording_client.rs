@@ -11,7 +11,8 @@ use std::rc::Rc;
 
 use sluice_client::{
     Cart, CartOutcome, CartResult, Client, Error, LedgerPosition, ProductId, ReservationId,
-    Reserve, ReserveOutcome, Status, StockChange, Ticket, UserId, new_reservation_id,
+    ReservationKey, Reserve, ReserveOutcome, Status, StockChange, Ticket, UserId,
+    new_reservation_id,
 };
 
 use super::outcome_claim::{self, OutcomeClaim};
@@ -70,17 +71,22 @@ impl RecordingClient {
         self.send_cart(cart, &request).await
     }
 
-    /// Confirms the last hold of a cart that an answer has named, with the version in that answer.
+    /// Settles the only payment of a cart, for the last hold that an answer has named.
     ///
     /// # Panics
     /// If no answer has named a hold.
-    pub async fn confirm_cart(&self, cart: RequestIndex) -> Option<OutcomeClaim> {
-        let order = self.log().last_known_hold(cart).expect("an answer has named a hold");
+    pub async fn settle_cart(&self, cart: RequestIndex) -> Option<OutcomeClaim> {
+        let (mut order, reference) =
+            self.log().last_known_hold(cart).expect("an answer has named a hold");
         self.log.borrow_mut().record_confirm_sent(order);
-        let id = self.log().order_key(order);
-        let version = self.log().link(order).version;
-        let result = self.client.confirm_version(id, version).await;
-        self.record_follow_up(order, &result.map(|outcome| outcome_claim::from_confirm(&outcome)))
+        let result = self.client.settle_payment(reference, "payment", &[], false).await.ok()?;
+        // The payment can buy a later hold, whose answer was lost.
+        if let Some(number) = result.order.as_ref().and_then(number_in) {
+            let mut log = self.log.borrow_mut();
+            order = log.order_of(cart, number);
+            log.record_confirm_sent(order);
+        }
+        self.record_follow_up(order, &Ok(outcome_claim::from_settle(&result.outcome)))
     }
 
     /// Creates and records a new id for a reservation. Nothing is sent.
@@ -289,8 +295,8 @@ impl RecordingClient {
             return claim;
         };
         let order = log.order_of(cart, number);
-        if claim.is_held() {
-            log.link_mut(order).version = result.version;
+        if let Some(reference) = result.reference {
+            log.references.insert(order, reference);
         }
         log.record_answer(order, claim, at);
         claim
@@ -374,10 +380,13 @@ impl RecordingClient {
     }
 }
 
+fn number_in(order: &ReservationKey) -> Option<u16> {
+    order.text()?.rsplit_once('#')?.1.parse().ok()
+}
+
 /// The number of the order that an answer is about.
 fn order_number(result: &CartResult<CartOutcome>) -> Option<u16> {
-    let (_, digits) = result.order.as_ref()?.text()?.rsplit_once('#')?;
-    let named: u16 = digits.parse().ok()?;
+    let named = number_in(result.order.as_ref()?)?;
     // An emptied cart names its next order.
     let is_next = matches!(result.outcome, CartOutcome::Emptied { .. });
     named.checked_sub(is_next.into()).filter(|number| *number > 0)

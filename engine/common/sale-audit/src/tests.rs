@@ -376,6 +376,13 @@ const FALSE_CART_CASES: &[FalseAnswerCase] = &[
     ("its cart was emptied, but it kept or took units", |sale| {
         sale.set_final(RequestIndex(3), ReservationState::Expired, 8, 6_000);
     }),
+    ("its payment was refunded, but it was held or sold", |sale| {
+        sale.log.record_answer(RequestIndex(1), OutcomeClaim::Refunded, at(35));
+    }),
+    ("its payment was refunded, but it was held or sold", |sale| {
+        sale.log.record_answer(RequestIndex(1), OutcomeClaim::Refunded, at(45));
+        sale.final_reservation(1).state = ReservationState::Confirmed;
+    }),
     ("its cart had two holds at one moment", |sale| sale.final_reservation(1).ended_ms = 2_999),
     ("its cart has a hold after the one that was paid", |sale| {
         sale.final_reservation(0).state = ReservationState::Confirmed;
