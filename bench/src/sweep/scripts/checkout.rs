@@ -95,7 +95,7 @@ pub(super) fn change_basket(shop: &mut SweepShop) -> SweepResult {
     shop.time("", R::ConfirmVersion(&[VersionItem::new(id, 2)]), Status::Confirmed).map(drop)
 }
 
-pub(super) fn use_tickets(shop: &mut SweepShop) -> SweepResult {
+pub(super) fn ticket_of_new_user(shop: &mut SweepShop) -> SweepResult<Ticket> {
     let (user, earliest_ms) = (shop.new_user(), shop.node.ledger().now_ms());
     let claims = TicketClaims {
         sale: drop_sale(),
@@ -106,7 +106,12 @@ pub(super) fn use_tickets(shop: &mut SweepShop) -> SweepResult {
         reservation: None,
     };
     let reply = shop.time_done(R::SignTicket(&[SignTicketItem::new(KEY_ID, &claims)]))?;
-    let ticket = reply.to_rows::<SignedReply>()[0].ticket();
+    Ok(reply.to_rows::<SignedReply>()[0].ticket())
+}
+
+pub(super) fn use_tickets(shop: &mut SweepShop) -> SweepResult {
+    let ticket = ticket_of_new_user(shop)?;
+    let user = ticket.claims().user;
     let item = TicketReserveItem { reserve: shop.order(HOT, user), ticket };
     shop.time("", R::ReserveWithTicket(&[item]), Status::Reserved)?;
     let line = BasketItem::new(shop.order(SECOND, user), 1, 1, 0, false);

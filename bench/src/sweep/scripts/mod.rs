@@ -1,6 +1,6 @@
 //! The requests that the sweep measures. Each script leaves the shop ready for the next round.
 //!
-//! - `checkout`: what buyers send
+//! - `checkout`: what buyers send; `payments`: about a purchase
 //! - `operation`: what operators send; `drops`: about a drop
 //! - `consumers`: what order systems send
 
@@ -8,6 +8,7 @@ mod checkout;
 mod consumers;
 mod drops;
 mod operation;
+mod payments;
 
 use sluice_protocol::operation::Operation;
 
@@ -22,6 +23,8 @@ pub(super) const SCRIPTS: &[fn(&mut SweepShop) -> SweepResult] = &[
     checkout::use_tickets,
     checkout::get_refused,
     checkout::wait_in_line,
+    payments::pay_and_return,
+    payments::pay_late,
     operation::manage_products,
     operation::change_stock,
     operation::change_sale,
