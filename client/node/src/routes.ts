@@ -42,6 +42,18 @@ export const CONFIRM_CART: Route = {
   operation: "confirmCart", method: "POST", path: "/v1/carts/{cart}/confirm", lane: "settle",
   takesId: false, query: [], waitMs: 0, isView: false,
 };
+export const SETTLE: Route = {
+  operation: "settle", method: "POST", path: "/v1/payments/settle", lane: "settle", takesId: false,
+  query: [], waitMs: 0, isView: false,
+};
+export const ANNOUNCE_PAYMENT: Route = {
+  operation: "announcePayment", method: "POST", path: "/v1/payments/notice", lane: "settle",
+  takesId: false, query: [], waitMs: 0, isView: false,
+};
+export const RETURN_PURCHASE: Route = {
+  operation: "returnPurchase", method: "POST", path: "/v1/payments/return", lane: "ask",
+  takesId: true, query: [], waitMs: 0, isView: false,
+};
 export const CHANGE: Route = {
   operation: "changeItems", method: "PUT", path: "/v1/reservations/{id}/items", lane: "ask",
   takesId: false, query: [], waitMs: 0, isView: false,
@@ -327,16 +339,4 @@ export const TAKE_EVENTS: Route = {
 export const ACK_EVENTS: Route = {
   operation: "ackEvents", method: "POST", path: "/v1/pools/{group}/ack", lane: "settle",
   takesId: false, query: [], waitMs: 0, isView: false,
-};
-export const SETTLE: Route = {
-  operation: "settle", method: "POST", path: "/v1/payments/settle", lane: "settle", takesId: false,
-  query: [], waitMs: 0, isView: false,
-};
-export const ANNOUNCE_PAYMENT: Route = {
-  operation: "announcePayment", method: "POST", path: "/v1/payments/notice", lane: "settle",
-  takesId: false, query: [], waitMs: 0, isView: false,
-};
-export const RETURN_PURCHASE: Route = {
-  operation: "returnPurchase", method: "POST", path: "/v1/payments/return", lane: "ask",
-  takesId: true, query: [], waitMs: 0, isView: false,
 };

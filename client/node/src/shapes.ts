@@ -13,7 +13,7 @@ export const SHAPES: Record<string, Record<string, string | ((text: string) => u
     ended_ms: Number, product_number: BigInt,
   },
   Availability: {
-    available: BigInt, for_public: BigInt, opens_ms: Number, closes_ms: Number,
+    available: BigInt, for_public: BigInt, held: BigInt, opens_ms: Number, closes_ms: Number,
   },
   Product: {
     stock: BigInt, free: BigInt, held: BigInt, sold: BigInt, opens_ms: Number, closes_ms: Number,

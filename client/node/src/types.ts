@@ -62,9 +62,7 @@ export interface Order {
   readonly note?: string;
   /** The note of the reservation in base64, if it is not UTF-8. */
   readonly noteBase64?: string;
-  /**
-   * Why it was cancelled: the `shortfall` of a count, a `changed` order, or a drop `called_off`.
-   */
+  /** Why a hold was cancelled, or why the answer to a payment is `refund` or `unknown`. */
   readonly cause?: string;
   /** The buyer keys of the reservation. */
   readonly keys?: readonly string[];
@@ -74,7 +72,9 @@ export interface Order {
   readonly slotMs?: number;
   /** Whether staff have only tried the drop. */
   readonly trial?: boolean;
+  /** What a payment for this hold must name. In a sold order, what its payment has named. */
   readonly reference?: string;
+  /** The provider's id of the payment. */
   readonly payment?: string;
 }
 
@@ -106,9 +106,7 @@ export interface Reservation {
   readonly note?: string;
   /** The note of the reservation in base64, if it is not UTF-8. */
   readonly noteBase64?: string;
-  /**
-   * Why it was cancelled: the `shortfall` of a count, a `changed` order, or a drop `called_off`.
-   */
+  /** Why a hold was cancelled, or why the answer to a payment is `refund` or `unknown`. */
   readonly cause?: string;
   /** The id of the order to which this item, this return or this cart belongs. */
   readonly order?: string;
@@ -136,13 +134,15 @@ export interface Reservation {
   readonly slotMs?: number;
   /** Whether staff have only tried the drop. */
   readonly trial?: boolean;
+  /** What a payment for this hold must name. In a sold order, what its payment has named. */
+  readonly reference?: string;
+  /** The provider's id of the payment. */
+  readonly payment?: string;
   /** When its hold has ended. 0 = not yet. */
   readonly endedMs: number;
   /** The number that the ledger has given to a product with a name. */
   readonly productNumber?: bigint;
   readonly status: Status;
-  readonly reference?: string;
-  readonly payment?: string;
 }
 
 /** The units and the terms that a new order of a product meets. */
@@ -151,6 +151,10 @@ export interface Availability {
   readonly available: bigint;
   /** Those that users without a tier can reserve now. 0 unless the state is `open`. */
   readonly forPublic?: bigint;
+  /** The units that can still become available, such as those in holds. */
+  readonly held?: bigint;
+  /** Whether a hold needs a ticket. Only `available` has it, while `for_public` is not 0. */
+  readonly needsTicket?: boolean;
   /** For these users: `unscheduled`, `scheduled`, `open`, `paused` or `closed`. */
   readonly state?: string;
   /** When selling starts for them, if it is scheduled. */
@@ -537,8 +541,8 @@ export interface Event {
   /** The note of the reservation in base64, if it is not UTF-8. */
   readonly noteBase64?: string;
   /**
-   * `shortfall` if a count has not found the units of the cancelled hold, or `changed` if the next
-   * version of its order follows.
+   * `shortfall` if a count has not found the units of the cancelled hold, `changed` if the next
+   * version of its order follows, or `released` if the buyer has emptied the cart.
    */
   readonly cause?: string;
   /** When the count was taken. */
@@ -592,13 +596,16 @@ export interface Event {
   readonly slotMs?: number;
   /** Whether staff have only tried the drop. Do not ship such an order. */
   readonly trial?: boolean;
+  /** The reference of the hold. In a sale, a return or a refund, the one that was paid. */
+  readonly reference?: string;
+  /** The provider's id of the payment. */
+  readonly payment?: string;
+  /** Why this payment has bought nothing. Give the money back. */
+  readonly refund?: string;
   /** The failed deliveries of the event. */
   readonly attempts: number;
   /** Whether this is a dead letter that is delivered again. */
   readonly redriven: boolean;
-  readonly reference?: string;
-  readonly payment?: string;
-  readonly refund?: string;
 }
 
 /** The events that a member of a consumer group acknowledges together. */
@@ -767,9 +774,7 @@ export interface Answer {
   readonly note?: string;
   /** The note of the reservation in base64, if it is not UTF-8. */
   readonly noteBase64?: string;
-  /**
-   * Why it was cancelled: the `shortfall` of a count, a `changed` order, or a drop `called_off`.
-   */
+  /** Why a hold was cancelled, or why the answer to a payment is `refund` or `unknown`. */
   readonly cause?: string;
   /** The held units that the last count has not found. */
   readonly shortfall?: bigint;
@@ -819,7 +824,7 @@ export interface Answer {
   readonly forgottenEarly?: boolean;
   /** True if staff have paused the sale or the drop. */
   readonly paused?: boolean;
-  /** What staff tell buyers about the pause. */
+  /** A sentence for the buyer, such as what staff have said about a pause. */
   readonly message?: string;
   /** When the limit starts afresh. */
   readonly renewsMs?: number;
@@ -831,10 +836,12 @@ export interface Answer {
   readonly slotMs?: number;
   /** Whether staff have only tried the drop. */
   readonly trial?: boolean;
+  /** What a payment for this hold must name. In a sold order, what its payment has named. */
+  readonly reference?: string;
+  /** The provider's id of the payment. */
+  readonly payment?: string;
   /** After `limit_reached`, the path that lists what the user or the key has. */
   readonly lookup?: string;
-  readonly reference?: string;
-  readonly payment?: string;
   /** The number that the ledger has given to a product with a name. */
   readonly productNumber?: bigint;
   /** Whether a reserve without keys would succeed. */

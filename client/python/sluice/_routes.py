@@ -32,6 +32,15 @@ SHOW_CART = Route(
 CONFIRM_CART = Route(
     "confirmCart", "POST", "/v1/carts/{cart}/confirm", "settle"
 )
+SETTLE = Route(
+    "settle", "POST", "/v1/payments/settle", "settle"
+)
+ANNOUNCE_PAYMENT = Route(
+    "announcePayment", "POST", "/v1/payments/notice", "settle"
+)
+RETURN_PURCHASE = Route(
+    "returnPurchase", "POST", "/v1/payments/return", "ask", takes_id=True
+)
 CHANGE = Route(
     "changeItems", "PUT", "/v1/reservations/{id}/items", "ask"
 )
@@ -250,13 +259,4 @@ TAKE_EVENTS = Route(
 )
 ACK_EVENTS = Route(
     "ackEvents", "POST", "/v1/pools/{group}/ack", "settle"
-)
-SETTLE = Route(
-    "settle", "POST", "/v1/payments/settle", "settle"
-)
-ANNOUNCE_PAYMENT = Route(
-    "announcePayment", "POST", "/v1/payments/notice", "settle"
-)
-RETURN_PURCHASE = Route(
-    "returnPurchase", "POST", "/v1/payments/return", "ask", takes_id=True
 )

@@ -73,8 +73,7 @@ class Order(Record):
     note_base64: str | None = None
     """The note of the reservation in base64, if it is not UTF-8."""
     cause: str | None = None
-    """Why it was cancelled: the `shortfall` of a count, a `changed` order, or a drop
-    `called_off`."""
+    """Why a hold was cancelled, or why the answer to a payment is `refund` or `unknown`."""
     keys: tuple[str, ...] | None = None
     """The buyer keys of the reservation."""
     drop: str | None = None
@@ -84,7 +83,9 @@ class Order(Record):
     trial: bool | None = None
     """Whether staff have only tried the drop."""
     reference: str | None = None
+    """What a payment for this hold must name. In a sold order, what its payment has named."""
     payment: str | None = None
+    """The provider's id of the payment."""
 
 
 @dataclass(frozen=True, kw_only=True, repr=False)
@@ -119,8 +120,7 @@ class Reservation(Record):
     note_base64: str | None = None
     """The note of the reservation in base64, if it is not UTF-8."""
     cause: str | None = None
-    """Why it was cancelled: the `shortfall` of a count, a `changed` order, or a drop
-    `called_off`."""
+    """Why a hold was cancelled, or why the answer to a payment is `refund` or `unknown`."""
     order: str | None = None
     """The id of the order to which this item, this return or this cart belongs."""
     item: int | None = None
@@ -147,13 +147,15 @@ class Reservation(Record):
     """The regular start of its time slot, or the start of its trial."""
     trial: bool | None = None
     """Whether staff have only tried the drop."""
+    reference: str | None = None
+    """What a payment for this hold must name. In a sold order, what its payment has named."""
+    payment: str | None = None
+    """The provider's id of the payment."""
     ended_ms: int = 0
     """When its hold has ended. 0 = not yet."""
     product_number: int | None = None
     """The number that the ledger has given to a product with a name."""
     status: Status = "done"
-    reference: str | None = None
-    payment: str | None = None
 
 
 @dataclass(frozen=True, kw_only=True, repr=False)
@@ -164,6 +166,10 @@ class Availability(Record):
     """The free units that its quota and its draws allow. 2^40 if nothing limits them."""
     for_public: int | None = None
     """Those that users without a tier can reserve now. 0 unless the state is `open`."""
+    held: int | None = None
+    """The units that can still become available, such as those in holds."""
+    needs_ticket: bool | None = None
+    """Whether a hold needs a ticket. Only `available` has it, while `for_public` is not 0."""
     state: str | None = None
     """For these users: `unscheduled`, `scheduled`, `open`, `paused` or `closed`."""
     opens_ms: int | None = None
@@ -586,8 +592,8 @@ class Event(Record):
     note_base64: str | None = None
     """The note of the reservation in base64, if it is not UTF-8."""
     cause: str | None = None
-    """`shortfall` if a count has not found the units of the cancelled hold, or `changed` if the
-    next version of its order follows."""
+    """`shortfall` if a count has not found the units of the cancelled hold, `changed` if the next
+    version of its order follows, or `released` if the buyer has emptied the cart."""
     taken_ms: int | None = None
     """When the count was taken."""
     shortfall: int | None = None
@@ -634,13 +640,16 @@ class Event(Record):
     """The regular start of its time slot, or the start of its trial."""
     trial: bool | None = None
     """Whether staff have only tried the drop. Do not ship such an order."""
+    reference: str | None = None
+    """The reference of the hold. In a sale, a return or a refund, the one that was paid."""
+    payment: str | None = None
+    """The provider's id of the payment."""
+    refund: str | None = None
+    """Why this payment has bought nothing. Give the money back."""
     attempts: int
     """The failed deliveries of the event."""
     redriven: bool
     """Whether this is a dead letter that is delivered again."""
-    reference: str | None = None
-    payment: str | None = None
-    refund: str | None = None
 
 
 @dataclass(frozen=True, kw_only=True, repr=False)
@@ -819,8 +828,7 @@ class Answer(Record):
     note_base64: str | None = None
     """The note of the reservation in base64, if it is not UTF-8."""
     cause: str | None = None
-    """Why it was cancelled: the `shortfall` of a count, a `changed` order, or a drop
-    `called_off`."""
+    """Why a hold was cancelled, or why the answer to a payment is `refund` or `unknown`."""
     shortfall: int | None = None
     """The held units that the last count has not found."""
     order: str | None = None
@@ -870,7 +878,7 @@ class Answer(Record):
     paused: bool | None = None
     """True if staff have paused the sale or the drop."""
     message: str | None = None
-    """What staff tell buyers about the pause."""
+    """A sentence for the buyer, such as what staff have said about a pause."""
     renews_ms: int | None = None
     """When the limit starts afresh."""
     unpaid_holds: int | None = None
@@ -881,10 +889,12 @@ class Answer(Record):
     """The regular start of its time slot, or the start of its trial."""
     trial: bool | None = None
     """Whether staff have only tried the drop."""
+    reference: str | None = None
+    """What a payment for this hold must name. In a sold order, what its payment has named."""
+    payment: str | None = None
+    """The provider's id of the payment."""
     lookup: str | None = None
     """After `limit_reached`, the path that lists what the user or the key has."""
-    reference: str | None = None
-    payment: str | None = None
     product_number: int | None = None
     """The number that the ledger has given to a product with a name."""
     can_buy: bool | None = None

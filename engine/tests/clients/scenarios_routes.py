@@ -10,6 +10,8 @@ from stage import Client, Stage, expect, scenario
 
 # The client makes batches itself, and `poll` delivers the events of the stream.
 WITHOUT_CALL = {"batch", "streamEvents"}
+# The drivers have only a `Client`. Each package tests these in the tests of its `Shop`.
+WITHOUT_CALL |= {"settle", "announcePayment", "showCart", "returnPurchase"}
 
 
 def numbers(record: dict, *names: str) -> list[int]:

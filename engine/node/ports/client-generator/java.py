@@ -102,7 +102,8 @@ def javadoc(indent: int, *paragraphs: str) -> str:
 
 
 def enum(name: str, doc: str, values: list[str]) -> str:
-    constants = wrap(" ".join(f"{value.upper()}," for value in values), "    ")
+    # Each enum ends with this constant. Only the `Shop` meets a status of this name.
+    constants = wrap(" ".join(f"{it.upper()}," for it in values if it != "unknown"), "    ")
     return f"{javadoc(0, doc)}public enum {name} {{\n{constants}{ENUM_END}"
 
 

@@ -209,8 +209,8 @@ public final class Answer extends View {
     public String noteBase64() { return text("note_base64"); }
 
     /**
-     * Why it was cancelled: the {@code shortfall} of a count, a {@code changed} order, or a drop
-     * {@code called_off}.
+     * Why a hold was cancelled, or why the answer to a payment is {@code refund} or {@code
+     * unknown}.
      */
     public String cause() { return text("cause"); }
 
@@ -288,7 +288,7 @@ public final class Answer extends View {
     /** True if staff have paused the sale or the drop. */
     public Boolean paused() { return flag("paused"); }
 
-    /** What staff tell buyers about the pause. */
+    /** A sentence for the buyer, such as what staff have said about a pause. */
     public String message() { return text("message"); }
 
     /** When the limit starts afresh. */
@@ -308,12 +308,14 @@ public final class Answer extends View {
     /** Whether staff have only tried the drop. */
     public Boolean trial() { return flag("trial"); }
 
-    /** After {@code limit_reached}, the path that lists what the user or the key has. */
-    public String lookup() { return text("lookup"); }
-
+    /** What a payment for this hold must name. In a sold order, what its payment has named. */
     public String reference() { return text("reference"); }
 
+    /** The provider's id of the payment. */
     public String payment() { return text("payment"); }
+
+    /** After {@code limit_reached}, the path that lists what the user or the key has. */
+    public String lookup() { return text("lookup"); }
 
     /** The number that the ledger has given to a product with a name. */
     public Long productNumber() { return number("product_number"); }
@@ -493,9 +495,9 @@ public final class Answer extends View {
         public Builder drop(String value) { return set("drop", value); }
         public Builder slotMs(long value) { return set("slot_ms", Long.toUnsignedString(value)); }
         public Builder trial(boolean value) { return set("trial", value); }
-        public Builder lookup(String value) { return set("lookup", value); }
         public Builder reference(String value) { return set("reference", value); }
         public Builder payment(String value) { return set("payment", value); }
+        public Builder lookup(String value) { return set("lookup", value); }
         public Builder productNumber(long value) {
             return set("product_number", Long.toUnsignedString(value));
         }

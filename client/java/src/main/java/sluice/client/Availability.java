@@ -19,6 +19,15 @@ public final class Availability extends View {
     /** Those that users without a tier can reserve now. 0 unless the state is {@code open}. */
     public Long forPublic() { return number("for_public"); }
 
+    /** The units that can still become available, such as those in holds. */
+    public Long held() { return number("held"); }
+
+    /**
+     * Whether a hold needs a ticket. Only {@code available} has it, while {@code for_public} is not
+     * 0.
+     */
+    public Boolean needsTicket() { return flag("needs_ticket"); }
+
     /**
      * For these users: {@code unscheduled}, {@code scheduled}, {@code open}, {@code paused} or
      * {@code closed}.
@@ -68,6 +77,8 @@ public final class Availability extends View {
         public Builder forPublic(long value) {
             return set("for_public", Long.toUnsignedString(value));
         }
+        public Builder held(long value) { return set("held", Long.toUnsignedString(value)); }
+        public Builder needsTicket(boolean value) { return set("needs_ticket", value); }
         public Builder state(String value) { return set("state", value); }
         public Builder opensMs(long value) { return set("opens_ms", Long.toUnsignedString(value)); }
         public Builder closesMs(long value) { return set("closes_ms", Long.toUnsignedString(value)); }

@@ -54,8 +54,9 @@ public final class Event extends View {
     public String noteBase64() { return text("note_base64"); }
 
     /**
-     * {@code shortfall} if a count has not found the units of the cancelled hold, or {@code
-     * changed} if the next version of its order follows.
+     * {@code shortfall} if a count has not found the units of the cancelled hold, {@code changed}
+     * if the next version of its order follows, or {@code released} if the buyer has emptied the
+     * cart.
      */
     public String cause() { return text("cause"); }
 
@@ -133,17 +134,20 @@ public final class Event extends View {
     /** Whether staff have only tried the drop. Do not ship such an order. */
     public Boolean trial() { return flag("trial"); }
 
+    /** The reference of the hold. In a sale, a return or a refund, the one that was paid. */
+    public String reference() { return text("reference"); }
+
+    /** The provider's id of the payment. */
+    public String payment() { return text("payment"); }
+
+    /** Why this payment has bought nothing. Give the money back. */
+    public String refund() { return text("refund"); }
+
     /** The failed deliveries of the event. */
     public long attempts() { return numberOrZero("attempts"); }
 
     /** Whether this is a dead letter that is delivered again. */
     public boolean redriven() { return isSet("redriven"); }
-
-    public String reference() { return text("reference"); }
-
-    public String payment() { return text("payment"); }
-
-    public String refund() { return text("refund"); }
 
     /** Starts a value of this class, for an option or for a test. */
     public static Builder builder() {
@@ -208,10 +212,10 @@ public final class Event extends View {
         public Builder drop(String value) { return set("drop", value); }
         public Builder slotMs(long value) { return set("slot_ms", Long.toUnsignedString(value)); }
         public Builder trial(boolean value) { return set("trial", value); }
-        public Builder attempts(long value) { return set("attempts", value); }
-        public Builder redriven(boolean value) { return set("redriven", value); }
         public Builder reference(String value) { return set("reference", value); }
         public Builder payment(String value) { return set("payment", value); }
         public Builder refund(String value) { return set("refund", value); }
+        public Builder attempts(long value) { return set("attempts", value); }
+        public Builder redriven(boolean value) { return set("redriven", value); }
     }
 }

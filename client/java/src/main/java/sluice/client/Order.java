@@ -46,8 +46,8 @@ public final class Order extends View {
     public String noteBase64() { return text("note_base64"); }
 
     /**
-     * Why it was cancelled: the {@code shortfall} of a count, a {@code changed} order, or a drop
-     * {@code called_off}.
+     * Why a hold was cancelled, or why the answer to a payment is {@code refund} or {@code
+     * unknown}.
      */
     public String cause() { return text("cause"); }
 
@@ -63,8 +63,10 @@ public final class Order extends View {
     /** Whether staff have only tried the drop. */
     public Boolean trial() { return flag("trial"); }
 
+    /** What a payment for this hold must name. In a sold order, what its payment has named. */
     public String reference() { return text("reference"); }
 
+    /** The provider's id of the payment. */
     public String payment() { return text("payment"); }
 
     /** Starts a value of this class, for an option or for a test. */

@@ -53,8 +53,8 @@ public final class Reservation extends View {
     public String noteBase64() { return text("note_base64"); }
 
     /**
-     * Why it was cancelled: the {@code shortfall} of a count, a {@code changed} order, or a drop
-     * {@code called_off}.
+     * Why a hold was cancelled, or why the answer to a payment is {@code refund} or {@code
+     * unknown}.
      */
     public String cause() { return text("cause"); }
 
@@ -97,6 +97,12 @@ public final class Reservation extends View {
     /** Whether staff have only tried the drop. */
     public Boolean trial() { return flag("trial"); }
 
+    /** What a payment for this hold must name. In a sold order, what its payment has named. */
+    public String reference() { return text("reference"); }
+
+    /** The provider's id of the payment. */
+    public String payment() { return text("payment"); }
+
     /** When its hold has ended. 0 = not yet. */
     public long endedMs() { return numberOrZero("ended_ms"); }
 
@@ -104,10 +110,6 @@ public final class Reservation extends View {
     public Long productNumber() { return number("product_number"); }
 
     public Status status() { return constant("status", Status.UNKNOWN); }
-
-    public String reference() { return text("reference"); }
-
-    public String payment() { return text("payment"); }
 
     /** Starts a value of this class, for an option or for a test. */
     public static Builder builder() {
@@ -159,12 +161,12 @@ public final class Reservation extends View {
         public Builder drop(String value) { return set("drop", value); }
         public Builder slotMs(long value) { return set("slot_ms", Long.toUnsignedString(value)); }
         public Builder trial(boolean value) { return set("trial", value); }
+        public Builder reference(String value) { return set("reference", value); }
+        public Builder payment(String value) { return set("payment", value); }
         public Builder endedMs(long value) { return set("ended_ms", Long.toUnsignedString(value)); }
         public Builder productNumber(long value) {
             return set("product_number", Long.toUnsignedString(value));
         }
         public Builder status(Status value) { return set("status", value); }
-        public Builder reference(String value) { return set("reference", value); }
-        public Builder payment(String value) { return set("payment", value); }
     }
 }

@@ -37,6 +37,15 @@ final class Routes {
     static final Route CONFIRM_CART = new Route(
         "confirmCart", "POST", "/v1/carts/{cart}/confirm", Route.Kind.SETTLE,
         false, List.of(), 0, false);
+    static final Route SETTLE = new Route(
+        "settle", "POST", "/v1/payments/settle", Route.Kind.SETTLE,
+        false, List.of(), 0, false);
+    static final Route ANNOUNCE_PAYMENT = new Route(
+        "announcePayment", "POST", "/v1/payments/notice", Route.Kind.SETTLE,
+        false, List.of(), 0, false);
+    static final Route RETURN_PURCHASE = new Route(
+        "returnPurchase", "POST", "/v1/payments/return", Route.Kind.ASK,
+        true, List.of(), 0, false);
     static final Route CHANGE = new Route(
         "changeItems", "PUT", "/v1/reservations/{id}/items", Route.Kind.ASK,
         false, List.of(), 0, false);
@@ -250,15 +259,6 @@ final class Routes {
     static final Route ACK_EVENTS = new Route(
         "ackEvents", "POST", "/v1/pools/{group}/ack", Route.Kind.SETTLE,
         false, List.of(), 0, false);
-    static final Route SETTLE = new Route(
-        "settle", "POST", "/v1/payments/settle", Route.Kind.SETTLE,
-        false, List.of(), 0, false);
-    static final Route ANNOUNCE_PAYMENT = new Route(
-        "announcePayment", "POST", "/v1/payments/notice", Route.Kind.SETTLE,
-        false, List.of(), 0, false);
-    static final Route RETURN_PURCHASE = new Route(
-        "returnPurchase", "POST", "/v1/payments/return", Route.Kind.ASK,
-        true, List.of(), 0, false);
 
     private Routes() {}
 }
