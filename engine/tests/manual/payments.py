@@ -86,6 +86,9 @@ class Stage:
         self.source = source
         node = stack.enter_context(Server())
         self.client = stack.enter_context(sluice.Client(node.url, timeout=60))
+        self.shop = sluice.Shop(self.client)
+        # The cart of each payment.
+        self.carts = {}
         self.provider = provider.Provider(0, f"http://127.0.0.1:{PORTS[0]}")
         self.proxy = ThreadingHTTPServer(("127.0.0.1", 0), LossyProxy)
         self.proxy.node = urlsplit(node.url).netloc
@@ -116,6 +119,8 @@ class Stage:
         """Returns the payment to which the shop leads the buyer, if any."""
         page = self.load(port, "/checkout", urlencode({"name": cart, "cart": cart}))
         link = re.search(r"/pay/(\d+)", page)
+        if link:
+            self.carts[link[1]] = cart
         return link and link[1]
 
     def pay(self, payment, card="good"):
@@ -132,14 +137,17 @@ class Stage:
         return payment
 
     def sold(self, cart):
-        return sum(it.quantity for it in self.client.list_user_reservations(cart, state="confirmed"))
+        sales = self.client.list_user_reservations(cart, state="confirmed")
+        return sum(it.quantity - (it.returned or 0) for it in sales)
 
-    def expect(self, cart, *, charges, refunds):
-        def count(payments):
-            return sum(it["order"].startswith(f"{cart}#") for it in payments)
+    def states(self, cart):
+        payments = self.provider.payments.items()
+        return [it["state"] for number, it in payments if self.carts[number] == cart]
 
-        found = (count(self.provider.charges), count(self.provider.refunds), self.sold(cart))
-        assert found == (charges, refunds, charges - refunds), f"charges, refunds and sales: {found}"
+    def expect(self, cart, *states):
+        """The states are those of the cart's payments, from the oldest."""
+        found = (self.states(cart), self.sold(cart))
+        assert found == (list(states), states.count("paid")), f"payments and sales: {found}"
 
 
 def simultaneous_clicks_charge_once(stage, cart):
@@ -147,7 +155,7 @@ def simultaneous_clicks_charge_once(stage, cart):
     for payment in payments:
         stage.pay(payment)
     assert all("Thank you" in page for page in at_once(lambda port: stage.come_back(payments[0], port)))
-    stage.expect(cart, charges=1, refunds=0)
+    stage.expect(cart, "paid")
 
 
 def a_paid_cart_gets_no_payment_after_the_provider_has_forgotten_its_key(stage, cart):
@@ -156,68 +164,79 @@ def a_paid_cart_gets_no_payment_after_the_provider_has_forgotten_its_key(stage, 
     stage.come_back(payment)
     stage.provider.calls_by_key.clear()
     assert stage.click(cart) is None
-    stage.expect(cart, charges=1, refunds=0)
+    stage.expect(cart, "paid")
 
 
 def a_declined_card_buys_nothing_and_keeps_the_hold(stage, cart):
     payment = stage.click(cart)
     stage.pay(payment, "bad")
     stage.come_back(payment)
-    stage.expect(cart, charges=0, refunds=0)
+    stage.expect(cart, "open")
     assert stage.click(cart) == payment
     stage.pay(payment)
     stage.come_back(payment)
-    stage.expect(cart, charges=1, refunds=0)
+    stage.expect(cart, "paid")
 
 
-def the_payment_of_an_edited_cart_is_refunded_for_good(stage, cart):
+def the_payment_of_an_edited_cart_buys_its_own_goods(stage, cart):
     old = stage.click(cart)
-    assert stage.client.hold_cart(cart, cart, {SKU: 2}).ok
+    assert stage.shop.hold(cart, cart, {SKU: 2})
     stage.pay(old)
-    assert all("refunded" in page for page in at_once(lambda port: stage.come_back(old, port)))
-    assert stage.client.show_order(f"{cart}#1").status == "reserved"
-    # This gives the cart the items of the old payment again.
-    new = stage.click(cart)
-    stage.come_back(old)
-    stage.expect(cart, charges=1, refunds=1)
-    stage.pay(new)
-    assert "Thank you" in stage.come_back(new)
-    assert "refunded" in stage.come_back(old)
-    stage.expect(cart, charges=2, refunds=1)
+    assert all("Your order is" in page for page in at_once(lambda port: stage.come_back(old, port)))
+    stage.expect(cart, "paid")
+
+
+def a_failed_capture_frees_the_unit_and_leaves_the_cart_closed(stage, cart):
+    payment = stage.click(cart)
+    stage.pay(payment, "lapsing")
+    pages = [*at_once(lambda port: stage.come_back(payment, port)), stage.come_back(payment)]
+    assert not any("Thank you" in page for page in pages), pages
+    assert stage.click(cart) is None
+    stage.expect(cart, "failed")
+
+
+def an_unknown_payment_is_neither_captured_nor_voided(stage, cart):
+    payment = stage.click(cart)
+    assert stage.client.confirm(f"{cart}#1")
+    stage.pay(payment)
+    assert "We are checking" in stage.come_back(payment)
+    assert stage.states(cart) == ["authorised"]
 
 
 def a_late_payment_gets_a_free_unit(stage, cart):
     payment = stage.expired_payment(cart)
     stage.pay(payment)
     stage.come_back(payment)
-    stage.expect(cart, charges=1, refunds=0)
+    stage.expect(cart, "paid")
 
 
 def a_late_payment_without_a_unit_is_refunded_for_good(stage, cart):
     payment = stage.expired_payment(cart)
     rival = stage.client.hold_cart("rival", "rival", {SKU: stage.client.show_product(SKU).free})
     stage.pay(payment)
-    assert "refunded" in stage.come_back(payment)
+    assert "money back" in stage.come_back(payment)
     assert stage.client.cancel(rival.id).ok
     stage.come_back(payment)
-    stage.expect(cart, charges=1, refunds=1)
+    stage.expect(cart, "voided")
 
 
-def only_the_payment_of_the_newer_hold_is_kept(stage, cart):
+def only_the_first_of_two_payments_is_kept(stage, cart):
     for payment in (stage.expired_payment(cart), stage.click(cart)):
         stage.pay(payment)
         stage.come_back(payment)
-    stage.expect(cart, charges=2, refunds=1)
+    stage.expect(cart, "paid", "voided")
 
 
-def a_refund_is_final_even_if_the_refusal_was_not(stage, cart):
-    payment = stage.click(cart)
-    assert stage.client.set_key_limit("shoes", "card", 1, required=True).ok
-    stage.pay(payment)
-    assert "refunded" in stage.come_back(payment)
-    assert stage.client.set_key_limit("shoes", "card", 1, required=False).ok
-    stage.come_back(payment)
-    stage.expect(cart, charges=1, refunds=1)
+def a_buyer_pays_anew_after_a_cancel_by_staff(stage, cart):
+    old = stage.click(cart)
+    assert stage.client.cancel(f"{cart}#1")
+    stage.pay(old)
+    assert "money back" in stage.come_back(old)
+    new = stage.click(cart)
+    assert "money back" in stage.come_back(old)
+    stage.pay(new)
+    assert "Thank you" in stage.come_back(new)
+    stage.expect(cart, "voided", "paid")
 
 
 def the_webhook_completes_a_payment_after_a_crash(stage, cart):
@@ -227,11 +246,11 @@ def the_webhook_completes_a_payment_after_a_crash(stage, cart):
     stage.pay(payment)
     assert stage.click(cart) == payment
     stage.start_shop(PORTS[0])
-    wait_until(lambda: stage.sold(cart))
-    stage.expect(cart, charges=1, refunds=0)
+    wait_until(lambda: stage.states(cart) == ["paid"])
+    stage.expect(cart, "paid")
 
 
-def a_confirm_without_an_answer_refunds_nothing(stage, cart):
+def a_settle_without_an_answer_refunds_nothing(stage, cart):
     payment = stage.click(cart)
     stage.proxy.loses_answers = True
     stage.pay(payment)
@@ -239,20 +258,22 @@ def a_confirm_without_an_answer_refunds_nothing(stage, cart):
     assert status == 503
     stage.proxy.loses_answers = False
     assert "Thank you" in stage.come_back(payment)
-    stage.expect(cart, charges=1, refunds=0)
+    stage.expect(cart, "paid")
 
 
 CASES = [
     simultaneous_clicks_charge_once,
     a_paid_cart_gets_no_payment_after_the_provider_has_forgotten_its_key,
     a_declined_card_buys_nothing_and_keeps_the_hold,
-    the_payment_of_an_edited_cart_is_refunded_for_good,
+    the_payment_of_an_edited_cart_buys_its_own_goods,
+    a_failed_capture_frees_the_unit_and_leaves_the_cart_closed,
+    an_unknown_payment_is_neither_captured_nor_voided,
     a_late_payment_gets_a_free_unit,
     a_late_payment_without_a_unit_is_refunded_for_good,
-    only_the_payment_of_the_newer_hold_is_kept,
-    a_refund_is_final_even_if_the_refusal_was_not,
+    only_the_first_of_two_payments_is_kept,
+    a_buyer_pays_anew_after_a_cancel_by_staff,
     the_webhook_completes_a_payment_after_a_crash,
-    a_confirm_without_an_answer_refunds_nothing,
+    a_settle_without_an_answer_refunds_nothing,
 ]
 
 
@@ -264,9 +285,6 @@ def main():
     with contextlib.ExitStack() as stack:
         stage = Stage(stack, options.program, options.source)
         stage.client.put_product(SKU, stock=100)
-        stage.client.put_sale("shoes")
-        stage.client.add_sale_product("shoes", SKU)
-        stage.client.open_sale("shoes")
         for case in CASES:
             case(stage, case.__name__)
 

@@ -19,7 +19,9 @@ const REPOSITORY = fileURLToPath(new URL("../../../..", import.meta.url));
 const PYTHON = { env: { ...process.env, PYTHONPATH: join(REPOSITORY, "client/python") } };
 const PAYMENT = `import sys, sluice
 url, account = sys.argv[1:]
-print(sluice.Client(url).confirm_cart(f"cart-of-{account}", account, {"SNK-AIR-43": 1}).status)`;
+shop = sluice.Shop(url)
+cart = shop.show(f"{account}-purchase-1")
+print(type(shop.settle(cart.reference, f"payment-of-{account}") if cart else cart).__name__)`;
 
 const run = promisify(execFile);
 
@@ -94,7 +96,7 @@ export class Site {
     if (this.#shop?.kill("SIGKILL")) await once(this.#shop, "exit");
   }
 
-  /** Resolves to the status of the confirm, or to nothing if the node has not answered. */
+  /** Resolves to the name of the result, or to nothing if the node has not answered. */
   async pay(account) {
     const payment = run("python3", ["-B", "-c", PAYMENT, this.node.http, account], PYTHON);
     return payment.then(({ stdout }) => stdout.trim(), () => "");
