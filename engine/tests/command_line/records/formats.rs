@@ -80,6 +80,7 @@ fn random_event(rng: &mut Rng, sequence: u64) -> (Event, Texts) {
         note: &note,
         order: &linked,
         keys: &[],
+        payment: &[],
         trace,
     };
     (Event::from(view).with_kind(kind), texts.into())
