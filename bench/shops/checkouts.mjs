@@ -1,8 +1,8 @@
-// Holds carts and confirms them, with the package or with ioredis.
+// Holds carts and sells them, with the package or with ioredis.
 import { readFileSync } from "node:fs";
 import { createRequire } from "node:module";
 import { createInterface } from "node:readline";
-import { Client } from "sluice-client";
+import { Shop } from "sluice-client";
 
 const PRODUCTS = Array.from({ length: 10 }, (_, number) => `SNK-AIR-${number}`);
 const HOLD_MS = 900_000;
@@ -20,15 +20,15 @@ const caFile = process.env.SHOP_CA_FILE;
  * @property {(answer: Answer) => boolean} isSoldOut
  */
 
-/** @returns {Stock<Awaited<ReturnType<Client["holdCart"]>>>} */
+/** @returns {Stock<Awaited<ReturnType<Shop["hold" | "settle"]>>>} */
 function withSluice() {
   const [tokenFile] = rest;
-  const client = new Client(url, { caFile, token: tokenFile && readFileSync(tokenFile, "utf8") });
+  const sluice = new Shop(url, { caFile, token: tokenFile && readFileSync(tokenFile, "utf8") });
   return {
-    hold: (cart, user, product) => client.holdCart(cart, user, [{ product, quantity: 1 }]),
-    confirm: (_, hold) => client.confirm(`${hold.id}`, { version: hold.version }),
-    isOk: (answer) => answer.ok,
-    isSoldOut: (answer) => answer.status === "insufficient",
+    hold: (cart, user, product) => sluice.hold(cart, user, [{ product, quantity: 1 }]),
+    confirm: (cart, hold) => sluice.settle(/** @type {import("sluice-client").Held} */ (hold).reference, `pi_${cart}`),
+    isOk: (answer) => answer.kind === "held" || answer.kind === "sold",
+    isSoldOut: (answer) => answer.kind === "refused" && answer.reason === "insufficient",
   };
 }
 

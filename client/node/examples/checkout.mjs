@@ -1,9 +1,12 @@
-import { Client } from "sluice-client";
+import { Shop } from "sluice-client";
 
-const client = new Client(process.env.SLUICE_NODES ?? "http://127.0.0.1:7380");
-const hold = await client.holdCart(process.env.CART ?? "", "ada", [{ product: "SNK-AIR-42", quantity: 1 }]);
-console.log("cart:", hold.status);
-if (hold.status === "reserved") {
-  // Ada pays here, with the hold's id and version as the idempotency key.
-  console.log((await client.confirm(hold.id, { version: hold.version })).status);
+const cart = process.env.CART ?? "";
+const shop = new Shop(process.env.SLUICE_NODES ?? "http://127.0.0.1:7380");
+const hold = await shop.hold(cart, "ada", [{ product: "SNK-AIR-42", quantity: 1 }]);
+if (hold.kind === "held") {
+  // Ada pays here, with the reference as the idempotency key.
+  const result = await shop.settle(hold.reference, `payment-of-${cart}`);
+  console.log(result.kind === "sold" ? `sold ${result.order}` : result.message);
+} else {
+  console.log(hold.message);
 }

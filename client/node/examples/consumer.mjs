@@ -1,5 +1,7 @@
-import { Client } from "sluice-client";
+import { Shop } from "sluice-client";
 
-const client = new Client(process.env.SLUICE_NODES ?? "http://127.0.0.1:7380");
-process.once("SIGTERM", () => client.close());
-await client.consume("orders", async (event) => console.log(event.kind, event.id));
+const shop = new Shop(process.env.SLUICE_NODES ?? "http://127.0.0.1:7380");
+process.once("SIGTERM", () => shop.close());
+await shop.consume("orders", async (event) => {
+  if (event.kind === "item_sold") console.log("sold", event.order);
+});

@@ -9,6 +9,9 @@ import { convert, type Reply } from "./reply.js";
 import type { CallOptions, Fields, Item, Name, Route } from "./request.js";
 import type { Answer, Event } from "./types.js";
 
+/** Lets a `Shop` share the connections of a client. The package does not export it. */
+export let clusterOf: (client: Client) => Cluster;
+
 /**
  * The client of a cluster. Share one in your process; it connects at the first call.
  *
@@ -18,6 +21,10 @@ import type { Answer, Event } from "./types.js";
 export class Client extends Calls {
   readonly #cluster: Cluster;
   readonly #goals = new Goals(this, (route, fields, options) => this.call(route, fields, options));
+
+  static {
+    clusterOf = (client) => client.#cluster;
+  }
 
   /** @param nodes The URLs of the HTTP ports, as a list or with commas. */
   constructor(nodes: string | readonly string[], options: ClientOptions = {}) {

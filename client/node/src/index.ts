@@ -6,6 +6,8 @@ export * from "./errors.js";
 export type { ConfirmCartOptions, HoldCartOptions, ReturnOnceOptions } from "./goals.js";
 export type { Listing } from "./listing.js";
 export type { CallOptions, Item, Name } from "./request.js";
+export * from "./shop.js";
+export type * from "./shop_results.js";
 export type {
   Announcement,
   Answer,

@@ -22,22 +22,34 @@ const DONE: Status[] = ["reserved", "confirmed", "done"];
 /** A return whose id is never resolved, because its caller repeats it until it has an answer. */
 export const RETURN_ONCE: Route = { ...RETURN_UNITS };
 
-/** Admits a call, lets it wait for the earlier calls for its id, and makes it. */
-export async function call(
+/** Makes a call of a `Client`. A wrong argument throws at once. */
+export function call(
   cluster: Cluster,
   route: Route,
   fields: Fields,
   options: CallOptions & Fields = {},
 ): Promise<Reply> {
   const request = new Request(route, fields, options);
-  request.trace = checked(options.traceparent ?? cluster.trace());
-  const timeoutMs = duration("timeoutMs", options.timeoutMs ?? cluster.timeoutMs);
-  const terms = termsOf(timeoutMs, options.signal, request.waitMs);
   if (route.takesId && !request.id && options.ticket) request.id = idOfTicket(options.ticket) ?? "";
   // Nobody else knows an id of the client yet.
   const keys = request.id ? [keyOf(request.id)] : [];
   if ("order" in fields && keyOf(String(fields.order)) !== keys[0]) keys.push(keyOf(String(fields.order)));
   if ("cart" in fields) keys.push(`${String(fields.cart)}#`);
+  return send(cluster, request, keys, options, route === RESOLVE ? readResolve : unchanged);
+}
+
+/** Admits a call, lets it wait for the earlier calls with its keys, and makes it. */
+export async function send<T>(
+  cluster: Cluster,
+  request: Request,
+  keys: readonly string[],
+  options: CallOptions,
+  read: (reply: Reply) => T,
+): Promise<T> {
+  const { route } = request;
+  request.trace = checked(options.traceparent ?? cluster.trace());
+  const timeoutMs = duration("timeoutMs", options.timeoutMs ?? cluster.timeoutMs);
+  const terms = termsOf(timeoutMs, options.signal, request.waitMs);
   const isOwnId = route.takesId && !request.id;
   if (isOwnId) request.id = cluster.ids.next();
   cluster.failFast(request);
@@ -61,8 +73,7 @@ export async function call(
     }
     const first = await cluster.attempt(request, terms, true);
     const isOutcome = "answer" in first && OUTCOMES.has(first.answer.status);
-    const reply = isOutcome ? first : await finish(cluster, request, terms, first, isOwnId);
-    return route === RESOLVE ? resolved(reply, reply.answer.status) : reply;
+    return read(isOutcome ? first : await finish(cluster, request, terms, first, isOwnId));
   } finally {
     lane.calls--;
     if (turns) cluster.idOrder.leave(keys, turns);
@@ -77,7 +88,7 @@ async function finish(
   isOwnId: boolean,
 ): Promise<Reply> {
   let reply: Reply;
-  if (request.route.takesId && request.route !== RETURN_ONCE) {
+  if (request.route.takesId && request.route !== RETURN_ONCE && !request.isOfShop) {
     reply = await decide(cluster, request, terms, first, isOwnId);
     // Such an answer has corrected the clock.
     if (isOwnId && (reply.answer.status === "too_old" || reply.answer.field === "id_time_ms")) {
@@ -133,6 +144,14 @@ function unlessDenied(reply: Reply): Reply {
   const { status, id } = reply.answer;
   if (reply.inDoubt && DENIED.includes(status)) throw new OutcomeUnknownError(`a retry was ${status}`, id);
   return reply;
+}
+
+function unchanged(reply: Reply): Reply {
+  return reply;
+}
+
+function readResolve(reply: Reply): Reply {
+  return resolved(reply, reply.answer.status);
 }
 
 function resolved(reply: Reply, status: Status): Reply {

@@ -3,10 +3,13 @@
 import type { Fields, Request } from "./request.js";
 import { CONFIRM, CONFIRM_CART, HOLD_CART, RESERVE, SET_STOCK } from "./routes.js";
 import { SHAPES } from "./shapes.js";
-import type { Answer } from "./types.js";
+import type { Answer, Status } from "./types.js";
 
 /** Release eeea3107 lacks these. */
 const LATER_ROUTES = [HOLD_CART, CONFIRM_CART, SET_STOCK];
+/** The frequent replies to a `Shop` share these answers. */
+const SHOP_SUCCESSES = bareAnswers(true, ["reserved", "sold"]);
+const SHOP_REFUSALS = bareAnswers(false, ["insufficient", "sold_out", "limit_reached", "not_open", "closed", "bad_ticket"]);
 
 export interface Reply {
   /** The HTTP status. */
@@ -39,6 +42,8 @@ export function decode(code: number, json: unknown, request: Request): Reply | F
     const status = code === 200 ? document.status : document.code;
     // The error of a gateway can also have a code, such as `expired`.
     if (typeof status !== "string" || (code !== 200 && typeof document.status !== "number")) return undefined;
+    const bare = request.isOfShop && code < 500 && (code === 200 ? SHOP_SUCCESSES : SHOP_REFUSALS).get(status);
+    if (bare) return { code, answer: bare, document, inDoubt: false };
     const fields = convert("Answer", code === 200 && request.route.isView ? {} : document);
     fields.status = status;
     fields.ok = code === 200 && status !== "queueing";
@@ -47,7 +52,10 @@ export function decode(code: number, json: unknown, request: Request): Reply | F
   } catch {
     return undefined;
   }
-  if (LATER_ROUTES.includes(request.route) && lacksRoute(code, answer)) {
+  if (request.isOfShop && lacksPayments(code, answer)) {
+    const detail = "a Shop needs version 0.1.2 or later on each node: upgrade the servers first";
+    Object.assign(answer, { status: "needs_upgrade", detail });
+  } else if (LATER_ROUTES.includes(request.route) && lacksRoute(code, answer)) {
     const detail = "a node runs a release without this request: upgrade all nodes";
     Object.assign(answer, { status: "needs_upgrade", detail });
   }
@@ -66,6 +74,14 @@ function usualAnswer(document: Fields, { route, id }: Request): Answer | undefin
   }
   if (status === "confirmed" && fields === 3) return { status, sequence: BigInt(sequence), repeated, ok: true, id };
   return undefined;
+}
+
+function bareAnswers(ok: boolean, statuses: Status[]): Map<string, Answer> {
+  return new Map(statuses.map((status) => [status, { status, ok, id: "" }]));
+}
+
+function lacksPayments(code: number, answer: Answer): boolean {
+  return answer.status === "needs_upgrade" || answer.field === "one_purchase" || lacksRoute(code, answer);
 }
 
 function lacksRoute(code: number, { status, field }: Answer): boolean {

@@ -55,7 +55,9 @@ export class Request {
   trace = "";
   /** These two are members of a JSON object, each with a comma before it. */
   body = "";
-  #inPath = "";
+  protected inPath = "";
+  /** A `Shop` reads the document of the reply itself, and never resolves an id. */
+  isOfShop = false;
 
   constructor(
     readonly route: Route,
@@ -76,7 +78,7 @@ export class Request {
   asCall(): string {
     const id = this.route.takesId ? `,"id":${quoted(this.id)}` : "";
     const trace = this.trace && `,"traceparent":"${this.trace}"`;
-    return `{"call":"${this.route.operation}"${id}${this.#inPath}${this.body}${trace}}`;
+    return `{"call":"${this.route.operation}"${id}${this.inPath}${this.body}${trace}}`;
   }
 
   /** The path and the query. The query has the fragile texts, if the node reads them there. */
@@ -96,7 +98,7 @@ export class Request {
       const text = textOf(name, value);
       if (SAFE_SEGMENT.test(text)) this.#path = this.#path.replace(placeholder, text);
       else this.fragile.push([parameter, encodeURIComponent(text)]);
-      this.#inPath += member + quoted(text);
+      this.inPath += member + quoted(text);
     } else if (this.route.query.includes(name)) {
       this.#path = withQuery(this.#path, parameter, encodeURIComponent(textOf(name, value)));
       if (name === "waitMs") this.waitMs = Math.min(Math.max(Number(value) || 0, 0), 86_400_000);
@@ -119,6 +121,18 @@ export function idempotencyKey(id: string): string {
 export function duration(name: string, ms: number): number {
   if (Number.isFinite(ms) && ms > 0 && ms <= 86_400_000) return ms;
   throw new RangeError(`${name} must be a positive number, and at most a day`);
+}
+
+/** Returns the JSON of a name that must not be empty. */
+export function textJson(name: string, value: unknown): string {
+  const isPlain = typeof value === "string" && value !== "" && PLAIN_TEXT.test(value);
+  return isPlain ? `"${value}"` : JSON.stringify(textOf(name, value));
+}
+
+export function itemsJson(items: readonly Item[]): string {
+  let members = "";
+  for (const it of items) members += members ? `,${item(it)}` : item(it);
+  return `[${members}]`;
 }
 
 function withQuery(target: string, name: string, escaped: string): string {
@@ -158,8 +172,8 @@ function json(name: string, value: unknown): string {
     return text;
   }
   if (Array.isArray(value)) {
-    const isItems = ["items", "newItems", "draws"].includes(name);
-    return `[${Array.from(value, (it) => (isItems ? item(it as Item) : json(name, it))).join(",")}]`;
+    if (["items", "newItems", "draws"].includes(name)) return itemsJson(value as Item[]);
+    return `[${Array.from(value, (it) => json(name, it)).join(",")}]`;
   }
   // Such as a `Date`.
   if ("toJSON" in value && typeof value.toJSON === "function") {

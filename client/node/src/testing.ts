@@ -1,12 +1,13 @@
 // A real node for the tests of a shop.
 
-import { spawn } from "node:child_process";
+import { execFile, spawn } from "node:child_process";
 import { once } from "node:events";
 import { mkdtempSync, rmSync } from "node:fs";
 import { createRequire } from "node:module";
 import { tmpdir } from "node:os";
 import { join, resolve } from "node:path";
 import { createInterface } from "node:readline";
+import { fileURLToPath } from "node:url";
 
 import { Client } from "./client.js";
 
@@ -25,6 +26,8 @@ export interface TestServer {
   readonly url: string;
   /** A client of this node. */
   readonly client: Client;
+  /** Applies the file of a drop. With `start`, the drop opens now, whatever time the file has. */
+  apply(this: void, file: string | URL, options?: { start?: boolean }): Promise<void>;
   /** Ends the node, and deletes its data. */
   stop(this: void): Promise<void>;
 }
@@ -62,7 +65,23 @@ export async function startSluice(test?: { after(end: () => unknown): void }): P
   }
   client = new Client(url);
   test?.after(stop);
-  return { url, client, stop };
+  const commandEnv = { ...env, SLUICE_SERVER: (JSON.parse(started as string) as { url: string }).url };
+  const apply: TestServer["apply"] = async (file, options) => {
+    const path = typeof file === "string" ? resolve(file) : fileURLToPath(file);
+    const { drop } = JSON.parse(await run(binary, ["apply", path], commandEnv)) as { drop: string };
+    if (options?.start) await run(binary, ["drop", "start", drop], commandEnv);
+  };
+  return { url, client, apply, stop };
+}
+
+function run(binary: string, words: string[], env: NodeJS.ProcessEnv): Promise<string> {
+  return new Promise((succeed, fail) => {
+    const flags = ["--yes", "--json", "--deadline=60s"];
+    execFile(binary, [...words, ...flags], { env, maxBuffer: Infinity }, (cause, output, errors) => {
+      if (cause) fail(new Error(`sluice ${words.join(" ")} has failed:\n${output}${errors}`, { cause }));
+      else succeed(output);
+    });
+  });
 }
 
 /** Looks from the running script and from the working directory: only npm puts a package on the path. */

@@ -109,7 +109,7 @@ export class Buyer {
     await history.sleep(habits.thinksMs);
     history.payments += 1;
     const status = await history.waitUntil("a payment", () => history.site.pay(name));
-    assert.equal(status, "confirmed", `the payment of ${name}`);
+    assert.equal(status, "Sold", `the payment of ${name}`);
     this.#reach("paid");
   }
 

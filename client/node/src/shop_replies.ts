@@ -1,0 +1,149 @@
+// Makes the results of a `Shop` directly from the documents of the server.
+
+import { RejectedError } from "./errors.js";
+import { convert, type Reply, withToJson } from "./reply.js";
+import type { Fields } from "./request.js";
+import type * as Result from "./shop_results.js";
+import type { Answer, Event, Status } from "./types.js";
+
+/** The server writes this for units without a limit. */
+const UNLIMITED = 2 ** 40;
+
+const NOT_ON_SALE: Record<Result.NotOnSale["reason"], string> = {
+  not_open: "The sale has not started yet.",
+  paused: "The sale is paused. Please try again later.",
+  closed: "The sale has ended.",
+  sold_out: "Sorry, this item is sold out.",
+  all_held: "Sorry, this item is reserved for other buyers. Please try again later.",
+  unknown_product: "This item is not for sale.",
+};
+
+export function readOffer(reply: Reply): Result.OnSale | Result.NotOnSale {
+  const { answer, document } = reply;
+  if (answer.status === "unknown_product") return notOnSale("unknown_product");
+  if (!answer.ok) throw unexpected(reply);
+  const { state = "open" } = document;
+  if (state === "paused" || state === "closed") return notOnSale(state);
+  if (state !== "open") return notOnSale("not_open", timeOf(document.opens_ms));
+  const units = Number(document.for_public ?? document.available);
+  if (units === 0) return notOnSale(Number(document.held) > 0 || Number(document.available) > 0 ? "all_held" : "sold_out");
+  const limit = Math.min(Number(document.per_user_limit) || Infinity, Number(document.sale_limit) || Infinity);
+  return {
+    kind: "on_sale",
+    units: units < UNLIMITED ? units : undefined,
+    limit: limit < Infinity ? limit : undefined,
+    closesMs: timeOf(document.closes_ms),
+    needsTicket: document.needs_ticket === true,
+  };
+}
+
+export function readHold(reply: Reply): Result.Held | Result.Paid | Result.Refused {
+  const { reference, order, deadline_ms: deadline } = reply.document;
+  if (reply.answer.status !== "reserved" || typeof reference !== "string") return paidOrRefused(reply);
+  return { kind: "held", reference, order: order as string, deadlineMs: Number(deadline) };
+}
+
+export function readRelease(reply: Reply): Result.Released | Result.Paid | Result.Refused {
+  return reply.answer.ok ? { kind: "released" } : paidOrRefused(reply);
+}
+
+export function readNotice(reply: Reply): Result.Kept | Result.Paid | Result.NotHeld {
+  const { status } = reply.answer;
+  if (status === "reserved") return { kind: "kept", deadlineMs: Number(reply.document.deadline_ms) };
+  if (status === "paid" || status === "not_held") return { kind: status, message: reply.document.message as string };
+  throw unexpected(reply);
+}
+
+export function readSettlement(reply: Reply): Result.Sold | Result.Returned | Result.Refund | Result.Unknown {
+  const { answer, document } = reply;
+  const message = document.message as string;
+  if (answer.status === "refund") return { kind: "refund", reason: document.cause as Result.RefundReason, message };
+  if (answer.status === "unknown") return { kind: "unknown", reason: document.cause as Result.Unknown["reason"], message };
+  if (answer.status !== "sold") throw unexpected(reply);
+  const order = document.order as string;
+  const returnedUnits = Number(document.returned ?? 0);
+  if (returnedUnits > 0 && Number(document.returnable) === 0) return { kind: "returned", order, message };
+  return { kind: "sold", order, repeated: document.repeated === true, returnedUnits, message };
+}
+
+export function readCart(reply: Reply): Result.HeldCart | Result.PaidCart | Result.EmptyCart {
+  const { status } = reply.answer;
+  if (status === "not_held") return { kind: "empty_cart" };
+  if (status !== "reserved" && status !== "paid") throw unexpected(reply);
+  const { reference, payment, order, user, note } = reply.document as unknown as Result.PaidCart;
+  const lines = reply.document.items as Fields[];
+  const units = (field: string) => lines.map((it) => ({ product: it.product as string, quantity: Number(it[field]) }));
+  const cart = { reference, order, user, items: units("quantity"), note };
+  if (status === "reserved") return { kind: "held_cart", ...cart, deadlineMs: Number(reply.document.deadline_ms) };
+  return { kind: "paid_cart", ...cart, payment, returned: units("returned").filter((it) => it.quantity > 0) };
+}
+
+export function readReturn(reply: Reply): Result.TakenBack | Result.Refused {
+  return reply.answer.ok ? { kind: "taken_back", repeated: reply.document.repeated === true } : refused(reply);
+}
+
+/** Returns nothing for an event that leads to no parcel and no refund. */
+export function readEvent(event: Event): Result.ShopEvent | undefined {
+  const { sequence, product, note, reference, payment } = event;
+  if (event.refund !== undefined) {
+    const reason = event.refund as Result.RefundReason;
+    return withToJson({ kind: "refund_due", sequence, reference: reference!, payment: payment!, reason });
+  }
+  if (event.kind !== "confirmed" && event.kind !== "returned") return undefined;
+  if (event.drawn || event.trial || event.partOf === "transfer") return undefined;
+  return withToJson({
+    kind: event.kind === "confirmed" ? "item_sold" : "item_returned",
+    sequence,
+    order: event.order ?? event.id!,
+    user: event.user!,
+    product,
+    quantity: Number(event.quantity),
+    note,
+    reference,
+    payment,
+    isExchange: event.partOf === "exchange",
+  });
+}
+
+function paidOrRefused(reply: Reply): Result.Paid | Result.Refused {
+  return reply.answer.status === "paid" ? { kind: "paid", message: reply.document.message as string } : refused(reply);
+}
+
+function refused(reply: Reply): Result.Refused {
+  const { answer, document } = reply;
+  if (answer.ok || answer.status === "key_missing" || answer.status === "secret_changed") throw unexpected(reply);
+  const reason = document.paused ? "paused" : answer.status;
+  const items: Result.RefusedItem[] = [];
+  for (const { product, status, free, limit } of (document.failed_items ?? []) as Fields[]) {
+    items.push({
+      product: product as string,
+      reason: status === answer.status ? reason : (status as Status),
+      free: free === undefined ? undefined : Number(free),
+      limit: limit === undefined ? undefined : Number(limit),
+    });
+  }
+  return {
+    kind: "refused",
+    reason,
+    message: (document.message as string | undefined) ?? "Sorry, this is not possible.",
+    items,
+    opensMs: timeOf(document.opens_ms),
+    retryAfterMs: document.retry_after_ms as number | undefined,
+  };
+}
+
+function notOnSale(reason: Result.NotOnSale["reason"], opensMs?: number): Result.NotOnSale {
+  return { kind: "not_on_sale", reason, message: NOT_ON_SALE[reason], opensMs };
+}
+
+/** The server writes 0 or 2^64 - 1 if there is no such time. */
+function timeOf(field: unknown): number | undefined {
+  const ms = Number(field);
+  return ms > 0 && Number.isSafeInteger(ms) ? ms : undefined;
+}
+
+function unexpected({ answer, document }: Reply): RejectedError {
+  const whole: Answer = Object.assign(convert("Answer", document), answer);
+  if (whole.status === "key_missing") Object.assign(whole, { detail: `the drop needs a key of the kind ${whole.keyKind}` });
+  return new RejectedError(whole);
+}

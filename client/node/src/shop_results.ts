@@ -1,0 +1,172 @@
+// What the calls of a `Shop` return. Each `message` is an English sentence for the buyer.
+
+import type { Status } from "./types.js";
+
+/** Units of one product. */
+export interface CartItem {
+  readonly product: string;
+  readonly quantity: number;
+}
+
+/** Buyers can hold the product now. Each number is absent if there is no such bound. */
+export interface OnSale {
+  readonly kind: "on_sale";
+  readonly units?: number | undefined;
+  /** The most units for one user. */
+  readonly limit?: number | undefined;
+  readonly closesMs?: number | undefined;
+  readonly needsTicket: boolean;
+}
+
+export interface NotOnSale {
+  readonly kind: "not_on_sale";
+  readonly reason: "not_open" | "paused" | "closed" | "sold_out" | "all_held" | "unknown_product";
+  readonly message: string;
+  readonly opensMs?: number | undefined;
+}
+
+/** The items wait for a payment until the deadline. */
+export interface Held {
+  readonly kind: "held";
+  /** Store it with the payment at your provider, and use it as the idempotency key there. */
+  readonly reference: string;
+  readonly order: string;
+  readonly deadlineMs: number;
+}
+
+/** The cart is paid already. Another purchase needs another name. */
+export interface Paid {
+  readonly kind: "paid";
+  readonly message: string;
+}
+
+/** Nothing has changed. */
+export interface Refused {
+  readonly kind: "refused";
+  readonly reason: Status | "paused";
+  readonly message: string;
+  readonly items: readonly RefusedItem[];
+  readonly opensMs?: number | undefined;
+  readonly retryAfterMs?: number | undefined;
+}
+
+export interface RefusedItem {
+  readonly product: string;
+  readonly reason: Status | "paused";
+  /** The units that this user could have. */
+  readonly free?: number | undefined;
+  /** The limit that the item would exceed. */
+  readonly limit?: number | undefined;
+}
+
+export interface Released {
+  readonly kind: "released";
+}
+
+export interface Kept {
+  readonly kind: "kept";
+  readonly deadlineMs: number;
+}
+
+/** No units wait for this payment. If it arrives, settle it all the same. */
+export interface NotHeld {
+  readonly kind: "not_held";
+  readonly message: string;
+}
+
+/** The payment has bought the order. Capture it. */
+export interface Sold {
+  readonly kind: "sold";
+  readonly order: string;
+  readonly repeated: boolean;
+  readonly returnedUnits: number;
+  readonly message: string;
+}
+
+/** The payment has bought the order, but all its units have come back or were exchanged since. */
+export interface Returned {
+  readonly kind: "returned";
+  readonly order: string;
+  readonly message: string;
+}
+
+/** Later servers may add reasons. */
+export type RefundReason = "paid_twice" | "sold_out" | "limit_reached" | "banned" | "cancelled" | "too_late";
+
+/** The payment has bought nothing, and never will. Void it, or refund it. */
+export interface Refund {
+  readonly kind: "refund";
+  readonly reason: RefundReason;
+  readonly message: string;
+}
+
+/** Neither ship nor refund. Staff must decide. */
+export interface Unknown {
+  readonly kind: "unknown";
+  readonly reason: "lost" | "evicted" | "sold_without_id";
+  readonly message: string;
+}
+
+export interface HeldCart {
+  readonly kind: "held_cart";
+  /** Absent if a `Client` has made the hold. */
+  readonly reference?: string | undefined;
+  readonly order: string;
+  readonly user: string;
+  readonly items: readonly CartItem[];
+  readonly note?: string | undefined;
+  readonly deadlineMs: number;
+}
+
+export interface PaidCart {
+  readonly kind: "paid_cart";
+  readonly reference?: string | undefined;
+  /** Absent if a confirm has sold the cart. */
+  readonly payment?: string | undefined;
+  readonly order: string;
+  readonly user: string;
+  readonly items: readonly CartItem[];
+  readonly note?: string | undefined;
+  /** The units of `items` that have come back. */
+  readonly returned: readonly CartItem[];
+}
+
+export interface EmptyCart {
+  readonly kind: "empty_cart";
+}
+
+export interface TakenBack {
+  readonly kind: "taken_back";
+  readonly repeated: boolean;
+}
+
+/** An order that a `Client` has made has no reference and no payment. */
+export interface ItemEvent extends CartItem {
+  /** An event that comes twice has the same one. */
+  readonly sequence: bigint;
+  readonly order: string;
+  readonly user: string;
+  readonly note?: string | undefined;
+  readonly reference?: string | undefined;
+  readonly payment?: string | undefined;
+  /** No money is due for an exchange. */
+  readonly isExchange: boolean;
+}
+
+export interface ItemSold extends ItemEvent {
+  readonly kind: "item_sold";
+}
+
+export interface ItemReturned extends ItemEvent {
+  readonly kind: "item_returned";
+}
+
+export interface RefundDue {
+  readonly kind: "refund_due";
+  readonly sequence: bigint;
+  readonly reference: string;
+  readonly payment: string;
+  readonly reason: RefundReason;
+}
+
+export type ShopEvent = ItemSold | ItemReturned | RefundDue;

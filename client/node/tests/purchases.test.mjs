@@ -1,0 +1,166 @@
+// Each call and each result of a `Shop`. They need SLUICE_BINARY.
+import assert from "node:assert/strict";
+import { mkdtempSync, rmSync, writeFileSync } from "node:fs";
+import { tmpdir } from "node:os";
+import { join } from "node:path";
+import { after, test } from "node:test";
+import { buyerKey, Client, Shop, UnavailableError } from "sluice-client";
+import { startSluice } from "sluice-client/testing";
+
+const server = await startSluice();
+const client = new Client(server.url, { timeoutMs: 60_000, attemptTimeoutMs: 60_000 });
+const shop = new Shop(client);
+const folder = mkdtempSync(join(tmpdir(), "sluice-drops-"));
+after(() => server.stop().then(() => rmSync(folder, { recursive: true })));
+
+/** Applies a drop whose product has the same name, and returns one unit. */
+async function drop(name = "", terms = "", start = true) {
+  writeFileSync(join(folder, "drop.toml"), `drop = "${name}"\nproducts.${name}.stock = 2\n${terms}`);
+  await server.apply(join(folder, "drop.toml"), { start });
+  return [{ product: name, quantity: 1 }];
+}
+
+/**
+ * @template {{ kind: string }} Result
+ * @template {Result["kind"]} Kind
+ * @param {Kind} kind
+ * @param {Promise<Result>} call
+ */
+async function expect(kind, call) {
+  const result = await call;
+  assert.equal(result.kind, kind, JSON.stringify(result));
+  if ("message" in result) assert.match(String(result.message), /^[A-Z][^_]+[.!]$/);
+  return /** @type {Extract<Result, { kind: Kind }>} */ (result);
+}
+
+/** An offer can be a second old. */
+async function awaitOffer(product = "", reason = "") {
+  for (const end = Date.now() + 30_000; ; ) {
+    const offer = await shop.offer(product);
+    if (offer.kind === "not_on_sale" && offer.reason === reason) return offer;
+    assert.ok(Date.now() < end, JSON.stringify(offer));
+  }
+}
+
+test("a cart sells once, and its units come back once", async () => {
+  const one = await drop("shoe", 'payment_hold = "2h"\n[groups.orders]');
+  const cart = 'a/"ö';
+  const items = [{ product: "shoe", quantity: 2 }];
+  await expect("empty_cart", shop.show(cart));
+  const hold = () => shop.hold(cart, 7, [...one, ...one], { note: "gift", ticket: null });
+  const { reference, order, deadlineMs } = await expect("held", hold());
+  assert.deepEqual(await hold(), { kind: "held", reference, order, deadlineMs });
+  const shown = { reference, order, user: "7", items, note: "gift" };
+  assert.deepEqual(await shop.show(cart), { kind: "held_cart", ...shown, deadlineMs });
+  assert.ok((await expect("kept", shop.paying(reference))).deadlineMs > deadlineMs + 3_600_000);
+
+  assert.equal((await expect("sold", shop.settle(reference, "pi_1"))).repeated, false);
+  assert.equal((await expect("refund", shop.settle(reference, "pi_2"))).reason, "paid_twice");
+  await expect("paid", shop.release(cart, 7));
+  await expect("paid", shop.paying(reference, { slow: true }));
+  for (const repeated of [false, true]) {
+    assert.deepEqual(await shop.takeBack(reference, { items: one, id: "R-1" }), { kind: "taken_back", repeated });
+  }
+  assert.equal((await expect("refused", shop.takeBack(reference, { items, id: "R-2" }))).reason, "not_sold");
+  assert.deepEqual(await shop.show(cart), { kind: "paid_cart", ...shown, payment: "pi_1", returned: one });
+  assert.equal((await expect("sold", shop.settle(reference, "pi_1"))).returnedUnits, 1);
+  for (const repeated of [false, true]) assert.deepEqual(await shop.takeBack(reference), { kind: "taken_back", repeated });
+  assert.equal((await expect("returned", shop.settle(reference, "pi_1"))).order, order);
+  await expect("paid", hold());
+
+  const item = { reference, payment: "pi_1", order, user: "7", product: "shoe", isExchange: false };
+  assert.deepEqual(await eventsOf("orders", 3), [
+    { kind: "item_sold", ...item, note: "gift", quantity: 2 },
+    { kind: "refund_due", reference, payment: "pi_2", reason: "paid_twice" },
+    { kind: "item_returned", ...item, quantity: 1 },
+  ]);
+});
+
+/** The first events of a group, without their sequences. */
+async function eventsOf(group = "", count = 0) {
+  /** @type {Record<string, unknown>[]} */
+  const events = [];
+  const own = new Shop(server.url, { timeoutMs: 60_000 });
+  await own.consume(group, (event) => {
+    const { sequence, ...rest } = JSON.parse(JSON.stringify(event));
+    assert.equal(BigInt(sequence), event.sequence);
+    if (events.push(rest) === count) own.close();
+  }, { signal: AbortSignal.timeout(30_000) });
+  return events;
+}
+
+test("a consumer gets a bundle without its parts, and no transfer", async () => {
+  await client.createGroup("parcels", { startAfter: (await client.showGroup("orders"))?.last });
+  for (const group of ["orders", "parcels"]) await client.acceptExchanges(group);
+  for (const product of ["kit", "part"]) await client.putProduct(product, 5);
+  await client.setDraws("kit", { draws: [{ product: "part", quantity: 2 }] });
+  for (const user of ["ada", "bob"]) {
+    const { reference, order } = await expect("held", shop.hold(`kit-${user}`, user, [{ product: "kit", quantity: 1 }]));
+    await expect("sold", shop.settle(reference, "pi_1"));
+    assert.ok((await client.transfer(order, "eve")).ok);
+  }
+  const events = await eventsOf("parcels", 2);
+  assert.deepEqual(events.map((it) => `${it.kind} ${it.product} ${it.user}`), ["item_sold kit ada", "item_sold kit bob"]);
+});
+
+test("a crowd gets the units or a reason, and a late payment gets what is left", async () => {
+  const one = await drop("cap", "limit = 1");
+  const { units, limit, closesMs, needsTicket } = await expect("on_sale", shop.offer("cap"));
+  assert.deepEqual([units, limit, closesMs, needsTicket], [2, 1, undefined, false]);
+  await drop("queued", "[waiting_room]");
+  assert.ok((await expect("on_sale", shop.offer("queued"))).needsTicket);
+  const [late] = await Promise.all([expect("held", shop.hold("late", "ada", one)), expect("released", shop.release("late", "ada"))]);
+  await expect("not_held", shop.paying(late.reference));
+  await expect("released", shop.release("unused", "ada", { revision: 2 }));
+  assert.equal((await expect("refused", shop.hold("unused", "ada", one, { revision: 1 }))).reason, "changed");
+
+  const results = await Promise.all(Array.from({ length: 40 }, (_, buyer) => shop.hold(`cap-${buyer}`, `b${buyer}`, one)));
+  const alone = await expect("refused", shop.hold("alone", "bob", one));
+  assert.deepEqual(alone.items, [{ product: "cap", reason: "insufficient", free: 0, limit: undefined }]);
+  assert.deepEqual(results.filter((it) => it.kind !== "held"), Array(38).fill(alone));
+  await awaitOffer("cap", "all_held");
+  const [first, second] = results.filter((it) => it.kind === "held");
+  await client.confirm(second.order);
+  const [, refund, unknown] = await Promise.all([
+    expect("sold", shop.settle(first.reference, "pi_1")),
+    expect("refund", shop.settle(late.reference, "pi_2")),
+    expect("unknown", shop.settle(second.reference, "pi_3")),
+  ]);
+  assert.deepEqual([refund.reason, unknown.reason], ["sold_out", "sold_without_id"]);
+  await awaitOffer("cap", "sold_out");
+});
+
+test("a refusal has a time only if the drop has one", async () => {
+  const early = await drop("early", 'opens = "2037-01-15T20:00Z"', false);
+  const paused = await drop("paused");
+  await client.pauseDrop("paused", { message: "Back soon." });
+  const cases = [
+    { items: early, reason: "not_open", opensMs: Date.parse("2037-01-15T20:00Z") },
+    { items: await drop("undated", "", false), reason: "not_open" },
+    { items: paused, reason: "paused" },
+    { items: [{ product: "nothing", quantity: 1 }], reason: "unknown_product" },
+  ];
+  for (const { items, reason, opensMs } of cases) {
+    const refused = await expect("refused", shop.hold("timed", "ada", items));
+    assert.deepEqual([refused.reason, refused.opensMs], [reason, opensMs]);
+    assert.equal((await awaitOffer(items[0].product, reason)).opensMs, opensMs);
+  }
+  assert.equal((await expect("refused", shop.hold("timed", "ada", paused))).message, "Back soon.");
+});
+
+test("a mistake of the shop is an error that names it", async () => {
+  const one = await drop("keyed", "key_limits.card = { limit = 1, required = true }");
+  const { reference } = await expect("held", shop.hold("keyed", "ada", one));
+  await assert.rejects(shop.settle(reference, "pi_1"), /key_missing.*card/);
+  await expect("sold", shop.settle(reference, "pi_1", { keys: [buyerKey("sixteen bytes or more", "card", "fp")] }));
+  await assert.rejects(shop.settle("keyed#1", "pi_1"), /reference/);
+  await assert.rejects(shop.settle(reference, ""), /payment must be a text/);
+  await assert.rejects(shop.hold("", "ada", one), /cart must be a text/);
+  await assert.rejects(shop.hold("other", "ada", []), /call release/);
+  await assert.rejects(shop.hold("other", "ada", one, Object({ timeout: 1 })), /timeout/);
+  await assert.rejects(shop.hold("other", "ada", one, { timeoutMs: 0 }), /timeoutMs/);
+  await assert.rejects(shop.hold("other", "ada", one, { signal: AbortSignal.abort() }), UnavailableError);
+  await assert.rejects(shop.takeBack(reference, { items: one }), /needs an id/);
+  await assert.rejects(shop.takeBack(reference, { items: [], id: "R-3" }), /no units/);
+  await assert.rejects(drop("wrong", "limt = 1"), /limt/);
+});
