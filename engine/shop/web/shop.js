@@ -246,10 +246,10 @@ const REFUSALS = {
   order_system_busy: ["Our order system is busy", "We have not taken your order yet.", true],
 };
 const PAYMENTS = {
-  pending: "Your payment is on its way. If we cannot give you your cart, we refund it in full.",
-  outdated: "You have paid for the cart before its change, so we refund that payment in full.",
+  pending: "Your payment is on its way. If we cannot give you your cart, you pay nothing.",
+  outdated: "Your earlier cart is no longer available, so we have not taken its payment.",
   failed: "Your payment failed. You have paid nothing.",
-  refunded: "Your payment arrived too late, so we have refunded it in full.",
+  refunded: "Your payment arrived too late, so we have not taken it.",
 };
 const JOIN_AGAIN = { action: "join", label: "Join the line again", chooses: "size" };
 
@@ -305,7 +305,7 @@ const VIEWS = {
     text: `We refund ${euros(total_cents)}. You can buy another pair.`, ...JOIN_AGAIN,
   }),
   expired: ({ payment }) => ({
-    title: payment === "refunded" ? "Your payment was refunded" : "The time to pay has ended",
+    title: payment === "refunded" ? "You have paid nothing" : "The time to pay has ended",
     text: "We no longer hold a pair for you.", note: PAYMENTS[payment], ...JOIN_AGAIN,
   }),
   cancelled: ({ payment }) => ({

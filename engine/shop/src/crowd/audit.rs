@@ -63,8 +63,9 @@ impl SaleHistory {
         for log in buyers {
             let requests = || log.exchanges.iter().filter(|sent| sent.path == "/api/order");
             let mut unanswered = requests().filter(|request| request.is_unanswered());
-            for (id, _) in self.orders_of(log.user()) {
+            for (id, order) in self.orders_of(log.user()) {
                 let is_explained = requests().any(|request| request.order() == Some(*id))
+                    || order.payment.is_some_and(|payment| payment.order != *id)
                     || unanswered.next().is_some();
                 rule.require(is_explained, || format!("{} did not ask for order {id}", log.name));
             }

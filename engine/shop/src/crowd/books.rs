@@ -34,7 +34,7 @@ pub struct BookedUnits {
 pub struct ProviderCharge {
     /// The amount.
     pub cents: i64,
-    /// `open`, `failed`, `charged` or `refunded`.
+    /// Such as `open`, `failed`, `charged` or `voided`.
     pub state: String,
     /// The number of callbacks that the shop has not answered yet.
     pub callbacks_left: i64,
@@ -49,6 +49,8 @@ pub struct ItemEvent {
     pub order: ReservationId,
     /// The version of the order.
     pub version: u16,
+    /// The payment that has bought it.
+    pub payment: Option<PaymentId>,
 }
 
 /// All books, as of one event of the engine.
@@ -186,7 +188,8 @@ async fn read_events(
         }
         for (&event, texts) in batch.with_texts() {
             let (order, version) = order_of(event.id, texts);
-            all.push(ItemEvent { event, order, version });
+            let payment = texts.payment().and_then(|id| id.parse().ok());
+            all.push(ItemEvent { event, order, version, payment });
         }
     }
     all.retain(|item| catalogue.article(item.event.product).is_some());

@@ -7,7 +7,7 @@ use sluice_client::new_reservation_id;
 
 use super::state::CrowdState;
 use super::visitor::{DOOR_JOIN, PAUSE, Trick, Visitor};
-use crate::settings::{PRICE_CENTS, ShopError};
+use crate::settings::ShopError;
 
 /// All tricks, with their names in the report. The bots use them in turn.
 pub(super) const TRICKS: [(Trick, &str); 9] = [
@@ -70,7 +70,7 @@ pub(super) async fn cheat(
             let order = leaks.borrow().unpaid_order.clone();
             let order = order.unwrap_or_else(|| new_reservation_id().to_string().into());
             for signature in [String::new(), "A".repeat(43), "0".repeat(64)] {
-                let body = json!({"order": order, "cents": PRICE_CENTS, "signature": signature});
+                let body = json!({"order": order, "reference": "", "signature": signature});
                 visitor.post("/api/payment-callback", &body).await;
             }
         }

@@ -103,7 +103,10 @@ async fn act_on_hold(visitor: &Visitor, held: &Value, crowd: &CrowdState) -> boo
     };
     let charge = async |version: Value, behaviour: &'static str| {
         let body = json!({ "order": held["order"], "version": version, "behaviour": behaviour });
-        matches!(visitor.post("/provider/charge", &body).await.state(), "charged" | "refunded")
+        matches!(
+            visitor.post("/provider/charge", &body).await.state(),
+            "authorised" | "charged" | "voided"
+        )
     };
     let pay = async |behaviour| charge(start().await, behaviour).await;
     let change = async |size: Value| {
@@ -111,7 +114,7 @@ async fn act_on_hold(visitor: &Visitor, held: &Value, crowd: &CrowdState) -> boo
         visitor.post("/api/change", &body).await
     };
     match behaviour {
-        // The buyer changes the cart in one tab, and pays the old one in another.
+        // The buyer changes the cart in one tab, and pays both the old one and the new one.
         0 => {
             let version = start().await;
             change(spare()).await;

@@ -44,7 +44,7 @@ impl SaleHistory {
             _ => order.has_expired,
         };
         let is_refund_true = answer["payment"] != "refunded"
-            || books.charges.get(&PaymentId { order: id, version })?.state == "refunded";
+            || books.charges.get(&PaymentId { order: id, version })?.state == "voided";
         let is_cart_true =
             shown_cart(answer, books)? == cart && answer["total_cents"] == price(&cart, books);
         Some(is_state_true && is_refund_true && is_cart_true)
@@ -57,6 +57,10 @@ impl SaleHistory {
             let sent = |path| log.exchanges.iter().filter(move |sent| sent.path == path);
             for (id, order) in self.orders_of(log.user()) {
                 for version in order.rows.values().map(|row| row.version).collect::<BTreeSet<_>>() {
+                    // The rule for payments compares its items.
+                    if version == order.version && order.is_from_old_payment(*id) {
+                        continue;
+                    }
                     let cart = Some(order.cart(version));
                     let mut requests =
                         sent(if version == 1 { "/api/order" } else { "/api/change" });
@@ -95,25 +99,34 @@ impl SaleHistory {
         rule
     }
 
-    /// The confirmed version of an order is charged and accepted. Any other is not charged, or is
-    /// refunded. The engine decides whether a late payment gets its units.
+    /// A sold order has the items of its payment, which is charged and accepted. No other payment
+    /// is charged. The engine decides whether a late payment gets its units.
     pub(super) fn check_payments(&self, logs: &[VisitorLog], books: &ShopBooks) -> AuditRule {
         let mut rule = AuditRule::new("the sold version is paid, other charges refunded");
         for (id, order) in logs.iter().flat_map(|log| self.orders_of(log.user())) {
+            if order.is_paid() {
+                let paid_for = order.payment.and_then(|payment| {
+                    let held = self.orders.get(&payment.order)?;
+                    Some((held.user, held.cart(payment.version)))
+                });
+                rule.require(paid_for == Some((order.user, order.cart(order.version))), || {
+                    format!("order {id} has other items than its payment {:?}", order.payment)
+                });
+            }
             for version in 1..=order.version {
                 let id = PaymentId { order: *id, version };
                 let charge = books.charges.get(&id);
                 let payment = books.payments.get(&id);
-                let is_sold = order.is_paid() && version == order.version;
+                let sales = self.orders.values().filter(|sold| sold.payment == Some(id)).count();
                 let is_equal = matches!(
-                    (is_sold, charge.map(|charge| charge.state.as_str()), payment),
-                    (true, Some("charged"), Some(PaymentOutcome::Accepted))
-                        | (false, Some("refunded"), Some(PaymentOutcome::Refunded))
-                        | (false, None | Some("open" | "failed"), None)
+                    (sales, charge.map(|charge| charge.state.as_str()), payment),
+                    (1, Some("charged"), Some(PaymentOutcome::Accepted))
+                        | (0, Some("voided"), Some(PaymentOutcome::Refunded))
+                        | (0, None | Some("open" | "failed"), None)
                 );
                 let cents = price(&order.cart(version), books);
                 rule.require(is_equal && charge.is_none_or(|charge| charge.cents == cents), || {
-                    format!("order {id}: sold {is_sold}, shop {payment:?}, {charge:?}")
+                    format!("order {id}: {sales} sales, shop {payment:?}, {charge:?}")
                 });
             }
         }

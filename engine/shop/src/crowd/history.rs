@@ -7,7 +7,7 @@ use serde::Serialize;
 use sluice_client::{Event, EventType, ProductId, REASON_CHANGED, ReservationId, UserId};
 
 use super::books::{BookedUnits, ItemEvent, ShopBooks};
-use crate::database::{OrderRow, OrderStage, ReturnRow};
+use crate::database::{OrderRow, OrderStage, PaymentId, ReturnRow};
 
 /// One rule of the audit, and its result.
 #[derive(Debug, Serialize)]
@@ -49,6 +49,8 @@ pub(super) struct ReplayedOrder {
     /// The items of all versions.
     pub(super) rows: BTreeMap<ReservationId, OrderRow>,
     pub(super) returned: CartUnits,
+    /// The payment that has bought it. It can be that of an earlier hold with the same items.
+    pub(super) payment: Option<PaymentId>,
 }
 
 impl ReplayedOrder {
@@ -59,6 +61,11 @@ impl ReplayedOrder {
 
     pub(super) fn is_paid(&self) -> bool {
         self.stage == Some(OrderStage::Paid)
+    }
+
+    /// Whether the payment of an earlier hold has made its last version. `id` is its own.
+    pub(super) fn is_from_old_payment(&self, id: ReservationId) -> bool {
+        self.payment.is_some_and(|paid| paid != PaymentId { order: id, version: self.version })
     }
 
     fn is_whole(&self) -> bool {
@@ -92,7 +99,7 @@ impl SaleHistory {
         let mut kept = AuditRule::new("a change keeps the hold and its deadline");
         let mut history = Self::default();
         for entry in books.events.chunk_by(|one, next| one.event.index == next.event.index) {
-            for item @ ItemEvent { event, order: id, version } in entry {
+            for item @ ItemEvent { event, order: id, version, .. } in entry {
                 if event.kind == EventType::Reserved && *version > 1 {
                     let before = history.orders.get(id).map(|order| order.deadline_ms);
                     kept.require(before == Some(event.detail), || {
@@ -108,7 +115,7 @@ impl SaleHistory {
                 }
             }
             // One log entry has the events of all items.
-            for ItemEvent { event, order: id, version } in entry {
+            for ItemEvent { event, order: id, version, .. } in entry {
                 let Some(order) = history.orders.get(id) else { continue };
                 whole.require(order.is_whole(), || {
                     format!("order {id} is split at log index {}", event.index)
@@ -191,12 +198,13 @@ impl SaleHistory {
 
     /// Returns the state that the item had before.
     fn write_row(&mut self, item: &ItemEvent, state: OrderStage) -> Option<OrderStage> {
-        let ItemEvent { event, order, version } = *item;
+        let ItemEvent { event, order, version, payment } = *item;
         let Event { id, product, user, quantity, sequence, detail, .. } = event;
         let row = OrderRow { id, order, version, product, user, quantity, state, sequence };
         let new = ReplayedOrder { user, first_deadline_ms: detail, ..ReplayedOrder::default() };
         let order = self.orders.entry(order).or_insert(new);
         order.version = version;
+        order.payment = payment;
         order.stage = Some(state);
         order.has_expired |= state == OrderStage::Expired;
         order.deadline_ms = event.deadline_ms().unwrap_or(order.deadline_ms);

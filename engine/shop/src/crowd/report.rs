@@ -151,12 +151,11 @@ fn funnel_of_orders(logs: &[VisitorLog], books: &ShopBooks) -> Vec<FunnelLine> {
         orders.filter(|(id, order)| is_counted(**id, order)).count()
     };
     let is_refunded = |order, version| {
-        books.charges.get(&PaymentId { order, version }).is_some_and(|it| it.state == "refunded")
+        books.charges.get(&PaymentId { order, version }).is_some_and(|it| it.state == "voided")
     };
+    let is_too_late = |id, it: &ReplayedOrder| !it.is_paid() && is_refunded(id, it.version);
     let in_stage = |stage| {
-        count(&|id, it| {
-            it.stage == Some(stage) && it.returned.is_empty() && !is_refunded(id, it.version)
-        })
+        count(&|id, it| it.stage == Some(stage) && it.returned.is_empty() && !is_too_late(id, it))
     };
     let size = |order: &ReplayedOrder, version| {
         books.catalogue.shoes().position(|shoe| order.cart(version).contains_key(&shoe.id))
@@ -164,7 +163,7 @@ fn funnel_of_orders(logs: &[VisitorLog], books: &ShopBooks) -> Vec<FunnelLine> {
     let parts = vec![
         ("cancelled", in_stage(OrderStage::Cancelled)),
         ("expired", in_stage(OrderStage::Expired)),
-        ("paid too late and refunded", count(&|id, it| is_refunded(id, it.version))),
+        ("paid too late and refunded", count(&is_too_late)),
         ("returned", count(&|_, it| !it.returned.is_empty())),
         ("paid", in_stage(OrderStage::Paid)),
     ];
@@ -174,7 +173,9 @@ fn funnel_of_orders(logs: &[VisitorLog], books: &ShopBooks) -> Vec<FunnelLine> {
         ("→ changed the size", count(&|_, it| size(it, 1) != size(it, it.version)), vec![]),
         (
             "→ paid an old cart",
-            count(&|id, it| (1..it.version).any(|old| is_refunded(id, old))),
+            count(&|id, it| {
+                it.is_from_old_payment(id) || (1..it.version).any(|old| is_refunded(id, old))
+            }),
             vec![],
         ),
         ("→ accepted late", count(&|_, it| it.is_paid() && it.has_expired), vec![]),

@@ -9,7 +9,7 @@ use super::pool::Database;
 use super::sql::{Sql, SqlRow};
 use crate::settings::ShopError;
 
-/// What a payment is for. Its text is the id of the order, and after a change also the version.
+/// The provider's id of a payment: the id of the held order, and after a change also the version.
 #[derive(Clone, Copy, Debug, PartialEq, Eq, PartialOrd, Ord)]
 pub struct PaymentId {
     /// The order.
@@ -45,9 +45,9 @@ impl FromStr for PaymentId {
 /// What the shop did with a payment.
 #[derive(Clone, Copy, Debug, PartialEq, Eq, Hash)]
 pub enum PaymentOutcome {
-    /// The engine has confirmed the reservation, and the shop keeps the money.
+    /// It has bought its cart, and the shop has captured it.
     Accepted,
-    /// The hold had ended or changed, and the shop has returned the money.
+    /// The buyer keeps the money.
     Refunded,
 }
 

@@ -2,7 +2,7 @@
 //! a reload at any step shows the right step again.
 
 use serde::Serialize;
-use sluice_client::{ReservationId, Ticket};
+use sluice_client::{Reference, ReservationId, Ticket};
 
 /// The state of a buyer. Times are in milliseconds since 1970.
 #[derive(Default, Serialize)]
@@ -91,6 +91,12 @@ impl BuyerState {
 pub(super) struct OrderCart {
     #[serde(skip)]
     pub(super) id: ReservationId,
+    /// The name of the cart. `None` if Sluice has forgotten the order, or it was made otherwise.
+    #[serde(skip)]
+    pub(super) name: Option<String>,
+    /// What a payment is for, or what the payment of a sold order was for.
+    #[serde(skip)]
+    pub(super) reference: Option<Reference>,
     /// The text of `id`.
     pub(super) order: String,
     pub(super) version: u16,
@@ -112,10 +118,11 @@ pub(super) struct CartItem {
 #[serde(rename_all = "snake_case")]
 pub(super) enum PaymentProgress {
     Failed,
-    /// The provider has taken the money, and the shop has not handled its callback yet.
+    /// The provider has authorised it, and the shop has not handled its callback yet.
     Pending,
+    /// The shop has voided it.
     Refunded,
-    /// The buyer has paid an earlier version. The shop refunds that payment.
+    /// The buyer has paid an earlier version, whose items were gone. The shop has voided that.
     Outdated,
 }
 

@@ -106,7 +106,8 @@ impl ShopGateway {
         let Some(turn) = buyer.turn else {
             return Ok(self.order_in_database(user).await?.unwrap_or(BuyerState::New));
         };
-        if let (_, Some(order)) = self.order_of_turn(turn.id, user).await? {
+        let cart = self.cart_name(turn.id, user);
+        if let Some(order) = self.engine.cart_order(&cart).await? {
             return self.newest_order(&order).await;
         }
         let outcome = self.engine.bind_ticket(&turn.ticket, &buyer.user).await?;
@@ -126,9 +127,9 @@ impl ShopGateway {
             other => return Err(ApiError::unexpected(&other)),
         };
         // Another tab may have used the ticket a moment ago.
-        match self.order_of_turn(turn.id, user).await? {
-            (_, Some(order)) => self.state_of_order(&order).await,
-            (_, None) => Ok(self.order_in_database(user).await?.unwrap_or(otherwise)),
+        match self.engine.cart_order(&cart).await? {
+            Some(order) => self.state_of_order(&order).await,
+            None => Ok(self.order_in_database(user).await?.unwrap_or(otherwise)),
         }
     }
 }

@@ -9,9 +9,9 @@
 //! - `pages`: the files and answers that are the same for all buyers
 //! - `session`: the simulated login, and the door's headers
 //! - `checkout`: logs in, and binds the door's ticket to the account
-//! - `cart`: reserves the cart, changes it, and gives it back
+//! - `cart`: holds the cart, changes it, and gives it back
 //! - `order_lookup`: finds the order of a buyer
-//! - `payment`: extends the hold, and confirms or refunds when the provider calls back
+//! - `payment`: keeps the hold, and settles the payment when the provider calls back
 //! - `returns`: takes a paid order back
 //! - `push`: sends each change of an order to its page
 //!
@@ -39,7 +39,7 @@ use axum::Router;
 use axum::extract::State;
 use axum::middleware::{from_fn, map_response};
 use axum::routing::{get, post};
-use sluice_client::{Client, LineCache, ProductId};
+use sluice_client::{Client, LineCache, ProductId, Shop};
 use tokio::net::TcpListener;
 
 use crate::catalogue::ShopCatalogue;
@@ -57,12 +57,14 @@ const LINE_AGE_MAX: Duration = Duration::from_millis(200);
 struct ShopGateway {
     settings: ShopSettings,
     catalogue: ShopCatalogue,
+    shop: Shop,
+    /// For the line, and for orders that have ended.
     engine: Client,
     lines: LineCache,
     database: Database,
     provider: PaymentProvider,
     sessions: Signer,
-    order_ids: Signer,
+    cart_names: Signer,
     listeners: OrderListeners,
     /// The last words for the stock that the database has returned.
     stock_line: RwLock<BTreeMap<ProductId, String>>,
@@ -81,11 +83,12 @@ pub async fn run(settings: ShopSettings) -> Result<(), ShopError> {
     let gateway = Arc::new(ShopGateway {
         lines: LineCache::new(engine.clone(), LINE_AGE_MAX),
         catalogue: ShopCatalogue::read(&settings, &engine).await?,
+        shop: Shop::new(engine.clone()),
         engine,
         database: Database::open(&settings).await?,
         provider: PaymentProvider::open(&settings)?,
         sessions: Signer::new(&settings.secret, "session"),
-        order_ids: Signer::new(&settings.secret, "order id"),
+        cart_names: Signer::new(&settings.secret, "cart name"),
         listeners: OrderListeners::default(),
         stock_line: RwLock::default(),
         availability: RwLock::default(),

@@ -1,4 +1,4 @@
-//! Finds the order of a buyer: in Sluice by its id, or in the database by its user.
+//! Finds the order of a buyer: in Sluice by its cart, or in the database by its user.
 //!
 //! Sluice has the current state of an order. The database only adds to it, so an answer does not
 //! wait long for the database.
@@ -18,33 +18,9 @@ use crate::workers::PAID_MESSAGE;
 const DATABASE_WAIT: Duration = Duration::from_secs(1);
 
 impl ShopGateway {
-    /// Returns the order id of a user's turn, and its order if it has one.
-    pub(super) async fn order_of_turn(
-        &self,
-        turn: ReservationId,
-        user: UserId,
-    ) -> Result<(ReservationId, Option<WholeOrder>), ApiError> {
-        // A turn uses its next id only after Sluice has refused the last. So the refused ids come
-        // first, and the search doubles and then halves its steps to find the next one.
-        let mut refused = 0_u64;
-        let mut first_unused = None;
-        let mut attempt = 0;
-        loop {
-            let unique = self.order_ids.number(&format!("{turn} {user} {attempt}"));
-            let id = ReservationId::with_time(turn.created_ms().unwrap_or(0), unique);
-            match self.engine.order(id).await {
-                Ok(Some(order)) if order.state.took_nothing() => refused = attempt + 1,
-                Ok(Some(order)) => return Ok((id, self.engine.order_of(order).await?)),
-                // With `TooOld`, the turn is older than the retention time of Sluice.
-                Ok(None) | Err(Error::TooOld { .. }) => first_unused = Some((attempt, id)),
-                Err(error) => return Err(error.into()),
-            }
-            attempt = match first_unused {
-                Some((unused, id)) if unused == refused => return Ok((id, None)),
-                Some((unused, _)) => refused.midpoint(unused),
-                None => 2 * refused,
-            };
-        }
+    /// One turn is one purchase, and so has a cart of its own.
+    pub(super) fn cart_name(&self, turn: ReservationId, user: UserId) -> String {
+        format!("cart-{:032x}", self.cart_names.number(&format!("{turn} {user}")))
     }
 
     /// The state of this order. If it has ended, the buyer may have ordered again on another
@@ -70,11 +46,13 @@ impl ShopGateway {
         {
             let state = match self.engine.whole_order(row.order).await {
                 Ok(Some(order)) => self.state_of_order(&order).await?,
-                // Sluice forgets an order after its retention time.
-                Err(Error::TooOld { .. }) if row.state == OrderStage::Paid => {
+                // Sluice forgets an order after its return period.
+                Err(Error::TooOld { .. } | Error::MaybeForgotten { .. })
+                    if row.state == OrderStage::Paid =>
+                {
                     self.paid(self.cart_in_database(row).await?, user).await
                 }
-                Ok(None) | Err(Error::TooOld { .. }) => continue,
+                Ok(None) | Err(Error::TooOld { .. } | Error::MaybeForgotten { .. }) => continue,
                 Err(error) => return Err(error.into()),
             };
             if !state.may_join() {
@@ -92,9 +70,9 @@ impl ShopGateway {
         let id = PaymentId { order: cart.id, version: cart.version };
         let payment = match self.provider.state(id).await?.as_deref() {
             Some("failed") => Some(PaymentProgress::Failed),
-            Some("refunded") => Some(PaymentProgress::Refunded),
+            Some("voided") => Some(PaymentProgress::Refunded),
             Some(_) => Some(PaymentProgress::Pending),
-            None if cart.version > 1 && self.provider.has_charged_other(id).await? => {
+            None if cart.version > 1 && self.provider.has_voided_other(id).await? => {
                 Some(PaymentProgress::Outdated)
             }
             None => None,
@@ -111,7 +89,12 @@ impl ShopGateway {
     pub(super) fn cart_of(&self, order: &WholeOrder) -> OrderCart {
         let units =
             order.items.iter().map(|it| (it.product, it.quantity.into(), it.returned.into()));
-        self.cart(order.id.id(), order.version, units)
+        let name = order.id.text().and_then(|id| id.rsplit_once('#')).map(|(name, _)| name.into());
+        OrderCart {
+            name,
+            reference: order.reference(),
+            ..self.cart(order.id.id(), order.version, units)
+        }
     }
 
     async fn cart_in_database(&self, paid: &OrderRow) -> Result<OrderCart, ShopError> {
@@ -141,7 +124,8 @@ impl ShopGateway {
             items.push(CartItem { sku, size, quantity, returned });
             total_cents += self.catalogue.cents(product, quantity);
         }
-        OrderCart { id, order: id.to_string(), version, items, total_cents }
+        let order = id.to_string();
+        OrderCart { id, name: None, reference: None, order, version, items, total_cents }
     }
 
     /// Sluice has confirmed the order, so it is paid even while the database is down.

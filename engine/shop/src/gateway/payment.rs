@@ -1,5 +1,4 @@
-//! Payments: the start extends the hold. The callback of the provider confirms the version that was
-//! paid, or leads to a refund.
+//! Payments: the provider authorises, Sluice settles, and then the shop captures or voids.
 //!
 //! Each step can be repeated, and the gateway answers 200 only after the last one. So the
 //! provider's repetitions complete a callback that a crash has interrupted.
@@ -8,9 +7,10 @@ use axum::extract::State;
 use axum::response::Json;
 use serde::Deserialize;
 use serde_json::{Value, json};
-use sluice_client::{CancelOutcome, ConfirmOutcome, Error, ExtendOutcome, ReservationId};
+use sluice_client::shop::Settlement;
+use sluice_client::{Error, ReservationId};
 
-use super::buyer_state::BuyerState;
+use super::buyer_state::{BuyerState, OrderCart};
 use super::cart::OrderForm;
 use super::checkout::{BuyerResult, reply};
 use super::error::{ApiError, JsonBody};
@@ -18,10 +18,7 @@ use super::session::ShopBuyer;
 use super::{GatewayState, ShopGateway};
 use crate::database::{PaymentId, PaymentOutcome};
 use crate::provider::{PaymentBehaviour, PaymentCallback};
-use crate::settings::{PRICE_CENTS, now_ms};
-
-/// The reason code of a hold whose payment is refunded.
-const PAYMENT_REFUNDED: u32 = 2;
+use crate::settings::ShopError;
 
 /// The request of the provider's page.
 #[derive(Deserialize)]
@@ -32,28 +29,24 @@ pub(super) struct ChargeForm {
     behaviour: PaymentBehaviour,
 }
 
-/// Starts the payment of the current cart. The buyer gets the whole hold time again, up to the
-/// product's maximum age of a hold. So repeating this request cannot block a pair for ever.
+/// Starts the payment of the current cart. Its hold then lasts up to the product's maximum age, so
+/// repeating this request cannot block a pair for ever.
 pub(super) async fn start(
     State(gateway): GatewayState,
     buyer: ShopBuyer,
     form: JsonBody<OrderForm>,
 ) -> BuyerResult {
     let form = form?;
-    let engine = &gateway.engine;
     if let BuyerState::Held { cart, .. } = gateway.state_of(&buyer).await?
         && cart.order == form.order
-        && let Some(shoe) = engine.product(&cart.items[0].sku).await?
+        && let Some(reference) = cart.reference
     {
-        let outcome = engine.extend(cart.id, now_ms() + u64::from(shoe.terms.hold_ms)).await?;
-        if let ExtendOutcome::TooLong { latest_ms, .. } = outcome {
-            _ = engine.extend(cart.id, latest_ms).await?;
-        }
+        // The state below says whether the hold still lasts.
+        _ = gateway.shop.paying(reference).await?;
     }
     let state = gateway.state_of(&buyer).await?;
     if let BuyerState::Held { cart, .. } = &state {
-        let payment = PaymentId { order: cart.id, version: cart.version };
-        gateway.provider.start(payment, cart.total_cents).await?;
+        gateway.start_payment(cart).await?;
     }
     Ok(reply(buyer, state))
 }
@@ -67,18 +60,16 @@ pub(super) async fn charge(
     let order = parse_order(&form.order)?;
     // The browser must not choose the amount, or the time of the callback. A callback that never
     // comes would keep the money.
-    let (order, version, cents, until_ms) = match gateway.engine.whole_order(order).await {
-        Ok(Some(it)) => (it.id.id(), it.version, gateway.cart_of(&it).total_cents, it.deadline_ms),
-        Ok(None) | Err(Error::TooOld { .. } | Error::MaybeForgotten { .. }) => {
-            (order, 1, PRICE_CENTS, 0)
+    let (current, until_ms) = match gateway.engine.whole_order(order).await {
+        Ok(Some(found)) => {
+            gateway.start_payment(&gateway.cart_of(&found)).await?;
+            (PaymentId { order: found.id.id(), version: found.version }, found.deadline_ms)
         }
+        Ok(None) | Err(Error::TooOld { .. } | Error::MaybeForgotten { .. }) => (order.into(), 0),
         Err(error) => return Err(error.into()),
     };
-    let payment = PaymentId { order, version: form.version.unwrap_or(version) };
-    if payment.version == version {
-        gateway.provider.start(payment, cents).await?;
-    }
-    gateway.provider.charge(payment, form.behaviour, until_ms as i64).await?;
+    let payment = PaymentId { version: form.version.unwrap_or(current.version), ..current };
+    gateway.provider.authorise(payment, form.behaviour, until_ms as i64).await?;
     let unknown = || ApiError::Invalid("The shop has started no such payment.".to_owned());
     Ok(Json(json!({ "state": gateway.provider.state(payment).await?.ok_or_else(unknown)? })))
 }
@@ -92,57 +83,34 @@ pub(super) async fn callback(
         return Err(ApiError::WrongSignature);
     }
     let payment: PaymentId = callback.order.parse()?;
-    let outcome = gateway.confirm_or_cancel(payment, callback.cents).await?;
-    if outcome == PaymentOutcome::Refunded {
-        gateway.provider.refund(payment).await?;
-    }
+    let reference = callback.reference.parse().map_err(ShopError::from)?;
+    let is_charged = match gateway.shop.settle(reference, &callback.order).await? {
+        Settlement::Sold { .. } => {
+            let is_charged = gateway.provider.capture(payment).await?;
+            if !is_charged {
+                gateway.take_all_back(reference).await?;
+            }
+            is_charged
+        }
+        Settlement::Refund { .. } | Settlement::Returned { .. } => {
+            gateway.provider.void(payment).await?
+        }
+        _ => {
+            tracing::error!(%payment, %reference, "staff must decide: run `sluice payment settle`");
+            return Err(ApiError::Unavailable("the payment is undecided".into()));
+        }
+    };
+    let outcome = if is_charged { PaymentOutcome::Accepted } else { PaymentOutcome::Refunded };
     Ok(gateway.database.record_payment(payment, outcome).await?)
 }
 
 impl ShopGateway {
-    /// Lets Sluice decide whether the buyer gets the cart or the money. The decision is final.
-    #[deny(clippy::wildcard_enum_match_arm, reason = "a new outcome needs a decision")]
-    async fn confirm_or_cancel(
-        &self,
-        PaymentId { order, version }: PaymentId,
-        cents: i64,
-    ) -> Result<PaymentOutcome, ApiError> {
-        let cart = match self.engine.whole_order(order).await {
-            Ok(Some(order)) => self.cart_of(&order),
-            Ok(None) => return Ok(PaymentOutcome::Refunded),
-            // Sluice forgets an order after its retention time. It forgets a sold one only after
-            // the workers have written its row.
-            Err(Error::TooOld { .. } | Error::MaybeForgotten { .. }) => {
-                return Ok(match self.database.paid_items(order).await?.first() {
-                    Some(row) if row.version == version => PaymentOutcome::Accepted,
-                    _ => PaymentOutcome::Refunded,
-                });
-            }
-            Err(error) => return Err(error.into()),
-        };
-        if cart.version != version || cart.total_cents == cents {
-            // Sluice also confirms an expired hold, if its units are free and the line has not
-            // promised them to another buyer.
-            let outcome = self.engine.confirm_version(order, version).await?;
-            if outcome.is_confirmed() {
-                return Ok(PaymentOutcome::Accepted);
-            }
-            // The paid version never comes back, so the buyer keeps the hold of the new one.
-            if matches!(outcome, ConfirmOutcome::Changed { .. }) {
-                return Ok(PaymentOutcome::Refunded);
-            }
-        }
-        // After the cancel, no delayed confirm can sell the units whose price is refunded.
-        Ok(match self.engine.cancel(order, PAYMENT_REFUNDED).await? {
-            CancelOutcome::AlreadyConfirmed { .. } => PaymentOutcome::Accepted,
-            CancelOutcome::Cancelled { .. }
-            | CancelOutcome::Expired { .. }
-            | CancelOutcome::Tombstone { .. }
-            | CancelOutcome::RefusedEarlier { .. }
-            | CancelOutcome::IdConflict { .. }
-            | CancelOutcome::Invalid(_) => PaymentOutcome::Refunded,
-            other => return Err(ApiError::unexpected(&other)),
-        })
+    /// The amount and the reference come from one read, so they describe the same goods.
+    async fn start_payment(&self, cart: &OrderCart) -> Result<(), ApiError> {
+        let foreign = || ApiError::Invalid("This order cannot be paid here.".to_owned());
+        let reference = cart.reference.ok_or_else(foreign)?;
+        let payment = PaymentId { order: cart.id, version: cart.version };
+        Ok(self.provider.start(payment, reference, cart.total_cents).await?)
     }
 }
 

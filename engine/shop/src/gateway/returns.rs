@@ -3,10 +3,10 @@
 //! Deliberately not here: the refund. A worker makes it from the event of the return.
 
 use axum::extract::State;
-use sluice_client::outcome::Outcome;
-use sluice_client::{Return, ReturnOutcome, Status};
+use sluice_client::Reference;
+use sluice_client::shop::{RefusalReason, ShopRefusal, TakeBack, TakeBackResult};
 
-use super::buyer_state::{BuyerState, OrderCart};
+use super::buyer_state::BuyerState;
 use super::cart::OrderForm;
 use super::checkout::{BuyerResult, reply};
 use super::error::{ApiError, JsonBody};
@@ -23,38 +23,26 @@ pub(super) async fn take_back(
         BuyerState::Paid { cart, .. } if cart.order == form.order => cart,
         state => return Ok(reply(buyer, state)),
     };
-    // The id follows from the order, so a repetition changes nothing.
-    let request =
-        |word| Return::new(cart.id).with_id(format!("{word}-{}", cart.id)).user(&buyer.user);
-    let mut outcome = gateway.return_rest(&cart, request("return")).await?;
-    if let ReturnOutcome::Sealed { .. }
-    | ReturnOutcome::RefusedEarlier { status: Status::Sealed, .. } = outcome
-    {
-        outcome = gateway.return_rest(&cart, request("write-off").write_off(true)).await?;
+    let too_old = || ApiError::Invalid("We cannot take this order back here.".to_owned());
+    let reference = cart.reference.ok_or_else(too_old)?;
+    if gateway.provider.is_undecided(reference).await? {
+        return Err(ApiError::Unavailable("the payment is not captured yet".into()));
     }
-    if !outcome.is_done() {
-        let status = outcome.report().status.name();
-        tracing::warn!(order = cart.order, status, "Sluice has refused a return");
-        return Err(ApiError::Invalid("We cannot take this order back here.".to_owned()));
-    }
+    gateway.take_all_back(reference).await?;
     cart.items.iter_mut().for_each(|item| item.returned = item.quantity);
     Ok(reply(buyer, BuyerState::Returned { cart }))
 }
 
 impl ShopGateway {
-    /// Returns all units that are left. If Sluice has folded the order, the rows name them.
-    async fn return_rest(
-        &self,
-        cart: &OrderCart,
-        mut request: Return,
-    ) -> Result<ReturnOutcome, ApiError> {
-        let outcome = self.engine.return_units(&request).await?.outcome;
-        if !matches!(outcome, ReturnOutcome::Folded { .. } | ReturnOutcome::IdConflict { .. }) {
-            return Ok(outcome);
+    /// A repetition changes nothing. The units of a sealed product are written off.
+    pub(super) async fn take_all_back(&self, reference: Reference) -> Result<(), ApiError> {
+        let mut result = self.shop.take_back(reference).await?;
+        if let TakeBackResult::Refused(ShopRefusal { reason: RefusalReason::Sealed, .. }) = result {
+            let all = TakeBack::all(reference).with_id(format!("write-off:{reference}"));
+            result = self.shop.take_back(all.write_off(true)).await?;
         }
-        for item in cart.items.iter().filter(|item| item.returned < item.quantity) {
-            request = request.item(&item.sku, (item.quantity - item.returned) as u32);
-        }
-        Ok(self.engine.return_units(&request).await?.outcome)
+        let TakeBackResult::Refused(refusal) = result else { return Ok(()) };
+        tracing::warn!(%reference, reason = %refusal.reason, "Sluice has refused a return");
+        Err(ApiError::Invalid(refusal.message))
     }
 }

@@ -46,6 +46,13 @@ pub enum RowDifference {
     },
     /// Only the engine or only the table has this return.
     Return(ReturnRow),
+    /// The table lacks returns that the engine no longer lists.
+    ReturnedUnits {
+        /// The units of a product that have come back.
+        engine: u64,
+        /// Those in its rows.
+        table: u64,
+    },
     /// The paid rows that the engine does not list differ from its folded reservations, in their
     /// number, their units or their hash.
     Folded {
@@ -61,6 +68,8 @@ pub(super) struct ExpectedRows {
     pub(super) header: StatementHeader,
     orders: Vec<OrderRow>,
     returns: Vec<ReturnRow>,
+    /// All units that have come back, also by returns that the engine has forgotten.
+    returned: BTreeMap<ProductId, u64>,
     totals: StatementTotals,
 }
 
@@ -75,7 +84,7 @@ impl ExpectedRows {
             product: item.product,
             quantity: item.quantity,
         });
-        Ok(Self { header, orders, returns: returns.collect(), totals })
+        Ok(Self { header, orders, returns: returns.collect(), returned: details.returned, totals })
     }
 }
 
@@ -96,7 +105,16 @@ impl RowComparison {
             let rows = rows.iter().filter(|row| row.product == product && row.sequence <= sequence);
             rows.copied().collect::<BTreeSet<_>>()
         });
-        self.differences.extend((&table ^ &engine).into_iter().map(RowDifference::Return));
+        let units: u64 = table.iter().map(|row| row.quantity).sum();
+        let returned = expected.returned.get(&product).copied().unwrap_or(0);
+        // The engine forgets a return with its order, and keeps only the sum.
+        if units != returned || !table.is_superset(&engine) {
+            self.differences.extend((&table ^ &engine).into_iter().map(RowDifference::Return));
+            if table == engine {
+                self.differences
+                    .push(RowDifference::ReturnedUnits { engine: returned, table: units });
+            }
+        }
 
         let mut unlisted: BTreeMap<_, _> = rows.iter().map(|row| (row.id.0, *row)).collect();
         for &engine in expected.orders.iter().filter(|row| row.product == product) {
@@ -166,6 +184,9 @@ impl fmt::Display for RowDifference {
             Self::Extra(order) => write!(formatter, "order {} is not in the engine", order.id),
             Self::Wrong { table, .. } => write!(formatter, "order {} has a wrong row", table.id),
             Self::Return(row) => write!(formatter, "a return of order {} differs", row.order),
+            Self::ReturnedUnits { engine, table } => {
+                write!(formatter, "the rows have {table} of {engine} returned units")
+            }
             Self::Folded { engine, table } => {
                 write!(formatter, "{table} old paid rows differ from {engine} folded orders")
             }

@@ -106,7 +106,9 @@ impl ShopGroup {
         let WorkerContext { settings, catalogue, client, database } = shop;
         match self {
             Self::Orders => orders::process(deliveries, database).await,
-            Self::Messages => messages::process(deliveries, settings, catalogue, database).await,
+            Self::Messages => {
+                messages::process(deliveries, settings, catalogue, client, database).await
+            }
             Self::StockLine => stock_line::process(deliveries, client, database).await,
         }
     }

@@ -10,11 +10,11 @@
 
 use std::time::Duration;
 
-use sluice_client::{Delivery, EventType};
+use sluice_client::{Client, Delivery, Error, EventType};
 
 use super::orders::order_of;
 use crate::catalogue::ShopCatalogue;
-use crate::database::{Database, OutboxContent, OutboxEntry};
+use crate::database::{Database, OutboxContent, OutboxEntry, PaymentId};
 use crate::provider::PaymentProvider;
 use crate::settings::{ShopError, ShopSettings};
 
@@ -39,6 +39,7 @@ pub(super) async fn process(
     deliveries: &[Delivery],
     settings: &ShopSettings,
     catalogue: &ShopCatalogue,
+    client: &Client,
     database: &Database,
 ) -> Result<(), ShopError> {
     let mut entries = Vec::new();
@@ -53,7 +54,9 @@ pub(super) async fn process(
             EventType::Confirmed => ("paid", PAID_MESSAGE, cents / 100),
             EventType::Expired => ("expired", EXPIRED_MESSAGE, 0),
             EventType::Returned => {
-                PaymentProvider::open(settings)?.credit(event.id.to_string(), order, cents).await?;
+                let payment = payment_of(delivery, client).await?;
+                let provider = PaymentProvider::open(settings)?;
+                provider.credit(event.id.to_string(), order, payment, cents).await?;
                 ("returned", RETURNED_MESSAGE, -cents / 100)
             }
             _ => continue,
@@ -78,6 +81,22 @@ pub(super) async fn send_forever(database: &Database) {
         }
         tokio::time::sleep(SENDER_PAUSE).await;
     }
+}
+
+/// The payment that has bought the order of a return. Its event lacks it if staff have named the
+/// order, and not its reference.
+async fn payment_of(delivery: &Delivery, client: &Client) -> Result<PaymentId, ShopError> {
+    let parse = |text: Option<&str>| text?.parse().ok();
+    if let Some(payment) = parse(delivery.texts().payment()) {
+        return Ok(payment);
+    }
+    let (order, version) = order_of(delivery.true_event().id, delivery.texts());
+    let sold = match client.whole_order(order).await {
+        Err(Error::TooOld { .. } | Error::MaybeForgotten { .. }) => None,
+        result => result?,
+    };
+    let own = PaymentId { order, version: version.max(1) };
+    Ok(sold.and_then(|sold| parse(sold.payment())).unwrap_or(own))
 }
 
 async fn send_all(database: &Database) -> Result<(), ShopError> {

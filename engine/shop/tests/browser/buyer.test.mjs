@@ -128,7 +128,7 @@ describe("a shop on localhost", () => {
     await assertMoved(start, { sold: 1 });
   });
 
-  it("changes a cart, refunds the old one, sells it and takes it back", LIMIT, async (test) => {
+  it("changes a cart, sells it only once, and takes it back", LIMIT, async (test) => {
     const start = await units();
     const page = await admit(test, "Al");
     await choose(page, "2 pairs");
@@ -151,13 +151,13 @@ describe("a shop on localhost", () => {
     await button(page, "Change the cart").click();
     await reads(page, "We hold size 43 and 1 pair of socks");
     await assertMoved(start, {});
-    await charge(oldTab, "Succeed");
-    await reads(oldTab, "before its change");
 
     await button(page, "Pay now").click();
     await reads(page, "€518.00");
     await charge(page, "Succeed");
     await seesOrder(page, 518);
+    await charge(oldTab, "Succeed");
+    await seesOrder(oldTab, 518);
     await inspect(page, "14-cart-paid");
     await button(page, "Return the order").click();
     await reloadAndSee(page, "We have your return");
@@ -364,7 +364,7 @@ describe("a shop in the local network, with short holds", () => {
     await waitUntil("the hold has expired", async () => (await units()).held === start.held);
     await sluice("product", "write-off", "HERON-SOCKS", "1");
     await charge(page, "Arrive late");
-    await reloadAndSee(page, "Your payment was refunded");
+    await reloadAndSee(page, "You have paid nothing");
     await inspect(page, "12-refund");
     await assertMoved(start, {});
     await button(page, "Join the line again").click();

@@ -3,7 +3,8 @@
 use std::time::Duration;
 
 use serde_json::{Value, json};
-use sluice_client::{ProductPut, ReservationId, Return, TermsChange, UserId};
+use sluice_client::shop::Settlement;
+use sluice_client::{ProductPut, ReservationId, Return, Shop, TermsChange, UserId};
 use sluice_shop::database::{PaymentId, PaymentOutcome, Sql};
 use sluice_shop::settings::{PRICE_CENTS, SOCKS_CENTS, SOCKS_SKU, ShopSettings, now_ms};
 use sluice_shop::workers::{GROUPS, PAID_MESSAGE, RETURNED_MESSAGE, RowDifference};
@@ -44,11 +45,11 @@ impl GatewayFixture {
         self.send(path, Some(body)).await
     }
 
-    async fn act(&mut self, path: &str, order: ReservationId) -> Value {
+    pub(crate) async fn act(&mut self, path: &str, order: ReservationId) -> Value {
         self.post(path, json!({ "order": order.to_string() })).await
     }
 
-    async fn order(&mut self, socks: u32) -> ReservationId {
+    pub(crate) async fn order(&mut self, socks: u32) -> ReservationId {
         let held = self.post("/api/order", json!({ "socks": socks })).await;
         held["order"].as_str().unwrap_or_else(|| panic!("{held}")).parse().unwrap()
     }
@@ -91,7 +92,8 @@ impl GatewayFixture {
     async fn credited_cents(&self) -> i64 {
         self.shop.catch_up().await;
         let books = rusqlite::Connection::open(self.shop.settings.data.join("provider.sqlite"));
-        books.unwrap().query_row("SELECT SUM(cents) FROM credits", [], |row| row.get(0)).unwrap()
+        let sum = "SELECT COALESCE(SUM(cents), 0) FROM credits";
+        books.unwrap().query_row(sum, [], |row| row.get(0)).unwrap()
     }
 }
 
@@ -109,8 +111,9 @@ async fn a_refused_cart_keeps_the_turn_and_a_refused_change_keeps_the_hold() {
     let refused = ada.change(order, 1, "42", 2).await;
     assert_eq!(refused["unavailable"], json!([SOCKS_SKU]), "{refused}");
     assert_eq!(ada.free().await, [0, 1, 0]);
+    assert_eq!(ada.change(order, 1, "41", 1).await["version"], 1, "it uses up no revision");
     let changed = ada.change(order, 1, "42", 1).await;
-    assert_eq!([&changed["version"], &changed["until_ms"]], [&json!(3), &refused["until_ms"]]);
+    assert_eq!([&changed["version"], &changed["until_ms"]], [&json!(2), &refused["until_ms"]]);
     assert_eq!(ada.change(order, 1, "41", 0).await, changed, "a late request changes nothing");
     assert_eq!(ada.free().await, [1, 0, 0]);
 
@@ -120,20 +123,42 @@ async fn a_refused_cart_keeps_the_turn_and_a_refused_change_keeps_the_hold() {
 }
 
 #[tokio::test]
-async fn the_payment_of_an_old_version_is_refunded_and_the_hold_stays() {
+async fn the_payment_of_an_old_cart_buys_it_unless_it_is_gone_and_only_one_is_captured() {
+    use PaymentOutcome::{Accepted, Refunded};
+    for (is_gone, outcomes, free) in
+        [(false, [Accepted, Refunded], [0, 1, 0]), (true, [Refunded, Accepted], [1, 0, 0])]
+    {
+        let mut ada = GatewayFixture::with_sizes("1h").await;
+        let (_workers, client) = (ada.shop.start_workers(), ada.shop.client.clone());
+        let order = ada.order(1).await;
+        ada.act("/api/pay", order).await;
+        assert_eq!(ada.change(order, 1, "42", 0).await["total_cents"], PRICE_CENTS);
+        if is_gone {
+            assert!(client.write_off(SOCKS_SKU, 1).await.unwrap().is_done());
+        }
+        let id = order.to_string();
+        let charge = |version| json!({ "order": id, "version": version, "behaviour": "twice" });
+        assert_eq!(ada.post("/provider/charge", charge(3)).await["error"], "invalid");
+        for (version, outcome) in (1..).zip(outcomes) {
+            ada.post("/provider/charge", charge(version)).await;
+            assert_eq!(ada.payment(PaymentId { order, version }).await, outcome);
+            let is_outdated = ada.send("/api/me", None).await["payment"] == "outdated";
+            assert_eq!(is_outdated, is_gone && version == 1);
+        }
+        assert_eq!(ada.free().await, free);
+        assert!(client.return_units(&Return::new(order)).await.unwrap().is_done());
+        assert_eq!(ada.credited_cents().await, PRICE_CENTS + i64::from(!is_gone) * SOCKS_CENTS);
+    }
+}
+
+#[tokio::test]
+async fn an_order_whose_capture_fails_comes_back_without_a_credit() {
     let mut ada = GatewayFixture::with_sizes("1h").await;
-    let order = ada.order(0).await;
-    ada.act("/api/pay", order).await;
-    assert_eq!(ada.change(order, 1, "41", 1).await["total_cents"], PRICE_CENTS + SOCKS_CENTS);
-    let charge =
-        |version| json!({ "order": order.to_string(), "version": version, "behaviour": "twice" });
-    assert_eq!(ada.post("/provider/charge", charge(3)).await["error"], "invalid");
-    ada.post("/provider/charge", charge(1)).await;
+    let _workers = ada.shop.start_workers();
+    let order = ada.order(1).await;
+    ada.charge(order, "lapse").await;
     assert_eq!(ada.payment(order).await, PaymentOutcome::Refunded);
-    let held = ada.send("/api/me", None).await;
-    assert_eq!([&held["state"], &held["payment"]], ["held", "outdated"]);
-    ada.post("/provider/charge", charge(2)).await;
-    assert_eq!(ada.payment(PaymentId { order, version: 2 }).await, PaymentOutcome::Accepted);
+    assert_eq!((ada.free().await, ada.credited_cents().await), ([1, 1, 1], 0));
 }
 
 #[tokio::test]
@@ -158,7 +183,9 @@ async fn a_late_payment_gets_the_whole_cart_or_its_money_back() {
     assert!(client.write_off(SOCKS_SKU, 1).await.unwrap().is_done());
     assert_eq!((ada.pay(order).await, ada.free().await), (PaymentOutcome::Refunded, [1, 1, 0]));
     assert!(client.restock(SOCKS_SKU, 1).await.unwrap().is_done());
-    assert!(!client.confirm(order).await.unwrap().is_confirmed());
+    let reference = client.whole_order(order).await.unwrap().unwrap().reference().unwrap();
+    let repeated = Shop::new(client).settle(reference, &order.to_string()).await.unwrap();
+    assert!(matches!(repeated, Settlement::Refund { .. }), "{repeated:?}");
 
     ada.get_admitted().await;
     let order = ada.order(1).await;
@@ -269,6 +296,27 @@ async fn each_returned_item_is_refunded_once_and_the_buyer_can_buy_again() {
     ada.shop.execute(Sql::new("DELETE FROM returned_items")).await;
     let differences = ada.shop.reconcile().await.differences;
     assert!(matches!(differences[..], [RowDifference::Return(_), RowDifference::Return(_)]));
+}
+
+#[tokio::test]
+async fn a_return_that_sluice_has_forgotten_is_compared_by_its_units() {
+    let mut ada = GatewayFixture::with_sizes("2s").await;
+    let client = ada.shop.client.clone();
+    let order = ada.order(0).await;
+    let period = Some(Duration::from_secs(4));
+    assert!(client.set_return_terms(SMALL, period, None).await.unwrap().is_done());
+    let reference = client.whole_order(order).await.unwrap().unwrap().reference().unwrap();
+    ada.pay(order).await;
+    assert_eq!(ada.act("/api/return", order).await["state"], "returned");
+    // Sluice keeps the order until the workers have read its events.
+    let _workers = ada.shop.start_workers();
+    let read = async || client.order(format!("return:{reference}")).await;
+    until("the end of the return period", async || !matches!(read().await, Ok(Some(_)))).await;
+    ada.shop.catch_up().await;
+    assert_eq!(ada.shop.reconcile().await.differences, []);
+    ada.shop.execute(Sql::new("DELETE FROM returned_items")).await;
+    let missing = RowDifference::ReturnedUnits { engine: 1, table: 0 };
+    assert_eq!(ada.shop.reconcile().await.differences, [missing]);
 }
 
 #[tokio::test]

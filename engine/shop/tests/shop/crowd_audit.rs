@@ -54,7 +54,7 @@ impl AuditedSale {
         sale.answer(1, "/api/me", json!({"state": "expired", "order": late}));
         sale.logs[0].has_left = true;
         sale.order(LATE, 1, OrderStage::Expired);
-        sale.payment(LATE, "refunded", PaymentOutcome::Refunded);
+        sale.payment(LATE, "voided", PaymentOutcome::Refunded);
         sale.inbox(1).messages.push(EXPIRED_MESSAGE.to_owned());
         sale.answer(2, "/api/order", json!({"state": "held", "order": paid}));
         sale.answer(2, "/api/me", json!({"state": "paid", "order": paid}));
@@ -109,7 +109,8 @@ impl AuditedSale {
                 detail,
             };
             let event = Event::from(view).with_kind(kind);
-            books.events.push(ItemEvent { event, order, version });
+            let payment = (kind == EventType::Confirmed).then_some(of);
+            books.events.push(ItemEvent { event, order, version, payment });
         }
     }
 
@@ -232,7 +233,7 @@ fn a_changed_payment_is_reported() {
 fn a_change_in_the_books_of_the_provider_is_reported() {
     expect(&["refunded"], |sale| sale.books.charges.remove(&PAID.into()));
     expect(&["refunded"], |sale| sale.books.charges.get_mut(&PAID.into()).unwrap().cents = 1);
-    expect(&["refunded"], |sale| sale.payment(PAID, "refunded", PaymentOutcome::Accepted));
+    expect(&["refunded"], |sale| sale.payment(PAID, "voided", PaymentOutcome::Accepted));
     expect(&["refunded"], |sale| sale.payment(LATE, "charged", PaymentOutcome::Refunded));
 }
 
@@ -346,8 +347,17 @@ fn a_false_shortage_is_reported() {
 fn a_wrong_extension_payment_or_return_is_reported() {
     expect(&["extends"], |sale| sale.checkout().sent("/api/pay").answer["until_ms"] = json!(0));
     expect(&["answer"], |sale| sale.checkout().last(EventType::Extended).detail = 8);
-    expect(&[], |sale| sale.checkout().payment(CART, "refunded", PaymentOutcome::Refunded));
+    expect(&[], |sale| sale.checkout().payment(CART, "voided", PaymentOutcome::Refunded));
     expect(&["version"], |sale| sale.checkout().payment(CART, "charged", PaymentOutcome::Accepted));
+    expect(&["version"], |sale| {
+        // The payment for the small pair has bought the large one.
+        sale.checkout().payment(CART, "charged", PaymentOutcome::Accepted);
+        sale.books.charges.remove(&CHANGED);
+        sale.books.payments.remove(&CHANGED);
+        for item in sale.books.events.iter_mut().filter(|item| item.payment == Some(CHANGED)) {
+            item.payment = Some(CART.into());
+        }
+    });
     expect(&["a return"], |sale| sale.checkout().books.credits.clear());
     expect(&["a return"], |sale| sale.books.credits.insert(PAID, 1));
     expect(&["a return"], |sale| sale.checkout().sent("/api/return").path = "/api/me");

@@ -3,7 +3,7 @@
 use std::collections::BTreeMap;
 
 use serde_json::{Value, json};
-use sluice_client::{Error, LineChange, ReservationId, SaleChange, TermsChange};
+use sluice_client::{Error, LineChange, ReservationId, SaleChange, Shop, TermsChange};
 use sluice_door::SolvedPuzzle;
 use sluice_launcher::free_address;
 use sluice_shop::database::{PaymentId, PaymentOutcome, Sql};
@@ -187,16 +187,32 @@ async fn a_buyer_who_clicks_during_a_postponement_buys_after_the_opening() {
 
 /// The bug: the gateway refunded a sold unit, because its payment had no row yet.
 #[tokio::test]
-async fn the_row_decides_the_payment_of_an_order_that_sluice_has_forgotten() {
+async fn a_callback_that_comes_again_after_the_retention_gets_its_first_answer() {
     let mut fixture = GatewayFixture::new("3s").await;
     let _workers = fixture.shop.start_workers();
-    let (paid, cancelled) = (fixture.shop.pay(1).await, fixture.shop.cancel(2).await);
-    for order in [paid, cancelled] {
-        fixture.wait_until_forgotten(order).await;
-        fixture.charge(order, "succeed").await;
+    fixture.open_sale().await;
+    let mut orders = Vec::new();
+    for is_paid in [false, true] {
+        fixture.get_admitted().await;
+        let order = fixture.order(0).await;
+        fixture.act("/api/pay", order).await;
+        if is_paid {
+            // The gateway has died between settling and capturing.
+            let client = fixture.shop.client.clone();
+            let reference = client.whole_order(order).await.unwrap().unwrap().reference().unwrap();
+            _ = Shop::new(client).settle(reference, &order.to_string()).await.unwrap();
+        } else {
+            fixture.act("/api/cancel", order).await;
+        }
+        orders.push(order);
     }
-    assert_eq!(fixture.payment(paid).await, PaymentOutcome::Accepted);
-    assert_eq!(fixture.payment(cancelled).await, PaymentOutcome::Refunded);
+    fixture.wait_until_forgotten(orders[1]).await;
+    for (order, outcome) in
+        orders.into_iter().zip([PaymentOutcome::Refunded, PaymentOutcome::Accepted])
+    {
+        fixture.charge(order, "succeed").await;
+        assert_eq!(fixture.payment(order).await, outcome);
+    }
 }
 
 /// The bug: the successful order was answered with "your turn has passed".
@@ -225,7 +241,9 @@ async fn a_late_payment_gets_its_callback_at_the_end_of_the_hold() {
     let mut fixture = GatewayFixture::new("1h").await;
     let terms = TermsChange { hold_ms: Some(500), ..TermsChange::default() };
     assert!(fixture.shop.client.change_terms(SKU, terms).await.unwrap().is_done());
-    let order = fixture.shop.hold(1).await;
+    fixture.open_sale().await;
+    fixture.get_admitted().await;
+    let order = fixture.order(0).await;
     fixture.charge(order, "late").await;
     assert_eq!(fixture.payment(order).await, PaymentOutcome::Accepted);
 }
