@@ -15,7 +15,8 @@
   <module name="LineLength"><property name="max" value="110"/></module>
   <module name="TreeWalker">
     <module name="MethodLength"><property name="max" value="70"/></module>
-    <module name="AvoidStarImport"/>
+    <!-- This package is small, and a shop needs most of its results. -->
+    <module name="AvoidStarImport"><property name="excludes" value="sluice.shop"/></module>
     <module name="ConstantName"/>
     <module name="CovariantEquals"/>
     <module name="EmptyCatchBlock"/>

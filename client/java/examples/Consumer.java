@@ -1,9 +1,13 @@
-import sluice.client.Client;
+import sluice.shop.*;
 
 class Consumer {
     public static void main(String[] args) {
-        var client = new Client(System.getenv("SLUICE_NODES"));
-        Runtime.getRuntime().addShutdownHook(new Thread(client::close));
-        client.consume("orders", event -> System.out.println(event.kind() + " " + event.id()));
+        var shop = new Shop(System.getenv("SLUICE_NODES"));
+        Runtime.getRuntime().addShutdownHook(new Thread(shop::close));
+        shop.consume("orders", event -> {
+            if (event instanceof ItemSold item) {
+                System.out.println("sold " + item.order());
+            }
+        });
     }
 }

@@ -1,5 +1,6 @@
-/** The client of Sluice. Start with {@link sluice.client.Client}. */
+/** The client of Sluice. Start with {@link sluice.shop.Shop}. */
 module sluice.client {
     exports sluice.client;
     exports sluice.client.testing;
+    exports sluice.shop;
 }

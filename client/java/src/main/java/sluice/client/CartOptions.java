@@ -1,5 +1,6 @@
 package sluice.client;
 
+import java.time.Duration;
 import java.util.List;
 
 /** The options of {@link Client#holdCart}. */
@@ -43,6 +44,12 @@ public final class CartOptions {
     /** Hashes of a card or an address, with one of each kind. */
     public CartOptions keys(List<String> keys) {
         terms.putAll("keys", keys);
+        return this;
+    }
+
+    /** How long each request of this call is retried. Default: the timeout of the client. */
+    public CartOptions timeout(Duration time) {
+        terms.timeoutMs = ClientOptions.toMs("timeout", time);
         return this;
     }
 }

@@ -63,6 +63,7 @@ public final class Client extends Calls implements AutoCloseable {
      */
     public Answer holdCart(String cart, String user, List<Item> items, Consumer<CartOptions> options) {
         var chosen = new CartOptions();
+        chosen.terms.timeoutMs = cluster.options.timeoutMs;
         options.accept(chosen);
         var answer = goals.holdCart(Cart.of(cart, user, items, chosen.last), chosen);
         cluster.options.observers.forEach(observer -> observer.endCart(answer));

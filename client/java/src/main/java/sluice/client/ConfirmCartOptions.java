@@ -1,5 +1,6 @@
 package sluice.client;
 
+import java.time.Duration;
 import java.util.List;
 
 /** The options of {@link Client#confirmCart}. */
@@ -18,6 +19,12 @@ public final class ConfirmCartOptions {
     /** Hashes of a card or an address, with one of each kind. */
     public ConfirmCartOptions keys(List<String> keys) {
         terms.putAll("keys", keys);
+        return this;
+    }
+
+    /** How long this call is retried. Default: the timeout of the client. */
+    public ConfirmCartOptions timeout(Duration time) {
+        terms.timeoutMs = ClientOptions.toMs("timeout", time);
         return this;
     }
 }

@@ -1,5 +1,6 @@
 package sluice.client;
 
+import java.time.Duration;
 import java.util.List;
 import java.util.Map;
 import java.util.Objects;
@@ -30,17 +31,19 @@ final class Fallback {
     private final Client client;
     private final String user;
     private final String ticket;
+    private final Duration timeout;
     private final Map<String, Long> wanted;
 
-    private Fallback(Client client, Cart cart, String ticket) {
+    private Fallback(Client client, Cart cart, CartOptions options) {
         this.client = client;
         this.user = cart.user();
         this.wanted = cart.units();
-        this.ticket = ticket;
+        this.ticket = options.ticket;
+        this.timeout = Duration.ofMillis(options.terms.timeoutMs);
     }
 
-    static Answer holdCart(Client client, Cart cart, String ticket) {
-        var loop = new Fallback(client, cart, ticket);
+    static Answer holdCart(Client client, Cart cart, CartOptions options) {
+        var loop = new Fallback(client, cart, options);
         for (int step = 0; step < NUMBERS_MAX; step++) {
             var answer = loop.use(laterId(cart.firstId(), step));
             if (answer.isPresent()) {
@@ -81,14 +84,14 @@ final class Fallback {
         long version = 1;
         boolean hasMoved = false;
         for (int round = 0; round < ROUNDS_MAX; round++) {
-            Order order = unlessForgotten(() -> client.showOrder(id).orElse(null));
+            Order order = orderOf(id);
             if (order == null) {
                 var answer = begin(id, items);
                 if (answer.isPresent()) {
                     return answer;
                 }
                 // A leader that crashes forgets its refusals, unless they were resolved.
-                var status = unlessForgotten(() -> client.resolve(id).status());
+                var status = unlessForgotten(() -> client.resolve(id, it -> it.timeout(timeout)).status());
                 if (status == null || status == Status.TOMBSTONE || status == Status.REFUSED) {
                     return Optional.empty();
                 }
@@ -100,10 +103,10 @@ final class Fallback {
                 return Optional.empty();
             } else if (order.status() == Status.EXPIRED || items.isEmpty()) {
                 // Otherwise a late confirm could sell it beside the next hold.
-                client.cancel(id);
+                client.cancel(id, it -> it.timeout(timeout));
             } else {
                 if (!order.user().equals(user) && !hasMoved) {
-                    var moved = client.moveHold(id, order.user(), user);
+                    var moved = client.moveHold(id, order.user(), user, it -> it.timeout(timeout));
                     hasMoved = moved.ok();
                     if (moved.ok() || !isDecision(moved)) {
                         continue;
@@ -117,7 +120,7 @@ final class Fallback {
                 }
                 version = Math.max(version, order.version()) + 1;
                 var changed = client.change(id, order.user(), items, version,
-                    it -> boundTicket().ifPresent(it::ticket));
+                    it -> boundTicket().ifPresent(it.timeout(timeout)::ticket));
                 if (isDecision(changed) && !changed.ok()) {
                     return Optional.of(changed);
                 }
@@ -132,25 +135,29 @@ final class Fallback {
             var cancelled = answer(Status.CANCELLED, id).ok(true).build();
             return isUnused(id) ? Optional.of(cancelled) : Optional.empty();
         }
-        var answer = unlessForgotten(
-            () -> client.basket(user, items, it -> boundTicket().ifPresent(it.id(id)::ticket)));
+        var answer = unlessForgotten(() -> client.basket(user, items,
+            it -> boundTicket().ifPresent(it.id(id).timeout(timeout)::ticket)));
         return Optional.ofNullable(answer).filter(Fallback::isDecision)
             .map(it -> it.ok() ? held(id, 1, it.deadlineMs()) : it);
     }
 
     private boolean isUnused(String id) {
-        var status = unlessForgotten(() -> client.showReservation(id).status());
+        var status = unlessForgotten(() -> client.showReservation(id, it -> it.timeout(timeout)).status());
         if (status != null) {
             return status == Status.UNKNOWN_RESERVATION;
         }
         // After its first day, such a node gives a refused id and an unused one the same answer.
         for (int step = 1; step <= REFUSALS_MAX; step++) {
             String later = laterId(id, step);
-            if (unlessForgotten(() -> client.showOrder(later).orElse(null)) != null) {
+            if (orderOf(later) != null) {
                 return false;
             }
         }
         return true;
+    }
+
+    private Order orderOf(String id) {
+        return unlessForgotten(() -> client.showOrder(id, it -> it.timeout(timeout)).orElse(null));
     }
 
     private static String laterId(String id, int step) {
@@ -176,8 +183,8 @@ final class Fallback {
 
     /** Only the ticket of a line can move. The server judges any other. */
     private Optional<String> boundTicket() {
-        return Optional.ofNullable(ticket).filter(it -> !it.isEmpty())
-            .map(it -> Optional.ofNullable(client.bindTicket(it, user).ticket()).orElse(it));
+        return Optional.ofNullable(ticket).filter(it -> !it.isEmpty()).map(given ->
+            Objects.toString(client.bindTicket(given, user, it -> it.timeout(timeout)).ticket(), given));
     }
 
     private static boolean hasEnded(Order order) {

@@ -36,7 +36,7 @@ final class Goals {
         if (!options.terms.values.isEmpty()) {
             return sendHold(cart, fields);
         }
-        Supplier<Answer> loop = () -> Fallback.holdCart(client, cart, options.ticket);
+        Supplier<Answer> loop = () -> Fallback.holdCart(client, cart, options);
         if (cart.name().getBytes(StandardCharsets.UTF_8).length > CART_BYTES_MAX) {
             return loop.get();
         }

@@ -81,7 +81,8 @@ record Outcomes(Cluster cluster) {
             return completedFuture(request.route() == Routes.RESOLVE ? resolved(reply) : reply);
         }
         // A request without an id sets a state. No resolve could stop its copies.
-        boolean mayResolve = request.route().takesId() && request.route() != RETURN_ONCE;
+        boolean mayResolve = request.route().takesId() && request.route() != RETURN_ONCE
+            && !SluiceShopCall.uses(request.route());
         var decided = mayResolve ? decide(request, terms, first, isOwnId)
             : new Retries(cluster, request, terms, false).after(first).thenApply(Outcomes::unlessDenied);
         return decided.thenCompose(reply -> {

@@ -1,21 +1,27 @@
 package sluice.client;
 
 import java.math.BigDecimal;
+import java.util.Arrays;
 import java.util.LinkedHashMap;
 import java.util.List;
 import java.util.Map;
 import java.util.Objects;
 import java.util.Optional;
 import java.util.function.Function;
+import java.util.stream.Collectors;
 import sluice.client.ResponseReader.Response;
 import sluice.client.SluiceException.Rejected;
 
 /**
  * An answer, with the HTTP status and the document that it came in.
  *
+ * @param fields those of the {@link Answer}, which is made only for a caller that reads it
  * @param inDoubt whether an earlier copy of the request may have arrived, or may still arrive
  */
-record Reply(int code, Answer answer, Map<String, Object> document, boolean inDoubt) implements Result {
+record Reply(int code, Status status, Map<?, ?> fields, Map<String, Object> document, boolean inDoubt)
+        implements Result {
+    private static final Map<String, Status> STATUSES =
+        Arrays.stream(Status.values()).collect(Collectors.toMap(Status::toString, status -> status));
     /** Release eeea3107 lacks these. */
     private static final List<Route> LATER_ROUTES =
         List.of(Routes.HOLD_CART, Routes.CONFIRM_CART, Routes.SET_STOCK);
@@ -31,30 +37,33 @@ record Reply(int code, Answer answer, Map<String, Object> document, boolean inDo
         fields.put("status", status);
         fields.put("ok", code == 200 && !status.equals("queueing"));
         fields.put("id", request.id().isEmpty() ? document.getOrDefault("id", "") : request.id());
-        var answer = new Answer(fields);
-        if (code != 200 && lacksRoute(code, answer) && LATER_ROUTES.contains(request.route())) {
-            String detail = "a node runs a release without this request: upgrade all nodes";
-            return new Reply(code, answer, document, false)
-                .withAnswer(Map.of("status", "needs_upgrade", "detail", detail));
+        var reply = new Reply(code, STATUSES.getOrDefault(status, Status.UNKNOWN), fields, document, false);
+        if (reply.isFromOlderNode() && SluiceShopCall.uses(request.route())) {
+            return reply.asNeedsUpgrade("Shop needs version 0.1.2 or later on each node: upgrade all nodes");
+        }
+        if (reply.isFromOlderNode() && LATER_ROUTES.contains(request.route())) {
+            return reply.asNeedsUpgrade("a node runs a release without this request: upgrade all nodes");
         }
         if (code < 500) {
-            return new Reply(code, answer, document, false);
+            return reply;
         }
-        String cause = Objects.requireNonNullElse(answer.detail(), status);
-        return Failure.later(cause, answer.numberOrZero("retry_after_ms"));
+        String cause = Objects.requireNonNullElse(reply.answer().detail(), status);
+        return Failure.later(cause, reply.answer().numberOrZero("retry_after_ms"));
     }
 
-    Status status() {
-        return answer.status();
+    Answer answer() {
+        return new Answer(fields);
     }
 
     Reply withAnswer(Map<String, ?> changes) {
-        return new Reply(code, new Answer(answer.with(changes)), document, inDoubt);
+        var changed = answer().with(changes);
+        var newStatus = STATUSES.getOrDefault(changed.get("status"), Status.UNKNOWN);
+        return new Reply(code, newStatus, changed, document, inDoubt);
     }
 
     <T> T record(Function<Map<?, ?>, T> view) {
-        if (!answer.ok()) {
-            throw new Rejected(answer);
+        if (!answer().ok()) {
+            throw new Rejected(answer());
         }
         return view.apply(document);
     }
@@ -63,8 +72,15 @@ record Reply(int code, Answer answer, Map<String, Object> document, boolean inDo
         return code == 404 ? Optional.empty() : Optional.of(record(view));
     }
 
-    private static boolean lacksRoute(int code, Answer answer) {
-        boolean isUnknown = code == 404 || code == 405 || "call".equals(answer.field());
-        return isUnknown && answer.status() == Status.INVALID;
+    private boolean isFromOlderNode() {
+        if (status != Status.INVALID) {
+            return false;
+        }
+        Object field = fields.get("field");
+        return code == 404 || code == 405 || "call".equals(field) || "one_purchase".equals(field);
+    }
+
+    private Reply asNeedsUpgrade(String detail) {
+        return withAnswer(Map.of("status", "needs_upgrade", "detail", detail));
     }
 }

@@ -56,15 +56,18 @@ final class Retries {
         if (answer.serverTimeMs() != null) {
             cluster.ids.correct(answer.serverTimeMs());
         }
-        if (answer.status() == Status.UNKNOWN) {
-            throw new OutcomeUnknown("the status " + answer.text("status") + " is unknown", request.id());
+        String status = answer.text("status");
+        // For a payment, `unknown` is an answer, and not a status of a later server.
+        boolean isForStaff = request.route().equals(Routes.SETTLE) && status.equals("unknown");
+        if (reply.status() == Status.UNKNOWN && !isForStaff) {
+            throw new OutcomeUnknown("the status " + status + " is unknown", request.id());
         }
         if (inDoubt && reply.code() == 429) {
             // "Later" says nothing about the earlier attempt.
             long retryAfterMs = answer.numberOrZero("retry_after_ms");
             afterFailure(Failure.later("a retry was " + answer.status(), retryAfterMs));
         } else {
-            end.complete(new Reply(reply.code(), answer, reply.document(), inDoubt));
+            end.complete(new Reply(reply.code(), reply.status(), reply.fields(), reply.document(), inDoubt));
         }
     }
 

@@ -1,0 +1,91 @@
+package sluice.client;
+
+import java.time.Duration;
+import java.util.Arrays;
+import java.util.List;
+import java.util.Map;
+import java.util.concurrent.CompletableFuture;
+import java.util.function.Function;
+import sluice.client.SluiceException.Rejected;
+
+/**
+ * Lets the package {@code sluice.shop} send a call. It is no part of the API, and can change.
+ *
+ * <p>That package is separate because a shop that imports {@code sluice.client.*} may have its own
+ * {@code Shop} or {@code Refund}.
+ *
+ * @hidden
+ */
+public final class SluiceShopCall {
+    /** Each has a copy of its route, so that no rollback undoes a hold, and no resolve blocks a return. */
+    public enum Operation {
+        OFFER(Routes.SHOW_AVAILABLE),
+        HOLD(Routes.HOLD_CART),
+        NOTICE(Routes.ANNOUNCE_PAYMENT),
+        SETTLE(Routes.SETTLE),
+        SHOW(Routes.SHOW_CART),
+        RETURN(Routes.RETURN_PURCHASE);
+
+        final Route route;
+
+        Operation(Route route) {
+            this.route = route.copy();
+        }
+    }
+
+    private final Route route;
+    private final Fields fields = new Fields();
+
+    public SluiceShopCall(Operation operation) {
+        route = operation.route;
+    }
+
+    public SluiceShopCall put(String name, String text) {
+        fields.put(name, text);
+        return this;
+    }
+
+    public SluiceShopCall put(String name, long number) {
+        fields.put(name, number);
+        return this;
+    }
+
+    public SluiceShopCall put(String name, boolean flag) {
+        fields.put(name, flag);
+        return this;
+    }
+
+    public SluiceShopCall items(List<Item> items) {
+        fields.put("items", items);
+        return this;
+    }
+
+    public void keys(List<String> keys) {
+        fields.putAll("keys", keys);
+    }
+
+    public void timeout(Duration time) {
+        fields.timeoutMs = ClientOptions.toMs("timeout", time);
+    }
+
+    /** If the reader has no result for a reply, it returns null, and the call throws {@link Rejected}. */
+    public <R> R send(Client client, Function<Map<String, Object>, R> reader) {
+        return read(client.call(route, fields), reader);
+    }
+
+    public <R> CompletableFuture<R> sendAsync(Client client, Function<Map<String, Object>, R> reader) {
+        return client.callAsync(route, fields, reply -> read(reply, reader));
+    }
+
+    static boolean uses(Route route) {
+        return Arrays.stream(Operation.values()).anyMatch(operation -> operation.route == route);
+    }
+
+    private static <R> R read(Reply reply, Function<Map<String, Object>, R> reader) {
+        R result = reader.apply(reply.document());
+        if (result == null) {
+            throw new Rejected(reply.answer());
+        }
+        return result;
+    }
+}

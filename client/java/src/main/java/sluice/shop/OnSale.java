@@ -1,0 +1,9 @@
+package sluice.shop;
+
+/**
+ * A buyer can hold the product now. Each number is null if there is no such bound.
+ *
+ * @param limit the most units for one buyer
+ * @param needsTicket whether she must pass the waiting room first
+ */
+public record OnSale(Long units, Long limit, Long closesMs, boolean needsTicket) implements Offer {}

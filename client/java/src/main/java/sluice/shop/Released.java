@@ -1,0 +1,4 @@
+package sluice.shop;
+
+/** The cart holds nothing. */
+public record Released() implements ReleaseResult {}

@@ -1,0 +1,124 @@
+package sluice.shop;
+
+import java.util.List;
+import java.util.Map;
+import java.util.Objects;
+import java.util.stream.Collectors;
+import java.util.stream.Stream;
+import sluice.client.Item;
+
+/** Reads the result of each call from its reply. Null means that the reply is an error. */
+final class Results {
+    private static final long UNLIMITED = 1L << 40;
+
+    private Results() {}
+
+    static Offer offer(Document reply) {
+        if (reply.status().equals("unknown_product")) {
+            return new NotOnSale("unknown_product", "This is not for sale.", null);
+        }
+        if (!reply.status().equals("done")) {
+            return null;
+        }
+        return switch (Objects.toString(reply.text("state"), "open")) {
+            case "open" -> openOffer(reply);
+            case "paused" -> new NotOnSale("paused", "The sale is paused. Please try again soon.", null);
+            case "closed" -> new NotOnSale("closed", "This sale has ended.", null);
+            default -> new NotOnSale("not_open", "This is not on sale yet.", reply.bound("opens_ms"));
+        };
+    }
+
+    static HoldResult hold(Document reply) {
+        return switch (reply.status()) {
+            case "reserved" ->
+                new Held(reply.text("reference"), reply.text("order"), reply.number("deadline_ms"));
+            case "paid" -> new Paid(reply.text("message"));
+            // Only the shop can correct these.
+            case "key_missing", "secret_changed" -> null;
+            default -> refused(reply, "We cannot do this right now.");
+        };
+    }
+
+    static ReleaseResult release(Document reply) {
+        return switch (reply.status()) {
+            case "cancelled" -> new Released();
+            case "paid" -> new Paid(reply.text("message"));
+            default -> refused(reply, "We cannot do this right now.");
+        };
+    }
+
+    static PayingResult paying(Document reply) {
+        return switch (reply.status()) {
+            case "reserved" -> new Kept(reply.number("deadline_ms"));
+            case "paid" -> new Paid(reply.text("message"));
+            case "not_held" -> new NotHeld(reply.text("message"));
+            default -> null;
+        };
+    }
+
+    static SettleResult settle(Document reply) {
+        return switch (reply.status()) {
+            case "sold" -> sale(reply);
+            case "refund" -> new Refund(reply.text("cause"), reply.text("message"));
+            case "unknown" -> new Unknown(reply.text("cause"), reply.text("message"));
+            default -> null;
+        };
+    }
+
+    static CartState show(Document reply) {
+        return switch (reply.status()) {
+            case "reserved" -> new HeldCart(reply.text("reference"), reply.text("order"), reply.text("user"),
+                items(reply), reply.text("note"), reply.number("deadline_ms"));
+            case "paid" -> new PaidCart(reply.text("reference"), reply.text("payment"), reply.text("order"),
+                reply.text("user"), items(reply), reply.text("note"), returned(reply));
+            case "not_held" -> new EmptyCart();
+            default -> null;
+        };
+    }
+
+    static TakeBackResult takeBack(Document reply) {
+        return reply.status().equals("done") ? new TakenBack(reply.isSet("repeated"))
+            : refused(reply, "We cannot take these items back.");
+    }
+
+    private static Offer openOffer(Document reply) {
+        long units = Objects.requireNonNullElse(reply.number("for_public"), reply.number("available"));
+        if (units == 0 && reply.numberOrZero("held") > 0) {
+            return new NotOnSale("all_held", "All units are in other carts. Some may come back.", null);
+        }
+        if (units == 0) {
+            return new NotOnSale("sold_out", "Sorry, this is sold out.", null);
+        }
+        Long limit = Stream.of(reply.bound("per_user_limit"), reply.bound("sale_limit"))
+            .filter(Objects::nonNull).min(Long::compare).orElse(null);
+        Long closesMs = reply.bound("closes_ms");
+        return new OnSale(units < UNLIMITED ? units : null, limit, closesMs, reply.isSet("needs_ticket"));
+    }
+
+    private static SettleResult sale(Document reply) {
+        long returned = reply.numberOrZero("returned");
+        if (returned > 0 && reply.numberOrZero("returnable") == 0) {
+            return new Returned(reply.text("order"), "This order was returned or exchanged.");
+        }
+        return new Sold(reply.text("order"), reply.isSet("repeated"), returned, reply.text("message"));
+    }
+
+    private static Refused refused(Document reply, String usualMessage) {
+        String status = Objects.toString(reply.text("refusal"), reply.status());
+        String reason = reply.isSet("paused") ? "paused" : status;
+        String message = Objects.toString(reply.text("message"), usualMessage);
+        var items = reply.list("failed_items").stream()
+            .map(item -> new RefusedItem(item.text("product"), item.status(), item.number("free"))).toList();
+        return new Refused(reason, message, items, reply.bound("opens_ms"), reply.number("retry_after_ms"));
+    }
+
+    private static List<Item> items(Document cart) {
+        return cart.list("items").stream()
+            .map(item -> new Item(item.text("product"), item.number("quantity"))).toList();
+    }
+
+    private static Map<String, Long> returned(Document cart) {
+        return cart.list("items").stream().collect(Collectors.toUnmodifiableMap(
+            item -> item.text("product"), item -> item.numberOrZero("returned"), Long::sum));
+    }
+}

@@ -1,0 +1,42 @@
+package sluice.shop;
+
+import java.util.Objects;
+import java.util.Optional;
+import sluice.client.Event;
+import sluice.client.EventKind;
+
+/** What {@link Shop#consume} reports. A later version may add more, so a switch needs a default. */
+public sealed interface ShopEvent permits ItemSold, ItemReturned, RefundDue, LaterResult {
+    /** Processes the events of a consumer group. */
+    @FunctionalInterface
+    interface Handler {
+        /** Returns when the effect of the event is stored. After an exception, the event comes again. */
+        void handle(ShopEvent event) throws Exception;
+    }
+
+    /** An event can come twice, and then has the same sequence. */
+    long sequence();
+
+    /** Returns nothing for other kinds, or for what nobody ships: parts of bundles, trials and transfers. */
+    static Optional<ShopEvent> of(Event event) {
+        if (event.refund() != null) {
+            var due = new RefundDue(event.sequence(), event.reference(), event.payment(), event.refund());
+            return Optional.of(due);
+        }
+        boolean isPart = Boolean.TRUE.equals(event.drawn());
+        if (isPart || Boolean.TRUE.equals(event.trial()) || "transfer".equals(event.partOf())) {
+            return Optional.empty();
+        }
+        boolean isExchange = "exchange".equals(event.partOf());
+        String order = Objects.toString(event.order(), event.id());
+        if (event.kind() == EventKind.CONFIRMED) {
+            return Optional.of(new ItemSold(event.sequence(), order, event.user(), event.product(),
+                event.quantity(), event.note(), event.reference(), event.payment(), isExchange));
+        }
+        if (event.kind() == EventKind.RETURNED) {
+            return Optional.of(new ItemReturned(event.sequence(), order, event.user(), event.product(),
+                event.quantity(), event.note(), event.reference(), event.payment(), isExchange));
+        }
+        return Optional.empty();
+    }
+}

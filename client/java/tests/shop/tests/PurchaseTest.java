@@ -1,0 +1,202 @@
+import static org.junit.jupiter.api.Assertions.assertEquals;
+import static org.junit.jupiter.api.Assertions.assertInstanceOf;
+import static org.junit.jupiter.api.Assertions.assertNull;
+import static org.junit.jupiter.api.Assertions.assertThrows;
+import static org.junit.jupiter.api.Assertions.assertTrue;
+
+import java.io.IOException;
+import java.net.InetAddress;
+import java.net.ServerSocket;
+import java.nio.file.Files;
+import java.nio.file.Path;
+import java.time.Duration;
+import java.util.ArrayList;
+import java.util.List;
+import java.util.Map;
+import java.util.concurrent.CompletableFuture;
+import java.util.function.Consumer;
+import java.util.stream.IntStream;
+import org.junit.jupiter.api.AutoClose;
+import org.junit.jupiter.api.BeforeEach;
+import org.junit.jupiter.api.Test;
+import org.junit.jupiter.api.Timeout;
+import org.junit.jupiter.api.io.TempDir;
+import sluice.client.BuyerKeys;
+import sluice.client.Client;
+import sluice.client.Item;
+import sluice.client.SluiceException;
+import sluice.client.SluiceException.Rejected;
+import sluice.client.Status;
+import sluice.client.testing.SluiceServer;
+import sluice.shop.*;
+
+/** The calls of {@link Shop}, with a real node. */
+@Timeout(120)
+class PurchaseTest {
+    private static final String SHOE = "SNK-AIR-42";
+
+    @AutoClose
+    final SluiceServer sluice = SluiceServer.start();
+    @AutoClose
+    final Client client = new Client(sluice.url(), options -> options.timeout(Duration.ofMinutes(1)));
+    final Shop shop = new Shop(client);
+    @TempDir
+    Path folder;
+
+    @BeforeEach
+    void openDrop() throws IOException {
+        apply("""
+            drop = "sneakers"
+            slow_payment_hold = "3d"
+            products.SNK-AIR-42 = { stock = 3, limit = 2 }
+            [groups.orders]
+            """);
+        sluice.startDrop("sneakers");
+    }
+
+    @Test
+    void aCartSellsOnceAndEachReturnCountsOnce() {
+        String cart = "A/1 订单";
+        var held = assertInstanceOf(Held.class, shop.hold(cart, "ada", pairs(2), it -> it.note("gift")));
+        String reference = held.reference();
+        String order = cart + "#1";
+        var kept = assertInstanceOf(Kept.class, shop.paying(reference, it -> it.slow(true)));
+        assertTrue(kept.deadlineMs() > held.deadlineMs() + Duration.ofDays(2).toMillis());
+        var heldCart = new HeldCart(reference, order, "ada", pairs(2), "gift", kept.deadlineMs());
+        assertEquals(heldCart, shop.show(cart));
+        var sold = shop.settle(reference, "pi_1");
+        assertEquals(new Sold(order, false, 0, sold.message()), sold);
+        assertEquals("paid_twice", assertInstanceOf(Refund.class, shop.settle(reference, "pi_2")).reason());
+        var paid = assertInstanceOf(Paid.class, shop.hold(cart, "ada", pairs(2)));
+        assertEquals(List.of(paid, paid), List.of(shop.release(cart, "ada"), shop.paying(reference)));
+
+        for (var expected : List.of(new TakenBack(false), new TakenBack(true))) {
+            assertEquals(expected, shop.takeBack(reference, it -> it.items(pairs(1), "R-1").writeOff(true)));
+        }
+        assertInstanceOf(Refused.class, shop.takeBack(reference, it -> it.items(pairs(2), "R-2")));
+        assertEquals(1, assertInstanceOf(Sold.class, shop.settle(reference, "pi_1")).returnedUnits());
+        var paidCart = new PaidCart(reference, "pi_1", order, "ada", pairs(2), "gift", Map.of(SHOE, 1L));
+        assertEquals(paidCart, shop.show(cart));
+        assertEquals(new TakenBack(false), shop.takeBack(reference));
+        assertEquals(new TakenBack(true), shop.takeBack(reference));
+        assertInstanceOf(Returned.class, shop.settle(reference, "pi_1"));
+        assertEquals(2, client.showProduct(SHOE).orElseThrow().free());
+
+        var events = new ArrayList<ShopEvent>();
+        shop.consume("orders", events::add, options -> options.stop(() -> events.size() == 4));
+        long first = events.get(0).sequence();
+        var item = new ItemSold(first, order, "ada", SHOE, 2, "gift", reference, "pi_1", false);
+        var due = new RefundDue(first + 1, reference, "pi_2", "paid_twice");
+        assertEquals(List.of(item, due), events.subList(0, 2));
+        var back = assertInstanceOf(ItemReturned.class, events.get(3));
+        assertEquals(List.of(order, 1L, "pi_1"), List.of(back.order(), back.quantity(), back.payment()));
+    }
+
+    @Test
+    void anOfferAndARefusalSayWhy() throws IOException {
+        assertEquals(new OnSale(3L, 2L, null, false), shop.offer(SHOE));
+        String first = hold("ada", 2);
+        var refused = assertInstanceOf(Refused.class, shop.hold("bob", "bob", pairs(2)));
+        assertEquals(List.of(new RefusedItem(SHOE, "insufficient", 1L)), refused.items());
+        String second = hold("bob", 1);
+        assertEquals("all_held", notOnSale(SHOE).reason());
+        List.of(first, second).forEach(reference -> shop.settle(reference, "pi_1"));
+        assertEquals("sold_out", notOnSale(SHOE).reason());
+
+        client.pauseDrop("sneakers");
+        var paused = assertInstanceOf(Refused.class, shop.hold("cy", "cy", pairs(1)));
+        assertEquals(List.of("paused", "paused"), List.of(paused.reason(), notOnSale(SHOE).reason()));
+        assertNull(paused.opensMs());
+        assertEquals("unknown_product", notOnSale("CAP").reason());
+        apply("drop = 'caps'\nopens = '2100-01-01T00:00:00Z'\nproducts.CAP.stock = 1");
+        assertEquals(4_102_444_800_000L, notOnSale("CAP").opensMs());
+    }
+
+    @Test
+    void aReleasedCartIsEmptyAndAConfirmedOneIsUnknown() {
+        String reference = hold("ada", 1);
+        assertEquals(new Released(), shop.release("ada", "ada", options -> options.revision(9)));
+        assertInstanceOf(Refused.class, shop.hold("ada", "ada", pairs(1), options -> options.revision(8)));
+        assertEquals(new EmptyCart(), shop.show("ada"));
+        assertInstanceOf(NotHeld.class, shop.paying(reference));
+        hold("ada", 1);
+        shop.close();
+        assertTrue(client.confirmCart("ada", "ada", pairs(1)).ok());
+        var unknown = assertInstanceOf(Unknown.class, new Shop(client).settle(reference, "pi_1"));
+        assertEquals("sold_without_id", unknown.reason());
+    }
+
+    @Test
+    void callsInBatchesGetTheirOwnResults() {
+        client.putProduct("CAP", 60);
+        var async = shop.async();
+        var holds = IntStream.range(0, 100)
+            .mapToObj(nth -> async.hold("cart-" + nth, "user-" + nth, List.of(new Item("CAP", 1)))).toList();
+        var held = holds.stream().map(CompletableFuture::join).filter(Held.class::isInstance)
+            .map(Held.class::cast).toList();
+        assertEquals(60, held.size());
+        var sales = held.stream().map(hold -> async.paying(hold.reference())
+            .thenCompose(kept -> async.settle(hold.reference(), "pi_" + hold.order()))
+            .thenCompose(sold -> async.takeBack(hold.reference()).thenApply(back -> ((Sold) sold).order()))
+            .thenCompose(order -> async.show(order.replace("#1", "")))).toList();
+        assertEquals(held.stream().map(Held::reference).toList(),
+            sales.stream().map(sale -> ((PaidCart) sale.join()).reference()).toList());
+        assertEquals(new OnSale(60L, null, null, false), async.offer("CAP").join());
+    }
+
+    @Test
+    void aMistakeOfTheShopIsAnError() throws IOException {
+        apply("drop = 'caps'\nproducts.CAP.stock = 1\nkey_limits.card = { limit = 1, required = true }");
+        sluice.startDrop("caps");
+        var held = assertInstanceOf(Held.class, shop.hold("A-1", "ada", List.of(new Item("CAP", 1))));
+        String reference = held.reference();
+        var missing = assertThrows(Rejected.class, () -> shop.settle(reference, "pi_1"));
+        assertEquals(Status.KEY_MISSING, missing.answer().status());
+        var keys = List.of(BuyerKeys.of("0123456789abcdef", "card", "fingerprint"));
+        assertInstanceOf(Sold.class, shop.settle(reference, "pi_1", options -> options.keys(keys)));
+
+        var swapped = assertThrows(Rejected.class, () -> shop.settle("pi_1", reference));
+        assertEquals("reference", swapped.answer().field());
+        var wrong = IllegalArgumentException.class;
+        assertThrows(wrong, () -> shop.hold("A-2", "ada", pairs(0)));
+        assertThrows(wrong, () -> shop.takeBack(reference, options -> options.items(List.of(), "R-1")));
+        String message = assertThrows(wrong, () -> apply("drop = 'x'\ncolour = 1")).getMessage();
+        assertTrue(message.contains("colour"), message);
+    }
+
+    @Test
+    void eachCallForACartTakesATimeout() throws IOException {
+        var brief = Duration.ofMillis(50);
+        var hour = Duration.ofHours(1);
+        List<Consumer<Client>> calls = List.of(
+            slow -> slow.holdCart("A-1", "ada", pairs(1), it -> it.timeout(brief)),
+            slow -> slow.holdCart("x".repeat(123), "ada", pairs(1), it -> it.timeout(brief)),
+            slow -> slow.confirmCart("A-1", "ada", pairs(1), it -> it.timeout(brief)),
+            slow -> new Shop(slow).hold("A-1", "ada", pairs(1), it -> it.timeout(brief)),
+            // A resolve would block the id of this return for good, and here take an hour.
+            slow -> new Shop(slow).takeBack("reference", it -> it.timeout(brief)));
+        for (var call : calls) {
+            try (var silent = new ServerSocket(0, 5, InetAddress.getLoopbackAddress());
+                    var slow = new Client("http://localhost:" + silent.getLocalPort(),
+                        options -> options.timeout(hour).attemptTimeout(hour).resolveTimeout(hour))) {
+                assertThrows(SluiceException.class, () -> call.accept(slow));
+            }
+        }
+    }
+
+    private void apply(String drop) throws IOException {
+        sluice.apply(Files.writeString(folder.resolve("drop.toml"), drop));
+    }
+
+    private String hold(String user, int units) {
+        return assertInstanceOf(Held.class, shop.hold(user, user, pairs(units))).reference();
+    }
+
+    private NotOnSale notOnSale(String product) {
+        return assertInstanceOf(NotOnSale.class, shop.offer(product));
+    }
+
+    private static List<Item> pairs(int units) {
+        return List.of(new Item(SHOE, units));
+    }
+}
