@@ -64,7 +64,6 @@ class SpringShop(Shop):
             "server.address": "127.0.0.1",
             "server.port": self.port,
             "sluice.timeout": "1500ms",
-            "sluice.repair-interval": "200ms",
             "logging.level.root": "error",
             "spring.main.banner-mode": "off",
         }
@@ -77,16 +76,16 @@ class SpringShop(Shop):
 
     async def units(self, _: str) -> tuple[int, int]:
         """The listener must have made the parcels of the orders."""
-        sql = "SELECT coalesce(sum(quantity), 0) FROM parcels JOIN orders USING (hold)"
+        sql = "SELECT coalesce(sum(quantity), 0) FROM parcels"
         [[shipped]] = await self.postgres.rows(self.database, sql)
         return self.on_hand - int(shipped), int(shipped)
 
     async def paid_orders(self) -> list[tuple[str, int]]:
-        sql = "SELECT charge, quantity FROM orders JOIN items USING (id) WHERE state = 'sold'"
+        sql = "SELECT payment, quantity FROM parcels NATURAL JOIN payments WHERE state = 'captured'"
         return await self.postgres.rows(self.database, sql)
 
     async def repair(self) -> str:
-        """The starter repairs by itself."""
+        """A repeated webhook is the only repair."""
         _, report = await self.buyers[0].send("GET", "/refunds")
         return report
 

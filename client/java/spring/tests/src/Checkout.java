@@ -1,93 +1,76 @@
 package shop;
 
 import java.util.List;
-import java.util.Objects;
-import java.util.Optional;
+import java.util.Map;
 import org.springframework.jdbc.core.JdbcTemplate;
 import org.springframework.stereotype.Service;
 import org.springframework.transaction.annotation.Transactional;
-import sluice.client.Answer;
-import sluice.client.Client;
-import sluice.client.Event;
-import sluice.client.EventKind;
+import org.springframework.transaction.support.TransactionTemplate;
 import sluice.client.Item;
-import sluice.spring.PaidCart;
-import sluice.spring.PendingCarts;
-import sluice.spring.SluiceConfirms;
+import sluice.shop.*;
 import sluice.spring.SluiceListener;
 
 /** The shop of the guide. Its tables are in checkout.sql. */
 @Service
-class Checkout implements PendingCarts {
-    private final Client sluice;
-    private final SluiceConfirms confirms;
+class Checkout {
+    private final Shop shop;
+    private final Provider provider;
     private final JdbcTemplate database;
+    private final TransactionTemplate transactions;
 
-    Checkout(Client sluice, SluiceConfirms confirms, JdbcTemplate database) {
-        this.sluice = sluice;
-        this.confirms = confirms;
+    Checkout(Shop shop, Provider provider, JdbcTemplate database, TransactionTemplate transactions) {
+        this.shop = shop;
+        this.provider = provider;
         this.database = database;
+        this.transactions = transactions;
     }
 
+    public String checkOut(String cart, String user, List<Item> items, long cents, String ticket) {
+        HoldResult hold = shop.hold(cart, user, items, it -> it.note(cents + " cents").ticket(ticket));
+        if (!(hold instanceof Held held)) {
+            throw new Refusal(hold.message());
+        }
+        shop.paying(held.reference());
+        return provider.create(held.reference(), cents);
+    }
+
+    public String settle(String id) {
+        Provider.Payment payment = provider.read(id);
+        if (payment.isOpen()) {
+            return "You have not paid yet.";
+        }
+        SettleResult result = shop.settle(payment.reference(), id);
+        if (result instanceof Sold) {
+            if (!provider.capture(id)) {
+                shop.takeBack(payment.reference());
+                return "Sorry, your payment has failed.";
+            }
+            store(id, "captured");
+        } else if (result instanceof Refund) {
+            provider.cancel(id);
+            store(id, "cancelled");
+        } else if (result instanceof Unknown) {
+            store(id, "unknown");
+        }
+        return result.message();
+    }
+
+    @SluiceListener(group = "shipping")
     @Transactional
-    public void checkOut(String id, String user, List<Item> items, long cents, String ticket) {
-        database.update("insert into orders (id, state) values (?, 'open') on conflict do nothing", id);
-        String lock = "update orders set buyer = ?, cents = ? where id = ? and state = 'open'";
-        if (database.update(lock, user, cents, id) == 0) {
-            throw new Refusal("You have paid for this order already.");
-        }
-        Answer hold = sluice.holdCart(id, user, items, options -> options.ticket(ticket));
-        if (!hold.ok()) {
-            throw Refusal.of(hold);
-        }
-        database.update("delete from items where id = ?", id);
-        for (Item item : items) {
-            database.update("insert into items values (?, ?, ?)", id, item.product(), item.quantity());
-        }
+    public void pack(ItemSold item) {
+        database.update("insert into parcels values (?, ?, ?, ?, ?) on conflict do nothing",
+                item.sequence(), item.payment(), item.user(), item.product(), item.quantity());
     }
 
-    @Transactional
-    public void pay(String id, String charge, long cents) {
-        if (database.update("insert into charges values (?) on conflict do nothing", charge) == 0) {
-            return;
-        }
-        String sql = "update orders set state = 'paid', charge = ?"
-                + " where id = ? and state = 'open' and cents = ?";
-        if (database.update(sql, charge, id, cents) == 1) {
-            confirms.afterCommit(id);
-        }
+    public List<Map<String, Object>> paidParcels() {
+        return database.queryForList("select * from parcels natural join payments where state = 'captured'");
     }
 
-    @Override
-    public List<String> find() {
-        return database.queryForList("select id from orders where state = 'paid' limit 500", String.class);
-    }
-
-    @Override
-    public Optional<PaidCart> paidCart(String id) {
-        String user = database.queryForObject("select buyer from orders where id = ?", String.class, id);
-        List<Item> items = database.query("select sku, quantity from items where id = ?",
-                (row, number) -> new Item(row.getString("sku"), row.getLong("quantity")), id);
-        return Optional.of(new PaidCart(user, items));
-    }
-
-    @Override
-    @Transactional
-    public void settle(String id, Answer answer) {
-        String sql = "update orders set state = ?, hold = ? where id = ? and state = 'paid'";
-        database.update(sql, answer.ok() ? "sold" : "refund", answer.id(), id);
-    }
-
-    public List<String> chargesToRefund() {
-        return database.queryForList("select charge from charges"
-                + " except select charge from orders where state in ('paid', 'sold')", String.class);
-    }
-
-    @SluiceListener(group = "shipping", kinds = EventKind.CONFIRMED)
-    @Transactional
-    public void ship(Event event) {
-        String hold = Objects.requireNonNullElse(event.order(), event.id());
-        database.update("insert into parcels values (?, ?, ?, ?) on conflict do nothing",
-                event.sequence(), hold, event.product(), event.quantity());
+    /** Only `unknown` can change, when staff have decided. */
+    private void store(String id, String state) {
+        transactions.executeWithoutResult(transaction -> {
+            database.update("delete from payments where payment = ? and state = 'unknown'", id);
+            database.update("insert into payments values (?, ?) on conflict do nothing", id, state);
+        });
     }
 }

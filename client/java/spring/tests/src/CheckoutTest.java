@@ -1,79 +1,73 @@
 package shop;
 
 import static org.junit.jupiter.api.Assertions.assertEquals;
-import static org.junit.jupiter.api.Assertions.assertFalse;
+import static org.junit.jupiter.api.Assertions.assertInstanceOf;
+import static org.junit.jupiter.api.Assertions.assertNotEquals;
 import static org.junit.jupiter.api.Assertions.assertThrows;
 import static org.junit.jupiter.api.Assertions.assertTrue;
 import static shop.StarterTest.await;
 
 import io.micrometer.core.instrument.MeterRegistry;
 import java.nio.file.Path;
-import java.time.Duration;
+import java.util.HashMap;
 import java.util.List;
 import java.util.Map;
 import java.util.UUID;
-import java.util.concurrent.CompletableFuture;
-import java.util.concurrent.CompletionException;
-import java.util.concurrent.ConcurrentHashMap;
-import java.util.concurrent.TimeUnit;
 import org.junit.jupiter.api.AfterAll;
 import org.junit.jupiter.api.BeforeAll;
 import org.junit.jupiter.api.BeforeEach;
 import org.junit.jupiter.api.Test;
 import org.junit.jupiter.api.io.TempDir;
-import org.springframework.beans.factory.annotation.Value;
 import org.springframework.context.annotation.Bean;
-import org.springframework.jdbc.core.JdbcTemplate;
-import sluice.client.Answer;
-import sluice.client.Client;
-import sluice.client.Event;
 import sluice.client.Item;
-import sluice.client.Status;
-import sluice.spring.SluiceConfirms;
+import sluice.shop.*;
 
-/** The shop of the guide, with its own client, lazy beans, and connections without auto-commit. */
+/** The shop of the guide, with lazy beans, and connections without auto-commit. */
 class CheckoutTest {
-    /** Each runs once, before the step with its name. */
-    private static final Map<String, Runnable> HOOKS = new ConcurrentHashMap<>();
-
     private static OldNode node;
     private static Instance shop;
 
-    private final String id = UUID.randomUUID().toString();
-    private final String sku = "SKU-" + id;
-    private final String drop = "drop-" + id.substring(0, 18);
+    private final Checkout checkout = shop.context().getBean(Checkout.class);
+    private final Shop sluice = new Shop(node.client());
+    private final Bank bank = shop.context().getBean(Bank.class);
+    /** The name of the cart, its buyer, the drop and its product. */
+    private final String id = "a" + UUID.randomUUID().toString().substring(0, 8);
 
     static class OwnBeans {
-        @Bean
-        Client client(@Value("${sluice.nodes}") String nodes) {
-            return new Client(nodes, options -> options.timeout(Duration.ofMinutes(1)));
+        @Bean({"sluiceShop", "shop"})
+        String sluiceShop() {
+            return "The bean of the starter must leave these names free.";
         }
     }
 
-    static class HookedCheckout extends Checkout {
-        HookedCheckout(Client sluice, SluiceConfirms confirms, JdbcTemplate database) {
-            super(sluice, confirms, database);
+    /** Like Stripe, it refuses a known key with another amount. */
+    static class Bank implements Provider {
+        final Map<String, Long> amounts = new HashMap<>();
+        final Map<String, String> states = new HashMap<>();
+
+        @Override
+        public String create(String reference, long cents) {
+            assertEquals(cents, amounts.computeIfAbsent(reference, key -> cents));
+            return "pi_" + reference;
         }
 
         @Override
-        public List<String> find() {
-            if (Thread.currentThread().getName().startsWith("sluice-")) {
-                reach("find");
-            }
-            return super.find();
+        public Payment read(String id) {
+            return new Payment(id.substring(3), !states.containsKey(id));
         }
 
         @Override
-        public void ship(Event event) {
-            reach("ship " + event.product());
-            super.ship(event);
+        public boolean capture(String id) {
+            if (states.replace(id, "slow", "authorised")) {
+                throw new IllegalStateException("the provider has not answered");
+            }
+            states.replace(id, "authorised", "captured");
+            return states.get(id).equals("captured");
         }
 
-        private static void reach(String step) {
-            Runnable hook = HOOKS.remove(step);
-            if (hook != null) {
-                hook.run();
-            }
+        @Override
+        public void cancel(String id) {
+            assertNotEquals("captured", states.put(id, "voided"));
         }
     }
 
@@ -84,7 +78,7 @@ class CheckoutTest {
                 "--spring.main.lazy-initialization=true",
                 "--spring.sql.init.schema-locations=classpath:checkout.sql");
         shop = Instance.start(
-                node.url(), "carts;MODE=PostgreSQL", settings, OwnBeans.class, HookedCheckout.class);
+                node.url(), "guide;MODE=PostgreSQL", settings, OwnBeans.class, Bank.class, Checkout.class);
     }
 
     @AfterAll
@@ -95,158 +89,111 @@ class CheckoutTest {
 
     @BeforeEach
     void openDrop() throws Exception {
-        node.openDrop(drop, List.of(sku), "stock = 100, quota = 5, limit = 4");
+        node.apply("""
+                drop = "ID"
+                opens = "2025-01-01T00:00:00Z"
+                each_product.hold = "10m"
+                payment_hold = "35m"
+                products.ID.stock = 5
+                products.ID-large.stock = 5
+                """.replace("ID", id));
     }
 
     @Test
-    void aDropAgreesWithAStockColumn() throws Exception {
-        for (long seed = 0; seed < Long.getLong("seeds", 4); seed++) {
-            Twins.compare(shop, node, seed);
-        }
+    void aDoubleClickAndARepeatedWebhookMakeOneParcel() throws Exception {
+        String payment = checkOut(id, 100);
+        assertEquals(payment, checkOut(id, 100));
+        assertEquals("You have not paid yet.", checkout.settle(payment));
+        assertEquals("captured", pay(payment, "authorised"));
+        assertThrows(Refusal.class, () -> checkOut(id, 100));
+        assertEquals(List.of(id), paidParcels());
+        var calls = shop.context().getBean(MeterRegistry.class).get("sluice.calls");
+        assertTrue(calls.tags("operation", "settle", "outcome", "sold").timer().count() >= 2);
     }
 
     @Test
-    void theClientOfTheShopHasRollbacksAndMetrics() {
-        var calls = shop.context().getBean(MeterRegistry.class);
-        shop.rollBack(() -> checkOut(id, 2));
-        assertEquals(Status.CANCELLED, node.client().showReservation(id + "#1").status());
-        assertTrue(calls.get("sluice.calls").tags("operation", "holdCart").timer().count() > 0);
+    void anotherSizeOrPriceGetsItsOwnPaymentAndOnlyTheFirstPaidOneIsKept() throws Exception {
+        var payments = List.of(checkOut(id, 100), checkOut(id + "-large", 100), checkOut(id + "-large", 90));
+        var states = payments.stream().map(payment -> pay(payment, "authorised")).toList();
+        assertEquals(List.of("captured", "voided", "voided"), states);
+        assertEquals(List.of(id), paidParcels());
     }
 
     @Test
-    void aRollbackBringsBackAnEmptiedCart() {
-        checkOut(id, 2);
-        shop.rollBack(() -> List.of(3, 0, 1).forEach(units -> checkOut(id, units)));
-        assertEquals(2, node.client().showProduct(sku).orElseThrow().held());
-        checkOut(id, 2);
-        checkOut(id, 0);
-        assertEquals(0, node.client().showProduct(sku).orElseThrow().held());
+    void theHoldOutlastsAPaymentPageOfHalfAnHour() {
+        var held = assertInstanceOf(Held.class, sluice.hold(id, id, List.of(new Item(id, 1))));
+        checkOut(id, 100);
+        var kept = assertInstanceOf(HeldCart.class, sluice.show(id));
+        assertTrue(kept.deadlineMs() >= held.deadlineMs() + 25 * 60_000, kept + " after " + held);
     }
 
     @Test
-    void aBuyerReadsASentenceAndAHoldCanBePaidInAPause() throws Exception {
-        assertEquals("That is more than one customer may buy.", refusalOf(5));
-        checkOut(id, 4);
-        assertEquals("We do not have that many left.", refusalOf(2));
-        node.client().pauseDrop(drop, options -> options.message("Back at ten."));
-        assertEquals("Back at ten.", refusalOf(1));
-        assertEquals("sold", pay(id, 4));
+    void aParcelWaitsForItsCapture() throws Exception {
+        String payment = checkOut(id, 100);
+        assertThrows(IllegalStateException.class, () -> pay(payment, "slow"));
+        assertEquals(List.of(), paidParcels());
+        checkout.settle(payment);
+        assertEquals(List.of(id), paidParcels());
     }
 
     @Test
-    void eachKindOfIdSells() throws Exception {
-        for (String order : List.of("17", id, node.oldId(), "2027-000124/2 订单#3", "x".repeat(122))) {
-            shop.rollBack(() -> checkOut(order, 1));
-            checkOut(order, 1);
-            assertEquals("sold", pay(order, 1));
-        }
-        assertSold(5);
+    void aFailedCaptureFreesTheUnitAndShipsNothing() throws Exception {
+        pay(checkOut(id, 100), "lapsed");
+        assertEquals(List.of(), paidParcels());
+        assertEquals(5, node.client().showProduct(id).orElseThrow().free());
     }
 
     @Test
-    void aSecondChargeAndOneForAnEarlierCartAreRefunded() throws Exception {
-        checkOut(id, 2);
-        shop.checkout().pay(id, "earlier", 100);
-        checkOut(id, 1);
-        shop.checkout().pay(id, "earlier", 100);
-        assertEquals("sold", pay(id, 1));
-        shop.checkout().pay(id, "second", 100);
-        assertTrue(shop.checkout().chargesToRefund().containsAll(List.of("earlier", "second")));
-        assertFalse(shop.checkout().chargesToRefund().contains(id));
+    void aPaymentForACartThatWasConfirmedIsLeftToStaff() {
+        String payment = checkOut(id, 100);
+        assertTrue(node.client().confirm(id + "#1").ok());
+        assertEquals("authorised", pay(payment, "authorised"));
+        String sql = "select payment from payments where state = 'unknown'";
+        assertEquals(List.of(payment), shop.database().queryForList(sql, String.class));
     }
 
-    /** As after a death between a change and its commit. */
+    /** The undo of a `holdCart` would count as a cancel by staff, and refund this payment. */
     @Test
-    void aPaymentSellsTheItemsOfTheDatabase() throws Exception {
-        for (int held = 0; held <= 2; held++) {
-            checkOut(id + held, 1);
-            assertTrue(node.client().holdCart(id + held, "guest", items(held)).ok());
-            assertEquals("sold", pay(id + held, 1));
-        }
-        assertSold(3);
-    }
-
-    /** A second process can be between its read of the order and its hold. */
-    @Test
-    void aRefundStaysWhenUnitsBecomeFree() throws Exception {
-        checkOut(id, 2);
-        node.client().holdCart(id, id, items(1));
-        checkOut(id + "-rival", 4);
-        assertEquals("refund", pay(id, 2));
-        checkOut(id + "-rival", 0);
-        assertFalse(confirmAgain(id).ok());
-        assertSold(0);
+    void aRollbackLeavesAnEarlierPaymentItsGoods() throws Exception {
+        String payment = checkOut(id, 100);
+        sluice.release(id, id);
+        shop.rollBack(() -> checkOut(id + "-large", 100));
+        assertEquals("captured", pay(payment, "authorised"));
+        assertEquals(List.of(id), paidParcels());
     }
 
     @Test
-    void aTransferForAForgottenCartIsSoldOrRefunded() throws Exception {
-        storeOrder("unpaid-cart", "open");
-        assertEquals("sold", pay("unpaid-cart", 3));
-        storeOrder(id, "open");
-        assertEquals("refund", pay(id, 3));
-        assertSold(3);
+    void aBundleMakesOneParcelAndATrialNone() throws Exception {
+        node.apply("""
+                drop = "ID-sets"
+                opens = "2099-01-01T00:00:00Z"
+                products.ID-part.stock = 9
+                products.ID-set = { stock = 3, contains = { ID-part = 2 } }
+                """.replace("ID", id));
+        node.run("drop", "try", id + "-sets", "--tester", id);
+        String trial = checkout.checkOut(id + "-trial", id, List.of(new Item(id + "-set", 1)), 100, null);
+        assertEquals("captured", pay(trial, "authorised"));
+        node.run("drop", "try", id + "-sets", "--end", "--keep-orders");
+        node.run("drop", "start", id + "-sets");
+        pay(checkOut(id + "-set", 100), "authorised");
+        assertEquals(List.of(id + "-set"), paidParcels());
     }
 
-    @Test
-    void aForgottenRefundOrSaleBuysNothing() throws Exception {
-        storeOrder(id, "refund");
-        assertThrows(CompletionException.class, () -> confirmAgain(id));
-        storeOrder("forgotten-cart", "open");
-        assertEquals("refund", pay("forgotten-cart", 3));
-        assertSold(0);
+    private String checkOut(String sku, long cents) {
+        return checkout.checkOut(id, id, List.of(new Item(sku, 1)), cents, null);
     }
 
-    @Test
-    void anErrorOrAnInterruptEndsNeitherTheRepairNorAListener() throws Exception {
-        HOOKS.put("find", () -> {
-            throw new NoClassDefFoundError("expected by the test");
-        });
-        HOOKS.put("ship " + sku, () -> {
-            Thread.currentThread().interrupt();
-            throw new AssertionError("expected by the test");
-        });
-        await(() -> !HOOKS.containsKey("find"));
-        storeOrder(id, "paid");
-        String sql = "select quantity from parcels where hold = ?";
-        await(() -> shop.database().queryForList(sql, Long.class, id + "#1").equals(List.of(3L)));
-        assertEquals(Map.of(), HOOKS);
+    /** The webhook comes twice. Returns the state at the provider. */
+    private String pay(String payment, String state) {
+        bank.states.put(payment, state);
+        checkout.settle(payment);
+        checkout.settle(payment);
+        return bank.states.get(payment);
     }
 
-    /** Each order has a buyer and a charge of the same name. */
-    private void checkOut(String order, int units) {
-        shop.checkout().checkOut(order, order, items(units), 100 * units, null);
-    }
-
-    private String refusalOf(int units) {
-        return assertThrows(Refusal.class, () -> checkOut(id + "-refused", units)).getMessage();
-    }
-
-    private void storeOrder(String order, String state) {
-        shop.commit(() -> {
-            String sql = "insert into orders values (?, ?, ?, 300, null, null)";
-            shop.database().update(sql, order, state, order);
-            shop.database().update("insert into items values (?, ?, 3)", order, sku);
-        });
-    }
-
-    private static String pay(String order, int units) throws Exception {
-        shop.checkout().pay(order, order, 100 * units);
-        await(() -> !shop.checkout().find().contains(order));
-        return shop.database().queryForObject("select state from orders where id = ?", String.class, order);
-    }
-
-    private static Answer confirmAgain(String order) {
-        var settled = new CompletableFuture<CompletableFuture<Answer>>();
-        shop.commit(() -> settled.complete(shop.context().getBean(SluiceConfirms.class).afterCommit(order)));
-        return settled.join().orTimeout(2, TimeUnit.MINUTES).join();
-    }
-
-    private void assertSold(long units) {
-        var product = node.client().showProduct(sku).orElseThrow();
-        assertEquals(List.of(units, 0L), List.of(product.sold(), product.held()));
-    }
-
-    private List<Item> items(int units) {
-        return List.of(new Item(sku, units));
+    private List<Object> paidParcels() throws Exception {
+        await(() -> node.client().showGroup("shipping").filter(it -> it.cursor() == it.last()).isPresent());
+        return checkout.paidParcels().stream().filter(row -> row.get("buyer").equals(id))
+                .map(row -> row.get("sku")).toList();
     }
 }

@@ -37,8 +37,8 @@ record Instance(ConfigurableApplicationContext context, Client sluice, JdbcTempl
         return context.getBean(Orders.class);
     }
 
-    Checkout checkout() {
-        return context.getBean(Checkout.class);
+    CartOrders carts() {
+        return context.getBean(CartOrders.class);
     }
 
     void transact(Propagation propagation, Consumer<TransactionStatus> work) {

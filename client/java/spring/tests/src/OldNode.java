@@ -51,9 +51,18 @@ record OldNode(Process process, String url, String nativeUrl, Client client, Pat
     void openDrop(String name, List<String> skus, String terms) throws Exception {
         var lines = new ArrayList<>(List.of("drop = '" + name + "'", "opens = '2025-01-01T00:00:00Z'"));
         skus.forEach(sku -> lines.add("products.'" + sku + "' = { " + terms + " }"));
-        Path file = Files.write(folder.resolve("drop.toml"), lines);
-        var apply = command(BINARY, "apply", file.toString(), "--yes", "--server", nativeUrl);
-        assertEquals(0, apply.redirectOutput(Redirect.DISCARD).start().waitFor());
+        apply(String.join("\n", lines));
+    }
+
+    void apply(String drop) throws Exception {
+        run("apply", Files.writeString(folder.resolve("drop.toml"), drop).toString());
+    }
+
+    void run(String... words) throws Exception {
+        var command = command(BINARY).redirectOutput(Redirect.DISCARD);
+        command.command().addAll(List.of(words));
+        command.command().addAll(List.of("--yes", "--deadline=60s", "--server", nativeUrl));
+        assertEquals(0, command.start().waitFor());
     }
 
     void stop() {

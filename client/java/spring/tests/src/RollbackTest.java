@@ -17,6 +17,7 @@ import org.junit.jupiter.api.AfterAll;
 import org.junit.jupiter.api.BeforeAll;
 import org.junit.jupiter.api.BeforeEach;
 import org.junit.jupiter.api.Test;
+import org.junit.jupiter.api.condition.EnabledIfSystemProperty;
 import org.junit.jupiter.api.io.TempDir;
 import org.springframework.dao.ConcurrencyFailureException;
 import org.springframework.dao.DuplicateKeyException;
@@ -27,6 +28,8 @@ import sluice.client.SluiceException;
 import sluice.client.Status;
 
 /** Two instances of a shop roll back transactions, and Sluice must agree with their database. */
+@EnabledIfSystemProperty(named = "thorough", matches = "true",
+        disabledReason = "the gate runs these tests with the released application")
 class RollbackTest {
     private static final Executor NEW_THREAD = task -> new Thread(task).start();
 

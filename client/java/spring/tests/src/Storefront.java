@@ -6,41 +6,78 @@ import org.springframework.beans.factory.annotation.Value;
 import org.springframework.boot.SpringApplication;
 import org.springframework.boot.autoconfigure.EnableAutoConfiguration;
 import org.springframework.context.annotation.Import;
-import org.springframework.dao.ConcurrencyFailureException;
 import org.springframework.http.client.SimpleClientHttpRequestFactory;
-import org.springframework.transaction.support.TransactionSynchronization;
-import org.springframework.transaction.support.TransactionSynchronizationManager;
-import org.springframework.transaction.support.TransactionTemplate;
+import org.springframework.jdbc.core.JdbcTemplate;
 import org.springframework.web.bind.annotation.GetMapping;
 import org.springframework.web.bind.annotation.PostMapping;
 import org.springframework.web.bind.annotation.RequestBody;
 import org.springframework.web.bind.annotation.RequestParam;
 import org.springframework.web.bind.annotation.RestController;
+import org.springframework.web.client.HttpClientErrorException;
 import org.springframework.web.client.RestClient;
 import sluice.client.Item;
 import sluice.client.SluiceException;
 
 /** The guide's checkout with a payment service. engine/tests/platforms/spring_payments.py drives it. */
 @EnableAutoConfiguration
-@Import(Checkout.class)
+@Import({Checkout.class, Storefront.PaymentService.class})
 @RestController
 class Storefront {
     record Cart(String id, String user, List<Item> items) {}
 
-    record Intent(String id, String status, long amount, Map<String, String> metadata) {}
+    record Intent(String id, String status, Map<String, String> metadata) {}
 
     record Webhook(Map<String, Intent> data) {}
 
-    private final Checkout checkout;
-    private final TransactionTemplate transactions;
-    private final RestClient payments;
-    private volatile String crash = "";
+    /** It moves the money at once, as a bank transfer does. */
+    static class PaymentService implements Provider {
+        private final RestClient http;
 
-    Storefront(Checkout checkout, TransactionTemplate transactions, @Value("${shop.payments}") String url) {
+        PaymentService(@Value("${shop.payments}") String url) {
+            var requests = new SimpleClientHttpRequestFactory();
+            http = RestClient.builder().requestFactory(requests).baseUrl(url + "/v1").build();
+        }
+
+        @Override
+        public String create(String reference, long cents) {
+            String form = "amount=" + cents + "&metadata[reference]=" + reference;
+            return http.post().uri("/payment_intents").header("Idempotency-Key", reference).body(form)
+                    .retrieve().body(Intent.class).id();
+        }
+
+        @Override
+        public Payment read(String id) {
+            Intent intent = http.get().uri("/payment_intents/{id}", id).retrieve().body(Intent.class);
+            return new Payment(intent.metadata().get("reference"), !intent.status().equals("succeeded"));
+        }
+
+        @Override
+        public boolean capture(String id) {
+            crashAt("before_commit");
+            return !read(id).isOpen();
+        }
+
+        @Override
+        public void cancel(String id) {
+            try {
+                http.post().uri("/refunds").body("payment_intent=" + id).retrieve().toBodilessEntity();
+            } catch (HttpClientErrorException error) {
+                if (!error.getResponseBodyAsString().contains("only 0 can be refunded")) {
+                    throw error;
+                }
+            }
+            crashAt("before_commit");
+        }
+    }
+
+    private static volatile String crash = "";
+
+    private final Checkout checkout;
+    private final JdbcTemplate database;
+
+    Storefront(Checkout checkout, JdbcTemplate database) {
         this.checkout = checkout;
-        this.transactions = transactions;
-        payments = RestClient.builder().requestFactory(new SimpleClientHttpRequestFactory())
-                .baseUrl(url + "/v1/payment_intents").build();
+        this.database = database;
     }
 
     public static void main(String[] settings) {
@@ -51,43 +88,28 @@ class Storefront {
     Map<String, String> goToPayment(@RequestBody Cart cart) {
         long cents = 100 * cart.items().stream().mapToLong(Item::quantity).sum();
         try {
-            checkout.checkOut(cart.id(), cart.user(), cart.items(), cents, null);
+            return Map.of("intent", checkout.checkOut(cart.id(), cart.user(), cart.items(), cents, null));
         } catch (Refusal refusal) {
             return Map.of("refusal", refusal.getMessage());
-        } catch (SluiceException | ConcurrencyFailureException error) {
+        } catch (SluiceException error) {
             return Map.of("refusal", "Please try again in a moment.");
         }
-        String form = "amount=" + cents + "&metadata[order]=" + cart.id();
-        return Map.of("intent", payments.post().body(form).retrieve().body(Intent.class).id());
     }
 
     @PostMapping("/webhook")
     void receive(@RequestBody Webhook webhook) {
-        storeCharge(webhook.data().get("object").id());
+        settle(webhook.data().get("object").id());
     }
 
-    /** It believes only what it has read from the payment service. */
     @GetMapping("/return")
-    void storeCharge(@RequestParam("intent") String id) {
-        Intent intent = payments.get().uri("/{id}", id).retrieve().body(Intent.class);
-        if (!intent.status().equals("succeeded")) {
-            return;
-        }
-        transactions.executeWithoutResult(transaction -> {
-            checkout.pay(intent.metadata().get("order"), id, intent.amount());
-            crashAt("before_commit");
-            TransactionSynchronizationManager.registerSynchronization(new TransactionSynchronization() {
-                @Override
-                public void afterCommit() {
-                    crashAt("after_commit");
-                }
-            });
-        });
+    void settle(@RequestParam("intent") String id) {
+        checkout.settle(id);
+        crashAt("after_commit");
     }
 
     @GetMapping("/refunds")
     List<String> refunds() {
-        return checkout.chargesToRefund();
+        return database.queryForList("select payment from payments where state = 'cancelled'", String.class);
     }
 
     @PostMapping("/crash")
@@ -95,7 +117,7 @@ class Storefront {
         crash = when;
     }
 
-    private void crashAt(String step) {
+    private static void crashAt(String step) {
         if (crash.equals(step)) {
             Runtime.getRuntime().halt(9);
         }

@@ -47,7 +47,7 @@ final class Twins {
     private String run() throws Exception {
         for (int round = 0; round < 6; round++) {
             transact(Propagation.REQUIRED, 0, 0);
-            StarterTest.await(() -> shop.checkout().find().isEmpty());
+            StarterTest.await(() -> shop.carts().find().isEmpty());
             skus().forEach(sku -> steps.add(sku + " has " + freeAndSold(sku)));
         }
         String sql = "select id, state, buyer, cents from orders where id like ? order by id";
@@ -99,7 +99,7 @@ final class Twins {
         long cents = items.isEmpty() ? 0 : 100;
         steps.add("checkOut " + id + " " + user + " " + items);
         if (isDrop) {
-            shop.checkout().checkOut(id, user, items, cents, null);
+            shop.carts().checkOut(id, user, items, cents, null);
         } else {
             shop.transact(Propagation.REQUIRED, transaction -> checkOutInColumn(id, user, items, cents));
         }
@@ -114,7 +114,7 @@ final class Twins {
         }
         var more = new HashMap<String, Long>();
         items.forEach(item -> more.merge(item.product(), item.quantity(), Long::sum));
-        for (Item old : shop.checkout().paidCart(id).orElseThrow().items()) {
+        for (Item old : shop.carts().paidCart(id).orElseThrow().items()) {
             more.merge(old.product(), -old.quantity(), Long::sum);
         }
         if (more.keySet().stream().anyMatch(sku -> more.get(sku) > freeInColumn(sku))) {
@@ -131,7 +131,7 @@ final class Twins {
     private void pay(String id) {
         steps.add("pay " + id);
         if (isDrop) {
-            shop.checkout().pay(id, name + "/" + steps.size(), 100);
+            shop.carts().pay(id, name + "/" + steps.size(), 100);
         } else {
             String sql = "update orders set state = 'sold' where id = ? and cents = 100";
             shop.transact(Propagation.REQUIRED, transaction -> shop.database().update(sql, id));

@@ -48,7 +48,8 @@ class BuyController {
     /** A refusal is an answer, and a wrong input is the buyer's fault. Only an outage counts. */
     private ResponseEntity<String> sell(String sku, String user, Entry entry) {
         try {
-            return stock.sell(sku, user) ? reply(201, "It is yours.") : reply(409, "We have none for you.");
+            return stock.sell(sku, user) ? reply(201, "It is yours.")
+                    : reply(409, "It is sold out, or you have one already.");
         } catch (SluiceException.Rejected | IllegalArgumentException invalid) {
             return reply(400, "We cannot take this order.");
         } catch (Exception outage) {

@@ -3,15 +3,20 @@ package seckill;
 import java.util.List;
 import org.springframework.context.annotation.Profile;
 import org.springframework.stereotype.Component;
-import sluice.client.Client;
 import sluice.client.Item;
+import sluice.shop.Held;
+import sluice.shop.Shop;
+import sluice.shop.Sold;
 
-/** One call sells the unit. `sluice relay --rocketmq` sends the message, whatever happens to this process. */
+/** `sluice relay --rocketmq` sends the message of each sale, whatever happens to this process. */
 @Component
 @Profile("!redis")
-record SluiceStock(Client sluice) implements Stock {
+record SluiceStock(Shop shop) implements Stock {
     @Override
     public boolean sell(String sku, String user) {
-        return sluice.basket(user, List.of(new Item(sku, 1)), options -> options.confirm(true)).ok();
+        if (!(shop.hold(sku + "/" + user, user, List.of(new Item(sku, 1))) instanceof Held held)) {
+            return false;
+        }
+        return shop.settle(held.reference(), "on-delivery") instanceof Sold sold && !sold.repeated();
     }
 }

@@ -13,6 +13,7 @@ import org.springframework.context.annotation.Bean;
 import org.springframework.context.annotation.Configuration;
 import sluice.client.CallObserver;
 import sluice.client.Client;
+import sluice.shop.Shop;
 
 /** Creates the client from {@link SluiceProperties}, and what fits the libraries of the application. */
 @AutoConfiguration
@@ -43,6 +44,13 @@ public class SluiceAutoConfiguration {
             }
             observers.orderedStream().forEach(options::observer);
         });
+    }
+
+    /** An application may have its own bean with the name {@code shop} or {@code sluiceShop}. */
+    @Bean("sluice.shop.Shop")
+    @ConditionalOnMissingBean
+    Shop sluiceShop(Client client) {
+        return new Shop(client);
     }
 
     @Bean

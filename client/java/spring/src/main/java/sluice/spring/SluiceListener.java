@@ -8,9 +8,10 @@ import java.lang.annotation.Target;
 import sluice.client.EventKind;
 
 /**
- * Marks a method of a bean that takes one {@link sluice.client.Event}. An event is acknowledged after the
- * method has returned, and after its {@code @Transactional} has committed. If it throws or crashes, the event
- * comes again, so the method must recognise a repeat by the event's sequence.
+ * Marks a method of a bean that takes one {@link sluice.shop.ShopEvent}, one of its records, or one
+ * {@link sluice.client.Event}. An event is acknowledged after the method has returned, and after its
+ * {@code @Transactional} has committed. If it throws or crashes, the event comes again, so the method must
+ * recognise a repeat by the event's sequence.
  */
 @Documented
 @Target(ElementType.METHOD)

@@ -21,6 +21,7 @@ import sluice.client.Event;
 import sluice.client.EventHandler;
 import sluice.client.EventKind;
 import sluice.client.SluiceException;
+import sluice.shop.ShopEvent;
 
 /** Finds the methods with {@link SluiceListener}, and runs their threads. */
 final class SluiceListeners implements SmartLifecycle {
@@ -108,18 +109,22 @@ final class SluiceListeners implements SmartLifecycle {
 
     private void add(Map<String, Listener> byGroup, Object bean, Method method, SluiceListener mark) {
         String name = method.getDeclaringClass().getSimpleName() + "." + method.getName();
-        if (!List.of(method.getParameterTypes()).equals(List.of(Event.class)) || mark.concurrency() < 1) {
-            throw new IllegalStateException(name + " must take one Event, with a concurrency of 1 or more");
+        Class<?> wanted = method.getParameterCount() == 1 ? method.getParameterTypes()[0] : void.class;
+        boolean takesEvent = wanted == Event.class || ShopEvent.class.isAssignableFrom(wanted);
+        if (!takesEvent || mark.concurrency() < 1) {
+            throw new IllegalStateException(
+                    name + " must take one Event or ShopEvent, with a concurrency of 1 or more");
         }
         // The method of the proxy has the transaction.
         Method invocable = AopUtils.selectInvocableMethod(method, bean.getClass());
         ReflectionUtils.makeAccessible(invocable);
         List<EventKind> kinds = List.of(mark.kinds());
         EventHandler handler = event -> {
-            if (kinds.isEmpty() || kinds.contains(event.kind())) {
+            Object argument = wanted == Event.class ? event : ShopEvent.of(event).orElse(null);
+            if (wanted.isInstance(argument) && (kinds.isEmpty() || kinds.contains(event.kind()))) {
                 try {
                     // It wraps an Error too, so each failure counts as a failed delivery.
-                    invocable.invoke(bean, event);
+                    invocable.invoke(bean, argument);
                 } finally {
                     // The client would take an interrupt for the order to stop.
                     Thread.interrupted();
