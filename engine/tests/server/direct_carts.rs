@@ -1,6 +1,6 @@
 //! Carts take the direct way of both ports, and keep their order in a pipeline and in a batch.
 
-use serde_json::json;
+use serde_json::{Value, json};
 use sluice_testkit::resp_client::{RespClient, resp_command};
 
 use crate::http_port::client::HttpClient;
@@ -29,6 +29,57 @@ fn both_ways_give_the_same_reply() {
     let paid = exchange(&mut http, &post("/v1/carts/C/confirm", "", "", BODY, false));
     assert!(paid.contains(r#""status":"confirmed""#), "{paid}");
     assert_eq!(metric(&server, DIRECT), 4);
+}
+
+#[test]
+fn both_ways_give_each_payment_of_a_frame_its_own_order() {
+    let server = start("auto");
+    let mut redis = RespClient::connect(server.redis_address()).unwrap();
+    put_product(&mut redis, 9);
+    // Returns the replies to a repeat. A batch with a read is forwarded.
+    let mut send_both_ways = |commands: &[String]| {
+        let pipeline: Vec<u8> = commands.iter().flat_map(|it| resp_command(it)).collect();
+        let [_, direct, forwarded] = [0, 0, 1].map(|reads| {
+            let read = resp_command("SLUICE.CART none SHOW").repeat(reads);
+            redis.send(&[read, pipeline.clone()].concat()).unwrap();
+            let replies = (0..reads + commands.len()).map(|_| redis.receive().unwrap());
+            replies.collect::<Vec<_>>().split_off(reads)
+        });
+        assert_eq!(direct, forwarded);
+        direct
+    };
+    let request_both_ways = |method: &str, path: &str, body: &Value| {
+        let [direct, forwarded] = [false, true].map(|is_chunked| {
+            let request = post(path, "", "", &body.to_string(), is_chunked);
+            exchange(&mut connect_http(&server), &request.replacen("POST", method, 1))
+        });
+        assert_eq!(direct, forwarded);
+    };
+    let hold = |cart| format!("SLUICE.CART {cart} HOLD ada ITEM 7 1 ONE_PURCHASE 1");
+    let held = send_both_ways(&["A", "B", "C"].map(hold));
+    let references = [0, 1, 2].map(|nth| held[nth].field("reference").text());
+    let items = json!([{ "product": 7, "quantity": 1 }]);
+    let cart = json!({ "user": "ada", "items": items, "one_purchase": true });
+    request_both_ways("PUT", "/v1/carts/A", &cart);
+    send_both_ways(&references.map(|it| format!("SLUICE.PAYMENT {it} NOTICE")));
+    send_both_ways(&["SLUICE.CANCEL 7 B#1".to_owned()]);
+    let sold = send_both_ways(&references.map(|it| format!("SLUICE.PAYMENT {it} SETTLE pi")));
+    assert_eq!([0, 2].map(|nth| sold[nth].field("order").text()), ["A#1", "C#1"]);
+    assert_eq!(sold[1].status(), "refund");
+    let payment = json!({ "reference": references[0], "payment": "pi" });
+    request_both_ways("POST", "/v1/payments/settle", &payment);
+    // Staff's decision must pass the audit log, so it never takes the direct way.
+    send_both_ways(&[format!("SLUICE.PAYMENT {} SETTLE pi ANEW 1", references[0])]);
+    assert_eq!(metric(&server, DIRECT), 2 * 10 + 2);
+
+    let calls = json!({ "calls": [
+        { "call": "returnPurchase", "id": "R", "reference": references[0] },
+        { "call": "settle", "reference": references[0], "payment": "pi" },
+        { "call": "showCart", "cart": "A" },
+    ] });
+    let http = HttpClient::new(server.http_address());
+    let answers = &http.send_unchecked(&format!("POST /v1/batch {calls}")).json["answers"];
+    assert_eq!([&answers[1]["returned"], &answers[2]["status"]], ["1", "paid"]);
 }
 
 #[test]

@@ -10,6 +10,10 @@ pub enum Verb {
     Change,
     HoldCart,
     ConfirmCart,
+    ShowCart,
+    AnnouncePayment,
+    Settle,
+    ReturnPurchase,
     Confirm,
     Cancel,
     Extend,
@@ -111,6 +115,22 @@ pub fn hold_cart(cart: &str, user: &str, items: &[(&str, u32)]) -> Call {
 
 pub fn confirm_cart(cart: &str, user: &str, items: &[(&str, u32)]) -> Call {
     Call::new(Verb::ConfirmCart).with("cart", cart).with("user", user).with_items(items)
+}
+
+pub fn show_cart(cart: &str) -> Call {
+    Call::new(Verb::ShowCart).with("cart", cart)
+}
+
+pub fn announce_payment(reference: &str) -> Call {
+    Call::new(Verb::AnnouncePayment).with("reference", reference)
+}
+
+pub fn settle(reference: &str, payment: &str) -> Call {
+    Call::new(Verb::Settle).with("reference", reference).with("payment", payment)
+}
+
+pub fn return_purchase(id: &str, reference: &str) -> Call {
+    Call::new(Verb::ReturnPurchase).with("id", id).with("reference", reference)
 }
 
 pub fn confirm(id: &str) -> Call {

@@ -4,11 +4,13 @@
 use std::time::Duration;
 
 use serde_json::Value;
+use sluice_client::payments::for_buyer;
 use sluice_client::{
     Basket, Beacon, BeaconSource, BuyerKey, Cart, ClaimOutcome, Client, Count, Error, KeyLimit,
-    LineAnnouncement, LineChange, NamedReserve, Place, ProductKey, ProductPut, Replacement,
-    ReservationKey, Return, StockChange, StockTarget, TermsChange, Wish,
+    LineAnnouncement, LineChange, NamedReserve, Place, ProductKey, ProductPut, Reference,
+    Replacement, ReservationKey, Return, StockChange, StockTarget, TermsChange, Wish,
 };
+use sluice_json::carts::cart_view;
 use sluice_json::port::{ProductNumberJson, to_value};
 use sluice_json::refusals::{with_drawn_product, with_pause_message};
 use sluice_json::views::{
@@ -63,6 +65,23 @@ async fn execute(client: &Client, call: &Call) -> Result<Reply, Error> {
         Verb::Basket | Verb::Change => reserve_basket(client, call).await?,
         Verb::HoldCart => client.hold_cart(&call.to_cart()).await?.report(),
         Verb::ConfirmCart => client.confirm_cart(&call.to_cart()).await?.report(),
+        Verb::ShowCart => {
+            let (report, items) = cart_view(client.cart_order(call.text("cart")).await?.as_ref());
+            return Ok(with_view(report, &to_value(&items)));
+        }
+        Verb::AnnouncePayment => {
+            let is_slow = call.flag("slow") == Some(true);
+            for_buyer(client.announce_payment(call.reference()?, is_slow).await?.report())
+        }
+        Verb::Settle => {
+            let payment = call.text("payment");
+            let is_anew = call.flag("anew") == Some(true);
+            client.settle_payment(call.reference()?, payment, &call.keys(), is_anew).await?.report()
+        }
+        Verb::ReturnPurchase => {
+            let request = call.to_return(Return::of_purchase(call.reference()?));
+            for_buyer(client.return_units(&request).await?.report())
+        }
         Verb::Confirm => {
             let outcome =
                 client.confirm_with_keys(id(), call.number("version"), &call.keys()).await?;
@@ -76,7 +95,9 @@ async fn execute(client: &Client, call: &Call) -> Result<Reply, Error> {
             let outcome = client.resolve_with_details(id()).await?;
             with_finality(client, id().id(), outcome.report()).await
         }
-        Verb::Return => client.return_units(&call.to_return()).await?.report(),
+        Verb::Return => {
+            client.return_units(&call.to_return(Return::new(call.text("order")))).await?.report()
+        }
         Verb::Move => client.move_hold(id(), user(), call.text("to")).await?.report(),
         Verb::Exchange | Verb::Transfer => {
             replacement_report(client, &client.replace_order(&call.to_replacement()).await?).await
@@ -279,6 +300,11 @@ impl Call {
         self.fields.get("note").map_or("", |note| note.as_str().unwrap())
     }
 
+    fn reference(&self) -> Result<Reference, Error> {
+        let got = self.text("reference").to_owned();
+        got.parse().or(Err(Error::InvalidSetting { setting: "reference", got, allowed: "" }))
+    }
+
     fn place(&self) -> Place {
         self.text("place").parse().unwrap()
     }
@@ -309,6 +335,7 @@ impl Call {
     fn to_cart(&self) -> Cart {
         let text = |name: &str| self.fields.get(name).and_then(Value::as_str);
         let cart = Cart::new(self.text("cart"), self.text("user"))
+            .one_purchase(self.flag("one_purchase") == Some(true))
             .items(self.items("items"))
             .with_note(self.note())
             .with_keys(self.keys())
@@ -319,8 +346,8 @@ impl Call {
         text("ticket").into_iter().fold(cart, |cart, it| cart.with_ticket(it.parse().unwrap()))
     }
 
-    fn to_return(&self) -> Return {
-        let request = Return::new(self.text("order"))
+    fn to_return(&self, whole: Return) -> Return {
+        let request = whole
             .with_id(self.text("id"))
             .items(self.items("items"))
             .write_off(self.flag("write_off") == Some(true))

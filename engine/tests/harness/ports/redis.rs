@@ -10,7 +10,7 @@ use super::reply::as_text;
 use super::{Port, Reply};
 
 /// The statuses of a success, unless the reply has the field `ok`.
-const SUCCESSES: [&str; 9] = [
+const SUCCESSES: [&str; 12] = [
     "done",
     "reserved",
     "confirmed",
@@ -20,6 +20,9 @@ const SUCCESSES: [&str; 9] = [
     "tombstone",
     "joined",
     "admitted",
+    "sold",
+    "paid",
+    "not_held",
 ];
 
 pub struct RedisPort {
@@ -88,6 +91,10 @@ fn syntax(verb: Verb) -> &'static str {
         Verb::Change => "ORDER id CHANGE user version",
         Verb::HoldCart => "CART cart HOLD user",
         Verb::ConfirmCart => "CART cart CONFIRM user",
+        Verb::ShowCart => "CART cart SHOW",
+        Verb::AnnouncePayment => "PAYMENT reference NOTICE",
+        Verb::Settle => "PAYMENT reference SETTLE payment",
+        Verb::ReturnPurchase => "PAYMENT reference RETURN id",
         Verb::Confirm => "CONFIRM product_of_id id",
         Verb::Cancel => "CANCEL product_of_id id",
         Verb::Extend => "EXTEND product_of_id id deadline_ms",

@@ -11,7 +11,7 @@ use sluice_testkit::{TestServer, until};
 use super::client::{HttpClient, ack_request, sequences};
 use super::{start_with, with_new_key};
 
-pub const ROLES: [&str; 5] = ["buy", "consume", "issue", "observe", "operate"];
+pub const ROLES: [&str; 6] = ["buy", "consume", "issue", "observe", "operate", "returns"];
 
 pub fn token_of(role: &str) -> AccessToken {
     AccessToken::from_secret(&[ROLES.iter().position(|other| *other == role).unwrap() as u8; 32])
@@ -48,6 +48,9 @@ fn roles_of(operation: &str) -> &'static [&'static str] {
         "listUserReservations" | "listProductReservations" => &["buy"],
         "reserveBasket" | "changeItems" | "showOrder" | "listDraws" | "showAvailable" => &["buy"],
         "showReturnTerms" | "explainPurchase" | "moveHold" | "listKeyLimits" => &["buy"],
+        "settle" | "announcePayment" => &["buy"],
+        "showCart" => &["buy", "returns"],
+        "returnUnits" | "returnPurchase" => &["returns"],
         "showGroup" => &["consume", "observe", "buy"],
         "join" | "leave" | "poll" | "streamEvents" | "ack" | "nak" => &["consume"],
         "createPool" | "takeEvents" | "ackEvents" | "acceptExchanges" => &["consume"],
@@ -69,6 +72,7 @@ fn each_route_needs_a_token_and_its_role() {
         "units": 1, "deadline_ms": "4000000000000", "place": format!("gQ{}", "A".repeat(148)),
         "items": [{ "product": "1", "quantity": 1 }], "version": 2, "order": "1",
         "new_items": [{ "product": "1", "quantity": 1 }], "to": "2", "limit": 1,
+        "reference": "rAQAAAAAAAAAAAAAAAAAAAAEAAAAAAAAAAQABAL-Qx7s", "payment": "1",
         "per_user_limit": 1, "sequences": ["1"], "ticket": format!("AQ{}", "A".repeat(148)),
     });
     let openapi = http.send_unchecked("GET /openapi.json").json;

@@ -4,6 +4,7 @@
 //! - `reserves`: single reservations and their repeats; `holds`: their deadlines
 //! - `baskets`: baskets, changes and draws; `returns`: sold units that come back
 //! - `carts`: the hold of a cart as one request; `stock_targets`: the same for a stock
+//! - `payments`: a cart as one purchase, and the answers to its payments
 //! - `admission`: windows, limits, tickets and bans; `lines`: the waiting room
 //! - `names`: texts, and the names of retired products; `counts`: a warehouse counts
 //! - `replacements`: another owner or other items; `customers`: buyer keys, and forgetting
@@ -50,6 +51,7 @@ mod drops;
 mod holds;
 mod lines;
 pub mod names;
+mod payments;
 mod replacements;
 mod reserves;
 mod returns;
