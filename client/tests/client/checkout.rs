@@ -20,14 +20,14 @@ use zerocopy::IntoBytes;
 use crate::deadlines::long_deadlines;
 
 /// What the proxy does with a request, instead of passing it on and returning its reply.
-enum ProxyStep {
+pub(crate) enum ProxyStep {
     /// The server executes it, and the client hears that its outcome is unknown.
     HideReply,
     /// The server does not get it.
     Answer(Answer),
 }
 
-struct ProxyScript {
+pub(crate) struct ProxyScript {
     steps: VecDeque<ProxyStep>,
     /// The kind of each request, its items, and the attempt of its first basket.
     seen: Vec<(Operation, u16, u8)>,
@@ -87,7 +87,7 @@ fn reply_of(header: &Header, kind: Operation, answer: Answer) -> Vec<u8> {
 }
 
 /// Returns a client whose requests meet these steps, as long as the proxy is not dropped.
-async fn through_proxy(
+pub(crate) async fn through_proxy(
     server: &TestServer,
     steps: impl Into<VecDeque<ProxyStep>>,
 ) -> (Proxy, Client, Arc<Mutex<ProxyScript>>) {
@@ -101,7 +101,7 @@ async fn through_proxy(
 }
 
 /// Starts a server with this stock of each product, and two clients.
-async fn start(products: &[&str], stock: u64) -> (TestServer, Client, Client) {
+pub(crate) async fn start(products: &[&str], stock: u64) -> (TestServer, Client, Client) {
     let server = TestServer::start();
     let client = long_deadlines().connect(&server.url()).await.unwrap();
     for product in products {

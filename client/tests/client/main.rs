@@ -1,7 +1,7 @@
 //! Tests of the client over real sockets, against a fake server that each test controls. Whatever
 //! the server and the connection do, each call must end with the result that the ledger has, or
 //! with an error that says what is unknown. The tests check no durations. The tests in `sales`,
-//! `checkout` and `lines` use a real server.
+//! `checkout`, `shop` and `lines` use a real server.
 
 #![allow(clippy::unwrap_used, reason = "test helpers may panic, like the tests themselves")]
 
@@ -19,5 +19,6 @@ mod random_faults;
 mod retries;
 mod rooms;
 mod sales;
+mod shop;
 mod tickets;
 mod unmarked;

@@ -132,6 +132,41 @@ fn a_cart_is_held_and_confirmed_and_its_stock_is_set() {
 }
 
 #[test]
+fn a_purchase_is_held_settled_once_and_returned() {
+    let shop = TestShop::start();
+    shop.run("sluice product put TEE --stock 3");
+    shop.expect("sluice cart show C", 0, "not_held");
+    let held = shop.expect("sluice cart hold C TEE=2 --user ada --one-purchase", 0, "reserved");
+    let reference = held["reference"].as_str().unwrap();
+    for (command, code, outcome, text) in [
+        ("cart show C", 0, "reserved", reference),
+        ("cart hold D TEE=2 --user bo --one-purchase", 1, "insufficient", "Only 1 is available"),
+        ("payment notice REF", 0, "reserved", "deadline_ms"),
+        ("payment return REF", 1, "unknown_reservation", "has bought no order"),
+        ("payment settle REFx pay-1", 2, "usage", "44 characters"),
+        ("payment settle REF ''", 2, "usage", "1 to 200 bytes"),
+        ("payment settle REF pay-1", 0, "sold", "C#1"),
+        ("payment settle REF pay-2 --anew", 1, "refund", "paid_twice"),
+        ("payment notice REF --slow", 1, "paid", "paid already"),
+        ("cart hold C TEE=2 --user ada --one-purchase", 1, "paid", "paid already"),
+        ("payment return REF TEE", 2, "usage", "--id"),
+        ("payment return REF TEE --id R-1", 0, "done", "R-1"),
+        ("payment return REF", 0, "done", "return:"),
+        ("payment settle REF pay-1", 0, "sold", "all its units have been returned"),
+        ("cart show C", 0, "paid", "pay-1"),
+    ] {
+        let command = format!("sluice {}", command.replace("REF", reference));
+        let output = shop.expect(&command, code, outcome).to_string();
+        assert!(output.contains(text), "{command}: {output}");
+    }
+    shop.run(
+        "sluice sale put d; sluice sale product add d TEE; sluice sale open d; sluice drop pause d",
+    );
+    let paused = shop.expect("sluice cart hold D TEE --user bo --one-purchase", 1, "not_open");
+    assert!(paused["opens_ms"].is_null() && paused["message"].is_string(), "{paused}");
+}
+
+#[test]
 fn the_limit_of_a_sale_shows_the_order_of_another_size() {
     let shop = TestShop::start();
     shop.run(
