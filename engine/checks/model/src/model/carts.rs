@@ -54,7 +54,8 @@ impl ModelApplier<'_> {
     fn current_cart(&mut self, request: &SentCart<'_>) -> Result<KnownCart, Answer> {
         loop {
             let cart = self.shop().find_cart(request)?;
-            let Some(order) = cart.last.as_ref().filter(|_| cart.is_kept) else { return Ok(cart) };
+            let hold = cart.last.as_ref().filter(|order| order.first().state == Held);
+            let Some(order) = hold else { return Ok(cart) };
             if self.update_order(order.lines[0].0) == order.lines {
                 return Ok(cart);
             }

@@ -72,7 +72,7 @@ impl Timeline {
         subject: DropSubject,
         expected: T,
     ) -> Result<(), String> {
-        let reply = ledger.read_drop(&ReadDropItem::new(name, subject, 0));
+        let reply = ledger.read_drop(&ReadDropItem::new(name, subject, 0).with_added_settings());
         self.check_equal(&reply.map(|(_, bytes)| T::from_packed(&bytes)), &Ok(Some(expected)))
             .map_err(|difference| format!("{subject:?} of {name:?} is {difference}"))
     }
