@@ -156,13 +156,73 @@ async def a_card_is_charged_once_while_sluice_is_away(case: Case) -> None:
     buyer, leaving = await case.buyer_with(1), await case.buyer_with(1)
     await leaving.begin()
     buyer.headers["Payment"] = "card"
-    case.link.cut_after(b"extend")
+    case.link.cut_after(b"notice")
     await buyer.pay()
     await leaving.empty()
     assert "Do not ship order" in await case.shop.page_of_drops()
     assert "try again" in await case.shop.call("sell_at_till", sku=case.sku, quantity=1)
+    [(line, *_)] = await case.shop.lines(case.sku)
+    assert not await case.shop.call("may_capture", line=line)
     case.link.mend()
     await case.has(1, 0, 1)
+    assert await case.shop.call("may_capture", line=line)
+
+
+async def a_checkout_after_a_refund_gets_a_new_payment(case: Case) -> None:
+    buyer, refunded = await case.pay_for_lost_units()
+    await buyer.post("/checkout/paid/")
+    await case.refund_one_payment()
+    await case.shop.call("edit", sku=case.sku, num_in_stock=2)
+    intent = await buyer.go_to_payment()
+    assert intent != refunded
+    assert "refund" in await refusal(buyer.come_back(refunded))
+    await case.has(0, 2, 0)
+    await case.shop.payments.charge(intent)
+    await buyer.come_back(intent)
+    await case.has(0, 0, 2)
+    assert await case.shop.repair() == ""
+
+
+async def a_buyer_who_goes_back_buys_once_with_either_payment(case: Case) -> None:
+    buyer = case.shop.buyer()
+    await buyer.log_in()
+    for limit, order_of_payments in enumerate((reversed, list), 1):
+        await case.node.ask("PATCH", f"products/{case.sku}", per_user_limit=limit)
+        intents = []
+        for _ in range(2):
+            await pages_are_current()
+            await buyer.add(case.sku)
+            intents.append(await buyer.go_to_payment())
+            await case.shop.payments.charge(intents[-1])
+        first, second = order_of_payments(intents)
+        await buyer.come_back(first)
+        assert "refund" in await refusal(buyer.come_back(second))
+        await case.has(2 - limit, 0, limit)
+        await case.refund_one_payment()
+
+
+async def a_buyer_learns_when_a_drop_opens(case: Case) -> None:
+    buyer = await case.buyer_with(1)
+
+    async def is_told(on_page: str, at_checkout: str) -> None:
+        async def shows() -> bool:
+            _, page = await buyer.send("GET", f"/catalogue/{buyer.products[case.sku]}/")
+            return on_page in page and "In stock" not in page
+
+        await until(f"the page says {on_page}", shows)
+        message = await refusal(buyer.begin())
+        assert at_checkout in message and "no longer" not in message, message
+
+    file = case.shop.postgres.folder / "later.toml"
+    file.write_text(f'drop = "later"\nproducts.{case.sku}.limit = 1\n')
+    await case.node.command("product", "close", case.sku)
+    await case.node.command("apply", str(file), "--yes")
+    await is_told("Not on sale yet", "Not on sale yet")
+    await case.node.command("drop", "postpone", "later", "--until=+1d", "--yes")
+    await is_told("On sale from", "On sale from")
+    await case.node.command("drop", "start", "later", "--yes")
+    await case.node.ask("POST", "drops/later/pause", message="Back soon")
+    await is_told("The sale is paused", "Back soon")
 
 
 async def an_undone_cancel_gets_only_free_units(case: Case) -> None:
@@ -212,6 +272,9 @@ CASES = [
         a_refunded_basket_is_sold_after_a_hand_back,
         a_merge_does_not_report_a_payment_twice,
         a_lost_charge_is_reported_before_the_next,
+        a_checkout_after_a_refund_gets_a_new_payment,
+        a_buyer_who_goes_back_buys_once_with_either_payment,
+        a_buyer_learns_when_a_drop_opens,
         a_card_is_charged_once_while_sluice_is_away,
     ),
     (

@@ -1,5 +1,6 @@
 """Holds the units of a basket."""
 
+import logging
 import time
 from collections import Counter
 from collections.abc import Iterable
@@ -8,64 +9,89 @@ from typing import Any
 
 import sluice
 from django.conf import settings
-from oscar.core.loading import get_model
+from django.db import transaction
+from django.db.models import Q
+from oscar.core.loading import get_class, get_model
+from sluice import shop as results
 
-from .client import client
+from .client import client, shop
 from .models import Cart, Drop, Refund, Sale
 from .refusals import Refused, refusal_of, try_again
 
+logger = logging.getLogger(__name__)
 # The repair job takes back only sales whose id begins with this.
 CART_PREFIX = "oscar-"
 # The id and the items of the buyer's hold, so that product pages need no query.
 SESSION_KEY = "sluice_hold"
+# The buyer's own hold for another basket can cause these refusals.
+OWN_OBSTACLES = ("limit_reached", "insufficient", "sold_out", "bad_ticket")
+# For so long after the start of a payment, the repair job waits for a repeated webhook.
+WEBHOOK_SECONDS = 900
 
 
 def hold(basket: Any, request: Any) -> None:
     """Makes the hold equal to the drops in the basket. Other baskets cost no request."""
     drops = drops_of(basket.all_lines())
     if not drops:
-        if basket.pk:
-            allow_new_payment(basket.pk)
         return
     cart = cart_of(basket)
-    items = _items(drops)
-    last = request.session.get(SESSION_KEY, {}).get("id")
-    ticket = request.headers.get("Sluice-Ticket")
+    items = items_of(drops)
     try:
-        answer = client().hold_cart(cart.key, user_of(basket), items, ticket=ticket, last=last)
-        if answer.status == "confirmed":
-            if not Sale.objects.filter(hold=answer.id).exists():
-                # A second payment would hide the first, which the repair job has yet to report.
-                raise Refused(try_again())
-            # The shop has opened the basket of an earlier order again.
-            cart.key = f"{CART_PREFIX}{basket.pk}-{time.time_ns()}"
-            answer = client().hold_cart(cart.key, user_of(basket), items, ticket=ticket)
+        result = _hold_cart(cart, basket, items, request)
     except sluice.SluiceError as error:
+        logger.warning("basket %s has got no hold: %s", basket.pk, error)
         raise Refused(try_again()) from error
-    if not answer.ok:
+    if not isinstance(result, results.Held):
         titles = {drop.sku: line.product.get_title() for line, drop in drops.items()}
-        raise refusal_of(answer, items, titles)
-    cart.hold = answer.id
-    cart.items = items
-    cart.deadline_ms = answer.deadline_ms or cart.deadline_ms
+        raise refusal_of(result, items, titles)
+    cart.hold = result.order
+    cart.reference = result.reference
+    cart.items = cart.reference_items = items
+    cart.deadline_ms = result.deadline_ms
     _store(cart, basket)
-    allow_new_payment(basket.pk)
-    request.session[SESSION_KEY] = {"basket": basket.pk, "id": answer.id, "items": dict(items)}
+    request.session[SESSION_KEY] = {"basket": basket.pk, "id": result.order, "items": dict(items)}
 
 
-def allow_new_payment(basket: int) -> None:
-    Refund.objects.filter(basket=basket).update(basket=None)
+def replace_refunded_basket(request: Any) -> bool:
+    """A basket stands for one payment. A new one has a new order number, so the provider cannot
+    answer with the refunded payment, and no webhook of that payment can order it."""
+    if not request.basket.pk or not Refund.objects.filter(basket=request.basket.pk).exists():
+        return False
+    with transaction.atomic():
+        basket = get_model("basket", "Basket").objects.select_for_update().get(pk=request.basket.pk)
+        if basket.status == basket.MERGED:
+            return True
+        # The copy keeps the fields that the shop has added.
+        basket.pk = None
+        basket.save()
+        basket.strategy = request.strategy
+        basket.merge(request.basket)
+    middleware = get_class("basket.middleware", "BasketMiddleware")(None)
+    request.cookies_to_delete.append(middleware.get_cookie_key(request))
+    request.basket = basket
+    return True
 
 
 def extend(basket: int) -> None:
-    """Gives the buyer time for the payment. If this fails, a late confirm is still possible."""
+    """Gives the buyer time for the payment. If this fails, it can still count as a late one."""
+    seconds = getattr(settings, "SLUICE_PAYMENT_SECONDS", 900)
     for cart in Cart.objects.filter(basket=basket).exclude(items={}):
-        deadline_ms = now_ms() + int(getattr(settings, "SLUICE_PAYMENT_SECONDS", 900) * 1000)
-        Cart.objects.filter(pk=cart.pk).update(deadline_ms=max(deadline_ms, cart.deadline_ms))
+        deadline_ms = now_ms() + int((WEBHOOK_SECONDS if seconds is None else seconds) * 1000)
         with suppress(sluice.SluiceError):
-            answer = client().extend(cart.hold, deadline_ms)
-            if answer.status == "too_long" and answer.latest_ms:
-                client().extend(cart.hold, answer.latest_ms)
+            if seconds is not None or not cart.reference:
+                answer = client().extend(cart.hold, deadline_ms)
+                if answer.status == "too_long" and answer.latest_ms:
+                    client().extend(cart.hold, answer.latest_ms)
+            elif kept := shop().paying(cart.reference):
+                deadline_ms = max(deadline_ms, kept.deadline_ms)
+        Cart.objects.filter(pk=cart.pk).update(deadline_ms=max(deadline_ms, cart.deadline_ms))
+
+
+def release(key: str, user: str, basket: int | None = None) -> None:
+    """Ends the hold of a basket, unless another basket shares it."""
+    if not Cart.objects.filter(key=key).exclude(basket=basket).exclude(items={}).exists():
+        with suppress(sluice.SluiceError):
+            shop().release(key, user)
 
 
 def holding_carts() -> Any:
@@ -75,12 +101,17 @@ def holding_carts() -> Any:
 def shrink(cart: Cart) -> None:
     """Frees the units that have left the basket. Only the checkout makes a hold larger."""
     lines = get_model("basket", "Line").objects.filter(basket=cart.basket_id)
-    items = _items(drops_of(lines)) & Counter(cart.items)
+    items = items_of(drops_of(lines)) & Counter(cart.items)
     newer = Cart.objects.filter(key=cart.key).exclude(pk=cart.pk, items=cart.items)
-    if items != cart.items and not newer.exists():
-        with suppress(sluice.SluiceError):
-            if client().hold_cart(cart.key, user_of(cart.basket), items, last=cart.hold).ok:
-                Cart.objects.filter(pk=cart.pk, items=cart.items).update(items=items)
+    if items == cart.items or newer.exists():
+        return
+    row = Cart.objects.filter(pk=cart.pk, items=cart.items)
+    with suppress(sluice.SluiceError):
+        if not items:
+            if shop().release(cart.key, user_of(cart.basket)):
+                row.update(items={})
+        elif held := shop().hold(cart.key, user_of(cart.basket), items):
+            row.update(items=items, reference=held.reference, reference_items=items)
 
 
 def take_over(basket: Any, merged: Any) -> None:
@@ -91,8 +122,7 @@ def take_over(basket: Any, merged: Any) -> None:
     if own.items:
         if not other.items:
             return
-        with suppress(sluice.SluiceError):
-            client().hold_cart(own.key, user_of(basket), {}, last=own.hold)
+        release(own.key, user_of(basket), basket.pk)
     Cart.objects.filter(basket=merged.pk).delete()
     _store(other, basket)
 
@@ -115,6 +145,20 @@ def cart_of(basket: Any) -> Cart:
     return Cart.objects.filter(basket=basket.pk).first() or Cart(key=key)
 
 
+def new_key(basket: Any) -> str:
+    return f"{CART_PREFIX}{basket.pk}-{time.time_ns()}"
+
+
+def payment_of(basket: int) -> str:
+    """Oscar places an order before it stores the provider's id, so the basket names the payment."""
+    return f"basket-{basket}"
+
+
+def has_sale(key: str) -> bool:
+    """Whether an order or the repair job has a sale of this cart."""
+    return bool(Sale.objects.filter(hold__startswith=f"{key}#").exists())
+
+
 def user_of(basket: Any) -> str:
     return f"customer-{basket.owner_id}" if basket.owner_id else f"guest-{basket.pk}"
 
@@ -123,13 +167,43 @@ def now_ms() -> int:
     return time.time_ns() // 1_000_000
 
 
-def _items(drops: dict[Any, Drop]) -> Counter[str]:
+def items_of(drops: dict[Any, Drop]) -> Counter[str]:
     items: Counter[str] = Counter()
     for line, drop in drops.items():
         items[drop.sku] += line.quantity
     return items
 
 
+def _hold_cart(
+    cart: Cart, basket: Any, items: Counter[str], request: Any
+) -> results.Held | results.Paid | results.Refused:
+    """It may give the cart another name."""
+    user = user_of(basket)
+    ticket = request.headers.get("Sluice-Ticket")
+    result = shop().hold(cart.key, user, items, ticket=ticket)
+    # Without a sale, a second payment would hide the first, which the repair job has yet to report.
+    if isinstance(result, results.Paid) and has_sale(cart.key):
+        cart.key = new_key(basket)
+        result = shop().hold(cart.key, user, items, ticket=ticket)
+    if not isinstance(result, results.Refused) or result.reason not in OWN_OBSTACLES:
+        return result
+    # She may have come back from a payment page. The shared cart sells once, whichever she pays.
+    frozen = _frozen_carts(basket, request).exclude(key=cart.key).last()
+    if frozen and (held := shop().hold(frozen.key, user, items, ticket=ticket)):
+        release(cart.key, user, basket.pk)
+        cart.key = frozen.key
+        return held
+    return result
+
+
+def _frozen_carts(basket: Any, request: Any) -> Any:
+    is_own = Q(basket=request.session.get(SESSION_KEY, {}).get("basket"))
+    if basket.owner_id:
+        is_own |= Q(basket__owner=basket.owner_id)
+    return holding_carts().filter(is_own, basket__status=basket.FROZEN)
+
+
 def _store(cart: Cart, basket: Any) -> None:
-    fields = {name: getattr(cart, name) for name in ("key", "hold", "items", "deadline_ms")}
+    names = ("key", "hold", "items", "deadline_ms", "reference", "reference_items")
+    fields = {name: getattr(cart, name) for name in names}
     Cart.objects.update_or_create(basket_id=basket.pk, defaults=fields)

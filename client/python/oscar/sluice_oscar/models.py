@@ -26,13 +26,16 @@ class Drop(models.Model):
 
 
 class Cart(models.Model):
-    """The name of a basket in Sluice, and its last known hold."""
+    """The name of a basket in Sluice, and its last known hold. Two baskets can share a name."""
 
     basket = models.OneToOneField("basket.Basket", models.CASCADE, related_name="+")
     key = models.CharField(max_length=64)
     hold = models.CharField(max_length=128, default="", db_default="")
     items = models.JSONField(default=dict, db_default={})
     deadline_ms = models.BigIntegerField(default=0, db_default=0)
+    reference = models.CharField(max_length=64, default="", db_default="")
+    # What the reference buys. During an upgrade, a worker of an earlier release changes only `items`.
+    reference_items = models.JSONField(default=dict, db_default={})
 
 
 class Sale(models.Model):
@@ -43,6 +46,9 @@ class Sale(models.Model):
     order = models.ForeignKey("order.Order", **_OUTLIVES)
     # The buyer, until Sluice has confirmed the order. Meanwhile `hold` is the name of the cart.
     pending_user = models.CharField(max_length=128, default="", db_default="")
+    # What a pending sale settles. One of an earlier release has neither.
+    reference = models.CharField(max_length=64, default="", db_default="")
+    payment = models.CharField(max_length=64, default="", db_default="")
 
 
 class SoldLine(models.Model):
@@ -72,6 +78,6 @@ class Refund(models.Model):
 
     # Such as "order 100012".
     paid = models.CharField(max_length=160)
-    # This basket gets no order until its buyer starts anew, because staff may have refunded it.
+    # This basket never gets an order, because staff may have refunded it.
     basket = models.BigIntegerField(null=True, unique=True)
     is_done = models.BooleanField(default=False)

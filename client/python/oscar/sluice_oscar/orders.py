@@ -2,7 +2,7 @@
 
 import threading
 from collections import Counter
-from contextlib import closing, suppress
+from contextlib import closing
 from typing import Any
 
 import sluice
@@ -10,31 +10,45 @@ from django.db import connection
 from django.utils.translation import gettext as _
 from oscar.apps.order.exceptions import UnableToPlaceOrder
 from oscar.core.loading import get_model
+from sluice import shop as results
 
 from . import checkout, refusals, stock
-from .client import client
+from .client import client, shop
 from .models import Cart, Refund, Sale, SoldLine
 from .refusals import Refused
+
+# A reference sells for a day after its hold by default. Near that end, an order holds anew.
+REFERENCE_MS = 23 * 3_600_000
+
+
+def may_capture(order: Any) -> bool:
+    """Whether a placed order has its units. One from an outage gets them from the repair job."""
+    if sale := Sale.objects.filter(order=order.pk).first():
+        return not sale.pending_user
+    return not Refund.objects.filter(paid=f"order {order.number}", basket=None).exists()
+
+
+def check_not_refunded(basket: Any) -> None:
+    if basket.pk and Refund.objects.filter(basket=basket.pk).exists():
+        raise UnableToPlaceOrder(refusals.refund_follows())
 
 
 def sell(basket: Any, order: Any, request: Any) -> None:
     """Call it in the transaction of the order, when its stock records are allocated and locked."""
-    if Refund.objects.filter(basket=basket.pk).exists():
-        raise Refused
+    check_not_refunded(basket)
     drops = checkout.drops_of(order.lines.select_related("stockrecord"))
     if not drops:
         return
     if SoldLine.objects.filter(sale__order__basket=basket.pk, state=SoldLine.State.SOLD).exists():
         raise UnableToPlaceOrder(_("You have already ordered this basket."))
-    key = checkout.cart_of(basket).key
-    sale = Sale.objects.create(hold=key, order=order, pending_user=checkout.user_of(basket))
+    sale = _begin_sale(basket, order, checkout.items_of(drops))
     SoldLine.objects.bulk_create(
         SoldLine(sale=sale, drop=drop, line=line, quantity=line.quantity)
         for line, drop in drops.items()
     )
-    last = getattr(request, "session", {}).pop(checkout.SESSION_KEY, {}).get("id")
+    getattr(request, "session", {}).pop(checkout.SESSION_KEY, None)
     try:
-        _confirm(sale, getattr(request, "headers", {}).get("Sluice-Ticket"), last)
+        _confirm(sale, getattr(request, "headers", {}).get("Sluice-Ticket"))
     except sluice.SluiceError as error:
         if not _may_be_paid(basket):
             raise Refused(refusals.try_again()) from error
@@ -55,8 +69,8 @@ def refuse(basket: Any, order: Any, refused: Refused) -> str:
     if is_new and connection.in_atomic_block:
         # The caller may roll back too. The thread's insert waits for the end of its transaction.
         threading.Thread(target=report_with_own_connection, daemon=False).start()
-    _release(checkout.cart_of(basket).key, checkout.user_of(basket))
-    return str(_("Your items are no longer available. If you have paid, you will get a refund."))
+    checkout.release(checkout.cart_of(basket).key, checkout.user_of(basket), basket.pk)
+    return refusals.refund_follows()
 
 
 def finish(key: str) -> None:
@@ -65,7 +79,7 @@ def finish(key: str) -> None:
     if sale is None:
         return
     try:
-        _confirm(sale, None, None)
+        _confirm(sale, None)
     except Refused:
         lines = get_model("order", "Line").objects.filter(pk__in=sale.soldline_set.values("line"))
         for line in lines.filter(stockrecord__isnull=False, num_allocated__gt=0):
@@ -74,7 +88,7 @@ def finish(key: str) -> None:
             Refund.objects.create(paid=f"order {order.number}")
             note = _("Sluice has no units for this order. Cancel it, and refund its payment.")
             order.notes.create(message=note, note_type="System")
-        _release(key, sale.pending_user)
+        checkout.release(key, sale.pending_user)
         sale.delete()
 
 
@@ -83,7 +97,25 @@ def _may_be_paid(basket: Any) -> bool:
     return basket.status == basket.FROZEN or bool(checkout.cart_of(basket).items)
 
 
-def _confirm(pending: Sale, ticket: str | None, last: str | None) -> None:
+def _begin_sale(basket: Any, order: Any, items: Counter[str]) -> Any:
+    cart = checkout.cart_of(basket)
+    if not cart.items and checkout.has_sale(cart.key):
+        # The shop has opened the basket of an earlier order again.
+        cart = Cart(key=checkout.new_key(basket))
+    is_recent = checkout.now_ms() < cart.deadline_ms + REFERENCE_MS
+    fields = {
+        "order": order,
+        "pending_user": checkout.user_of(basket),
+        "reference": cart.reference if is_recent and cart.reference_items == items else "",
+        "payment": checkout.payment_of(basket.pk),
+    }
+    sale, is_new = Sale.objects.get_or_create(hold=cart.key, defaults=fields)
+    if not is_new:
+        raise Refused
+    return sale
+
+
+def _confirm(pending: Sale, ticket: str | None) -> None:
     lines = list(pending.soldline_set.select_related("drop").order_by("drop__stockrecord"))
     items: Counter[str] = Counter()
     for line in lines:
@@ -96,37 +128,50 @@ def _confirm(pending: Sale, ticket: str | None, last: str | None) -> None:
         if (left := units.unsold + units.pending) < items[drop.sku]:
             reason = refusals.shortage(left, items[drop.sku])
             raise Refused(refusals.no_longer_available(titles[drop.sku], reason))
-    answer = _sell_cart(pending, items, ticket, last)
-    if not answer.ok and answer.status in refusals.TEMPORARY:
-        raise sluice.Rejected(answer)
-    if not answer.ok:
-        raise refusals.refusal_of(answer, items, titles)
+    sold = _settle(pending, items, ticket, titles)
     owner = {"order_id": pending.order_id}
-    sale, is_new = Sale.objects.get_or_create(hold=answer.id, defaults=owner)
+    sale, is_new = Sale.objects.get_or_create(hold=sold, defaults=owner)
     if not is_new:
         raise Refused
     pending.soldline_set.update(sale=sale)
     pending.delete()
 
 
-def _sell_cart(
-    pending: Sale, items: Counter[str], ticket: str | None, last: str | None
-) -> sluice.Answer:
-    """The confirm comes first, because a late one needs neither a ticket nor an open sale."""
-    cart, user = pending.hold, pending.pending_user
+def _settle(pending: Sale, items: Counter[str], ticket: str | None, titles: dict[str, str]) -> str:
+    """Returns the id of the sold order."""
+    payment = pending.payment or f"order-{pending.order_id}"
+    result = shop().settle(pending.reference, payment) if pending.reference else None
+    # After `Unknown`, the shop's tables still know that this payment has no order and no refund.
+    if result is None or isinstance(result, results.Unknown):
+        if order := _confirm_without_reference(pending, items):
+            return order
+        result = shop().settle(_hold_anew(pending, items, ticket, titles), payment)
+    match result:
+        case results.Sold(order):
+            return order
+        case results.Unknown(reason):
+            raise sluice.OutcomeUnknown(f"Sluice cannot decide the payment {payment}: {reason}")
+    raise Refused
+
+
+def _confirm_without_reference(pending: Sale, items: Counter[str]) -> str | None:
+    """For the hold of an earlier release. Unlike a new one, it needs no ticket and no open sale."""
     try:
-        answer = client().confirm_cart(cart, user, items, last=last)
-        if answer.ok and not answer.returned:
-            return answer
+        answer = client().confirm_cart(pending.hold, pending.pending_user, items)
     except sluice.Rejected as error:
-        if error.answer.status not in ("maybe_forgotten", "needs_upgrade"):
+        if error.answer.status != "maybe_forgotten":
             raise
-    held = client().hold_cart(cart, user, items, ticket=ticket, last=last)
-    if held.status == "confirmed" and not held.ok:
-        raise Refused
-    return client().confirm(held.id, version=held.version) if held.ok else held
+        return None
+    return answer.id if answer.ok and not answer.returned else None
 
 
-def _release(cart: str, user: str) -> None:
-    with suppress(sluice.SluiceError):
-        client().hold_cart(cart, user, {})
+def _hold_anew(
+    pending: Sale, items: Counter[str], ticket: str | None, titles: dict[str, str]
+) -> str:
+    match result := shop().hold(pending.hold, pending.pending_user, items, ticket=ticket):
+        case results.Held(reference):
+            return reference
+        case results.Refused(reason) if reason in refusals.TEMPORARY:
+            raise sluice.Unavailable(f"the hold has got {reason}")
+        case _:
+            raise refusals.refusal_of(result, items, titles)

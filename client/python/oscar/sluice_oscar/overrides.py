@@ -6,16 +6,34 @@ from typing import TYPE_CHECKING, Any
 from urllib.parse import quote
 
 from django.urls import reverse
+from django.utils.translation import gettext as _
 from oscar.apps.checkout.exceptions import FailedPreCondition
 from oscar.apps.order.exceptions import UnableToPlaceOrder
 
 from . import checkout, loading, orders, stock
-from .refusals import Refused
+from .refusals import Refused, not_open
 
 if TYPE_CHECKING:
     Mixin = Any
 else:
     Mixin = object
+
+
+class NotOpenPolicy(Mixin):
+    """Says when a product sells. It can still enter a basket, as a presale needs."""
+
+    code = "unavailable"
+
+    @property
+    def message(self) -> str:
+        match self.sluice_offer.state:
+            case "paused":
+                return str(_("The sale is paused"))
+            case "closed":
+                return str(_("Unavailable"))
+        return not_open(self.sluice_offer.opens_ms)
+
+    short_message = message
 
 
 class DropStrategy(Mixin):
@@ -32,14 +50,17 @@ class DropStrategy(Mixin):
         in_shop = getattr(info.availability, "num_available", None)
         if not in_shop or not info.stockrecord or hasattr(request, "_sluice_decides"):
             return info
-        own = getattr(request, "session", {}).get(checkout.SESSION_KEY, {}).get("items", {})
-        units = stock.available(info.stockrecord, own)
-        if units is None or units >= in_shop:
+        if (found := stock.offer_of(info.stockrecord)) is None:
             return info
+        sku, offer = found
+        own = getattr(request, "session", {}).get(checkout.SESSION_KEY, {}).get("items", {})
         policy = copy(info.availability)
         # If a policy computes its number, only the checkout knows of the holds.
         with suppress(AttributeError):
-            policy.num_available = units
+            policy.num_available = min(in_shop, offer.available + own.get(sku, 0))
+        if offer.state != "open" and not isinstance(policy, NotOpenPolicy):
+            policy.__class__ = loading.extend("NotOpenPolicy", policy.__class__)
+            policy.sluice_offer = offer
         return info._replace(availability=policy)
 
 
@@ -65,6 +86,8 @@ class CheckoutSessionMixin(Mixin):
         super().check_basket_is_valid(request)
         if is_frozen:
             return
+        if checkout.replace_refunded_basket(request):
+            raise FailedPreCondition(reverse("checkout:index"))
         try:
             checkout.hold(basket, request)
         except Refused as refused:
@@ -83,6 +106,9 @@ class OrderCreator(Mixin):
 
     def place_order(self, *arguments: Any, **options: Any) -> Any:
         self._request = options.get("request")
+        basket = options.get("basket") or arguments[0]
+        if basket.is_empty:
+            orders.check_not_refunded(basket)
         try:
             return super().place_order(*arguments, **options)
         except Refused as refused:

@@ -12,7 +12,7 @@ from oscar.apps.order.signals import order_line_status_changed, order_status_cha
 from oscar.core.loading import get_model
 
 from . import checkout, returns, stock
-from .models import Drop, Refund
+from .models import Drop
 
 logger = logging.getLogger(__name__)
 Basket = get_model("basket", "Basket")
@@ -25,16 +25,10 @@ def merge(self: Any, basket: Any, *arguments: Any, **options: Any) -> Any:
     """Oscar has no signal for a merge, which would look like a buyer who empties her basket."""
     with transaction.atomic():
         checkout.take_over(self, basket)
-        refund = self.pk and Refund.objects.select_for_update().filter(basket=self.pk).first()
-        result = shop_merge(self, basket, *arguments, **options)
-        if refund:
-            # Oscar also merges after a refused order, when the buyer has not started anew.
-            refund.save(update_fields=["basket"])
-        return result
+        return shop_merge(self, basket, *arguments, **options)
 
 
 def on_basket_change(instance: Any, **_: Any) -> None:
-    checkout.allow_new_payment(instance.basket_id)
     if cart := checkout.holding_carts().filter(basket=instance.basket_id).first():
         transaction.on_commit(lambda: checkout.shrink(cart), robust=True)
 

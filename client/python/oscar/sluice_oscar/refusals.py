@@ -1,13 +1,15 @@
 """What a buyer reads. The sentences are Oscar's own if it has one, so its translations apply."""
 
 from collections.abc import Mapping
+from datetime import datetime
 
-import sluice
+from django.utils import formats, timezone
 from django.utils.translation import gettext as _
 from oscar.core.loading import get_class
+from sluice import shop as results
 
 # These answers to a hold say nothing about the units, and end by themselves.
-TEMPORARY = ("limited", "queueing", "changed", "confirmed", "unknown_product")
+TEMPORARY = ("limited", "queueing", "changed", "unknown_product")
 
 
 class Refused(Exception):
@@ -20,17 +22,28 @@ def try_again() -> str:
     return str(_("We cannot reserve your items right now. Please try again in a minute."))
 
 
+def refund_follows() -> str:
+    return str(_("Your items are no longer available. If you have paid, you will get a refund."))
+
+
+def not_open(opens_ms: int | None) -> str:
+    if not opens_ms:
+        return str(_("Not on sale yet"))
+    start = datetime.fromtimestamp(opens_ms / 1000, timezone.get_current_timezone())
+    return str(_("On sale from %s") % formats.date_format(start, "DATETIME_FORMAT"))
+
+
 def refusal_of(
-    answer: sluice.Answer, items: Mapping[str, int], titles: Mapping[str, str]
+    result: results.Paid | results.Refused, items: Mapping[str, int], titles: Mapping[str, str]
 ) -> Refused:
-    if answer.status in TEMPORARY:
+    if isinstance(result, results.Paid) or result.reason in TEMPORARY:
         return Refused(try_again())
-    failed = {item.product: item for item in answer.failed_items or () if item.product in items}
+    failed = {item.product: item for item in result.items if item.product in items}
     refused = Refused()
     for sku in failed or items:
-        reason = _reason(answer, failed.get(sku, answer), items[sku])
-        refused.args += (no_longer_available(titles[sku], reason),)
-    refused.needs_ticket = answer.status == "bad_ticket"
+        item = failed.get(sku) or result
+        refused.args += (_sentence(result, item, titles[sku], items[sku]),)
+    refused.needs_ticket = result.reason == "bad_ticket"
     return refused
 
 
@@ -47,13 +60,17 @@ def no_longer_available(title: str, reason: str) -> str:
     return str(text % {"title": title, "reason": reason})
 
 
-def _reason(answer: sluice.Answer, item: sluice.FailedItem | sluice.Answer, quantity: int) -> str:
-    if item.status in ("insufficient", "sold_out"):
-        return shortage(item.free or 0, quantity)
-    if item.status == "not_open" and answer.message:
-        return answer.message
-    if item.status == "limit_reached" and answer.unpaid_holds:
-        return str(_("left unpaid too often"))
-    if item.status == "limit_reached" and item.limit:
-        return str(_("a maximum of %(max)d can be bought") % {"max": item.limit})
-    return str(_("unavailable"))
+def _sentence(
+    result: results.Refused, item: results.RefusedItem | results.Refused, title: str, quantity: int
+) -> str:
+    match item:
+        case results.RefusedItem(reason="insufficient" | "sold_out", free=free):
+            return no_longer_available(title, shortage(free or 0, quantity))
+        case results.RefusedItem(reason="limit_reached", limit=limit) if limit:
+            most = _("a maximum of %(max)d can be bought") % {"max": limit}
+            return no_longer_available(title, most)
+    if item.reason == "not_open" and result.reason != "paused":
+        return f"{title}: {not_open(result.opens_ms)}"
+    if result.reason in ("paused", "limit_reached"):
+        return f"{title}: {result.message}"
+    return no_longer_available(title, _("unavailable"))

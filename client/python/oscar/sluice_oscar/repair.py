@@ -5,9 +5,10 @@ from typing import Any
 
 import sluice
 from django.db import OperationalError, transaction
+from sluice.shop import PaidCart
 
 from . import checkout, orders, returns, stock
-from .client import client
+from .client import client, shop
 from .models import Cart, Drop, Refund, Sale, SoldLine
 
 # A finding is a sentence, and whether somebody must act.
@@ -60,7 +61,7 @@ def _compare_sales(drop: Drop, sold_before: int) -> Findings:
                 awaited += sold.quantity or 0
                 yield f"{hold} is sold, and waits for its order", False
             elif sale.order_id is None:
-                status = client().return_once(hold, "no-order").status
+                status = returns.take_back(hold, "no-order")
                 yield f"{hold} was sold without an order; its return: {status}", status != "done"
 
     product = client().show_product(drop.sku)
@@ -81,7 +82,7 @@ def _claim(drop: Drop, hold: str) -> Any:
     key = hold.rpartition("#")[0]
     if Sale.objects.filter(hold=key).exists():
         return None
-    cart = Cart.objects.filter(key=key).exclude(items={}).first()
+    cart = _paid_cart(key)
     # A payment service repeats the webhook in which a worker has died.
     if cart and cart.basket.status == cart.basket.FROZEN and cart.deadline_ms > checkout.now_ms():
         return None
@@ -90,3 +91,12 @@ def _claim(drop: Drop, hold: str) -> Any:
         paid = f"basket {cart.basket_id}"
         Refund.objects.get_or_create(basket=cart.basket_id, defaults={"paid": paid})
     return sale
+
+
+def _paid_cart(key: str) -> Any:
+    carts = Cart.objects.filter(key=key).exclude(items={}).order_by("pk")
+    if len(carts) > 1 and isinstance(paid := shop().show(key), PaidCart):
+        for cart in carts:
+            if checkout.payment_of(cart.basket_id) == paid.payment:
+                return cart
+    return carts.last()

@@ -9,9 +9,10 @@ from django.conf import settings
 from django.db import transaction
 from django.db.models import Q, Sum
 from oscar.core.loading import get_model
+from sluice.shop import PaidCart, Refused
 
 from . import stock
-from .client import client
+from .client import client, shop
 from .models import Drop, SoldLine
 
 State = SoldLine.State
@@ -42,12 +43,25 @@ def give_back(drop: Drop) -> Iterator[str]:
             yield f"Sluice has not taken back {sold.sale_id}: {status}"
 
 
+def take_back(
+    hold: str, key: str, items: dict[str, int] | None = None, write_off: bool = False
+) -> str:
+    """Returns units once for each key. Its result is `done`, or the reason of the refusal."""
+    match shop().show(hold.rpartition("#")[0]):
+        case PaidCart(str(reference), str(), order) if order == hold:
+            # `return_once` has the same id, so a worker of an earlier release only repeats this.
+            id = f"{hold}/{key}/1"
+            result = shop().take_back(reference, items=items, id=id, write_off=write_off)
+            return result.reason if isinstance(result, Refused) else "done"
+    return client().return_once(hold, key, items=items, write_off=write_off).status
+
+
 def _return(sold: SoldLine) -> str:
     key = f"line-{sold.line_id}" if sold.line_id else f"part-{sold.pk}"
     items = {sold.drop.sku: sold.quantity}
     write_off = sold.state == State.RETURNED
     try:
-        return client().return_once(sold.sale_id, key, items=items, write_off=write_off).status
+        return take_back(sold.sale_id, key, items, write_off)
     except sluice.Rejected as error:
         if error.answer.status != "maybe_forgotten":
             raise

@@ -2,7 +2,7 @@
 
 import time
 from contextlib import suppress
-from functools import lru_cache
+from functools import lru_cache, partial
 from typing import Any, NamedTuple
 
 import sluice
@@ -16,6 +16,7 @@ from .client import client
 from .models import Drop, SoldLine
 
 PAGE_TIMEOUT_SECONDS = 0.5
+NOT_SCHEDULED = 2**64 - 1
 
 
 class Units(NamedTuple):
@@ -89,23 +90,32 @@ def _due_stock(drop: Drop) -> int:
     return units.unsold + units.pending + min(units.sold, product.sold if product else 0)
 
 
-def available(record: Any, own: dict[str, int]) -> int | None:
-    """The units for a buyer who holds `own`, if they are known. A process asks once a second."""
-    found = _free_units_at(int(time.monotonic())).get((record.pk, record.net_stock_level))
-    if found is None:
-        return None
-    sku, free = found
-    return free + own.get(sku, 0)
+def offer_of(record: Any) -> tuple[str, sluice.Availability] | None:
+    """The name of a drop and what it offers, if this is known. A process asks once a second."""
+    return _offers_at(int(time.monotonic())).get((record.pk, record.net_stock_level))
 
 
 @lru_cache(maxsize=1)
-def _free_units_at(_second: int) -> dict[tuple[int, int], tuple[str, int]]:
+def _offers_at(_second: int) -> dict[tuple[int, int], tuple[str, sluice.Availability]]:
     """The key has Oscar's number, so that an old answer does not hide a restock."""
     drops = Drop.objects.filter(is_active=True).select_related("stockrecord")
     keys = {it.sku: (it.stockrecord_id, it.stockrecord.net_stock_level) for it in drops}
-    free = {}
+    offers = {}
     with suppress(sluice.SluiceError):
         for it in client().list_products(timeout=PAGE_TIMEOUT_SECONDS) if keys else ():
             if it.product in keys and not it.retired:
-                free[keys[it.product]] = it.product, it.offer.available if it.offer else it.free
-    return free
+                offers[keys[it.product]] = it.product, it.offer or _own_offer(it)
+    return offers
+
+
+def _own_offer(product: sluice.Product) -> sluice.Availability:
+    """That of a product outside the file of a drop."""
+    now_ms = time.time() * 1000
+    offer = partial(sluice.Availability, available=product.free)
+    if 0 < product.closes_ms <= now_ms:
+        return offer(state="closed")
+    if product.opens_ms == NOT_SCHEDULED:
+        return offer(state="unscheduled")
+    if product.opens_ms > now_ms:
+        return offer(state="scheduled", opens_ms=product.opens_ms)
+    return offer(state="open")

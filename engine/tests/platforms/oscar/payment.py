@@ -24,7 +24,9 @@ class Preview(get_class("checkout.views", "PaymentDetailsView")):
     def handle_payment(self, order_number: int, total: Any, **_: Any) -> None:
         if way := self.request.headers.get("Payment"):
             metadata = {"metadata[basket]": self.request.basket.pk, "metadata[order]": order_number}
-            intent = ask("POST", "/v1/payment_intents", amount=int(total.incl_tax * 100), **metadata)
+            cents = int(total.incl_tax * 100)
+            key = f"{order_number}/{cents}"
+            intent = ask("POST", "/v1/payment_intents", key, amount=cents, **metadata)
             if way == "elsewhere":
                 raise RedirectRequired(f"/elsewhere/{intent['id']}")
             ask("POST", f"/pay/{intent['id']}")
@@ -98,7 +100,7 @@ def die_if_armed(when: str) -> None:
         os.kill(os.getpid(), signal.SIGKILL)
 
 
-def ask(method: str, path: str, **form: object) -> dict[str, Any]:
+def ask(method: str, path: str, key: str = "", **form: object) -> dict[str, Any]:
     with closing(http.client.HTTPConnection(urlsplit(os.environ["SHOP_PAYMENTS"]).netloc)) as link:
-        link.request(method, path, urlencode(form))
+        link.request(method, path, urlencode(form), {"Idempotency-Key": key})
         return json.load(link.getresponse())

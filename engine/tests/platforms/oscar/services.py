@@ -84,5 +84,12 @@ def change_allocation(line: int, method: str, units: int) -> None:
         getattr(get_class("order.processing", "EventHandler")(), method)(it.order, [it], [units])
 
 
+def may_capture(line: int) -> bool:
+    # The shop also runs without the plug-in.
+    from sluice_oscar import orders
+
+    return orders.may_capture(lines.get(pk=line).order)
+
+
 def delete_order(line: int) -> None:
     lines.get(pk=line).order.delete()
