@@ -60,10 +60,10 @@ impl Shop {
     /// # Errors
     /// The first error of the handler, whose event comes again in the next call.
     /// [`ConsumeError::Gap`] if events were deleted unread, and each lasting error of a consumer.
-    pub async fn consume<E: From<ConsumeError>>(
+    pub async fn consume<E: From<ConsumeError>, F: Future<Output = Result<(), E>>>(
         &self,
         group: &str,
-        mut handler: impl AsyncFnMut(ShopEvent) -> Result<(), E>,
+        mut handler: impl FnMut(ShopEvent) -> F,
     ) -> Result<(), E> {
         let mut consumer = self.client.consume(group).open().await?;
         let error = loop {

@@ -24,7 +24,7 @@ pub use self::results::{
 };
 pub use self::returns::{TakeBack, TakeBackResult};
 use crate::outcome::buyer_message::{NOT_HELD, PAID, sold_sentence};
-use crate::outcome::{CartOutcome, CartResult, Outcome, OutcomeDetails};
+use crate::outcome::{CartOutcome, Outcome, OutcomeDetails};
 use crate::payments::{PayingOutcome, SettleOutcome, SettleResult};
 use crate::{BuyerKey, Cart, Client, Error, Reference, TraceParent};
 
@@ -74,35 +74,18 @@ impl Shop {
             let allowed = "1 to 100 items; `release` empties a cart";
             return Err(Error::InvalidSetting { setting: "items", got: "0".to_owned(), allowed });
         }
-        Ok(match self.client.hold_cart(&cart.one_purchase(true)).await? {
-            CartResult {
-                outcome: CartOutcome::Reserved { deadline_ms, .. },
-                reference: Some(reference),
-                order: Some(order),
-                ..
-            } => HoldResult::Held { reference, order, deadline_ms },
-            CartResult { outcome: CartOutcome::AlreadyConfirmed { .. }, .. } => {
-                HoldResult::Paid { message: PAID }
-            }
-            refused => {
-                let mut refusal = ShopRefusal::new(refused.report())?;
-                if refusal.reason == RefusalReason::Paused {
-                    Box::pin(self.explain_pause(&mut refusal)).await;
-                }
-                HoldResult::Refused(refusal)
-            }
-        })
+        self.send_cart(cart).await?.ok_or(Error::Unanswered)
     }
 
     /// Frees the units of a cart. Only its name, its user and its revision matter.
     pub async fn release(&self, mut cart: Cart) -> Result<ReleaseResult, Error> {
         cart.items.clear();
-        let result = self.client.hold_cart(&cart.one_purchase(true)).await?;
-        Ok(match result.outcome {
-            CartOutcome::Emptied { .. } => ReleaseResult::Released {},
-            CartOutcome::AlreadyConfirmed { .. } => ReleaseResult::Paid { message: PAID },
-            _ => ReleaseResult::Refused(ShopRefusal::new(result.report())?),
-        })
+        match self.send_cart(cart).await? {
+            None => Ok(ReleaseResult::Released {}),
+            Some(HoldResult::Paid { message }) => Ok(ReleaseResult::Paid { message }),
+            Some(HoldResult::Refused(refusal)) => Ok(ReleaseResult::Refused(refusal)),
+            Some(HoldResult::Held { .. }) => Err(Error::Unanswered),
+        }
     }
 
     /// Keeps the units while the buyer is on the provider's page, for the drop's `payment_hold`.
@@ -146,13 +129,54 @@ impl Shop {
             SettleOutcome::Unknown { unknown_cause: reason, .. } => {
                 Settlement::Unknown { reason, message: reason.message() }
             }
-            other => return Err(rejection(&other.report())),
+            SettleOutcome::KeyMissing { .. }
+            | SettleOutcome::SecretChanged { .. }
+            | SettleOutcome::Invalid(_) => return Err(rejection(&outcome.report())),
+            _ => return Err(Error::Unanswered),
         })
     }
 
     /// Reads a cart by its name.
     pub async fn show(&self, cart: &str) -> Result<ShownCart, Error> {
         Ok(self.client.cart_order(cart).await?.map_or(ShownCart::Empty {}, ShownCart::new))
+    }
+
+    /// `None` if the cart is empty now.
+    async fn send_cart(&self, cart: Cart) -> Result<Option<HoldResult>, Error> {
+        let result = self.client.hold_cart(&cart.one_purchase(true)).await?;
+        Ok(Some(match result.outcome {
+            CartOutcome::Emptied { .. } => return Ok(None),
+            CartOutcome::Reserved { deadline_ms, .. } => {
+                let (reference, order) =
+                    result.reference.zip(result.order).ok_or(Error::Unanswered)?;
+                HoldResult::Held { reference, order, deadline_ms }
+            }
+            CartOutcome::Confirmed { .. } | CartOutcome::AlreadyConfirmed { .. } => {
+                HoldResult::Paid { message: PAID }
+            }
+            CartOutcome::Changed { .. }
+            | CartOutcome::IdConflict { .. }
+            | CartOutcome::Insufficient { .. }
+            | CartOutcome::SoldOut { .. }
+            | CartOutcome::LimitReached { .. }
+            | CartOutcome::NotOpen { .. }
+            | CartOutcome::Closed { .. }
+            | CartOutcome::UnknownProduct { .. }
+            | CartOutcome::Banned { .. }
+            | CartOutcome::BadTicket { .. }
+            | CartOutcome::Queueing { .. }
+            | CartOutcome::Limited { .. } => {
+                let mut refusal = ShopRefusal::new(result.report())?;
+                if refusal.reason == RefusalReason::Paused {
+                    Box::pin(self.explain_pause(&mut refusal)).await;
+                }
+                HoldResult::Refused(refusal)
+            }
+            CartOutcome::SecretChanged { .. } | CartOutcome::Invalid(_) => {
+                return Err(rejection(&result.report()));
+            }
+            _ => return Err(Error::Unanswered),
+        }))
     }
 }
 
@@ -161,6 +185,7 @@ fn paying_result(outcome: PayingOutcome) -> Result<PayingResult, Error> {
         PayingOutcome::Held { deadline_ms, .. } => Ok(PayingResult::Kept { deadline_ms }),
         PayingOutcome::Paid { .. } => Ok(PayingResult::Paid { message: PAID }),
         PayingOutcome::NotHeld { .. } => Ok(PayingResult::NotHeld { message: NOT_HELD }),
-        other => Err(rejection(&other.report())),
+        PayingOutcome::Invalid(_) => Err(rejection(&outcome.report())),
+        _ => Err(Error::Unanswered),
     }
 }

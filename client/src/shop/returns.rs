@@ -1,5 +1,6 @@
 //! Takes back units that a payment has bought.
 
+use super::refusal::rejection;
 use super::{Shop, ShopRefusal};
 use crate::{Error, ProductKey, Reference, ReservationKey, Return, ReturnOutcome};
 
@@ -81,7 +82,20 @@ impl Shop {
         Ok(match result.outcome {
             ReturnOutcome::Done { .. } => TakeBackResult::TakenBack { repeated: false },
             ReturnOutcome::Repeated { .. } => TakeBackResult::TakenBack { repeated: true },
-            _ => TakeBackResult::Refused(ShopRefusal::new(result.report())?),
+            ReturnOutcome::NotSold { .. }
+            | ReturnOutcome::UnknownReservation { .. }
+            | ReturnOutcome::Sealed { .. }
+            | ReturnOutcome::Retired { .. }
+            | ReturnOutcome::UnknownProduct { .. }
+            | ReturnOutcome::RefusedEarlier { .. }
+            | ReturnOutcome::IdConflict { .. }
+            | ReturnOutcome::Tombstone { .. } => {
+                TakeBackResult::Refused(ShopRefusal::new(result.report())?)
+            }
+            ReturnOutcome::Unverifiable { .. }
+            | ReturnOutcome::Folded { .. }
+            | ReturnOutcome::Invalid(_) => return Err(rejection(&result.report())),
+            _ => return Err(Error::Unanswered),
         })
     }
 }
