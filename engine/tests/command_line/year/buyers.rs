@@ -4,10 +4,10 @@ use std::collections::HashMap;
 
 use sluice_client::outcome::Outcome;
 use sluice_client::{
-    BuyerKey, Cart, ClaimOutcome, Client, KeySecret, NamedReserve, Place, Return, Ticket,
-    TicketIssuer,
+    BuyerKey, Cart, ClaimOutcome, Client, KeySecret, NamedReserve, Place, Reference, Return,
+    Ticket, TicketIssuer,
 };
-use sluice_protocol::report::Report;
+use sluice_protocol::report::{Report, ReportStatus};
 
 use super::steps::{BuyerAction, BuyingWay, MINUTE, StepSide, YearOrder, YearPart, YearStep, sku};
 
@@ -31,6 +31,8 @@ pub struct BookedOrder {
     pub stage: OrderStage,
     /// The requests that have got units: the first one, and perhaps a change.
     accepted: Vec<OrderEdit>,
+    /// That of the cart's last hold.
+    reference: Option<Reference>,
 }
 
 /// What one request for units says.
@@ -39,7 +41,6 @@ struct OrderEdit {
     /// Each product with its units.
     items: Vec<(usize, u32)>,
     revision: u64,
-    time_ms: u64,
     ticket: Option<Ticket>,
 }
 
@@ -56,7 +57,13 @@ impl YearBuyers {
         action: BuyerAction,
     ) -> Vec<(&'static str, Report)> {
         let part = Some(step.part).filter(|_| step.side == StepSide::Both);
-        let new = BookedOrder { order, part, stage: OrderStage::New, accepted: Vec::new() };
+        let new = BookedOrder {
+            order,
+            part,
+            stage: OrderStage::New,
+            accepted: Vec::new(),
+            reference: None,
+        };
         let booked = self.0.entry(order.number).or_insert(new);
         booked.order.lacks_revision = order.lacks_revision;
         booked.act(client, step, action).await
@@ -101,40 +108,42 @@ impl BookedOrder {
                 if let ClaimOutcome::Admitted { ticket, units, .. } = outcome {
                     self.order.units = units;
                     let request = if tier == 0 { "turn" } else { "member's turn" };
-                    answers.push((request, self.hold(client, step, Some(ticket)).await));
+                    answers.push((request, self.hold(client, Some(ticket)).await));
                 }
                 answers
             }
             (BuyerAction::Hold, _) if tier > 0 => {
                 let issuer = TicketIssuer::new(name.as_str(), KEY_ID, &SHOP_SECRET).unwrap();
                 let ticket = issuer.issue(user, tier, step.time_ms..=step.time_ms + MINUTE);
-                vec![("presale", self.hold(client, step, Some(ticket)).await)]
+                vec![("presale", self.hold(client, Some(ticket)).await)]
             }
-            (BuyerAction::Hold, _) => vec![("hold", self.hold(client, step, None).await)],
+            (BuyerAction::Hold, _) => vec![("hold", self.hold(client, None).await)],
             (BuyerAction::ComeEarly(opens_ms), _) => {
-                let report = self.hold(client, step, None).await;
+                let report = self.hold(client, None).await;
                 assert_eq!(report.opens_ms, Some(opens_ms), "{step:?}: {report:?}");
                 vec![("hold", report)]
             }
             (BuyerAction::MeetPause, _) => {
-                let report = self.hold(client, step, None).await;
+                let report = self.hold(client, None).await;
                 assert_eq!(report.paused, Some(true), "{step:?}: {report:?}");
                 vec![("paused hold", report)]
             }
             (BuyerAction::Add(other), OrderStage::Held) => {
-                vec![(
-                    "addition",
-                    self.change(client, step, vec![(product, units), (other, 1)]).await,
-                )]
+                vec![("addition", self.change(client, vec![(product, units), (other, 1)]).await)]
             }
             (BuyerAction::Swap(other), OrderStage::Held) => {
-                vec![("swap", self.change(client, step, vec![(other, units)]).await)]
+                vec![("swap", self.change(client, vec![(other, units)]).await)]
             }
-            (BuyerAction::CopyDuringHold, OrderStage::Held)
-            | (BuyerAction::CopyAfterPayment, OrderStage::Paid | OrderStage::Returned) => {
-                // Without the revision, the copy of an outdated request would change the hold back.
-                let nth = if self.order.lacks_revision { self.accepted.len() - 1 } else { 0 };
-                vec![("copy", self.send(client, &self.accepted[nth]).await)]
+            (BuyerAction::CopyDuringHold, OrderStage::Held) => {
+                vec![("copy", self.send_copy(client).await)]
+            }
+            (BuyerAction::CopyAfterPayment, OrderStage::Paid | OrderStage::Returned) => {
+                let copy = self.send_copy(client).await;
+                vec![("copy", copy), ("repeated payment", self.send_payment(client).await)]
+            }
+            (BuyerAction::BeginPayment, OrderStage::Held) => {
+                let Some(reference) = self.reference else { return Vec::new() };
+                vec![("notice", client.announce_payment(reference, false).await.unwrap().report())]
             }
             (BuyerAction::Pay, OrderStage::Held) if self.part.is_none() => {
                 vec![("trial payment", self.pay(client).await)]
@@ -144,41 +153,44 @@ impl BookedOrder {
                 vec![("late payment", self.pay(client).await)]
             }
             (BuyerAction::Return, OrderStage::Paid) => {
-                let request = Return::new(self.id()).with_id(format!("return-of-{}", self.id()));
-                let report = client.return_units(&request).await.unwrap().report();
-                assert!(report.is_success, "{step:?}: {report:?}");
-                self.stage = OrderStage::Returned;
-                vec![("return", report)]
+                vec![("return", self.take_back(client).await)]
             }
             _ => Vec::new(),
         }
     }
 
-    async fn hold(&mut self, client: &Client, step: &YearStep, ticket: Option<Ticket>) -> Report {
+    async fn hold(&mut self, client: &Client, ticket: Option<Ticket>) -> Report {
         let items = vec![(self.order.product, self.order.units)];
-        let edit = OrderEdit { items, revision: 1, time_ms: step.time_ms, ticket };
+        let edit = OrderEdit { items, revision: 1, ticket };
         let report = self.send(client, &edit).await;
         self.stage = if report.is_success { OrderStage::Held } else { OrderStage::Refused };
         self.accepted.extend(report.is_success.then_some(edit));
         report
     }
 
-    async fn change(
-        &mut self,
-        client: &Client,
-        step: &YearStep,
-        items: Vec<(usize, u32)>,
-    ) -> Report {
-        let edit = OrderEdit { items, revision: 2, time_ms: step.time_ms, ..self.accepted[0] };
+    async fn change(&mut self, client: &Client, items: Vec<(usize, u32)>) -> Report {
+        let edit = OrderEdit { items, revision: 2, ..self.accepted[0] };
         let report = self.send(client, &edit).await;
         self.accepted.extend(report.is_success.then_some(edit));
         report
     }
 
-    async fn send(&self, client: &Client, edit: &OrderEdit) -> Report {
+    async fn send_copy(&mut self, client: &Client) -> Report {
+        // Without the revision, the copy of an outdated request would change the hold back.
+        let lacks_revision = self.order.lacks_revision || self.order.way == BuyingWay::Purchase;
+        let edit = self.accepted[if lacks_revision { self.accepted.len() - 1 } else { 0 }].clone();
+        let before = self.reference;
+        let report = self.send(client, &edit).await;
+        assert_eq!(self.reference, before, "a copy has a new reference: {:?}", self.order);
+        report
+    }
+
+    async fn send(&mut self, client: &Client, edit: &OrderEdit) -> Report {
         let YearOrder { user, product, units, way, .. } = self.order;
         if way != BuyingWay::Reserve {
-            return client.hold_cart(&self.cart(edit)).await.unwrap().report();
+            let result = client.hold_cart(&self.cart(edit)).await.unwrap();
+            self.reference = result.reference.or(self.reference);
+            return result.report();
         }
         let mut request = NamedReserve::new(sku(product), user, units)
             .with_new_id(self.id())
@@ -190,24 +202,39 @@ impl BookedOrder {
     }
 
     async fn pay(&mut self, client: &Client) -> Report {
-        let report = if self.order.way == BuyingWay::Reserve {
-            client.confirm_order(self.id()).await.unwrap().report()
-        } else {
-            client.confirm_cart(&self.cart(self.accepted.last().unwrap())).await.unwrap().report()
-        };
+        let report = self.send_payment(client).await;
+        assert_ne!(report.status, ReportStatus::Unknown, "{:?}: {report:?}", self.order);
         self.stage = if report.is_success { OrderStage::Paid } else { OrderStage::Refused };
+        report
+    }
+
+    async fn send_payment(&self, client: &Client) -> Report {
+        let Some(reference) = self.reference else {
+            return client.confirm_order(self.id()).await.unwrap().report();
+        };
+        let payment = format!("payment-{}", self.order.number);
+        client.settle_payment(reference, &payment, &[self.card()], false).await.unwrap().report()
+    }
+
+    async fn take_back(&mut self, client: &Client) -> Report {
+        let request = self.reference.map_or_else(|| Return::new(self.id()), Return::of_purchase);
+        let request = request.with_id(format!("return-of-{}", self.id()));
+        let report = client.return_units(&request).await.unwrap().report();
+        assert!(report.is_success, "{:?}: {report:?}", self.order);
+        self.stage = OrderStage::Returned;
         report
     }
 
     fn cart(&self, edit: &OrderEdit) -> Cart {
         let mut cart = Cart::new(format!("cart-{}", self.order.number), self.order.user)
+            .one_purchase(true)
             .items(edit.items.iter().map(|(product, units)| (sku(*product), *units)))
             .with_keys([self.card()]);
         if let Some(ticket) = edit.ticket {
             cart = cart.with_ticket(ticket);
         }
         match self.order.way {
-            BuyingWay::CartWithTimes => cart.sent_us(1000 * edit.time_ms),
+            BuyingWay::Purchase => cart,
             _ => cart.revision(edit.revision),
         }
     }

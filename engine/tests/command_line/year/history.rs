@@ -6,7 +6,7 @@
 use std::collections::HashSet;
 use std::ops::Range;
 
-use super::steps::BuyingWay::{CartWithRevisions, CartWithTimes, Reserve};
+use super::steps::BuyingWay::{Purchase, PurchaseWithRevisions, Reserve};
 use super::steps::StepSide::{Both, Shop, Twin};
 use super::steps::{
     BuyerAction, DAY, HOUR, MINUTE, NodeAction, SCARCE, SECOND, SKUS, STOCK, StaffAction, StepSide,
@@ -26,6 +26,9 @@ const CLAIMS: u64 = 5;
 
 /// The last order comes back after this many days.
 const RETURN_DAYS: u64 = 20;
+
+/// Reserves come back only in the first weeks, because the records of such returns never end.
+const OLDER_RETURN_WEEKS: u64 = 20;
 
 /// The file of a drop, and the terms that it has together with the changes of the staff.
 #[derive(Default)]
@@ -137,6 +140,7 @@ impl HistoryWriter {
         drop.set("limit", 2);
         drop.set("unpaid_holds", 2);
         drop.set("each_product.hold", "10m");
+        drop.set("payment_hold", "25m");
         products.for_each(|it| drop.set(&product_key(it, "quota"), self.random.u32(2..=3)));
         drop
     }
@@ -368,7 +372,12 @@ impl HistoryWriter {
             }
             _ => self.buyer(ordered_ms + 2 * MINUTE, Both, order, BuyerAction::Pay),
         }
-        if self.random.u32(..6) == 0 {
+        if order.number.is_multiple_of(3) {
+            self.buyer(ordered_ms + MINUTE, Both, order, BuyerAction::BeginPayment);
+        }
+        if self.random.u32(..6) == 0
+            && (order.way != Reserve || self.part.week < OLDER_RETURN_WEEKS)
+        {
             let days = self.random.u64(..if order.product == SCARCE { 6 } else { RETURN_DAYS });
             self.buyer(ordered_ms + days * DAY + 5 * MINUTE, Both, order, BuyerAction::Return);
         }
@@ -391,8 +400,8 @@ impl HistoryWriter {
             lacks_revision: false,
             way: match self.random.u32(..5) {
                 0 => Reserve,
-                1 | 2 => CartWithTimes,
-                _ => CartWithRevisions,
+                1 | 2 => Purchase,
+                _ => PurchaseWithRevisions,
             },
         }
     }

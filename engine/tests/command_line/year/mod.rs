@@ -1,11 +1,11 @@
 //! A year of a shop, in virtual time. Each drop must give the answers and results of its *twin*:
 //! a new node that has only this drop, with the same units and keys, and that nothing disturbs.
 //!
-//! Four in five buyers have a cart, and the others send a reserve. Each deadline is compared twice:
-//! in the answer, and as the node has it just before the payment.
+//! Four in five buyers hold a cart and settle its payment, and the others send a reserve. Each
+//! deadline is compared twice: in the answer, and as the node has it just before the payment.
 //!
-//! Only sequences and signatures may differ. The ledger's tables and its image must level off,
-//! apart from the record of each return, which stays until its product is retired.
+//! Only sequences, references and signatures may differ. The ledger's tables and its image must
+//! level off.
 //!
 //! The history has no bundle and no beacon. Nobody waits in a room when the node is lost, and
 //! nobody pays late across the restore, because a restore changes the answers to both. It also
@@ -42,7 +42,7 @@ const HAPPENINGS: &[&str] = &[
     "call-off",
     "claim: Queueing",
     "copy: Changed",
-    "copy: Confirmed",
+    "copy: Paid",
     "copy: Reserved",
     "count",
     "hold: Insufficient",
@@ -51,9 +51,10 @@ const HAPPENINGS: &[&str] = &[
     "hold: LimitReached user",
     "hold: LimitReached",
     "kill",
-    "late payment: Confirmed",
-    "late payment: Expired",
+    "late payment: Refund sold_out",
+    "late payment: Sold",
     "member's turn: Reserved",
+    "notice: Reserved",
     "older hold: Insufficient",
     "older hold: LimitReached",
     "older late payment: Confirmed",
@@ -62,16 +63,17 @@ const HAPPENINGS: &[&str] = &[
     "older return: Done",
     "older turn: Reserved",
     "paused hold: NotOpen",
-    "payment: Confirmed",
+    "payment: Sold",
     "postponement",
     "presale: Insufficient",
     "presale: Reserved",
+    "repeated payment: Sold",
     "restore",
     "return: Done",
     "save",
     "swap: Insufficient",
     "swap: Reserved",
-    "trial payment: Confirmed",
+    "trial payment: Sold",
     "turn: Reserved",
     "unchanged file after staff",
 ];
@@ -166,7 +168,7 @@ async fn differences_from_twins(steps: &[YearStep], shop: &YearDiary) -> Vec<Str
 }
 
 /// The ledger keeps rounds and orders for 13 weeks. If it kept them for good, they would double in
-/// the second half of the year. It does keep the returns, so the measures leave them out.
+/// the second half of the year.
 fn assert_level(sizes: &[LedgerSizes]) {
     for (nth, (measure, _)) in sizes[0].iter().enumerate() {
         let values: Vec<u64> = sizes.iter().map(|week| week[nth].1).collect();

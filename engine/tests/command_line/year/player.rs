@@ -108,7 +108,8 @@ impl YearPlayer {
                 for (request, mut report) in self.buyers.act(client, step, *order, *action).await {
                     report.revision = report.revision.filter(|_| !order.lacks_revision);
                     let unpaid = report.unpaid_holds.map(|_| "unpaid");
-                    let cause = report.key_name.as_deref().or(unpaid).unwrap_or_default();
+                    let cause =
+                        report.key_name.as_deref().or(unpaid).or(report.cause).unwrap_or_default();
                     self.diary
                         .count(format!("{way}{request}: {:?} {cause}", report.status).trim_end());
                     self.diary.note(step, &format!("{order:?} {request}: {}", comparable(report)));
@@ -135,12 +136,7 @@ impl YearPlayer {
                 self.server.restore().await;
                 self.staff.replace_lost_secrets(&self.server.client).await;
             }
-            NodeAction::Measure => {
-                let happenings = self.diary.happenings.iter();
-                let returns =
-                    happenings.filter(|it| it.0.ends_with("return: Done")).map(|it| it.1).sum();
-                self.diary.sizes.push(self.server.measure(returns));
-            }
+            NodeAction::Measure => self.diary.sizes.push(self.server.measure()),
         }
         self.diary.count(format!("{action:?}").to_lowercase());
     }
@@ -177,7 +173,13 @@ impl YearPlayer {
 
 /// An answer without the numbers that count over the life of a node, and what is signed with them.
 fn comparable(report: Report) -> String {
-    let report =
-        Report { sequence: None, line_id: None, place_text: None, ticket_text: None, ..report };
+    let report = Report {
+        sequence: None,
+        reference: None,
+        line_id: None,
+        place_text: None,
+        ticket_text: None,
+        ..report
+    };
     serde_json::to_string(&report).unwrap()
 }

@@ -13,9 +13,6 @@ use sluice_sink::reconcile::record::Record;
 /// The kind of the sections with the filter of forgotten sales, which grows to a fixed maximum.
 const FILTER_SECTION: u8 = 13;
 
-/// What a return adds to the image, as measured over 130 weeks.
-const RETURN_BYTES: u64 = 140;
-
 /// Each measure of a ledger's size, with its name.
 pub type LedgerSizes = [(&'static str, u64); 4];
 
@@ -43,17 +40,16 @@ impl YearServer {
         self.snapshot = self.node.take_image().sections().collect();
     }
 
-    /// The record of each return stays until its product is retired.
-    pub fn measure(&mut self, returns: u32) -> LedgerSizes {
+    pub fn measure(&mut self) -> LedgerSizes {
         self.take_snapshot();
         let sections = self.snapshot.iter().filter(|section| section[1] != FILTER_SECTION);
         let image: u64 = sections.map(|section| section.len() as u64).sum();
         let totals = self.node.read(Ledger::totals);
         let records = totals.records + totals.refusals + totals.purchases;
         [
-            ("bytes of the image without returns", image - RETURN_BYTES * u64::from(returns)),
+            ("bytes of the image", image),
             ("bytes of the tables", totals.memory.total()),
-            ("records without returns", records - u64::from(returns)),
+            ("records", records),
             ("drops", totals.sales),
         ]
     }

@@ -72,12 +72,14 @@ pub enum BuyerAction {
     Swap(usize),
     /// The first request arrives again while the units are held.
     CopyDuringHold,
-    /// The same after the payment, and perhaps after the return.
+    /// The same after the payment, and perhaps after the return. The webhook repeats too.
     CopyAfterPayment,
     /// Orders, and must be told to wait until this time.
     ComeEarly(u64),
     /// Orders, and must be told of a pause.
     MeetPause,
+    /// The buyer goes to the provider's page.
+    BeginPayment,
     Pay,
     PayLate,
     Return,
@@ -128,9 +130,9 @@ pub struct YearOrder {
 
 #[derive(Clone, Copy, Debug, PartialEq, Eq)]
 pub enum BuyingWay {
-    CartWithRevisions,
-    /// What the packages send for a shop that counts no revisions.
-    CartWithTimes,
+    /// A cart that is one purchase, as the `Shop` of each package sends it.
+    Purchase,
+    PurchaseWithRevisions,
     Reserve,
 }
 
