@@ -2,8 +2,8 @@
 
 It needs only the standard library.
 
-    python_client.py HOST:PORT           Run seven small sales: a plain one, one with tickets, and
-                                         five in later versions. Print each answer as JSON
+    python_client.py HOST:PORT           Run eight small sales: a plain one, one with tickets, and
+                                         six in later versions. Print each answer as JSON
     python_client.py --page PROTOCOL.md  Compare this client's requests with the examples in the
                                          document, and parse the example replies
 
@@ -77,6 +77,8 @@ SALE_LIMIT = struct.Struct("<32sI4x")
 ORDER_LINK = struct.Struct("<16sHHHH")
 HAS_ORDER = 0x8000
 HAS_TRACE = 0x4000
+HAS_PAYMENT = 0x0800
+REFERENCE = struct.Struct("<16sQHH")
 TEXT_LENGTHS = struct.Struct("<BBBH")
 PLACE_CLAIMS = struct.Struct("<BBB13x32sQQQQ")
 
@@ -96,6 +98,7 @@ KINDS = {
     "list-reservations": 0x19, "set-count": 0x28, "reserve-basket": 0x1A, "confirm-version": 0x1C, "return": 0x2A,
     "set-draws": 0x2B, "list-draws": 0x2C, "set-sale-limit": 0x4F, "claim-items": 0x56, "leave-line": 0x57,
     "reserve-basket-with-ticket": 0x1B, "hold-cart": 0x68, "confirm-cart": 0x6A, "set-stock": 0x6B,
+    "hold-purchase": 0x08, "announce-payment": 0x0A, "settle": 0x0B, "query-cart": 0x0C, "return-purchase": 0x0D,
 }
 REPLY, FAULT_KIND = 0x80, 0xFF
 STATUSES = {
@@ -410,11 +413,13 @@ def ask_with_texts(server: Connection, name: str, items: list[bytes], entries: l
     for row in rows if rest else []:
         lengths, rest, row["texts"] = TEXT_LENGTHS.unpack_from(rest), rest[TEXT_LENGTHS.size :], []
         for length in lengths:
-            row["texts"].append(rest[: length % HAS_TRACE].decode())
-            rest = rest[length % HAS_TRACE :]
+            row["texts"].append(rest[: length % HAS_PAYMENT].decode())
+            rest = rest[length % HAS_PAYMENT :]
         if lengths[3] & HAS_ORDER:
             link, rest = rest[1 : 1 + rest[0]], rest[1 + rest[0] :]
             row["order"] = [link[ORDER_LINK.size :].decode(), *ORDER_LINK.unpack_from(link)[1:]]
+        if lengths[3] & HAS_PAYMENT:
+            row["payment"], rest = rest[2 + REFERENCE.size : 1 + rest[0]].decode(), rest[1 + rest[0] :]
         if lengths[3] & HAS_TRACE:
             row["traceparent"], rest = f"00-{rest[:16].hex()}-{rest[16:24].hex()}-{rest[24]:02x}", rest[25:]
     return rows
@@ -520,6 +525,30 @@ def cart(address: str) -> None:
     send("change cart", "hold-cart", 5, 2)
     send("late copy", "hold-cart", 1, 1)
     send("confirm cart", "confirm-cart", 0, 2)
+
+
+def purchase(address: str) -> None:
+    """Holds a cart, settles two payments for it, reads it in both versions, and takes it back."""
+    host, port = address.rsplit(":", 1)
+    server, older = (Connection(host, int(port), version) for version in (5, 4))
+    product, cart_id = 905, id_of_text(b"P#1")
+
+    def send(step: str, kind: str, item: bytes, *entries: bytes) -> dict:
+        row = ask_with_texts(server, kind, [item], list(entries), 112 if kind == "query-cart" else 48)[0]
+        print_step(step, **row)
+        return row
+
+    server.ask("put-product", PUT.pack(product, 1, 0, 0, 0, 900_000, 0))
+    line = CART.pack(RESERVE.pack(cart_id, product, 7, 1, 0), 0, 0, 1, 0)
+    held = send("hold purchase", "hold-purchase", line, text_entry(id_=b"P#1"))
+    item = REFERENCE.pack(cart_id, held["a"], *divmod(held["aux"], 65536)) + bytes(4)
+    send("notice", "announce-payment", item)
+    assert send("settle", "settle", item, text_entry(note=b"pi_1"))["texts"][2] == "P#1"
+    send("second payment", "settle", item, text_entry(note=b"pi_2"))
+    assert send("read cart", "query-cart", cart_id)["payment"] == "pi_1"
+    row = ask_with_texts(older, "query-reservation", [cart_id + bytes(8)], [], 112)[0]
+    assert row["texts"][2] == "P#1" and "payment" not in row, row
+    send("return purchase", "return-purchase", RETURN.pack(id_bytes(new_id()), bytes(16), 0, 0, 0, 1, 0) + item)
 
 
 def requests_of_page():
@@ -685,5 +714,6 @@ if __name__ == "__main__":
         checkout(sys.argv[1])
         waiting_room(sys.argv[1])
         cart(sys.argv[1])
+        purchase(sys.argv[1])
     else:
         sys.exit(__doc__)

@@ -199,3 +199,16 @@ fn each_step_in_a_waiting_room_is_told_and_survives_a_crash() {
     shop.run("sluice drop call-off d --yes");
     run(until("the end", async || waiting(&shop, "cy").contains("has ended, and no turn")));
 }
+
+#[test]
+fn a_purchase_shows_its_payment_and_a_release_is_no_cancel() {
+    let shop = with_drop(TestShop::start(), DROP);
+    let held = shop.expect("sluice cart hold A CAP --user ann --one-purchase", 0, "reserved");
+    shop.run("sluice cart hold A --user ann --one-purchase");
+    assert_order(&shop, "A#1", &["Released by the buyer"], &[], &["released it at"]);
+    let reference = held["reference"].as_str().unwrap();
+    shop.run(&format!("sluice payment settle {reference} pi_7"));
+    let story = story(&shop, "ann");
+    let paid = story["orders"].as_array().unwrap().iter().find(|it| it["state"] == "confirmed");
+    assert_eq!(["payment", "reference"].map(|key| &paid.unwrap()[key]), ["pi_7", reference]);
+}

@@ -6,6 +6,9 @@ use std::os::unix::fs::MetadataExt;
 use std::path::{Path, PathBuf};
 use std::process::Command;
 
+use sluice_access::accounts_file::AccountsFile;
+use sluice_access::role::Role;
+
 use crate::accounts::account;
 use crate::command::{CommandResult, run_sluice, run_sluice_text};
 
@@ -206,4 +209,20 @@ fn the_file_of_the_operator_names_all_ports_and_moves_with_its_folder() {
             Command::new(shell).args(["-c", &script]).current_dir(folder.path("")).output();
         assert_eq!(String::from_utf8(output.unwrap().stdout).unwrap(), expected);
     }
+}
+
+#[test]
+fn a_folder_of_released_nodes_gets_no_role_that_they_cannot_read() {
+    let folder = PreparedFolder::new();
+    let path = folder.path("shared/node/accounts.toml");
+    let roles = || {
+        let file = AccountsFile::read(&path).unwrap();
+        ["shop", "backup"].map(|name| file.entries[name].roles.clone())
+    };
+    assert_eq!(roles(), [vec![Role::Buy, Role::Returns], vec![Role::Backup]]);
+    for line in ["remove shop", "remove backup"] {
+        assert_eq!(account(&path, line).code, 0);
+    }
+    folder.change("--new-token shop,backup");
+    assert_eq!(roles(), [[Role::Buy], [Role::Operate]]);
 }

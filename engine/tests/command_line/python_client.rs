@@ -151,6 +151,12 @@ const SALE_IN_LATER_VERSIONS: &[(&str, &str, &str)] = &[
     ("change cart", "Reserved", "Held"),
     ("late copy", "IdConflict", "None"),
     ("confirm cart", "Confirmed", "Confirmed"),
+    ("hold purchase", "Reserved", "Held"),
+    ("notice", "Reserved", "Held"),
+    ("settle", "Confirmed", "Confirmed"),
+    ("second payment", "Cancelled", "Cancelled"),
+    ("read cart", "Done", "Confirmed"),
+    ("return purchase", "Done", "None"),
 ];
 
 /// The step, status and state of each answer that a client has printed.

@@ -17,22 +17,26 @@ use crate::process::{FREE_PORTS, ServingProcess, spawn_server};
 use crate::run;
 
 /// What an account can have, in the words of the table, with the role and the group.
-const GRANTS: [(&str, Role, Option<&str>); 6] = [
+const GRANTS: [(&str, Role, Option<&str>); 8] = [
     ("`buy`", Role::Buy, None),
     ("`issue`", Role::Issue, None),
     ("`observe`", Role::Observe, None),
     ("`consume` with the group", Role::Consume, Some("orders")),
     ("`consume` with the group `*`", Role::Consume, Some("*")),
+    ("`returns`", Role::Returns, None),
     ("`operate`", Role::Operate, None),
+    ("`backup`", Role::Backup, None),
 ];
 
 /// Sets of [`GRANTS`] have one bit for each. There is an account for each set.
 const OWN_GROUP: u8 = 1 << 3;
 const ALL_GROUPS: u8 = 1 << 4;
-const OPERATE: u8 = 1 << 5;
+const OPERATE: u8 = 1 << 6;
+/// It includes other grants, as `operate` does. Its only account has nothing else.
+const BACKUP: u8 = 1 << 7;
 
 /// One use of each command, in an order in which they succeed. `?` marks those whose answer may be
-/// no. `$id`, `$place` and `$ticket` are the last values of these fields.
+/// no. `$id`, `$place`, `$ticket` and `$reference` are the last values of these fields.
 const EXAMPLES: &str = "
     product put 1 --stock 9
     product restock 1 2
@@ -68,6 +72,11 @@ const EXAMPLES: &str = "
     exchange $id --for 1
     cart hold C-1 1 --user 6
     cart confirm C-1 1 --user 6
+    cart hold C-2 1 --user 5 --one-purchase
+    payment notice $reference
+    payment settle $reference pay-1
+    cart show C-2
+    payment return $reference
     tail --from 10m --no-follow
     group show orders
     group list
@@ -195,7 +204,7 @@ struct NodeWithAccounts {
 impl NodeWithAccounts {
     fn start() -> Self {
         let (directory, peer) = (tempfile::tempdir().unwrap(), free_address().unwrap().to_string());
-        let accounts = (1..2 * OPERATE).map(|grants| (format!("a{grants}"), account(grants)));
+        let accounts = (1..=BACKUP).map(|grants| (format!("a{grants}"), account(grants)));
         let accounts = AccountsFile { entries: accounts.collect(), revoked: Vec::new() };
         let [file, data] = ["accounts.toml", "data"].map(|name| directory.path().join(name));
         fs::write(&file, accounts.to_text()).unwrap();
@@ -241,7 +250,7 @@ fn each_command_needs_exactly_its_documented_roles() {
     let node = NodeWithAccounts::start();
     fs::write(node.directory.path().join("drop.key"), "5a".repeat(32)).unwrap();
     fs::write(node.directory.path().join("drop.toml"), DROP_FILE).unwrap();
-    let mut values = ["id", "place", "ticket"].map(|name| (name, String::new()));
+    let mut values = ["id", "place", "ticket", "reference"].map(|name| (name, String::new()));
     for example in EXAMPLES.trim().lines().map(str::trim) {
         let fill =
             |line: String, (name, value): &(&str, String)| line.replace(&format!("${name}"), value);

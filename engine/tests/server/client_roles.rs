@@ -27,13 +27,15 @@ use zerocopy::{FromZeros, IntoBytes};
 use crate::hostile_clients::start_server;
 
 /// The name, the role and the groups of each account.
-const ACCOUNTS: [(&str, Role, &[&str]); 7] = [
+const ACCOUNTS: [(&str, Role, &[&str]); 9] = [
     ("shop", Role::Buy, &[]),
     ("orders", Role::Consume, &["orders"]),
     ("mails", Role::Consume, &["mails"]),
     ("archive", Role::Consume, &["*"]),
     ("lobby", Role::Issue, &[]),
     ("monitor", Role::Observe, &[]),
+    ("warehouse", Role::Returns, &[]),
+    ("backup", Role::Backup, &[]),
     ("admin", Role::Operate, &[]),
 ];
 
@@ -148,6 +150,7 @@ async fn each_role_may_send_exactly_the_documented_requests() {
     // The operator comes last, because it removes the group.
     for (name, role, _) in ACCOUNTS {
         let mut raw = server.raw_client(name);
+        let role = if role == Role::Backup { Role::Observe } else { role };
         for kind in FrameKind::ITEM_REQUESTS {
             let has_role = documented[format!("{kind:?}").as_str()].contains(role.name());
             let names_other_group = name == "mails" && kind != FrameKind::QueryStream
@@ -182,7 +185,11 @@ async fn an_account_uses_only_its_own_pool_and_cannot_stop_the_sale() {
         let consumes = ["orders", "archive", "admin"].contains(&name);
         assert_eq!(changes.map(is_allowed), [consumes; 4], "{name}");
         let reads = [pool.info().await.err(), pool.pending(0..=9, 1, None, 0).await.err()];
-        assert_eq!(reads.map(is_allowed), [consumes || name == "monitor"; 2], "{name}");
+        assert_eq!(
+            reads.map(is_allowed),
+            [consumes || ["monitor", "backup"].contains(&name); 2],
+            "{name}"
+        );
         assert_eq!(is_allowed(pool.create(start, &strict).await.err()), name == "admin");
     }
 }
@@ -377,4 +384,16 @@ fn a_waiting_statement_ends_when_its_account_has_lost_the_permission() {
         server.change("archive", demote);
         assert_eq!(statuses.recv(), Ok(expected));
     }
+}
+
+#[tokio::test]
+async fn a_backup_follows_the_events_and_changes_no_stock() {
+    let server = ServerWithAccounts::start();
+    let backup = server.client("backup").await;
+    assert!(backup.record_catalogue().await.unwrap());
+    assert!(backup.restore_status().await.unwrap().is_none());
+    assert_forbidden(backup.put_product(1, 5, TERMS).await, FrameKind::PutProduct);
+    let _created = server.client("admin").await.put_product(1, 5, TERMS).await.unwrap();
+    let mut tail = backup.tail(Start::After(0)).await.unwrap();
+    assert!(!tail.next_true_events(TIMEOUT).await.unwrap().events.is_empty());
 }

@@ -15,6 +15,8 @@ closes = "2097-06-15 22:00"
 slots = ["10:00-12:00", "Mon-Wed,Sat 14:00", "Fri 22:00-2:00"]
 limit = 4
 unpaid_holds = 3
+payment_hold = "45m"
+slow_payment_hold = "5d"
 keep_results = "30d"
 user_rate = "5/s"
 stock_file.path = "stock.csv"
@@ -65,6 +67,11 @@ fn a_plan_foretells_the_check_and_an_export_rebuilds_the_drop() {
     let other = TestShop::start();
     apply(&other, &file, "", "applied");
     assert_eq!(terms(&other).calendar, terms(&shop).calendar);
+    let added = terms(&other).added;
+    assert_eq!([added.payment_hold_ms, added.slow_payment_hold_ms], [2_700_000, 432_000_000]);
+    let shorter = apply(&other, &file.replace("slow_payment_hold", "#"), "", "applied");
+    assert_says(&shorter, "changes", "bank transfer: 5d → not set");
+    assert_eq!(terms(&other).added.slow_payment_hold_ms, 0);
     let schema: Value = shop.run("sluice drop schema").parse().unwrap();
     assert_eq!(schema["required"], json!(["drop"]));
 }
@@ -83,6 +90,9 @@ fn a_mistake_has_its_line_and_its_way_out() {
         ("products.B.presale = '30%'", "needs a quota"),
         ("capacities.A = 5", "keep one"),
         ("key_limits.user = { limit = 1, renews = '6h', renews_at = '06:00' }", "begin at an hour"),
+        ("payment_hold = '25h'", "to 1d"),
+        ("payment_hold = '0s'", "to 1d"),
+        ("slow_payment_hold = '15d'", "to 14d"),
         ("slots = []", "a list of slots"),
         ("slots = ['10']", "no hour"),
         ("slots = ['10:00+02:00']", "no hour"),

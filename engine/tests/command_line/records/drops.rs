@@ -106,7 +106,8 @@ fn a_list_of_orders_counts_in_the_round_and_older_backup_programs_get_no_rounds(
     let mut shop = new_shop();
     shop.ok("apply friday.toml --yes; drop start friday --yes");
     shop.ok("basket SHOE --user bob --confirm");
-    let [older, newest] = [2, 3].map(|format| {
+    shop.ok("product put LACES --stock 1; cart hold C LACES --user eve --one-purchase");
+    let backups = [2, 3, 4].map(|format| {
         let path = format!("/backup?events=all&format={format}");
         let address = shop.node.ops.trim_start_matches("http://");
         let (_, mut body) = http_client::get_streaming(address, &path, TIMEOUT, TIMEOUT).unwrap();
@@ -115,12 +116,13 @@ fn a_list_of_orders_counts_in_the_round_and_older_backup_programs_get_no_rounds(
         assert_eq!(bytes[8], format);
         bytes
     });
-    for (backup, has_rounds) in [(older, false), (newest, true)] {
+    for (format, backup) in (2..).zip(backups) {
         shop.write("shop.backup", backup);
         shop.lose_and_restore("shop.backup");
         let (_, events) = shop.shell("sluice tail --from beginning --no-follow --json");
         assert!(events.contains("bob"), "{events}");
-        assert_eq!(events.contains(r#""drop":"friday""#), has_rounds);
+        assert_eq!(events.contains(r#""drop":"friday""#), format >= 3);
+        assert_eq!(events.contains(r#""reference":"r"#), format >= 4);
     }
     assert_eq!(shop.resume("--accept-risk")["drops_at_risk"], json!(["friday"]));
     shop.write("orders.csv", "order,user,product,quantity\nA,ann,SHOE,1\n");
