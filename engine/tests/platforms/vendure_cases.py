@@ -1,10 +1,14 @@
 """The cases that only Vendure has. Each gets a drop of its own, with two units."""
 
 import asyncio
+import hmac
+import json
+import time
 from typing import TYPE_CHECKING
 
 import twins
 from link import Link
+from payment_service import WEBHOOK_SECRET
 from shops import pages_are_current, refusal
 from world import DROP, ORDINARY, servers, until
 
@@ -33,11 +37,22 @@ class Case:
 
     async def holds(self) -> list[str]:
         answer = await self.node.ask("GET", f"products/{self.sku}/reservations?state=held")
-        return [it["id"] for it in answer["reservations"]]
+        return [it.get("order", it["id"]) for it in answer["reservations"]]
 
     async def end_hold(self) -> None:
+        """As after an expiry, a late payment can still buy."""
         [hold] = await self.holds()
-        await self.node.command("cancel", hold)
+        cart = f"carts/{hold.partition('#')[0]}"
+        user = (await self.node.ask("GET", cart))["user"]
+        await self.node.ask("PUT", cart, user=user, items=[], one_purchase=True)
+
+    async def apply(self, name: str, terms: str = "") -> None:
+        file = self.shop.postgres.folder / "drop.toml"
+        file.write_text(f'drop = "{name}"\nproducts.{self.sku} = {{}}\n{terms}')
+        await self.node.command("apply", str(file), "--yes")
+
+    async def cart(self, hold: str) -> dict:
+        return await self.node.ask("GET", f"carts/{hold.partition('#')[0]}")
 
     async def charge(self, intent: str) -> None:
         await self.shop.payments.charge(intent)
@@ -146,6 +161,85 @@ async def a_late_payment_after_the_last_sale_is_refunded(case: Case) -> None:
     await case.refund(intent, 1690)
 
 
+async def a_cancel_by_staff_stays_final(case: Case) -> None:
+    intent = await (await case.buyer_with(1)).go_to_payment()
+    await case.node.command("cancel", *await case.holds())
+    await case.charge(intent)
+    await case.shop.update("customFields: {sluiceDrop: false}", case.sku)
+    await case.refund(intent, 1690)
+
+
+async def an_old_tab_pays_for_a_refilled_cart_in_a_pause(case: Case) -> None:
+    await case.apply("tabs")
+    await case.node.command("drop", "start", "tabs")
+    buyer = await case.buyer_with(1)
+    intent = await buyer.go_to_payment()
+    [hold] = await case.holds()
+    await buyer.empty()
+    await case.has(2, 0, 0)
+    await case.node.ask("POST", "drops/tabs/pause")
+    await buyer.add(case.sku)
+    await buyer.fill_in()
+    await case.charge(intent)
+    assert await case.shop.units(case.sku) == (1, 1)
+    assert (await case.cart(hold))["payment"] == intent
+
+
+async def a_drop_says_when_it_opens_and_waits_for_a_debit(case: Case) -> None:
+    buyer = await case.buyer_with(1)
+    await case.apply("debits", 'opens = "2037-01-15T20:00Z"\npayment_hold = "2h"\nslow_payment_hold = "5d"')
+    assert "2037" in await refusal(buyer.go_to_payment())
+    await case.node.command("drop", "start", "debits")
+    intent = await buyer.go_to_payment()
+    [hold] = await case.holds()
+
+    async def hours_left() -> int:
+        return round((int((await case.cart(hold))["deadline_ms"]) / 1000 - time.time()) / 3600)
+
+    assert await hours_left() == 2
+    document = await case.shop.payments.ask("GET", f"/v1/payment_intents/{intent}")
+    body = json.dumps({"type": "payment_intent.processing", "data": {"object": document}})
+    now = int(time.time())
+    signature = hmac.new(WEBHOOK_SECRET.encode(), f"{now}.{body}".encode(), "sha256").hexdigest()
+    headers = {"Content-Type": "application/json", "Stripe-Signature": f"t={now},v1={signature}"}
+    async with buyer.http.post(case.shop.url + case.shop.WEBHOOK, data=body, headers=headers) as response:
+        assert response.status == 200
+    assert await hours_left() == 120
+    await case.charge(intent)
+    assert await case.shop.units(case.sku) == (1, 1)
+
+
+async def a_payment_whose_worker_has_died_is_not_taken_again(case: Case) -> None:
+    buyer = await case.buyer_with(1)
+    intent = await buyer.go_to_payment()
+    reference = (await case.cart(*await case.holds()))["reference"]
+    await case.node.ask("POST", "payments/settle", reference=reference, payment=intent)
+    assert "do not pay again" in await refusal(buyer.pay())
+    await case.shop.rows("""UPDATE sluice_cart SET "payingUntil" = NULL""")
+    assert f"the payment {intent} has no order" in await case.shop.repair()
+    await case.has(2, 0, 0)
+    await case.charge(intent)
+    await case.has(1, 0, 1)
+
+
+async def a_hold_of_an_older_plug_in_is_paid_late_in_a_pause(case: Case) -> None:
+    await case.apply("older")
+    await case.node.command("drop", "start", "older")
+    buyer = await case.buyer_with(1)
+    intent = await buyer.go_to_payment()
+    user = (await case.cart(*await case.holds()))["user"]
+    await case.end_hold()
+    items = [{"product": case.sku, "quantity": 1}]
+    await case.node.ask("PUT", "carts/vendure-OLD", user=user, items=items, hold_ms=1000)
+    await case.shop.rows(f"""
+        UPDATE sluice_cart SET key = 'vendure-OLD', hold = 'vendure-OLD#1'
+        WHERE "orderId" = '{await order_of(buyer)}'""")
+    await case.has(2, 0, 0)
+    await case.node.ask("POST", "drops/older/pause")
+    await case.charge(intent)
+    assert await case.shop.units(case.sku) == (1, 1)
+
+
 async def waiting_orders_get_only_what_a_former_drop_has_left(case: Case) -> None:
     intents = []
     for _ in range(2):
@@ -210,7 +304,7 @@ async def carts_and_pages_share_a_small_pool(case: Case) -> None:
 
 async def a_card_is_charged_once_while_sluice_is_away(case: Case) -> None:
     buyer = await case.buyer_with(1)
-    case.link.cut_after(b"confirm")
+    case.link.cut_after(b"settle")
     await buyer.pay()
     assert "received your payment" in await refusal(buyer.pay())
     assert "received your payment" in await refusal(buyer.go_to("AddingItems"))
@@ -258,6 +352,11 @@ CASES = [
         a_surplus_and_a_second_charge_are_refunded,
         a_charge_for_an_order_that_a_login_has_merged_is_refunded,
         a_late_payment_after_the_last_sale_is_refunded,
+        a_cancel_by_staff_stays_final,
+        an_old_tab_pays_for_a_refilled_cart_in_a_pause,
+        a_drop_says_when_it_opens_and_waits_for_a_debit,
+        a_payment_whose_worker_has_died_is_not_taken_again,
+        a_hold_of_an_older_plug_in_is_paid_late_in_a_pause,
         waiting_orders_get_only_what_a_former_drop_has_left,
         a_login_from_a_refused_cart_keeps_the_hold,
         a_login_from_an_expired_cart_keeps_the_units_and_the_charge,

@@ -2,7 +2,7 @@
 
 import { Injectable } from "@nestjs/common";
 import { Order, OrderLine, ProductVariant, type RequestContext, TransactionalConnection } from "@vendure/core";
-import { type Answer, Client, type Item } from "sluice-client";
+import { Client, type Held, type Item, type Paid, type PaidCart, type Refused, Shop } from "sluice-client";
 import { In, IsNull, Not } from "typeorm";
 import { SluiceCart, SluiceSale } from "./entities.js";
 import { asUnavailable } from "./messages.js";
@@ -32,6 +32,7 @@ export class SluiceCarts {
   constructor(
     private readonly connection: TransactionalConnection,
     private readonly client: Client,
+    private readonly shop: Shop,
     private readonly stock: SluiceStock,
   ) {}
 
@@ -54,31 +55,30 @@ export class SluiceCarts {
     return this.connection.getRepository(ctx, SluiceCart).existsBy({ orderId: order.id });
   }
 
-  /** Makes the hold equal to these items. */
-  async hold({ ctx, order, row }: Cart, items: Item[]): Promise<Answer> {
+  /** Makes the hold equal to these items. An earlier attempt can have left a sale with them. */
+  async hold(cart: Cart, items: Item[]): Promise<Held | PaidCart | Refused> {
+    const { ctx, order, row } = cart;
     // A request without an answer can leave a hold too.
     row.hold ||= `${row.key}#1`;
-    const options = { ticket: ctx.req?.get("Sluice-Ticket"), last: row.hold };
-    let answer = await this.client.holdCart(row.key, userOf(order), items, options);
-    if (answer.status === "confirmed") {
-      // An earlier attempt has left this sale. It serves if it has these items, and nobody has given it up.
-      const sale = await this.connection.getRepository(ctx, SluiceSale).findOneBy({ hold: answer.id });
-      if (sale ? sale.orderId === null : !answer.ok) {
-        await this.client.returnOnce(answer.id, NO_ORDER);
-        answer = await this.client.holdCart(row.key, userOf(order), items, options);
-      }
-    }
-    if (answer.ok) {
-      row.hold = items.length > 0 ? answer.id : "";
+    const options = { ticket: ctx.req?.get("Sluice-Ticket") };
+    const held = await this.inOpenCart<Held | Refused>(cart, items, (name) => this.shop.hold(name, userOf(order), items, options));
+    if (held.kind === "held") {
+      row.hold = `${held.order} ${held.reference}`;
       row.items = Object.fromEntries(items.map((item) => [item.product, item.quantity]));
-      row.heldUntil = new Date(answer.deadlineMs ?? 0);
+      row.heldUntil = new Date(held.deadlineMs);
     }
-    return answer;
+    return held;
   }
 
-  /** If Sluice is away, the hold expires. */
+  /** If Sluice is away, the hold expires. The row keeps the reference, for a payment in another tab. */
   async release(cart: Cart): Promise<void> {
-    if (cart.row.hold) await this.hold(cart, []).catch(asUnavailable);
+    if (!cart.row.hold) return;
+    try {
+      const result = await this.inOpenCart(cart, [], (name) => this.shop.release(name, userOf(cart.order)));
+      if (result.kind === "released") cart.row.heldUntil = new Date(0);
+    } catch (error) {
+      asUnavailable(error);
+    }
   }
 
   /** Frees the held units that an order no longer has. Only the checkout takes further ones. */
@@ -88,7 +88,9 @@ export class SluiceCarts {
       if (cart.items.length === 0) return this.release(cart);
       const held = heldUnits(cart.row);
       const kept = cart.items.map((it) => ({ ...it, quantity: Math.min(it.quantity, held.get(it.product) ?? 0) }));
-      if (sum(kept.map((it) => it.quantity)) < sum([...held.values()])) await this.hold(cart, kept).catch(asUnavailable);
+      const left = kept.filter((it) => it.quantity > 0);
+      if (sum(left.map((it) => it.quantity)) === sum([...held.values()])) return;
+      await (left.length > 0 ? this.hold(cart, left).catch(asUnavailable) : this.release(cart));
     });
   }
 
@@ -126,6 +128,50 @@ export class SluiceCarts {
     }
     return items;
   }
+
+  /**
+   * A paid cart stays closed. So if its sale cannot serve these items, it is returned, and the order goes on
+   * with the carts `KEY~2`, `KEY~3` and so on. After a rollback, the next request finds the same ones.
+   */
+  private async inOpenCart<T extends { kind: string }>(
+    { ctx, row }: Cart,
+    items: Item[],
+    send: (name: string) => Promise<T | Paid>,
+  ): Promise<T | PaidCart> {
+    for (;;) {
+      const { cart } = lastHold(row);
+      const result = await send(cart);
+      if (result.kind !== "paid") return result as T;
+      const sold = await this.shop.show(cart);
+      if (sold.kind === "paid_cart") {
+        const sale = await this.connection.getRepository(ctx, SluiceSale).findOneBy({ hold: sold.order });
+        if (sale ? sale.orderId !== null : sold.returned.length === 0 && isSame(sold.items, items)) return sold;
+        await this.client.returnOnce(sold.order, NO_ORDER);
+      }
+      const number = Number(cart.slice(row.key.length + 1) || 1);
+      row.hold = `${row.key}~${number + 1}#1`;
+      row.items = {};
+    }
+  }
+}
+
+export function lastHold(row: SluiceCart): { cart: string; order: string; reference: string | undefined } {
+  const [, order = `${row.key}#1`, reference] = /^(.*#\d+)(?: (\S+))?$/.exec(row.hold) ?? [];
+  return { cart: cartOf(order), order, reference };
+}
+
+export function lastItems(row: SluiceCart): Item[] {
+  return Object.entries(row.items).map(([product, quantity]) => ({ product, quantity }));
+}
+
+export function cartOf(hold: string): string {
+  return hold.replace(/#\d+$/, "");
+}
+
+/** Each product must have one item. */
+export function isSame(some: readonly Item[], others: readonly Item[]): boolean {
+  const isInOthers = (item: Item) => others.some((it) => it.product === item.product && it.quantity === item.quantity);
+  return some.length === others.length && some.every(isInOthers);
 }
 
 export function userOf(order: Order): string {

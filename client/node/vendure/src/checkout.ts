@@ -6,15 +6,17 @@ import {
   type Order,
   OrderService,
   type OrderState,
+  type Payment,
   type RequestContext,
   TransactionalConnection,
 } from "@vendure/core";
-import { Client, RejectedError } from "sluice-client";
+import { Client, type Held, Shop } from "sluice-client";
 import { SluiceAvailability } from "./availability.js";
-import { type Cart, SluiceCarts, userOf } from "./carts.js";
-import { SluiceCart, SluiceSale } from "./entities.js";
-import { asUnavailable, CHANGED, messageOf, NO_UNITS, PENDING, type Refusal, UNAVAILABLE } from "./messages.js";
+import { type Cart, SluiceCarts } from "./carts.js";
+import { type FailedPayment, SluiceCart, SluiceSale } from "./entities.js";
+import { asUnavailable, CHANGED, CHECKING, messageOf, NO_UNITS, NOT_AVAILABLE, PENDING, type Refusal, UNAVAILABLE } from "./messages.js";
 import { paidAmount } from "./payments.js";
+import { idOf, NO_PAYMENT, SluiceSettling } from "./settling.js";
 import { SluiceStock, sum } from "./stock.js";
 
 export const PAYMENT_MS = Symbol("the time for a payment");
@@ -26,31 +28,33 @@ export class SluiceCheckout {
     private readonly connection: TransactionalConnection,
     private readonly orders: OrderService,
     private readonly client: Client,
+    private readonly shop: Shop,
+    private readonly settling: SluiceSettling,
     private readonly availability: SluiceAvailability,
     private readonly carts: SluiceCarts,
     private readonly stock: SluiceStock,
-    @Inject(PAYMENT_MS) private readonly paymentMs: number,
+    @Inject(PAYMENT_MS) private readonly paymentMs: number | null,
   ) {}
 
   /** Makes the hold equal to the drops in the order. */
   async hold(cart: Cart, purpose: "checkout" | "payment"): Promise<Refusal> {
     const { ctx, items, row } = cart;
-    if (row.pending) return PENDING;
+    if (row.pending) return row.pending.failed?.message ?? PENDING;
     if (items.length === 0 || (await this.isSold(cart))) return undefined;
     row.channelId = ctx.channelId;
     const shortage = await this.availability.shortage(cart);
     if (shortage) return shortage;
     try {
       const held = await this.carts.hold(cart, items);
-      if (!held.ok) return messageOf(ctx, held, items);
-      if (purpose === "checkout" || held.status === "confirmed") return undefined;
-      let extended = await this.client.extend(held.id, Date.now() + this.paymentMs);
-      if (extended.status === "too_long" && extended.latestMs) {
-        extended = await this.client.extend(held.id, extended.latestMs);
-      }
-      if (extended.deadlineMs) row.heldUntil = new Date(extended.deadlineMs);
+      if (held.kind === "refused") return messageOf(ctx, held, items);
+      // A worker has died before it could store this payment.
+      if (held.kind === "paid_cart") return held.payment && !held.payment.startsWith(NO_PAYMENT) ? CHECKING : undefined;
+      if (purpose === "checkout") return undefined;
+      const deadlineMs = await this.keep(held);
+      if (deadlineMs === undefined) return UNAVAILABLE;
+      row.heldUntil = new Date(deadlineMs);
       row.payingUntil = row.heldUntil;
-      return extended.ok || extended.status === "too_long" ? undefined : UNAVAILABLE;
+      return undefined;
     } catch (error) {
       return asUnavailable(error);
     }
@@ -69,15 +73,28 @@ export class SluiceCheckout {
         return to === "ArrangingPayment" && !isWebhook(ctx) ? this.hold(cart, "payment") : undefined;
       }
       await this.stock.lock(ctx, order.lines.map((line) => line.productVariantId));
-      const reason = await this.sell(cart).catch(asUnavailable);
-      if (reason && (to === "ArrangingPayment" || order.payments.length === 0)) throw new Error(reason);
-      if (reason) return this.postpone(cart, to, reason === UNAVAILABLE ? PENDING : NO_UNITS);
+      const reason = await this.sell(cart, order.payments).catch(asUnavailable);
+      if (reason && (to === "ArrangingPayment" || order.payments.length === 0)) {
+        throw new Error(typeof reason === "string" ? reason : NOT_AVAILABLE);
+      }
+      if (reason) return this.postpone(cart, to, reason);
       cart.row.pending = null;
       isComplete = isPaid && sum(order.payments.map(paidAmount)) <= order.totalWithTax;
       return undefined;
     });
     if (isComplete) await this.connection.getRepository(ctx, SluiceCart).delete({ orderId: order.id });
     return refusal;
+  }
+
+  /** Keeps the units for a payment, and returns their deadline. Without `paymentMs`, the drop decides. */
+  private async keep({ reference, order, deadlineMs }: Held): Promise<number | undefined> {
+    if (this.paymentMs === null) {
+      const kept = await this.shop.paying(reference);
+      return kept.kind === "kept" ? kept.deadlineMs : undefined;
+    }
+    let extended = await this.client.extend(order, Date.now() + this.paymentMs);
+    if (extended.status === "too_long" && extended.latestMs) extended = await this.client.extend(order, extended.latestMs);
+    return extended.ok || extended.status === "too_long" ? (extended.deadlineMs ?? deadlineMs) : undefined;
   }
 
   private async takesUnits(ctx: RequestContext, order: Order, to: OrderState): Promise<boolean> {
@@ -87,38 +104,35 @@ export class SluiceCheckout {
   }
 
   /** The stock levels must be locked, so that the repair job cannot give the sale up meanwhile. */
-  private async sell(cart: Cart): Promise<Refusal> {
+  private async sell(cart: Cart, payments: Payment[]): Promise<Refusal | FailedPayment> {
     const { ctx, order, items, row } = cart;
     if (await this.isSold(cart)) return undefined;
+    // Another system may have read this refund from the events, and made it.
+    const failed = row.pending?.failed;
+    if (failed?.kind === "refund" && payments.some((it) => paidAmount(it) > 0 && idOf(it) === failed.payment)) return failed;
     // Staff may end a drop while a paid order waits, and Vendure does not check its stock again.
     const former = row.pending ? await this.carts.itemsOf(ctx, order, "former") : [];
     const shortage = await this.availability.shortage({ ...cart, items: [...items, ...former] });
     if (shortage) return shortage;
     if (items.length === 0) return this.carts.release(cart).then(() => undefined);
     const sales = this.connection.getRepository(ctx, SluiceSale);
-    // The confirm comes first. Unlike a new hold, a late confirm needs no ticket and no open sale.
-    let sale = await this.client.confirmCart(row.key, userOf(order), items, { last: row.hold }).catch((error: unknown) => {
-      // Sluice has forgotten the cart, or is of a release without this request.
-      if (!(error instanceof RejectedError)) throw error;
-    });
-    if (!sale?.ok || sale.returned || (await sales.existsBy({ hold: sale.id }))) {
-      const held = await this.carts.hold(cart, items);
-      sale = held.ok ? await this.client.confirm(held.id, { version: held.version }) : held;
-    }
-    if (!sale.ok) return messageOf(ctx, sale, items);
-    const hold = sale.id;
+    const sale = await this.settling.decide(cart, payments);
+    if (sale.kind === "refused") return messageOf(ctx, sale, items);
+    if (sale.kind !== "sold") return sale;
+    const hold = sale.order;
     await sales.insert(items.map(({ variant, quantity }) => ({ hold, variantId: variant.id, orderId: order.id, quantity })));
     Object.assign(row, { hold, items: {} });
     return undefined;
   }
 
   /** Vendure commits the payment although the transition is refused. */
-  private async postpone({ ctx, order, row }: Cart, state: OrderState, refusal: string): Promise<string> {
+  private async postpone({ ctx, order, row }: Cart, state: OrderState, reason: string | FailedPayment): Promise<string> {
     const note = "This order is paid, and waits for its units from Sluice.";
     if (!row.pending) await this.orders.addNoteToOrder(ctx, { id: order.id, note, isPublic: false });
-    row.pending = { state, languageCode: ctx.languageCode };
+    const failed = typeof reason === "string" ? undefined : reason;
+    row.pending = { state, languageCode: ctx.languageCode, failed };
     row.channelId = ctx.channelId;
-    return refusal;
+    return reason === UNAVAILABLE || failed?.kind === "unknown" ? PENDING : NO_UNITS;
   }
 
   /** An order that is not placed has a sale only if the shop allocates before the payment. */

@@ -13,6 +13,14 @@ declare module "@vendure/core/dist/entity/custom-entity-fields" {
   }
 }
 
+/** A payment that Sluice has not answered with a sale. */
+export interface FailedPayment {
+  kind: "refund" | "unknown";
+  reference: string;
+  payment: string;
+  message: string;
+}
+
 /** An order with drops, from the start of its checkout until each payment has its units or its refund. */
 @Entity()
 export class SluiceCart extends VendureEntity {
@@ -24,15 +32,15 @@ export class SluiceCart extends VendureEntity {
   @EntityId()
   orderId!: ID;
 
-  /** The cart in Sluice. After a login, it can be that of the guest's order. */
+  /** The first cart in Sluice. After a login, it can be that of the guest's order. */
   @Column()
   key!: string;
 
-  /** Empty if the cart certainly has no hold. */
+  /** The id of the last hold, and after a space its reference, if it has one. Empty if there was no hold. */
   @Column()
   hold!: string;
 
-  /** The held units by name. */
+  /** The units of the last hold, by name. */
   @Column("simple-json")
   items!: Record<string, number>;
 
@@ -40,7 +48,7 @@ export class SluiceCart extends VendureEntity {
   @Column({ type: Date, nullable: true })
   heldUntil!: Date | null;
 
-  /** If a worker dies after its confirm, the sale waits this long for the payment to arrive again. */
+  /** If a worker dies after the sale, the sale waits this long for the payment to arrive again. */
   @Column({ type: Date, nullable: true })
   payingUntil!: Date | null;
 
@@ -49,7 +57,7 @@ export class SluiceCart extends VendureEntity {
 
   /** The order is paid, but Sluice has not sold its units. The repair job repeats this transition. */
   @Column("simple-json", { nullable: true })
-  pending!: { state: OrderState; languageCode: LanguageCode } | null;
+  pending!: { state: OrderState; languageCode: LanguageCode; failed?: FailedPayment } | null;
 }
 
 /**

@@ -21,7 +21,7 @@ import {
   UserInputError,
   VendurePlugin,
 } from "@vendure/core";
-import { Client, type ClientOptions } from "sluice-client";
+import { Client, type ClientOptions, Shop } from "sluice-client";
 import { SluiceAvailability } from "./availability.js";
 import { SluiceCarts } from "./carts.js";
 import { PAYMENT_MS, SluiceCheckout } from "./checkout.js";
@@ -30,6 +30,7 @@ import { PAYMENT_MUTATIONS, SluiceInterceptor } from "./interceptor.js";
 import { unsupported } from "./messages.js";
 import { SluicePayments } from "./payments.js";
 import { SluiceRepair } from "./repair.js";
+import { SluiceSettling } from "./settling.js";
 import { SluiceStock } from "./stock.js";
 import { addStrategies, CartShrinksEvent, decideLast } from "./strategies.js";
 import { SluiceStripe } from "./stripe.js";
@@ -39,7 +40,7 @@ export { SluiceRepair };
 export interface SluiceOptions extends ClientOptions {
   /** The URLs of the HTTP ports, with commas between them. */
   nodes: string;
-  /** For how long a hold is extended before a payment. Default: 15 minutes. */
+  /** For how long a hold is extended before a payment. Default: as long as its drop allows. */
   paymentMs?: number;
   /** Further mutations of the shop's API that begin a payment. All named `create…PaymentIntent` do. */
   paymentMutations?: string[];
@@ -63,7 +64,8 @@ let options: SluiceOptions;
   entities: [SluiceCart, SluiceSale],
   providers: [
     { provide: Client, useFactory: () => new Client(options.nodes, options) },
-    { provide: PAYMENT_MS, useFactory: () => options.paymentMs ?? 900_000 },
+    { provide: Shop, useFactory: (client: Client) => new Shop(client), inject: [Client] },
+    { provide: PAYMENT_MS, useFactory: () => options.paymentMs ?? null },
     { provide: PAYMENT_MUTATIONS, useFactory: () => options.paymentMutations ?? [] },
     { provide: APP_INTERCEPTOR, useClass: SluiceInterceptor },
     SluiceAvailability,
@@ -71,6 +73,7 @@ let options: SluiceOptions;
     SluiceCheckout,
     SluicePayments,
     SluiceRepair,
+    SluiceSettling,
     SluiceStock,
     SluiceStripe,
   ],

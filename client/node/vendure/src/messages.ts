@@ -1,7 +1,7 @@
 // What buyers and staff read when they are refused.
 
 import { Logger, type ProductVariant, type RequestContext } from "@vendure/core";
-import { type Answer, SluiceError, type Status } from "sluice-client";
+import { type Refused, SluiceError } from "sluice-client";
 import { skuOf } from "./stock.js";
 
 /** A message, or nothing if a step has succeeded. */
@@ -11,29 +11,21 @@ export const UNAVAILABLE = "We cannot reserve your items right now. Please try a
 export const PENDING = "We have received your payment, and will finish your order shortly.";
 export const NO_UNITS = "The items were gone when the payment arrived, so it must be refunded.";
 export const CHANGED = "This order has just changed. Please load it again.";
+export const CHECKING = "We are checking your earlier payment for this order. Please do not pay again.";
+export const NOT_AVAILABLE = "We cannot sell you these items.";
 
-const BY_STATUS: Partial<Record<Status, string>> = {
-  not_open: "This sale has not started yet.",
-  closed: "This sale has ended.",
-  bad_ticket: "You need a valid ticket for this sale.",
-  limit_reached: "You have reached the limit of this sale.",
-  changed: UNAVAILABLE,
-  confirmed: UNAVAILABLE,
-  limited: UNAVAILABLE,
-  queueing: UNAVAILABLE,
-  unknown_product: UNAVAILABLE,
-};
+/** These pass by themselves, so a paid order waits. */
+const PASSING: Refused["reason"][] = ["changed", "limited", "queueing", "unknown_product"];
 
-export function messageOf(ctx: RequestContext, answer: Answer, items: { variant: ProductVariant }[]): string {
-  if (answer.paused) return answer.message || "This sale is paused.";
-  if (answer.unpaidHolds) return "You have left these items unpaid too often.";
+export function messageOf(ctx: RequestContext, refused: Refused, items: { variant: ProductVariant }[]): string {
+  if (refused.reason === "not_open" && refused.opensMs) return `This sale starts on ${new Date(refused.opensMs).toUTCString()}.`;
   for (const { variant } of items) {
-    const failed = answer.failedItems ? answer.failedItems.find((it) => it.product === skuOf(variant)) : answer;
+    const failed = refused.items.find((it) => it.product === skuOf(variant));
     if (failed?.limit) return shortageOf(ctx, variant, `at most ${failed.limit} for each customer`);
-    const isShort = failed?.status === "insufficient" || failed?.status === "sold_out";
+    const isShort = failed?.reason === "insufficient" || failed?.reason === "sold_out";
     if (isShort) return shortageOf(ctx, variant, `${failed.free ?? 0} available`);
   }
-  return BY_STATUS[answer.status] ?? "We cannot sell you these items.";
+  return PASSING.includes(refused.reason) ? UNAVAILABLE : refused.message;
 }
 
 /** Vendure's own sentence, so that its translations apply. */

@@ -14,8 +14,9 @@ import {
   RequestContextService,
   TransactionalConnection,
 } from "@vendure/core";
+import { Shop } from "sluice-client";
 import { IsNull, Not } from "typeorm";
-import { SluiceCarts } from "./carts.js";
+import { lastHold, SluiceCarts } from "./carts.js";
 import { SluiceCart } from "./entities.js";
 import { NO_UNITS, PENDING, type Refusal } from "./messages.js";
 import { sum } from "./stock.js";
@@ -30,6 +31,7 @@ export class SluicePayments {
     private readonly channels: ChannelService,
     private readonly contexts: RequestContextService,
     private readonly orders: OrderService,
+    private readonly shop: Shop,
     private readonly carts: SluiceCarts,
   ) {}
 
@@ -86,6 +88,11 @@ export class SluicePayments {
   }
 
   private findingsOf(order: Order, row: SluiceCart, payments: Payment[]): string[] {
+    const failed = row.pending?.failed;
+    if (failed?.kind === "unknown") {
+      const command = `sluice payment settle ${failed.reference} ${failed.payment} --anew`;
+      return [`has a payment that Sluice may have answered before: unless it was refunded, run \`${command}\``];
+    }
     if (row.pending) return ["is paid, and waits for Sluice"];
     if (order.active) return ["has a payment, but no sale: place it, or refund it"];
     const digits = this.config.entityOptions.moneyStrategy.precision ?? 2;
@@ -95,13 +102,16 @@ export class SluicePayments {
       const surplus = paidAmount(payment) - due;
       due = Math.max(-surplus, 0);
       const amount = `${(surplus / 10 ** digits).toFixed(digits)} ${order.currencyCode}`;
-      if (surplus > 0) findings.push(`needs a refund of ${amount} for its payment ${payment.transactionId || payment.id}`);
+      const advice = payment.state === "Authorized" ? ", which is not captured yet" : "";
+      if (surplus > 0) findings.push(`needs a refund of ${amount} for its payment ${payment.transactionId || payment.id}${advice}`);
     }
     return findings;
   }
 
   private async finishOrder(job: RequestContext, waiting: SluiceCart, withoutUnits: "keep" | "cancel"): Promise<void> {
     const { orderId, channelId, pending } = waiting;
+    // A refund is final, so a late payment waits until Sluice has all units.
+    if (withoutUnits === "keep" && (await this.shop.show(lastHold(waiting).cart)).kind === "empty_cart") return;
     const known = await this.connection.getRepository(job, Order).findOneByOrFail({ id: orderId });
     // The channel decides about the stock locations, and the language about the mails.
     const channelOrToken = await this.channels.findOne(job, channelId ?? job.channelId);

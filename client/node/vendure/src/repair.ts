@@ -2,12 +2,13 @@
 
 import { Injectable } from "@nestjs/common";
 import { type ID, Logger, Order, type ProductVariant, type RequestContext, TransactionalConnection } from "@vendure/core";
-import { Client, SluiceError } from "sluice-client";
+import { Client, Shop, SluiceError } from "sluice-client";
 import { LessThan } from "typeorm";
-import { CART_PREFIX, NO_ORDER, userOf } from "./carts.js";
+import { CART_PREFIX, cartOf, NO_ORDER, userOf } from "./carts.js";
 import { SluiceCart, SluiceSale } from "./entities.js";
 import { unsupported } from "./messages.js";
 import { SluicePayments } from "./payments.js";
+import { NO_PAYMENT } from "./settling.js";
 import { keptUnits, SluiceStock, skuOf } from "./stock.js";
 
 type Report = (finding: string) => void;
@@ -17,6 +18,7 @@ export class SluiceRepair {
   constructor(
     private readonly connection: TransactionalConnection,
     private readonly client: Client,
+    private readonly shop: Shop,
     private readonly stock: SluiceStock,
     private readonly payments: SluicePayments,
   ) {}
@@ -84,8 +86,11 @@ export class SluiceRepair {
       listed.add(hold);
       if (ordered.has(hold) || Number(sold.returned) === sold.quantity || !hold.startsWith(CART_PREFIX)) continue;
       if (await this.disown(ctx, hold, variant.id)) {
+        const cart = await this.shop.show(cartOf(hold));
         const answer = await this.client.returnOnce(hold, NO_ORDER);
         report(`${hold} was sold without an order; its return: ${answer.status}`);
+        const payment = cart.kind === "paid_cart" && cart.payment;
+        if (payment && !payment.startsWith(NO_PAYMENT)) report(`the payment ${payment} has no order: look for it at your provider`);
       }
     }
 
@@ -107,7 +112,7 @@ export class SluiceRepair {
       const sales = this.connection.getRepository(ctx, SluiceSale);
       const known = await sales.findOneBy({ hold, variantId });
       if (known) return known.orderId === null;
-      const cart = await this.connection.getRepository(ctx, SluiceCart).findOneBy({ key: hold.replace(/#\d+$/, "") });
+      const cart = await this.connection.getRepository(ctx, SluiceCart).findOneBy({ key: cartOf(hold).replace(/~\d+$/, "") });
       if (cart?.pending || (cart?.payingUntil && cart.payingUntil > new Date())) return false;
       await sales.insert({ hold, variantId });
       return true;

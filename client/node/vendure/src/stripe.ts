@@ -1,5 +1,6 @@
 // If an order cannot take a charge, Vendure's Stripe plug-in only logs this, and tells Stripe that all is
 // well. For an order with drops, this service stores the charge first, so that staff can refund it.
+// It also tells Sluice about a payment that takes days.
 
 import { createHmac, timingSafeEqual } from "node:crypto";
 import { Injectable } from "@nestjs/common";
@@ -12,7 +13,8 @@ import {
   RequestContextService,
   TransactionalConnection,
 } from "@vendure/core";
-import { CART_PREFIX, SluiceCarts } from "./carts.js";
+import { Shop } from "sluice-client";
+import { type Cart, CART_PREFIX, isSame, lastHold, lastItems, SluiceCarts } from "./carts.js";
 import { SluiceCart } from "./entities.js";
 import { SluicePayments } from "./payments.js";
 
@@ -32,6 +34,7 @@ export class SluiceStripe {
     private readonly connection: TransactionalConnection,
     private readonly contexts: RequestContextService,
     private readonly methods: PaymentMethodService,
+    private readonly shop: Shop,
     private readonly carts: SluiceCarts,
     private readonly payments: SluicePayments,
   ) {}
@@ -39,13 +42,18 @@ export class SluiceStripe {
   async webhook({ req, res }: Exchange, handle: () => Promise<unknown>): Promise<unknown> {
     const signature: string | undefined = req.get("Stripe-Signature");
     const event: StripeEvent = signature ? JSON.parse(String(req.body)) : {};
-    const intent = event.type === "payment_intent.succeeded" ? event.data?.object : undefined;
+    const isSlow = event.type === "payment_intent.processing";
+    const intent = isSlow || event.type === "payment_intent.succeeded" ? event.data?.object : undefined;
     const { channelToken, orderCode } = intent?.metadata ?? {};
     if (!signature || !intent || !channelToken || !orderCode) return handle();
     const outer = await this.contexts.create({ apiType: "admin", channelOrToken: channelToken });
     const method = await this.signingMethod(outer, signature, String(req.body));
     const known = method && (await this.findOrder(outer, orderCode));
     if (!known) return handle();
+    if (isSlow) {
+      await this.carts.locked(outer, known, (cart) => this.keepForDays(cart));
+      return handle();
+    }
 
     const charge = { transactionId: intent.id, order: { id: known.id } };
     const isStored = (ctx: RequestContext) => this.connection.getRepository(ctx, Payment).existsBy(charge);
@@ -70,6 +78,13 @@ export class SluiceStripe {
       if (!row.pending) await this.payments.cancel(ctx, order, `This order could not take the payment ${intent.id}.`);
     });
     return res.status(200).send("Ok");
+  }
+
+  private async keepForDays({ order, items, row }: Cart): Promise<void> {
+    const { reference } = lastHold(row);
+    if (!reference || !order.active || !isSame(lastItems(row), items)) return;
+    const kept = await this.shop.paying(reference, { slow: true });
+    if (kept.kind === "kept") row.heldUntil = new Date(kept.deadlineMs);
   }
 
   /** The code of the payment method whose secret has signed the body. A replay is harmless. */
