@@ -22,8 +22,8 @@ const AT_A_TIME: usize = 4;
 enum BugCheck {
     /// A test: the name of its test binary (`cargo test --test NAME`), and the name of the test.
     Test(&'static str, &'static str),
-    /// A test of a real cluster that runs the checkers: the test binary, the name of the test, and
-    /// the checker that must report a violation.
+    /// A test that runs checkers: the test binary, the name of the test, and the checker that
+    /// must report a violation.
     Checker(&'static str, &'static str, &'static str),
     /// The simulator. This test does not run it: `sluice-sim bugs` does, and fails if it does not
     /// find the bug.
@@ -44,6 +44,9 @@ const TEXTS: &str = "text_model::chosen_runs_agree_with_the_model_and_reach_each
 
 /// The same for baskets, changes, draws and returns.
 const SHOPS: &str = "checkout_model::random_shops_agree_with_the_model_and_reach_each_rare_case";
+
+/// The test in which only the checker of payments judges a ledger.
+const PAYMENTS: &str = "payments::random_payments_keep_the_invariant";
 
 /// Each mutant, and the check that finds it. The order is that of `fault.rs`.
 const BANK: &[(&str, BugCheck)] = &[
@@ -86,6 +89,9 @@ const BANK: &[(&str, BugCheck)] = &[
     ),
     ("late_copy_undoes_cart", Test("ledger", "carts::a_late_copy_undoes_no_newer_cart")),
     ("refused_cart_changed", Test("ledger", "carts::a_refused_login_changes_nothing")),
+    ("payment_buys_other_goods", Checker("checkers", PAYMENTS, "payments")),
+    ("second_payment_kept", Checker("checkers", PAYMENTS, "payments")),
+    ("refund_forgotten", Checker("checkers", PAYMENTS, "payments")),
     ("event_loses_texts", Test("ledger", TEXTS)),
     ("lookup_skips_row", Test("ledger", TEXTS)),
     ("time_goes_back", Test("ledger", "product_scripts::time::never_goes_back")),

@@ -138,6 +138,12 @@ mutants! {
     LateCopyUndoesCart = "late_copy_undoes_cart", Occurred;
     /// A cart that is refused loses its hold.
     RefusedCartChanged = "refused_cart_changed", Occurred;
+    /// A payment buys whatever its cart holds now.
+    PaymentBuysOtherGoods = "payment_buys_other_goods", Occurred, Proves("checkers::payments");
+    /// A second payment for a cart is taken for a repeat of the first.
+    SecondPaymentKept = "second_payment_kept", Occurred, Proves("checkers::payments");
+    /// A refund leaves neither a record nor an event, so its payment can still buy.
+    RefundForgotten = "refund_forgotten", Proves("checkers::payments");
     /// The event of an ended hold lacks its texts.
     EventLosesTexts = "event_loses_texts", Proves("texts");
     /// The next page of a lookup starts one row too late.

@@ -14,5 +14,6 @@ mod correct_runs;
 mod lookups;
 mod model;
 mod nodes;
+mod payments;
 mod pools;
 mod stock;

@@ -87,6 +87,12 @@ impl Holds<'_, '_> {
             return self.orders.end_at(slot, self.book().return_end_ms(sold));
         }
         let record = *self.orders.get(slot);
+        // The folding of an older sale would allow counts from before the return again.
+        let oldest = self.orders.list_heads().confirmed.first(self.orders.rows());
+        if oldest.is_some_and(|paid| paid.time_ms < record.time_ms) {
+            let later_ms = self.log.now_ms().saturating_add(self.log.settings().retention_ms);
+            return self.orders.end_at(slot, later_ms);
+        }
         let product = self.stock.get_mut_quietly(record.product);
         if !product.retired {
             // A count from before the return would lack its units.

@@ -67,7 +67,9 @@ impl OrderBook<'_> {
         }
         let forgotten = self.orders.forgotten()?;
         let may_be_refunded = forgotten.may_contain(refund_key(payment));
-        if self.own_version(reference, cart).is_some() || self.goods_of(reference, cart).is_ok() {
+        // Once its time is over, the record of a hold can outlast the sale of its cart.
+        let own = self.own_version(reference, cart);
+        if own.is_some_and(|head| self.is_in_time(head)) || self.goods_of(reference, cart).is_ok() {
             let is_short_of_space = forgotten.early_until_ms > self.log.cutoff_ms();
             return (may_be_refunded && is_short_of_space).then_some(UnknownCause::Evicted);
         }
@@ -79,7 +81,8 @@ impl OrderBook<'_> {
             return Some(UnknownCause::Evicted);
         }
         // A ledger that has forgotten nothing has not issued this reference.
-        (sold.is_none() && self.orders.horizon().untimed_ms == 0).then_some(UnknownCause::Lost)
+        (own.is_none() && sold.is_none() && self.orders.horizon().untimed_ms == 0)
+            .then_some(UnknownCause::Lost)
     }
 
     fn own_version(&self, reference: Reference, cart: &NamedCart) -> Option<u32> {

@@ -92,7 +92,7 @@ impl Checkout<'_, '_> {
             !order.portions().any(|it| limits.is_in_called_off_round(it.slot)),
             RefundCause::Cancelled,
         )?;
-        ensure(limits.revocation_reason(head).is_none(), RefundCause::Banned)?;
+        ensure(limits.ban_reason(head).is_none(), RefundCause::Banned)?;
         // A restore makes each end of a hold final, because the shop may have refunded it.
         let may_sell = order.head.row.is_final == 0
             || self.orders.mark_state(head).is_superseded
@@ -107,6 +107,11 @@ impl Checkout<'_, '_> {
     fn admit_late(&mut self, goods: LateGoods) -> Result<BasketDemand, NoSale> {
         let mut demand = BasketDemand::default();
         self.admit_late_goods(goods, &mut demand)?;
+        // After a restore, a bundle can have other components than its hold.
+        let paid =
+            self.orders.order(goods.head).portions().map(|it| (it.row.product, it.row.quantity));
+        let admitted = demand.portions().map(|(wanted, units, _)| (wanted.known_slot(), units));
+        ensure(paid.eq(admitted), RefundCause::SoldOut)?;
         demand.first_failure().map_or(Ok(()), |(_, refusal)| Err(refusal))?;
         let ended = *self.orders.get(goods.head);
         let mut contested = Vec::new();

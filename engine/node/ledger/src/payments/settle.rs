@@ -12,6 +12,7 @@ use sluice_protocol::{InvalidCause, ReservationId, UserId};
 use crate::Checkout;
 use crate::carts::NamedCart;
 use crate::effect::LedgerChange;
+use crate::fault::mutant;
 use crate::journal::TextSource;
 use crate::outcome::{Decision, Outcome, Refusal, ensure};
 
@@ -58,6 +59,7 @@ impl Checkout<'_, '_> {
         if let Some(sold) = cart.head_if(Confirmed) {
             let has_id = self.orders.mark(sold).is_some_and(|mark| !mark.id.is_empty());
             ensure(has_id, Refusal::PaymentUnknown { cause: UnknownCause::SoldWithoutId })?;
+            mutant!(SecondPaymentKept => return Err(self.orders.already_sold(sold)));
             return self.refund(payment, RefundCause::PaidTwice, Some(sold));
         }
         let goods = match self.book().goods_of(item.reference, &cart) {
@@ -134,6 +136,7 @@ impl Checkout<'_, '_> {
         let product = product.or_else(|| self.stock.newest_product());
         let sequence = product.map_or(0, |_| self.log.sequence() + 1);
         let refund = RefundHead::new(payment.reference, self.book().refund_end_ms(order), cause);
+        mutant!(RefundForgotten => return Ok(Outcome::Refund { sequence, cause }));
         self.holds().filing().store_refund(&refund, payment.id, sequence)?;
         if let Some(product) = product {
             let note = &Definition::Refund(refund, payment.id).encode();

@@ -8,6 +8,7 @@ use sluice_protocol::payment::{PaymentText, Reference};
 use sluice_protocol::text::TextFields;
 
 use super::table::Orders;
+use crate::fault::mutant;
 
 /// What the ledger has noted for the payments of a hold.
 #[derive(Clone, Copy, Default, PartialEq)]
@@ -98,6 +99,7 @@ impl Orders {
 
     /// Whether two versions have the same note, and the same portions in the same rounds.
     pub(crate) fn have_same_goods(&self, head: u32, other: u32) -> bool {
+        mutant!(PaymentBuysOtherGoods => return true);
         let goods = |head| {
             let portions = self.order(head).portions().map(|it| {
                 (it.row.product, it.is_component(), it.row.quantity, self.texts.get(it.slot).round)

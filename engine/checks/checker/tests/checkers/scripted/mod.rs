@@ -10,20 +10,30 @@ use sluice_core::ledger::command::{CommandBatch, EntryPayload};
 use sluice_core::ledger::effect::{EffectSink, LedgerEvent};
 use sluice_core::ledger::settings::LedgerSettings;
 use sluice_core::replica::disk::{EntryKind, LogEntry};
-use sluice_protocol::{Answer, ProductId, ReservationId, UserId};
+use sluice_protocol::event::{Event, EventRecord};
+use sluice_protocol::text::TextFields;
+use sluice_protocol::{Answer, ProductId, ReservationId, Texts, UserId};
 
 /// The ledger time at which the logs start, in milliseconds since 1970.
 pub(crate) const START_MS: u64 = 1_700_000_000_000;
 
-/// Collects the answers of a ledger, and ignores its other effects.
+/// Collects the answers and the events of a ledger, and ignores its other effects.
 #[derive(Default)]
-pub(crate) struct CollectedAnswers(pub(crate) Vec<Answer>);
+struct CollectedEffects {
+    answers: Vec<Answer>,
+    events: Vec<(Event, Texts)>,
+}
 
-impl EffectSink for CollectedAnswers {
+impl EffectSink for CollectedEffects {
     fn on_answer(&mut self, answer: Answer) {
-        self.0.push(answer);
+        self.answers.push(answer);
     }
-    fn on_event(&mut self, _: LedgerEvent) {}
+    fn on_event(&mut self, event: LedgerEvent) {
+        self.events.push((EventRecord::from(event).event().unwrap(), Texts::default()));
+    }
+    fn on_event_texts(&mut self, texts: TextFields<'_>) {
+        self.events.last_mut().unwrap().1 = texts.into();
+    }
     fn on_available_change(&mut self, _: ProductId, _: i64) {}
     fn on_buyer(&mut self, _: ProductId, _: UserId, _: bool) {}
     fn on_known_id(&mut self, _: ReservationId, _: bool) {}
@@ -43,6 +53,7 @@ pub(crate) struct ScriptedLog {
     pub(crate) term: u64,
     pub(crate) now_ms: u64,
     pub(crate) entries: Vec<LogEntry>,
+    pub(crate) events: Vec<(Event, Texts)>,
 }
 
 impl ScriptedLog {
@@ -57,6 +68,7 @@ impl ScriptedLog {
             term: 1,
             now_ms: START_MS,
             entries: Vec::new(),
+            events: Vec::new(),
         }
     }
 
@@ -78,9 +90,10 @@ impl ScriptedLog {
 
     /// Applies an entry and returns its answers.
     pub(crate) fn apply(&mut self, entry: &LogEntry) -> Vec<Answer> {
-        let mut answers = CollectedAnswers::default();
-        self.ledger.apply(entry.index, entry.term, &entry.data, &mut answers).unwrap();
+        let mut effects = CollectedEffects::default();
+        self.ledger.apply(entry.index, entry.term, &entry.data, &mut effects).unwrap();
         self.entries.push(entry.clone());
-        answers.0
+        self.events.extend(effects.events);
+        effects.answers
     }
 }

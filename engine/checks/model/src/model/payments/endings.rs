@@ -153,6 +153,17 @@ impl ModelApplier<'_> {
         {
             return self.keep_return(id, &sale);
         }
+        // Counts need the return as long as any sale before it.
+        if self
+            .state
+            .confirmed
+            .front()
+            .is_some_and(|it| self.state.records[it].ended_ms < line.ended_ms)
+        {
+            let later_ms = self.state.now_ms.saturating_add(self.state.retention_ms);
+            self.state.payments.return_ends_ms.insert(id, later_ms);
+            return;
+        }
         let product = self.product_mut(line.product);
         if !product.retired {
             product.knows_sales_from_ms = product.knows_sales_from_ms.max(line.ended_ms + 1);

@@ -8,8 +8,10 @@ use sluice_protocol::basket::ReturnItem;
 use sluice_protocol::definition::Definition;
 use sluice_protocol::drops::{
     CommitDropItem, DropCalendar, DropChange, DropFault, DropPartItem, DropRefusal, DropSubject,
-    DropTerms, NO_QUOTA, OfferTerms, Packed, ReadDropItem, RoomTerms, RoundPage, SteerAction,
+    DropTerms, NEVER, NO_QUOTA, OfferTerms, Packed, ReadDropItem, RoomTerms, RoundPage, SlotSeries,
+    SteerAction,
 };
+use sluice_protocol::event::EventType;
 use sluice_protocol::key_limit::{KeyLimit, KeyLimitItem, Renewal};
 use sluice_protocol::line::{LineChange, PutLineItem};
 use sluice_protocol::replacement::ReplaceItem;
@@ -26,10 +28,10 @@ use crate::pair::LedgerAndModel;
 use crate::record::take_over;
 use crate::shop::{SentOrder, basket};
 
-const SHOE: u64 = 1;
-const CAP: u64 = 2;
+pub(super) const SHOE: u64 = 1;
+pub(super) const CAP: u64 = 2;
 
-fn shop() -> LedgerAndModel {
+pub(super) fn shop() -> LedgerAndModel {
     let mut shop = LedgerAndModel::new(LedgerSettings::default(), 4);
     let put = |product| PutProductCommand {
         product,
@@ -44,26 +46,31 @@ fn shop() -> LedgerAndModel {
     shop
 }
 
-fn name(text: &str) -> SaleName {
+pub(super) fn name(text: &str) -> SaleName {
     SaleName::new(text).unwrap()
 }
 
 /// A drop of one product that opens this long from now, for a minute.
-fn drop_of(shop: &LedgerAndModel, product: u64, wait_ms: u64) -> DropChange {
+pub(super) fn drop_of(shop: &LedgerAndModel, product: u64, wait_ms: u64) -> DropChange {
     let opens_ms = shop.now_ms() + wait_ms;
     let terms = DropTerms::new(DropCalendar::once(opens_ms, opens_ms + 60_000));
     let offers = vec![(ProductId(product).into(), Some(OfferTerms::new(NO_QUOTA)))];
     DropChange { offers, ..terms.into() }
 }
 
-fn commit(shop: &mut LedgerAndModel, drop: &str, revision: u64, change: &DropChange) -> Answer {
+pub(super) fn commit(
+    shop: &mut LedgerAndModel,
+    drop: &str,
+    revision: u64,
+    change: &DropChange,
+) -> Answer {
     let bytes = change.to_packed();
     let item = CommitDropItem::new(name(drop), revision, revision, bytes.len(), KeySecret([1; 32]));
     shop.apply(0, vec![Batch::StageDrop(DropPartItem::split(revision, &bytes))]);
     shop.apply(0, vec![Batch::CommitDrop(vec![item])])[0]
 }
 
-fn order(id: u128, version: u16, product: u64, confirms: bool) -> Vec<Batch> {
+pub(super) fn order(id: u128, version: u16, product: u64, confirms: bool) -> Vec<Batch> {
     let items = vec![(product, 1)];
     basket(
         &SentOrder { id, user: 7, name: String::new(), version, items, keys: Vec::new() },
@@ -211,4 +218,46 @@ fn a_catch_up_restores_the_count_of_a_forgotten_buyer_from_format_5_on() {
             assert_eq!((3..7).filter(|id| buy(&mut restored, *id)).count(), units_left);
         }
     }
+}
+
+/// The bug: the simulator compared these new orders with the start of the next slot.
+#[test]
+fn a_transfer_and_an_exchange_between_two_slots_need_not_wait_for_the_next() {
+    let mut shop = shop();
+    let start_ms = shop.now_ms() + 100;
+    let close = |product| PutProductCommand {
+        product,
+        stock: None,
+        opens_ms: NEVER,
+        closes_ms: 0,
+        per_user_limit: 0,
+        hold_ms: 500,
+        flags: 0,
+    };
+    shop.apply(0, vec![Batch::PutProduct(vec![close(SHOE), close(CAP)])]);
+    let every = |first_ms| Renewal::new("", Duration::from_secs(30), [first_ms]).unwrap();
+    let mut change = drop_of(&shop, SHOE, 100);
+    change.offers.extend(drop_of(&shop, CAP, 100).offers);
+    change
+        .terms
+        .calendar
+        .slots
+        .push(SlotSeries { starts: every(start_ms), ends: every(start_ms + 1000) });
+    commit(&mut shop, "a", 0, &change);
+    shop.apply(100, order(1, 1, SHOE, true));
+    shop.apply(2000, Vec::new());
+    let line = |id: u128, product: u64, lines| {
+        ReturnItem::new(id.into(), (id - 1).into(), None).with_line(product.into(), 1, lines)
+    };
+    shop.apply(
+        0,
+        vec![Batch::ReplaceOrder(vec![ReplaceItem::transfer(line(2, SHOE, 1), 8_u64.into())])],
+    );
+    let [old, new] = [SHOE, CAP].map(|product| ReplaceItem::exchange(line(3, product, 2), true));
+    shop.apply(0, vec![Batch::ReplaceOrder(vec![old, new.for_new_order()])]);
+
+    let holds = shop.model.events_after(0).iter().filter(|it| it.0.kind == EventType::Reserved);
+    let openings: Vec<_> =
+        holds.map(|(event, texts)| shop.model.opening_ms(event, texts)).collect();
+    assert_eq!(openings, [start_ms, 0, start_ms]);
 }

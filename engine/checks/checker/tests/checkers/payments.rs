@@ -1,0 +1,106 @@
+//! The checker `payments` judges a real ledger without the model, and finds falsified runs.
+
+use sluice_checker::checkers::payments::check_run;
+use sluice_core::ledger::command::CommandBatch;
+use sluice_model::cart_request::CartRequest;
+use sluice_model::checkout_request::{BasketRequest, RunItem, RunItems};
+use sluice_model::history::{RecordedCall, RecordedReply, RecordedRequest};
+use sluice_protocol::basket::BasketItem;
+use sluice_protocol::cart::CartStamp;
+use sluice_protocol::event::EventType;
+use sluice_protocol::payment::{Reference, SettleItem};
+use sluice_protocol::request::ReserveItem;
+use sluice_protocol::text::TextFields;
+use sluice_protocol::{Answer, ProductId, UserId};
+
+use crate::scripted::ScriptedLog;
+use crate::scripted::run::{CheckResult, ScriptedRun, TERMS, assert_found};
+
+/// Calls that have reached only a ledger.
+struct PaymentRun {
+    log: ScriptedLog,
+    calls: Vec<RecordedCall>,
+}
+
+impl PaymentRun {
+    /// Buyers change their carts and pay any of their references, while a product runs out.
+    fn random(seed: u64) -> Self {
+        let mut setup = ScriptedRun::new();
+        setup.put(1, 3, TERMS);
+        setup.put(2, 20, TERMS);
+        let mut run = Self { log: setup.log, calls: Vec::new() };
+        let mut random = fastrand::Rng::with_seed(seed);
+        let mut references = Vec::new();
+        for _ in 0..60 {
+            run.log.now_ms += random.u64(..20_000);
+            match random.choice(&references).filter(|_| random.u8(..3) == 0) {
+                Some(reference) => run.pay(*reference, random.u8(..2)),
+                None => references.extend(run.hold(random.u64(..6), random.u64(1..=2))),
+            }
+        }
+        run
+    }
+
+    fn hold(&mut self, cart: u64, product: u64) -> Option<Reference> {
+        let order = CartRequest::first_order(cart);
+        let buyer = ReserveItem::new(order.id(), ProductId(0), UserId(7), 0);
+        let items = RunItems::new(&[RunItem { product: product.into(), name: "", quantity: 1 }]);
+        let basket =
+            BasketRequest { shared: BasketItem::new(buyer, 1, 1, 0, false), items, ticket: None };
+        let cart = CartRequest { cart, basket, stamp: CartStamp::None, is_purchase: true };
+        let texts = TextFields { id: order.text().unwrap().as_bytes(), ..TextFields::NONE };
+        self.send(RecordedRequest::Cart(cart), texts, CommandBatch::Cart(cart.commands()))
+            .reference_in(order.id())
+    }
+
+    fn pay(&mut self, reference: Reference, number: u8) {
+        let item = SettleItem::new(reference, false);
+        let payment = format!("pay-{}-{number}", reference.sequence());
+        let texts = TextFields { note: payment.as_bytes(), ..TextFields::NONE };
+        self.send(RecordedRequest::Settle(item), texts, CommandBatch::Settle(vec![item]));
+    }
+
+    fn send(
+        &mut self,
+        request: RecordedRequest,
+        texts: TextFields<'_>,
+        batch: CommandBatch,
+    ) -> Answer {
+        let mut bytes = Vec::new();
+        texts.encode(&mut bytes);
+        let entry = self.log.entry(vec![CommandBatch::Texts(bytes), batch]);
+        let answer = self.log.apply(&entry)[0];
+        let reply = Some((0, RecordedReply::Answer(answer)));
+        self.calls.push(RecordedCall {
+            texts: texts.into(),
+            reply,
+            ..RecordedCall::new(1, 1, request, 0)
+        });
+        answer
+    }
+
+    fn check(&self) -> CheckResult {
+        check_run(&self.calls, &self.log.events, 86_400_000).map(drop)
+    }
+}
+
+#[test]
+fn random_payments_keep_the_invariant() {
+    for seed in 0..10 {
+        if let Err(violation) = PaymentRun::random(seed).check() {
+            panic!("seed {seed}\nviolation: {violation}");
+        }
+    }
+}
+
+#[test]
+fn a_doubled_or_missing_reference_sale_or_refund_is_found() {
+    for kind in [EventType::Reserved, EventType::Confirmed, EventType::TermsChanged] {
+        let mut run = PaymentRun::random(1);
+        let nth = run.log.events.iter().rposition(|(event, _)| event.kind == kind).unwrap();
+        run.log.events.insert(nth, run.log.events[nth].clone());
+        assert_found(run.check(), "payments");
+        run.log.events.retain(|(event, _)| event.kind != kind);
+        assert_found(run.check(), "payments");
+    }
+}
