@@ -4,6 +4,7 @@ import asyncio
 import threading
 import time
 from contextlib import closing
+from unittest.mock import create_autospec
 
 import pytest
 import sluice
@@ -57,12 +58,12 @@ def test_a_purchase_builds_no_answer(shop, sluice_server, drop, monkeypatch):
 
     shop.consume("orders", handle, stop=stop)
     sequences = [event.sequence for event in events]
-    order, ids = ("A/1#1", "ada", "SHOE"), ("gift", reference, "pi_1")
+    order, ids = ("A/1#1", "ada", "SHOE"), (reference, "pi_1")
     assert events == [
-        results.ItemSold(sequences[0], *order, 2, *ids),
+        results.ItemSold(sequences[0], *order, 2, "gift", *ids),
         results.RefundDue(sequences[1], reference, "pi_2", "paid_twice"),
-        results.ItemReturned(sequences[2], *order, 1, *ids),
-        results.ItemReturned(sequences[3], *order, 1, *ids),
+        results.ItemReturned(sequences[2], *order, 1, None, *ids),
+        results.ItemReturned(sequences[3], *order, 1, None, *ids),
     ]
 
 
@@ -125,6 +126,16 @@ def test_a_refusal_says_why(shop, sluice_server, sluice_client, drop):
     drop.write_text('drop = "line"\nproducts.BOOT.stock = 1\n[waiting_room]')
     sluice_server.apply(drop, start=True)
     assert shop.offer("BOOT").needs_ticket
+
+
+def test_a_consumer_gets_only_what_is_shipped():
+    client, got = create_autospec(sluice.Client, instance=True), []
+    sluice.Shop(client).consume("orders", got.append)
+    _, handle = client.consume.call_args.args
+    sale = {"sequence": 1, "time": "", "time_ms": 1, "kind": "confirmed", "product": "SHOE"}
+    for mark in ({"drawn": True}, {"trial": True}, {"part_of": "transfer"}, {"part_of": "exchange"}):
+        handle(sluice.Event(**sale, **mark, index=1, attempts=0, redriven=False))
+    assert [it.is_exchange for it in got] == [True]
 
 
 def test_calls_share_batches(sluice_server, sluice_client):
