@@ -288,7 +288,7 @@ impl IdempotentRequest for Return {
         self.id_origin
     }
 
-    /// A resolve could block the id of a purchase's return, which its caller must be able to repeat.
+    /// A resolve could block the id of a purchase's return, which its caller may send again.
     fn may_resolve(&self) -> bool {
         self.id_origin != IdOrigin::Unmarked && self.reference.is_none()
     }
