@@ -133,7 +133,9 @@ clippy() {
 instructions() { cargo test --workspace --bench instructions; }
 
 # Runs one history of a shop on a new node, on an aged one, and on a cluster that is restored.
-twins() { twins_with_seeds 1; }
+twins() { twins_with_seeds 1 && payment_twins 1 --twins first aged released postgres; }
+
+payment_twins() { python3 -B engine/tests/twins/run_payments.py "$built"/sluice "$@"; }
 
 twins_with_seeds() { python3 -B engine/tests/twins/run.py "$built"/sluice "$@"; }
 

@@ -73,7 +73,9 @@ class Twin:
         self.processes: list[subprocess.Popen[bytes]] = []
         self.is_cluster = nodes > 1
         self.ops_flag = f"--ops={self.nodes[0]['ops-listen']}"
-        self.postgres_flag = f"--postgres={site.postgres.url(self.database)}"
+        self.connector = "postgres-sink"
+        self.group = GROUP
+        self.source_flag = f"--postgres={site.postgres.url(self.database)}"
         self.morning_ms = 0
         self.morning_term = 0
         self.longest_day_ms = 0
@@ -86,7 +88,7 @@ class Twin:
             (self.folder / name).write_text(os.urandom(32).hex())
         self.start_nodes("data")
         # An event that the sink refuses becomes a dead letter at once, and the test goes on.
-        self.call(Call("PUT", GROUP, {"attempts_max": 1}))
+        self.call(Call("PUT", self.group, {"attempts_max": 1}))
         # A sink asks for definitions after it has joined, and before it reads this first event.
         self.ledger_ms()
         self.start_sink()
@@ -140,7 +142,7 @@ class Twin:
                 self.start_sink()
             case Moment.RECONCILE:
                 self.wait_for_sink()
-                report = self.command("reconcile", self.postgres_flag, self.ops_flag, "--wait=2m")
+                report = self.command("reconcile", self.source_flag, self.ops_flag, "--wait=2m")
                 return {} if report["ok"] else {"ok": False, "report": json.dumps(report)}
         return {}
 
@@ -179,18 +181,26 @@ class Twin:
     def lose_and_restore(self) -> Json:
         """Returns the report of the catch-up, unless it has restored everything."""
         self.wait_for_sink()
+        gone = self.restore_backup()
+        report = self.command("reconcile", "--catch-up", self.source_flag, self.ops_flag)
+        self.resume(gone, "--accept-risk")
+        is_whole = report["ok"] and report["catalogue"] == "restored" and not report["findings"]
+        return {} if is_whole else {"report": json.dumps(report)}
+
+    def restore_backup(self) -> str:
+        """Loses the cluster. Returns the flag which says that its nodes are gone."""
         self.close()
         gone = f"--gone={self.addresses('peer-listen')}"
         # One new node is enough to compare, and needs a third of the CPU time.
         del self.nodes[1:], self.nodes[0]["peer-listen"]
         output([self.site.sluice, "restore", self.folder / "backup", *self.flags("restored", 0)])
         self.start_nodes("restored")
-        report = self.command("reconcile", "--catch-up", self.postgres_flag, self.ops_flag)
+        return gone
+
+    def resume(self, *flags: str) -> None:
         self.start_sink()
-        resumed = self.command("resume", "--accept-risk", "--accept-catalogue", "--grace=0s", gone)
-        assert resumed["ok"], (report, resumed)
-        is_whole = report["ok"] and report["catalogue"] == "restored" and not report["findings"]
-        return {} if is_whole else {"report": json.dumps(report)}
+        resumed = self.command("resume", "--accept-catalogue", "--grace=0s", *flags)
+        assert resumed["ok"], resumed
 
     def server_flag(self) -> str:
         return f"--server={self.addresses('listen')}"
@@ -221,12 +231,12 @@ class Twin:
             return False
 
     def start_sink(self) -> None:
-        words = ["postgres-sink", self.postgres_flag, self.server_flag(), "--deadline=60s"]
+        words = [self.connector, self.source_flag, self.server_flag(), "--deadline=60s"]
         self.processes.append(start([self.site.sluice, *words], self.folder / "sink.log"))
 
     def wait_for_sink(self) -> None:
         def has_all_events() -> bool:
-            group = self.call(Call("GET", GROUP))
+            group = self.call(Call("GET", self.group))
             return int(group["cursor"]) >= int(group["last"])
 
         until("the sink has all events", has_all_events)

@@ -1,0 +1,100 @@
+"""What the shop sells, and what an observer of its calls knows about carts and payments."""
+
+from collections import Counter
+from dataclasses import dataclass, field
+
+Goods = Counter[str]
+
+# The stock ends the consoles, and a limit the shoes. No drop has the socks.
+STOCKS = {"CONSOLE": 8, "SHOE": 500, "LACES": 900, "SOCKS": 900}
+SHOE_LIMIT = 2
+CARD_LIMIT = 4
+DROP = f"""
+payment_hold = "3h"
+slow_payment_hold = "3d"
+key_limits.card.limit = {CARD_LIMIT}
+each_product.hold = "2h"
+products = {{ CONSOLE = {{}}, SHOE = {{ limit = {SHOE_LIMIT} }}, LACES = {{}} }}
+"""
+BANNED_CARD = "card:0000000a-00000000000000ff"
+
+
+def units_in_drop(goods: Goods) -> int:
+    return goods.total() - goods["SOCKS"]
+
+
+@dataclass(frozen=True)
+class Form:
+    """What a tab of a browser sends to the checkout."""
+
+    cart: str
+    user: str
+    goods: Goods
+    note: str | None = None
+
+    def orders_the_same(self, other: "Form | None") -> bool:
+        return other is not None and (self.goods, self.note) == (other.goods, other.note)
+
+
+@dataclass
+class Promise:
+    """What a reference stands for."""
+
+    form: Form
+    # The start of the step in which its hold has ended or changed. 0 = it lasts.
+    ended_ms: float = 0
+    is_awaited: bool = False
+    is_cancelled: bool = False
+    is_before_restore: bool = False
+    # No source of the catch-up has it.
+    is_lost: bool = False
+
+
+@dataclass
+class Sale:
+    payment: str
+    reference: str
+    order: str
+    form: Form
+    card: str | None
+    has_ids: bool = True
+    returns: dict[str, Goods] = field(default_factory=dict)
+
+    def returned(self) -> Goods:
+        return sum(self.returns.values(), Goods())
+
+    def kept(self) -> Goods:
+        return self.form.goods - self.returned()
+
+
+@dataclass
+class Cart:
+    hold: Form | None = None
+    # That of the hold, if the shop has seen it.
+    reference: str | None = None
+    last_hold: Form | None = None
+    has_waited: bool = False
+    promises: dict[str, Promise] = field(default_factory=dict)
+    sale: Sale | None = None
+    # The cause for each payment.
+    refunds: dict[str, str] = field(default_factory=dict)
+
+    def units(self) -> Goods:
+        if self.sale:
+            return self.sale.kept()
+        return self.hold.goods if self.hold else Goods()
+
+    def late_form(self, reference: str) -> Form:
+        """After a login, a payment buys for the account."""
+        own = self.promises[reference].form
+        return self.last_hold if self.last_hold and own.orders_the_same(self.last_hold) else own
+
+
+@dataclass(frozen=True)
+class Charge:
+    """A payment that its buyer has authorised, with the form that she has seen."""
+
+    id: str
+    reference: str
+    form: Form
+    card: str | None
