@@ -32,7 +32,7 @@ impl ChangeAudit {
     ) {
         // Each sink repeats this request every few seconds, and it only adds detail to the events.
         let is_routine = matches!(items, RequestItems::RecordCatalogue(_));
-        if is_routine || !is_change(items) {
+        if is_routine || !(is_change(items) || settles_anew(items)) {
             return;
         }
         let ReplyTarget { connection, correlation, operation, .. } = target;
@@ -83,6 +83,11 @@ fn steering_text(items: RequestItems<'_>) -> Option<String> {
     Some(format!("{}, name: {:?}", audit_text(&item.action()?), item.name.as_str()))
 }
 
+/// The one request of a shop that is logged: staff have decided that no earlier answer counts.
+fn settles_anew(items: RequestItems<'_>) -> bool {
+    matches!(items, RequestItems::Settle(items) if items.iter().any(SettleItem::is_anew))
+}
+
 fn is_change(items: RequestItems<'_>) -> bool {
     match items {
         // With both values 0, the request only reads the limits.
@@ -90,8 +95,6 @@ fn is_change(items: RequestItems<'_>) -> bool {
         // The commit makes the change, which can have thousands of parts.
         RequestItems::StageDrop(_) => false,
         RequestItems::CommitDrop(item) => !item.is_preview(),
-        // Staff have decided that an earlier answer does not count.
-        RequestItems::Settle(items) => items.iter().any(SettleItem::is_anew),
         _ => items.operation().declaration().is_audited(),
     }
 }
