@@ -11,7 +11,7 @@ use super::shop::{LostShop, wait_for};
 use crate::command_process::CommandProcess;
 
 /// Starts the command, and waits for its first backup.
-fn follow(shop: &LostShop, flags: &str) -> CommandProcess {
+pub(super) fn follow(shop: &LostShop, flags: &str) -> CommandProcess {
     fs::create_dir(shop.path("backups")).unwrap();
     let (folder, ops) = (shop.path("backups"), &shop.node.ops);
     let follower = shop.spawn(&format!("backup {folder} --follow --json --ops {ops} {flags}"));
@@ -32,7 +32,7 @@ fn files(shop: &LostShop, extension: &str) -> Vec<PathBuf> {
 }
 
 /// Sells a phone, and waits until the newest file has the sale.
-fn sell(shop: &LostShop, id: &str) -> Value {
+pub(super) fn sell(shop: &LostShop, id: &str) -> Value {
     let sale = shop.ok(&format!("basket PHONE --user {id} --id {id} --confirm"));
     let stored = format!(r#""kind":"confirmed","product":"PHONE","user":"{id}""#);
     wait_for(|| {

@@ -6,6 +6,7 @@ mod follow;
 mod formats;
 mod messages;
 mod orders;
+mod payments;
 mod relays;
 mod risks;
 mod shop;

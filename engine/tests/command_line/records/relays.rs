@@ -73,7 +73,7 @@ fn the_bodies_that_a_webhook_has_received_are_enough() {
 }
 
 /// The events in the stream, and the number of its consumers.
-fn stream_contents(nats: &NatsServer) -> Option<(Vec<Value>, usize)> {
+pub(super) fn stream_contents(nats: &NatsServer) -> Option<(Vec<Value>, usize)> {
     run(async {
         let context = async_nats::jetstream::new(async_nats::connect(nats.url()).await.unwrap());
         let stream = context.get_stream("SLUICE").await.ok()?;

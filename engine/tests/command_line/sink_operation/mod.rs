@@ -7,12 +7,14 @@
 //! - `messages`: the errors and stalls of a sink
 //! - `forgetting`, `reused_ids`: the rows of forgotten customers, and of two orders with one id
 //! - `rounds`: the rows of drops; `seats`: the visitors of a door get none
+//! - `payments`: references, payments and refunds
 //! - `triggers`: the errors of a shop's triggers
 
 mod forgetting;
 mod live_tables;
 mod messages;
 mod older_tables;
+mod payments;
 mod reused_ids;
 mod rounds;
 mod seats;

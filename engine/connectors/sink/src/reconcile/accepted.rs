@@ -49,7 +49,8 @@ impl SumDifferences {
         }
         for (product, (server, table)) in returns.retired.clone() {
             // The hash must stay the same when the server forgets these returns too.
-            let older = returns.units_before_start.get(&product).copied().unwrap_or(0);
+            let items = returns.older_items.get(&product).into_iter().flatten();
+            let older: u64 = items.map(|(_, units)| units).sum();
             let hash = hash_words(&[product.0, (server + older).wrapping_sub(table)]);
             if stored.contains(&hash) {
                 found.accepted.insert(product);

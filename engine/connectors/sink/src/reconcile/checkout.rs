@@ -68,8 +68,8 @@ pub struct ReturnsReport {
     /// in the table. It forgets those of a retired product, and that of a payment with its order.
     /// The first number also has those from before the start of the sink.
     pub retired: BTreeMap<ProductId, (u64, u64)>,
-    /// The units of the items in `before_start`.
-    pub(super) units_before_start: BTreeMap<ProductId, u64>,
+    /// The sequence and the units of each item in `before_start`.
+    pub(super) older_items: BTreeMap<ProductId, Vec<(u64, u64)>>,
 }
 
 impl ReturnsReport {
@@ -219,7 +219,8 @@ impl CheckoutComparison {
         {
             if item.sequence <= began_after[partition_of(item.product) as usize] {
                 self.report.before_start += 1;
-                *self.report.units_before_start.entry(item.product).or_default() += item.quantity;
+                let older = self.report.older_items.entry(item.product).or_default();
+                older.push((item.sequence, item.quantity));
             } else {
                 self.add_finding(shard, "missing", item, Vec::new());
             }

@@ -72,7 +72,8 @@ struct RowSearch {
     retired: HashSet<ProductId>,
     /// By their ids and times, because an id can have several purchases.
     stored_sales: HashMap<(ReservationId, u64), Order>,
-    stored_returns: HashSet<u64>,
+    /// The sequences of the returns that a table or the statement has.
+    known_returns: HashSet<u64>,
     found: ForgottenRows,
 }
 
@@ -81,11 +82,13 @@ impl RowSearch {
         let mut folded = reports.orders.folded.clone();
         folded.retain(|_, sums| !sums.is_equal());
         let retired = reports.returns.retired.iter().filter(|(_, (server, table))| server > table);
+        let older = reports.returns.older_items.values().flatten().map(|(sequence, _)| *sequence);
+        let listed = reports.returns.findings.iter().filter(|finding| finding.name != "extra");
         Self {
             folded,
             retired: retired.map(|(product, _)| *product).collect(),
             stored_sales: HashMap::new(),
-            stored_returns: HashSet::new(),
+            known_returns: older.chain(listed.map(|finding| finding.item.sequence)).collect(),
             found: ForgottenRows::default(),
         }
     }
@@ -110,7 +113,7 @@ impl RowSearch {
         .await?;
         each_row(timeout, tables.sql.returns(""), |item| {
             if self.retired.contains(&item.product) && shard.has_user(item.user) {
-                self.stored_returns.insert(item.sequence);
+                self.known_returns.insert(item.sequence);
             }
         })
         .await
@@ -136,7 +139,7 @@ impl RowSearch {
                 self.add_sale(sale, texts.clone());
             }
         }
-        if self.retired.contains(&event.product) && !self.stored_returns.contains(&event.sequence) {
+        if self.retired.contains(&event.product) && !self.known_returns.contains(&event.sequence) {
             self.found.returns.extend(StatementReturn::from_event(event, texts));
         }
     }

@@ -93,9 +93,6 @@ impl RepairPlan {
         // An event has more than the purchase record of a finding.
         self.entries.retain(|entry| !rows.sales.contains_key(&entry.sequence));
         self.returns.append(&mut rows.returns);
-        // A product can have both forgotten and listed returns, and the events have all of them.
-        self.returns.sort_by_key(|item| item.sequence);
-        self.returns.dedup_by_key(|item| item.sequence);
         self.forgotten = rows;
         for (product, sums) in &report.folded {
             self.folded_through.insert(*product, sums.server.last_sequence);
