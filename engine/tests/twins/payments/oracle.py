@@ -231,9 +231,7 @@ class Oracle:
     def may_have_forgotten(self, cart: Cart) -> bool:
         """Whether the hold that has waited for a slow payment can be gone."""
         awaited = [it for it in cart.promises.values() if it.is_awaited]
-        return any(
-            it.is_before_restore or self.may_be_over(it) for it in awaited
-        )
+        return any(it.is_before_restore or self.may_be_over(it) for it in awaited)
 
     def taken(self, product: str) -> int:
         return sum(it.units()[product] for it in [*self.carts.values(), *self.stray_holds])

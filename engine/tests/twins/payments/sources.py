@@ -38,6 +38,9 @@ class SourcedTwin(Twin):
             self.connector, self.group = "relay", "groups/relay-nats"
             self.source_flag = f"--nats={self.start_nats()}"
         super().open()
+        if not self.has_connector:
+            # The ledger folds no order whose events a group has not read.
+            assert self.command("group", "remove", "postgres-sink", "--yes")["ok"]
 
     def start_sink(self) -> None:
         if self.has_connector:
