@@ -355,7 +355,9 @@ impl ReconcileArgs {
             body => body?,
         };
         let statement = encoding::read_detailed_statement(body, |_, _| {});
-        statement.map(|(.., details)| details.purchases).map_err(|error| ops.unavailable(error))
+        let (.., mut details) = statement.map_err(|error| ops.unavailable(error))?;
+        details.purchases.sort_unstable_by_key(|item| (item.order, item.sequence));
+        Ok(details.purchases)
     }
 
     /// Reads the whole stock statement into memory, with the texts up to a sequence.

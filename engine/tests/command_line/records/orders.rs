@@ -1,10 +1,11 @@
 //! `sluice reconcile --catch-up --orders`.
 
 use serde_json::json;
-use sluice_client::Utc;
+use sluice_client::{Client, Utc};
 
 use super::shop::{LostShop, wait_for};
 use crate::order_store::OrderStore;
+use crate::run;
 use crate::saved_forms::saved_forms;
 
 const HEADER: &str = "order,user,product,quantity";
@@ -205,4 +206,32 @@ fn a_file_adds_the_orders_that_the_sink_had_not_written_and_a_repair_stores_them
     let _sink = store.start_sink(&shop.node.url);
     wait_for(|| shop.shell(&format!("{reconcile} --repair")).0 == 0);
     assert_eq!(store.sum("SELECT sum(quantity) FROM sluice_orders WHERE state = 'sold'"), 3);
+}
+
+/// All orders of a list have the same sequences.
+#[test]
+#[ignore = "needs a database: .ci/run only connector_servers"]
+fn a_repair_keeps_the_folded_orders_of_a_list_apart() {
+    let mut shop = LostShop::start_with(&["--outcome-retention", "1s"]);
+    let store = OrderStore::postgres(1);
+    let database = format!("'{}'", store.flags().join("' '"));
+    shop.ok("product put PHONE --stock 9; product put CASE --stock 9; backup backup");
+    shop.lose_and_restore("backup");
+    let rows = "A,ann,PHONE,1\nA,ann,CASE,1\nB,bob,PHONE,2\nB,bob,CASE,2\nC,cy,PHONE,3";
+    shop.write("orders.csv", format!("{HEADER}\n{rows}"));
+    shop.ok(&format!("reconcile --catch-up --new-table --orders orders.csv {database}"));
+    let _sink = store.start_sink(&shop.node.url);
+    shop.sell_again("--accept-catalogue --grace 0s");
+    let is_folded = async |id: &str| {
+        let client = Client::connect(&shop.node.url).await.unwrap();
+        client.order(id).await.unwrap().unwrap().is_folded
+    };
+    wait_for(|| ["A", "B", "C"].into_iter().all(|id| run(is_folded(id))));
+
+    let reconcile = format!("sluice reconcile --wait 60s {database}");
+    let (exit, text) = shop.shell(&format!("{reconcile} --repair; {reconcile}"));
+    assert_eq!(exit, 0, "{text}");
+    let select = "SELECT concat_ws(',', order_text, user_text, product_text, quantity) \
+        FROM sluice_items ORDER BY order_text, item";
+    assert_eq!(store.sql(select).trim(), rows);
 }

@@ -102,8 +102,9 @@ impl BuyerComparison {
         row: &Order,
         texts: &Texts,
     ) -> Option<(StatementEntry, Vec<Difference>)> {
-        let (sale, known) = self.sales.folded(row.sequence).filter(|_| self.sales.knows_buyers)?;
-        if (row.reservation, row.state) != (sale.reservation, OrderState::Sold) {
+        let nth = self.sales.position_of(row.sequence, row.reservation)?;
+        let (sale, known) = self.sales.folded(nth).filter(|_| self.sales.knows_buyers)?;
+        if row.state != OrderState::Sold {
             return None;
         }
         let entry = sale.to_entry();

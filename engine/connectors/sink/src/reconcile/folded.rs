@@ -36,9 +36,9 @@ impl PurchaseComparison {
 
     pub(super) fn add_row(&mut self, row: &Order) {
         let (shard, _) = self.starts.last().expect("a database has begun");
-        if let Ok(nth) = self.sales.purchases.binary_search_by_key(&row.sequence, |it| it.sequence)
-            && let Some((sale, _)) = self.sales.folded(row.sequence)
-            && (row.reservation, row.state) == (sale.reservation, OrderState::Sold)
+        if let Some(nth) = self.sales.position_of(row.sequence, row.reservation)
+            && let Some((sale, _)) = self.sales.folded(nth)
+            && row.state == OrderState::Sold
             && shard.has_user(sale.user)
         {
             self.is_stored[nth] = true;
@@ -48,8 +48,8 @@ impl PurchaseComparison {
     /// Reports the missing orders, and takes those from before the start out of the sums.
     pub(super) fn explain<F: FnMut(Shard, &Finding)>(&self, orders: &mut OrderComparison<F>) {
         let mut completed: BTreeMap<ProductId, FoldedSales> = BTreeMap::new();
-        let absent = self.sales.purchases.iter().zip(&self.is_stored).filter(|(_, is)| !**is);
-        for (sale, _) in absent.filter_map(|(item, _)| self.sales.folded(item.sequence)) {
+        let absent = self.sales.by_sequence().filter(|nth| !self.is_stored[*nth]);
+        for (sale, _) in absent.filter_map(|nth| self.sales.folded(nth)) {
             let Some(sums) = orders.report.folded.get(&sale.product).filter(|it| !it.is_equal())
             else {
                 continue;

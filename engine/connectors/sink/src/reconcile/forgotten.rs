@@ -30,8 +30,8 @@ pub struct LostOrders {
 /// The rows that [`Self::find`] could rebuild, and what it could not.
 #[derive(Clone, Debug, Default)]
 pub struct ForgottenRows {
-    /// By their sequences.
-    pub(super) sales: BTreeMap<u64, (Order, Texts)>,
+    /// By their sequences and ids.
+    pub(super) sales: BTreeMap<(u64, ReservationId), (Order, Texts)>,
     pub(super) returns: Vec<StatementReturn>,
     /// Those that follow the events of these rows.
     pub(super) forgettings: Forgettings,
@@ -39,7 +39,7 @@ pub struct ForgottenRows {
 }
 
 impl ForgottenRows {
-    /// `reports` compare the databases as of `sequence`. `purchases` are sorted by sequence.
+    /// `reports` compare the databases as of `sequence`. `purchases` has whole orders.
     pub async fn find(
         client: &Client,
         databases: &mut [OrderDatabase<'_>],
@@ -148,7 +148,7 @@ impl RowSearch {
         let compared = |it: &Order| (it.sequence, it.product, it.user, it.quantity);
         let stored = self.stored_sales.get(&key_of(&sale)).map(compared);
         if self.is_folded(&sale) && stored != Some(compared(&sale)) {
-            self.found.sales.insert(sale.sequence, (sale, texts));
+            self.found.sales.insert((sale.sequence, sale.reservation), (sale, texts));
         }
     }
 

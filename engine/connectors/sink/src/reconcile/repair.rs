@@ -91,7 +91,7 @@ impl RepairPlan {
             }
         }
         // An event has more than the purchase record of a finding.
-        self.entries.retain(|entry| !rows.sales.contains_key(&entry.sequence));
+        self.entries.retain(|entry| !rows.sales.contains_key(&(entry.sequence, entry.id)));
         self.returns.append(&mut rows.returns);
         self.forgotten = rows;
         for (product, sums) in &report.folded {

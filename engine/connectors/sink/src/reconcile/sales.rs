@@ -18,8 +18,11 @@ pub(super) struct StatementSales {
     /// Whether it has version 4, and so references, payments and refunds.
     pub(super) knows_payments: bool,
     pub(super) refunds: Vec<StatementRefund>,
-    /// Sorted by sequence.
+    /// The items of each order are together.
     pub(super) purchases: Vec<StatementPurchase>,
+    /// The sequence and the id of each item's row, with its index, sorted. A sequence alone is not
+    /// enough, because all orders from a list have the same ones.
+    positions: Vec<((u64, ReservationId), usize)>,
     /// For the id of each new order, the kind and the time of the return that has its name.
     replacements: HashMap<ReservationId, Vec<(ReplacementKind, u64)>>,
     /// The returns up to this sequence may be gone, because their product is retired.
@@ -37,11 +40,22 @@ impl StatementSales {
                 replacements.entry(order.id()).or_default().push((kind, item.time_ms));
             }
         }
+        let mut purchases = std::mem::take(&mut details.purchases);
+        purchases.sort_unstable_by_key(|item| (item.order, item.sequence));
+        let mut positions = Vec::with_capacity(purchases.len());
+        for items in purchases.chunk_by(|_, next| !next.is_first) {
+            for (item, line) in items.iter().zip(1..) {
+                let id = line_id(items[0].order, items[0].version, line);
+                positions.push(((item.sequence, id), positions.len()));
+            }
+        }
+        positions.sort_unstable();
         Self {
             knows_buyers: details.has_keys,
             knows_payments: details.has_payments,
             refunds: std::mem::take(&mut details.refunds),
-            purchases: std::mem::take(&mut details.purchases),
+            purchases,
+            positions,
             replacements,
             returns_lost_through: details.retired.values().copied().max().unwrap_or(0),
         }
@@ -59,9 +73,19 @@ impl StatementSales {
         sale.reason.filter(|reason| may_be_marked && is_mark(*reason))
     }
 
-    /// The row of the folded sale with this sequence.
-    pub(super) fn folded(&self, sequence: u64) -> Option<(Order, Texts)> {
-        let nth = self.purchases.binary_search_by_key(&sequence, |item| item.sequence).ok()?;
+    /// All indexes of `purchases`.
+    pub(super) fn by_sequence(&self) -> impl Iterator<Item = usize> {
+        self.positions.iter().map(|(_, nth)| *nth)
+    }
+
+    /// The index in `purchases` of the folded sale with this sequence and this id.
+    pub(super) fn position_of(&self, sequence: u64, id: ReservationId) -> Option<usize> {
+        let at = self.positions.binary_search_by_key(&(sequence, id), |(key, _)| *key).ok()?;
+        Some(self.positions[at].1)
+    }
+
+    /// The row of the folded sale with this index.
+    pub(super) fn folded(&self, nth: usize) -> Option<(Order, Texts)> {
         let first = self.purchases[..=nth].iter().rposition(|item| item.is_first)?;
         let later = self.purchases[nth + 1..].iter().take_while(|item| !item.is_first).count();
         sale_of(&self.purchases[first..=nth + later], nth - first)

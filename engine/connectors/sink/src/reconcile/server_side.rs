@@ -139,7 +139,7 @@ impl StatementTexts {
 
     /// The row that a purchase record gives to this entry, if it is folded.
     pub(super) fn folded(&self, entry: &StatementEntry) -> Option<(Order, Texts)> {
-        self.sales.folded(entry.sequence).filter(|(sale, _)| sale.reservation == entry.id)
+        self.sales.folded(self.sales.position_of(entry.sequence, entry.id)?)
     }
 
     /// The texts of a reservation as of the statement. `older` are those of its event or its row,
