@@ -187,6 +187,7 @@ async def an_old_tab_pays_for_a_refilled_cart_in_a_pause(case: Case) -> None:
 
 async def a_drop_says_when_it_opens_and_waits_for_a_debit(case: Case) -> None:
     buyer = await case.buyer_with(1)
+    await case.node.command("product", "close", case.sku)
     await case.apply("debits", 'opens = "2037-01-15T20:00Z"\npayment_hold = "2h"\nslow_payment_hold = "5d"')
     assert "2037" in await refusal(buyer.go_to_payment())
     await case.node.command("drop", "start", "debits")
