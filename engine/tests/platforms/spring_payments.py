@@ -76,7 +76,7 @@ class SpringShop(Shop):
 
     async def units(self, _: str) -> tuple[int, int]:
         """The listener must have made the parcels of the orders."""
-        sql = "SELECT coalesce(sum(quantity), 0) FROM parcels"
+        sql = "SELECT coalesce(sum(quantity), 0) FROM parcels NATURAL JOIN payments"
         [[shipped]] = await self.postgres.rows(self.database, sql)
         return self.on_hand - int(shipped), int(shipped)
 

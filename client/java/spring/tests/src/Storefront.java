@@ -98,13 +98,17 @@ class Storefront {
 
     @PostMapping("/webhook")
     void receive(@RequestBody Webhook webhook) {
-        settle(webhook.data().get("object").id());
+        checkout.settle(webhook.data().get("object").id());
+        crashAt("after_commit");
     }
 
     @GetMapping("/return")
-    void settle(@RequestParam("intent") String id) {
-        checkout.settle(id);
-        crashAt("after_commit");
+    String comeBack(@RequestParam("intent") String id) {
+        try {
+            return checkout.settle(id);
+        } catch (SluiceException error) {
+            return "We are checking your payment. You need not pay again.";
+        }
     }
 
     @GetMapping("/refunds")
