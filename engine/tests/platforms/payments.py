@@ -89,7 +89,8 @@ class History:
             except Refused as refused:
                 assert not RAW_STATUS.search(str(refused)), refused
                 # A worker learns a little later that Sluice is back.
-                return self.link.is_cut or bool(payer.charges) or "try again" not in str(refused)
+                is_outage = "try again" in str(refused) and "paused" not in str(refused)
+                return self.link.is_cut or bool(payer.charges) or not is_outage
             return True
 
         await until("the buyer can pay, or is refused", has_answer)
