@@ -123,7 +123,6 @@ impl ModelCommand {
         let stock_change = |kind, change: &StockChangeCommand| {
             LogCommand::new(kind, change.id, [change.product, change.quantity.into()])
         };
-        let hashed = |kind, bytes: &[u8]| LogCommand::new(kind, hash_of(bytes).into(), []);
         let command = match self {
             Self::Reserve(item) => {
                 let payload = [item.product, item.user, item.quantity.into()];
@@ -368,6 +367,10 @@ fn pool_ack(ack: &ArchivedPoolAckCommand) -> PoolAckCommand {
         after: ack.after.into(),
         last: ack.last.into(),
     }
+}
+
+fn hashed(kind: CommandKind, bytes: &[u8]) -> LogCommand {
+    LogCommand::new(kind, hash_of(bytes).into(), [])
 }
 
 fn put_command(kind: CommandKind, put: &PutProductCommand, age_ms: Option<u32>) -> LogCommand {

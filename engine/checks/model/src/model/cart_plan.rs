@@ -117,6 +117,13 @@ impl dyn ShopState + '_ {
         for number in row.number..u16::MAX {
             let id = order_id(number);
             let lines = match (self.record(id), self.purchase(id)) {
+                // No other use of its id opens a paid purchase.
+                (Some(later), Some(purchase))
+                    if self.names().reference_of(&later).is_none()
+                        && self.names().is_paid_purchase(&purchase.unfolded()[0].1) =>
+                {
+                    purchase.unfolded()
+                }
                 (Some(_), _) => self.lines(id),
                 (None, Some(purchase)) => purchase.unfolded(),
                 (None, None) => {

@@ -174,7 +174,8 @@ impl ModelApplier<'_> {
         let products = purchase.lines.iter().map(|line| line.product);
         self.state.purchases.with_forgotten_orders.extend(products);
         let sold_ms = purchase.confirmed_ms;
-        purchase.ids().for_each(|id| self.doubt(id, sold_ms));
+        let cart = self.state.texts(purchase.texts).payment_text().map(|it| it.reference.cart().0);
+        purchase.ids().chain(cart).for_each(|id| self.doubt(id, sold_ms));
         if let Some(sales) = &mut self.state.horizon.sales {
             sales.orders_ms = sales.orders_ms.max(sold_ms.saturating_add(1));
         }

@@ -6,7 +6,7 @@ use sluice_protocol::cart::{CartStamp, cart_order_id};
 use sluice_protocol::event::EventType;
 use sluice_protocol::payment::{PayingItem, PurchaseReturnItem, Reference, SettleItem};
 use sluice_protocol::text::{BuyerKey, TextFields};
-use sluice_protocol::{ProductId, ReservationId};
+use sluice_protocol::{ProductId, ReservationId, TraceParent};
 
 use crate::shop::{RandomShop, SentOrder, basket_items, run_texts, texts_batch};
 
@@ -99,6 +99,8 @@ pub(crate) fn cart(order: &SentOrder, terms: CartTerms, confirms: bool) -> Vec<B
 }
 
 pub(crate) fn settle(item: SettleItem, payment: &str, keys: &[BuyerKey]) -> Vec<Batch> {
-    let texts = TextFields { note: payment.as_bytes(), keys, ..TextFields::NONE };
+    let trace = TraceParent::from_wire([7; 25]);
+    let texts =
+        TextFields { note: payment.as_bytes(), keys, trace: Some(&trace), ..TextFields::NONE };
     vec![texts_batch([texts]), Batch::Settle(vec![item])]
 }

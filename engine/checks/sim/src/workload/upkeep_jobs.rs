@@ -170,9 +170,11 @@ impl ShopProgram<'_> {
         let head = ListedHead::new(order_of_cart(cart, 1), UserId(cart), state);
         let listed = Request::TakeOver(head.items(&[(CAP, 1, false)])[0]);
         let mut jobs = vec![ClientJob::with_steps(0, self.at_us, vec![(0, listed)])];
-        let [first, second] = [(SHOE, 1), (CAP, 2)].map(|(product, revision)| {
+        let [first, mut second] = [(SHOE, 1), (CAP, 2)].map(|(product, revision)| {
             cart_request(cart, UserId(cart), &[one(product)], CartStamp::Revision(revision))
         });
+        // The list has no references, so its hold is confirmed.
+        second.is_purchase = false;
         for request in [Request::Cart(first), Request::Cart(second), payment_of(second)] {
             let at_us = self.at_us + self.random.below(6 * SECOND_US);
             jobs.push(ClientJob::with_steps(1, at_us, vec![(0, request)]));

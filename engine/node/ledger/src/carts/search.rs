@@ -84,7 +84,7 @@ impl Orders {
             let Some(slot) = self.find_lasting(id.id, |_| true) else {
                 return Ok(FoundCart { next: Some(id), ..cart });
             };
-            let head = self.head_of(slot);
+            let head = self.head_of(self.covered_purchase(id.id, slot).unwrap_or(slot));
             let order = self.order(head);
             let state = order.head.state();
             // The number in a request can be that of another order's portion, whatever its text is.
@@ -101,6 +101,16 @@ impl Orders {
             }
         }
         Err(Refusal::invalid(InvalidCause::CartOrders, u16::MAX.into()))
+    }
+
+    /// The folded order with a reference whose id another request has used again, for the record
+    /// in this slot. That must not open its cart, or its payment would be refunded.
+    #[inline]
+    fn covered_purchase(&self, id: u128, slot: u32) -> Option<u32> {
+        if self.mark(slot).is_some() {
+            return None;
+        }
+        self.newest_purchase(id).filter(|folded| self.mark(*folded).is_some())
     }
 
     /// Whether the cart has had a hold after this paid order. The hold can be forgotten long before

@@ -226,6 +226,7 @@ impl Filing<'_> {
     fn forget_order(&mut self, portions: &[u32]) {
         let cart_order = self.orders.order(portions[0]).cart_place();
         let sold_ms = self.orders.get(portions[0]).time_ms;
+        self.orders.doubt_cart_of(portions[0]);
         for (slot, number) in portions.iter().copied().zip(1..=u16::MAX) {
             for id in self.orders.purchase_ids(slot, number) {
                 self.orders.forget_sold(id, sold_ms);

@@ -156,6 +156,7 @@ impl Holds<'_, '_> {
         }
         self.report_forgotten(paid);
         if !keeps_row {
+            self.orders.doubt_cart_of(slot);
             self.orders.free(slot);
         }
         self.fold(paid);

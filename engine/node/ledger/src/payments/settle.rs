@@ -69,6 +69,7 @@ impl Checkout<'_, '_> {
                 return self.refund(payment, cause, last);
             }
         };
+        let trace = self.entry.texts.trace;
         let sale = match cart.head_if(Held) {
             Some(hold) if self.orders.have_same_goods(hold, goods) => self.sell_hold(hold, payment),
             _ => self.sell_late(goods, &cart, payment, item.is_anew()),
@@ -81,6 +82,8 @@ impl Checkout<'_, '_> {
             }
             Err(NoSale::Undecided(refusal)) => Err(refusal),
             Err(NoSale::Refund(cause)) => {
+                // A refused key has cleared the texts of the command.
+                self.entry.texts.trace = trace;
                 let refund = self.refund(payment, cause, Some(goods))?;
                 if let Some(hold) = self.book().own_hold(item.reference, &cart) {
                     self.renew_reference(hold);
@@ -136,7 +139,8 @@ impl Checkout<'_, '_> {
         let product = product.or_else(|| self.stock.newest_product());
         let sequence = product.map_or(0, |_| self.log.sequence() + 1);
         let refund = RefundHead::new(payment.reference, self.book().refund_end_ms(order), cause);
-        mutant!(RefundForgotten => return Ok(Outcome::Refund { sequence, cause }));
+        let outcome = Outcome::Refund { sequence, cause };
+        mutant!(RefundForgotten => return Ok(outcome));
         self.holds().filing().store_refund(&refund, payment.id, sequence)?;
         if let Some(product) = product {
             let note = &Definition::Refund(refund, payment.id).encode();
@@ -145,7 +149,7 @@ impl Checkout<'_, '_> {
             let fields = (UserId(0), 0, ReservationId(0));
             self.journal().emit(LedgerChange::TermsChanged, product, fields, source);
         }
-        Ok(Outcome::Refund { sequence, cause })
+        Ok(outcome)
     }
 
     /// A provider would answer the old reference with the refunded payment. So the hold gets its

@@ -82,6 +82,13 @@ impl Orders {
         self.portions_of(head).into_iter().for_each(|slot| self.replace_mark(slot, &text));
     }
 
+    /// Call it before a sold portion is forgotten, so that its payment is never refunded.
+    pub(crate) fn doubt_cart_of(&mut self, sold: u32) {
+        if let Some(paid) = self.reference(sold) {
+            self.hide_effect(paid.cart().0, self.get(sold).time_ms);
+        }
+    }
+
     /// Passes the notices of a cart on to its next version or its next hold.
     pub(crate) fn inherit_notices(&mut self, from: u32, to: u32) {
         let earlier = self.mark_state(from);

@@ -76,7 +76,7 @@ impl ModelApplier<'_> {
         let before = self.state.access.clone();
         match DropNotice::from_packed(&bytes).ok_or(DropFault::Malformed)? {
             DropNotice::Revision(revision) => {
-                self.repeat_revision(name, revision.unwrapped(self.format)?)?
+                self.repeat_revision(name, revision.unwrapped(self.format)?)?;
             }
             DropNotice::Steering(action) => return self.repeat_steering(name, &action),
             DropNotice::Removal if self.has_holds(name) => return Err(DropFault::UnitsInUse.into()),

@@ -103,7 +103,7 @@ impl ModelApplier<'_> {
         match lines[0].1.state {
             Held => self.guess_notices(&lines),
             Confirmed if self.state.payment_of(&lines[0].1).is_none() && !payment.id.is_empty() => {
-                self.store_payment(order, payment)
+                self.store_payment(order, payment);
             }
             _ => {}
         }

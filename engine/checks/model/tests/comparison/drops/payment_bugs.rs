@@ -6,7 +6,7 @@ use sluice_ledger::command::{
 use sluice_ledger::settings::FORGOTTEN_PER_ENTRY_MAX;
 use sluice_protocol::ban::{AddBanItem, BanTerms};
 use sluice_protocol::basket::{DrawsItem, ReturnItem};
-use sluice_protocol::cart::CartStamp;
+use sluice_protocol::cart::{CartStamp, cart_order_id};
 use sluice_protocol::group::{GroupName, GroupNameItem, GroupSettings, PutGroupItem};
 use sluice_protocol::payment::{
     PurchaseReturnItem, Reference, RefundCause, SettleItem, UnknownCause,
@@ -15,12 +15,13 @@ use sluice_protocol::restore::ResumeItem;
 use sluice_protocol::restore::rows::into_runs;
 use sluice_protocol::returns::ReturnTermsItem;
 use sluice_protocol::stock::CountItem;
-use sluice_protocol::{Answer, ProductId, ReservationId, Status};
+use sluice_protocol::{Answer, ProductId, ReservationId, ReservationState, Status};
 
 use super::found_bugs::{self, CAP, SHOE, commit, drop_of, name, order};
 use crate::pair::LedgerAndModel;
 use crate::purchases::{cart, purchase, settle};
 use crate::record::{order_table, take_over};
+use crate::shop::{SentOrder, basket};
 
 /// The default retention time.
 const DAY_MS: u64 = 86_400_000;
@@ -125,4 +126,37 @@ fn from_format_5_on_no_request_empties_a_cart_that_was_paid_two_days_ago() {
         send(0, (CAP, 1), true);
         assert_eq!(send(2 * DAY_MS, (0, 0), false).status(), Some(status));
     }
+}
+
+#[test]
+fn a_basket_with_the_id_of_a_folded_purchase_neither_opens_its_cart_nor_causes_a_refund() {
+    for (units, status) in [(1, Status::Reserved), (99, Status::Insufficient)] {
+        let shop = &mut shop();
+        let reference = hold(shop, (CAP, 1)).unwrap();
+        hold(shop, (0, 0));
+        shop.apply(0, pay(reference));
+        shop.apply(DAY_MS, Vec::new());
+        let id = cart_order_id("cart", 2).id().0;
+        let other =
+            SentOrder { id, name: "cart#2".to_owned(), ..purchase("cart", 7, (SHOE, units)) };
+        assert_eq!(shop.apply(0, basket(&other, false))[0].status(), Some(status));
+        assert_eq!(hold(shop, (SHOE, 1)), None);
+        assert_eq!(shop.apply(0, pay(reference))[0].state(), ReservationState::Confirmed);
+        shop.apply(0, vec![Batch::ForgetPurchases(vec![1])]);
+        let answer = shop.apply(0, pay(reference))[0];
+        assert_eq!(answer, Answer::payment_unknown(answer.as_of(), UnknownCause::Evicted));
+    }
+}
+
+#[test]
+fn a_reference_stops_with_the_hundredth_further_hold() {
+    let shop = &mut shop();
+    let mut references = Vec::new();
+    for _ in 0..=100 {
+        references.extend(hold(shop, (CAP, 1)));
+        hold(shop, (0, 0));
+    }
+    assert_refund(shop.apply(0, pay(references[0]))[0], RefundCause::TooLate);
+    let second = settle(SettleItem::new(references[1], false), "other", &[]);
+    assert_eq!(shop.apply(0, second)[0].status(), Some(Status::Confirmed));
 }

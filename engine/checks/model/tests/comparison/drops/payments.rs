@@ -37,7 +37,12 @@ fn payments_follow_the_model_through_images_and_restores() {
     let mut answers: Vec<Answer> = Vec::new();
     for seed in seeds() {
         let mut paying = PayingShop::new(seed);
-        paying.live(100);
+        paying.live(20);
+        // These shops have few records.
+        if seed % 11 == 10 {
+            paying.pay_many_times();
+        }
+        paying.live(80);
         if seed % 7 < 3 {
             paying.lose_cluster();
         }
@@ -124,13 +129,22 @@ impl PayingShop {
         }
     }
 
-    /// No payment may get both answers, even if the ledger and the model agree.
+    fn pay_many_times(&mut self) {
+        let (item, _) = self.shop.payment();
+        (0..20).for_each(|nth| self.settle(1, item, format!("further-{nth}")));
+    }
+
     fn pay(&mut self, later_ms: u64) {
         let shop = &mut self.shop;
         let repeated = shop.random.choice(&self.payments).filter(|_| shop.one_in(4)).cloned();
         let (item, id) = repeated.unwrap_or_else(|| shop.payment());
-        let keys = shop.keys();
-        let answer = shop.pair.apply(later_ms, settle(item, &id, &keys))[0];
+        self.settle(later_ms, item, id);
+    }
+
+    /// No payment may get both answers, even if the ledger and the model agree.
+    fn settle(&mut self, later_ms: u64, item: SettleItem, id: String) {
+        let keys = self.shop.keys();
+        let answer = self.shop.pair.apply(later_ms, settle(item, &id, &keys))[0];
         self.payments.push((item, id.clone()));
         if answer.state() != ReservationState::None {
             let earlier = self.decisions.insert((item.reference.cart(), id), answer.state());
