@@ -91,7 +91,7 @@ fn a_correct_run_passes_and_is_checked_by_each_checker() {
     run.check_idle().unwrap();
     let counts = run.checkers.finish().unwrap();
     let idle = ["search undecided", "rates", "copies", "honest_ids", "lines", "honest buyers"];
-    let idle = [&idle[..], &["texts", "pages", "pools"]].concat();
+    let idle = [&idle[..], &["texts", "pages", "pools", "payments"]].concat();
     for (checker, checks) in &counts.checks {
         assert!(*checks > 0 || idle.contains(checker), "{checker} checked nothing");
     }

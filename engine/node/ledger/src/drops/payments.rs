@@ -35,8 +35,9 @@ impl LimitCheck<'_> {
         let now_ms = self.log.now_ms();
         let is_open = self.orders.portion(slot).is_component()
             || (offer.schedule.has_opened(now_ms) && !offer.schedule.has_closed(now_ms));
-        let is_rationed =
-            offer.quota != NO_QUOTA || drop.terms.room.is_some() || sale.settings().requires_ticket;
+        let is_rationed = offer.present_quota != NO_QUOTA
+            || drop.terms.room.is_some()
+            || sale.settings().requires_ticket;
         (offer.is_running && is_open && sale.pause.is_none() && !is_trial && !is_rationed)
             .then_some(offer.round)
     }

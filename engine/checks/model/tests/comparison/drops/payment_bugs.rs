@@ -7,6 +7,7 @@ use sluice_ledger::settings::FORGOTTEN_PER_ENTRY_MAX;
 use sluice_protocol::ban::{AddBanItem, BanTerms};
 use sluice_protocol::basket::{DrawsItem, ReturnItem};
 use sluice_protocol::cart::{CartStamp, cart_order_id};
+use sluice_protocol::drops::OfferTier;
 use sluice_protocol::group::{GroupName, GroupNameItem, GroupSettings, PutGroupItem};
 use sluice_protocol::payment::{
     PurchaseReturnItem, Reference, RefundCause, SettleItem, UnknownCause,
@@ -159,4 +160,18 @@ fn a_reference_stops_with_the_hundredth_further_hold() {
     assert_refund(shop.apply(0, pay(references[0]))[0], RefundCause::TooLate);
     let second = settle(SettleItem::new(references[1], false), "other", &[]);
     assert_eq!(shop.apply(0, second)[0].status(), Some(Status::Confirmed));
+}
+
+#[test]
+fn a_presale_with_a_quota_serves_no_part_of_a_late_bundle() {
+    let shop = &mut shop();
+    let draws = DrawsItem::new(SHOE.into(), &[(CAP.into(), 1)]).unwrap();
+    shop.apply(0, vec![Batch::SetDraws(vec![draws])]);
+    let reference = hold(shop, (SHOE, 1)).unwrap();
+    let mut change = drop_of(shop, CAP, 5000);
+    let offer = change.offers[0].1.as_mut().unwrap();
+    offer.presale = Some(1);
+    offer.tiers.insert(1, OfferTier { early_ms: 5000, ..OfferTier::default() });
+    commit(shop, "a", 0, &change);
+    assert_refund(shop.apply(1000, pay(reference))[0], RefundCause::SoldOut);
 }
