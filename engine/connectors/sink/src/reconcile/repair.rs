@@ -81,7 +81,7 @@ impl RepairPlan {
     /// after the last finding.
     pub fn add_forgotten(&mut self, mut rows: ForgottenRows, report: &ReconcileReport) {
         let sold: HashSet<_> = rows.sales.values().map(|(sale, _)| sale.reservation).collect();
-        let last_gap = report.gaps.iter().map(|gap| gap.from).max().unwrap_or(0);
+        let last_gap = report.gaps.iter().map(|gap| gap.to).max().unwrap_or(0);
         for hold in std::mem::take(&mut self.extra_holds) {
             let may_be_sold = sold.contains(&hold.reservation)
                 || rows.lost.contains_key(&hold.product)

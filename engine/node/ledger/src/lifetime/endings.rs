@@ -5,7 +5,7 @@ use sluice_protocol::payment::{PaymentText, RefundHead};
 use sluice_protocol::returns::RETURN_PERIOD_MS_DEFAULT;
 
 use crate::outcome::{Refusal, ensure};
-use crate::records::endings::Ending;
+use crate::records::ending_index::Ending;
 use crate::settings::FORGOTTEN_PER_ENTRY_MAX;
 use crate::{Filing, Holds, OrderBook};
 

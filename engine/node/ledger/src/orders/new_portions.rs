@@ -92,26 +92,9 @@ impl Holds<'_, '_> {
             }
             let slot = self.orders.insert(record);
             let name = if id == order { texts.id } else { &[] };
-            let link_len = link.len();
-            if let Some(round) = self.drops.round(wanted.round) {
-                link.extend_from_slice(&round.label);
-            }
-            let round_end = link.len();
-            if let Some(reference) = reference {
-                PaymentText { reference, id: &[] }.append_to(&mut link);
-            }
-            let (order, round, payment) =
-                (&link[..link_len], &link[link_len..round_end], &link[round_end..]);
-            let stored = TextFields {
-                product: &[],
-                id: name,
-                order,
-                keys: &demand.keys,
-                round,
-                payment,
-                ..texts
-            };
-            self.store_texts(slot, stored);
+            let label = self.drops.round(wanted.round).map_or(&[][..], |round| &round.label);
+            let own = TextFields { product: &[], id: name, keys: &demand.keys, ..texts };
+            self.store_texts(slot, with_ledger_texts(own, &mut link, label, reference));
             self.add_key_units(slot, quantity.into());
             let is_first = !is_component && part_of.is_none();
             self.count_hold(slot, wanted.round, wanted.begins_hold && is_first);
@@ -127,4 +110,22 @@ impl Holds<'_, '_> {
         }
         head
     }
+}
+
+/// Adds the link, the round and the reference of a portion. `buffer` has the link already.
+#[inline(always)]
+fn with_ledger_texts<'a>(
+    texts: TextFields<'a>,
+    buffer: &'a mut Vec<u8>,
+    label: &[u8],
+    reference: Option<Reference>,
+) -> TextFields<'a> {
+    let link_len = buffer.len();
+    buffer.extend_from_slice(label);
+    if let Some(reference) = reference {
+        PaymentText { reference, id: &[] }.append_to(buffer);
+    }
+    let (order, rest) = buffer.split_at(link_len);
+    let (round, payment) = rest.split_at(label.len());
+    TextFields { order, round, payment, ..texts }
 }

@@ -4,60 +4,15 @@
 //! payment, which no id of a client finds.
 
 use crate::tables::chunked_table::NO_ROW;
-use std::collections::BTreeMap;
 
 use sluice_protocol::ReservationState;
 use sluice_protocol::folded::hash_words;
 use sluice_protocol::payment::{PaymentText, RefundCause};
 use sluice_protocol::text::TextFields;
 
+use super::ending_index::Endings;
 use super::row::{IdPayload, IdUse, OutcomeRecord};
 use super::table::Orders;
-
-/// The slots of such records, by their end and their id. It is not part of an image.
-#[derive(Default)]
-pub(crate) struct Endings {
-    refunds: BTreeMap<(u64, u128), u32>,
-    returns: BTreeMap<(u64, u128), u32>,
-}
-
-/// A record, and the ledger time from which it can be freed.
-#[derive(Clone, Copy)]
-pub(crate) struct Ending {
-    pub(crate) slot: u32,
-    pub(crate) until_ms: u64,
-}
-
-impl Endings {
-    pub(crate) fn refunds(&self) -> u32 {
-        self.refunds.len() as u32
-    }
-
-    pub(crate) fn first_refund(&self) -> Option<Ending> {
-        first_of(&self.refunds)
-    }
-
-    /// The refund or the return that ends first, if its time has come.
-    #[inline]
-    pub(crate) fn first_due(&self, now_ms: u64) -> Option<Ending> {
-        let is_due = |ending: &Ending| ending.until_ms <= now_ms;
-        self.first_refund().filter(is_due).or_else(|| first_of(&self.returns).filter(is_due))
-    }
-
-    /// The nodes of a tree are about half full.
-    pub(super) fn memory_bytes(&self) -> u64 {
-        let entry = size_of::<(u64, u128)>() + size_of::<u32>();
-        (2 * entry * (self.refunds.len() + self.returns.len())) as u64
-    }
-
-    fn of(&mut self, row: &OutcomeRecord) -> &mut BTreeMap<(u64, u128), u32> {
-        if row.is_refund() { &mut self.refunds } else { &mut self.returns }
-    }
-}
-
-fn first_of(slots: &BTreeMap<(u64, u128), u32>) -> Option<Ending> {
-    slots.first_key_value().map(|(&(until_ms, _), &slot)| Ending { slot, until_ms })
-}
 
 /// The key of a refund. It is part of the format.
 pub(crate) fn refund_key(payment: PaymentText<'_>) -> u128 {
@@ -98,7 +53,7 @@ impl Orders {
 
     #[inline]
     pub(crate) fn find_refund(&self, payment: PaymentText<'_>) -> Option<&OutcomeRecord> {
-        if self.endings.refunds.is_empty() {
+        if self.endings.refunds() == 0 {
             return None;
         }
         self.find_row(refund_key(payment), OutcomeRecord::is_refund).map(|slot| self.get(slot))

@@ -10,6 +10,7 @@
 
 pub(crate) mod cart_row;
 mod changes;
+pub(crate) mod ending_index;
 pub(crate) mod endings;
 mod forgetting;
 pub(crate) mod forgotten;

@@ -20,7 +20,7 @@ use rkyv::{Archive, Deserialize, Serialize};
 use sluice_protocol::ReservationState;
 use sluice_protocol::text::{BuyerKey, TextFields};
 
-use super::endings::Endings;
+use super::ending_index::Endings;
 use super::forgotten::ForgottenOrders;
 use super::id_horizon::IdHorizon;
 use crate::records::list::{RECORDS_PER_CHUNK, RecordList, RecordRows};

@@ -1,5 +1,7 @@
 //! Orders and the rounds of drops: whose quota and limits they meet, during a round and after it.
 
+mod payments;
+
 use std::time::Duration;
 
 use sluice_ledger::command::{BasketCommand, CommandBatch as Batch};

@@ -1,0 +1,158 @@
+//! Payments for one cart: old tabs, repeats, other rounds, and payments that take days.
+
+use sluice_ledger::command::{CancelCommand, CartCommand, CartTerms};
+use sluice_protocol::cart::{CartStamp, cart_order_id};
+use sluice_protocol::drops::NO_QUOTA;
+use sluice_protocol::outcome::{Outcome, SettleOutcome};
+use sluice_protocol::payment::{PayingItem, PurchaseReturnItem, Reference, SettleItem};
+use sluice_protocol::text::TextFields;
+
+use super::*;
+use crate::ledger_support::commands::texts_batch;
+
+const GUEST: u64 = 6;
+const ADA: u64 = 7;
+
+impl Shop {
+    /// A drop with one pair for each customer has just begun.
+    fn selling(change: impl FnOnce(&mut DropChange)) -> Self {
+        let mut drop = drop_in(1..10);
+        drop.terms.limit = 1;
+        change(&mut drop);
+        let mut shop = Self::new().with("shoes", &drop);
+        shop.go_to(1);
+        shop
+    }
+
+    fn send_with(&mut self, texts: TextFields<'_>, batch: Batch) -> Answer {
+        let answer = self.0.apply(0, vec![texts_batch([texts]), batch]).answers[0];
+        self.0.reload();
+        answer
+    }
+
+    /// The product 0 releases the cart.
+    fn cart(&mut self, user: u64, product: u64) -> Result<Reference, Status> {
+        let key = cart_order_id("cart", 1).id();
+        let item = reserve_command(key.0, product, user, (product != 0).into()).into();
+        let terms = CartTerms::new(CartStamp::None, user).as_purchase();
+        let texts = TextFields { id: b"cart#1", ..TextFields::NONE };
+        let answer = self.send_with(texts, Batch::Cart(vec![CartCommand { item, terms }]));
+        answer.reference_in(key).ok_or(answer.status().unwrap())
+    }
+
+    /// Returns `sold`, or the cause of another answer.
+    fn settle(&mut self, reference: Reference, payment: &str) -> &'static str {
+        let texts = TextFields { note: payment.as_bytes(), ..TextFields::NONE };
+        let answer = self.send_with(texts, Batch::Settle(vec![SettleItem::new(reference, false)]));
+        let report = SettleOutcome::from_answer(&answer).unwrap().report();
+        report.cause.unwrap_or(report.status.name())
+    }
+
+    /// Returns the hour of the deadline.
+    fn announce(&mut self, reference: Reference, is_slow: bool) -> Option<u64> {
+        let answer = self.send(Batch::AnnouncePayment(vec![PayingItem::new(reference, is_slow)]));
+        Some(answer.deadline_ms().checked_sub(START)? / HOUR)
+    }
+
+    fn held_and_sold(&self) -> [(u64, u64); 2] {
+        let products = [SMALL, LARGE].map(|it| self.0.ledger.product(ProductId(it)).unwrap());
+        products.map(|product| (product.held, product.sold))
+    }
+}
+
+#[test]
+fn an_old_tab_buys_its_own_goods_once_and_both_answers_last_for_the_return_period() {
+    let mut shop = Shop::selling(|_| ());
+    let small = shop.cart(ADA, SMALL).unwrap();
+    assert_eq!(shop.cart(ADA, SMALL), Ok(small));
+    shop.go_to(4);
+    let large = shop.cart(ADA, LARGE).unwrap();
+    for hour in [4, 48, 89 * 24] {
+        shop.go_to(hour);
+        assert_eq!([shop.settle(small, "a"), shop.settle(large, "b")], ["sold", "paid_twice"]);
+        assert_eq!(shop.held_and_sold(), [(0, 1), (0, 0)]);
+        assert_eq!([shop.cart(ADA, SMALL), shop.cart(ADA, 0)], [Err(Status::AlreadyConfirmed); 2]);
+    }
+    shop.go_to(92 * 24);
+    let socks = shop.cart(ADA, SOCKS).unwrap();
+    assert_eq!(shop.settle(socks, "c"), "sold");
+    assert_eq!([shop.settle(small, "a"), shop.settle(large, "b")], ["evicted"; 2]);
+}
+
+#[test]
+fn a_payment_for_a_forgotten_cart_never_buys_its_next_goods() {
+    let mut shop = Shop::selling(|drop| *drop = drop_in(1..100));
+    let socks = shop.cart(ADA, SOCKS).unwrap();
+    shop.go_to(50);
+    let shoes = shop.cart(ADA, SMALL).unwrap();
+    assert_eq!((shoes.number(), shoes.version()), (socks.number(), socks.version()));
+    assert_eq!(shop.settle(socks, "a"), "too_late");
+    assert_eq!([shop.settle(shoes, "a"), shop.settle(shoes, "b")], ["too_late", "sold"]);
+}
+
+#[test]
+fn a_login_and_a_release_leave_a_reference_valid_but_a_cancel_does_not() {
+    for (is_cancelled, answer) in [(false, "sold"), (true, "cancelled")] {
+        let mut shop = Shop::selling(|_| ());
+        let first = shop.cart(GUEST, SMALL).unwrap();
+        shop.go_to(4);
+        shop.cart(ADA, SMALL).unwrap();
+        assert_eq!(shop.cart(ADA, 0), Err(Status::Cancelled));
+        if is_cancelled {
+            let id = cart_order_id("cart", 2).id().0;
+            shop.send(Batch::Cancel(vec![CancelCommand { id, reason: 0 }]));
+        }
+        assert_eq!(shop.settle(first, "a"), answer);
+        let next = if is_cancelled { Reserved } else { LimitReached };
+        assert_eq!(shop.hold(ADA.into(), SMALL, 1), next);
+    }
+}
+
+#[test]
+fn another_round_serves_a_late_payment_only_without_a_quota() {
+    for (quota, answer) in [(NO_QUOTA, "sold"), (4, "sold_out")] {
+        let offers = [(SMALL.into(), Some(OfferTerms::new(quota)))].into();
+        let next = DropChange { offers, ..drop_in(10..20) };
+        let mut shop = Shop::selling(|_| ()).with("next", &next);
+        let reference = shop.cart(ADA, SMALL).unwrap();
+        shop.go_to(11);
+        shop.cart(ADA, SMALL).unwrap();
+        assert_eq!(shop.settle(reference, "a"), answer);
+        shop.go_to(21);
+        assert_eq!(shop.settle(reference, "a"), answer);
+    }
+}
+
+#[test]
+fn a_slow_payment_keeps_its_units_only_if_the_drop_waits_and_never_renews() {
+    let mut shop = Shop::selling(|_| ());
+    let reference = shop.cart(ADA, SMALL).unwrap();
+    assert_eq!(shop.announce(reference, true), Some(5));
+    shop.go_to(6);
+    assert_eq!(shop.announce(reference, true), None);
+
+    let mut shop = Shop::selling(|drop| drop.terms.added.slow_payment_hold_ms = 72 * HOUR as u32);
+    let reference = shop.cart(GUEST, SMALL).unwrap();
+    for hour in [4, 9, 70] {
+        shop.go_to(hour);
+        assert_eq!(shop.announce(reference, true), Some(76));
+        shop.cart(ADA, SMALL).unwrap();
+    }
+    shop.go_to(80);
+    assert_eq!(shop.announce(reference, true), None);
+    assert_eq!(shop.settle(reference, "a"), "sold");
+}
+
+#[test]
+fn a_return_counts_once_and_its_record_ends_with_its_order() {
+    let mut shop = Shop::selling(|_| ());
+    let records = shop.0.ledger.totals().records;
+    let reference = shop.cart(ADA, SMALL).unwrap();
+    assert_eq!(shop.settle(reference, "a"), "sold");
+    let item = PurchaseReturnItem::new(ReturnItem::new(1.into(), 0.into(), None), reference);
+    for (day, status) in [(1, Done), (89, Status::Already), (92, Status::UnknownReservation)] {
+        shop.go_to(day * 24);
+        assert_eq!(shop.status(Batch::ReturnPurchase(vec![item])), status);
+    }
+    assert_eq!(shop.0.ledger.totals().records, records);
+}
