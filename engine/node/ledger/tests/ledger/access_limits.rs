@@ -91,7 +91,8 @@ fn the_largest_frames_fit_into_an_entry() {
         ClaimCommand { name: name("a"), line_id: 1, user: 1, position: 1, quantity: 1, tier: 0 };
     let items_max = |operation| FrameType::Request(operation).item_count_range().1;
     let cart = |ticket_id| {
-        let terms = CartTerms { ticket_id, ..CartTerms::new(CartStamp::Revision(1), 1) };
+        let mut terms = CartTerms::new(CartStamp::Revision(1), 1);
+        terms.ticket_id = ticket_id;
         CartCommand { item: reserve(1, 1).into(), terms }
     };
     let empty = entry_at(1000, Vec::new()).encode().len();

@@ -75,7 +75,8 @@ fn a_single_use_ticket_serves_one_order_even_after_this_is_forgotten() {
     let buy = |shop: &mut ObservedLedger, ticket_id, units| {
         let mut reserve = reserve_command(id(1), 1, ADA, units);
         reserve.ticket = TicketVerdict::SingleUse(0);
-        let terms = CartTerms { ticket_id, ..CartTerms::new(CartStamp::None, ADA) };
+        let mut terms = CartTerms::new(CartStamp::None, ADA);
+        terms.ticket_id = ticket_id;
         send(shop, 1, Batch::Cart(vec![CartCommand { item: reserve.into(), terms }])).0
     };
     let ticket = new_ticket(shop);
