@@ -189,6 +189,7 @@ impl From<Error> for CommandError {
     fn from(error: Error) -> Self {
         let (exit, code) = match &error {
             Error::Url(_) | Error::InvalidSetting { .. } => (Exit::Usage, "usage"),
+            Error::Rejected { status, .. } => (Exit::Usage, *status),
             Error::Certificates { .. } => (Exit::Usage, "certificates"),
             Error::Forbidden { .. } => (Exit::Usage, "forbidden"),
             Error::TokenRefused { .. } => return token_refused(error),

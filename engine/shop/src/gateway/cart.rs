@@ -168,7 +168,7 @@ impl ShopGateway {
             match self.shop.offer(&shoe.sku).await? {
                 OfferResult::NotOnSale { reason: RefusalReason::SoldOut, .. } => {}
                 OfferResult::NotOnSale { reason: RefusalReason::Closed, .. } => {
-                    refusal = BuyerRefusal::Closed
+                    refusal = BuyerRefusal::Closed;
                 }
                 // Free units are promised to other buyers in the line.
                 _ => return Ok(BuyerRefusal::AllHeld),

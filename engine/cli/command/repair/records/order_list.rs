@@ -242,7 +242,7 @@ impl OrderList<'_> {
                 OrderVerdict::TakeOver => lacking.push(order),
                 // The ledger may lack only its payment.
                 OrderVerdict::Known if requests.payments.of_order(&order.id).is_some() => {
-                    lacking.push(order)
+                    lacking.push(order);
                 }
                 OrderVerdict::Known => report.known += 1,
                 OrderVerdict::Older => report.older += 1,

@@ -198,7 +198,7 @@ impl OrderReader<'_> {
                 );
             }
             Some(payment) if is_refund => {
-                self.payments.add_refund(payment, row.text(columns.id))?
+                self.payments.add_refund(payment, row.text(columns.id))?;
             }
             Some(payment) => return self.payments.add_paid(payment).map(|()| false),
             None if follows_refund => {}
