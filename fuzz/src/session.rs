@@ -393,7 +393,7 @@ impl<'a> ObservedSession<'a> {
 /// follows a fault.
 fn check_sent_frames(mut bytes: &[u8], expected: &[FrameSummary]) {
     let mut frames = Vec::new();
-    while let Some(header) = reference::parse_header(bytes, 4).expect("the header is valid") {
+    while let Some(header) = reference::parse_header(bytes, 5).expect("the header is valid") {
         let (frame, rest) = bytes.split_at(reference::HEADER_LEN + header.length);
         assert_eq!(reference::check_body(&header, frame), Ok(()));
         frames.push((header.row.kind, header.correlation, header.count));

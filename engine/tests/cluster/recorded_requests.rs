@@ -82,11 +82,17 @@ fn each_request_that_changes_the_ledger_is_recorded_as_itself() {
             Operation::ReserveBasket | Operation::ReserveBasketWithTicket => {
                 item[offset_of!(BasketItem, lines)] = 1;
             }
-            Operation::HoldCart | Operation::HoldCartWithTicket | Operation::ConfirmCart => {
+            Operation::HoldCart
+            | Operation::HoldCartWithTicket
+            | Operation::ConfirmCart
+            | Operation::HoldPurchase
+            | Operation::HoldPurchaseWithTicket => {
                 item[offset_of!(CartItem, lines)] = 1;
                 texts.set(0, TextFields { id: b"cart-1#1", ..TextFields::NONE });
             }
-            Operation::Return => item[offset_of!(ReturnItem, lines)] = 1,
+            Operation::Return | Operation::ReturnPurchase => {
+                item[offset_of!(ReturnItem, lines)] = 1
+            }
             Operation::ReplaceOrder => {
                 item[offset_of!(ReplaceItem, line) + offset_of!(ReturnItem, lines)] = 1;
             }

@@ -11,6 +11,7 @@ use std::process::ExitStatus;
 use std::time::Duration;
 
 use sluice_access::role::Role;
+use sluice_audit::InitialTerms;
 use sluice_checker::recorded_run::RunEvidence;
 use sluice_client::Client;
 use sluice_launcher::cluster::{ClusterLaunch, LocalCluster, NodeEndpoints};
@@ -18,7 +19,8 @@ use sluice_server::peers::operator::{ClusterStatus, OperatorRequest};
 use sluice_server::peers::operator_client::OperatorClient;
 use sluice_testkit::cluster_security::ClusterSecurity;
 
-use super::evidence::{EvidenceCollector, check_all_used};
+use super::evidence::{EvidenceCollector, check_all_used, pay_twice};
+use super::sale::RunningSale;
 use super::{SaleHarness, SaleLog, TIMEOUT, snapshots_in, with_common};
 
 /// Interval between two checks of a condition.
@@ -275,6 +277,14 @@ impl ClusterHarness {
             self.log_output()
         );
         output
+    }
+
+    /// Starts a sale. If the checkers will judge the run, a cart is paid first.
+    pub async fn start_sale(&self, initial_terms: &[InitialTerms]) -> RunningSale {
+        if self.evidence.is_some() {
+            pay_twice(&self.client().await).await;
+        }
+        self.sale.start_sale(initial_terms).await
     }
 
     /// The complete log output of a node.

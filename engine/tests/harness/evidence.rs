@@ -12,6 +12,7 @@ use std::path::Path;
 
 use bytes::Bytes;
 use sluice_checker::recorded_run::{RunEvidence, RunVerdict, SnapshotImage, StoppedNodeLog};
+use sluice_client::{Cart, Client, ProductTerms};
 use sluice_launcher::cluster::{LocalCluster, NodeEndpoints};
 use sluice_launcher::free_address;
 use sluice_storage::snapshot::Snapshot;
@@ -141,4 +142,17 @@ pub fn check_all_used(evidence: &RunEvidence, log_output: impl Fn() -> String) -
     let unused = verdict.unused_checkers();
     assert!(unused.is_empty(), "{unused:?} had no evidence: {:?}", verdict.check_counts);
     verdict
+}
+
+/// Pays one cart twice, so that the checkers have a sale and a refund that no fault may undo.
+pub async fn pay_twice(client: &Client) {
+    let terms = ProductTerms { hold_ms: 600_000, ..ProductTerms::default() };
+    assert!(client.put_product("PAID-TWICE", 1, terms).await.unwrap().is_done());
+    let cart = Cart::new("paid-twice", "payer").items([("PAID-TWICE", 1)]).one_purchase(true);
+    // An earlier sale of the same test has paid it already.
+    let Some(reference) = client.hold_cart(&cart).await.unwrap().reference else { return };
+    for (payment, buys) in [("first", true), ("second", false)] {
+        let result = client.settle_payment(reference, payment, &[], false).await.unwrap();
+        assert_eq!(result.order.is_some(), buys, "{result:?}");
+    }
 }

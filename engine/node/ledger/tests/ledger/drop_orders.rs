@@ -11,8 +11,8 @@ use sluice_protocol::Status::{
 };
 use sluice_protocol::basket::ReturnItem;
 use sluice_protocol::drops::{
-    CommitDropItem, DropCalendar, DropChange, DropFault, DropPartItem, DropRefusal, DropTerms,
-    NEVER, OfferTerms, Packed, ProductChange, SlotSeries, StockChange,
+    ChangeHead, CommitDropItem, DropCalendar, DropChange, DropFault, DropPartItem, DropRefusal,
+    DropTerms, NEVER, OfferTerms, ProductChange, SlotSeries, StockChange,
 };
 use sluice_protocol::key_limit::{KeyLimit, Renewal};
 use sluice_protocol::replacement::ReplaceItem;
@@ -77,7 +77,7 @@ impl Shop {
     }
 
     fn change(&mut self, drop: &str, revision: u64, change: &DropChange) -> Option<DropFault> {
-        let (number, bytes) = (self.0.ledger.index(), change.to_packed());
+        let (number, bytes) = (self.0.ledger.index(), ChangeHead::of(change).pack_change(change));
         self.send(Batch::StageDrop(DropPartItem::split(number, &bytes)));
         let secret = KeySecret([1; 32]);
         let item = CommitDropItem::new(name(drop), revision, number, bytes.len(), secret);
