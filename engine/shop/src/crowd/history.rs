@@ -100,7 +100,15 @@ impl SaleHistory {
         let mut history = Self::default();
         for entry in books.events.chunk_by(|one, next| one.event.index == next.event.index) {
             for item @ ItemEvent { event, order: id, version, .. } in entry {
-                if event.kind == EventType::Reserved && *version > 1 {
+                // The payment of an old tab holds its items anew, and buys them in the same entry.
+                let own = PaymentId { order: *id, version: *version };
+                let is_late_sale = |it: &ItemEvent| {
+                    it.event.id == event.id && it.payment.is_some_and(|paid| paid != own)
+                };
+                if event.kind == EventType::Reserved
+                    && *version > 1
+                    && !entry.iter().any(is_late_sale)
+                {
                     let before = history.orders.get(id).map(|order| order.deadline_ms);
                     kept.require(before == Some(event.detail), || {
                         format!("version {version} of order {id} has another deadline")
@@ -207,7 +215,7 @@ impl SaleHistory {
         order.payment = payment;
         order.stage = Some(state);
         order.has_expired |= state == OrderStage::Expired;
-        order.deadline_ms = event.deadline_ms().unwrap_or(order.deadline_ms);
+        order.deadline_ms = order.deadline_ms.max(event.deadline_ms().unwrap_or(0));
         order.rows.insert(id, row).map(|before| before.state)
     }
 }
