@@ -9,6 +9,7 @@ use std::fs;
 use std::os::unix::fs::PermissionsExt;
 use std::time::Duration;
 
+use crate::harness::evidence::pay_twice;
 use crate::harness::network_faults::{ANSWERS, NetworkFaultScenario, PRODUCTS, PeerNetwork};
 use crate::harness::proxies::PeerProxies;
 use crate::harness::{ClusterHarness, RunningCallers, TIMEOUT, run, seed};
@@ -67,6 +68,7 @@ fn random_network_failures_cause_no_wrong_answer() {
 fn a_paused_follower_fails_no_call() {
     run(async {
         let mut harness = ClusterHarness::start_checked(seed(), &FLAGS, &[]).await;
+        pay_twice(&harness.client().await).await;
         let callers = RunningCallers::start(&harness).await;
         harness.wait("answers", callers.wait_for_answers(ANSWERS)).await;
         for _ in 0..2 {

@@ -148,7 +148,7 @@ pub fn check_all_used(evidence: &RunEvidence, log_output: impl Fn() -> String) -
 pub async fn pay_twice(client: &Client) {
     let terms = ProductTerms { hold_ms: 600_000, ..ProductTerms::default() };
     assert!(client.put_product("PAID-TWICE", 1, terms).await.unwrap().is_done());
-    let cart = Cart::new("paid-twice", "payer").items([("PAID-TWICE", 1)]).one_purchase(true);
+    let cart = Cart::new("cart-4000000000", "payer").items([("PAID-TWICE", 1)]).one_purchase(true);
     // An earlier sale of the same test has paid it already.
     let Some(reference) = client.hold_cart(&cart).await.unwrap().reference else { return };
     for (payment, buys) in [("first", true), ("second", false)] {
