@@ -107,7 +107,7 @@ pub struct CartPosition {
     pub number: u16,
     /// The version of this order. 0 if there is none.
     pub version: u16,
-    /// The revision of the cart.
+    /// The revision of the cart. 0 in an answer that has the end of a turn.
     pub revision: u64,
 }
 
@@ -126,7 +126,7 @@ impl Answer {
         self.has_cart_flag().then(|| CartPosition {
             number: (self.aux() >> 16) as u16,
             version: self.aux() as u16,
-            revision: self.numbers()[2],
+            revision: if self.turn_ends_ms().is_some() { 0 } else { self.numbers()[2] },
         })
     }
 

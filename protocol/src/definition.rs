@@ -14,6 +14,7 @@ use crate::drops::{Packed, PieceHead};
 use crate::event::Event;
 use crate::key_limit::KeyLimitItem;
 use crate::limits::{NAME_MAX, NOTE_MAX, SALE_KEYS_MAX};
+use crate::line::TurnBegun;
 use crate::payment::{RefundDue, RefundHead, is_payment_id};
 use crate::request::{ProductTerms, RequestItem};
 use crate::returns::ReturnTermsItem;
@@ -182,6 +183,7 @@ pub enum Definition<'a> {
     KeptTally(KeptTally, DropRound),
     /// The payment with this id has bought nothing. Its event needs no `RecordCatalogue` either.
     Refund(RefundHead, &'a [u8]),
+    Turn(TurnBegun, DropRound),
 }
 
 impl<'a> Definition<'a> {
@@ -221,6 +223,10 @@ impl<'a> Definition<'a> {
                 let (kept, round) = KeptTally::read_from_prefix(fields).ok()?;
                 Some(Self::KeptTally(kept, DropRound::from_text(round)?))
             }
+            (26, _) => {
+                let (turn, round) = TurnBegun::read_from_prefix(fields).ok()?;
+                Some(Self::Turn(turn, DropRound::from_text(round)?))
+            }
             (25, _) => {
                 let (head, id) = RefundHead::read_from_prefix(fields).ok()?;
                 (head.cause().is_some() && is_payment_id(id)).then_some(Self::Refund(head, id))
@@ -254,6 +260,7 @@ impl<'a> Definition<'a> {
             Self::TicketMove(ticket) => (21, ticket.as_bytes()),
             Self::DropPiece(head, piece) => return [&[22], &head.to_packed()[..], piece].concat(),
             Self::Refund(head, id) => return [&[25], head.as_bytes(), id].concat(),
+            Self::Turn(turn, round) => return [&[26], turn.as_bytes(), &round.to_text()].concat(),
             Self::TicketUse(used) => (23, used.as_bytes()),
             Self::KeptTally(kept, round) => {
                 return [&[24], kept.as_bytes(), &round.to_text()[..]].concat();
@@ -283,6 +290,7 @@ impl<'a> Definition<'a> {
                 | Self::TicketUse(_)
                 | Self::KeptTally(..)
                 | Self::Refund(..)
+                | Self::Turn(..)
                 | Self::DropPiece(..)
                 | Self::Forgotten(_)
                 | Self::ForgottenVersions(_)

@@ -101,6 +101,12 @@ limits! {
     /// The longest time for which a payment that is not slow keeps its units: 24 hours.
     pub const PAYMENT_HOLD_MS_MAX: u32 = 24 * 3600 * 1000;
 
+    /// The longest turn of a cart: 2 hours.
+    pub const TURN_MS_MAX: u32 = 2 * 3600 * 1000;
+
+    /// The most lots that a drop can give to each address.
+    pub const LOTS_PER_ADDRESS_MAX: u32 = 100;
+
     /// The highest value to which an operator can set the maximum number of records in the ledger.
     pub const RECORDS_MAX: u32 = 2_000_000_000;
 

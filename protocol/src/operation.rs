@@ -44,7 +44,7 @@ use crate::limits::{
 use crate::limits_request::RaiseLimitsItem;
 use crate::line::{
     BeaconValueItem, BindTicketItem, ClaimItem, JoinLineItem, JoinOnceItem, LineReply,
-    MovePlaceItem, MoveToTierItem, OutageItem, PutLineItem, SignedReply, WishItem,
+    MovePlaceItem, MoveToTierItem, OutageItem, PutLineItem, SignedReply, TurnItem, WishItem,
 };
 use crate::old_nodes::{CheckOldNodesItem, OLD_NODES_MAX, OldNodeReply};
 use crate::payment::{CartIdItem, PayingItem, PurchaseReturnItem, SettleItem};
@@ -88,6 +88,8 @@ operations! {
     /// Takes sold units of a purchase back.
     ReturnPurchase = 0x0D, since 5: [PurchaseReturnItem], ITEMS_MAX => Answer, Each;
         [Returns], Write(AllRequests), texts RETURN => NONE;
+    /// Reads what has become of the last ticket that a line has given to a user.
+    QueryTurn = 0x0E, since 5: [TurnItem], LINE_ITEMS_MAX => Answer, Each; [Buy, Support], Read;
     /// Reserves units.
     Reserve = 0x10, since 1: [ReserveItem], ITEMS_MAX => Answer, Each;
         [Buy], Write(AllRequests), texts REQUEST => NONE;

@@ -324,6 +324,8 @@ report_fields! {
     reference: String,
     /// The provider's id of the payment.
     payment: String,
+    /// Until when the cart can grow without a further ticket.
+    turn_ends_ms: u64,
 }
 
 /// Why one item of a basket or of a return was refused.

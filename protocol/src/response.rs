@@ -58,6 +58,8 @@ layouts! {
             /// With `NotOpen`, the sale is paused. With `LimitReached`, the numbers count unpaid
             /// holds. With a product or its refused return, it is a capacity.
             const FLAG_OF_DROP: u8 = 128;
+            /// In the answer to HoldPurchase, `c` is the end of the cart's turn, and no revision.
+            const FLAG_TURN: u16 = 256;
         },
         aux: U32,
         /// The answer is true at this log index. 0 if it says nothing about the ledger.

@@ -178,6 +178,7 @@ pub fn calls_in(items: RequestItems<'_>, texts: &TextList) -> Option<Vec<FrameCa
         | R::CheckOldNodes(_)
         | R::QueryReturnTerms(_)
         | R::QueryCart(_)
+        | R::QueryTurn(_)
         | R::QueryAvailability(_)
         | R::ListKeyLimits(_)
         | R::ReadDrop(_)

@@ -14,6 +14,8 @@ added_settings! {
         1, since 5: payment_hold_ms: u32,
         /// The same for a payment that takes days. 0 = no longer than any other.
         2, since 5: slow_payment_hold_ms: u32,
+        /// What buyers read in place of its name.
+        3, since 5: title: String,
         #[cfg(feature = "sample-settings")]
         1001, since 5: sample_text: String,
         #[cfg(feature = "sample-settings")]
@@ -27,6 +29,16 @@ added_settings! {
 
     #[derive(Copy)]
     pub struct AddedRoom {
+        /// How long the cart that has used a ticket can grow without another. 0 = not at all.
+        4, since 5: turn_ms: u32,
+        /// Whether each visitor must log in before joining.
+        5, since 5: needs_login: bool,
+        /// Whether each visitor must pass a captcha before joining.
+        6, since 5: needs_captcha: bool,
+        /// How long before a draw visitors can join it. 0 = at any time.
+        7, since 5: list_opens_ms: u64,
+        /// The joins of one address in one draw that need no login or captcha. 0 = all.
+        8, since 5: lots_per_address: u32,
         #[cfg(feature = "sample-settings")]
         1004, since 5: sample_number: u32,
     }

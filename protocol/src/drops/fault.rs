@@ -53,6 +53,10 @@ faults! {
     BadName = 27: "A new name cannot start with '-', and cannot be '.' or '..'.",
     UnknownSetting = 28: "The cluster does not know a setting of the drop. Upgrade its nodes.",
     BadPaymentHold = 29: "A payment keeps its units for up to 24 hours, and a slow one for 14 days.",
+    BadTurn = 30: "A turn lasts up to 2 hours.",
+    BadLots = 31: "An address has up to 100 lots.",
+    BadListOpening = 32: "The early list must open before it closes.",
+    BadTitle = 33: "The title of a drop has up to 200 bytes.",
 }
 
 /// A refusal with what it is about. On the wire it is `WrongPhase`, with the fault in `aux`.

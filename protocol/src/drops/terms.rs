@@ -13,8 +13,8 @@ use super::tagged::fault_of_added;
 use crate::key_limit::KeyLimit;
 use crate::limits::{
     BEACON_GAP_MS_MIN, HOLD_AGE_MS_MAX, HOLD_MS_MAX, KEY_LIMITS_MAX, LINE_ABSENCE_MS_DEFAULT,
-    LINE_ABSENCE_MS_MAX, NAME_MAX, PAYMENT_HOLD_MS_MAX, PRODUCT_TIERS_MAX, RETURN_PERIOD_MS_MAX,
-    SALE_USER_LIMIT_MAX, STOCK_MAX,
+    LINE_ABSENCE_MS_MAX, LOTS_PER_ADDRESS_MAX, NAME_MAX, PAYMENT_HOLD_MS_MAX, PRODUCT_TIERS_MAX,
+    RETURN_PERIOD_MS_MAX, SALE_USER_LIMIT_MAX, STOCK_MAX, TURN_MS_MAX,
 };
 use crate::line::{Beacon, BeaconSource, LineAnnouncement, LineSettings};
 use crate::request::ProductTerms;
@@ -229,12 +229,24 @@ impl DropTerms {
         {
             return Some(DropFault::BadPaymentHold);
         }
+        if self.added.title.len() > TITLE_MAX {
+            return Some(DropFault::BadTitle);
+        }
         let room = self.room?;
         if let Some(fault) = fault_of_added(&room.added) {
             return Some(fault);
         }
         if room.absence_ms > LINE_ABSENCE_MS_MAX {
             return Some(DropFault::BadRoom);
+        }
+        if room.added.turn_ms > TURN_MS_MAX {
+            return Some(DropFault::BadTurn);
+        }
+        if room.added.lots_per_address > LOTS_PER_ADDRESS_MAX {
+            return Some(DropFault::BadLots);
+        }
+        if (1..=room.list_lead_ms).contains(&room.added.list_opens_ms) {
+            return Some(DropFault::BadListOpening);
         }
         let beacon = room.beacon?;
         let is_valid = beacon.source.is_valid()

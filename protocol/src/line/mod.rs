@@ -21,6 +21,7 @@ pub mod order;
 mod place;
 mod room;
 mod settings;
+mod turn;
 mod view;
 mod wish;
 
@@ -34,6 +35,7 @@ pub use settings::{
     Beacon, BeaconSource, BeaconValueItem, LineAnnouncement, LineChange, LineSettings,
     LineSettingsRecord, PutLineItem,
 };
+pub use turn::{TurnBegun, TurnItem, TurnStage};
 pub use view::{LinePhase, LineReply, LineView, TierProgress};
 pub use wish::{WantedUnits, WishItem, WishObstacle};
 

@@ -10,7 +10,7 @@ use super::{
     Answer, FLAG_BY_KEY, FLAG_CART, FLAG_FAILED_LINE, FLAG_FINAL_EXPIRY, FLAG_FOLDED,
     FLAG_FORGOTTEN_EARLY, FLAG_UNVERIFIED, ReservationState, Status,
 };
-use super::{FLAG_OF_DROP, LedgerPosition};
+use super::{FLAG_OF_DROP, FLAG_TURN, LedgerPosition};
 use crate::schedule::NOT_SCHEDULED;
 
 /// The bits of the number `c` in the answer to a put.
@@ -201,6 +201,23 @@ impl Answer {
 
     fn has_drop_flag(&self, status: Status) -> bool {
         self.status() == Some(status) && self.flags[0] & FLAG_OF_DROP != 0
+    }
+
+    /// Replaces the revision of a cart with the end of its turn, unless this is 0.
+    #[inline]
+    #[must_use]
+    pub fn with_turn_end(mut self, ends_ms: u64) -> Self {
+        if ends_ms != 0 {
+            self.flags = (u16::from_le_bytes(self.flags) | FLAG_TURN).to_le_bytes();
+            self.c = U64::new(ends_ms);
+        }
+        self
+    }
+
+    /// Until when the cart of this answer can grow without a further ticket.
+    #[inline]
+    pub fn turn_ends_ms(&self) -> Option<u64> {
+        (u16::from_le_bytes(self.flags) & FLAG_TURN != 0).then(|| self.c.get())
     }
 
     pub(crate) fn with_cart_flag(mut self) -> Self {

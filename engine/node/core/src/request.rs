@@ -9,6 +9,7 @@ use sluice_protocol::consumer_response::DeliveryHeader;
 use sluice_protocol::drops::ReadDropItem;
 use sluice_protocol::event::EventRecord;
 use sluice_protocol::group::GroupName;
+use sluice_protocol::line::TurnItem;
 use sluice_protocol::sale::{SaleName, SalePageItem};
 use sluice_protocol::staff::PurchaseItem;
 use sluice_protocol::stock::ListReservationsItem;
@@ -84,6 +85,8 @@ pub enum ReplicaOperation {
     ListReservations(ListReservationsItem),
     /// Reads the last order of the cart whose first order has this id.
     ReadCart(ReservationId),
+    /// Read the turns of users.
+    ReadTurns(Vec<TurnItem>),
     /// Judges purchases without making them.
     ReadPurchases(Vec<PurchaseItem>),
     /// Reads products.
@@ -332,6 +335,7 @@ impl ReplicaRequest {
             | ReplicaOperation::ReadRestore(ids)
             | ReplicaOperation::ReadReturnTerms(ids) => ids.len(),
             ReplicaOperation::ReadPurchases(items) => items.len(),
+            ReplicaOperation::ReadTurns(items) => items.len(),
             ReplicaOperation::ListProducts { .. }
             | ReplicaOperation::ListReservations(_)
             | ReplicaOperation::ReadCart(_)

@@ -197,9 +197,28 @@ pub(crate) struct LentTicket {
 impl LentTicket {
     /// Whose ticket a request of this user needs in a sale.
     #[inline]
-    pub(crate) fn holder_in(lent: Option<Self>, sale: u64, user: u64) -> u64 {
-        lent.filter(|ticket| ticket.sale == sale).map_or(user, |ticket| ticket.holder)
+    pub(crate) fn holder_in(lent: &[Self], sale: u64, user: u64) -> u64 {
+        lent.iter().find(|ticket| ticket.sale == sale).map_or(user, |ticket| ticket.holder)
     }
+}
+
+/// The cart whose items a demand has.
+#[derive(Clone, Copy, Debug)]
+pub(crate) struct DemandingCart {
+    pub(crate) key: u128,
+    /// Whether its last order is unpaid, so that it is still the same purchase.
+    pub(crate) is_continued: bool,
+}
+
+/// A turn that a cart has in a sale, or that its ticket begins.
+#[derive(Clone, Copy, Debug)]
+pub(crate) struct TurnUse {
+    pub(crate) sale: u64,
+    pub(crate) holder: u64,
+    pub(crate) tier: u8,
+    /// The further ordered units in the sale, and how many of them a new ticket covers.
+    pub(crate) further: u32,
+    pub(crate) covered: u32,
 }
 
 /// The demand of one basket. Add all items, then the components, and then fill in what each product
@@ -221,8 +240,11 @@ pub struct BasketDemand {
 
     /// The keys that the order would have.
     pub(crate) keys: Vec<BuyerKey>,
-    /// The ticket of another user that a cart may use.
-    pub(crate) lent_ticket: Option<LentTicket>,
+    /// The tickets of other users that a cart may use.
+    pub(crate) lent_tickets: Vec<LentTicket>,
+    /// `None` unless the request is a cart, and any sale has a line.
+    pub(crate) cart: Option<DemandingCart>,
+    pub(crate) turns: Vec<TurnUse>,
 }
 
 impl BasketDemand {
@@ -234,6 +256,7 @@ impl BasketDemand {
         self.portions.clear();
         self.components.clear();
         self.keys.clear();
+        self.turns.clear();
         for (product, quantity, ticket) in items {
             let nth = self.position_of(product);
             if nth == self.portions.len() {
@@ -376,6 +399,17 @@ impl BasketDemand {
     #[inline]
     pub(crate) fn all_in_sale(&self, sale: u64) -> impl Iterator<Item = &ProductDemand> {
         self.products.iter().filter(move |wanted| wanted.sale == sale)
+    }
+
+    #[inline]
+    pub(crate) fn turn_in(&self, sale: u64) -> Option<&TurnUse> {
+        self.turns.iter().find(|turn| turn.sale == sale)
+    }
+
+    /// Makes the demand ready for requests that are no carts.
+    pub(crate) fn forget_cart(&mut self) {
+        self.lent_tickets.clear();
+        self.cart = None;
     }
 
     /// The records that its portions and their keys count as.

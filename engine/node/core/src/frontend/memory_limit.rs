@@ -105,7 +105,7 @@ impl Frontend {
             QueryReservation(_) | ListReservations(_) | QueryProduct(_) | ListProducts(_)
             | ListDraws(_) | QueryReturnTerms(_) | QueryAvailability(_) | SignTicket(_)
             | ListSales(_) | ListSaleProducts(_) | ListTiers(_) | ListKeyLimits(_)
-            | ReadDrop(_) | ListBans(_) | QueryLine(_) | QueryCart(_) => false,
+            | ReadDrop(_) | ListBans(_) | QueryLine(_) | QueryCart(_) | QueryTurn(_) => false,
             Fetch(_) | QueryStream(_) | QueryQueuePosition(_) => false,
             ListGroups(_) | ListMembers(_) | QueryBinding(_) | ListDeadLetters(_)
             | TakeEvents(_) | ChangePool(_) | ListPending(_) | QueryPool(_) | QueryRestore(_)

@@ -64,6 +64,7 @@ impl Frontend {
                 let shared = PurchaseReturnItem::shared;
                 return self.submit_runs(frame, items, shared, Batch::ReturnPurchase);
             }
+            R::QueryTurn(items) => ReplicaOperation::ReadTurns(items.to_vec()),
             R::QueryCart(item) => ReplicaOperation::ReadCart(item.cart()),
 
             // Products and their stock.

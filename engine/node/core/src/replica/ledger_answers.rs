@@ -30,6 +30,7 @@ pub(super) fn answer_query(applied: &AppliedLedger, request: &mut ReplicaRequest
         ReplicaOperation::ReadReservations(_)
         | ReplicaOperation::ListReservations(_)
         | ReplicaOperation::ReadCart(_)
+        | ReplicaOperation::ReadTurns(_)
             if ledger.awaits_takeover() =>
         {
             return request.answer_all(Answer::busy(Answer::RESTORED_RETRY_MS));
@@ -49,6 +50,9 @@ pub(super) fn answer_query(applied: &AppliedLedger, request: &mut ReplicaRequest
                 Ok((rows, texts)) => ReplyItems::with_texts(&rows, texts),
                 Err(answer) => ReplyItems::Answers(vec![answer]),
             }
+        }
+        ReplicaOperation::ReadTurns(items) => {
+            ReplyItems::Answers(items.iter().map(|item| ledger.turn_of(item)).collect())
         }
         ReplicaOperation::ReadCart(cart) => {
             let (rows, texts) = ledger.cart_replies(*cart, texts.get(0_usize).id);

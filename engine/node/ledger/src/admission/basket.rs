@@ -44,6 +44,9 @@ pub(crate) struct OldPortion {
 
 /// The ordered units in a sale that a ticket must cover.
 pub(crate) fn ticket_units(demand: &BasketDemand, old: &[OldPortion], sale: u64) -> u32 {
+    if let Some(turn) = demand.turn_in(sale) {
+        return turn.covered;
+    }
     let covered = units_where(old, |portion| portion.sale == sale && !portion.is_component);
     demand.ordered_in(sale).saturating_sub(covered).try_into().unwrap_or(u32::MAX)
 }
@@ -75,6 +78,9 @@ impl Market<'_> {
         limits.find_products(demand, true);
         self.shelf().choose_rounds(demand, old);
         demand.check_quantities()?;
+        if demand.cart.is_some() {
+            self.find_turns(demand, user, old);
+        }
         let mut key_refusals = Vec::new();
         if !keys.is_empty() || limits.uses_keys() {
             let passed = old.first().filter(|portion| portion.passes_keys);
@@ -106,16 +112,21 @@ impl Market<'_> {
         }
         let mut ticket_sales = Vec::new();
         for sale in self.sales_to_protect(demand) {
-            match ticket_units(demand, old, sale) {
-                0 => self.withhold_promised_units(demand, sale),
+            match (ticket_units(demand, old, sale), demand.turn_in(sale).copied()) {
+                (0, _) => self.withhold_promised_units(demand, sale, None),
+                (_, Some(turn)) => self.withhold_promised_units(demand, sale, Some(turn.holder)),
                 _ => ticket_sales.push(sale),
             }
         }
         let ticket_sales = &ticket_sales[..];
         let key_refusals = &key_refusals[..];
-        let lent_ticket = demand.lent_ticket;
-        let view = LedgerView { market: self, user, lent_ticket, ban, ticket_sales, key_refusals };
-        check_basket(&view, demand)
+        let lent_tickets = &demand.lent_tickets.clone()[..];
+        let view = LedgerView { market: self, user, lent_tickets, ban, ticket_sales, key_refusals };
+        check_basket(&view, demand)?;
+        if !demand.turns.is_empty() {
+            self.protect_promises(demand);
+        }
+        Ok(())
     }
 
     /// Decides whether an expired order can have its units again. Each of its portions is an item,
@@ -180,13 +191,13 @@ impl Market<'_> {
         demand.ordered().iter().map(|wanted| wanted.sale).filter(|sale| *sale != NO_SALE).collect()
     }
 
-    /// To a change without a ticket, the units that the line of a sale has promised count as held.
-    fn withhold_promised_units(&self, demand: &mut BasketDemand, sale: u64) {
+    /// To a turn, and to a change without a ticket, the units that are promised count as held.
+    fn withhold_promised_units(&self, demand: &mut BasketDemand, sale: u64, holder: Option<u64>) {
         for wanted in &mut demand.products {
             let ProductDemand { slot: Some(slot), offer: Some(offer), .. } = wanted else {
                 continue;
             };
-            let promised = self.promised_to_others(sale, (*slot, wanted.tier), None);
+            let promised = self.promised_to_others(sale, (*slot, wanted.tier), holder);
             let units = promised.min(offer.state.free.saturating_sub(wanted.replaced));
             offer.state.free -= units;
             offer.state.held += units;

@@ -18,7 +18,7 @@ use crate::{LimitCheck, Market};
 pub(super) struct LedgerView<'a> {
     pub(super) market: &'a Market<'a>,
     pub(super) user: u64,
-    pub(super) lent_ticket: Option<LentTicket>,
+    pub(super) lent_tickets: &'a [LentTicket],
     /// It is looked up once for all items.
     pub(super) ban: Option<Refusal>,
     /// The sales in which the request uses a ticket, and so must respect the promises of a line.
@@ -31,7 +31,7 @@ impl<'a> LedgerView<'a> {
     /// A view without bans, lines and keys. [`check_units`] asks about no ban and no line.
     #[inline(always)]
     pub(super) fn of_user(market: &'a Market<'a>, user: u64) -> Self {
-        Self { market, user, lent_ticket: None, ban: None, ticket_sales: &[], key_refusals: &[] }
+        Self { market, user, lent_tickets: &[], ban: None, ticket_sales: &[], key_refusals: &[] }
     }
 }
 
@@ -53,7 +53,7 @@ impl AdmissionView for LedgerView<'_> {
 
     #[inline]
     fn line_fault(&self, item: &ProductDemand) -> Option<TicketFault> {
-        let holder = LentTicket::holder_in(self.lent_ticket, item.sale, self.user);
+        let holder = LentTicket::holder_in(self.lent_tickets, item.sale, self.user);
         let tier = item.ticket.tier();
         let fault = self.market.rooms.ticket_fault(item.sale, holder, tier, item.ticket_units);
         fault.filter(|_| !self.market.sales.is_room_off(item.sale))
@@ -68,7 +68,7 @@ impl AdmissionView for LedgerView<'_> {
         let growth = part.growth();
         let mut sales = self.ticket_sales.iter();
         sales.any(|sale| {
-            let holder = LentTicket::holder_in(self.lent_ticket, *sale, self.user);
+            let holder = LentTicket::holder_in(self.lent_tickets, *sale, self.user);
             self.market.takes_promised(*sale, product, growth, Some(holder))
                 && !self.market.sales.is_room_off(*sale)
         })

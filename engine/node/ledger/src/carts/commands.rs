@@ -37,7 +37,7 @@ impl Checkout<'_, '_> {
             let result = checkout.apply_cart(CartRequest { items, texts }, &mut scratch);
             checkout.answer_basket(&items[0].item, result, &scratch.demand);
         });
-        scratch.demand.lent_ticket = None;
+        scratch.demand.forget_cart();
         self.entry.demand = scratch.demand;
         items.len() as u32
     }
@@ -60,7 +60,7 @@ impl Checkout<'_, '_> {
         if request.first().confirms {
             return Ok(self.confirm_cart(request, &cart)?);
         }
-        match self.book().plan_cart(request, &cart)? {
+        let outcome = match self.book().plan_cart(request, &cart)? {
             CartStep::Unchanged(outcome) => Ok(outcome),
             CartStep::Keep(order) => {
                 ensure(cart.row_slot.is_some() || self.book().has_capacity(), Refusal::Full)?;
@@ -68,14 +68,15 @@ impl Checkout<'_, '_> {
                 self.orders.store_cart(cart.row_slot, row);
                 let decision = Err(self.book().already_held(order.head));
                 let version = self.orders.order(order.head).version();
-                Ok(CartOutcome { decision, number: row.number, version, revision: row.revision })
+                Ok(CartOutcome::new(decision, row.number, version, row.revision))
             }
             CartStep::Empty => Ok(self.empty_cart(request, &cart)?),
             CartStep::Hold { id, version } => {
                 request.write_basket(id.id, version, &mut scratch.basket);
                 self.hold_cart(request, &cart, id, scratch)
             }
-        }
+        }?;
+        Ok(self.market().with_turn_end(outcome, request, cart.row.key))
     }
 
     fn hold_cart(
@@ -90,7 +91,7 @@ impl Checkout<'_, '_> {
         self.limit_check().check_secret(texts.keys)?;
         let ticket_id = request.terms().ticket_id;
         let uses_ticket = self.orders.judge_single_use(ticket_id, basket);
-        demand.lent_ticket = self.market().lent_ticket(request);
+        self.market().describe_cart(request, cart, demand);
         self.admit_basket((basket, texts.keys), &old, demand)?;
         if let Some((_, refusal)) = demand.first_failure() {
             mutant!(RefusedCartChanged if !old.is_empty() => _ = self.holds().cancel(id.id, 0));
@@ -114,13 +115,19 @@ impl Checkout<'_, '_> {
         if id.number > 1 {
             self.orders.follow_in_cart(ended, head);
         }
+        if let Some(cart) = demand.cart {
+            if !cart.is_continued {
+                self.rooms.end_turns_of(cart.key);
+            }
+            self.reception().begin_turns(cart.key, demand);
+        }
         if uses_ticket {
             self.holds().use_up_ticket(ticket_id, id.id);
             self.journal().announce_ticket_use(ticket_id, id.id);
         }
         let decision = Ok(reserved);
         let version = basket[0].version;
-        Ok(CartOutcome { decision, number: id.number, version, revision: row.revision })
+        Ok(CartOutcome::new(decision, id.number, version, row.revision))
     }
 
     fn empty_cart(
@@ -152,7 +159,7 @@ impl Checkout<'_, '_> {
             (Some(next), _) => next.number,
             (None, order) => order.expect("an order keeps the cart").id.number + 1,
         };
-        let emptied = CartOutcome { decision: Ok(outcome), number: next, version: 0, revision: 0 };
+        let emptied = CartOutcome::new(Ok(outcome), next, 0, 0);
         if !is_stored {
             return Ok(emptied);
         }

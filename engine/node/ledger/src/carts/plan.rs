@@ -8,10 +8,10 @@ use sluice_protocol::text::TextFields;
 
 use super::search::{CartOrder, CartOrderId, FoundCart};
 use crate::command::{BasketCommand, CartCommand, CartTerms, TicketVerdict};
-use crate::demand::LentTicket;
+use crate::demand::{BasketDemand, DemandingCart, LentTicket};
 use crate::fault::mutant;
 use crate::orders::{NamedItem, named_items, texts_of};
-use crate::outcome::{CartOutcome, Decision, Refusal};
+use crate::outcome::{CartOutcome, Decision, EarlierOutcome, Refusal};
 use crate::records::cart_row::CartRow;
 use crate::records::row::OutcomeRecord;
 use crate::{Market, OrderBook};
@@ -67,17 +67,53 @@ impl<'a> CartRequest<'a> {
 }
 
 impl Market<'_> {
-    /// The ticket that a line has given to another user, such as the visitor before the login.
+    /// Gives a demand what the lines must know about its cart. This includes the tickets that they
+    /// have given to other users, such as the visitor before the login.
     #[inline]
-    pub(super) fn lent_ticket(&self, request: CartRequest<'_>) -> Option<LentTicket> {
-        let holder = request.terms().ticket_holder;
-        if holder == request.first().reserve.user {
-            return None;
+    pub(super) fn describe_cart(
+        &self,
+        request: CartRequest<'_>,
+        cart: &FoundCart<'_>,
+        demand: &mut BasketDemand,
+    ) {
+        demand.forget_cart();
+        if !self.rooms.has_lines() {
+            return;
         }
-        let mut reserves = request.items.iter().map(|it| it.item.reserve);
-        let signed = reserves.find(|it| matches!(it.ticket, TicketVerdict::Valid(_)))?;
-        let sale = self.stock.get(self.stock.find(signed.product)?).selling_sale();
-        self.rooms.ticket_tier(sale, holder).map(|_| LentTicket { sale, holder })
+        let is_continued = cart.last.as_ref().is_some_and(|order| order.state != Confirmed);
+        demand.cart = Some(DemandingCart { key: cart.row.key, is_continued });
+        let lent = |CartCommand { item, terms }: &CartCommand| {
+            let holder = terms.ticket_holder;
+            if holder == item.reserve.user {
+                return None;
+            }
+            let sale = self.stock.get(self.stock.find(item.reserve.product)?).selling_sale();
+            self.rooms.ticket_tier(sale, holder).map(|_| LentTicket { sale, holder })
+        };
+        // Only a purchase can have the tickets of several lines.
+        let signed = request
+            .items
+            .iter()
+            .filter(|it| matches!(it.item.reserve.ticket, TicketVerdict::Valid(_)));
+        let tickets_max = if request.terms().is_purchase() { usize::MAX } else { 1 };
+        demand.lent_tickets.extend(signed.take(tickets_max).filter_map(lent));
+    }
+
+    /// Adds the end of its turn to the outcome of a purchase that is held or emptied.
+    #[inline]
+    pub(super) fn with_turn_end(
+        &self,
+        outcome: CartOutcome,
+        request: CartRequest<'_>,
+        key: u128,
+    ) -> CartOutcome {
+        let is_done =
+            matches!(outcome.decision, Ok(_) | Err(Refusal::Already(EarlierOutcome::Held { .. })));
+        let has_turn = is_done && request.terms().is_purchase();
+        CartOutcome {
+            turn_ends_ms: if has_turn { self.rooms.turn_ends_ms(key) } else { 0 },
+            ..outcome
+        }
     }
 }
 
@@ -172,7 +208,7 @@ impl OrderBook<'_> {
         decision: Decision,
     ) -> CartOutcome {
         let version = self.orders.order(order.head).version();
-        CartOutcome { decision, number: order.id.number, version, revision: cart.row.revision }
+        CartOutcome::new(decision, order.id.number, version, cart.row.revision)
     }
 
     /// Whether the last request that the cart has accepted can have been this one.
@@ -220,7 +256,7 @@ impl OrderBook<'_> {
         let outdated = Err(Refusal::CartOutdated { sent_us });
         match &cart.last {
             Some(order) => self.outcome_about(cart, order, outdated),
-            None => CartOutcome { decision: outdated, number, version: 0, revision },
+            None => CartOutcome::new(outdated, number, 0, revision),
         }
     }
 }

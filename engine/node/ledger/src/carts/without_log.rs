@@ -45,14 +45,17 @@ impl Ledger {
         let mut basket = Vec::new();
         match self.book().plan_cart(request, &cart) {
             Err(refusal) => return CartCheck::Answer(refusal.to_answer(at)),
-            Ok(CartStep::Unchanged(outcome)) => return CartCheck::Answer(outcome.to_answer(at)),
+            Ok(CartStep::Unchanged(outcome)) => {
+                let outcome = self.market().with_turn_end(outcome, request, cart.row.key);
+                return CartCheck::Answer(outcome.to_answer(at));
+            }
             Ok(CartStep::Keep(_) | CartStep::Empty) => return CartCheck::NeedsLog,
             Ok(CartStep::Hold { id, version }) => request.write_basket(id.id, version, &mut basket),
         }
         self.orders.judge_single_use(request.terms().ticket_id, &mut basket);
-        demand.lent_ticket = self.market().lent_ticket(request);
+        self.market().describe_cart(request, &cart, demand);
         let refusal = self.refusal_of_basket(&basket, request.own_texts().keys, clock_ms, demand);
-        demand.lent_ticket = None;
+        demand.forget_cart();
         let of_item = demand.first_failure().map(|(_, first)| first.to_answer(at));
         match refusal {
             None => CartCheck::NeedsLog,

@@ -84,6 +84,14 @@ impl Planning<'_, '_> {
             lists_ms = lists_ms.min(list_ms);
         }
         for draw in earlier {
+            if let Some(next) =
+                draws.first().filter(|it| it.round == draw.round && it.start_ms <= now_ms)
+                && room.added.turn_ms > 0
+                && self.rooms.is_later_drawn(draw.line_id)
+                && !self.rooms.is_later_drawn(next.line_id)
+            {
+                self.rooms.pass_turns_on(draw.line_id, next.line_id);
+            }
             let view = self.rooms.end_later(draw.line_id, name);
             if view.early_joins + view.late_joins > 0 {
                 let last_state = LineReply::new(Answer::done(self.log.position(), 0), Some(&view));

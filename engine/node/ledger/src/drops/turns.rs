@@ -3,9 +3,16 @@
 use sluice_protocol::line::JoinLineItem;
 
 use super::table::DropDraw;
-use crate::Reception;
 use crate::limits::tallies::alias;
 use crate::outcome::{Decision, Outcome, Refusal};
+use crate::{Drops, Reception};
+
+impl Drops {
+    /// The length of a turn in the room of a sale. 0 if it gives none.
+    pub(crate) fn turn_ms(&self, sale: u64) -> u32 {
+        self.room_terms(sale).map_or(0, |room| room.added.turn_ms)
+    }
+}
 
 impl Reception<'_, '_> {
     /// Adds a user to the first draw that is for this user, and returns the decision. A member also

@@ -106,7 +106,7 @@ rules! {
     trims_ended_drops: 5,
     /// The counts that a drop keeps of forgotten users have events.
     announces_kept_tallies: 5,
-    /// A takeover repeats refunds, and its end says whether payments may have lost their answers.
+    /// A takeover repeats refunds and turns. Its end says whether answers may be lost.
     repeats_payments: 5,
     /// A request without items never empties a cart that has sold units.
     keeps_paid_carts: 5,

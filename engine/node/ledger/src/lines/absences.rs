@@ -80,6 +80,7 @@ impl LedgerLine {
         for cursor in &self.state.tiers {
             room.turns.watch_tier(cursor.tier, cursor.passed_below);
         }
+        room.carts.forget_old(line_ms);
         room.turns.expire(absence_ms, line_ms, self.state.stepped_ms);
         room.unfetched_ms.retain(|&user, (position, since_ms)| {
             let has_ticket =

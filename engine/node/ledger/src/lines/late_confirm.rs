@@ -30,7 +30,7 @@ impl Checkout<'_, '_> {
 }
 
 /// For each product id: its slot and the tier of the order, and the units that the order takes.
-type TakenUnits = BTreeMap<u64, ((u32, u8), u64)>;
+pub(super) type TakenUnits = BTreeMap<u64, ((u32, u8), u64)>;
 
 impl Market<'_> {
     /// Returns `Queueing` if the room of a sale is off, and a buyer would take units that are still
@@ -79,15 +79,15 @@ impl Market<'_> {
         taken.values().any(|(part, units)| self.takes_promised(sale, *part, *units, holder))
             || holder.is_none()
                 && line.admissions.iter().next().is_some()
-                && self.would_lack_more(line, taken)
+                && self.further_lack(line, taken) > 0
     }
 
-    /// Whether the sum of all products would cover fewer promised units without the taken ones.
-    fn would_lack_more(&self, line: &LedgerLine, taken: &TakenUnits) -> bool {
+    /// How many promised units the sum of all products would lack because of the taken ones.
+    pub(super) fn further_lack(&self, line: &LedgerLine, taken: &TakenUnits) -> u64 {
         let promised = line.state.tiers.iter().map(|it| line.admissions.units_of(it.tier));
         let needed = promised.chain(taken.values().map(|(_, units)| *units)).sum();
         if self.has_common_units(line.state.sale, needed) {
-            return false;
+            return 0;
         }
         let mut settings = self.settings_of_sale(line.state.sale);
         let mut supply = self.supply_of(line);
@@ -103,6 +103,6 @@ impl Market<'_> {
             let set_aside = self.free_for(product, taker) - self.free_for(product, 0);
             free.saturating_sub(if tier == taker { units } else { units.saturating_sub(set_aside) })
         });
-        line.lacking_units(&rest) > line.lacking_units(&supply)
+        line.lacking_units(&rest).saturating_sub(line.lacking_units(&supply))
     }
 }

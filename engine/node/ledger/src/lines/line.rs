@@ -26,6 +26,7 @@ use sluice_protocol::{RefusedField, packed};
 
 use super::STEP_MS;
 use super::admissions::{LineAdmission, LineAdmissions, ProductPromise};
+use super::cart_turns::CartTurns;
 use super::early_list::EarlyList;
 use super::givers::PlaceGivers;
 use super::turns::LineTurns;
@@ -148,6 +149,8 @@ packed! {
         pub(super) listening: Option<(u64, u64)>,
         /// The places before this position have been called for a whole wave.
         pub(super) silent_below: u64,
+        /// It must stay the last field.
+        pub(super) carts: CartTurns,
     }
 }
 

@@ -14,6 +14,7 @@
 //! - `waves`: calls positions, chooses applicants, and issues tickets
 //! - `short_line`: gives tickets at once while nobody waits
 //! - `turns`: the passed places that can return; `absences`: forgives them
+//! - `cart_turns`: the carts that have used a ticket; `shopping`: lets them grow
 //! - `standstill`: an outage of the shop, and a room that is off
 //! - `moved_places`: gives places to other users; `givers`: the users who have done so
 //! - `lost_places`: the places that the backup of a restored line lacks
@@ -27,6 +28,7 @@
 mod absences;
 mod admissions;
 mod bounds;
+mod cart_turns;
 mod claims;
 mod commands;
 mod early_list;
@@ -36,6 +38,7 @@ mod later;
 mod line;
 mod lost_places;
 mod moved_places;
+mod shopping;
 mod short_line;
 mod standstill;
 mod supply;
@@ -83,6 +86,8 @@ pub(super) struct Rooms {
     changed: BTreeSet<u64>,
     /// The sales whose lines may have a record of a user. It is not part of an image.
     occupied: BTreeSet<u64>,
+    /// The same for the turn of a cart.
+    shopping: BTreeSet<u64>,
     /// Whether the proposer of the entry refuses claims and reservations because of its disk. It is
     /// not part of an image.
     is_disk_full: bool,
@@ -104,6 +109,7 @@ impl Rooms {
         self.steps.remove(&(line.next_step_ms(), sale));
         self.deadlines.remove(&(line.deadline_ms(), sale));
         self.occupied.remove(&sale);
+        self.shopping.remove(&sale);
         self.changed.insert(sale);
         Some(line)
     }
@@ -112,6 +118,9 @@ impl Rooms {
         let sale = line.state.sale;
         self.steps.insert((line.next_step_ms(), sale));
         self.deadlines.insert((line.deadline_ms(), sale));
+        if !line.room.carts.is_empty() {
+            self.shopping.insert(sale);
+        }
         if line.has_users() {
             self.occupied.insert(sale);
         }
@@ -194,6 +203,9 @@ impl Rooms {
     /// Call it after the lines are loaded. `None` if no line has these ids.
     pub(super) fn load_room(&mut self, (sale, line_id): (u64, u64), room: RoomState) -> Option<()> {
         self.find(sale, line_id)?;
+        if !room.carts.is_empty() && !self.is_later(sale, line_id) {
+            self.shopping.insert(sale);
+        }
         self.find_mut(sale, line_id).room = room;
         Some(())
     }

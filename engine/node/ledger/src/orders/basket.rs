@@ -217,7 +217,7 @@ impl<'a> Checkout<'_, 'a> {
         };
         for sale in demand.products.iter().map(|product| product.sale) {
             if sale != NO_SALE && ticket_units(demand, old, sale) > 0 {
-                let holder = LentTicket::holder_in(demand.lent_ticket, sale, first.reserve.user);
+                let holder = LentTicket::holder_in(&demand.lent_tickets, sale, first.reserve.user);
                 if holder != first.reserve.user && self.rooms.ticket_tier(sale, holder).is_some() {
                     self.journal().announce_ticket_move(sale, holder, holder);
                 }
@@ -264,7 +264,7 @@ impl<'a> Checkout<'_, 'a> {
         }
         for item in demand.ordered().iter().filter(|it| self.rooms.has_lines() && it.needs_ticket())
         {
-            let holder = LentTicket::holder_in(demand.lent_ticket, item.sale, first.reserve.user);
+            let holder = LentTicket::holder_in(&demand.lent_tickets, item.sale, first.reserve.user);
             let parts = demand.products.iter().map(|it| ((it.known_slot(), it.tier), it.growth()));
             self.market().spare_admitted_buyers(item.sale, (holder, item.ticket_units), parts)?;
         }

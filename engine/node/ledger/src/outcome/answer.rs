@@ -199,7 +199,10 @@ impl ToAnswer for EarlierOutcome {
 impl ToAnswer for CartOutcome {
     #[inline]
     fn to_answer(&self, at: LedgerPosition) -> Answer {
-        self.decision.to_answer(at).of_cart(self.number, self.version, self.revision)
+        self.decision
+            .to_answer(at)
+            .of_cart(self.number, self.version, self.revision)
+            .with_turn_end(self.turn_ends_ms)
     }
 }
 

@@ -77,4 +77,13 @@ pub(crate) struct CartOutcome {
     pub(crate) number: u16,
     pub(crate) version: u16,
     pub(crate) revision: u64,
+    /// 0 = the answer names no turn.
+    pub(crate) turn_ends_ms: u64,
+}
+
+impl CartOutcome {
+    #[inline]
+    pub(crate) fn new(decision: Decision, number: u16, version: u16, revision: u64) -> Self {
+        Self { decision, number, version, revision, turn_ends_ms: 0 }
+    }
 }

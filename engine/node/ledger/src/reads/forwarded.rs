@@ -7,7 +7,7 @@ use sluice_protocol::availability::ProductAvailability;
 use sluice_protocol::ban::BanView;
 use sluice_protocol::drops::{DropDraws, DropStatus, ReadDropItem};
 use sluice_protocol::key_limit::KeyLimit;
-use sluice_protocol::line::{LineView, RoomStatus};
+use sluice_protocol::line::{LineView, RoomStatus, TurnItem};
 use sluice_protocol::response::{LedgerPosition, ReservationReply, ReservationView};
 use sluice_protocol::sale::SaleName;
 use sluice_protocol::staff::VisitReply;
@@ -80,6 +80,7 @@ forward! { to log:
 }
 
 forward! { to market():
+    fn turn_of(item: &TurnItem) -> Answer;
     fn drop_draws(sale: &LedgerSale) -> DropDraws;
     fn read_drop(item: &ReadDropItem) -> Result<(Answer, Vec<u8>), Answer>;
     fn drop_status(sale: &LedgerSale) -> DropStatus;

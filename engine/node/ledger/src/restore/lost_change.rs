@@ -45,7 +45,9 @@ fn subject(definition: &Definition<'_>, product: u64, sequence: u64) -> Option<(
             Some((7, sale << 32 | u64::from(crc32fast::hash(item.limit.kind.as_bytes()))))
         }
         Definition::Forgotten(item) => Some((8, item.user().0)),
-        Definition::KeptCount(_) | Definition::KeptTally(..) => Some((9, sequence)),
+        Definition::KeptCount(_) | Definition::KeptTally(..) | Definition::Turn(..) => {
+            Some((9, sequence))
+        }
         Definition::TicketMove(ticket) => {
             Some((10, ticket.giver().0 ^ u64::from(crc32fast::hash(ticket.name.as_bytes())) << 32))
         }
@@ -74,7 +76,7 @@ impl EntryApplier<'_, '_> {
         let is_known = |it: &Definition<'_>| match it {
             Definition::DropPiece(..) => self.log.rules().repeats_drops,
             Definition::TicketUse(_) => self.log.rules().repeats_ticket_uses,
-            Definition::Refund(..) => self.log.rules().repeats_payments,
+            Definition::Refund(..) | Definition::Turn(..) => self.log.rules().repeats_payments,
             Definition::KeptTally(..) => self.log.rules().announces_kept_tallies,
             _ => true,
         };
@@ -171,6 +173,7 @@ impl EntryApplier<'_, '_> {
             Definition::Retire => self.repeat_retirement(self.stock.find_product(product.0)?),
             Definition::TicketMove(ticket) => Ok(self.repeat_ticket_move(ticket)),
             Definition::Refund(refund, id) => self.repeat_refund(refund, id, item.sequence()),
+            Definition::Turn(begun, round) => Ok(self.reception().repeat_turn(begun, *round)),
             Definition::TicketUse(used) => self.holds().repeat_ticket_use(used),
             Definition::DropPiece(head, piece) => self.planning().repeat_piece(head, piece),
             Definition::HoldTier(_) | Definition::OmittedBans | Definition::OmittedBuyers => {

@@ -48,7 +48,7 @@ pub(super) fn refuse_mistakes(
         | Cancel(_) | Resolve(_) | Return(_) | QueryReservation(_) | ListReservations(_) => None,
         ReserveBasket(_) | ReserveBasketWithTicket(_) => None,
         HoldCart(_) | HoldCartWithTicket(_) | ConfirmCart(_) => None,
-        HoldPurchase(_) | HoldPurchaseWithTicket(_) | QueryCart(_) => None,
+        HoldPurchase(_) | HoldPurchaseWithTicket(_) | QueryCart(_) | QueryTurn(_) => None,
         AnnouncePayment(_) | Settle(_) | ReturnPurchase(_) => None,
         MoveHold(_) | ReplaceOrder(_) | AcceptReplacements(_) => None,
         SetDraws(_) | SetReturnTerms(_) | Restock(_) | WriteOff(_) | SetStock(_) | Seal(_)

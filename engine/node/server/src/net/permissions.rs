@@ -74,7 +74,7 @@ pub(super) fn check_frame(
         | ListReservations(_) => false,
         ReserveBasket(_) | ReserveBasketWithTicket(_) | MoveHold(_) | ReplaceOrder(_) => false,
         HoldCart(_) | HoldCartWithTicket(_) | ConfirmCart(_) => false,
-        HoldPurchase(_) | HoldPurchaseWithTicket(_) | QueryCart(_) => false,
+        HoldPurchase(_) | HoldPurchaseWithTicket(_) | QueryCart(_) | QueryTurn(_) => false,
         AnnouncePayment(_) | Settle(_) | ReturnPurchase(_) => false,
         PutProduct(_) | PutProductWithHoldAge(_) | ReuseName(_) => false,
         SetDraws(_) | SetReturnTerms(_) | Restock(_) | WriteOff(_) | SetCount(_) | SetStock(_)

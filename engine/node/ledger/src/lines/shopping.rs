@@ -1,0 +1,192 @@
+//! What a turn allows its cart: to grow without a further ticket, from the units that the line has
+//! promised to nobody. `docs/reference/line.md` has the rules.
+
+use sluice_protocol::ReservationState::{Confirmed, Held};
+use sluice_protocol::definition::Definition;
+use sluice_protocol::line::{TurnBegun, TurnItem, TurnStage};
+use sluice_protocol::{Answer, DropRound};
+
+use super::Rooms;
+use super::admissions::LineAdmission;
+use super::cart_turns::CartTurn;
+use super::late_confirm::TakenUnits;
+use super::line::LedgerLine;
+use crate::admission::{OldPortion, ticket_units};
+use crate::command::TicketVerdict;
+use crate::demand::{BasketDemand, LentTicket, ProductDemand, TurnUse};
+use crate::effect::LedgerChange;
+use crate::{Market, Reception};
+
+impl LedgerLine {
+    fn running_turn(&self, cart: u128) -> Option<&CartTurn> {
+        self.room.carts.of_cart(cart).filter(|turn| turn.ends_ms >= self.line_ms())
+    }
+}
+
+impl Rooms {
+    /// The ledger time at which the first of a cart's turns ends. 0 if none runs.
+    #[inline]
+    pub(crate) fn turn_ends_ms(&self, cart: u128) -> u64 {
+        let lines = self.shopping.iter().map(|sale| &self.lines[sale]);
+        lines
+            .filter_map(|it| Some(it.to_ledger_ms(it.running_turn(cart)?.ends_ms)))
+            .min()
+            .unwrap_or(0)
+    }
+
+    /// A turn pays once. So it does not pass to the next purchase under the name of its cart.
+    #[inline]
+    pub(crate) fn end_turns_of(&mut self, cart: u128) {
+        for sale in &self.shopping {
+            self.lines.get_mut(sale).expect("the sale has a line").room.carts.remove(cart);
+        }
+    }
+
+    /// Gives the turns and the unused tickets of a presale to the next line of its round, together
+    /// with their clock. Both are later lines at this moment.
+    pub(crate) fn pass_turns_on(&mut self, from: u64, to: u64) {
+        let mut next = self.later.remove(&to).expect("each draw has a line");
+        let ended = self.later.get_mut(&from).expect("each draw has a line");
+        next.state.stepped_ms = ended.state.stepped_ms;
+        next.state.paused_ms = ended.state.paused_ms;
+        next.state.is_paused = ended.state.is_paused;
+        next.room.carts = std::mem::take(&mut ended.room.carts);
+        for ticket in ended.admissions.iter().filter(|it| !it.is_applicant()) {
+            next.add_tier(ticket.tier, 0);
+            next.admissions.put(LineAdmission { position: 0, ..*ticket });
+            next.state.issued += 1;
+        }
+        ended.admissions.promises().for_each(|promise| next.admissions.add_promise(*promise));
+        self.later.insert(to, next);
+    }
+}
+
+impl Market<'_> {
+    /// Finds the turns that a cart has, or that its tickets begin. The rounds are chosen already.
+    #[inline(never)]
+    pub(crate) fn find_turns(&self, demand: &mut BasketDemand, user: u64, old: &[OldPortion]) {
+        let Some(cart) = demand.cart else { return };
+        for nth in 0..demand.ordered().len() {
+            let ProductDemand { sale, ticket: verdict, .. } = demand.products[nth];
+            let line = self.rooms.lines.get(&sale).filter(|_| self.drops.turn_ms(sale) > 0);
+            let Some(line) = line.filter(|_| demand.turn_in(sale).is_none()) else { continue };
+            let further = ticket_units(demand, old, sale);
+            let holder = LentTicket::holder_in(&demand.lent_tickets, sale, user);
+            let ticket = line
+                .admissions
+                .ticket(holder)
+                .filter(|it| further > 0 && verdict == TicketVerdict::Valid(it.tier));
+            if let Some(&LineAdmission { tier, units, .. }) = ticket {
+                demand.turns.push(TurnUse {
+                    sale,
+                    holder,
+                    tier,
+                    further,
+                    covered: further.min(units),
+                });
+            } else if let Some(&CartTurn { holder, tier, .. }) =
+                line.running_turn(cart.key).filter(|_| cart.is_continued)
+            {
+                demand.turns.push(TurnUse { sale, holder, tier, further, covered: 0 });
+                for wanted in demand.products.iter_mut().filter(|it| it.sale == sale) {
+                    wanted.ticket = TicketVerdict::Valid(tier);
+                    // However often it is emptied, a turn is one unpaid hold.
+                    wanted.begins_hold = false;
+                }
+            }
+        }
+    }
+
+    /// Refuses an item if the units beyond a ticket are promised to others. The rule has run.
+    #[inline(never)]
+    pub(crate) fn protect_promises(&self, demand: &mut BasketDemand) {
+        for TurnUse { sale, further, covered, .. } in demand.turns.clone() {
+            let line = &self.rooms.lines[&sale];
+            let mut beyond = u64::from(further - covered);
+            let mut taken = TakenUnits::new();
+            let mut last = None;
+            for (nth, wanted) in demand.ordered().iter().enumerate().rev() {
+                let units = wanted.growth().min(beyond);
+                if wanted.sale == sale && units > 0 && !wanted.known_offer().state.unlimited {
+                    taken.insert(wanted.product, ((wanted.known_slot(), wanted.tier), units));
+                    beyond -= units;
+                    last.get_or_insert(nth);
+                }
+            }
+            let Some(nth) = last.filter(|_| demand.is_met() && self.keeps_promises(line)) else {
+                continue;
+            };
+            if let lacking @ 1.. = self.further_lack(line, &taken) {
+                let wanted = &mut demand.products[nth];
+                let state = &mut wanted.offer.as_mut().expect("the product is known").state;
+                let free = wanted.ordered.saturating_sub(lacking);
+                state.held += state.free - free;
+                state.free = free;
+                wanted.refusal = Some(state.insufficient());
+            }
+        }
+    }
+
+    /// The answer to QueryTurn.
+    pub(crate) fn turn_of(&self, item: &TurnItem) -> Answer {
+        let line = self.sales.by_name(item.name).and_then(|sale| self.rooms.lines.get(&sale.id));
+        let found = line.and_then(|line| self.stage_in(line, item.user().0));
+        let (stage, time_ms) = found.unwrap_or((TurnStage::None, 0));
+        Answer::turn_found(self.log.position(), stage, time_ms)
+    }
+
+    fn stage_in(&self, line: &LedgerLine, user: u64) -> Option<(TurnStage, u64)> {
+        if let Some(ticket) = line.admissions.ticket(user) {
+            return Some((TurnStage::Ticket, line.to_ledger_ms(ticket.expires_ms)));
+        }
+        let turn = line.room.carts.of_holder(user)?;
+        let cart = self.orders.named_cart(turn.cart(), &[]).ok()?;
+        let time_if = |state| cart.head_if(state).map(|head| self.orders.get(head).time_ms);
+        let ends_ms = line.to_ledger_ms(turn.ends_ms);
+        Some(match (time_if(Confirmed), time_if(Held)) {
+            (Some(paid_ms), _) => (TurnStage::Paid, paid_ms),
+            _ if line.running_turn(turn.cart()).is_some() => (TurnStage::Shopping, ends_ms),
+            (_, Some(deadline_ms)) if deadline_ms > self.log.cutoff_ms() => {
+                (TurnStage::Holding, deadline_ms)
+            }
+            _ => (TurnStage::Over, ends_ms),
+        })
+    }
+}
+
+impl Reception<'_, '_> {
+    /// Gives a cart the turns of the tickets that its new hold has used.
+    pub(crate) fn begin_turns(&mut self, cart: u128, demand: &BasketDemand) {
+        for turn in demand.turns.iter().filter(|turn| turn.covered > 0) {
+            let begun = TurnBegun::new(cart.into(), turn.holder.into(), turn.tier);
+            self.begin_turn(turn.sale, &begun);
+            let first = demand.all_in_sale(turn.sale).next().expect("an item has used the ticket");
+            if self.log.restore().records_admissions
+                && let Some(round) = self.drops.round(first.round)
+            {
+                let definition = Definition::Turn(begun, round.name());
+                self.journal().announce(
+                    LedgerChange::TermsChanged,
+                    first.known_slot(),
+                    &definition,
+                );
+            }
+        }
+    }
+
+    /// Repeats the start of a turn in a lost cluster. Returns whether the ledger has lacked it.
+    pub(crate) fn repeat_turn(&mut self, begun: &TurnBegun, round: DropRound) -> bool {
+        let sale = self.sales.by_name(round.drop);
+        let sale =
+            sale.filter(|it| it.marks.as_ref().is_some_and(|marks| marks.front_round == round));
+        let line = sale.map(|it| it.id).filter(|sale| self.rooms.lines.contains_key(sale));
+        line.inspect(|sale| self.begin_turn(*sale, begun)).is_some()
+    }
+
+    fn begin_turn(&mut self, sale: u64, begun: &TurnBegun) {
+        let line = self.rooms.lines.get_mut(&sale).expect("the sale has a line");
+        let ends_ms = line.line_ms().saturating_add(self.drops.turn_ms(sale).into());
+        line.room.carts.put(CartTurn::new(begun.cart().0, begun.holder().0, begun.tier, ends_ms));
+        self.rooms.shopping.insert(sale);
+    }
+}
