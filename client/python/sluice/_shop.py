@@ -50,7 +50,7 @@ class Shop:
         """Holds exactly these items. Start a payment only after `Held`, and else show `message`.
 
         :param cart: The name of one purchase. Take a new one when it is paid.
-        :param ticket: The header `Sluice-Ticket` from a door.
+        :param ticket: The header `Sluice-Tickets` from a door, or a single ticket.
         :param note: Up to 256 bytes that `show` and `ItemSold` have.
         :param keys: Results of `buyer_key`, with one of each kind.
         :param revision: A number from 1 that you raise with each edit, so that an old call loses.

@@ -58,33 +58,40 @@ def read_offer(reply: Reply) -> shop.OnSale | shop.NotOnSale:
         raise Rejected(reply.answer)
     found = reply.document
     state = found.get("state", "open")
+    room = found.get("room")
     if state in ("paused", "closed"):
-        return _not_on_sale(state)
+        return _not_on_sale(state, room)
     if state != "open":
-        return _not_on_sale("not_open", _number(found, "opens_ms"))
+        return _not_on_sale("not_open", room, _number(found, "opens_ms"))
     units = int(found["for_public" if "for_public" in found else "available"])
     if not units:
         may_come_back = _number(found, "held") or _number(found, "available")
-        return _not_on_sale("all_held" if may_come_back else "sold_out")
+        return _not_on_sale("all_held" if may_come_back else "sold_out", room)
     limits = filter(None, (_number(found, "per_user_limit"), _number(found, "sale_limit")))
     return shop.OnSale(
         units if units < UNLIMITED else None,
         min(limits, default=None),
         _number(found, "closes_ms") or None,
         found.get("needs_ticket", False),
+        room,
     )
 
 
 def read_hold(reply: Reply) -> shop.Held | shop.Paid | shop.Refused:
     found = reply.document
     if reply.status == "reserved":
-        return shop.Held(found["reference"], found["order"], int(found["deadline_ms"]))
+        return shop.Held(
+            found["reference"],
+            found["order"],
+            int(found["deadline_ms"]),
+            _number(found, "turn_ends_ms"),
+        )
     return shop.Paid(found["message"]) if reply.status == "paid" else _refused(reply)
 
 
 def read_release(reply: Reply) -> shop.Released | shop.Paid | shop.Refused:
     if reply.status == "cancelled":
-        return shop.Released()
+        return shop.Released(_number(reply.document, "turn_ends_ms"))
     return shop.Paid(reply.document["message"]) if reply.status == "paid" else _refused(reply)
 
 
@@ -188,11 +195,15 @@ def _refused(reply: Reply, message: str = "We cannot do this right now.") -> sho
         items,
         _number(found, "opens_ms"),
         _number(found, "retry_after_ms"),
+        found.get("room"),
+        found.get("wait_path"),
     )
 
 
-def _not_on_sale(reason: Any, opens_ms: int | None = None) -> shop.NotOnSale:
-    return shop.NotOnSale(reason, NOT_ON_SALE[reason], opens_ms)
+def _not_on_sale(
+    reason: Any, room: str | None = None, opens_ms: int | None = None
+) -> shop.NotOnSale:
+    return shop.NotOnSale(reason, NOT_ON_SALE[reason], opens_ms, room)
 
 
 def _number(document: Json, name: str) -> int | None:

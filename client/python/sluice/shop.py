@@ -33,6 +33,8 @@ class OnSale:
     """The most units for one customer."""
     closes_ms: int | None = None
     needs_ticket: bool = False
+    room: str | None = None
+    """The drop of the product, if it has a waiting room."""
 
 
 @dataclass(slots=True)
@@ -42,6 +44,8 @@ class NotOnSale(_Refusal):
     reason: Literal["not_open", "paused", "closed", "sold_out", "all_held", "unknown_product"]
     message: str
     opens_ms: int | None = None
+    room: str | None = None
+    """The drop of the product, if it has a waiting room."""
 
 
 @dataclass(slots=True)
@@ -52,6 +56,8 @@ class Held:
     """Store it with the payment at your provider, and use it as the idempotency key."""
     order: str
     deadline_ms: int
+    turn_ends_ms: int | None = None
+    """Until then the cart can grow without a ticket, if it has a turn."""
 
 
 @dataclass(slots=True)
@@ -81,11 +87,18 @@ class Refused(_Refusal):
     items: tuple[RefusedItem, ...] = ()
     opens_ms: int | None = None
     retry_after_ms: int | None = None
+    room: str | None = None
+    """The drop whose ticket is missing, if its waiting room can help."""
+    wait_path: str | None = None
+    """The page of this room at a door. Redirect to it, and add `?to=` with the way back."""
 
 
 @dataclass(slots=True)
 class Released:
     """The cart holds nothing."""
+
+    turn_ends_ms: int | None = None
+    """Until then it can be filled again without a ticket, if it has a turn."""
 
 
 @dataclass(slots=True)
