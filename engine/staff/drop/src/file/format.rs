@@ -21,6 +21,9 @@ pub(crate) struct DropFileTable {
     /// The name of the drop: up to 32 characters of a-z, 0-9, '-', '_' and '.'.
     #[schemars(with = "String")]
     pub(crate) drop: FileValue,
+    /// What buyers read on the waiting page.
+    #[schemars(with = "Option<String>")]
+    pub(crate) title: FileField,
     /// The zone of all times in this file, such as "Europe/Berlin".
     #[schemars(with = "Option<String>")]
     pub(crate) time_zone: FileField,
@@ -195,9 +198,24 @@ pub(crate) struct RoomTable {
     /// How long an admitted customer has to order. The default is "2m".
     #[schemars(with = "Option<String>")]
     pub(crate) ticket_time: FileField,
+    /// How long a cart can grow and change after its first hold, such as "10m". At most "2h".
+    #[schemars(with = "Option<String>")]
+    pub(crate) turn: FileField,
+    /// Whether each visitor must log in to join. The default is false.
+    #[schemars(with = "Option<bool>")]
+    pub(crate) login: FileField,
+    /// Whether each visitor must pass a captcha to join. The default is false.
+    #[schemars(with = "Option<bool>")]
+    pub(crate) captcha: FileField,
+    /// How many visitors from one address join a draw without a captcha or a login. At most 100.
+    #[schemars(with = "Option<LimitSchema>")]
+    pub(crate) lots_per_address: FileField,
     /// How long the turn of an absent customer is kept. The default is "5m".
     #[schemars(with = "Option<String>")]
     pub(crate) absence: FileField,
+    /// Customers can join from this long before a draw, such as "1d". Without it, at any time.
+    #[schemars(with = "Option<String>")]
+    pub(crate) list_opens: FileField,
     /// Customers who join until this long before a draw get a random place, such as "10m".
     #[schemars(with = "Option<String>")]
     pub(crate) list_closes: FileField,

@@ -190,7 +190,7 @@ impl FieldReader<'_> {
     }
 }
 
-fn parse_title(text: &str) -> Result<String, String> {
+pub(super) fn parse_title(text: &str) -> Result<String, String> {
     if text.len() > TITLE_MAX || text.contains(sluice_input::is_unprintable) {
         return Err(format!("a title is one line of up to {TITLE_MAX} bytes"));
     }

@@ -5,16 +5,17 @@ use std::path::Path;
 
 use sluice_client::{BeaconSchedule, BeaconSource};
 use sluice_input::parse_line_rate;
-use sluice_protocol::drops::{AddedCalendar, AddedTerms, BeaconTerms, NEVER, RoomTerms};
+use sluice_protocol::drops::{AddedCalendar, AddedRoom, AddedTerms, BeaconTerms, NEVER, RoomTerms};
 use sluice_protocol::limits::{
-    HOLD_AGE_MS_MAX, LINE_PERIOD_MS_MAX, LINE_PERIOD_MS_MIN, PAYMENT_HOLD_MS_MAX,
-    RETURN_PERIOD_MS_MAX, SALE_USER_LIMIT_MAX,
+    HOLD_AGE_MS_MAX, LINE_PERIOD_MS_MAX, LINE_PERIOD_MS_MIN, LOTS_PER_ADDRESS_MAX,
+    PAYMENT_HOLD_MS_MAX, RETURN_PERIOD_MS_MAX, SALE_USER_LIMIT_MAX, TURN_MS_MAX,
 };
 use toml::Value;
 
 use super::ROUND_GAP_MS;
-use super::fields::{EARLY_MS_MAX, FieldReader, NAME_RULE};
+use super::fields::{EARLY_MS_MAX, FieldReader, NAME_RULE, parse_count};
 use super::format::{DropFileTable, FileValue, RoomTable};
+use super::products::parse_title;
 use crate::error::DropError;
 use crate::remarks::PlanSubject;
 use crate::rules::{DropRules, KeyRule, default_terms};
@@ -90,6 +91,7 @@ impl FieldReader<'_> {
         let mut added = default_terms().added;
         added.payment_hold_ms = hold(&file.payment_hold, PAYMENT_HOLD_MS_MAX)?.unwrap_or(0);
         added.slow_payment_hold_ms = hold(&file.slow_payment_hold, HOLD_AGE_MS_MAX)?.unwrap_or(0);
+        added.title = self.field(&file.title, parse_title)?.unwrap_or_default();
         Ok(added)
     }
 
@@ -125,7 +127,7 @@ impl FieldReader<'_> {
         let list_lead_ms = self.span(&room.list_closes, 0..=EARLY_MS_MAX)?.unwrap_or(0);
         let rate = self.field(&room.rate, parse_line_rate)?;
         Ok(RoomTerms {
-            added: defaults.added,
+            added: self.added_room(room, list_lead_ms)?,
             rate_per_minute: rate.unwrap_or(defaults.rate_per_minute),
             wave_ms: self.span(&room.wave, period())?.unwrap_or(defaults.wave_ms),
             ticket_ms: self.span(&room.ticket_time, period())?.unwrap_or(defaults.ticket_ms),
@@ -133,6 +135,21 @@ impl FieldReader<'_> {
             beacon: self.beacon_terms(room, list_lead_ms)?,
             absence_ms: self.absence_ms(&room.absence)?,
         })
+    }
+
+    fn added_room(&self, room: &RoomTable, list_lead_ms: u64) -> Result<AddedRoom, DropError> {
+        let mut added = RoomTerms::default().added;
+        added.turn_ms = self.span(&room.turn, 1..=TURN_MS_MAX.into())?.unwrap_or(0);
+        added.needs_login = self.flag(&room.login)?.unwrap_or(false);
+        added.needs_captcha = self.flag(&room.captcha)?.unwrap_or(false);
+        added.lots_per_address = self.field(&room.lots_per_address, parse_lots)?.unwrap_or(0);
+        added.list_opens_ms = self.span(&room.list_opens, 1..=EARLY_MS_MAX)?.unwrap_or(0);
+        if let Some(at) = room.list_opens.as_ref().filter(|_| added.list_opens_ms <= list_lead_ms) {
+            let closes = format_span(list_lead_ms);
+            let why = format!("the list closes {closes} before a draw, so write more than that");
+            return Err(self.error(at, why));
+        }
+        Ok(added)
     }
 
     fn beacon_terms(
@@ -180,5 +197,13 @@ impl FieldReader<'_> {
             gap_ms: ROUND_GAP_MS,
             is_required,
         }))
+    }
+}
+
+fn parse_lots(text: &str) -> Result<u32, String> {
+    match text {
+        "none" => Ok(0),
+        "0" => Err("write \"none\" for no limit, or captcha = true to ask everybody".to_owned()),
+        _ => parse_count(text, 1..=LOTS_PER_ADDRESS_MAX.into()),
     }
 }

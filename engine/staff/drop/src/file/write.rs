@@ -14,6 +14,7 @@ pub fn write_drop_file(catalogue: &DropCatalogue) -> String {
     let mut file = FileWriter { text: String::new(), zone: &catalogue.zone() };
     let rules = catalogue.rules();
     file.text("drop", Some(catalogue.name.as_str()));
+    file.text("title", Some(rules.added.title.as_str()).filter(|title| !title.is_empty()));
     file.text("time_zone", Some(file.zone.name()));
     // Slots without an opening time would begin at once.
     if rules.opens_ms != NEVER || rules.slots.is_some() {
@@ -57,7 +58,12 @@ impl FileWriter<'_> {
         self.text("rate", Some(&format!("{}/min", room.rate_per_minute)));
         self.span("wave", room.wave_ms.into());
         self.span("ticket_time", room.ticket_ms.into());
+        self.span("turn", room.added.turn_ms.into());
         self.absence(room.absence_ms);
+        self.plain("login", room.added.needs_login.then_some(true));
+        self.plain("captcha", room.added.needs_captcha.then_some(true));
+        self.number("lots_per_address", room.added.lots_per_address.into());
+        self.span("list_opens", room.added.list_opens_ms);
         self.span("list_closes", room.list_lead_ms);
         let Some(beacon) = room.beacon else { return };
         self.text("beacon", Some(beacon.source.as_str()));

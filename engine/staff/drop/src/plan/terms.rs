@@ -4,7 +4,7 @@ use std::collections::{BTreeMap, BTreeSet};
 
 use sluice_client::BeaconSchedule;
 use sluice_input::format_rate;
-use sluice_protocol::drops::{AddedTerms, BeaconTerms, DropCalendar, NEVER, RoomTerms};
+use sluice_protocol::drops::{AddedRoom, AddedTerms, BeaconTerms, DropCalendar, NEVER, RoomTerms};
 
 use super::DropPlan;
 use super::merge::{MergeSides, SettingMerge};
@@ -139,7 +139,6 @@ impl DropPlan {
         let rates = sides.map(|it| it.rate_per_minute);
         let lead = |ms| format!("{} before each draw", format_span(ms));
         Some(RoomTerms {
-            added: sides.ledger.added,
             rate_per_minute: merge
                 .setting("customers admitted each minute", rates, |it| it.to_string()),
             wave_ms: merge.setting("time to come when called", sides.map(|it| it.wave_ms), span),
@@ -152,6 +151,7 @@ impl DropPlan {
             ),
             beacon: merge
                 .setting("beacon", sides.map(|it| it.beacon), |it| beacon_words(it, &zone)),
+            added: merge.added_room(sides.map(|it| it.added)),
         })
     }
 
@@ -216,12 +216,39 @@ impl DropPlan {
 
 impl SettingMerge<'_> {
     fn added_terms(&mut self, sides: MergeSides<&AddedTerms>) -> AddedTerms {
-        let span = |ms: u32| if ms == 0 { "not set".to_owned() } else { format_span(ms.into()) };
+        let title = |text: &str| if text.is_empty() { "not set" } else { text }.to_owned();
         let mut added = sides.ledger.clone();
-        added.payment_hold_ms =
-            self.setting("time to finish a payment", sides.map(|it| it.payment_hold_ms), span);
-        added.slow_payment_hold_ms =
-            self.setting("time for a bank transfer", sides.map(|it| it.slow_payment_hold_ms), span);
+        self.setting("title", sides.map(|it| it.title.as_str()), title)
+            .clone_into(&mut added.title);
+        added.payment_hold_ms = self.setting(
+            "time to finish a payment",
+            sides.map(|it| it.payment_hold_ms),
+            span_if_set,
+        );
+        added.slow_payment_hold_ms = self.setting(
+            "time for a bank transfer",
+            sides.map(|it| it.slow_payment_hold_ms),
+            span_if_set,
+        );
+        added
+    }
+
+    fn added_room(&mut self, sides: MergeSides<AddedRoom>) -> AddedRoom {
+        let lots = |lots: u32| if lots == 0 { "no limit".to_owned() } else { lots.to_string() };
+        let opening = |ms| match ms {
+            0 => "at any time".to_owned(),
+            _ => format!("from {} before each draw", format_span(ms)),
+        };
+        let mut added = sides.ledger;
+        added.turn_ms = self.setting("time to shop", sides.map(|it| it.turn_ms), span_if_set);
+        added.needs_login =
+            self.setting("needs a login", sides.map(|it| it.needs_login), yes_or_no);
+        added.needs_captcha =
+            self.setting("needs a captcha", sides.map(|it| it.needs_captcha), yes_or_no);
+        added.lots_per_address =
+            self.setting("lots for each address", sides.map(|it| it.lots_per_address), lots);
+        added.list_opens_ms =
+            self.setting("customers can join", sides.map(|it| it.list_opens_ms), opening);
         added
     }
 
@@ -237,6 +264,10 @@ impl SettingMerge<'_> {
         });
         merged.collect()
     }
+}
+
+fn span_if_set(ms: u32) -> String {
+    if ms == 0 { "not set".to_owned() } else { format_span(ms.into()) }
 }
 
 fn beacon_words(beacon: Option<BeaconTerms>, zone: &ShopZone) -> String {
