@@ -190,6 +190,7 @@ mod tail;
 mod tests;
 mod ticket_issuer;
 mod tls;
+mod turns;
 mod url;
 mod utc;
 pub mod view;
@@ -238,7 +239,8 @@ pub use sluice_protocol::key_limit::{KeyLimit, Renewal};
 pub use sluice_protocol::line::order::{Bytes32, Draw};
 pub use sluice_protocol::line::{
     Beacon, BeaconSource, LineAnnouncement, LineChange, LinePhase, LineSettings, LineView, Place,
-    PlaceClaims, RoomStatus, Standstill, TierProgress, WaitEstimate, WaitStage, WishObstacle,
+    PlaceClaims, RoomStatus, Standstill, TierProgress, TurnStage, WaitEstimate, WaitStage,
+    WishObstacle,
 };
 pub use sluice_protocol::payment::{
     Reference, ReferenceError, RefundCause, RefundDue, UnknownCause,
@@ -264,6 +266,7 @@ pub use sluice_protocol::{
 pub use tail::{Tail, TailBatch, TailEvents};
 pub use ticket_issuer::{TicketIssuer, new_key_secret};
 pub use tls::ClientTls;
+pub use turns::UserTurn;
 pub use url::{ADDRESSES_MAX, ServerAddress, UrlError};
 pub use utc::Utc;
 pub use view::{
