@@ -55,6 +55,12 @@ async fn read_room(door: &Door, room: &Room) {
     if matches!(read, Ok(RoomFacts::Line(_) | RoomFacts::Off(_))) && room.keys.load().is_none() {
         _ = fetch_keys(door, room).await;
     }
+    if let Ok(facts) = &mut read
+        && room.options().offers_products
+    {
+        let calls = DropCalls { client: &door.client, name: room.name };
+        facts.add_titles(calls, &room.view.load_full().facts).await;
+    }
     let report = match &read {
         Ok(facts) => describe(facts, sale),
         Err(error) => format!("cannot read the sale {sale}, so nobody new is admitted: {error}"),

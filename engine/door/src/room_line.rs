@@ -1,5 +1,7 @@
 //! One line with its products, as its visitors see it. A drop has one for each draw.
 
+use std::collections::BTreeMap;
+
 use serde_json::{Value, json};
 use sluice_client::{Draw, Line, LinePhase, Opening, PlaceClaims, Product, WaitEstimate};
 use sluice_protocol::drops::{DropDraws, LISTED_OFFERS_MAX, OfferStock};
@@ -123,18 +125,27 @@ impl RoomLine {
         self.listed().map(|it| &it.product)
     }
 
-    /// Its public state.
-    pub(crate) fn to_json(&self, is_held_up: bool, offers_products: bool) -> Value {
+    /// Its public state. It lists the products only if it gets their titles.
+    pub(crate) fn to_json(
+        &self,
+        is_held_up: bool,
+        titles: Option<&BTreeMap<String, String>>,
+    ) -> Value {
         let state = &self.line.state;
         let called = state.tiers.iter().map(|it| (it.tier.to_string(), json!(it.called_below)));
-        let offer =
-            |it: &RoomProduct| json!({ "name": it.product.key().to_string(), "stock": it.stock });
+        let offer = |it: &RoomProduct| {
+            let name = it.product.key().to_string();
+            Some(match titles?.get(&name).filter(|title| !title.is_empty()) {
+                Some(title) => json!({ "name": name, "title": title, "stock": it.stock }),
+                None => json!({ "name": name, "stock": it.stock }),
+            })
+        };
         json!({
             "phase": <&str>::from(self.phase().unless_held_up(is_held_up)),
             "opens_ms": Opening::from_field(state.start_ms).time_ms(),
             "called_below": Value::Object(called.collect()),
             "poll_ms": (state.settings.wave_ms / 4).clamp(250, 2000),
-            "products": self.listed().filter(|_| offers_products).map(offer).collect::<Value>(),
+            "products": self.listed().filter_map(offer).collect::<Value>(),
         })
     }
 

@@ -1,13 +1,15 @@
 //! The state of the waiting room, as the door has last read it from the cluster.
 
+use std::collections::BTreeMap;
+
 use bytes::Bytes;
 use serde_json::{Value, json};
 use sluice_client::drop_calls::DropCalls;
 use sluice_client::{
-    Client, Error, Line, LinePhase, PlaceClaims, ProductId, ReservationId, SaleName, Standstill,
-    UserId,
+    Client, Error, Line, LinePhase, Opening, PlaceClaims, ProductId, ReservationId, SaleName,
+    Standstill, UserId,
 };
-use sluice_protocol::drops::{DropDraws, EndedDrop};
+use sluice_protocol::drops::{AddedRoom, DropDraws, DropStatus, EndedDrop};
 
 use crate::room_line::{PRODUCTS_MAX, RoomLine, RoomPhase};
 use crate::seats::SeatNames;
@@ -33,6 +35,17 @@ pub(crate) struct RoomLines {
     /// At least one. A drop has them in the order of its draws.
     all: Vec<RoomLine>,
     pub(crate) drop: DropDraws,
+    /// `None` for a sale.
+    status: Option<DropStatus>,
+    titles: OfferTitles,
+}
+
+/// The titles of the products that a page offers.
+#[derive(Clone, Debug, Default)]
+struct OfferTitles {
+    version: u64,
+    /// Each offered product, by its name. It is empty for one without a title.
+    by_name: BTreeMap<String, String>,
 }
 
 /// What becomes of the place in a cookie.
@@ -69,13 +82,40 @@ impl RoomFacts {
             let line = Line::from_reply(&draw.line).ok_or(Error::Unanswered)?;
             all.push(RoomLine::of_draw(line, &products, &drop));
         }
+        let mut status = None;
         if all.is_empty() {
             let names = SeatNames::of(sale);
             let has_seats = products.iter().any(|it| it.key().text() == Some(&names.turns));
             let seats = if has_seats { client.product(names.seats).await? } else { None };
             all.push(RoomLine::of_sale(line, &products, seats));
+        } else {
+            status = DropCalls { client, name }.status().await?.map(|(status, _)| status);
         }
-        Ok(Self::Line(Box::new(RoomLines { all, drop })))
+        Ok(Self::Line(Box::new(RoomLines { all, drop, status, titles: OfferTitles::default() })))
+    }
+
+    /// Adds the titles of the offers. The list of all titles can be long, so it is read only after
+    /// a change. If that fails, the earlier titles stay.
+    pub(crate) async fn add_titles(&mut self, calls: DropCalls<'_>, earlier: &Self) {
+        let Self::Line(lines) = self else { return };
+        lines.titles = earlier.lines().map(|it| it.titles.clone()).unwrap_or_default();
+        let Ok(version) = calls.title_version().await else { return };
+        let mut by_name: BTreeMap<_, _> =
+            lines.front().offers().map(|it| (it.key().to_string(), String::new())).collect();
+        let known = &lines.titles;
+        if version == 0 || (version == known.version && by_name.keys().eq(known.by_name.keys())) {
+            return;
+        }
+        let Ok(all) = calls.titles().await else { return };
+        for (product, title) in all {
+            by_name.entry(product.to_string()).and_modify(|it| *it = title);
+        }
+        lines.titles = OfferTitles { version, by_name };
+    }
+
+    /// What the drop's file asks of the room. A sale, and a room that is off, have the defaults.
+    pub(crate) fn added(&self) -> AddedRoom {
+        self.lines().map(RoomLines::added).unwrap_or_default()
     }
 
     /// The phase for a visitor who is neither a member nor a tester.
@@ -102,6 +142,29 @@ impl RoomFacts {
 impl RoomLines {
     pub(crate) fn is_drop(&self) -> bool {
         !self.drop.draws.is_empty()
+    }
+
+    pub(crate) fn added(&self) -> AddedRoom {
+        let room = self.status.as_ref().and_then(|status| status.terms.as_ref()?.room);
+        room.map(|room| room.added).unwrap_or_default()
+    }
+
+    pub(crate) fn title(&self) -> Option<&str> {
+        Some(self.status.as_ref()?.terms.as_ref()?.added.title.as_str()).filter(|it| !it.is_empty())
+    }
+
+    /// From when visitors can join a draw. `None` if they always can, and `u64::MAX` while the
+    /// draw has no date.
+    pub(crate) fn list_opens_ms(&self, room: &RoomLine) -> Option<u64> {
+        let lead_ms = Some(self.added().list_opens_ms).filter(|it| *it > 0)?;
+        let start_ms = Opening::from_field(room.line.state.start_ms).time_ms();
+        Some(start_ms.map_or(u64::MAX, |it| it.saturating_sub(lead_ms)))
+    }
+
+    /// The start of the first presale that is not over.
+    fn presale_ms(&self) -> Option<u64> {
+        let nth = self.drop.draws.iter().position(|draw| !draw.tiers.is_empty())?;
+        Opening::from_field(self.all[nth].line.state.start_ms).time_ms()
     }
 
     pub(crate) fn standstill(&self) -> Option<Standstill> {
@@ -166,14 +229,20 @@ impl RoomLines {
     }
 
     fn to_json(&self, is_held_up: bool, offers_products: bool) -> Value {
-        let mut public = self.joined_by(None, 0).to_json(is_held_up, offers_products);
+        let describe = |room: &RoomLine| {
+            let mut draw =
+                room.to_json(is_held_up, offers_products.then_some(&self.titles.by_name));
+            if let Some(time_ms) = self.list_opens_ms(room) {
+                draw["list_opens_ms"] = (time_ms != u64::MAX).then_some(time_ms).into();
+            }
+            draw
+        };
+        let mut public = describe(self.joined_by(None, 0));
         if self.is_drop() {
-            let entry = |room: &RoomLine| {
-                (room.line.state.id.to_string(), room.to_json(is_held_up, offers_products))
-            };
+            let entry = |room: &RoomLine| (room.line.state.id.to_string(), describe(room));
             public["draws"] = Value::Object(self.all.iter().map(entry).collect());
             // Only the places of this line have positions, so an app need not look for its draw.
-            public["called_below"] = self.front().to_json(is_held_up, false)["called_below"].take();
+            public["called_below"] = self.front().to_json(is_held_up, None)["called_below"].take();
         }
         if let Some(pause) = &self.drop.pause {
             public["paused"] = true.into();
@@ -181,6 +250,18 @@ impl RoomLines {
         }
         if self.standstill() == Some(Standstill::ShopDown) {
             public["shop_down"] = true.into();
+        }
+        let next_slot_ms = self.status.as_ref().and_then(|it| Some(it.following?.opens_ms));
+        let optional = [
+            ("title", self.title().map(Value::from)),
+            ("turn_ms", Some(self.added().turn_ms).filter(|it| *it > 0).map(Value::from)),
+            ("presale_ms", self.presale_ms().map(Value::from)),
+            ("next_slot_ms", next_slot_ms.map(Value::from)),
+        ];
+        for (name, value) in optional {
+            if let Some(value) = value {
+                public[name] = value;
+            }
         }
         public["absence_ms"] = self.absence_ms().into();
         public
