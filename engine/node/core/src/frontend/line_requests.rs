@@ -262,7 +262,7 @@ impl Frontend {
         if !item.ticket.is_well_formed() {
             return Err(Answer::bad_ticket(self.published.applied(), TicketFault::Malformed));
         }
-        if !line.key().has_signed(&item.ticket) {
+        if !line.key().has_signed(&item.ticket) && !line.is_of_presale(&item.ticket) {
             return Err(Answer::bad_ticket(self.published.applied(), TicketFault::BadSignature));
         }
         self.take_claim_token(line, owner, now)?;

@@ -8,7 +8,7 @@ use sluice_protocol::Answer;
 use sluice_protocol::line::order::{Draw, late_position, places_between};
 use sluice_protocol::line::{LINE_KEY_ID, LineView, Place, PlaceClaims, WaitStage};
 use sluice_protocol::sale::SaleName;
-use sluice_protocol::ticket::TicketKey;
+use sluice_protocol::ticket::{Ticket, TicketKey};
 
 use super::product_rules::PublishedSale;
 use crate::hash_key::HashKey;
@@ -28,6 +28,7 @@ pub(crate) struct PublishedLine {
     pub(crate) draw: Option<Draw>,
     /// A ticket whose signed end is earlier has expired. The ledger decides about the others.
     pub(crate) earliest_ticket_end_ms: u64,
+    presale_keys: Vec<TicketKey>,
     /// Those of this line and of the later ones, each with the id of its line.
     givers: Vec<(u64, PlaceGivers)>,
     /// A place from before this ledger time can be one of a lost cluster. 0 without a restore.
@@ -39,7 +40,22 @@ impl PublishedLine {
         let earliest_ticket_end_ms = ledger.earliest_ticket_end_ms(&sale.source);
         let givers = ledger.place_givers(&sale.source);
         let restored_ms = ledger.restore_status().map_or(0, |status| status.counts_from_ms());
-        Self { sale, draw: view.draw(), view, earliest_ticket_end_ms, givers, restored_ms }
+        let presale_keys = ledger.presale_keys(&sale.source);
+        Self {
+            sale,
+            draw: view.draw(),
+            view,
+            earliest_ticket_end_ms,
+            presale_keys,
+            givers,
+            restored_ms,
+        }
+    }
+
+    /// Whether a presale has signed a ticket, and the line has taken over its tickets.
+    #[cold]
+    pub(crate) fn is_of_presale(&self, ticket: &Ticket) -> bool {
+        self.presale_keys.iter().any(|key| key.has_signed(ticket))
     }
 
     /// Whether the holder of a place has given it away.

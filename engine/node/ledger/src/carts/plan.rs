@@ -82,21 +82,29 @@ impl Market<'_> {
         }
         let is_continued = cart.last.as_ref().is_some_and(|order| order.state != Confirmed);
         demand.cart = Some(DemandingCart { key: cart.row.key, is_continued });
+        let is_signed =
+            |item: &BasketCommand| matches!(item.reserve.ticket, TicketVerdict::Valid(_));
         let lent = |CartCommand { item, terms }: &CartCommand| {
             let holder = terms.ticket_holder;
             if holder == item.reserve.user {
                 return None;
             }
             let sale = self.stock.get(self.stock.find(item.reserve.product)?).selling_sale();
-            self.rooms.ticket_tier(sale, holder).map(|_| LentTicket { sale, holder })
+            let has_ticket = |user| self.rooms.ticket_tier(sale, user).is_some();
+            let is_usable = is_signed(item) && has_ticket(holder);
+            // Such a ticket buys nothing, but it explains the refusal.
+            let is_spent =
+                || self.rooms.has_given_turn(sale, holder) && !has_ticket(item.reserve.user);
+            (is_usable || is_spent()).then_some(LentTicket { sale, holder })
         };
         // Only a purchase can have the tickets of several lines.
-        let signed = request
-            .items
-            .iter()
-            .filter(|it| matches!(it.item.reserve.ticket, TicketVerdict::Valid(_)));
-        let tickets_max = if request.terms().is_purchase() { usize::MAX } else { 1 };
-        demand.lent_tickets.extend(signed.take(tickets_max).filter_map(lent));
+        if request.terms().is_purchase() {
+            demand.lent_tickets.extend(request.items.iter().filter_map(lent));
+        } else {
+            demand
+                .lent_tickets
+                .extend(request.items.iter().find(|it| is_signed(&it.item)).and_then(lent));
+        }
     }
 
     /// Adds the end of its turn to the outcome of a purchase that is held or emptied.
@@ -110,10 +118,7 @@ impl Market<'_> {
         let is_done =
             matches!(outcome.decision, Ok(_) | Err(Refusal::Already(EarlierOutcome::Held { .. })));
         let has_turn = is_done && request.terms().is_purchase();
-        CartOutcome {
-            turn_ends_ms: if has_turn { self.rooms.turn_ends_ms(key) } else { 0 },
-            ..outcome
-        }
+        CartOutcome { turn_ends_ms: if has_turn { self.turn_ends_ms(key) } else { 0 }, ..outcome }
     }
 }
 

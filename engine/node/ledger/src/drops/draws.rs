@@ -10,16 +10,20 @@ use sluice_protocol::Answer;
 use sluice_protocol::drops::{
     DrawView, DropDraws, LISTED_OFFERS_MAX, NEVER, OfferStock, Packed, RoomTerms,
 };
-use sluice_protocol::line::LineReply;
-use sluice_protocol::ticket::KeySecret;
+use sluice_protocol::line::{LINE_KEY_ID, LineReply};
+use sluice_protocol::ticket::{KeySecret, TicketKey};
 
 use super::table::{DropDraw, LedgerDrop};
 use crate::catalogue::sales::{LedgerSale, LineKey};
 use crate::{Drops, Market, Planning};
 
+fn draw_key(secret: &KeySecret, kind: &[u8], purpose: &[u8]) -> KeySecret {
+    secret.derive(&[kind, purpose].concat())
+}
+
 impl DropDraw {
     fn key(&self, secret: &KeySecret, kind: &[u8]) -> KeySecret {
-        secret.derive(&[kind, &self.purpose].concat())
+        draw_key(secret, kind, &self.purpose)
     }
 
     /// Whether this wanted draw is an earlier one. A presale stays the same if other tiers join it,
@@ -90,7 +94,7 @@ impl Planning<'_, '_> {
                 && self.rooms.is_later_drawn(draw.line_id)
                 && !self.rooms.is_later_drawn(next.line_id)
             {
-                self.rooms.pass_turns_on(draw.line_id, next.line_id);
+                self.rooms.pass_turns_on(draw.line_id, &draw.purpose, next.line_id);
             }
             let view = self.rooms.end_later(draw.line_id, name);
             if view.early_joins + view.late_joins > 0 {
@@ -148,6 +152,15 @@ impl Planning<'_, '_> {
 }
 
 impl Market<'_> {
+    /// The keys of the presales whose tickets the line of a sale has taken over.
+    pub(crate) fn presale_keys(&self, sale: &LedgerSale) -> Vec<TicketKey> {
+        let secret = self.drops.get(sale.id).and_then(|drop| drop.secret);
+        let key = |purpose: &Vec<u8>| {
+            Some(TicketKey::new(LINE_KEY_ID, &draw_key(&secret?, b"sign", purpose)))
+        };
+        self.rooms.presales(sale.id).iter().filter_map(key).collect()
+    }
+
     /// The draws of a drop that are not over, and the pause and the room of any sale.
     pub(crate) fn drop_draws(&self, sale: &LedgerSale) -> DropDraws {
         let pause = sale.pause.clone();

@@ -32,6 +32,8 @@ pub(super) struct CartTurns {
     by_cart: BTreeMap<u128, CartTurn>,
     by_holder: BTreeMap<u64, u128>,
     by_end: BTreeSet<(u64, u128)>,
+    /// The purposes of the presales whose tickets the line has taken over. Their keys follow from them.
+    pub(super) presales: Vec<Vec<u8>>,
 }
 
 impl CartTurn {
@@ -95,8 +97,9 @@ impl CartTurns {
 /// They end the section of their room. Without turns, it has the bytes of format 4.
 impl Packed for CartTurns {
     fn pack(&self, out: &mut Vec<u8>) {
-        if !self.is_empty() {
+        if !self.is_empty() || !self.presales.is_empty() {
             self.by_cart.values().copied().collect::<Vec<_>>().pack(out);
+            self.presales.pack(out);
         }
     }
 
@@ -104,6 +107,7 @@ impl Packed for CartTurns {
         let mut turns = Self::default();
         if !bytes.is_empty() {
             Vec::unpack(bytes)?.into_iter().for_each(|turn| turns.put(turn));
+            turns.presales = Vec::unpack(bytes)?;
         }
         Some(turns)
     }

@@ -3,7 +3,8 @@
 
 use sluice_protocol::ReservationState::{Confirmed, Held};
 use sluice_protocol::definition::Definition;
-use sluice_protocol::line::{TurnBegun, TurnItem, TurnStage};
+use sluice_protocol::line::{LinePhase, TurnBegun, TurnItem, TurnStage};
+use sluice_protocol::ticket::TicketFault;
 use sluice_protocol::{Answer, DropRound};
 
 use super::Rooms;
@@ -17,21 +18,27 @@ use crate::demand::{BasketDemand, LentTicket, ProductDemand, TurnUse};
 use crate::effect::LedgerChange;
 use crate::{Market, Reception};
 
+/// No place can renew the ticket of an ended presale, so it lasts as long as the three of a place.
+const PASSED_TICKET_TIMES: u64 = 3;
+
 impl LedgerLine {
     fn running_turn(&self, cart: u128) -> Option<&CartTurn> {
-        self.room.carts.of_cart(cart).filter(|turn| turn.ends_ms >= self.line_ms())
+        let is_open = self.phase() != LinePhase::Closed;
+        self.room.carts.of_cart(cart).filter(|turn| is_open && turn.ends_ms >= self.line_ms())
     }
 }
 
 impl Rooms {
-    /// The ledger time at which the first of a cart's turns ends. 0 if none runs.
-    #[inline]
-    pub(crate) fn turn_ends_ms(&self, cart: u128) -> u64 {
-        let lines = self.shopping.iter().map(|sale| &self.lines[sale]);
-        lines
-            .filter_map(|it| Some(it.to_ledger_ms(it.running_turn(cart)?.ends_ms)))
-            .min()
-            .unwrap_or(0)
+    /// Whether a user has no ticket of this sale, because a cart has got a turn for it.
+    pub(crate) fn has_given_turn(&self, sale: u64, user: u64) -> bool {
+        self.lines.get(&sale).is_some_and(|line| {
+            line.room.carts.of_holder(user).is_some() && line.admissions.ticket(user).is_none()
+        })
+    }
+
+    /// The purposes of the presales whose tickets the line of a sale has taken over.
+    pub(crate) fn presales(&self, sale: u64) -> &[Vec<u8>] {
+        self.lines.get(&sale).map_or(&[], |line| &line.room.carts.presales)
     }
 
     /// A turn pays once. So it does not pass to the next purchase under the name of its cart.
@@ -44,55 +51,78 @@ impl Rooms {
 
     /// Gives the turns and the unused tickets of a presale to the next line of its round, together
     /// with their clock. Both are later lines at this moment.
-    pub(crate) fn pass_turns_on(&mut self, from: u64, to: u64) {
+    pub(crate) fn pass_turns_on(&mut self, from: u64, purpose: &[u8], to: u64) {
         let mut next = self.later.remove(&to).expect("each draw has a line");
         let ended = self.later.get_mut(&from).expect("each draw has a line");
         next.state.stepped_ms = ended.state.stepped_ms;
         next.state.paused_ms = ended.state.paused_ms;
         next.state.is_paused = ended.state.is_paused;
         next.room.carts = std::mem::take(&mut ended.room.carts);
+        // Without its place, nobody could fetch such a ticket any more.
+        for user in ended.room.unfetched_ms.keys() {
+            ended.admissions.remove(*user);
+        }
+        let lasts_ms = PASSED_TICKET_TIMES * u64::from(next.settings().ticket_ms);
+        let expires_ms = next.line_ms().saturating_add(lasts_ms);
         for ticket in ended.admissions.iter().filter(|it| !it.is_applicant()) {
             next.add_tier(ticket.tier, 0);
-            next.admissions.put(LineAdmission { position: 0, ..*ticket });
+            next.admissions.put(LineAdmission { position: 0, expires_ms, ..*ticket });
             next.state.issued += 1;
         }
         ended.admissions.promises().for_each(|promise| next.admissions.add_promise(*promise));
+        next.room.carts.presales.push(purpose.to_vec());
         self.later.insert(to, next);
     }
 }
 
 impl Market<'_> {
+    /// The ledger time at which the first of a cart's turns ends. 0 if none runs.
+    #[inline]
+    pub(crate) fn turn_ends_ms(&self, cart: u128) -> u64 {
+        let lines = self.rooms.shopping.iter().map(|sale| &self.rooms.lines[sale]);
+        let ends = lines.filter_map(|line| Some(self.end_of(line, line.running_turn(cart)?)));
+        ends.min().unwrap_or(0)
+    }
+
+    /// No cart grows after its drop has closed.
+    fn end_of(&self, line: &LedgerLine, turn: &CartTurn) -> u64 {
+        let closing_ms = self.sales.existing(line.state.sale).settings().schedule().closing_ms();
+        line.to_ledger_ms(turn.ends_ms).min(closing_ms.unwrap_or(u64::MAX))
+    }
+
     /// Finds the turns that a cart has, or that its tickets begin. The rounds are chosen already.
     #[inline(never)]
     pub(crate) fn find_turns(&self, demand: &mut BasketDemand, user: u64, old: &[OldPortion]) {
         let Some(cart) = demand.cart else { return };
         for nth in 0..demand.ordered().len() {
             let ProductDemand { sale, ticket: verdict, .. } = demand.products[nth];
-            let line = self.rooms.lines.get(&sale).filter(|_| self.drops.turn_ms(sale) > 0);
+            let line = self.rooms.lines.get(&sale);
             let Some(line) = line.filter(|_| demand.turn_in(sale).is_none()) else { continue };
             let further = ticket_units(demand, old, sale);
             let holder = LentTicket::holder_in(&demand.lent_tickets, sale, user);
-            let ticket = line
-                .admissions
-                .ticket(holder)
-                .filter(|it| further > 0 && verdict == TicketVerdict::Valid(it.tier));
-            if let Some(&LineAdmission { tier, units, .. }) = ticket {
-                demand.turns.push(TurnUse {
-                    sale,
-                    holder,
-                    tier,
-                    further,
-                    covered: further.min(units),
-                });
-            } else if let Some(&CartTurn { holder, tier, .. }) =
-                line.running_turn(cart.key).filter(|_| cart.is_continued)
-            {
+            let begins_turn = |ticket: &&LineAdmission| {
+                further > 0
+                    && verdict == TicketVerdict::Valid(ticket.tier)
+                    && self.drops.turn_ms(sale) > 0
+            };
+            let running = line.running_turn(cart.key).filter(|_| cart.is_continued);
+            if let Some(ticket) = line.admissions.ticket(holder).filter(begins_turn) {
+                let covered = further.min(ticket.units);
+                demand.turns.push(TurnUse { sale, holder, tier: ticket.tier, further, covered });
+            } else if let Some(&CartTurn { holder, tier, .. }) = running {
                 demand.turns.push(TurnUse { sale, holder, tier, further, covered: 0 });
                 for wanted in demand.products.iter_mut().filter(|it| it.sale == sale) {
                     wanted.ticket = TicketVerdict::Valid(tier);
                     // However often it is emptied, a turn is one unpaid hold.
                     wanted.begins_hold = false;
                 }
+            } else if verdict != TicketVerdict::Absent
+                && !self.sales.is_room_off(sale)
+                && let Some((TurnStage::Shopping, _)) = self.stage_in(line, holder)
+            {
+                // Another cart has the turn, so the waiting room would only send its buyer back.
+                demand.products[nth].ticket =
+                    TicketVerdict::Invalid(TicketFault::WrongReservation as u8);
             }
         }
     }
@@ -142,7 +172,7 @@ impl Market<'_> {
         let turn = line.room.carts.of_holder(user)?;
         let cart = self.orders.named_cart(turn.cart(), &[]).ok()?;
         let time_if = |state| cart.head_if(state).map(|head| self.orders.get(head).time_ms);
-        let ends_ms = line.to_ledger_ms(turn.ends_ms);
+        let ends_ms = self.end_of(line, turn);
         Some(match (time_if(Confirmed), time_if(Held)) {
             (Some(paid_ms), _) => (TurnStage::Paid, paid_ms),
             _ if line.running_turn(turn.cart()).is_some() => (TurnStage::Shopping, ends_ms),

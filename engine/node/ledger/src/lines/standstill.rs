@@ -89,7 +89,7 @@ impl Market<'_> {
         let line = self.rooms.lines.get(&sale.id);
         match line.filter(|_| self.log.reached_rules().forgives_absences) {
             None => u64::MAX,
-            Some(_) if sale.is_room_off() => 0,
+            Some(line) if sale.is_room_off() || !line.room.carts.presales.is_empty() => 0,
             Some(line) if line.state.paused_ms == 0 => line.line_ms(),
             Some(line) => line.line_ms().saturating_sub(LINE_REACTION_MS.into()),
         }

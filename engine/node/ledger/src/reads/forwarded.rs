@@ -13,6 +13,7 @@ use sluice_protocol::sale::SaleName;
 use sluice_protocol::staff::VisitReply;
 use sluice_protocol::stock::ListReservationsItem;
 use sluice_protocol::text::{TextFields, TextList};
+use sluice_protocol::ticket::TicketKey;
 use sluice_protocol::{Answer, ProductId, ReservationId, ReservationState, Texts, UserId};
 
 use crate::command::{BasketCommand, ReserveCommand};
@@ -89,6 +90,7 @@ forward! { to market():
     fn line_of(sale: u64) -> Option<LineView>;
     fn room(sale: &LedgerSale) -> Option<RoomStatus>;
     fn earliest_ticket_end_ms(sale: &LedgerSale) -> u64;
+    fn presale_keys(sale: &LedgerSale) -> Vec<TicketKey>;
     fn visit_rows(user: UserId, visits: Vec<LineVisit>) -> Vec<VisitReply>;
 }
 

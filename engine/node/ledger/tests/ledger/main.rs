@@ -10,6 +10,7 @@ mod ledger_support;
 mod mutants;
 
 mod access_limits;
+mod cart_turns;
 mod carts;
 mod checkout_cases;
 mod checkout_model;

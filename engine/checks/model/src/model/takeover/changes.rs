@@ -103,9 +103,10 @@ impl ModelApplier<'_> {
             Definition::DropPiece(head, piece) => {
                 self.repeat_piece(head, piece).map_err(|refusal| refusal.answer(self.at))
             }
-            Definition::HoldTier(_) | Definition::OmittedBans | Definition::OmittedBuyers => {
-                Ok(false)
-            }
+            Definition::Turn(..)
+            | Definition::HoldTier(_)
+            | Definition::OmittedBans
+            | Definition::OmittedBuyers => Ok(false),
         }
     }
 
@@ -249,6 +250,7 @@ fn changed_part(definition: &Definition<'_>, product: u64, sequence: u64) -> Opt
         | Definition::Retire
         | Definition::ForgottenVersions(_)
         | Definition::OmittedBans
+        | Definition::Turn(..)
         | Definition::OmittedBuyers => None,
     }
 }
