@@ -1,7 +1,7 @@
 """Follows docs/operate/production.md, with the commands and the files on that page.
 Then it changes the cluster as the other pages say, while buyers come through the doors.
 
-The shop is that of the door's guide, and the visitor that of its reference.
+The shop is that of the door's tests, and the visitor that of its reference.
 """
 
 import json
@@ -56,7 +56,8 @@ def example(page: str, words: str) -> str:
 def start_shop() -> None:
     token = Path("production/tokens/shop.token").read_text().strip()
     addresses = re.findall(r"https://db\d:7380", PAGE)
-    program = example("guides/door.md", "make_server").replace('"127.0.0.1", 8000', '"shop", 8000')
+    program = (ROOT / "engine/door/tests/visits/shop.py").read_text()
+    program = program.replace('"127.0.0.1", 8000', '"shop", 8000')
     program = program.replace('"http://127.0.0.1:7380"', f"{addresses}, token={token!r}")
     spawn("shop", "env", f"PYTHONPATH={ROOT}/client/python", f"SSL_CERT_FILE={AUTHORITY}",
           sys.executable, "-Bc", program)
@@ -71,7 +72,7 @@ def buy(door: str, buyer: str) -> None:
     # Python has added this ending to a host name without a dot.
     run("sed", "-i", r"s/\.local\t/\t/", "cookies.txt")
     wait_for("a hold", lambda: "reserved" in run(*curl, "--cookie", "cookies.txt"))
-    operate(f"sluice confirm 'cart-of-{buyer}#1' --deadline 60s")
+    operate(f"sluice confirm '{buyer}-purchase-1#1' --deadline 60s")
     wait_for(f"the order of {buyer}", partial(
         query, f"SELECT 1 FROM sluice_orders WHERE state = 'sold' AND user_text = '{buyer}'"))
 

@@ -1,4 +1,4 @@
-// The site of a history: a node, the shop of the guide, two doors, and a load balancer.
+// The site of a history: a node, a shop, two doors, and a load balancer.
 
 import assert from "node:assert/strict";
 import { execFile, spawn } from "node:child_process";
@@ -78,15 +78,14 @@ export class Site {
   }
 
   async startShop() {
-    const guide = readFileSync(join(REPOSITORY, "docs/guides/door.md"), "utf8");
-    let [, source] = /<!-- file: shop.py -->\n```python\n(.*?)```/s.exec(guide);
+    let source = readFileSync(new URL("shop.py", import.meta.url), "utf8");
     const addresses = {
       "http://127.0.0.1:7380": this.node.http,
       '"127.0.0.1", 8000': `"${this.shopUrl.hostname}", ${this.shopUrl.port}`,
     };
-    for (const [ofGuide, own] of Object.entries(addresses)) {
-      assert.ok(source.includes(ofGuide), `the guide's shop has no ${ofGuide}`);
-      source = source.replace(ofGuide, own);
+    for (const [usual, own] of Object.entries(addresses)) {
+      assert.ok(source.includes(usual), `the shop has no ${usual}`);
+      source = source.replace(usual, own);
     }
     this.#shop = spawn("python3", ["-B", "-c", source], { ...PYTHON, stdio: "ignore" });
     await waitUntil("the shop serves", () => isUp(this.shopUrl));
