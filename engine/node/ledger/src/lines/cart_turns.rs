@@ -14,6 +14,9 @@ const REMEMBERED_MS: u64 = 24 * 3_600_000;
 /// The most turns that one step of a line forgets.
 const FORGOTTEN_PER_STEP_MAX: usize = 1024;
 
+/// The first byte of packed turns, which tells them from the lots of a room.
+const MARK: u8 = 1;
+
 packed! {
     #[derive(Copy)]
     pub(super) struct CartTurn {
@@ -98,6 +101,7 @@ impl CartTurns {
 impl Packed for CartTurns {
     fn pack(&self, out: &mut Vec<u8>) {
         if !self.is_empty() || !self.presales.is_empty() {
+            out.push(MARK);
             self.by_cart.values().copied().collect::<Vec<_>>().pack(out);
             self.presales.pack(out);
         }
@@ -105,7 +109,8 @@ impl Packed for CartTurns {
 
     fn unpack(bytes: &mut &[u8]) -> Option<Self> {
         let mut turns = Self::default();
-        if !bytes.is_empty() {
+        if let [MARK, rest @ ..] = *bytes {
+            *bytes = rest;
             Vec::unpack(bytes)?.into_iter().for_each(|turn| turns.put(turn));
             turns.presales = Vec::unpack(bytes)?;
         }
