@@ -61,7 +61,8 @@ layouts! {
         reserved: [u8; 10] as WireForm::Reserved,
     }
 
-    /// One line of a cart with a ticket. The ticket of the first line counts.
+    /// One line of a cart with a ticket. The ticket of the first line counts. In a purchase those
+    /// of all lines count, and lines with no product and no quantity can follow with further ones.
     pub struct TicketCartItem: Debug, RequestItem {
         /// The line.
         pub line: CartItem,

@@ -326,6 +326,10 @@ report_fields! {
     payment: String,
     /// Until when the cart can grow without a further ticket.
     turn_ends_ms: u64,
+    /// The drop whose waiting room can give the ticket that a purchase lacks.
+    room: String,
+    /// The path of its waiting page at a door. Add `?to=` with the page to come back to.
+    wait_path: String,
 }
 
 /// Why one item of a basket or of a return was refused.
