@@ -2,6 +2,7 @@
 
 import asyncio
 import json as jsonlib
+import re
 from collections.abc import Mapping
 from contextlib import closing
 from dataclasses import dataclass
@@ -16,6 +17,7 @@ from programs import DEADLINE_S
 
 FAULT_HEADER = "Twin-Fault"
 REDIRECTS_MAX = 10
+WAITING_PAGE = r"/_sluice/(rooms/[^/]+/)?wait"
 
 
 class SentToRoom(Exception):
@@ -76,13 +78,13 @@ class Browser:
             page = await asyncio.to_thread(self.exchange, Request(url, body, fields, method=method))
             if FAULT_HEADER in page.headers:
                 raise ShopError
-            if page.status == 403 and '"not_admitted"' in page.text:
-                raise SentToRoom(page.json()["page"])
+            if page.status == 403 and (link := re.search(WAITING_PAGE, page.text)):
+                raise SentToRoom(link[0])
             if "Location" not in page.headers:
                 assert page.status < 500 and page.status != 429, f"she reads {page}"
                 return page
             url = urljoin(url, page.headers["Location"])
-            if urlsplit(url).path.startswith("/_sluice/") and urlsplit(url).path.endswith("/wait"):
+            if re.fullmatch(WAITING_PAGE, urlsplit(url).path):
                 raise SentToRoom(url)
             if page.status not in (307, 308):
                 method, body = "GET", None
