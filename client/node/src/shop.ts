@@ -17,7 +17,7 @@ export interface ReleaseOptions extends CallOptions {
 }
 
 export interface HoldOptions extends ReleaseOptions, SettleOptions {
-  /** The header `Sluice-Ticket`, which a door adds. */
+  /** The header `Sluice-Tickets`, which a door adds, or one ticket. Sluice picks those that the items need. */
   ticket?: string | null | undefined;
   /** Up to 256 bytes that each event of the hold has. */
   note?: string | undefined;

@@ -23,10 +23,11 @@ export function readOffer(reply: Reply): Result.OnSale | Result.NotOnSale {
   if (answer.status === "unknown_product") return notOnSale("unknown_product");
   if (!answer.ok) throw unexpected(reply);
   const { state = "open" } = document;
-  if (state === "paused" || state === "closed") return notOnSale(state);
-  if (state !== "open") return notOnSale("not_open", timeOf(document.opens_ms));
+  const room = document.room as string | undefined;
+  if (state === "paused" || state === "closed") return notOnSale(state, room);
+  if (state !== "open") return notOnSale("not_open", room, timeOf(document.opens_ms));
   const units = Number(document.for_public ?? document.available);
-  if (units === 0) return notOnSale(Number(document.held) > 0 || Number(document.available) > 0 ? "all_held" : "sold_out");
+  if (units === 0) return notOnSale(Number(document.held) > 0 || Number(document.available) > 0 ? "all_held" : "sold_out", room);
   const limit = Math.min(Number(document.per_user_limit) || Infinity, Number(document.sale_limit) || Infinity);
   return {
     kind: "on_sale",
@@ -34,17 +35,19 @@ export function readOffer(reply: Reply): Result.OnSale | Result.NotOnSale {
     limit: limit < Infinity ? limit : undefined,
     closesMs: timeOf(document.closes_ms),
     needsTicket: document.needs_ticket === true,
+    room,
+    turnMs: timeOf(document.turn_ms),
   };
 }
 
 export function readHold(reply: Reply): Result.Held | Result.Paid | Result.Refused {
-  const { reference, order, deadline_ms: deadline } = reply.document;
+  const { reference, order, deadline_ms: deadline, turn_ends_ms: turnEnds } = reply.document;
   if (reply.answer.status !== "reserved" || typeof reference !== "string") return paidOrRefused(reply);
-  return { kind: "held", reference, order: order as string, deadlineMs: Number(deadline) };
+  return { kind: "held", reference, order: order as string, deadlineMs: Number(deadline), turnEndsMs: timeOf(turnEnds) };
 }
 
 export function readRelease(reply: Reply): Result.Released | Result.Paid | Result.Refused {
-  return reply.answer.ok ? { kind: "released" } : paidOrRefused(reply);
+  return reply.answer.ok ? { kind: "released", turnEndsMs: timeOf(reply.document.turn_ends_ms) } : paidOrRefused(reply);
 }
 
 export function readNotice(reply: Reply): Result.Kept | Result.Paid | Result.NotHeld {
@@ -129,11 +132,13 @@ function refused(reply: Reply): Result.Refused {
     items,
     opensMs: timeOf(document.opens_ms),
     retryAfterMs: document.retry_after_ms as number | undefined,
+    room: document.room as string | undefined,
+    waitPath: document.wait_path as string | undefined,
   };
 }
 
-function notOnSale(reason: Result.NotOnSale["reason"], opensMs?: number): Result.NotOnSale {
-  return { kind: "not_on_sale", reason, message: NOT_ON_SALE[reason], opensMs };
+function notOnSale(reason: Result.NotOnSale["reason"], room?: string, opensMs?: number): Result.NotOnSale {
+  return { kind: "not_on_sale", reason, message: NOT_ON_SALE[reason], opensMs, room };
 }
 
 /** The server writes 0 or 2^64 - 1 if there is no such time. */

@@ -16,6 +16,10 @@ export interface OnSale {
   readonly limit?: number | undefined;
   readonly closesMs?: number | undefined;
   readonly needsTicket: boolean;
+  /** The drop, if it has a waiting room. */
+  readonly room?: string | undefined;
+  /** The length of a turn in this room. Without turns, a ticket allows one hold. */
+  readonly turnMs?: number | undefined;
 }
 
 export interface NotOnSale {
@@ -23,6 +27,8 @@ export interface NotOnSale {
   readonly reason: "not_open" | "paused" | "closed" | "sold_out" | "all_held" | "unknown_product";
   readonly message: string;
   readonly opensMs?: number | undefined;
+  /** The drop, if it has a waiting room. */
+  readonly room?: string | undefined;
 }
 
 /** The items wait for a payment until the deadline. */
@@ -32,6 +38,8 @@ export interface Held {
   readonly reference: string;
   readonly order: string;
   readonly deadlineMs: number;
+  /** Until then, the cart can grow without a further ticket. Absent if it has no turn. */
+  readonly turnEndsMs?: number | undefined;
 }
 
 /** The cart is paid already. Another purchase needs another name. */
@@ -48,6 +56,10 @@ export interface Refused {
   readonly items: readonly RefusedItem[];
   readonly opensMs?: number | undefined;
   readonly retryAfterMs?: number | undefined;
+  /** The drop whose waiting room can give her the ticket that she lacks. Absent if waiting cannot help. */
+  readonly room?: string | undefined;
+  /** The door's page of this room. Add `?to=` with the encoded address to which she returns. */
+  readonly waitPath?: string | undefined;
 }
 
 export interface RefusedItem {
@@ -61,6 +73,8 @@ export interface RefusedItem {
 
 export interface Released {
   readonly kind: "released";
+  /** Until then, the cart can be filled again without a further ticket. Absent if it has no turn. */
+  readonly turnEndsMs?: number | undefined;
 }
 
 export interface Kept {

@@ -42,6 +42,26 @@ async function awaitOffer(product = "", reason = "") {
   }
 }
 
+test("a cart keeps its turn while it grows and is emptied", async () => {
+  const one = await drop("air", 'waiting_room = { wave = "1s", turn = "10m" }');
+  const { room, turnMs } = await expect("on_sale", shop.offer("air"));
+  assert.deepEqual([room, turnMs], ["air", 600_000]);
+  const refused = await expect("refused", shop.hold("turn", "ada", one, { ticket: "" }));
+  assert.deepEqual([refused.room, refused.waitPath], ["air", "/_sluice/rooms/air/wait"]);
+
+  const { place = "" } = await client.join("air", "ada");
+  let ticket;
+  for (const end = Date.now() + 30_000; !ticket; ) {
+    assert.ok(Date.now() < end, "she is not admitted");
+    ({ ticket } = await client.claim("air", "ada", place));
+  }
+  const { turnEndsMs } = await expect("held", shop.hold("turn", "ada", one, { ticket: `past=x&air=${ticket}` }));
+  assert.ok(Number(turnEndsMs) > Date.now());
+  assert.ok(Number((await expect("released", shop.release("turn", "ada"))).turnEndsMs) >= Number(turnEndsMs));
+  await expect("held", shop.hold("turn", "ada", [...one, ...one]));
+  assert.equal((await awaitOffer("air", "all_held")).room, "air");
+});
+
 test("a cart sells once, and its units come back once", async () => {
   const one = await drop("shoe", 'payment_hold = "2h"\n[groups.orders]');
   const cart = 'a/"ö';
@@ -49,7 +69,7 @@ test("a cart sells once, and its units come back once", async () => {
   await expect("empty_cart", shop.show(cart));
   const hold = () => shop.hold(cart, 7, [...one, ...one], { note: "gift", ticket: null });
   const { reference, order, deadlineMs } = await expect("held", hold());
-  assert.deepEqual(await hold(), { kind: "held", reference, order, deadlineMs });
+  assert.deepEqual(await hold(), { kind: "held", reference, order, deadlineMs, turnEndsMs: undefined });
   const shown = { reference, order, user: "7", items, note: "gift" };
   assert.deepEqual(await shop.show(cart), { kind: "held_cart", ...shown, deadlineMs });
   assert.ok((await expect("kept", shop.paying(reference))).deadlineMs > deadlineMs + 3_600_000);
