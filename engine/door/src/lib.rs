@@ -11,6 +11,7 @@
 //! - `visitor`: what a visitor carries and proves
 //! - `limits`: rates and bans, which the doors share through bulletins
 //! - `seats`: counts the active visitors of a shop whose stock is elsewhere
+//! - `turns`: what the cluster has said about badges whose tickets have run out
 //! - `room_line`, `room_view`: the state of the lines, as the door has last read it
 //! - `room`: what a door has for each sale; `rules`: which requests need the badge of which room
 //! - `metrics`, `pages`: what operators and visitors read
@@ -45,6 +46,7 @@ mod settings;
 mod shop_health;
 mod spellings;
 pub mod staff;
+mod turns;
 mod visitor;
 mod web;
 

@@ -14,6 +14,7 @@ pub(crate) use crate::room_line::{RoomLine, RoomPhase};
 pub(crate) use crate::room_view::{PlaceFate, RoomFacts, RoomLines, RoomView};
 use crate::seats::SeatKeeper;
 use crate::shop_health::ShopSightings;
+use crate::turns::TurnFindings;
 use crate::visitor::DoorKeys;
 
 /// A waiting page asks about its place more often than this, in milliseconds.
@@ -54,6 +55,7 @@ pub(crate) struct Room {
     pub(crate) draining_seen_ms: AtomicU64,
     pub(crate) shop: ShopSightings,
     pub(crate) seats: SeatKeeper,
+    pub(crate) findings: TurnFindings,
     /// What the log has last said about it.
     pub(crate) last_report: Mutex<String>,
     outbox: Mutex<Vec<Bulletin>>,
@@ -77,6 +79,7 @@ impl Room {
             draining_seen_ms: AtomicU64::new(0),
             shop: ShopSightings::default(),
             seats: SeatKeeper::default(),
+            findings: TurnFindings::default(),
             last_report: Mutex::default(),
             outbox: Mutex::default(),
         }

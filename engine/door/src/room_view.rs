@@ -149,6 +149,12 @@ impl RoomLines {
         room.map(|room| room.added).unwrap_or_default()
     }
 
+    /// How long a payment that is under way can keep its units, in milliseconds.
+    pub(crate) fn payment_hold_ms(&self) -> u64 {
+        let terms = self.status.as_ref().and_then(|status| status.terms.as_ref());
+        terms.map_or(0, |terms| terms.added.payment_hold_ms.into())
+    }
+
     pub(crate) fn title(&self) -> Option<&str> {
         Some(self.status.as_ref()?.terms.as_ref()?.added.title.as_str()).filter(|it| !it.is_empty())
     }
@@ -306,6 +312,9 @@ impl RoomView {
             return line.state.phase != LinePhase::Closed
                 && turn.created_ms() >= Some(line.state.start_ms);
         }
-        self.facts.lines().is_some_and(|lines| self.is_held_up || !lines.is_of_earlier_draw(turn))
+        // With turns, the ticket of a presale is valid in the next draw too.
+        self.facts.lines().is_some_and(|lines| {
+            self.is_held_up || !lines.is_of_earlier_draw(turn) || lines.added().turn_ms > 0
+        })
     }
 }

@@ -19,6 +19,8 @@ const OVERRIDE_HEADERS: [&str; 3] = ["xhttpmethodoverride", "xhttpmethod", "xmet
 pub(crate) enum RuleEffect {
     /// The request needs the badge of one of these.
     Rooms(Vec<Arc<Room>>),
+    /// It needs a ticket, a turn or a hold of one of these.
+    Turn(Vec<Arc<Room>>),
     /// It has limits, and needs no further badge.
     Open,
     /// It passes without any check, unless an earlier rule has matched.
@@ -82,7 +84,8 @@ impl<'a> RuledRequest<'a> {
 impl DoorRule {
     pub(super) fn is_matched_by(&self, request: &RuledRequest<'_>) -> bool {
         match self.effect {
-            RuleEffect::Rooms(_) => self.conditions.may_match(request),
+            RuleEffect::Rooms(_) => self.conditions.may_match(request, QueryPattern::may_match),
+            RuleEffect::Turn(_) => self.conditions.may_match(request, QueryPattern::has_values),
             RuleEffect::Open | RuleEffect::Bypass => self.conditions.surely_match(request),
         }
     }
@@ -101,10 +104,14 @@ impl RuleConditions {
         !self.paths.is_empty() || !self.exact_paths.is_empty()
     }
 
-    fn may_match(&self, request: &RuledRequest<'_>) -> bool {
+    fn may_match(
+        &self,
+        request: &RuledRequest<'_>,
+        is_in_query: impl Fn(&QueryPattern, &str) -> bool,
+    ) -> bool {
         allows(&self.hosts, |own| request.host.is_none_or(|host| host == own))
             && allows(&self.paths, |own| own.may_match(&request.path))
-            && allows(&self.queries, |own| own.may_match(request.query))
+            && allows(&self.queries, |own| is_in_query(own, request.query))
             && allows(&self.methods, |own| request.has_method(own) || request.may_have_any_method())
     }
 

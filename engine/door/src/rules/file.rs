@@ -27,8 +27,8 @@ const ROOMS_MAX: usize = 64;
 /// The default time in which visitors gather before a draw, in milliseconds.
 const LEAD_MS: u64 = 30 * 60_000;
 
-const RULE_KEYS: [&str; 8] =
-    ["host", "path", "exact_path", "query", "parameters", "method", "room", "access"];
+const RULE_KEYS: [&str; 9] =
+    ["host", "path", "exact_path", "query", "parameters", "method", "room", "turn", "access"];
 
 type FileValue<'a> = Spanned<DeValue<'a>>;
 
@@ -102,7 +102,7 @@ impl RulesReader<'_> {
                 self.add_rule(rule)?;
             }
         }
-        check_keys(table_of(last)?, &["room", "access"])?;
+        check_keys(table_of(last)?, &["room", "turn", "access"])?;
         let effect = self.read_effect(last)?;
         self.parsed.rules.push(DoorRule { conditions: RuleConditions::default(), effect });
         for (name, options) in file.get("rooms").map(table_of).transpose()?.into_iter().flatten() {
@@ -137,7 +137,7 @@ impl RulesReader<'_> {
             return Err(mistake(rule, "a rule needs a host, a path, a query or a method"));
         }
         let effect = self.read_effect(rule)?;
-        if matches!(effect, RuleEffect::Rooms(_))
+        if matches!(effect, RuleEffect::Rooms(_) | RuleEffect::Turn(_))
             && let Some(narrow) = table.get("exact_path").or(table.get("parameters"))
         {
             let why = "a longer address would go around this rule: use `path` and `query`";
@@ -157,16 +157,19 @@ impl RulesReader<'_> {
 
     fn read_effect(&mut self, rule: &FileValue<'_>) -> Result<RuleEffect, RulesMistake> {
         let table = table_of(rule)?;
-        match (table.get("room"), table.get("access")) {
-            (Some(_), None) => {
+        match (table.get("room"), table.get("turn"), table.get("access")) {
+            (Some(_), None, None) => {
                 list(table, "room", |name| self.add_room(name)).map(RuleEffect::Rooms)
             }
-            (None, Some(access)) => item(access, |word| match &*word.to_ascii_lowercase() {
+            (None, Some(_), None) => {
+                list(table, "turn", |name| self.add_room(name)).map(RuleEffect::Turn)
+            }
+            (None, None, Some(access)) => item(access, |word| match &*word.to_ascii_lowercase() {
                 "open" => Ok(RuleEffect::Open),
                 "bypass" => Ok(RuleEffect::Bypass),
                 _ => Err("expected \"open\" or \"bypass\""),
             }),
-            _ => Err(mistake(rule, "give it either a `room` or an `access`")),
+            _ => Err(mistake(rule, "give it either a `room`, a `turn` or an `access`")),
         }
     }
 

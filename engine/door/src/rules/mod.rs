@@ -72,6 +72,18 @@ impl DoorRules {
         self.rooms.iter().find(|room| room.sale == sale)
     }
 
+    pub(crate) fn has_turn_rule(&self, room: &Arc<Room>) -> bool {
+        self.rules.iter().any(|rule| match &rule.effect {
+            RuleEffect::Turn(rooms) => rooms.iter().any(|it| Arc::ptr_eq(it, room)),
+            RuleEffect::Rooms(_) | RuleEffect::Open | RuleEffect::Bypass => false,
+        })
+    }
+
+    /// The one under which the door probes the shop.
+    pub(crate) fn first_host(&self) -> Option<&HostName> {
+        self.hosts.first()
+    }
+
     /// `None` for a host that is not the shop's. Servers answer it as one of their own.
     pub(crate) fn known_host(&self, host: &str) -> Option<&HostName> {
         self.hosts.iter().find(|own| own.is(host))

@@ -37,12 +37,21 @@ impl FromStr for QueryPattern {
 impl QueryPattern {
     /// Whether some server could find these parameters in the query.
     pub(super) fn may_match(&self, query: &str) -> bool {
+        self.is_found(query, ValuePattern::may_match)
+    }
+
+    /// The same with exact values, so that the buyer of `air-max` does not wait for `air`.
+    pub(super) fn has_values(&self, query: &str) -> bool {
+        self.is_found(query, |own, value| decode(value).eq(own.exact.iter().copied()))
+    }
+
+    fn is_found(&self, query: &str, is_value: impl Fn(&ValuePattern, &str) -> bool) -> bool {
         self.0.iter().all(|own| {
             // Only some servers also split at a semicolon.
             let mut all = pairs(query, &['&']).chain(pairs(query, &['&', ';']));
             all.any(|(name, value)| {
                 may_be_named(name, &own.name_letters)
-                    && own.value.as_ref().is_none_or(|own| own.may_match(value))
+                    && own.value.as_ref().is_none_or(|own| is_value(own, value))
             })
         })
     }

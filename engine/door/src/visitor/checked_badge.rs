@@ -47,6 +47,15 @@ impl CheckedBadge {
             .into_iter()
             .chain(ticket.map(|ticket| (TICKET_HEADER, format_ticket(ticket))))
     }
+
+    /// Adds its ticket to the value of `Sluice-Tickets`.
+    pub(crate) fn list_ticket(&self, sale: &str, list: &mut Vec<u8>) {
+        let Some(ticket) = &self.badge.ticket else { return };
+        let separator = if list.is_empty() { "" } else { "&" };
+        let parts = [separator.as_bytes(), sale.as_bytes(), b"=", &ticket_text(ticket)];
+        list.reserve_exact(parts.iter().map(|part| part.len()).sum());
+        parts.iter().for_each(|part| list.extend_from_slice(part));
+    }
 }
 
 fn format_visitor(visitor: &str) -> HeaderValue {
@@ -60,9 +69,13 @@ fn format_turn(turn: ReservationId) -> HeaderValue {
 }
 
 fn format_ticket(ticket: &Ticket) -> HeaderValue {
-    let mut text = [0; (4 * TICKET_LEN).div_ceil(3)];
+    to_header(&ticket_text(ticket))
+}
+
+fn ticket_text(ticket: &Ticket) -> [u8; (4 * TICKET_LEN).div_ceil(3)] {
+    let mut text = [0; _];
     URL_SAFE_NO_PAD.encode_slice(ticket.as_bytes(), &mut text).expect("the text has this length");
-    to_header(&text)
+    text
 }
 
 fn to_header(text: &[u8]) -> HeaderValue {

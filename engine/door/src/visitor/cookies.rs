@@ -18,8 +18,11 @@ pub(crate) const PASS: &str = "sluice_pass";
 pub(crate) const PERMIT: &str = "sluice_permit";
 /// Shows that the visitor keeps cookies, before it takes a seat.
 pub(crate) const OFFER: &str = "sluice_offer";
-/// The product for which the visitor waits. The page or the shop sets it.
+/// The product for which the visitor waits. The page or the shop sets it. With a badge, the door
+/// sets a copy for all paths, whose name ends with the room.
 pub(crate) const ITEM: &str = "sluice_item";
+/// Names a room whose rules `sluice door check` wants to meet before they apply to others.
+pub(crate) const CHECK: &str = "sluice_check";
 /// The token with which the shop vouches for a login. The shop sets it.
 pub(crate) const LOGIN: &str = "sluice_login";
 
@@ -100,6 +103,7 @@ pub(crate) fn set(
     let age = match value {
         "" => 0,
         _ if opens_shop && name != BADGE => SHORT_AGE_SECONDS,
+        _ if name.starts_with(ITEM) => SHORT_AGE_SECONDS,
         _ => AGE_SECONDS,
     };
     // A payment page can send the buyer back with a POST, which has no cookies of the kind `Lax`.

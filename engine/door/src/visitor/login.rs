@@ -31,6 +31,18 @@ impl LoginClaims {
         self.expires_seconds <= now_ms / 1000
     }
 
+    /// Whether a token names this account in the usual spelling. It is cheap, and proves nothing.
+    pub(crate) fn seems_to_name(token: &[u8], account: &str) -> bool {
+        let claims = token.split(|byte| *byte == b'.').nth(1).unwrap_or_default();
+        let Ok(claims) = URL_SAFE_NO_PAD.decode(claims) else { return false };
+        let key = br#""sub""#;
+        let mut values =
+            memchr::memmem::find_iter(&claims, key).map(|at| &claims[at + key.len()..]);
+        let rest =
+            values.next().and_then(|it| it.strip_prefix(b":\"")?.strip_prefix(account.as_bytes()));
+        rest.is_some_and(|rest| rest.starts_with(b"\"")) && values.next().is_none()
+    }
+
     /// The algorithm in the token's header is ignored, so a token cannot choose a weaker one. An
     /// error is for the developer of the shop. The result may have expired.
     pub(crate) fn verify(

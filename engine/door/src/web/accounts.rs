@@ -3,12 +3,62 @@
 //! The place of a guest moves to the account that logs in. That of an account never moves, or
 //! several accounts could pool their chances. It waits in a second cookie until its owner is back.
 
+use std::borrow::Cow;
+
+use percent_encoding::percent_decode_str;
 use sluice_client::MovePlaceOutcome;
 
 use super::responses::{DoorResponse, ResponseHeaders};
 use super::standing::{RoomVisit, too_many_requests, unavailable};
-use super::visit::Visit;
+use super::visit::{Visit, without_site};
+use crate::room::{RoomLines, RoomView};
 use crate::visitor::{KeptPlace, LoginClaims, Puzzle, SealPurpose, VisitorState, cookies};
+
+impl Visit<'_> {
+    /// The genuine token that lasts longest. One that has expired still says who waits.
+    pub(super) fn token(&self) -> Option<Result<LoginClaims, &'static str>> {
+        let Visit { door, room, headers, now, .. } = *self;
+        let secret = &door.settings.login.as_ref()?.secret;
+        let sale = room.sale.as_str();
+        let audiences = [sale, door.settings.login_audience.as_deref().unwrap_or(sale)];
+        let verify = |token| LoginClaims::verify(token, &audiences, secret, now.ms);
+        let tokens = cookies::values(headers, cookies::LOGIN).map(verify);
+        tokens.max_by_key(|token| token.as_ref().ok().map(|login| login.expires_seconds))
+    }
+
+    /// Whether `owner` is an account, and somebody else has logged in. The link of a tester
+    /// replaces a login.
+    pub(super) fn is_other_account(&self, owner: &str, view: &RoomView) -> bool {
+        if self.door.settings.login.is_none() || Puzzle::is_visitor(owner) {
+            return false;
+        }
+        let is_trial = |lines: &RoomLines| lines.is_trial(lines.front().line.state.id);
+        let mut tokens = cookies::values(self.headers, cookies::LOGIN);
+        !tokens.all(|token| LoginClaims::seems_to_name(token, owner))
+            && self.token().is_some_and(|token| token.is_ok_and(|login| login.account != owner))
+            && !view.facts.lines().is_some_and(is_trial)
+    }
+
+    /// Whether it asks for the address to which the waiting page sends a visitor to log in. A
+    /// further parameter could make the shop do something else.
+    pub(super) fn is_for_login_page(&self) -> bool {
+        let login = self.door.settings.login.as_ref();
+        let Some(page) = login.and_then(|login| login.page.as_deref()) else { return false };
+        let page = page.split_once('#').map_or(page, |(page, _)| page);
+        let is_here = page.starts_with('/') || page.split('/').nth(2) == Some(self.host);
+        let target = without_site(page);
+        let (path, query) = target.split_once('?').unwrap_or((target, ""));
+        is_here
+            && path.trim_end_matches('/') == self.path().trim_end_matches('/')
+            && fixed_parameters(query).eq(fixed_parameters(self.query()))
+    }
+}
+
+/// The decoded parameters of a login page, without the address to which it returns.
+fn fixed_parameters(query: &str) -> impl Iterator<Item = Vec<Cow<'_, [u8]>>> {
+    let pairs = query.split(['&', ';']).filter(|it| !it.is_empty() && !it.starts_with("next="));
+    pairs.map(|pair| pair.split_terminator('=').map(|it| percent_decode_str(it).into()).collect())
+}
 
 impl RoomVisit<'_> {
     /// The places of whoever uses the browser now: the one to show, and perhaps an earlier one that

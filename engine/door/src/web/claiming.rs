@@ -2,9 +2,8 @@
 
 use std::time::Duration;
 
-use percent_encoding::percent_decode;
 use sluice_client::{
-    ClaimOutcome, Error, Product, ProductId, ReservationId, Ticket, TicketFault, Wish, WishObstacle,
+    ClaimOutcome, Error, Product, ReservationId, Ticket, TicketFault, TurnStage, Wish, WishObstacle,
 };
 
 use super::responses::{DoorResponse, ResponseHeaders};
@@ -14,7 +13,7 @@ use crate::seats::Seating;
 use crate::visitor::{Badge, DoorKeys, KeptPlace, Puzzle, VisitorState, WaitingPlace, cookies};
 
 /// What has become of a called place.
-enum ClaimVerdict {
+pub(super) enum ClaimVerdict {
     /// A room that counts visitors gives no ticket.
     Admitted(Option<Ticket>),
     Waits(Duration, Option<WishObstacle>),
@@ -35,8 +34,7 @@ impl RoomVisit<'_> {
                 self.waiting(self.waiting_place(kept), pause, obstacle)
             }
             _ if may_pay => self.state(&self.admission(false)),
-            ClaimVerdict::Passed if kept.was_admitted => self.invite(VisitorState::Over),
-            ClaimVerdict::Passed => self.invite(VisitorState::Missed),
+            ClaimVerdict::Passed => self.show_passed(kept).await,
             ClaimVerdict::Void => self.invite(VisitorState::New),
             ClaimVerdict::Refused(state) => self.state(&state),
         }
@@ -70,32 +68,31 @@ impl RoomVisit<'_> {
         }
     }
 
-    /// A badge outlasts each hold that its ticket can get, so a buyer who pays keeps it. A badge
-    /// without a ticket lasts as long as its seat.
+    /// A badge without a ticket lasts as long as its seat.
     pub(super) fn seal_badge(
         &self,
         visitor: &str,
         turn: ReservationId,
         ticket: Option<Ticket>,
     ) -> String {
-        let longest_ms = self.visit.now.ms + DoorKeys::LIFE_MS;
-        let after_ticket_ms = self.room.hold_ms_max() + self.visit.door.stay_ms();
-        let ends_ms = ticket.map(|it| it.claims().latest_ms.saturating_add(after_ticket_ms));
-        let expires_ms = ends_ms.map_or(longest_ms, |ends_ms| ends_ms.min(longest_ms));
+        let expires_ms = self.badge_end_ms(ticket.map_or(u64::MAX, |it| it.claims().latest_ms));
         Badge { visitor: visitor.to_owned(), turn, expires_ms, ticket }.seal(self.keys)
     }
 
-    pub(super) fn wanted_product(&self) -> Option<ProductId> {
-        if !self.visit.room.options().offers_products {
-            return None;
+    /// A badge outlasts each hold that its ticket can get, so a buyer who pays keeps it. Pauses
+    /// prolong a turn without a limit, so its badge lasts as long as its key.
+    pub(super) fn badge_end_ms(&self, ticket_ends_ms: u64) -> u64 {
+        let longest_ms = self.visit.now.ms + DoorKeys::LIFE_MS;
+        if self.has_turns() {
+            return longest_ms;
         }
-        let name = cookies::values(self.visit.headers, cookies::ITEM).next()?;
-        let name = percent_decode(name).decode_utf8().ok()?;
-        Some(self.room.offers().find(|product| product.key().to_string() == name)?.id)
+        let held_ms = self.room.hold_ms_max() + self.lines.payment_hold_ms();
+        ticket_ends_ms.saturating_add(held_ms + self.visit.door.stay_ms()).min(longest_ms)
     }
 
-    async fn claim(&self, kept: &KeptPlace) -> ClaimVerdict {
-        let Visit { door, now, .. } = *self.visit;
+    pub(super) async fn claim(&self, kept: &KeptPlace) -> ClaimVerdict {
+        let door = self.visit.door;
+        let now = door.clock.now();
         let stands_still = self.lines.standstill().is_some() && !kept.was_admitted;
         if self.view.is_held_up || stands_still {
             return ASKS_AGAIN;
@@ -199,8 +196,14 @@ impl RoomVisit<'_> {
     }
 
     fn admitted(&self, kept: &KeptPlace, ticket: Option<Ticket>) -> DoorResponse {
-        let badge = self.seal_badge(&kept.visitor, kept.turn(&self.room.line.state), ticket);
-        let response = self.state(&self.admission(true));
+        let turn = kept.turn(&self.room.line.state);
+        let known = self.visit.badge(self.keys, self.view).filter(|it| it.badge.turn == turn);
+        let ends_ms = |ticket: Option<Ticket>| Some(ticket?.claims().latest_ms);
+        let is_new =
+            ticket.is_none() || ends_ms(ticket) != ends_ms(known.and_then(|it| it.badge.ticket));
+        let report = ends_ms(ticket).map(|time_ms| self.report(TurnStage::Ticket, time_ms));
+        let badge = self.seal_badge(&kept.visitor, turn, ticket);
+        let response = self.with_choice(Self { report, ..*self }.state(&self.admission(is_new)));
         let response = response.with_cookie(cookies::BADGE, &badge, self.visit);
         self.with_place(response, &KeptPlace { was_admitted: true, ..kept.clone() })
     }

@@ -2,18 +2,24 @@
 
 use std::sync::Arc;
 
+use bytes::Bytes;
 use hyper::HeaderMap;
 use hyper::header::{HeaderName, HeaderValue};
 use sluice_client::UserId;
+use tokio::time::Instant;
 
+use super::choice::product_header;
 use super::readers::{is_nearly_empty, is_reader};
+use super::renewal::{RENEWAL_TIME_MAX, find_turn, fresh_until_ms};
 use super::visit::Visit;
 use crate::room::{Room, RoomPhase};
 use crate::rules::{RuleEffect, RuledRequest};
+use crate::turns::TurnFinding;
 use crate::visitor::{CheckedBadge, KeptPlace, StaffPass, cookies};
 
 const ROOM_HEADER: HeaderName = HeaderName::from_static("sluice-room");
 const TICKETS_HEADER: HeaderName = HeaderName::from_static("sluice-tickets");
+const PRODUCT_HEADER: HeaderName = HeaderName::from_static("sluice-product");
 
 /// What a request has, and what it lacks.
 #[derive(Default)]
@@ -21,6 +27,8 @@ pub(super) struct Clearance<'a> {
     /// Most buyers have only this one, which needs no allocation.
     first: Option<HeldBadge<'a>>,
     further: Vec<HeldBadge<'a>>,
+    /// The rooms of each `turn` rule for which it has only stale badges.
+    doubted: Vec<&'a [Arc<Room>]>,
     /// The room in which the visitor must wait first.
     pub(super) lacking: Option<&'a Arc<Room>>,
     /// The owner of a pass that has replaced a badge.
@@ -36,6 +44,10 @@ pub(super) struct HeldBadge<'a> {
     has_ticket: bool,
     /// Whether a rule of this request names its room.
     is_wanted: bool,
+    /// Whether its ticket has run out, so that only the cluster knows whether it can buy.
+    is_stale: bool,
+    /// Whether the request may hold units of its room. Others must not use up its tickets.
+    may_hold: bool,
 }
 
 /// What the shop learns about an admitted visitor.
@@ -44,6 +56,7 @@ pub(super) struct BadgeHeaders {
     has_ticket: bool,
     room: Option<HeaderValue>,
     tickets: Option<HeaderValue>,
+    product: Option<HeaderValue>,
 }
 
 impl<'a> Clearance<'a> {
@@ -62,23 +75,51 @@ impl<'a> Clearance<'a> {
         }
         let mut clearance = Self::with_badges(visit);
         // One request can take the units of two drops, so each rule needs a badge of its own.
-        while let Some(RuleEffect::Rooms(rooms)) = effects.next() {
-            clearance.require_one_of(rooms, visit);
-            if clearance.lacking.is_some() {
-                break;
+        while clearance.lacking.is_none() {
+            match effects.next() {
+                Some(RuleEffect::Rooms(rooms)) => clearance.require_badge(rooms, visit),
+                Some(RuleEffect::Turn(rooms)) => clearance.require_turn(rooms, visit),
+                Some(RuleEffect::Open | RuleEffect::Bypass) | None => break,
             }
         }
         Some(clearance)
+    }
+
+    pub(super) fn has_doubts(&self) -> bool {
+        self.lacking.is_none() && self.badges().any(HeldBadge::is_in_doubt)
+    }
+
+    /// Renews the tickets that the request may need. Returns the room in which it must wait.
+    pub(super) async fn settle_doubts(&mut self, visit: &Visit<'_>) -> Option<&'a Arc<Room>> {
+        let deadline = Instant::now() + RENEWAL_TIME_MAX;
+        for held in self.first.iter_mut().chain(&mut self.further) {
+            if held.is_in_doubt() {
+                let badge = &mut held.checked.badge;
+                let finding =
+                    find_turn(&Visit { room: held.room, ..*visit }, badge, deadline).await;
+                if let TurnFinding::Renewed(ticket) = finding {
+                    badge.ticket = Some(ticket);
+                }
+                held.is_stale = matches!(finding, TurnFinding::Lacking);
+            }
+        }
+        for rooms in std::mem::take(&mut self.doubted) {
+            if self.lacking.is_none() && !self.has_turn(rooms) {
+                self.do_without_badge(rooms, visit);
+            }
+        }
+        self.lacking
     }
 
     pub(super) fn badges(&self) -> impl Iterator<Item = &HeldBadge<'a>> {
         self.first.iter().chain(&self.further)
     }
 
-    pub(super) fn into_headers(self) -> Option<BadgeHeaders> {
+    pub(super) fn into_headers(self, visit: &Visit<'_>) -> Option<BadgeHeaders> {
         let tickets = self.all_tickets();
         let HeldBadge { room, checked, has_ticket, .. } = self.into_best()?;
-        Some(BadgeHeaders { checked, has_ticket, room: room.label.clone(), tickets })
+        let product = product_header(&Visit { room, ..*visit });
+        Some(BadgeHeaders { checked, has_ticket, room: room.label.clone(), tickets, product })
     }
 
     fn with_badges(visit: &Visit<'a>) -> Self {
@@ -87,19 +128,45 @@ impl<'a> Clearance<'a> {
     }
 
     /// The badge of a drop that is over counts too, because its owner may be paying.
-    fn require_one_of(&mut self, rooms: &'a [Arc<Room>], visit: &Visit<'_>) {
-        let now_ms = visit.now.ms;
-        let mut has_badge = false;
-        for held in self.first.iter_mut().chain(&mut self.further) {
-            if rooms.iter().any(|room| Arc::ptr_eq(room, held.room)) {
-                held.is_wanted = true;
-                has_badge = true;
-            }
+    fn require_badge(&mut self, rooms: &'a [Arc<Room>], visit: &Visit<'_>) {
+        if !self.want(rooms, !visit.is_read()) {
+            self.do_without_badge(rooms, visit);
         }
-        if has_badge {
+    }
+
+    fn require_turn(&mut self, rooms: &'a [Arc<Room>], visit: &Visit<'_>) {
+        if !self.want(rooms, true) {
+            self.do_without_badge(rooms, visit);
+        } else if !self.has_turn(rooms) {
+            self.doubted.push(rooms);
+        }
+    }
+
+    fn has_turn(&self, rooms: &[Arc<Room>]) -> bool {
+        self.badges().any(|held| !held.is_stale && held.is_of(rooms))
+    }
+
+    /// Marks the badges of these rooms, and returns whether it has any.
+    fn want(&mut self, rooms: &[Arc<Room>], may_hold: bool) -> bool {
+        let mut has_badge = false;
+        for held in self.first.iter_mut().chain(&mut self.further).filter(|it| it.is_of(rooms)) {
+            held.is_wanted = true;
+            held.may_hold |= may_hold;
+            has_badge = true;
+        }
+        has_badge
+    }
+
+    /// Looks for another way past a rule, and otherwise chooses the room to wait in.
+    fn do_without_badge(&mut self, rooms: &'a [Arc<Room>], visit: &Visit<'_>) {
+        if visit.is_for_login_page() {
             return;
         }
-        let guarding = || rooms.iter().filter(|room| room.is_guarding(now_ms));
+        let now_ms = visit.now.ms;
+        let is_checked = |room: &Room| {
+            cookies::values(visit.headers, cookies::CHECK).any(|it| it == room.sale.as_bytes())
+        };
+        let guarding = || rooms.iter().filter(|room| room.is_guarding(now_ms) || is_checked(room));
         match guarding().find_map(|room| find_pass(visit, room)) {
             Some(pass) => self.staff = Some(pass.user()),
             None => self.lacking = best_to_wait_in(guarding(), visit),
@@ -123,17 +190,15 @@ impl<'a> Clearance<'a> {
         })
     }
 
-    /// The door does not see the cart, so only the shop can choose among the badges.
+    /// The door does not see the cart, so the node chooses among the tickets.
     fn all_tickets(&self) -> Option<HeaderValue> {
-        if self.further.is_empty() {
-            return None;
+        let mut list = Vec::new();
+        for held in self.badges().filter(|held| held.has_ticket) {
+            held.checked.list_ticket(&held.room.sale, &mut list);
         }
-        let entry = |held: &HeldBadge<'_>| {
-            let ticket = held.checked.badge.ticket.filter(|_| held.has_ticket)?;
-            Some(format!("{}={ticket}", held.room.sale))
-        };
-        let list = self.badges().filter_map(entry).collect::<Vec<_>>().join("&");
-        (!list.is_empty()).then(|| list.try_into().expect("names and tickets are ASCII"))
+        (!list.is_empty()).then(|| {
+            HeaderValue::from_maybe_shared(Bytes::from(list)).expect("names and tickets are ASCII")
+        })
     }
 }
 
@@ -144,7 +209,22 @@ impl<'a> HeldBadge<'a> {
         let has_ticket = checked.badge.ticket.is_some()
             && view.accepts_ticket_of(checked.badge.turn)
             && !room.is_dormant(&view, visit.now.ms);
-        Some(Self { room, checked, has_ticket, is_wanted: false })
+        let is_of_front =
+            view.facts.lines().is_some_and(|it| !it.is_of_earlier_draw(checked.badge.turn));
+        let is_stale = checked.badge.ticket.as_ref().is_some_and(|ticket| {
+            let is_fresh = has_ticket && is_of_front && visit.now.ms < fresh_until_ms(ticket);
+            // The badge of `sluice door check` has a blank ticket, which buys nothing.
+            !is_fresh && ticket.is_well_formed()
+        });
+        Some(Self { room, checked, has_ticket, is_wanted: false, is_stale, may_hold: false })
+    }
+
+    fn is_of(&self, rooms: &[Arc<Room>]) -> bool {
+        rooms.iter().any(|room| Arc::ptr_eq(room, self.room))
+    }
+
+    fn is_in_doubt(&self) -> bool {
+        self.is_stale && self.may_hold
     }
 }
 
@@ -158,6 +238,9 @@ impl BadgeHeaders {
         }
         if let Some(tickets) = &self.tickets {
             headers.insert(TICKETS_HEADER, tickets.clone());
+        }
+        if let Some(product) = &self.product {
+            headers.insert(PRODUCT_HEADER, product.clone());
         }
     }
 }

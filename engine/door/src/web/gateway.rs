@@ -11,6 +11,7 @@ use std::time::Duration;
 
 use hyper::header::{HeaderName, HeaderValue};
 use hyper::{Method, Response, StatusCode};
+use sluice_client::SaleName;
 
 use super::cors::answer_preflight;
 use super::guard::await_passage;
@@ -81,10 +82,12 @@ impl GatewayQuestion {
             ..*question
         };
         if self == Self::NginxRefusal {
-            let (kind, seconds) = visit.header(REFUSAL).split_once(' ').unwrap_or_default();
+            let (kind, rest) = visit.header(REFUSAL).split_once(' ').unwrap_or_default();
+            let (seconds, room) = rest.split_once(' ').unwrap_or((rest, ""));
             let kind = kind.parse().unwrap_or(RefusalKind::NotAdmitted);
             let seconds: u32 = seconds.parse().unwrap_or(1);
-            return kind.after(Duration::from_secs(seconds.into())).respond_directly(&visit);
+            let refusal = kind.after(Duration::from_secs(seconds.into()));
+            return DoorRefusal { room: SaleName::new(room), ..refusal }.respond_directly(&visit);
         }
         match await_passage(&visit).await {
             Ok(passage) => {
@@ -122,5 +125,6 @@ fn refuse_nginx(refusal: DoorRefusal, visit: &Visit<'_>) -> DoorResponse {
 
 fn describe(refusal: DoorRefusal) -> HeaderValue {
     let kind: &str = refusal.kind.into();
-    format!("{kind} {}", whole_seconds(refusal.retry_after)).try_into().expect("it is ASCII")
+    let room = refusal.room.map(|room| format!(" {room}")).unwrap_or_default();
+    format!("{kind} {}{room}", whole_seconds(refusal.retry_after)).try_into().expect("it is ASCII")
 }

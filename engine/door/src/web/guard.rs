@@ -1,4 +1,5 @@
-//! Decides whether a request may reach the shop. It never waits for the cluster.
+//! Decides whether a request may reach the shop. It asks the cluster only about a ticket that has
+//! run out.
 
 use std::sync::Arc;
 use std::time::Duration;
@@ -47,7 +48,7 @@ impl Passage {
 
 /// Returns when the request may go on to the shop.
 pub(super) async fn await_passage(visit: &Visit<'_>) -> Result<Passage, DoorRefusal> {
-    await_shop(visit, decide(visit)).await
+    await_shop(visit, decide(visit).await).await
 }
 
 /// Lets a request that may pass wait for the shop's rate, and counts the result.
@@ -102,10 +103,15 @@ pub(super) fn may_enter_freely(visit: &Visit<'_>, view: &RoomView) -> bool {
         && door.limits.is_calm(visit.origin.subscriber(), visit.now)
 }
 
-pub(super) fn decide(visit: &Visit<'_>) -> Result<Passage, DoorRefusal> {
-    let Some(clearance) = Clearance::of(visit) else {
+pub(super) async fn decide(visit: &Visit<'_>) -> Result<Passage, DoorRefusal> {
+    let Some(mut clearance) = Clearance::of(visit) else {
         return Ok(Passage::without_badge(RequestFate::Bypassed, None));
     };
+    if clearance.has_doubts()
+        && let Some(room) = Box::pin(clearance.settle_doubts(visit)).await
+    {
+        return Err(DoorRefusal { room: Some(room.name), ..refuse(&Visit { room, ..*visit }) });
+    }
     if cors::is_preflight(visit) && !is_ruled_by_query(visit, &clearance) {
         // It cannot show the badge of its buyer, so a ban of the address leaves it a small rate.
         count_stranger(visit).or_else(|refusal| {
@@ -120,7 +126,7 @@ pub(super) fn decide(visit: &Visit<'_>) -> Result<Passage, DoorRefusal> {
     if let Some(user) = clearance.staff {
         count_visitor(visit, user)?;
         let passage = Passage::without_badge(RequestFate::Staff, Some(ADMITTED_PATIENCE));
-        return Ok(Passage { badge: clearance.into_headers(), ..passage });
+        return Ok(Passage { badge: clearance.into_headers(visit), ..passage });
     }
     let Some(user) = clearance.badges().next().map(|held| held.checked.user) else {
         count_without_badge(visit)?;
@@ -135,7 +141,7 @@ pub(super) fn decide(visit: &Visit<'_>) -> Result<Passage, DoorRefusal> {
         extend_seat(visit, room, &checked.badge);
     }
     Ok(Passage {
-        badge: clearance.into_headers(),
+        badge: clearance.into_headers(visit),
         fate: RequestFate::Admitted,
         hides_content: false,
         patience: Some(patience),

@@ -4,11 +4,12 @@
 //!   `batching` keeps the connections of a thread in step
 //! - `routes`: tells the door's own paths from the shop's
 //! - `guard`: decides whether a request may reach the shop; `clearance` compares its badges with
-//!   the rules
+//!   the rules; `renewal` replaces a ticket that has run out
 //! - `upload` reads its body and `proxy` passes it on, or `gateway` tells a gateway to do so
 //! - `refusal`: the answer to a request that may not
 //! - `joining` and `standing`: the requests of the waiting page; `staff_entry`: that of a pass
 //! - `claiming` gives the badge to a called place, and `accounts` lets a place follow the login
+//! - `choice`: the product for which a visitor waits; `turn_report`: what has become of a turn
 //! - `entrance`: takes a spare seat; `readers` need none; `permit` lifts the limit of an address
 //! - `cors`: requests from other origins; `probe`: the answers for `sluice door check`
 //!
@@ -16,6 +17,7 @@
 
 mod accounts;
 mod batching;
+mod choice;
 mod claiming;
 mod clearance;
 mod connection;
@@ -30,12 +32,14 @@ mod probe;
 mod proxy;
 mod readers;
 mod refusal;
+mod renewal;
 mod responses;
 mod room_cookies;
 mod routes;
 mod server;
 mod staff_entry;
 mod standing;
+mod turn_report;
 mod upload;
 mod visit;
 

@@ -44,7 +44,7 @@ fn ruled_methods(visit: &Visit<'_>, target: &str) -> Option<Vec<String>> {
     let is_ruled = |method: &&Method| {
         let request = RuledRequest::new(host, method, target, visit.headers);
         let lists = visit.rules.effects(&request).map_while(|effect| match effect {
-            RuleEffect::Rooms(rooms) => Some(rooms),
+            RuleEffect::Rooms(rooms) | RuleEffect::Turn(rooms) => Some(rooms),
             RuleEffect::Open | RuleEffect::Bypass => None,
         });
         lists.flatten().any(|room| Arc::ptr_eq(room, visit.room))

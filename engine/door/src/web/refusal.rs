@@ -5,6 +5,7 @@ use std::time::Duration;
 use hyper::StatusCode;
 use hyper::header::{ACCEPT_LANGUAGE, REFERER, REFRESH};
 use serde_json::json;
+use sluice_client::SaleName;
 
 use super::clearance::room_to_wait_in;
 use super::cors;
@@ -38,11 +39,13 @@ pub(super) enum RefusalKind {
 pub(super) struct DoorRefusal {
     pub(super) kind: RefusalKind,
     pub(super) retry_after: Duration,
+    /// The room to wait in, if it does not follow from the request alone.
+    pub(super) room: Option<SaleName>,
 }
 
 impl RefusalKind {
     pub(super) fn after(self, retry_after: Duration) -> DoorRefusal {
-        DoorRefusal { kind: self, retry_after }
+        DoorRefusal { kind: self, retry_after, room: None }
     }
 
     pub(super) fn fate(self) -> RequestFate {
@@ -73,7 +76,8 @@ impl DoorRefusal {
     }
 
     fn to_response(self, visit: &Visit<'_>) -> DoorResponse {
-        let visit = &Visit { room: room_to_wait_in(visit), ..*visit };
+        let named = visit.rules.rooms.iter().find(|room| Some(room.name) == self.room);
+        let visit = &Visit { room: named.unwrap_or_else(|| room_to_wait_in(visit)), ..*visit };
         let status = match self.kind {
             RefusalKind::NotAdmitted => return send_to_wait(visit, visit.target),
             RefusalKind::ShopFull => return refuse_reader(visit, visit.target),

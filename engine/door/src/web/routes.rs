@@ -79,7 +79,7 @@ pub(super) async fn answer(
         return error(StatusCode::NOT_FOUND, "not_found", why);
     };
     // The body comes before the shop's rate, or a script could collect slots and use all at once.
-    let decision = decide(&visit);
+    let decision = decide(&visit).await;
     let body = if decision.is_ok() && !body.is_end_stream() {
         match Box::pin(proxy.uploads.read(body)).await {
             Ok(body) => body,

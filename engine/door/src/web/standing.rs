@@ -11,6 +11,7 @@ use sluice_client::{LeaveLineOutcome, Standstill, UserId, UserKey, WishObstacle}
 
 use super::permit;
 use super::responses::{DoorResponse, ResponseHeaders, error, json};
+use super::turn_report::TurnReport;
 use super::visit::Visit;
 use crate::room::{PlaceFate, RoomLine, RoomLines, RoomPhase, RoomView};
 use crate::seats::Seating;
@@ -34,6 +35,8 @@ pub(super) const CALLED_PAUSE: Duration = Duration::from_secs(1);
 struct TimedState<'a> {
     #[serde(flatten)]
     state: &'a VisitorState,
+    #[serde(skip_serializing_if = "Option::is_none")]
+    turn: Option<TurnReport>,
     now_ms: u64,
 }
 
@@ -45,9 +48,11 @@ pub(super) struct RoomVisit<'a> {
     /// The line of the visitor's place, or else the first.
     pub(super) room: &'a RoomLine,
     pub(super) keys: &'a DoorKeys,
+    /// What its answer says about the visitor's turn.
+    pub(super) report: Option<TurnReport>,
 }
 
-/// `POST /_sluice/me`. With the query `again`, the shop has refused the ticket.
+/// `POST /_sluice/me`. With the query `again`, a badge counts only if it can still buy.
 pub(super) async fn show(visit: &Visit<'_>) -> DoorResponse {
     let view = visit.room.view.load_full();
     let keys = visit.room.keys.load_full();
@@ -101,7 +106,7 @@ impl<'a> RoomVisit<'a> {
                 Err(VisitorState::Admitted { is_new: false, paused: false }.into())
             }
             Some((lines, keys)) if lines.find(keys.line_id()).is_some() => {
-                Ok(Self { visit, view, lines, room: lines.front(), keys })
+                Ok(Self { visit, view, lines, room: lines.front(), keys, report: None })
             }
             _ if view.facts.has_ended() => Err(VisitorState::Closed.into()),
             _ => Err(VisitorState::NotReady.into()),
@@ -109,7 +114,7 @@ impl<'a> RoomVisit<'a> {
     }
 
     pub(super) fn state(&self, state: &VisitorState) -> DoorResponse {
-        with_state(self.visit, state)
+        json(&TimedState { state, turn: self.report, now_ms: self.visit.door.clock.now().ms })
     }
 
     /// The state of a visitor who has a badge.
@@ -121,7 +126,7 @@ impl<'a> RoomVisit<'a> {
 
     /// The account that may join. An error is the state of a visitor who needs one.
     pub(super) fn login(&self) -> Result<Option<LoginClaims>, Box<VisitorState>> {
-        let token_error = match self.token() {
+        let token_error = match self.visit.token() {
             Some(Ok(login)) if login.has_expired(self.visit.now.ms) => Some("it has expired"),
             Some(Ok(login)) => return Ok(Some(login)),
             Some(Err(why)) => Some(why),
@@ -194,25 +199,22 @@ impl<'a> RoomVisit<'a> {
         }
     }
 
-    /// The genuine token that lasts longest. One that has expired still says who waits.
-    fn token(&self) -> Option<Result<LoginClaims, &'static str>> {
-        let Visit { door, room, headers, now, .. } = *self.visit;
-        let secret = &door.settings.login.as_ref()?.secret;
-        let sale = room.sale.as_str();
-        let audiences = [sale, door.settings.login_audience.as_deref().unwrap_or(sale)];
-        let verify = |token| LoginClaims::verify(token, &audiences, secret, now.ms);
-        let tokens = cookies::values(headers, cookies::LOGIN).map(verify);
-        tokens.max_by_key(|token| token.as_ref().ok().map(|login| login.expires_seconds))
-    }
-
     /// The boxed futures are large, and most requests never need them.
     async fn show(&self) -> DoorResponse {
-        let login = self.token().and_then(Result::ok);
+        let login = self.visit.token().and_then(Result::ok);
         let account = login.as_ref().map(|login| login.account.as_str());
         let (kept, earlier) = self.own_places(account);
         let checked = self.visit.badge(self.keys, self.view);
         let mut may_pay = false;
-        if let Some(badge) = checked.as_ref().map(|it| &it.badge)
+        let badge = checked.as_ref().map(|it| &it.badge);
+        let is_doubted = || self.visit.query() == "again" || self.has_turns();
+        if let Some(badge) = badge.filter(|it| it.ticket.is_some() && is_doubted()) {
+            if (kept.is_some() || self.is_own(&badge.visitor, account))
+                && let Some(response) = Box::pin(self.show_turn(badge, kept.as_ref())).await
+            {
+                return response;
+            }
+        } else if let Some(badge) = badge
             && self.is_current(badge, kept.as_ref(), account)
             && !self.has_lapsed(badge).await
         {
@@ -252,8 +254,7 @@ impl<'a> RoomVisit<'a> {
             Some(kept) => kept.turn(&self.room.line.state) == badge.turn,
             None => badge.ticket.is_none() || self.is_own(&badge.visitor, account),
         };
-        let is_refused = badge.ticket.is_some() && self.visit.query() == "again";
-        is_own && !is_refused && !self.lines.is_of_earlier_draw(badge.turn)
+        is_own && !self.lines.is_of_earlier_draw(badge.turn)
     }
 
     /// Asks the cluster about a seat. Otherwise the page could send a visitor to the shop whom the
@@ -277,7 +278,7 @@ pub(super) fn account_number(login: Option<&LoginClaims>) -> u64 {
 }
 
 pub(super) fn with_state(visit: &Visit<'_>, state: &VisitorState) -> DoorResponse {
-    json(&TimedState { state, now_ms: visit.door.clock.now().ms })
+    json(&TimedState { state, turn: None, now_ms: visit.door.clock.now().ms })
 }
 
 pub(super) fn too_many_requests(wait: Duration) -> DoorResponse {

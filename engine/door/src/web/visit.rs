@@ -78,7 +78,7 @@ impl Visit<'_> {
         let checked = badges.find(|it| view.is_held_up || it.badge.expires_ms >= self.now.ms)?;
         let Badge { ticket, turn, .. } = &checked.badge;
         let has_lapsed = ticket.is_none() && self.room.seats.has_lapsed(*turn);
-        (!has_lapsed).then_some(checked)
+        (!has_lapsed && !self.is_other_account(&checked.badge.visitor, view)).then_some(checked)
     }
 
     pub(super) fn place(&self, keys: &DoorKeys) -> Option<KeptPlace> {
