@@ -250,4 +250,27 @@ testSteps("the drops of the console", {
     await sees("Starts on Fri, 8 Mar 2097, 11:00");
     await button("Try").waitFor();
   },
+
+  async "a new waiting room has turns and lots, and an edit keeps its settings"() {
+    await link("Edit").click();
+    await page.getByLabel("Let customers wait in a fair line").check();
+    await field("Title for customers").fill("Caps & more");
+    await field("Minutes to join before the start").fill("90");
+    await page.getByLabel("Everybody must log in").check();
+    await page.getByLabel("Everybody must pass a captcha").check();
+    await inspect("room");
+    await button("Review and save").click();
+    for (const text of [
+      "Caps & more", "time to shop: 10m", "lots for each address: 3", "from 90m before each draw",
+      "needs a login: yes", "needs a captcha: yes",
+    ]) await sees(text, dialog());
+    await save();
+    await link("Edit").click();
+    await button("Review and save").click();
+    await sees("Nothing changes.");
+    await button("Back").click();
+    await page.getByLabel("Everybody must log in").uncheck();
+    await button("Review and save").click();
+    await sees("needs a login: yes → no");
+  },
 });

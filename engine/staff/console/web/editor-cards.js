@@ -13,6 +13,8 @@ import { banner, card, choice, field, h, select, textInput } from "./view.js";
 
 export const USER_RATE = "5/s";
 const ROOM_RATE = "6000/min";
+/** What a new room of a drop gets. The room of an older sale has no such keys. */
+const NEW_ROOM = { turn: "10m", lots_per_address: "3" };
 const DEFAULT_HOLD = "15m";
 const NUMBER = { inputmode: "numeric", placeholder: "No limit" };
 
@@ -221,9 +223,48 @@ export function limitsCard(form, products) {
   );
 }
 
+/** @param {Form} form @param {NonNullable<Form["waiting_room"]>} room */
+function doorFields(form, room) {
+  const title = bound(["title"], { value: form.title }, (text) => (form.title = text));
+  /** @param {"turn" | "list_opens"} key @param {string} placeholder */
+  const minutes = (key, placeholder) =>
+    bound(
+      ["waiting_room", key],
+      { value: toMinutes(room[key] ?? ""), inputmode: "numeric", placeholder },
+      (text) => (room[key] = text && fromMinutes(text)),
+    );
+  const lots = bound(
+    ["waiting_room", "lots_per_address"],
+    { ...NUMBER, value: room.lots_per_address },
+    (text) => (room.lots_per_address = text),
+  );
+  /** @param {"login" | "captcha"} key */
+  function need(key) {
+    const box = h("input", { type: "checkbox", checked: room[key] === "true" });
+    box.addEventListener("change", () => (room[key] = box.checked ? "true" : undefined));
+    return box;
+  }
+  return [
+    field("Title for customers", title, "The waiting page shows it."),
+    field(
+      "Minutes to shop",
+      minutes("turn", "None"),
+      "From the first item on, a customer can add to the cart for this long.",
+    ),
+    field("Minutes to join before the start", minutes("list_opens", "At any time")),
+    field(
+      "Places for each internet address",
+      lots,
+      "Further visitors from there must log in or pass a captcha. If your shop offers neither, they cannot join.",
+    ),
+    choice("Everybody must log in", need("login"), "Each account has one chance."),
+    choice("Everybody must pass a captcha", need("captcha"), "Each place costs a person's time."),
+  ];
+}
+
 /** @param {Form} form */
 export function roomCard(form) {
-  const room = form.waiting_room ?? { rate: ROOM_RATE };
+  const room = form.waiting_room ?? { rate: ROOM_RATE, ...(isDrop(form) && NEW_ROOM) };
   const firstNeed = form.waiting_room ? "false" : form.needs_ticket;
   const attributes = { value: room.rate?.replace("/min", ""), inputmode: "numeric" };
   const rate = bound(
@@ -235,6 +276,7 @@ export function roomCard(form) {
     "div",
     { class: "stack", hidden: !form.waiting_room },
     field("Customers admitted each minute", rate, "Choose what your checkout can handle."),
+    isDrop(form) && doorFields(form, room),
     banner(
       "info",
       "The shop must send its customers through it",

@@ -75,6 +75,7 @@ export type CustomerPage = {
 
 export type DropForm = {
   drop?: string;
+  title?: string;
   time_zone: string;
   opens?: string;
   closes?: string;
@@ -121,7 +122,12 @@ export type DropForm = {
     rate?: string;
     wave?: string;
     ticket_time?: string;
+    turn?: string;
+    login?: string;
+    captcha?: string;
+    lots_per_address?: string;
     absence?: string;
+    list_opens?: string;
     list_closes?: string;
     beacon?: string;
     beacon_round?: string;

@@ -32,6 +32,7 @@ const STEPS = {
   hold_cart_with_ticket: "reserve",
   join_line: "join",
   join_line_once: "join",
+  join_at_door: "join",
   claim_ticket: "claim",
   claim_items: "claim",
   confirm: "confirm",
