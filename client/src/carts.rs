@@ -83,12 +83,19 @@ pub fn cart_result<O: Outcome>(cart: &Cart, answers: &[Answer]) -> Result<CartRe
     let found = Itemised::new(outcome_about(id, Ok(first))?, id, items, answers);
     let position = first.cart();
     let is_sold = first.state() == ReservationState::Confirmed;
+    let turn_ends_ms = first.turn_ends_ms();
+    // The end of a turn takes the place of the revision, which the cart has then accepted.
+    let revision = match cart.stamp {
+        CartStamp::Revision(revision) if turn_ends_ms.is_some() => revision,
+        _ => position.map_or(0, |it| it.revision),
+    };
     Ok(CartResult {
         outcome: found.outcome,
         failed_items: found.failed_items,
         order: position.map(|it| cart.order_id(it.number)),
         version: position.map_or(0, |it| it.version),
-        revision: position.map_or(0, |it| it.revision),
+        revision,
+        turn_ends_ms,
         returned_units: if is_sold { first.numbers()[1] } else { 0 },
         is_forgotten_early: first.is_forgotten_early(),
         details: found.details,

@@ -8,6 +8,7 @@ use sluice_protocol::schedule::Schedule;
 
 use crate::client::Client;
 use crate::drop_calls::DropCalls;
+use crate::entrances::EntranceCache;
 use crate::error::Error;
 use crate::outcome::{CallOffOutcome, Outcome, SaleOutcome};
 use crate::read_cache::ReadCache;
@@ -91,22 +92,18 @@ impl Client {
 pub struct DropCache {
     client: Client,
     states: ReadCache<Option<Arc<DropState>>>,
-    needs_ticket: ReadCache<bool>,
+    entrances: EntranceCache,
 }
 
 impl DropCache {
     /// Creates a cache that reuses a result for `age_max`, such as 250 ms.
     pub fn new(client: Client, age_max: Duration) -> Self {
-        Self { client, states: ReadCache::new(age_max), needs_ticket: ReadCache::new(age_max) }
+        Self { client, states: ReadCache::new(age_max), entrances: EntranceCache::new(age_max) }
     }
 
-    /// Whether a drop or a sale has recently required tickets.
     #[doc(hidden)]
-    pub async fn needs_ticket(&self, name: &str) -> Result<bool, Error> {
-        let read = async {
-            Ok(self.client.sale(name).await?.is_some_and(|sale| sale.settings.requires_ticket))
-        };
-        self.needs_ticket.get(parse_sale_name(name)?, |_| false, read).await
+    pub fn entrances(&self) -> &EntranceCache {
+        &self.entrances
     }
 
     /// Returns a recent result of [`Client::drop_state`].

@@ -144,6 +144,8 @@ mod draw_names;
 #[doc(hidden)]
 pub mod drop_calls;
 mod drops;
+#[doc(hidden)]
+pub mod entrances;
 mod error;
 mod first_release;
 mod frame_pacer;

@@ -60,7 +60,7 @@ fn sentence(report: &Report) -> Cow<'static, str> {
         Is::Closed => CLOSED,
         Is::UnknownProduct => UNKNOWN_PRODUCT,
         Is::Banned => "We cannot accept this order.",
-        Is::BadTicket => ticket_sentence(report.fault),
+        Is::BadTicket => ticket_sentence(report, false),
         Is::Limited | Is::Queueing | Is::Unavailable => {
             "We are busy. Please try again in a moment."
         }
@@ -96,15 +96,44 @@ fn limit_sentence(report: &Report) -> Cow<'static, str> {
     format!("This order would exceed the limit of {limit} per {holder}{period}.").into()
 }
 
-fn ticket_sentence(fault: Option<&str>) -> &'static str {
-    let is = |cause: TicketFault| fault == Some(cause.name());
-    if is(TicketFault::TooEarly) {
-        "It is not your turn yet."
-    } else if is(TicketFault::Expired) || is(TicketFault::NotAdmitted) {
-        "Your turn is over. Please start again on the page of the sale."
-    } else if is(TicketFault::TooManyUnits) {
-        "Your turn does not cover all of these items."
-    } else {
-        "You need to be admitted first. Please start on the page of the sale."
+/// Whether a new ticket can end this refusal. Otherwise a room would only send its buyer back.
+pub(crate) fn needs_new_ticket(report: &Report) -> bool {
+    use TicketFault::{BadSignature, Expired, Missing, NotAdmitted, UnknownKey};
+    matches!(fault_of(report), Missing | Expired | NotAdmitted | UnknownKey | BadSignature)
+}
+
+/// The ticket of an earlier draw has a bad signature, so no sentence accuses the buyer.
+pub(crate) fn ticket_sentence(report: &Report, has_room: bool) -> &'static str {
+    use TicketFault as Fault;
+    match (fault_of(report), has_room) {
+        (Fault::Missing, true) => {
+            "You need a turn to add these items. Please go to the waiting room."
+        }
+        (Fault::Missing | Fault::WrongSale, _) => {
+            "You need to be admitted first. Please start on the page of the sale."
+        }
+        (Fault::Expired | Fault::NotAdmitted | Fault::UnknownKey | Fault::BadSignature, true) => {
+            "Your admission is no longer valid. To add these items, please go to the waiting room."
+        }
+        (Fault::Expired | Fault::NotAdmitted | Fault::UnknownKey, false) => {
+            "Your admission is no longer valid. Please start again on the page of the sale."
+        }
+        (Fault::Malformed | Fault::BadSignature, _) => {
+            "We cannot verify your admission. Please contact us."
+        }
+        (Fault::WrongUser, _) => "Your admission belongs to another account.",
+        (Fault::WrongReservation, true) => {
+            "Your turn belongs to another cart. Please go on with that one."
+        }
+        (Fault::WrongReservation, false) => "Your admission was used for another order.",
+        (Fault::TooEarly, _) => "It is not your turn yet.",
+        (Fault::TooManyUnits, _) => {
+            "Your turn does not cover all of these items. Please choose fewer or others."
+        }
     }
+}
+
+fn fault_of(report: &Report) -> TicketFault {
+    let mut faults = TicketFault::ALL.iter().copied();
+    faults.find(|fault| Some(fault.name()) == report.fault).unwrap_or(TicketFault::Malformed)
 }

@@ -33,6 +33,9 @@ pub struct CartResult<O> {
     /// That of the hold, if the request was for one purchase.
     #[doc(hidden)]
     pub reference: Option<Reference>,
+    /// Until when a purchase can grow without a further ticket.
+    #[doc(hidden)]
+    pub turn_ends_ms: Option<u64>,
     pub(crate) is_purchase: bool,
 }
 
@@ -55,6 +58,7 @@ impl<O: Outcome> CartResult<O> {
                 report.is_success = false;
             }
             report.reference = self.reference.map(|reference| reference.to_string());
+            report.turn_ends_ms = self.turn_ends_ms;
             report = for_buyer(report);
         }
         if self.is_forgotten_early { report.with_forgotten_early() } else { report }

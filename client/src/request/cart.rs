@@ -5,7 +5,7 @@ use std::time::Duration;
 use sluice_protocol::cart::{
     CartItem, CartStamp, TicketCartItem, cart_order_id, split_cart_order_id,
 };
-use sluice_protocol::limits::{CART_NAME_MAX, NOTE_MAX};
+use sluice_protocol::limits::{BASKET_LINES_MAX, CART_NAME_MAX, NOTE_MAX};
 use sluice_protocol::operation::RequestItems;
 use sluice_protocol::request::ReserveItem;
 use sluice_protocol::text::{BuyerKey, TextFields};
@@ -32,7 +32,7 @@ pub struct Cart {
     pub(crate) is_purchase: bool,
     note: Vec<u8>,
     keys: Vec<BuyerKey>,
-    ticket: Option<Ticket>,
+    tickets: SmallVec<[Ticket; 1]>,
     hold_ms: Option<u32>,
 }
 
@@ -51,7 +51,7 @@ impl Cart {
             is_purchase: false,
             note: Vec::new(),
             keys: Vec::new(),
-            ticket: None,
+            tickets: SmallVec::new(),
             hold_ms: None,
         }
     }
@@ -102,7 +102,15 @@ impl Cart {
 
     /// Presents a ticket. That of a line may still name the visitor who has got it.
     pub fn with_ticket(self, ticket: Ticket) -> Self {
-        Self { ticket: Some(ticket), ..self }
+        Self { tickets: [ticket].into(), ..self }
+    }
+
+    /// Presents the door's header `Sluice-Tickets` to a [`Shop`](crate::Shop), such as
+    /// `air=…&dunk=…`. One ticket or an empty text will do too. Sluice picks for each item, and
+    /// ignores the rest, also what is no ticket. The first 100 tickets count.
+    pub fn with_tickets(self, list: &str) -> Self {
+        let tickets = list.split(['&', '=']).filter_map(|text| text.trim().parse().ok());
+        Self { tickets: tickets.take(BASKET_LINES_MAX).collect(), ..self }
     }
 
     /// Lets a new hold last for this time, instead of the shortest hold time of the products.
@@ -119,6 +127,18 @@ impl Cart {
     #[doc(hidden)]
     pub fn one_purchase(self, is_purchase: bool) -> Self {
         Self { is_purchase, ..self }
+    }
+
+    #[doc(hidden)]
+    pub fn is_purchase(&self) -> bool {
+        self.is_purchase
+    }
+
+    /// The items in the frame of a hold. Each carries one ticket, and an empty cart has one too.
+    #[doc(hidden)]
+    #[inline]
+    pub fn frame_items(&self) -> usize {
+        if self.items.is_empty() { 1 } else { self.items.len().max(self.tickets.len()) }
     }
 
     /// Returns the user.
@@ -180,6 +200,10 @@ impl CartCall<'_> {
             (_, Some(last)) => return invalid("last", last.to_string(), NONE_IN_PURCHASE),
             _ => {}
         }
+        if self.tickets().len() > 1 && !cart.is_purchase {
+            let got = format!("{} tickets", cart.tickets.len());
+            return invalid("ticket", got, "one, unless the cart is one purchase");
+        }
         user_texts(&cart.user)?;
         check_keys(&cart.keys)?;
         if self.confirms || !cart.items.is_empty() {
@@ -206,9 +230,10 @@ impl CartCall<'_> {
         mut visit: impl FnMut(RequestItems<'_>, TextFields<'_>),
     ) {
         let mut texts = self.texts();
+        let mut tickets = self.tickets().iter().cycle();
         for (nth, line) in self.lines(attempt).enumerate() {
             texts.product = bytes_of(self.cart.items.get(nth).and_then(|(it, _)| it.text()));
-            match self.ticket().map(|ticket| TicketCartItem::new(line, ticket)) {
+            match tickets.next().map(|ticket| TicketCartItem::new(line, *ticket)) {
                 Some(item) => visit(self.with_tickets(&[item]), texts),
                 None => visit(self.without_tickets(&[line]), texts),
             }
@@ -235,24 +260,24 @@ impl CartCall<'_> {
     }
 
     /// An empty cart needs none. Without one, a node accepts it even while memory is short.
-    fn ticket(&self) -> Option<Ticket> {
-        self.cart.ticket.filter(|_| !self.confirms && !self.cart.items.is_empty())
+    fn tickets(&self) -> &[Ticket] {
+        if self.confirms || self.cart.items.is_empty() { &[] } else { &self.cart.tickets }
     }
 
     fn key(&self) -> &ReservationKey {
         self.cart.last.as_ref().unwrap_or(&self.cart.first)
     }
 
-    /// An empty cart has one line without a product.
+    /// An empty cart has one line without a product, and so has each ticket beyond the items.
     fn lines(&self, attempt: u8) -> impl Iterator<Item = CartItem> {
         let cart = self.cart;
-        let count = cart.items.len().max(1) as u8;
+        let count = if self.confirms { cart.items.len() } else { cart.frame_items() };
         let items = cart.items.iter().map(|(product, quantity)| (product.id(), *quantity));
-        let nothing = cart.items.is_empty().then_some((ProductId(0), 0));
+        let nothing = std::iter::repeat_n((ProductId(0), 0), count - cart.items.len());
         items.chain(nothing).map(move |(product, quantity)| {
             let mut reserve = ReserveItem::new(self.id(), product, cart.user.id(), quantity);
             reserve.attempt = attempt;
-            CartItem::new(reserve, count, self.stamp, cart.hold_ms.unwrap_or(0))
+            CartItem::new(reserve, count as u8, self.stamp, cart.hold_ms.unwrap_or(0))
         })
     }
 }
@@ -283,13 +308,13 @@ impl IdempotentRequest for CartCall<'_> {
 
     fn with_item<T>(&self, attempt: u8, visit: impl FnOnce(RequestItems<'_>) -> T) -> T {
         let lines = self.lines(attempt);
-        match self.ticket() {
-            Some(ticket) => {
-                let items: Vec<_> = lines.map(|line| TicketCartItem::new(line, ticket)).collect();
-                visit(self.with_tickets(&items))
-            }
-            None => visit(self.without_tickets(&lines.collect::<SmallVec<[_; 4]>>())),
+        if self.tickets().is_empty() {
+            return visit(self.without_tickets(&lines.collect::<SmallVec<[_; 4]>>()));
         }
+        let pairs = lines.zip(self.tickets().iter().cycle());
+        let items: Vec<_> =
+            pairs.map(|(line, ticket)| TicketCartItem::new(line, *ticket)).collect();
+        visit(self.with_tickets(&items))
     }
 
     fn to_request(&self, attempt: u8) -> CallRequest {

@@ -24,7 +24,7 @@ pub use self::results::{
 };
 pub use self::returns::{TakeBack, TakeBackResult};
 use crate::outcome::buyer_message::{NOT_HELD, PAID, sold_sentence};
-use crate::outcome::{CartOutcome, Outcome, OutcomeDetails};
+use crate::outcome::{CartOutcome, CartResult, Outcome, OutcomeDetails};
 use crate::payments::{PayingOutcome, SettleOutcome, SettleResult};
 use crate::{BuyerKey, Cart, Client, Error, Reference, TraceParent};
 
@@ -74,17 +74,20 @@ impl Shop {
             let allowed = "1 to 100 items; `release` empties a cart";
             return Err(Error::InvalidSetting { setting: "items", got: "0".to_owned(), allowed });
         }
-        self.send_cart(cart).await?.ok_or(Error::Unanswered)
+        self.hold_result(self.client.hold_cart(&cart.one_purchase(true)).await?).await
     }
 
     /// Frees the units of a cart. Only its name, its user and its revision matter.
     pub async fn release(&self, mut cart: Cart) -> Result<ReleaseResult, Error> {
         cart.items.clear();
-        match self.send_cart(cart).await? {
-            None => Ok(ReleaseResult::Released {}),
-            Some(HoldResult::Paid { message }) => Ok(ReleaseResult::Paid { message }),
-            Some(HoldResult::Refused(refusal)) => Ok(ReleaseResult::Refused(refusal)),
-            Some(HoldResult::Held { .. }) => Err(Error::Unanswered),
+        let result = self.client.hold_cart(&cart.one_purchase(true)).await?;
+        if let CartOutcome::Emptied { .. } = result.outcome {
+            return Ok(ReleaseResult::Released { turn_ends_ms: result.turn_ends_ms });
+        }
+        match self.hold_result(result).await? {
+            HoldResult::Paid { message } => Ok(ReleaseResult::Paid { message }),
+            HoldResult::Refused(refusal) => Ok(ReleaseResult::Refused(refusal)),
+            HoldResult::Held { .. } => Err(Error::Unanswered),
         }
     }
 
@@ -141,18 +144,24 @@ impl Shop {
         Ok(self.client.cart_order(cart).await?.map_or(ShownCart::Empty {}, ShownCart::new))
     }
 
-    /// `None` if the cart is empty now.
-    async fn send_cart(&self, cart: Cart) -> Result<Option<HoldResult>, Error> {
-        let result = self.client.hold_cart(&cart.one_purchase(true)).await?;
-        Ok(Some(match result.outcome {
-            CartOutcome::Emptied { .. } => return Ok(None),
+    async fn hold_result(&self, result: CartResult<CartOutcome>) -> Result<HoldResult, Error> {
+        Ok(match result.outcome {
             CartOutcome::Reserved { deadline_ms, .. } => {
                 let (reference, order) =
                     result.reference.zip(result.order).ok_or(Error::Unanswered)?;
-                HoldResult::Held { reference, order, deadline_ms }
+                HoldResult::Held {
+                    reference,
+                    order,
+                    deadline_ms,
+                    turn_ends_ms: result.turn_ends_ms,
+                }
             }
             CartOutcome::Confirmed { .. } | CartOutcome::AlreadyConfirmed { .. } => {
                 HoldResult::Paid { message: PAID }
+            }
+            CartOutcome::BadTicket { .. } => {
+                let report = Box::pin(self.cache.entrances.explain(&self.client, result.report()));
+                HoldResult::Refused(ShopRefusal::new(report.await)?)
             }
             CartOutcome::Changed { .. }
             | CartOutcome::IdConflict { .. }
@@ -163,7 +172,6 @@ impl Shop {
             | CartOutcome::Closed { .. }
             | CartOutcome::UnknownProduct { .. }
             | CartOutcome::Banned { .. }
-            | CartOutcome::BadTicket { .. }
             | CartOutcome::Queueing { .. }
             | CartOutcome::Limited { .. } => {
                 let mut refusal = ShopRefusal::new(result.report())?;
@@ -176,7 +184,7 @@ impl Shop {
                 return Err(rejection(&result.report()));
             }
             _ => return Err(Error::Unanswered),
-        }))
+        })
     }
 }
 

@@ -6,9 +6,10 @@ use std::time::Duration;
 use sluice_protocol::limits::STOCK_MAX;
 
 use super::{RefusalReason, Shop, ShopRefusal};
+use crate::entrances::EntranceCache;
 use crate::outcome::buyer_message::{CLOSED, NOT_OPEN, PAUSED, UNKNOWN_PRODUCT, shortage_sentence};
 use crate::read_cache::ReadCache;
-use crate::{Error, ProductAvailability, ProductKey, SaleName};
+use crate::{Error, ProductAvailability, ProductKey};
 
 /// How long the settings of a sale are reused. So a call in a rush costs one request.
 const AGE_MAX: Duration = Duration::from_millis(250);
@@ -28,6 +29,8 @@ pub enum OfferResult {
         closes_ms: Option<u64>,
         /// Whether a cart needs a ticket, such as that of a waiting room.
         needs_ticket: bool,
+        /// The drop, if it sells through a waiting room.
+        room: Option<String>,
     },
     /// Such a user cannot.
     #[non_exhaustive]
@@ -38,18 +41,20 @@ pub enum OfferResult {
         message: String,
         /// When the sale opens, if that is known.
         opens_ms: Option<u64>,
+        /// The drop, if it sells through a waiting room.
+        room: Option<String>,
     },
 }
 
 #[derive(Debug)]
 pub(super) struct OfferCache {
-    needs_ticket: ReadCache<bool>,
+    pub(super) entrances: EntranceCache,
     pause_messages: ReadCache<Option<String>, ProductKey>,
 }
 
 impl Default for OfferCache {
     fn default() -> Self {
-        Self { needs_ticket: ReadCache::new(AGE_MAX), pause_messages: ReadCache::new(AGE_MAX) }
+        Self { entrances: EntranceCache::new(AGE_MAX), pause_messages: ReadCache::new(AGE_MAX) }
     }
 }
 
@@ -57,10 +62,18 @@ impl Shop {
     /// Says what a page shows about a product. It is for display: only [`Shop::hold`] decides.
     pub async fn offer(&self, product: impl Into<ProductKey>) -> Result<OfferResult, Error> {
         let product = product.into();
+        let found = self.availability(&product).await?;
+        let entrance = self.cache.entrances.get(&self.client, &found.unwrap_or_default()).await?;
+        let room = entrance.room.map(|name| name.to_string());
         let not_on_sale = |reason, message: &str, opens_ms| {
-            Ok(OfferResult::NotOnSale { reason, message: message.to_owned(), opens_ms })
+            Ok(OfferResult::NotOnSale {
+                reason,
+                message: message.to_owned(),
+                opens_ms,
+                room: room.clone(),
+            })
         };
-        let Some(found) = self.availability(&product).await? else {
+        let Some(found) = found else {
             return not_on_sale(RefusalReason::UnknownProduct, UNKNOWN_PRODUCT, None);
         };
         let schedule = found.schedule();
@@ -83,7 +96,8 @@ impl Shop {
             units: Some(found.for_public).filter(|units| *units < STOCK_MAX),
             limit: [found.per_user_limit, found.sale_limit].into_iter().filter(|it| *it > 0).min(),
             closes_ms: schedule.closing_ms(),
-            needs_ticket: self.needs_ticket(found.sale).await?,
+            needs_ticket: entrance.needs_ticket,
+            room,
         })
     }
 
@@ -101,15 +115,6 @@ impl Shop {
         product: &ProductKey,
     ) -> Result<Option<ProductAvailability>, Error> {
         Ok(self.client.availability(slice::from_ref(product)).await?.pop().flatten())
-    }
-
-    async fn needs_ticket(&self, sale: Option<SaleName>) -> Result<bool, Error> {
-        let Some(name) = sale else { return Ok(false) };
-        let read = async {
-            let sale = self.client.sale(name.as_str()).await?;
-            Ok(sale.is_some_and(|sale| sale.settings.requires_ticket))
-        };
-        self.cache.needs_ticket.get(name, |_| false, read).await
     }
 
     /// A failed read must not hide the pause.

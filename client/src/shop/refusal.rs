@@ -19,6 +19,10 @@ pub struct ShopRefusal {
     pub opens_ms: Option<u64>,
     /// After how many milliseconds to try again, if that is known.
     pub retry_after_ms: Option<u32>,
+    /// The drop, if its waiting room can help the buyer.
+    pub room: Option<String>,
+    /// The path of this room at a door. Add `?to=` with the page to come back to.
+    pub wait_path: Option<String>,
 }
 
 /// An item that has caused a refusal.
@@ -84,7 +88,8 @@ impl ShopRefusal {
         let reason_of = |status: ReportStatus| status.name().parse().ok();
         let paused = report.paused.map(|_| RefusalReason::Paused);
         let reason = paused.or(reason_of(report.status)).ok_or_else(|| rejection(&report))?;
-        let Report { failed_items, message, opens_ms, retry_after_ms, .. } = report;
+        let Report { failed_items, message, opens_ms, retry_after_ms, room, wait_path, .. } =
+            report;
         let items = failed_items.into_iter().flatten().map(|item| {
             let product = match item.product {
                 NumberOrText::Number(number) => number.into(),
@@ -97,7 +102,15 @@ impl ShopRefusal {
             }
         });
         let message = message.unwrap_or_default();
-        Ok(Self { reason, message, items: items.collect(), opens_ms, retry_after_ms })
+        Ok(Self {
+            reason,
+            message,
+            items: items.collect(),
+            opens_ms,
+            retry_after_ms,
+            room,
+            wait_path,
+        })
     }
 }
 

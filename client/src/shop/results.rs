@@ -20,6 +20,8 @@ pub enum HoldResult {
         order: ReservationKey,
         /// When the hold expires, in milliseconds since 1970.
         deadline_ms: u64,
+        /// Until when the cart can grow without a further ticket, if it has a turn.
+        turn_ends_ms: Option<u64>,
     },
     /// The cart is paid already. Take no further payment for it.
     #[non_exhaustive]
@@ -38,7 +40,10 @@ pub enum HoldResult {
 pub enum ReleaseResult {
     /// The cart holds nothing.
     #[non_exhaustive]
-    Released {},
+    Released {
+        /// Until when the cart can grow without a further ticket, if it has a turn.
+        turn_ends_ms: Option<u64>,
+    },
     /// The cart is paid already. Take no further payment for it.
     #[non_exhaustive]
     Paid {

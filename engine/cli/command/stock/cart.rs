@@ -4,9 +4,9 @@ use std::time::Duration;
 
 use clap::{Args, Subcommand};
 use serde_json::json;
-use sluice_client::payments::for_buyer;
+use sluice_client::entrances::EntranceCache;
 use sluice_client::{
-    Cart, Client, ProductKey, ReservationKey, ReservationState, Ticket, UserKey, WholeOrder,
+    Cart, Client, ProductKey, ReservationKey, ReservationState, UserKey, WholeOrder,
 };
 use sluice_json::refusals::with_pause_message;
 use sluice_json::views::with_cause;
@@ -127,9 +127,9 @@ pub struct CartHoldArgs {
     /// Add this text of up to 256 bytes to each event of the order
     #[arg(long, value_name = "TEXT", value_parser = parse_note)]
     note: Option<String>,
-    /// Ticket of the user or of the visitor, for the items in its sale
-    #[arg(long, value_name = "TICKET", value_parser = parse_ticket)]
-    ticket: Option<Ticket>,
+    /// Ticket of the user or of the visitor. With --one-purchase also several, as air=…&dunk=…
+    #[arg(long, value_name = "TICKET", value_parser = parse_tickets)]
+    ticket: Option<String>,
     #[command(flatten)]
     cart: CartArgs,
 }
@@ -143,11 +143,13 @@ impl CartHoldArgs {
             .hold_for(self.hold)
             .with_note(self.note.clone().unwrap_or_default());
         let cart = self.revision.into_iter().fold(cart, Cart::revision);
-        let cart = self.ticket.into_iter().fold(cart, Cart::with_ticket);
+        let cart = self.ticket.as_deref().into_iter().fold(cart, Cart::with_tickets);
         self.cart.remote.run(async |client| {
             let report = self.cart.trace.apply(&client).hold_cart(&cart).await?.report();
-            let report = with_pause_message(&client, None, report).await;
-            let report = if self.one_purchase { for_buyer(report) } else { report };
+            let mut report = with_pause_message(&client, None, report).await;
+            if self.one_purchase {
+                report = EntranceCache::new(Duration::MAX).explain(&client, report).await;
+            }
             let output = self.cart.output(&client, "cart hold", &report).await?;
             Ok(output.note_if(report.failed_items.is_some(), "The cart is as it was."))
         })
@@ -205,6 +207,15 @@ fn parse_cart_item(text: &str) -> Result<(ProductKey, u32), String> {
         Some(product) => Ok((parse_product_key(product)?, 0)),
         None => parse_item(text),
     }
+}
+
+/// A person has typed them, so a mistake is an error.
+fn parse_tickets(list: &str) -> Result<String, String> {
+    let parts = list.split('&').filter(|part| !part.is_empty());
+    let tickets =
+        parts.map(|part| parse_ticket(part.split_once('=').map_or(part, |(_, text)| text)));
+    let texts: Result<Vec<_>, _> = tickets.map(|ticket| ticket.map(|it| it.to_string())).collect();
+    Ok(texts?.join("&"))
 }
 
 fn parse_revision(text: &str) -> Result<u64, String> {

@@ -1,7 +1,7 @@
 //! The state and the results of drops, and what a page shows of a product.
 
 use sluice_client::view::{OfferSales, RoundSales};
-use sluice_client::{DropPhase, DropSales, DropSlot, DropState, ProductAvailability};
+use sluice_client::{DropPhase, DropSales, DropSlot, DropState, ProductAvailability, UserTurn};
 use sluice_protocol::report::NumberOrText;
 
 use crate::declaration::views;
@@ -42,6 +42,21 @@ views! {
         /// Otherwise its sale, if it has one.
         #[serde(skip_serializing_if = "Option::is_none")]
         sale: Option<String> = found.sale.filter(|_| !found.is_drop).map(|it| it.to_string()),
+        /// The drop, if it sells through a waiting room. Only `available` has it.
+        #[serde(skip_serializing_if = "Option::is_none")]
+        room: Option<String> = None,
+        /// How long a turn lasts, if this room gives turns.
+        #[serde(skip_serializing_if = "Option::is_none")]
+        turn_ms: Option<u32> = None,
+    }
+
+    /// What has become of the last ticket of a user.
+    TurnJson from |turn: &UserTurn| {
+        /// `none`, `ticket`, `shopping`, `holding`, `paid` or `over`.
+        stage: &'static str = turn.stage.name(),
+        /// The end of the ticket, the turn or the hold, or the time of the payment.
+        #[serde(skip_serializing_if = "Option::is_none")]
+        time_ms: Option<u64> = Some(turn.time_ms).filter(|ms| *ms > 0),
     }
 
     /// The times of one round for the public.

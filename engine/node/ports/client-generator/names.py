@@ -55,6 +55,7 @@ RECORD_OF_OPERATION = {
     "showAvailable": "Availability",
     "showDrop": "DropState",
     "showDropResults": "DropResults",
+    "showTurn": "Turn",
     "showOrder": "Order",
     "showReturnTerms": "ReturnTerms",
     "showSale": "Sale",
@@ -117,6 +118,7 @@ RECORD_DOCS = {
     "SaleKey": "A key that signs tickets.",
     "Slot": "The times of one round of a drop.",
     "TakenEvents": "The events that a worker of a pool acknowledges one by one.",
+    "Turn": "What has become of the last ticket of a user.",
 }
 
 # The status of the other records would always be `done`.

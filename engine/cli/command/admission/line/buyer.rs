@@ -12,7 +12,8 @@ use sluice_client::{
     ClaimOutcome, Client, Place, ProductKey, Ticket, TicketFault, UserKey, WaitEstimate, WaitStage,
     Wish, WishObstacle,
 };
-use sluice_protocol::report::Report;
+use sluice_json::drops::TurnJson;
+use sluice_protocol::report::{Report, ReportStatus, success};
 
 use super::draws::{find_line, has_next_draw};
 use super::{SaleNameArgs, parse_place};
@@ -313,6 +314,35 @@ impl LineLeaveArgs {
             let fields =
                 json!({ "sale": name, "user": stored_user_json(&client, &self.user).await });
             CommandOutput::of("line leave", fields, &outcome.report())
+        })
+    }
+}
+
+/// Arguments of `sluice line turn`.
+#[derive(Debug, Args)]
+pub struct LineTurnArgs {
+    /// Number or name of the user whom the ticket names
+    #[arg(long, value_name = "USER", value_parser = parse_user_key)]
+    user: UserKey,
+    #[command(flatten)]
+    line: SaleNameArgs,
+}
+
+impl LineTurnArgs {
+    pub(super) fn run(&self) -> Exit {
+        let SaleNameArgs { name, remote } = &self.line;
+        remote.run(async |client| {
+            if client.sale(name).await?.is_none() {
+                return Ok(CommandOutput::missing(
+                    ReportStatus::UnknownSale,
+                    json!({ "sale": name }),
+                ));
+            }
+            let turn = client.turn(name, &self.user).await?;
+            let TurnJson { stage, time_ms } = (&turn).into();
+            let user = stored_user_json(&client, &self.user).await;
+            let fields = json!({ "sale": name, "user": user, "stage": stage, "time_ms": time_ms });
+            CommandOutput::of("line turn", fields, &success(ReportStatus::Done).at(turn.at))
         })
     }
 }

@@ -1,7 +1,7 @@
 //! `sluice line …`: manages the waiting room of a sale, waits in it, and checks its order.
 //!
 //! - `put`: creates a line, or changes its settings
-//! - `buyer`: joins a line, claims a ticket, binds it, and gives it back; moves a place
+//! - `buyer`: joins a line, claims a ticket, binds it, and gives it back; moves a place; reads a turn
 //! - `draws`: lists and finds the lines of a drop, and passes in the value of a beacon
 //! - `early_list`: reads the early list from the events, and exports it to a file
 //! - `verify`: checks the order, and computes one place
@@ -24,7 +24,7 @@ use sluice_protocol::report::ReportStatus;
 
 use super::SaleNameArgs;
 use crate::command::output::{CommandError, CommandOutput, Exit};
-use buyer::{LineBindArgs, LineClaimArgs, LineJoinArgs, LineLeaveArgs, LineMoveArgs};
+use buyer::{LineBindArgs, LineClaimArgs, LineJoinArgs, LineLeaveArgs, LineMoveArgs, LineTurnArgs};
 use draws::{ChosenLineArgs, LineValueArgs};
 use early_list::LineExportArgs;
 use put::LinePutArgs;
@@ -53,6 +53,8 @@ pub enum LineSubcommand {
     Move(Box<LineMoveArgs>),
     /// Give back the unused ticket of a place, or withdraw its claim
     Leave(Box<LineLeaveArgs>),
+    /// Show what has become of the last ticket of a user
+    Turn(LineTurnArgs),
     /// Write the public state and the early list to a file, so that others can check the order
     Export(LineExportArgs),
     /// Check that the order of a line is fair, and compute the exact place of a user
@@ -78,6 +80,7 @@ impl LineSubcommand {
             Self::Bind(args) => args.run(),
             Self::Move(args) => args.run(),
             Self::Leave(args) => args.run(),
+            Self::Turn(args) => args.run(),
             Self::Export(args) => args.run(),
             Self::Verify(args) => args.run(),
         }

@@ -8,7 +8,7 @@
 use std::sync::Arc;
 
 use sluice_protocol::Answer;
-use sluice_protocol::ticket::Ticket;
+use sluice_protocol::ticket::{Ticket, TicketFault};
 
 use super::access::{AccessCheck, AccessRejection, ReserveAttempt};
 use super::published_view::{PublishedView, may_have_units, published_offer, skip_limits_if_short};
@@ -29,6 +29,20 @@ pub(super) struct BasketAttempt {
     /// The id of each of its sales, with the checks of the ticket and the rate limits in that sale.
     pub(super) sales: Vec<(u64, ReserveAttempt)>,
     pub(super) cart: Option<CartAttempt>,
+    /// All tickets of a purchase. Empty for other requests.
+    pub(super) tickets: Vec<Ticket>,
+    pub(super) picks: Vec<TicketPick>,
+}
+
+/// The ticket that a purchase uses for one of its products.
+#[derive(Clone, Copy, Debug)]
+pub(super) struct TicketPick {
+    pub(super) product: u64,
+    /// The user whose ticket a line must have.
+    pub(super) holder: u64,
+    ticket: Ticket,
+    /// Only the ledger knows whether the ticket of a line is spent, and which cart has its turn.
+    needs_ledger: bool,
 }
 
 /// What a basket has besides, if its items are those of a cart.
@@ -40,6 +54,14 @@ pub(super) struct CartAttempt {
 }
 
 impl BasketAttempt {
+    #[inline]
+    pub(super) fn clear(&mut self) {
+        self.items.clear();
+        self.sales.clear();
+        self.tickets.clear();
+        self.picks.clear();
+    }
+
     /// The checks in one sale so far. They start as those of `whole`.
     fn attempt_in(&mut self, sale: u64, whole: &ReserveAttempt) -> &mut ReserveAttempt {
         let nth = self.sales.iter().position(|(id, _)| *id == sale).unwrap_or(self.sales.len());
@@ -114,6 +136,9 @@ impl BasketDecision<'_> {
     pub(super) fn decide(mut self, gate: &Gate) -> ReserveDecision {
         use ReserveDecision::{CheckLedger, CheckOutcome, Defer, Propose, Refuse};
         self.read_products(gate);
+        if !self.basket.tickets.is_empty() {
+            self.pick_tickets();
+        }
         let tokens_before = self.scratch.tokens.mark();
         let mut decision = match self.decide_from_state() {
             Ok(decision) => decision,
@@ -141,6 +166,7 @@ impl BasketDecision<'_> {
         let at = self.context.applied;
         if self.is_change()
             || self.may_be_known_cart()
+            || self.basket.picks.iter().any(|pick| pick.needs_ledger)
             || self.has_foreign_component()
             || self.scratch.demand.check_quantities().is_err()
         {
@@ -231,6 +257,48 @@ impl BasketDecision<'_> {
         }
     }
 
+    /// Gives each product of a purchase the first ticket of its sale. A sale that requires none
+    /// takes only a valid one, for its tier. The log has the id of only one single-use ticket.
+    #[inline(never)]
+    fn pick_tickets(&mut self) {
+        let BasketScratch { demand, seen, .. } = &*self.scratch;
+        let DecisionContext { published, applied, .. } = self.context;
+        let user = self.whole.command.user;
+        let mut single_use = None;
+        self.basket.picks.clear();
+        for (wanted, product) in demand.ordered().iter().zip(seen) {
+            let Some(product) = product else { continue };
+            let own = self.basket.tickets.iter().find(|ticket| product.is_in_sale_of(ticket));
+            let Some(&ticket) = own else { continue };
+            let access =
+                self.context.access_check(product.rules.as_deref(), Some(&ticket), applied);
+            let lender = published.lender_of(&ticket, user);
+            let attempt = self.basket.attempt_in(wanted.sale, self.whole);
+            attempt.borrows_ticket = lender.is_some();
+            access.record_verdict(attempt);
+            let fault = attempt.command.ticket.fault(false);
+            if fault.is_some() && !access.sale.is_some_and(|sale| sale.settings.requires_ticket) {
+                continue;
+            }
+            if ticket.claims().reservation.is_some() && *single_use.get_or_insert(ticket) != ticket
+            {
+                continue;
+            }
+            let needs_ledger = matches!(fault, None | Some(TicketFault::Expired))
+                && published.line(ticket.claims().sale).is_some();
+            let holder = lender.unwrap_or(user);
+            self.basket.picks.push(TicketPick {
+                product: wanted.product,
+                holder,
+                ticket,
+                needs_ledger,
+            });
+        }
+        let cart = self.basket.cart.as_mut().expect("a purchase is a cart");
+        cart.terms.ticket_id =
+            single_use.and_then(|it| it.claims().reservation).map_or(0, |id| id.0);
+    }
+
     /// Calls `check` for each known and ordered product that has a sale, or to which the ticket
     /// applies. The products of one sale share their attempt, so they pay its rate limits once.
     fn for_ordered(
@@ -243,8 +311,9 @@ impl BasketDecision<'_> {
     ) -> Result<(), AccessRejection> {
         let BasketScratch { demand, seen, .. } = &mut *self.scratch;
         let ordered = &seen[..demand.ordered().len()];
-        // A ticket applies to the products in its sale, or to all if there is none.
-        let applies_to_all = self.ticket.is_some_and(|ticket| {
+        // Outside purchases, a ticket applies to the products in its sale, or else to all.
+        let single = self.ticket.filter(|_| self.basket.tickets.is_empty());
+        let applies_to_all = single.is_some_and(|ticket| {
             !ordered.iter().flatten().any(|product| product.is_in_sale_of(ticket))
         });
         for (wanted, product) in demand.products.iter_mut().zip(ordered) {
@@ -252,7 +321,12 @@ impl BasketDecision<'_> {
             if wanted.sale == 0 && !applies_to_all {
                 continue;
             }
-            let ticket = self.ticket.filter(|it| applies_to_all || product.is_in_sale_of(it));
+            let pick =
+                self.basket.picks.iter().find(|pick| pick.product == wanted.product).copied();
+            let ticket = match &pick {
+                Some(pick) => Some(&pick.ticket),
+                None => single.filter(|it| applies_to_all || product.is_in_sale_of(it)),
+            };
             let access =
                 self.context.access_check(product.rules.as_deref(), ticket, self.context.applied);
             check(&access, self.basket.attempt_in(wanted.sale, self.whole), wanted)?;

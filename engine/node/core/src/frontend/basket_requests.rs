@@ -1,13 +1,13 @@
 //! Frames whose requests are runs of items: baskets, changes, carts and returns. No part of a run
 //! goes to the replica without the others.
 
-use sluice_protocol::Answer;
 use sluice_protocol::basket::{BasketItem, split_run};
 use sluice_protocol::operation::Operation;
 use sluice_protocol::request::ReserveItem;
 use sluice_protocol::response::LedgerPosition;
 use sluice_protocol::text::BuyerKey;
 use sluice_protocol::ticket::Ticket;
+use sluice_protocol::{Answer, Status};
 
 use super::access::ReserveAttempt;
 use super::basket_decision::{BasketAttempt, BasketDecision};
@@ -36,6 +36,15 @@ pub(super) trait RunItem: Sized {
         texts: &FrameTexts,
         at: LedgerPosition,
     ) -> (usize, Option<Answer>);
+
+    /// The items of a run without those at its end that only carry a ticket.
+    fn without_carriers<'a>(
+        run: &'a [Self::Command],
+        _start: usize,
+        _: &FrameTexts,
+    ) -> &'a [Self::Command] {
+        run
+    }
 
     /// Fills an empty `basket`, and returns the attempt that stands for all its items.
     fn begin_attempt(
@@ -95,8 +104,13 @@ impl Frontend {
                 continue;
             }
             let mut basket: Box<BasketAttempt> = spare.take().unwrap_or_default();
-            basket.sales.clear();
-            basket.items.clear();
+            basket.clear();
+            if operation == Operation::HoldPurchaseWithTicket {
+                let own = &items[item_index.into()..start];
+                basket.tickets.extend(own.iter().filter_map(|item| parts(item).1));
+            }
+            let run = self.answer_carriers::<Line>(key, item_index, run, applied);
+            let len = run.len();
             let run = ItemRun { first, commands: run, ticket, texts: &texts, start: item_index };
             let mut request = DeferredRequest {
                 frame: key,
@@ -119,6 +133,22 @@ impl Frontend {
             }
         }
         self.dispatch(&mut routed, key);
+    }
+
+    /// Answers the items of a valid run that only carry a ticket, and returns the others.
+    #[inline]
+    fn answer_carriers<'a, Line: RunItem>(
+        &mut self,
+        frame: u32,
+        first: u16,
+        run: &'a [Line::Command],
+        at: LedgerPosition,
+    ) -> &'a [Line::Command] {
+        let frame = &mut self.pending_frames[frame as usize];
+        let ordered = Line::without_carriers(run, first.into(), &frame.texts);
+        let done = Answer::status_only(at, Status::Done);
+        frame.set_answers(first + ordered.len() as u16, run.len() - ordered.len(), done);
+        ordered
     }
 
     /// Answers a basket or adds it to `routed`. Returns `false` if it must wait.

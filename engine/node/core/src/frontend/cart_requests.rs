@@ -29,6 +29,17 @@ impl Frontend {
     }
 }
 
+impl PublishedState {
+    /// The user whom a ticket names, if the cart of another user may borrow it.
+    #[inline]
+    pub(super) fn lender_of(&self, ticket: &Ticket, user: u64) -> Option<u64> {
+        let claims = ticket.claims();
+        let is_lent =
+            claims.earliest_ms != BOUND_EARLIEST_MS && !self.is_same_user(claims.user, user.into());
+        is_lent.then_some(claims.user.0)
+    }
+}
+
 impl RunItem for CartItem {
     type Command = CartCommand;
 
@@ -58,10 +69,30 @@ impl RunItem for CartItem {
     ) -> (usize, Option<Answer>) {
         match split_run(&commands[start..], at, CartCommand::shared) {
             Ok((run, _)) => {
-                (run.len(), CartCommand::check_fields(run, |nth| texts.get(start + nth), at).err())
+                let ordered = Self::without_carriers(run, start, texts);
+                (
+                    run.len(),
+                    CartCommand::check_fields(ordered, |nth| texts.get(start + nth), at).err(),
+                )
             }
             Err(answer) => (commands.len() - start, Some(answer)),
         }
+    }
+
+    #[inline]
+    fn without_carriers<'a>(
+        mut run: &'a [CartCommand],
+        start: usize,
+        texts: &FrameTexts,
+    ) -> &'a [CartCommand] {
+        while let [_, .., last] = run
+            && last.terms.is_purchase()
+            && (last.item.reserve.product, last.item.reserve.quantity) == (0, 0)
+            && texts.get(start + run.len() - 1).product.is_empty()
+        {
+            run = &run[..run.len() - 1];
+        }
+        run
     }
 
     fn begin_attempt(
@@ -72,14 +103,13 @@ impl RunItem for CartItem {
         let CartCommand { item, mut terms } = run.commands[0];
         let is_retry = !matches!(run.first.reserve.attempt, 0 | ATTEMPT_UNMARKED);
         let mut attempt = ReserveAttempt::new(item.reserve, is_retry);
-        let claims = run.ticket.map(Ticket::claims);
         attempt.is_cart = true;
-        terms.ticket_id = claims.and_then(|claims| claims.reservation).map_or(0, |id| id.0);
-        if let Some(claims) = claims.filter(|claims| claims.earliest_ms != BOUND_EARLIEST_MS)
-            && !published.is_same_user(claims.user, item.reserve.user.into())
-        {
-            terms.ticket_holder = claims.user.0;
-            attempt.borrows_ticket = true;
+        // The tickets of a purchase are picked once its products are known.
+        if let Some(ticket) = run.ticket.filter(|_| !terms.is_purchase()) {
+            let lender = published.lender_of(ticket, item.reserve.user);
+            terms.ticket_id = ticket.claims().reservation.map_or(0, |id| id.0);
+            terms.ticket_holder = lender.unwrap_or(item.reserve.user);
+            attempt.borrows_ticket = lender.is_some();
         }
         let may_be_new =
             item.reserve.quantity > 0 && CartCommand::names_first_order(run.texts.get(run.start));

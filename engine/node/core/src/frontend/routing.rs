@@ -132,7 +132,16 @@ impl RoutedItems {
     fn add_basket(&mut self, basket: &BasketAttempt, first: u16) {
         let items = &basket.items;
         match basket.cart.map(|cart| cart.terms) {
-            Some(terms) => self.carts.extend(items.iter().map(|&item| CartCommand { item, terms })),
+            Some(terms) => {
+                let start = self.carts.len();
+                self.carts.extend(items.iter().map(|&item| CartCommand { item, terms }));
+                for command in &mut self.carts[start..] {
+                    let product = command.item.reserve.product;
+                    if let Some(pick) = basket.picks.iter().find(|pick| pick.product == product) {
+                        command.terms.ticket_holder = pick.holder;
+                    }
+                }
+            }
             None => self.baskets.extend_from_slice(items),
         }
         self.item_indexes.extend(first..first + items.len() as u16);

@@ -2,6 +2,7 @@
 
 use schemars::JsonSchema;
 use serde::Deserialize;
+use sluice_client::entrances::SaleEntrance;
 use sluice_client::{Error, ProductAvailability, ProductKey};
 use sluice_json::drops::AvailableJson;
 use sluice_protocol::report::ReportStatus::{Unavailable, UnknownProduct};
@@ -39,10 +40,7 @@ impl AvailableInput {
                 let figures = read_figures(context, &[Some(product.clone())]).await?;
                 let available = context.node.stock.show(&figures)[0].ok_or(UnknownProduct)?;
                 ReplyView::Available(match &figures[0] {
-                    Some(StockFigure::Whole(found)) => AvailableJson {
-                        needs_ticket: needs_ticket(context, found).await?,
-                        ..found.into()
-                    },
+                    Some(StockFigure::Whole(found)) => with_entrance(context, found).await?,
                     _ => AvailableJson { available, ..AvailableJson::default() },
                 })
             }
@@ -57,15 +55,23 @@ pub(super) async fn read_figures(
     read_in_time(context, context.node.stock.read(context.client(), products)).await
 }
 
-async fn needs_ticket(
+async fn with_entrance(
     context: &AdapterContext,
     found: &ProductAvailability,
-) -> AdapterResult<Option<bool>> {
-    if found.for_public == 0 {
-        return Ok(None);
-    }
-    let Some(sale) = found.sale else { return Ok(Some(false)) };
-    read_in_time(context, context.drop_cache().needs_ticket(sale.as_str())).await.map(Some)
+) -> AdapterResult<AvailableJson> {
+    let entrance = match found.sale {
+        Some(_) => {
+            read_in_time(context, context.drop_cache().entrances().get(context.client(), found))
+                .await?
+        }
+        None => SaleEntrance::default(),
+    };
+    Ok(AvailableJson {
+        needs_ticket: (found.for_public > 0).then_some(entrance.needs_ticket),
+        room: entrance.room.map(|name| name.to_string()),
+        turn_ms: entrance.turn_ms,
+        ..found.into()
+    })
 }
 
 async fn read_in_time<T>(

@@ -20,8 +20,8 @@ use super::customers::KeysValue;
 use super::reply::{AdapterReply, AdapterResult, BatchReply, HeldBasket, HeldCart, ReplyView};
 use super::reserve::{BuyOptions, HoldValue};
 use super::values::{
-    CartValue, CountValue, FlagValue, IdValue, InputValue, ListValue, NoteBase64Value, NoteValue,
-    ProductValue, StampValue, TicketValue, TraceValue, UserValue,
+    CartTickets, CartValue, CountValue, FlagValue, IdValue, InputValue, ListValue, NoteBase64Value,
+    NoteValue, ProductValue, StampValue, TicketsValue, TraceValue, UserValue,
 };
 
 /// All items of a cart.
@@ -33,6 +33,8 @@ pub struct HoldCartInput {
     pub(super) traceparent: TraceValue,
     /// Two fields of the request that exclude each other.
     conflict: Option<[&'static str; 2]>,
+    /// Whether a cart that is no purchase has something else than one ticket.
+    has_invalid_ticket: bool,
 }
 
 /// A cart that is paid.
@@ -63,7 +65,7 @@ struct HoldCartFields {
     sent_us: Option<StampValue>,
     /// The id of the cart's last order, if a client has made its holds itself.
     last: Option<IdValue>,
-    ticket: Option<TicketValue>,
+    ticket: Option<TicketsValue>,
     /// How long a new hold lasts. Default: the shortest hold time of the products.
     hold_ms: Option<HoldValue>,
     note: Option<NoteValue>,
@@ -109,6 +111,7 @@ impl HoldCartInput {
         let mut revision = None;
         let mut sent_us = None;
         let mut one_purchase = None;
+        let mut ticket = None;
         while let Some(keyword) = rest.split_off_first() {
             let word = rest.split_off_first()?;
             if keyword.eq_ignore_ascii_case(b"ITEM") && items.len() < BASKET_LINES_MAX {
@@ -120,6 +123,8 @@ impl HoldCartInput {
                 sent_us = Some(StampValue::from_word(word)?);
             } else if keyword.eq_ignore_ascii_case(b"ONE_PURCHASE") && one_purchase.is_none() {
                 one_purchase = Some(FlagValue::from_word(word)?);
+            } else if keyword.eq_ignore_ascii_case(b"TICKET") {
+                ticket = Some(TicketsValue::from_word(word).filter(|_| ticket.is_none())?);
             } else {
                 options.read(keyword, word)?;
             }
@@ -131,7 +136,7 @@ impl HoldCartInput {
             revision,
             sent_us,
             last: None,
-            ticket: options.ticket,
+            ticket,
             hold_ms: options.hold_ms,
             note: options.note,
             note_base64: None,
@@ -146,13 +151,17 @@ impl HoldCartInput {
             let detail = format!("send either {first} or {second}, but not both");
             return Err(refusal(ReportStatus::Invalid).field(second).detail(detail).into());
         }
+        if self.has_invalid_ticket {
+            let detail = "ticket must be 150 characters of base64url, without padding";
+            return Err(refusal(ReportStatus::Invalid).field("ticket").detail(detail).into());
+        }
         let found = client.hold_cart(&self.cart).await.map_err(AdapterReply::with_fallback)?;
         Ok(found.report().into())
     }
 
     /// Does nothing if two fields conflict. Their types have checked everything else.
     pub(super) fn visit_items(&self, visit: impl FnMut(RequestItems<'_>, TextFields<'_>)) {
-        if self.conflict.is_none() {
+        if self.conflict.is_none() && !self.has_invalid_ticket {
             visit_cart(&self.cart, false, traced(self.traceparent, visit));
         }
     }
@@ -166,10 +175,16 @@ impl HoldCartInput {
                 version,
                 revision,
                 reference,
+                turn_ends_ms: None,
                 ..
             }) => {
                 let hold = HeldBasket { sequence, deadline_ms, repeated };
                 BatchReply::Cart(Box::new(HeldCart { hold, order, version, revision, reference }))
+            }
+            Ok(CartResult { outcome: CartOutcome::BadTicket { .. }, .. })
+                if self.cart.is_purchase() =>
+            {
+                return None;
             }
             Ok(_) if answers.iter().any(|it| it.refusing_draw().is_some()) => return None,
             Ok(found) => BatchReply::Other(found.report().into()),
@@ -256,10 +271,14 @@ impl From<HoldCartFields> for HoldCartInput {
             }
             (None, None) => {}
         }
-        if let Some(ticket) = fields.ticket.get() {
-            cart = cart.with_ticket(ticket);
+        let mut has_invalid_ticket = false;
+        match fields.ticket.map(|value| value.0) {
+            Some(CartTickets::One(ticket)) => cart = cart.with_ticket(ticket),
+            Some(CartTickets::List(list)) if is_purchase => cart = cart.with_tickets(&list),
+            Some(CartTickets::List(_)) => has_invalid_ticket = true,
+            None => {}
         }
-        Self { cart, traceparent: fields.traceparent, conflict }
+        Self { cart, traceparent: fields.traceparent, conflict, has_invalid_ticket }
     }
 }
 

@@ -90,8 +90,7 @@ impl DirectCommand<'_> {
             | Self::Settle(_)
             | Self::AnnouncePayment(_) => 1,
             Self::Basket(it) => it.item_count(),
-            // An empty cart has one item too.
-            Self::HoldCart(it) => it.cart.item_count().max(1),
+            Self::HoldCart(it) => it.cart.frame_items(),
             Self::ConfirmCart(it) => it.cart.item_count(),
         }
     }

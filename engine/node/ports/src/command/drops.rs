@@ -1,17 +1,17 @@
-//! The inputs and the calls of the commands about drops, and the message of a pause in a refusal.
+//! The inputs and the calls of the commands about drops, and what they add to a refusal.
 
 use schemars::JsonSchema;
 use serde::Deserialize;
 use sluice_client::{Client, DropPhase, DropState};
 use sluice_json::refusals::paused_product;
 use sluice_protocol::outcome::Outcome;
-use sluice_protocol::report::ReportStatus::UnknownSale;
+use sluice_protocol::report::ReportStatus::{BadTicket, UnknownSale};
 use sluice_protocol::report::{Report, refusal};
 
 use super::AdapterCommand;
 use super::available::read_figures;
 use super::reply::{AdapterReply, AdapterResult, ReplyView};
-use super::values::{InputValue, MessageValue, SaleValue, TimeValue};
+use super::values::{InputValue, MessageValue, SaleValue, TimeValue, UserValue};
 use crate::context::AdapterContext;
 use crate::stock_figures::StockFigure;
 
@@ -48,6 +48,21 @@ impl DropResultsInput {
     }
 }
 
+/// A user in the waiting room of a drop.
+#[derive(Clone, Debug, PartialEq, Eq, Deserialize, JsonSchema)]
+pub struct TurnInput {
+    /// The name of the drop.
+    drop: SaleValue,
+    /// The user whom the ticket names. A cart can have another.
+    pub(super) user: UserValue,
+}
+
+impl TurnInput {
+    pub(super) async fn read(&self, client: &Client) -> AdapterResult<ReplyView> {
+        Ok(ReplyView::Turn((&client.turn(self.drop.as_str(), &self.user.0).await?).into()))
+    }
+}
+
 /// A pause.
 #[derive(Clone, Debug, PartialEq, Eq, Deserialize, JsonSchema)]
 pub struct PauseInput {
@@ -63,8 +78,9 @@ impl PauseInput {
     }
 }
 
-/// Adds the message to the refusal of a paused sale. It comes from the caches of the node, so the
-/// work of the engine does not grow with the refusals. If a read fails, the refusal stays as it is.
+/// Adds the message to the refusal of a paused sale, and the room to that of a purchase's ticket.
+/// Both come from the caches of the node, so the work of the engine does not grow with the
+/// refusals. If a read fails, the refusal stays as it is.
 pub(super) async fn with_message(
     context: &AdapterContext,
     command: &AdapterCommand,
@@ -73,6 +89,13 @@ pub(super) async fn with_message(
     if reply.report.paused.is_some() {
         let message = Box::pin(pause_message(context, command, &reply.report)).await;
         reply.report.message = message.or(reply.report.message.take());
+    }
+    if reply.report.status == BadTicket
+        && matches!(command, AdapterCommand::HoldCart(input) if input.cart.is_purchase())
+    {
+        let entrances = context.drop_cache().entrances();
+        let explained = Box::pin(entrances.explain(context.client(), *reply.report));
+        return explained.await.into();
     }
     reply
 }

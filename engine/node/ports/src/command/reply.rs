@@ -10,7 +10,7 @@ use sluice_client::{
     Error, HoldOutcome, Reference, ReservationId, ReservationKey, ReserveOutcome, Utc,
     last_server_time_ms,
 };
-use sluice_json::drops::{AvailableJson, DropSalesJson, DropStateJson};
+use sluice_json::drops::{AvailableJson, DropSalesJson, DropStateJson, TurnJson};
 use sluice_json::key_limits::KeyLimitListJson;
 use sluice_json::port::{
     BanPageJson, BatchJson, FoundGroupJson, IssuedTicketJson, ProductNumberJson, ProductPageJson,
@@ -140,6 +140,7 @@ pub(super) enum ReplyView {
     Sales(SaleListJson),
     Drop(DropStateJson),
     DropSales(DropSalesJson),
+    Turn(TurnJson),
     KeyLimits(KeyLimitListJson),
     Ticket(IssuedTicketJson),
     Line(Box<LineJson>),

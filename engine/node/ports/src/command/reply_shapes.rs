@@ -45,7 +45,15 @@ pub(super) const BASKET: ReplyShape = report(
 );
 pub(super) const CART: ReplyShape = report(
     &["sequence", "repeated", "order", "revision"],
-    &["version", "deadline_ms", "returned", "detail", "forgotten_early", "reference"],
+    &[
+        "version",
+        "deadline_ms",
+        "returned",
+        "detail",
+        "forgotten_early",
+        "reference",
+        "turn_ends_ms",
+    ],
 );
 pub(super) const SHOWN_CART: ReplyShape = ReplyShape {
     sometimes: &["reference", "payment", "order", "user", "note", "note_base64", "deadline_ms"],

@@ -285,6 +285,12 @@ with_consumer_rows! { |context, client, it|
         http "GET /v1/drops/{drop}/results?slot_ms" => view::<DropSalesJson>();
         redis "DROP drop RESULTS [SLOT_MS slot_ms]";
         call it.read(client).await?;
+    /// Read what has become of the last ticket that a waiting room has given to a user
+    ShowTurn(TurnInput): Sends(Op::QueryTurn);
+        http "GET /v1/drops/{drop}/turns/{user}" => view::<TurnJson>();
+        redis "DROP drop TURN user";
+        subject WaitingUser(it.user.0.id());
+        call it.read(client).await?;
     /// Stop the new orders of a drop or a sale
     PauseDrop(PauseInput): Sends(Op::SteerSale);
         http "POST /v1/drops/{drop}/pause" => CHANGED;

@@ -2,7 +2,7 @@
 
 pub(super) use futures_util::future::BoxFuture;
 pub(super) use sluice_access::role::ALL_GROUPS;
-pub(super) use sluice_json::drops::{AvailableJson, DropSalesJson, DropStateJson};
+pub(super) use sluice_json::drops::{AvailableJson, DropSalesJson, DropStateJson, TurnJson};
 pub(super) use sluice_json::key_limits::KeyLimitListJson;
 pub(super) use sluice_json::port::{
     BanPageJson, BatchJson, IssuedTicketJson, ProductNumberJson, ProductPageJson, SaleListJson,

@@ -40,6 +40,22 @@ const TICKET_PATTERN: &str = "[A-Za-z0-9_-]{149}[AQgw]";
 const PLACE_PATTERN: &str = "g[Q-Za-f][AEIMQUYcgkosw048][AB]\
     (A{17}[A-P]|AQA{4}[A-D][A-Za-z0-9_-]{11})[A-Za-z0-9_-]{127}[AQgw]";
 
+/// The tickets of a cart.
+#[derive(Clone, PartialEq, Eq)]
+pub enum CartTickets {
+    /// Exactly one.
+    One(Ticket),
+    /// Any other text, which only a purchase accepts.
+    List(String),
+}
+
+/// A log must not have usable tickets.
+impl fmt::Debug for CartTickets {
+    fn fmt(&self, f: &mut fmt::Formatter<'_>) -> fmt::Result {
+        f.write_str("CartTickets(hidden)")
+    }
+}
+
 /// A checked field of an input.
 pub(crate) trait InputValue: Copy {
     type Inner;
@@ -117,6 +133,8 @@ owned_values! {
     PaymentValue(String) = payment_id();
     /// What buyers are told about the pause, in up to 200 bytes.
     MessageValue(String) = pause_message();
+    /// An admission ticket. With `one_purchase`, also the header `Sluice-Tickets`, or any text.
+    TicketsValue(CartTickets) = cart_tickets();
     /// The name of the worker, such as that of its host.
     WorkerValue(String) = worker_name();
     /// When the limit starts afresh: each `day`, each `week`, or after a duration such as `6h`.
@@ -305,6 +323,14 @@ fn cart_name() -> TextRule<String> {
         ((1..=CART_NAME_MAX).contains(&text.len()) && !text.contains('\0')).then(|| text.to_owned())
     };
     TextRule { pattern: r"[^\x00]{1,122}", expected: "a text of 1 to 122 bytes", parse }
+}
+
+fn cart_tickets() -> TextRule<CartTickets> {
+    let parse = |text: &str| match text.parse() {
+        Ok(ticket) => Some(CartTickets::One(ticket)),
+        Err(_) => (!text.contains('\0')).then(|| CartTickets::List(text.to_owned())),
+    };
+    TextRule { pattern: r"[^\x00]*", expected: "a text with tickets", parse }
 }
 
 fn payment_id() -> TextRule<String> {
