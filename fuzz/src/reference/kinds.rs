@@ -250,7 +250,7 @@ const KINDS_OF_VERSION_4: [KindRow; 26] = [
 ];
 
 /// The kinds that version 5 adds.
-const KINDS_OF_VERSION_5: [KindRow; 12] = [
+const KINDS_OF_VERSION_5: [KindRow; 14] = [
     row(0x08, 64, (1, 1024), REQUEST_BODY_MAX, &[(37, 40), (54, 64)]),
     row(0x88, 48, (1, 1024), REPLY_BODY_MAX, &[]),
     row(0x09, 176, (1, 372), REQUEST_BODY_MAX, &[(37, 40), (54, 64)]),
@@ -263,6 +263,8 @@ const KINDS_OF_VERSION_5: [KindRow; 12] = [
     row(0x8c, 112, (0, 100), REPLY_BODY_MAX, &[]),
     row(0x0d, 88, (1, 744), REQUEST_BODY_MAX, &[(54, 56), (84, 88)]),
     row(0x8d, 48, (1, 744), REPLY_BODY_MAX, &[]),
+    row(0x0e, 40, (1, 256), REQUEST_BODY_MAX, &[]),
+    row(0x8e, 48, (1, 256), REPLY_BODY_MAX, &[]),
 ];
 
 /// Returns the specification of a kind in a version of the protocol.
