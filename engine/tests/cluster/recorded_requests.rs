@@ -91,7 +91,7 @@ fn each_request_that_changes_the_ledger_is_recorded_as_itself() {
                 texts.set(0, TextFields { id: b"cart-1#1", ..TextFields::NONE });
             }
             Operation::Return | Operation::ReturnPurchase => {
-                item[offset_of!(ReturnItem, lines)] = 1
+                item[offset_of!(ReturnItem, lines)] = 1;
             }
             Operation::ReplaceOrder => {
                 item[offset_of!(ReplaceItem, line) + offset_of!(ReturnItem, lines)] = 1;
