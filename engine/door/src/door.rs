@@ -1,7 +1,7 @@
 //! What all requests and tasks of a door share.
 
 use std::sync::Arc;
-use std::sync::atomic::AtomicBool;
+use std::sync::atomic::{AtomicBool, AtomicU16};
 
 use arc_swap::ArcSwap;
 use parking_lot::Mutex;
@@ -31,6 +31,8 @@ pub(crate) struct Door {
     pub(crate) is_cluster_replaced: AtomicBool,
     pub(crate) is_stopping: AtomicBool,
     pub(crate) shop: Mutex<ShopVerdict>,
+    /// The status of the last probe if a broken shop could send it too, and otherwise 0.
+    pub(crate) useless_shop_status: AtomicU16,
     pub(crate) limits: DoorLimits,
     pub(crate) pace: ShopPace,
     pub(crate) captcha: Option<CaptchaChecker>,
@@ -48,6 +50,7 @@ impl Door {
             is_cluster_replaced: AtomicBool::new(false),
             is_stopping: AtomicBool::new(false),
             shop: Mutex::default(),
+            useless_shop_status: AtomicU16::new(0),
             limits: DoorLimits::new(settings.limits),
             pace: ShopPace::new(settings.limits.shop),
             captcha: settings.captcha.as_ref().map(CaptchaChecker::new).transpose()?,
@@ -55,6 +58,7 @@ impl Door {
                 &settings.page,
                 settings.captcha.is_some(),
                 &settings.storefronts,
+                settings.login.as_ref().and_then(|login| login.page.as_deref()),
             )?,
             metrics: DoorMetrics::default(),
             settings,

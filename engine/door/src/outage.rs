@@ -1,13 +1,15 @@
 //! Two tasks: one probes the shop, and one holds the lines while no door finds the shop up.
 
 use std::collections::HashMap;
+use std::net::IpAddr;
 use std::sync::Arc;
+use std::sync::atomic::Ordering;
 use std::time::{Duration, Instant};
 
 use axum::body::Body;
 use futures_util::future::join_all;
 use http_body_util::BodyExt;
-use hyper::header::{CONNECTION, USER_AGENT};
+use hyper::header::{CONNECTION, HOST, USER_AGENT};
 use hyper::{Request, StatusCode, Uri};
 use sluice_client::SaleName;
 use tokio::time::{sleep, timeout};
@@ -15,12 +17,16 @@ use tokio::time::{sleep, timeout};
 use crate::bulletin::{Bulletin, BulletinKind};
 use crate::door::Door;
 use crate::error::DoorError;
+use crate::host::HostName;
 use crate::http_client::{SiteClient, site_client, tls_for, with_causes};
 use crate::room::Room;
 use crate::settings::DoorSettings;
 use crate::shop_health::{ShopHealthCheck, ShopReach, ShopVerdict};
 
 const PROBE_INTERVAL: Duration = Duration::from_secs(1);
+
+/// While no room guards, a probe only tells staff in good time that its address is useless.
+const IDLE_INTERVAL: Duration = Duration::from_secs(30);
 
 /// A shop that answers within this time is slow, but not down.
 const PROBE_TIMEOUT: Duration = Duration::from_secs(10);
@@ -44,12 +50,16 @@ pub(crate) struct ShopProbe {
     url: Uri,
     /// Whether the operator has chosen the address, or it has worked before.
     should_work: bool,
+    /// A name in `--shop-health` can be that of another service, so it stays until it is refused.
+    keeps_own_host: bool,
     failures: u32,
+    probed: Option<Instant>,
 }
 
 /// What one probe has found.
 struct ProbeResult {
     reach: ShopReach,
+    status: Option<StatusCode>,
     detail: String,
 }
 
@@ -64,11 +74,14 @@ impl ShopProbe {
         }
         let Some((site, path)) = shop_health.address(upstream.as_ref()) else { return Ok(None) };
         let url = format!("{site}{path}").parse();
+        let is_name = site.host().trim_matches(['[', ']']).parse::<IpAddr>().is_err();
         Ok(Some(Self {
             client: site_client(tls_for(site, upstream_trust.as_deref())?),
             url: url.map_err(|error| DoorError::Setting(format!("--shop-health: {error}")))?,
             should_work: *shop_health != ShopHealthCheck::Upstream,
+            keeps_own_host: is_name && matches!(shop_health, ShopHealthCheck::Url(..)),
             failures: 0,
+            probed: None,
         }))
     }
 
@@ -76,11 +89,14 @@ impl ShopProbe {
         loop {
             let is_needed = door.rules.load().rooms.iter().any(|room| can_hold(&door, room));
             if is_needed {
-                let result = self.await_result().await;
+                let result = self.await_site(&door).await;
                 self.conclude(&result, &door);
             } else {
                 self.failures = 0;
                 *door.shop.lock() = ShopVerdict::Unknown;
+                if self.probed.is_none_or(|time| time.elapsed() >= IDLE_INTERVAL) {
+                    self.await_site(&door).await;
+                }
             }
             sleep(if self.is_retrying() { RETRY_INTERVAL } else { PROBE_INTERVAL }).await;
         }
@@ -90,9 +106,46 @@ impl ShopProbe {
         (1..FAILURES_MIN).contains(&self.failures)
     }
 
-    async fn await_result(&self) -> ProbeResult {
+    /// The query can have a secret.
+    fn shown_address(&self) -> String {
+        self.url.to_string().split('?').next().unwrap_or_default().to_owned()
+    }
+
+    /// Probes the shop under the name of its site, and reports an answer that proves nothing.
+    async fn await_site(&mut self, door: &Door) -> ProbeResult {
+        let rules = door.rules.load_full();
+        let host = rules.first_host();
+        let mut result = self.await_result(host.filter(|_| !self.keeps_own_host)).await;
+        // Servers answer an unknown host with one of these.
+        let is_refused = matches!(result.status.map(u16::from), Some(400 | 403 | 404 | 421));
+        if is_refused && self.keeps_own_host && host.is_some() {
+            let second = self.await_result(host).await;
+            if second.status.is_some_and(|status| status.is_success()) {
+                self.keeps_own_host = false;
+                result = second;
+            }
+        }
+        self.probed = Some(Instant::now());
+        let useless = result.status.filter(|it| it.is_redirection() || it.is_client_error());
+        let status = useless.map_or(0, u16::from);
+        if door.useless_shop_status.swap(status, Ordering::Relaxed) != status && status != 0 {
+            tracing::warn!(
+                "{} answers with {status}, as a broken shop can too, so an outage may pause no \
+                 room: put your site first in `hosts` of --rules, or name a page that answers \
+                 with 200 in --shop-health",
+                self.shown_address()
+            );
+        }
+        result
+    }
+
+    async fn await_result(&self, host: Option<&HostName>) -> ProbeResult {
+        let mut request = Request::get(&self.url);
+        if let Some(host) = host {
+            request = request.header(HOST, host.to_string());
+        }
         // An open connection could occupy a worker, and would not show that new ones fail.
-        let request = Request::get(&self.url)
+        let request = request
             .header(USER_AGENT, "sluice-door-health")
             .header(CONNECTION, "close")
             .body(Body::empty())
@@ -100,8 +153,10 @@ impl ShopProbe {
         // Until the address has worked, only the connector's own timeout can show an outage.
         let is_hurried = self.is_retrying() && self.should_work;
         let patience = if is_hurried { RETRY_TIMEOUT } else { PROBE_TIMEOUT };
+        let mut status = None;
         let (reach, detail) = match timeout(patience, self.client.request(request)).await {
             Ok(Ok(mut response)) => {
+                status = Some(response.status());
                 // Many servers log an error if nobody reads their answer.
                 let rest = async { while let Some(Ok(_)) = response.frame().await {} };
                 _ = timeout(PROBE_INTERVAL, rest).await;
@@ -111,14 +166,12 @@ impl ShopProbe {
             Ok(Err(error)) => (ShopReach::Failing, with_causes(&error)),
             Err(_) => (ShopReach::Failing, "no answer has come in time".to_owned()),
         };
-        ProbeResult { reach, detail }
+        ProbeResult { reach, status, detail }
     }
 
-    fn conclude(&mut self, ProbeResult { reach, detail }: &ProbeResult, door: &Door) {
+    fn conclude(&mut self, ProbeResult { reach, detail, .. }: &ProbeResult, door: &Door) {
         let reach = *reach;
-        // The query can have a secret.
-        let address = self.url.to_string();
-        let address = address.split('?').next().unwrap_or_default();
+        let address = self.shown_address();
         self.should_work |= reach == ShopReach::Working;
         let is_up = reach == ShopReach::Working || reach == ShopReach::Failing && !self.should_work;
         self.failures = if is_up { 0 } else { self.failures.saturating_add(1) };

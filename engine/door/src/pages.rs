@@ -27,6 +27,11 @@ const MODULES: [&str; 7] = [
     include_str!("../web/room.js"),
 ];
 
+/// A translation for an earlier release lacks these. The page then does without them, so that it
+/// does not mix two languages.
+const OPTIONAL_TEXTS: [&str; 6] =
+    ["may_lock", "planned.title", "next_slot", "turn_length", "presale", "presale_now"];
+
 /// Turbo would put the room into the shop's document, where its script runs only the first time.
 const TURBO_RELOAD: &str = r#"<meta name="turbo-visit-control" content="reload">"#;
 
@@ -61,6 +66,7 @@ impl DoorPages {
         settings: &PageSettings,
         has_captcha: bool,
         storefronts: &[SiteUrl],
+        login_page: Option<&str>,
     ) -> Result<Self, DoorError> {
         let frame = settings.template.as_deref().map(read_template).transpose()?;
         let is_self_contained = frame.is_none() && !has_captcha;
@@ -76,7 +82,7 @@ impl DoorPages {
             },
         };
         let styles = STYLES.to_owned() + &settings.colour.map(accent_rule).unwrap_or_default();
-        let page = pages.waiting_page(storefronts);
+        let page = pages.waiting_page(storefronts, login_page);
         pages.add("wait", HTML, page);
         pages.add("room.css", "text/css; charset=utf-8", styles);
         pages.add("room.js", SCRIPT, page_script());
@@ -122,13 +128,14 @@ impl DoorPages {
     }
 
     /// It has all languages, so that a cache needs only one copy.
-    fn waiting_page(&self, storefronts: &[SiteUrl]) -> String {
+    fn waiting_page(&self, storefronts: &[SiteUrl], login_page: Option<&str>) -> String {
         let texts = serde_json::to_string(&self.languages).expect("texts are JSON");
         let origins: Vec<_> = storefronts.iter().map(ToString::to_string).collect();
         let values = [
             ("texts", &*texts.replace('<', "\\u003c")),
             ("no_script", &self.in_all_languages("no_script")),
             ("unloaded", &self.in_all_languages("unloaded")),
+            ("login", &escape(login_page.unwrap_or_default())),
             ("storefronts", &escape(&origins.join(" "))),
         ];
         add_to_head(self.in_frame(&fill(ROOM, &values), "en"), TURBO_RELOAD)
@@ -265,9 +272,8 @@ fn read_languages(settings: &PageSettings) -> Result<BTreeMap<String, PageTexts>
             let why = format!("the page has no text {}: see `sluice door texts`", quote(key));
             return Err(file_error(path, why));
         }
-        // A file of an earlier release lacks the longer advice, so the page uses its short one.
         if changes.contains_key("keep_open") {
-            texts.insert("may_lock".to_owned(), String::new());
+            texts.extend(OPTIONAL_TEXTS.map(|key| (key.to_owned(), String::new())));
         }
         texts.extend(changes);
         languages.insert(tag, texts);
@@ -293,7 +299,8 @@ mod tests {
     #[test]
     fn a_title_and_a_link_stay_text() {
         let title = "<b>{{room}}".to_owned();
-        let pages = DoorPages::load(&PageSettings { title, ..PageSettings::default() }, false, &[]);
+        let pages =
+            DoorPages::load(&PageSettings { title, ..PageSettings::default() }, false, &[], None);
         let page = pages.unwrap().notice("form", Some("/\"><b>"), "fr, zh-CN;q=0.9, en");
         assert!(!page.contains("<b>") && page.contains("&lt;b&gt;{{room}}"), "{page}");
         assert!(page.contains(r#"<html lang="zh">"#), "{page}");

@@ -7,6 +7,8 @@ import { part, say, setText } from "./view.js";
 
 /**
  * @typedef {{script: string, object: string, site_key: string}} Widget
+ * @typedef {"address_full" | "address_banned" | "no_captcha" | "no_login"} Reason
+ * @typedef {{stage: "ticket" | "shopping" | "holding" | "paid" | "over", time_ms: number, units?: number}} Turn
  *
  * @typedef {object} Invitation
  * @property {"new" | "missed" | "over"} state
@@ -14,6 +16,8 @@ import { part, say, setText } from "./view.js";
  * @property {string} seed
  * @property {number} work
  * @property {Widget | null} captcha
+ * @property {Reason} [reason] Why it has a captcha.
+ * @property {string} [login_page] The other way past that.
  * @property {boolean} has_badge
  * @property {number} line_id
  *
@@ -30,11 +34,13 @@ import { part, say, setText } from "./view.js";
  */
 
 /** The door's `VisitorState`. Only the page has `loading`.
- * @typedef {{now_ms: number} & (
+ * @typedef {{now_ms: number, turn?: Turn} & (
  *   | Invitation
  *   | WaitingPlace
  *   | {state: "admitted", is_new?: boolean, paused?: boolean}
- *   | {state: "login", login_page: string}
+ *   | {state: "login", login_page: string, reason?: Reason}
+ *   | {state: "blocked", reason: Reason}
+ *   | {state: "not_open", list_opens_ms: number | null, line_id: number}
  *   | {state: "loading" | "not_ready" | "banned" | "limit_reached" | "closed"}
  * )} VisitorState */
 
@@ -43,6 +49,7 @@ import { part, say, setText } from "./view.js";
  * @property {"not_ready" | "off" | "countdown" | "admitting" | "paused" | "in_carts" | "not_open"
  *   | "full" | "sold_out" | "closed"} phase
  * @property {number | null} [opens_ms]
+ * @property {number | null} [list_opens_ms]
  * @property {Record<number, number>} [called_below]
  * @property {number} [poll_ms]
  * @property {import("./view.js").Offer[]} [products]
@@ -51,6 +58,7 @@ import { part, say, setText } from "./view.js";
 /** @typedef {DrawState & {
  *   now_ms?: number, absence_ms?: number, draws?: Record<number, DrawState>,
  *   paused?: boolean, message?: string, shop_down?: boolean,
+ *   title?: string, turn_ms?: number, presale_ms?: number, next_slot_ms?: number,
  * }} PublicState */
 
 const REQUEST_TIMEOUT_MS = 15_000;
@@ -87,7 +95,7 @@ async function call(path, body) {
   }
 }
 
-/** @param {boolean} isAgain Whether the shop has refused the ticket. */
+/** @param {boolean} isAgain Whether the door must find out if the ticket is still good. */
 export const askDoor = (isAgain) =>
   /** @type {Promise<VisitorState>} */ (call(isAgain ? "me?again" : "me", {}));
 

@@ -1,8 +1,8 @@
 // @ts-check
 // Chooses what the page says. The heading is what keeps this visitor from buying.
 
-import { goToLogin, goToShop } from "./leaving.js";
-import { chosenProduct, countdown, duration, people, productName, say } from "./view.js";
+import { goToHomePage, goToLogin, goToShop } from "./leaving.js";
+import { allowedTime, chosenProduct, countdown, dateAndTime, duration, part, people, productName, say } from "./view.js";
 
 /**
  * @typedef {import("./view.js").View} View
@@ -16,6 +16,12 @@ import { chosenProduct, countdown, duration, people, productName, say } from "./
  * @property {number} mostAhead The most visitors who were ahead, for the bar.
  */
 
+/** A later start has a date in place of a countdown. */
+const COUNTDOWN_MS_MAX = 6 * 3600_000;
+
+/** Nobody needs to keep the page open for a later start. */
+const STAY_MS_MAX = 3600_000;
+
 /** @param {DrawState} draw */
 export const isSaleOver = ({ phase }) => phase === "sold_out" || phase === "closed";
 
@@ -27,7 +33,7 @@ export function describe(me, situation, joinAgain) {
   /** @type {View["other"]} */
   const toShop = shared.shop_down ? undefined : ["to_shop", goToShop];
   const other = "has_badge" in me && me.has_badge ? toShop : undefined;
-  const end = isSaleOver(draw) ? { name: draw.phase, other } : null;
+  const end = isSaleOver(draw) ? { ...endView(situation), other } : null;
   switch (me.state) {
     case "loading":
     case "not_ready":
@@ -42,15 +48,92 @@ export function describe(me, situation, joinAgain) {
       if (end) return end;
       // The login is a page of the shop.
       if (shared.shop_down) return pausedView(situation);
-      return { name: "login", figures: opening(situation), action: ["log_in", () => goToLogin(me.login_page)] };
+      return { name: "login", figures: opening(situation), hint: sayReason(me), action: loginButton(me.login_page) };
+    case "not_open":
+      return end ?? laterListView(situation);
+    case "blocked": {
+      const hint = sayReason(me);
+      const text = hint ? "blocked_network.text" : "blocked.text";
+      return end ?? { name: "blocked", text, hint, action: ["try_again", () => location.reload()] };
+    }
     case "missed":
     case "over":
+      if (me.turn) return usedTurnView(me.turn, situation, joinAgain);
       return end ?? { name: me.state, action: ["join_again", joinAgain], other };
     case "banned":
+      return end ?? { name: me.state };
     case "limit_reached":
     case "closed":
+      if (me.turn?.stage === "holding") return usedTurnView(me.turn, situation, null);
       return end ?? { name: me.state };
   }
+}
+
+/** @param {import("./calls.js").Invitation} offer @returns {View} */
+export const captchaView = (offer) =>
+  ({ name: "captcha", hint: sayReason(offer), other: loginButton(offer.login_page) });
+
+/** For an admitted visitor who must click to go on.
+ * @param {"loop" | "refused" | "admitted"} name @param {import("./calls.js").Turn} [turn] @returns {View} */
+export function clickView(name, turn) {
+  /** @type {View} */
+  const view = { name, action: [name === "loop" ? "try_again" : "to_shop", goToShop] };
+  if (name === "admitted") return view;
+  if (turn?.stage === "shopping") view.hint = say("own_cart");
+  if (turn?.units) view.hint = say("units_max", String(turn.units));
+  // The return address itself can be the request that the shop refuses.
+  if (name === "refused") view.action = ["to_shop", goToHomePage];
+  return view;
+}
+
+/** @param {{reason?: import("./calls.js").Reason}} state */
+function sayReason({ reason }) {
+  if (reason === "address_banned") return say("address_excluded");
+  return reason === "address_full" ? say(reason) : "";
+}
+
+/** @param {string | undefined} page @returns {View["action"]} */
+const loginButton = (page) => (page ? ["log_in", () => goToLogin(page)] : undefined);
+
+/** A cart and an order matter more to their buyer than the end of the sale.
+ * @param {import("./calls.js").Turn} turn @param {Situation} situation
+ * @param {(() => void) | null} joinAgain @returns {View} */
+function usedTurnView({ stage, time_ms: time }, situation, joinAgain) {
+  const hasEnded = isSaleOver(situation.draw);
+  /** @type {View["action"]} */
+  const again = hasEnded || !joinAgain ? undefined : ["join_again", joinAgain];
+  /** @type {View["action"]} */
+  const home = ["to_shop", goToHomePage];
+  if (stage === "holding") {
+    return { name: stage, figures: [["pay_by", dateAndTime(time)]], action: ["to_shop", goToShop], other: again };
+  }
+  if (stage === "paid") return { name: stage, action: home, other: again };
+  if (hasEnded) return { ...endView(situation), other: home };
+  if (stage === "over") return { name: stage, text: "expired.text", action: again, other: home };
+  return { name: "shopping", action: home, other: again };
+}
+
+/** @param {Situation} situation @returns {View} */
+function endView({ shared, draw }) {
+  if (draw.phase !== "sold_out" || !shared.next_slot_ms || !say("next_slot")) return { name: draw.phase };
+  return { name: draw.phase, text: "next_slot.text", figures: [["next_slot", dateAndTime(shared.next_slot_ms)]] };
+}
+
+/** @param {Situation} situation @returns {View} */
+function laterListView(situation) {
+  const time = situation.draw.list_opens_ms;
+  const figures = opening(situation);
+  if (time) figures.unshift(["list_opens_at", dateAndTime(time)]);
+  return { name: "list_later", figures, ...presaleHint(situation) };
+}
+
+/** Only for those who wait for the public start.
+ * @param {Situation} situation @returns {Pick<View, "hint" | "other">} */
+function presaleHint({ shared, draw, now }) {
+  const start = shared.presale_ms;
+  if (!start || draw.opens_ms !== shared.opens_ms) return {};
+  const hint = start > now ? say("presale", dateAndTime(start)) : say("presale_now");
+  return hint ? { hint, other: loginButton(part("room").dataset.login) } : {};
 }
 
 /** @param {Situation} situation @returns {View} */
@@ -58,41 +141,61 @@ function pausedView({ shared }) {
   return { name: "paused", title: say(shared.shop_down ? "shop_down.title" : "paused.title"), waits: true };
 }
 
+/** An older translation has only the texts of a countdown.
+ * @param {Situation} situation @param {number} ms */
+const opensAfter = ({ draw, now }, ms) => (draw.opens_ms ?? 0) > now + ms && say("planned.title") !== "";
+
 /** @param {Situation} situation @returns {[string, string][]} */
-function opening({ draw, now }) {
-  const left = (draw.opens_ms ?? 0) - now;
-  return draw.phase === "countdown" && left > 0 ? [["opens_in", countdown(left)]] : [];
+function opening(situation) {
+  const { draw, now } = situation;
+  const start = draw.opens_ms ?? 0;
+  if (draw.phase !== "countdown" || start <= now) return [];
+  if (opensAfter(situation, COUNTDOWN_MS_MAX)) return [["opens_at", dateAndTime(start)]];
+  return [["opens_in", countdown(start - now)]];
+}
+
+/** @param {Situation} situation */
+function waitingAdvice(situation) {
+  if (opensAfter(situation, STAY_MS_MAX)) return say("may_close");
+  const absence = situation.shared.absence_ms ?? 0;
+  return (absence >= 60_000 && say("may_lock", allowedTime(absence))) || say("keep_open");
 }
 
 /** @param {WaitingPlace} me @param {Situation} situation @returns {View} */
 function waitingView(me, situation) {
   const { phase, products } = situation.draw;
-  const minutes = Math.floor((situation.shared.absence_ms ?? 0) / 60_000);
-  const advice = (minutes && say("may_lock", duration(minutes * 60_000))) || say("keep_open");
-  const view = { waits: true, products, advice };
+  const turn = situation.shared.turn_ms;
+  const hint = turn ? say("turn_length", allowedTime(turn)) : "";
+  const view = { waits: true, products, hint, advice: waitingAdvice(situation) };
   /** @type {[string, string][]} */
   const figures = me.ahead === null ? [] : [["ahead", people(me.ahead)]];
 
-  const stock = products?.find(({ name }) => name === chosenProduct())?.stock;
+  const choice = products?.find(({ name }) => name === chosenProduct());
+  const choiceName = productName(chosenProduct(), choice?.title);
+  const stock = choice?.stock;
   const isGone = stock === "sold_out" || stock === "closed" || me.obstacle === "no_stock";
   if (phase === "paused") {
     return { ...view, ...pausedView(situation), ...(isGone ? { text: "choice_gone" } : { figures }) };
   }
   if (isGone) {
     const why = say(stock === "closed" ? "stock.closed" : "stock.sold_out");
-    const title = `${productName(chosenProduct())} · ${why}`;
+    const title = `${choiceName} · ${why}`;
     return { ...view, name: "choice_gone", title, text: "choice_gone", figures: opening(situation) };
   }
   if (phase === "countdown") {
-    const text = me.ahead === null ? "countdown.text" : "countdown_late.text";
-    return { ...view, name: "countdown", text, figures: opening(situation) };
+    const waits = !opensAfter(situation, COUNTDOWN_MS_MAX);
+    const name = waits ? "countdown" : "planned";
+    const text = me.ahead === null ? `${name}.text` : "countdown_late.text";
+    // The styles of a template know both as a countdown.
+    const heading = { name: "countdown", title: say(`${name}.title`) };
+    return { ...view, ...heading, text, waits, figures: opening(situation), ...presaleHint(situation) };
   }
   if (me.obstacle === "outnumbered") return { ...view, name: "waiting", text: "outnumbered" };
   if (phase === "in_carts" || phase === "not_open" || phase === "full") {
     return { ...view, name: phase, figures };
   }
   if (stock === "not_open") {
-    return { ...view, name: "not_open", title: `${productName(chosenProduct())} · ${say("stock.not_open")}` };
+    return { ...view, name: "not_open", title: `${choiceName} · ${say("stock.not_open")}` };
   }
   if (stock === "in_carts" || me.obstacle === "all_taken") {
     return { ...view, name: "waiting", text: "choice_in_carts", figures: me.ahead ? figures : [] };

@@ -25,6 +25,11 @@ export function goToShop() {
   location.replace(returnAddress().href);
 }
 
+/** For a visitor without a turn, whom the return address could send here again. */
+export function goToHomePage() {
+  location.replace(new URL("/", returnAddress()).href);
+}
+
 /** @param {string} address */
 export function goToLogin(address) {
   const page = new URL(address, location.href);

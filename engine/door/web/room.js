@@ -9,7 +9,7 @@
 // two modules may declare the same name.
 
 import { askDoor, readPublicState, sendJoin } from "./calls.js";
-import { describe, isSaleOver } from "./describe.js";
+import { captchaView, clickView, describe, isSaleOver } from "./describe.js";
 import { countReturn, goToShop } from "./leaving.js";
 import { passCaptcha, solve } from "./proofs.js";
 import { sleep, startBeat } from "./timer.js";
@@ -38,7 +38,7 @@ let shared = { phase: "not_ready" };
 let me = { state: "loading", now_ms: 0 };
 /** @type {import("./view.js").View | null} What the page shows while it works, or has stopped. */
 let detour = null;
-/** @type {"loop" | "admitted" | null} Why an admitted visitor must click to go on. */
+/** @type {"loop" | "refused" | "admitted" | null} Why an admitted visitor must click to go on. */
 let clickReason = null;
 /** The door's time minus `performance.now()`. The clock of the device is never used. */
 let clockOffset = 0;
@@ -54,8 +54,10 @@ let hasJustJoined = false;
 let hasWaited = false;
 let badgesInRow = 0;
 let mostAhead = 0;
-/** Whether the shop has refused the visitor's ticket. */
-let isAgain = new URLSearchParams(location.search).has("again");
+/** Whether the ticket may be of no use. A link `/_sluice/wait#ADDRESS` only asks for a badge. */
+let isAgain = location.pathname !== "/_sluice/wait" || location.search !== "" || location.hash === "";
+/** Whether the shop says that it has refused the ticket which the visitor still has. */
+let wasRefused = new URLSearchParams(location.search).has("again");
 
 const doorTime = () => performance.now() + clockOffset;
 /** @param {VisitorState} state */
@@ -80,6 +82,7 @@ function takeState(next) {
   badgesInRow = me.state === "admitted" && me.is_new ? badgesInRow + 1 : 0;
   if (badgesInRow) isAgain = false;
   if (me.state !== "admitted" || me.paused) clickReason = null;
+  if (me.state !== "admitted" || me.paused || me.is_new) wasRefused = false;
   if (me.state !== "admitted") hasWaited = true;
   if (me.state === "waiting") mostAhead = Math.max(mostAhead, me.ahead ?? 0);
 }
@@ -90,6 +93,7 @@ async function enter() {
   // Without a storage, only a click can tell a visit from a loop.
   if (returns === null && !hasWaited) clickReason = "admitted";
   if (returns !== null && returns >= RETURNS_MAX) clickReason = "loop";
+  if (wasRefused && me.turn) clickReason = "refused";
   if (clickReason) return;
   detour = { name: "admitted", waits: true, other: ["to_shop", goToShop] };
   // Another door may need a moment to learn what this one knows.
@@ -104,7 +108,7 @@ async function join() {
     const checking = { name: "checking", waits: true, progress: 0 };
     detour = checking;
     const answer = await solve(offer, (share) => (checking.progress = share));
-    if (offer.captcha) detour = { name: "captcha" };
+    if (offer.captcha) detour = captchaView(offer);
     const captcha = offer.captcha && (await passCaptcha(offer.captcha));
     // Another tab may have joined meanwhile.
     takeState(await askDoor(isAgain));
@@ -115,6 +119,8 @@ async function join() {
   }
   isAgain = false;
   detour = null;
+  // Only a join finds this out for sure, and the page must not try again by itself.
+  if ("reason" in me && me.reason) detour = currentView();
 }
 
 /** @param {boolean} mayJoinAgain */
@@ -150,6 +156,7 @@ function pause() {
   if (draw.phase !== askedPhase && (!knowsPosition || draw.phase === "off")) return 0;
   if (me.state === "not_ready" || me.state === "admitted") return SHORT_PAUSE_MS;
   const longest = isBlind ? SHORT_PAUSE_MS : IDLE_PAUSE_MS;
+  if (me.state === "not_open") return Math.min(longest, Math.max(1000, (draw.list_opens_ms ?? Infinity) - me.now_ms));
   if (me.state !== "waiting") return longest;
   const calledBelow = draw.called_below?.[me.tier] ?? Infinity;
   const isCalled = me.position === null ? draw.phase !== "countdown" : me.position < calledBelow;
@@ -170,13 +177,14 @@ async function poll() {
 /** @returns {import("./view.js").View} */
 function currentView() {
   if (detour) return detour;
-  if (clickReason) return { name: clickReason, action: [clickReason === "loop" ? "try_again" : "to_shop", goToShop] };
+  if (clickReason) return clickView(clickReason, me.turn);
   return describe(me, { shared, draw: ownDraw(), now: doorTime(), mostAhead }, () => ask(true));
 }
 
 function show() {
   const view = currentView();
   render(view);
+  setText(part("drop"), shared.title ?? "");
   const isPaused = shared.paused || ownDraw().phase === "paused";
   const unsaid = isPaused && view.name !== "paused" ? say("paused.title") : "";
   setText(part("message"), shared.message || unsaid);

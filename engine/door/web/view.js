@@ -2,7 +2,7 @@
 // What the waiting page shows. Texts reach the page only as text, never as HTML.
 
 /**
- * @typedef {{name: string, stock: string}} Offer
+ * @typedef {{name: string, title?: string, stock: string}} Offer
  * @typedef {object} View
  * @property {string} name The key of its title and its text.
  * @property {string} [title] Another title.
@@ -10,6 +10,7 @@
  * @property {boolean} [waits] Whether the page goes on by itself.
  * @property {[string, string][]} [figures] The key of a label, and a value.
  * @property {number} [progress] From 0 to 1.
+ * @property {string} [hint] What else the visitor should know.
  * @property {string} [advice] The small print.
  * @property {Offer[]} [products]
  * @property {[string, () => void]} [action] The key of a button, and what it does.
@@ -18,6 +19,9 @@
 
 /** A screen reader hears the figures at most this often, in milliseconds. */
 const SUMMARY_INTERVAL_MS = 60_000;
+
+/** A longer figure does not fit a phone in large type. */
+const LARGE_FIGURE_LENGTH_MAX = 12;
 
 /** @param {string} name @returns {HTMLElement} */
 export const part = (name) => /** @type {HTMLElement} */ (document.getElementById(`sluice-${name}`));
@@ -34,8 +38,20 @@ if (document.body.classList.contains("sluice-page")) document.documentElement.la
 /** @param {string | undefined} key @param {string} [value] @returns {string} */
 export const say = (key, value = "") => (texts[key ?? ""] ?? "").replace("{}", () => value);
 
-/** @param {string} name @returns {string} */
-export const productName = (name) => say(`product.${name}`) || name;
+/** @param {string} name @param {string} [title] @returns {string} */
+export const productName = (name, title) => say(`product.${name}`) || title || name;
+
+/** The visitor's region decides the order of a date, and whether a day has 24 hours. */
+const calendar = new Intl.DateTimeFormat(wanted.find((tag) => tag.startsWith(language)) ?? language, {
+  weekday: "short", month: "short", day: "numeric", hour: "numeric", minute: "2-digit",
+});
+
+/** @param {number} ms @returns {string} In the time zone of the device. */
+export const dateAndTime = (ms) => calendar.format(ms);
+
+/** Never promises more than there is. @param {number} ms @returns {string} */
+export const allowedTime = (ms) =>
+  ms < 60_000 ? say("seconds", String(Math.floor(ms / 1000))) : duration(ms - (ms % 60_000));
 
 /** @param {number} count @returns {string} */
 export function people(count) {
@@ -82,6 +98,7 @@ function renderFigures(figures) {
     if (!tile.firstChild) tile.append(document.createElement("dt"), document.createElement("dd"));
     setText(tile.firstChild, say(label));
     setText(tile.lastChild, value);
+    tile.lastElementChild?.classList.toggle("sluice-long", value.length > LARGE_FIGURE_LENGTH_MAX);
   });
   if (figures.length && performance.now() < summarisedAt + SUMMARY_INTERVAL_MS) return;
   summarisedAt = figures.length ? performance.now() : -Infinity;
@@ -91,16 +108,16 @@ function renderFigures(figures) {
 /** @param {Offer[]} products */
 function renderProducts(products) {
   const group = part("products");
-  const offers = products.length > 1 ? [{ name: "", stock: "" }, ...products] : [];
+  const offers = products.length > 1 ? [{ name: "", title: "", stock: "" }, ...products] : [];
   const chosen = products.find(({ name }) => name === chosenProduct())?.name ?? "";
   group.hidden = offers.length === 0;
   setText(group.firstChild, say("choose"));
   while (group.children.length > offers.length + 1) group.lastChild?.remove();
-  offers.forEach(({ name, stock }, index) => {
+  offers.forEach(({ name, title, stock }, index) => {
     const tile = group.children[index + 1] ?? group.appendChild(document.createElement("label"));
     if (!tile.firstChild) tile.append(...["input", "span", "small"].map((tag) => document.createElement(tag)));
     Object.assign(tile.children[0], { type: "radio", name: "item", value: name, checked: name === chosen });
-    setText(tile.children[1], name ? productName(name) : say("any"));
+    setText(tile.children[1], name ? productName(name, title) : say("any"));
     setText(tile.children[2], say(`stock.${stock}`));
   });
 }
@@ -114,6 +131,7 @@ export function render(view) {
   room.dataset.waits = String(Boolean(view.waits));
   setText(part("title"), title);
   setText(part("text"), say(view.text ?? `${view.name}.text`));
+  setText(part("hint"), view.hint ?? "");
   setText(part("note"), view.advice ?? "");
   renderFigures(view.figures ?? []);
   renderProducts(view.products ?? []);

@@ -8,7 +8,7 @@ use std::thread;
 
 use sluice_testkit::fixed_address;
 
-use crate::shop::{is_probe, read_head};
+use crate::shop::{header_in, is_probe, read_head};
 use crate::site::{DoorProcess, Site, wait_until};
 
 /// A shop in which one page fails.
@@ -82,6 +82,39 @@ fn only_errors_of_a_home_page_that_has_worked_pause_the_room() {
     assert!(!shows_outage(&door));
     shop.fail("/");
     wait_until("the outage", || shows_outage(&door));
+}
+
+/// Like Django, it refuses another host before it touches its database.
+fn start_shop_of_one_host(status: Arc<AtomicUsize>) -> u16 {
+    let listener = TcpListener::bind("127.0.0.1:0").unwrap();
+    let port = listener.local_addr().unwrap().port();
+    thread::spawn(move || {
+        for mut socket in listener.incoming().flatten() {
+            let Ok(head) = read_head(&mut BufReader::new(&socket)) else { continue };
+            let is_own = header_in(&head, "host") == Some("shop.example");
+            let status = if is_own { status.load(Ordering::Relaxed) } else { 400 };
+            _ = write!(socket, "HTTP/1.0 {status} X\r\n\r\n");
+        }
+    });
+    port
+}
+
+#[test]
+fn a_probe_has_the_host_of_the_site_and_a_useless_one_is_reported() {
+    for host in ["127.0.0.1", "localhost"] {
+        let site = Site::selling(1);
+        let status = Arc::new(AtomicUsize::new(200));
+        let url = format!("http://{host}:{}/", start_shop_of_one_host(Arc::clone(&status)));
+        let flags = ["--shop-health", &url];
+        let idle = site.door_with_rules("[otherwise]\naccess = 'open'", &flags);
+        site.wait_for_log("answers with 400, as a broken shop can too");
+        drop(idle);
+        let rules = "hosts = ['shop.example']\n[otherwise]\nroom = 'drop'";
+        let door = site.door_with_rules(rules, &flags);
+        site.wait_for_log("the status is 200");
+        status.store(500, Ordering::Relaxed);
+        wait_until("the outage", || shows_outage(&door));
+    }
 }
 
 #[test]
