@@ -2,7 +2,7 @@
 # This is a file of its dynamic configuration. Change the addresses. See docs/guides/door-gateways.md.
 # For several doors, add traefik-doors.yml.
 #
-#   sluice door --sale drop --protect /checkout --trusted-proxy 127.0.0.1 \
+#   sluice door --rules rules.toml --trusted-proxy 127.0.0.1 \
 #       --shop-health http://127.0.0.1:8000/
 
 http:

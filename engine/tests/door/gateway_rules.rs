@@ -1,5 +1,9 @@
 //! What the shipped configurations do with several doors, a load balancer and hosts.
 
+use std::thread;
+use std::time::Duration;
+
+use rustix::process::{Pid, Signal, kill_process};
 use sluice_testkit::fixed_address;
 
 use crate::gateway_process::GatewayKind;
@@ -41,6 +45,37 @@ mod thorough {
         }
         let released = GatewayKind::Nginx.released().start(&[keyless.address], site.shop.address);
         assert_eq!(buyer.at(released.address).get("/checkout").json()["error"], "not_ready");
+    }
+
+    #[test]
+    #[ignore = "needs the gateways"]
+    fn another_door_answers_for_one_that_is_frozen() {
+        let site = Site::selling(1);
+        let [frozen, ready] = [(); 2].map(|()| site.bare_door(&TRUST));
+        let buyer = ready.admitted("");
+        let signal = |signal| kill_process(Pid::from_child(&frozen.child), signal).unwrap();
+        for kind in [GatewayKind::Nginx, GatewayKind::Caddy, GatewayKind::DebianCaddy] {
+            let gateway = kind.shipped().start(&[frozen.address, ready.address], site.shop.address);
+            signal(Signal::STOP);
+            let order = |_| {
+                let mut ada = buyer.at(gateway.address);
+                thread::sleep(Duration::from_millis(200));
+                thread::spawn(move || {
+                    assert!(ada.send("POST /checkout", "", "size=42").body.ends_with("size=42"));
+                    assert_eq!(ada.get("/_sluice/state").status, 200);
+                })
+            };
+            let orders: Vec<_> = (0..20).map(order).collect();
+            let waiting = || orders.iter().filter(|order| !order.is_finished()).count();
+            // If the doors took turns, half would wait until the first of them is through.
+            let stuck = orders[..5].iter().find(|order| !order.is_finished());
+            wait_until("most orders", || waiting() <= 5);
+            assert!(stuck.is_none_or(|order| !order.is_finished()), "{kind:?}");
+            for order in orders {
+                assert!(order.join().is_ok(), "{kind:?}");
+            }
+            signal(Signal::CONT);
+        }
     }
 
     #[test]

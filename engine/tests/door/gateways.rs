@@ -1,5 +1,6 @@
 //! The shipped configurations in real gateways, and `sluice door check` against broken ones.
 
+use std::io::Write;
 use std::net::SocketAddr;
 
 use serde_json::Value;
@@ -7,7 +8,7 @@ use sluice_testkit::fixed_address;
 
 use crate::curl::Curl;
 use crate::gateway_process::{Gateway, GatewayConfig, GatewayKind, shipped};
-use crate::proxying::{FORGED, assert_large_messages, assert_websocket};
+use crate::proxying::{FORGED, assert_large_messages, assert_websocket, connect};
 use crate::shop::header_in;
 use crate::site::{DoorProcess, Site};
 use crate::visitor::{PAGE, Visitor};
@@ -43,7 +44,7 @@ fn sell_through(config: &GatewayConfig, check_more: fn(&Site, &mut Visitor)) {
     let mut ada = Visitor::new(gateway.address, "");
     assert_eq!(ada.open("/checkout?a=%20b").header("location"), "/_sluice/wait#/checkout?a=%20b");
     let form = ada.send("POST /checkout", PAGE, "size=42");
-    assert!(form.status == 403 && form.body.contains("Your form was not sent"), "{form:?}");
+    assert!(form.status == 403 && form.body.contains("Please wait for your turn"), "{form:?}");
     let lie = "X-Forwarded-Uri: /about\r\nX-Forwarded-Method: GET\r\n";
     assert_eq!(ada.send("GET /checkout", lie, "").json()["error"], "not_admitted");
     assert!(!ada.send("GET /about", FORGED, "").body.contains("forged"));
@@ -87,7 +88,7 @@ fn sell_through_shipped(kind: GatewayKind) {
         assert_large_messages(ada);
         assert_preflights(site, ada.door);
         let names = "Sluice-Room Sluice-Tickets X-Forwarded-Host X_Forwarded_Host X-Forwarded-Uri \
-            X-Forwarded-Prefix X-Real-IP Forwarded X_Original_URL X-Rewrite-URL";
+            X-Forwarded-Prefix X-Real-IP Forwarded X_Original_URL X-Rewrite-URL Sluice-Product";
         let forged = names.replace(' ', ": forged\r\n") + ": forged\r\n";
         let reply = ada.send("GET /about", &forged, "");
         assert!(reply.status == 200 && !reply.body.contains("forged"), "{reply:?}");
@@ -98,6 +99,21 @@ fn sell_through_shipped(kind: GatewayKind) {
 #[ignore = "needs nginx"]
 fn a_visitor_buys_through_nginx() {
     sell_through_shipped(GatewayKind::Nginx);
+}
+
+/// As in HTTP/3, which Debian's nginx lacks, only the URL of this request has a host.
+#[test]
+#[ignore = "needs nginx"]
+fn nginx_names_the_host_of_a_request_without_that_header() {
+    let site = Site::selling(1);
+    let door = site.bare_door(&BEHIND_GATEWAY);
+    let gateway = start_nginx(&site, &door, &[]);
+    for (path, wanted) in [("/about", "\nHost: shop.example"), ("/_sluice/state", "phase")] {
+        let mut stream = connect(gateway.address);
+        write!(stream.get_mut(), "GET http://shop.example{path} HTTP/1.0\r\n\r\n").unwrap();
+        let answer = std::io::read_to_string(stream).unwrap();
+        assert!(answer.contains(wanted), "{answer}");
+    }
 }
 
 #[test]

@@ -1,7 +1,7 @@
 //! The door as a reverse proxy: headers, streams, WebSockets and TLS.
 
 use std::io::{BufReader, Read, Write};
-use std::net::{Shutdown, SocketAddr, TcpStream};
+use std::net::{Shutdown, SocketAddr, TcpListener, TcpStream};
 use std::path::Path;
 
 use rustix::process::{Pid, Signal, kill_process};
@@ -10,6 +10,7 @@ use sluice_access::test_certificates::TestCertificates;
 use sluice_client::ClientTls;
 use sluice_testkit::{TIMEOUT, fixed_address};
 
+use crate::curl::Curl;
 use crate::shop::{header_in, read_head};
 use crate::site::{Site, wait_until};
 use crate::visitor::Visitor;
@@ -83,6 +84,55 @@ fn the_headers_of_a_connection_pass_in_neither_direction() {
         assert_eq!((reply.header("x-hop"), reply.seen_by_shop("keep-alive")), ("", None));
         assert_eq!(reply.seen_by_shop("host"), Some("shop.example"));
     }
+}
+
+#[test]
+fn the_shop_gets_via_and_no_header_that_connection_names() {
+    let site = Site::selling(1);
+    let door = site.door(&[]);
+    let headers = "Connection: X-Own, host\r\nConnection: content-length,via\r\nX-Own: 1\r\n";
+    let reply = door.visitor("").send("POST /", headers, "size=42");
+    let seen = ["x-own", "host", "content-length", "via"].map(|name| reply.seen_by_shop(name));
+    assert_eq!(seen, [None, Some("shop.example"), Some("7"), Some("1.0 sluice")]);
+    for (curl, version) in [(Curl::http1(door.address), "1.1"), (Curl::http2(door.address), "2")] {
+        let seen = curl.send("/", &["-HVia: 1.1 cdn"]).text();
+        assert!(seen.contains(&format!("via: 1.1 cdn\r\nvia: {version} sluice\r\n")), "{seen}");
+    }
+}
+
+#[test]
+fn only_the_oldest_http_needs_no_host() {
+    let site = Site::selling(1);
+    let door = site.door(&[]);
+    for (line, status) in
+        [("/ HTTP/1.1", "400"), ("http://a/ HTTP/1.1", "400"), ("/ HTTP/1.0", "200")]
+    {
+        let mut stream = connect(door.address);
+        write!(stream.get_mut(), "GET {line}\r\n\r\n").unwrap();
+        assert_eq!(&read_head(&mut stream).unwrap()[9..12], status, "{line}");
+    }
+}
+
+#[test]
+fn the_chunks_of_a_response_overrule_its_length() {
+    let site = Site::selling(1);
+    let shop = TcpListener::bind("127.0.0.1:0").unwrap();
+    let url = format!("http://{}", shop.local_addr().unwrap());
+    std::thread::spawn(move || {
+        for mut socket in shop.incoming().flatten() {
+            _ = read_head(&mut BufReader::new(&socket));
+            _ = socket.write_all(
+                b"HTTP/1.1 200 OK\r\nContent-Length: 3\r\nTransfer-Encoding: chunked\r\n\
+                  Connection: close\r\n\r\n9\r\nall of it\r\n0\r\n\r\n",
+            );
+        }
+    });
+    let door = site.bare_door(&["--upstream", &url]);
+    for curl in [Curl::http1(door.address), Curl::http2(door.address)] {
+        assert_eq!(curl.send("/", &[]).text(), "all of it");
+    }
+    let upgrade = ["-HConnection: upgrade", "-HUpgrade: h2c"];
+    assert_eq!(Curl::http1(door.address).send("/", &upgrade).text(), "all of it");
 }
 
 #[test]
@@ -223,5 +273,27 @@ fn a_call_whose_body_comes_late_keeps_its_connection() {
         let mut answers = String::new();
         stream.read_to_string(&mut answers).unwrap();
         assert!(answers.contains("serial"), "{name}: {answers}");
+    }
+}
+
+mod thorough {
+    use super::*;
+
+    #[test]
+    #[ignore = "waits until the door closes an idle connection"]
+    fn an_idle_connection_of_a_proxy_outlasts_that_of_a_visitor() {
+        let site = Site::selling(1);
+        let doors = ["127.0.0.1", "192.0.2.1"].map(|it| site.bare_door(&["--trusted-proxy", it]));
+        let [mut proxy, mut visitor] = doors.each_ref().map(|door| connect(door.address));
+        let ask = |stream: &mut BufReader<TcpStream>| {
+            write!(stream.get_mut(), "HEAD /_sluice/state HTTP/1.1\r\nHost: a\r\n\r\n").unwrap();
+            assert!(read_head(stream).unwrap().starts_with("HTTP/1.1 200"));
+        };
+        ask(&mut proxy);
+        // With equal limits, the proxy's connection would clearly end first.
+        std::thread::sleep(std::time::Duration::from_secs(1));
+        ask(&mut visitor);
+        visitor.read_to_end(&mut Vec::new()).unwrap();
+        ask(&mut proxy);
     }
 }

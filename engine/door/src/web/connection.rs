@@ -13,7 +13,7 @@ use hyper::header::{CONNECTION, CONTENT_LENGTH, COOKIE, HOST, HeaderValue};
 use hyper::rt::Executor;
 use hyper::server::conn::{http1, http2};
 use hyper::service::service_fn;
-use hyper::{HeaderMap, Method, Request, StatusCode};
+use hyper::{HeaderMap, Method, Request, StatusCode, Version};
 use hyper_util::rt::{TokioIo, TokioTimer};
 use tokio::io::{AsyncRead, AsyncWrite};
 use tokio::net::TcpStream;
@@ -24,7 +24,7 @@ use tokio_rustls::TlsAcceptor;
 use super::batching::{BatchedWrites, let_others_catch_up};
 use super::occupancy::AddressSlot;
 use super::proxy::ShopProxy;
-use super::responses::{DoorResponse, ResponseHeaders};
+use super::responses::{DoorResponse, ResponseHeaders, error};
 use super::routes;
 use crate::address::DoorPeer;
 use crate::door::Door;
@@ -35,7 +35,11 @@ const HTTP_2: &[u8] = b"h2";
 
 /// The time in which a visitor must complete a handshake, or the head of the next request. It is
 /// longer than the minute for which gateways keep an idle connection.
-const IDLE_TIMEOUT: Duration = Duration::from_secs(75);
+pub(super) const IDLE_TIMEOUT: Duration = Duration::from_secs(75);
+
+/// The same for a trusted proxy. Google's load balancer keeps an idle connection for 600 seconds,
+/// and fails a request that meets its closing.
+const PROXY_IDLE_TIMEOUT: Duration = Duration::from_secs(620);
 
 /// The longest head of a request. A browser also sends all cookies of the shop.
 const HEAD_BYTES_MAX: u16 = 60 * 1024;
@@ -96,7 +100,7 @@ impl VisitorConnection {
     ) -> Option<T> {
         tokio::select! {
             biased;
-            opened = timeout(IDLE_TIMEOUT, opening) => opened.ok()?.ok(),
+            opened = timeout(idle_timeout(self.peer), opening) => opened.ok()?.ok(),
             _ = self.closing.changed() => None,
         }
     }
@@ -106,8 +110,9 @@ impl VisitorConnection {
         let thread = &*self.thread;
         let peer = self.peer;
         let service = service_fn(move |request| answer_http1(thread, peer, request));
+        let settings = http1_settings(idle_timeout(peer));
         let mut connection =
-            pin!(http1_settings().serve_connection(TokioIo::new(stream), service).with_upgrades());
+            pin!(settings.serve_connection(TokioIo::new(stream), service).with_upgrades());
         tokio::select! {
             biased;
             _ = &mut connection => return,
@@ -130,20 +135,24 @@ impl VisitorConnection {
         tokio::select! {
             _ = &mut connection => return,
             _ = closing.changed() => {}
-            () = streams.await_idle() => {}
+            () = streams.await_idle(idle_timeout(peer)) => {}
         }
         connection.as_mut().graceful_shutdown();
         // A client could leave the announcement unanswered for ever.
         tokio::select! {
             _ = connection => {}
-            () = streams.await_idle() => {}
+            () = streams.await_idle(IDLE_TIMEOUT) => {}
         }
     }
 }
 
-pub(super) fn http1_settings() -> http1::Builder {
+fn idle_timeout(peer: DoorPeer) -> Duration {
+    if peer.is_trusted { PROXY_IDLE_TIMEOUT } else { IDLE_TIMEOUT }
+}
+
+pub(super) fn http1_settings(idle: Duration) -> http1::Builder {
     let mut builder = http1::Builder::new();
-    builder.timer(TokioTimer::new()).header_read_timeout(IDLE_TIMEOUT);
+    builder.timer(TokioTimer::new()).header_read_timeout(idle);
     builder.max_buf_size(HEAD_BYTES_MAX.into());
     // Most responses are small, so a copy costs less than a write of several parts.
     builder.writev(false);
@@ -159,10 +168,10 @@ struct StreamTasks {
 }
 
 impl StreamTasks {
-    async fn await_idle(&self) {
+    async fn await_idle(&self, idle: Duration) {
         loop {
             self.running.closed().await;
-            if timeout(IDLE_TIMEOUT, self.running.subscribe().changed()).await.is_err() {
+            if timeout(idle, self.running.subscribe().changed()).await.is_err() {
                 return;
             }
         }
@@ -187,6 +196,9 @@ async fn answer_http1(
     peer: DoorPeer,
     mut request: Request<Incoming>,
 ) -> Result<DoorResponse, Infallible> {
+    if request.version() == Version::HTTP_11 && !request.headers().contains_key(HOST) {
+        return Ok(lacks_host());
+    }
     set_host(&mut request);
     let_others_catch_up().await;
     let response = routes::answer(&thread.door, thread.proxy.as_ref(), peer, request).await;
@@ -204,12 +216,20 @@ async fn answer_http2(
     set_host(&mut request);
     join_cookies(request.headers_mut());
     let is_head = request.method() == Method::HEAD;
-    let mut response = routes::answer(&thread.door, thread.proxy.as_ref(), peer, request).await;
+    let mut response = match request.headers().contains_key(HOST) {
+        true => routes::answer(&thread.door, thread.proxy.as_ref(), peer, request).await,
+        false => lacks_host(),
+    };
     // The library leaves the body out only in HTTP/1.
     if is_head && let Some(length @ 1..) = std::mem::take(response.body_mut()).size_hint().exact() {
         response.headers_mut().insert(CONTENT_LENGTH, length.into());
     }
     Ok(response)
+}
+
+/// Only HTTP/1.0 can do without one (RFC 9112, 3.2).
+fn lacks_host() -> DoorResponse {
+    error(StatusCode::BAD_REQUEST, "invalid", "A request needs the header Host.")
 }
 
 /// The host of a whole URL replaces the header (RFC 9112, 3.2.2, and RFC 9113, 8.3.1).

@@ -7,7 +7,10 @@ use std::time::Duration;
 
 use axum::body::Body;
 use axum_reverse_proxy::{HostBehaviour, ProxyError, ProxyPolicy, ReverseProxy, XForwardedFor};
-use hyper::header::{CONNECTION, EXPECT, HOST, HeaderName, HeaderValue, UPGRADE};
+use hyper::header::{
+    CONNECTION, CONTENT_LENGTH, EXPECT, HOST, HeaderName, HeaderValue, SEC_WEBSOCKET_KEY,
+    TRANSFER_ENCODING, UPGRADE, VIA,
+};
 use hyper::{HeaderMap, Request, Uri, Version};
 use rustls::ClientConfig;
 
@@ -50,8 +53,11 @@ impl ShopProxy {
         peer: DoorPeer,
         origin: RequestOrigin,
     ) -> Option<DoorResponse> {
+        let via = via_of(request.version());
         let headers = request.headers_mut();
+        remove_connection_options(headers);
         remove_forged(headers, peer);
+        headers.append(VIA, via);
         // The door has asked for the body already.
         headers.remove(EXPECT);
         passage.add_headers(headers);
@@ -62,10 +68,11 @@ impl ShopProxy {
         if let Some(host) = headers.get(HOST).cloned() {
             headers.entry(FORWARDED_HOST).or_insert(host);
         }
-        let mut response = match headers.contains_key(UPGRADE) {
-            true => Box::pin(self.library.proxy_request(request)).await.ok()?,
-            false => self.send_plain(request).await?,
-        };
+        let mut response =
+            match headers.contains_key(UPGRADE) && headers.contains_key(SEC_WEBSOCKET_KEY) {
+                true => Box::pin(self.library.proxy_request(request)).await.ok()?,
+                false => self.send_plain(request).await?,
+            };
         // A shop with HTTP/1.0 would close each connection of the visitor.
         *response.version_mut() = Version::HTTP_11;
         response.extensions().get::<ProxyError>().is_none().then_some(response)
@@ -81,6 +88,10 @@ impl ShopProxy {
         let sent = self.client.request(Request::from_parts(head, body));
         match tokio::time::timeout(SHOP_TIMEOUT, sent).await {
             Ok(Ok(mut response)) => {
+                // The chunks decide where the body ends (RFC 9112, 6.3).
+                if response.headers().contains_key(TRANSFER_ENCODING) {
+                    response.headers_mut().remove(CONTENT_LENGTH);
+                }
                 remove_hop_by_hop(response.headers_mut());
                 return Some(response.map(Body::new));
             }
@@ -89,6 +100,15 @@ impl ShopProxy {
         }
         None
     }
+}
+
+/// Names the protocol in which a request has arrived (RFC 9110, 7.6.3).
+fn via_of(version: Version) -> HeaderValue {
+    HeaderValue::from_static(match version {
+        Version::HTTP_10 => "1.0 sluice",
+        Version::HTTP_2 => "2 sluice",
+        _ => "1.1 sluice",
+    })
 }
 
 /// Whether a header is only for one connection (RFC 9110, section 7.6.1).
@@ -127,7 +147,20 @@ fn remove_forged(headers: &mut HeaderMap, peer: DoorPeer) {
     for name in forged {
         headers.remove(name);
     }
-    // The proxy removes each header that `Connection` names, which could be one of the door's.
+}
+
+/// Removes the headers that a visitor's `Connection` names, before the door adds its own. The shop
+/// must still get the host that the rules have seen, and the length of the body.
+fn remove_connection_options(headers: &mut HeaderMap) {
+    if !headers.contains_key(CONNECTION) {
+        return;
+    }
+    let kept = [HOST, CONTENT_LENGTH, CONNECTION, UPGRADE];
+    let named =
+        headers.keys().filter(|it| connection_has(headers, it.as_str()) && !kept.contains(it));
+    for name in named.cloned().collect::<Vec<_>>() {
+        headers.remove(name);
+    }
     if connection_has(headers, "upgrade") {
         headers.insert(CONNECTION, HeaderValue::from_static("upgrade"));
     } else {

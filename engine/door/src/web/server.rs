@@ -25,7 +25,7 @@ use tokio::time::{sleep, timeout};
 use tokio_rustls::TlsAcceptor;
 
 use super::batching::BATCH_STEPS_MAX;
-use super::connection::{DoorThread, PROTOCOLS, VisitorConnection, http1_settings};
+use super::connection::{DoorThread, IDLE_TIMEOUT, PROTOCOLS, VisitorConnection, http1_settings};
 use super::occupancy::AddressOccupancy;
 use super::proxy::ShopProxy;
 use super::responses::personal;
@@ -259,7 +259,7 @@ async fn serve_metrics(listener: TcpListener, door: Arc<Door>) {
             let response = personal(StatusCode::OK, "text/plain; version=0.0.4", metrics_of(&door));
             std::future::ready(Ok::<_, Infallible>(response))
         });
-        tokio::spawn(http1_settings().serve_connection(TokioIo::new(socket), service));
+        tokio::spawn(http1_settings(IDLE_TIMEOUT).serve_connection(TokioIo::new(socket), service));
     }
 }
 
