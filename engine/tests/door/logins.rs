@@ -107,3 +107,67 @@ fn the_place_of_an_account_waits_while_others_use_its_browser() {
     log_in(&mut browser, "bo", 0, SECRET);
     assert_eq!(position(&mut browser), of_bo);
 }
+
+#[test]
+fn the_shop_is_never_told_that_bob_is_ada() {
+    let site = Site::selling(2);
+    let door = door_with_optional_logins(&site);
+    let mut browser = door.ada_in("drop");
+    for account in ["bob", "adam"] {
+        log_in(&mut browser, account, 0, SECRET);
+        assert_eq!(browser.get("/about").seen_by_shop("sluice-visitor"), None);
+        assert_eq!(browser.get("/checkout").status, 403);
+        assert_eq!(browser.me()["has_badge"], false);
+    }
+    log_in(&mut browser, "ada", 0, SECRET);
+    assert_eq!(browser.get("/checkout").seen_by_shop("sluice-visitor"), Some("ada"));
+}
+
+#[test]
+fn the_login_page_needs_no_badge() {
+    let site = Site::selling(1);
+    let secret = site.file("login.secret", SECRET);
+    for (page, open, closed) in [
+        ("/login", "/login /login/?next=%2Fa", "/ /login/a /login?add=7 /login?next=a;add=7"),
+        ("http://shop.example/?r=my/login", "/?r=my%2Flogin&next=a", "/ /?r=my/login&r=cart"),
+        ("https://accounts.example/", "", "/"),
+    ] {
+        let secret = secret.to_str().unwrap();
+        let door =
+            site.door(&["--protect", "/", "--login-secret-file", secret, "--login-page", page]);
+        let mut ada = door.visitor("192.0.2.1");
+        ada.wait_for("login");
+        ada.assert_sent_to("drop", closed);
+        for target in open.split_whitespace() {
+            ada.assert_sent_to("shop", target);
+            assert_eq!(ada.destination(&format!("POST {target}"), ""), "shop");
+        }
+    }
+}
+
+#[test]
+fn an_account_has_its_early_place_on_a_device_that_comes_after_the_draw() {
+    let site = Site::before_the_drop("");
+    let door = door_with_optional_logins(&site);
+    let [mut phone, mut laptop, mut tablet, mut watch] =
+        [(); 4].map(|()| door.visitor("192.0.2.1"));
+    for device in [&mut phone, &mut laptop, &mut watch] {
+        log_in(device, "ada", 0, SECRET);
+    }
+    phone.join();
+    site.done("drop pause drop");
+    site.open_in(0);
+    wait_until("the draw", || phone.me()["position"].is_u64());
+    let early = json!(position(&mut phone));
+    assert_eq!(laptop.join()["position"], early);
+    assert_ne!(tablet.join()["position"], early);
+    log_in(&mut tablet, "ada", 0, SECRET);
+    assert_eq!(position(&mut tablet), early);
+
+    site.done("drop resume drop");
+    phone.wait_for("admitted");
+    assert_eq!(watch.join()["position"], early, "also while her ticket is unused");
+    watch.wait_for("admitted");
+    assert_eq!(site.buy(&mut watch, "ada", "A-1"), "reserved");
+    assert_ne!(phone.join()["position"], early, "it gives one turn");
+}

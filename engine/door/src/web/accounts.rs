@@ -147,15 +147,19 @@ impl RoomVisit<'_> {
     async fn settle_move(&self, moved: &KeptPlace, login: &LoginClaims) -> DoorResponse {
         let claims = moved.place.claims();
         let own_line = self.lines.joined_by(Some(moved.user().id()), login.tier).line.state.id;
-        if !self.is_gathering() && (claims.line_id, claims.tier) == (own_line, login.tier) {
+        let fits = !self.is_gathering() && (claims.line_id, claims.tier) == (own_line, login.tier);
+        // A drop remembers the early place that the account has got on another device.
+        let may_have_better =
+            claims.is_late && self.lines.is_drop() && self.room.line.state.early_joins > 0;
+        if fits && !may_have_better {
             return self.joined(moved);
         }
         match self.join_line(&login.account, login.tier, claims.joined_ms).await {
-            Ok(Some(own)) if self.is_gathering() && !own.place.claims().is_late => {
+            Ok(Some(own)) if (fits || self.is_gathering()) && !own.place.claims().is_late => {
                 self.joined(&own)
             }
-            Ok(Some(own)) => self.with_other_place(self.joined(&own), moved),
-            Ok(None) => self.joined(moved),
+            Ok(Some(own)) if !fits => self.with_other_place(self.joined(&own), moved),
+            Ok(_) => self.joined(moved),
             // The guest's cookie stays, and the next request repeats the move.
             Err(refusal) => *refusal,
         }
