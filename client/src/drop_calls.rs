@@ -7,6 +7,7 @@ use sluice_protocol::drops::{
     RefusedBuyers, RoundPage, RoundView, SteerAction, SteerSaleItem, TitlePage,
 };
 use sluice_protocol::limits::is_time_ms;
+use sluice_protocol::line::lots::LotSummary;
 use sluice_protocol::operation::RequestItems;
 use sluice_protocol::response::LedgerPosition;
 use sluice_protocol::sale::SaleName;
@@ -94,6 +95,14 @@ impl DropCalls<'_> {
         match self.read(DropSubject::Ended, 0).await {
             Err(Error::NeedsUpgrade) => Ok(None),
             read => Ok(read?.map(|(ended, _)| ended)),
+        }
+    }
+
+    /// Empty if the sale has no line, or the server counts no lots.
+    pub async fn lots(self) -> Result<LotSummary, Error> {
+        match self.read(DropSubject::Lots, 0).await {
+            Err(Error::NeedsUpgrade) => Ok(LotSummary::default()),
+            read => Ok(read?.map(|(lots, _)| lots).unwrap_or_default()),
         }
     }
 

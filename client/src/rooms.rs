@@ -4,6 +4,7 @@
 use std::time::Duration;
 
 use sluice_protocol::drops::SteerAction;
+use sluice_protocol::line::lots::{AddressBanItem, DoorJoinItem, JoinObstacle};
 use sluice_protocol::line::{
     JoinLineItem, JoinOnceItem, LineChange, MovePlaceItem, MoveToTierItem, OutageItem, Place,
     RoomStatus, SignedReply,
@@ -96,7 +97,8 @@ impl Client {
     /// Like [`Client::join_line`], with a proof that is worth one turn, such as a solved puzzle.
     /// `None` if the user has got a ticket since the ledger time `since_ms`, or has given a place
     /// away. The line remembers a ticket for at least ten minutes. While a node runs an older
-    /// release, this is a plain join.
+    /// release, this is a plain join. A drop with `login`, `captcha`, `list_opens` or
+    /// `lots_per_address` answers `Invalid`, because older doors join in this way.
     ///
     /// # Errors
     /// As [`Client::join_line`].
@@ -116,10 +118,31 @@ impl Client {
             reply => reply?,
         };
         let reply: &SignedReply = reply.rows().first().ok_or(Error::Unanswered)?;
-        if reply.answer.status() == Some(Status::PlacePassed) {
-            return Ok(None);
+        single_join(reply)
+    }
+
+    /// Like [`Client::join_line_once`], with what a door knows about its visitor. The inner error
+    /// says what the visitor must still prove.
+    #[doc(hidden)]
+    pub async fn join_at_door(
+        &self,
+        user: &UserKey,
+        item: DoorJoinItem,
+    ) -> Result<Result<Option<JoinLineOutcome>, JoinObstacle>, Error> {
+        let items = [item];
+        let request = CallRequest::new(RequestItems::JoinAtDoor(&items), user_texts(user)?);
+        let reply = self.send(request).await?;
+        let reply: &SignedReply = reply.rows().first().ok_or(Error::Unanswered)?;
+        match JoinObstacle::from_answer(&reply.answer) {
+            Some(obstacle) => Ok(Err(obstacle)),
+            None => single_join(reply).map(Ok),
         }
-        JoinLineOutcome::from_signed(reply).map(Some).ok_or(Error::Unanswered)
+    }
+
+    /// Bans the guests of an address from a line, or lifts this ban.
+    #[doc(hidden)]
+    pub async fn ban_address(&self, item: &AddressBanItem) -> Result<LineOutcome, Error> {
+        self.decide(RequestItems::BanAddress(item)).await
     }
 
     /// Like [`Client::move_place`], and a late place gets the tier of its new holder. An early
@@ -151,6 +174,13 @@ impl Client {
         let answer = DropCalls { client: self, name: parse_sale_name(sale)? }.steer(action).await?;
         LineOutcome::from_answer(&answer).ok_or(Error::Unanswered)
     }
+}
+
+fn single_join(reply: &SignedReply) -> Result<Option<JoinLineOutcome>, Error> {
+    if reply.answer.status() == Some(Status::PlacePassed) {
+        return Ok(None);
+    }
+    JoinLineOutcome::from_signed(reply).map(Some).ok_or(Error::Unanswered)
 }
 
 fn millis(duration: Duration) -> u32 {

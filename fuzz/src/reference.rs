@@ -133,6 +133,8 @@ pub fn check_body(header: &ReferenceHeader, frame: &[u8]) -> Result<(), u16> {
 /// of this kind have no flags.
 pub fn item_flags(kind: u8) -> Option<(usize, u64)> {
     match kind {
+        0x06 => Some((72, 7)),                  // JoinAtDoor
+        0x07 => Some((48, 1)),                  // BanAddress
         0x08 | 0x09 => Some((53, 1)),           // HoldPurchase
         0x0a | 0x0b => Some((28, 1)),           // AnnouncePayment, Settle
         0x19 => Some((25, 1)),                  // ListReservations

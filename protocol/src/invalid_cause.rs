@@ -5,9 +5,10 @@
 //! cause and sends its code, and a client looks the code up. Both work with all released versions.
 
 use crate::limits::{
-    BASKET_LINES_MAX, BASKET_VERSION_MAX, CART_NAME_MAX, HOLD_AGE_MS_MAX, HOLD_MS_MAX,
-    KEY_LIMITS_MAX, LINE_ABSENCE_MS_MAX, ORDER_KEYS_MAX, OUTAGE_LEASE_MS_MAX, PAYMENT_ID_MAX,
-    RENEWAL_MS_MIN, RETURN_PERIOD_MS_MAX, SALE_NAME_MAX, SALE_USER_LIMIT_MAX, TIME_RANGES_MS,
+    ADDRESS_BANS_MAX, BASKET_LINES_MAX, BASKET_VERSION_MAX, CART_NAME_MAX, HOLD_AGE_MS_MAX,
+    HOLD_MS_MAX, KEY_LIMITS_MAX, LINE_ABSENCE_MS_MAX, ORDER_KEYS_MAX, OUTAGE_LEASE_MS_MAX,
+    PAYMENT_ID_MAX, RENEWAL_MS_MIN, RETURN_PERIOD_MS_MAX, SALE_NAME_MAX, SALE_USER_LIMIT_MAX,
+    TIME_RANGES_MS,
 };
 use crate::response::LedgerPosition;
 use crate::{Answer, RefusedField};
@@ -100,6 +101,10 @@ causes! {
     PaymentId = (Reservation, 1, PAYMENT_ID_MAX as u64);
     /// The absence that a line should forgive is too long.
     Absence = (TicketMs, 0, LINE_ABSENCE_MS_MAX.into());
+    /// The join can come from a door that is too old for the settings of the drop.
+    OlderDoor = (SaleName, 5, 5);
+    /// A line has too many banned addresses.
+    AddressBans = (SaleName, 0, ADDRESS_BANS_MAX as u64);
     /// The report of an outage would last too long.
     OutageLease = (WaveMs, 0, OUTAGE_LEASE_MS_MAX.into());
 }

@@ -107,6 +107,12 @@ limits! {
     /// The most lots that a drop can give to each address.
     pub const LOTS_PER_ADDRESS_MAX: u32 = 100;
 
+    /// The most lots that a draw counts. Each needs 16 bytes.
+    pub const LINE_LOTS_MAX: usize = 1 << 20;
+
+    /// The most addresses that staff can ban from a draw.
+    pub const ADDRESS_BANS_MAX: usize = 1024;
+
     /// The highest value to which an operator can set the maximum number of records in the ledger.
     pub const RECORDS_MAX: u32 = 2_000_000_000;
 

@@ -42,6 +42,7 @@ use crate::limits::{
     SALE_PRODUCTS_PER_FRAME_MAX, SALES_PAGE_MAX,
 };
 use crate::limits_request::RaiseLimitsItem;
+use crate::line::lots::{AddressBanItem, DoorJoinItem};
 use crate::line::{
     BeaconValueItem, BindTicketItem, ClaimItem, JoinLineItem, JoinOnceItem, LineReply,
     MovePlaceItem, MoveToTierItem, OutageItem, PutLineItem, SignedReply, TurnItem, WishItem,
@@ -69,6 +70,12 @@ use crate::tier::{PutTierItem, TierReply};
 operations! {
     /// Checks the connection.
     Ping = 0x02, since 1: (), 0 => (), Each; [], ReadStream;
+
+    /// Like JoinLineOnce, with the visitor's address, and with what a door has checked.
+    JoinAtDoor = 0x06, since 5: [DoorJoinItem], LINE_ITEMS_MAX => SignedReply, Each;
+        [Issue], Write(AllRequests), texts TRACED_USER => NONE;
+    /// Bans the guests of an address from a line, or lifts this ban.
+    BanAddress = 0x07, since 5: AddressBanItem, 1 => Answer, Each; [Operate], Write(AllRequests);
 
     /// Like HoldCart, for a cart that is one purchase. Its holds have references.
     HoldPurchase = 0x08, since 5: [CartItem], ITEMS_MAX => Answer, Each;

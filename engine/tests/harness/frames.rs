@@ -179,6 +179,8 @@ pub fn calls_in(items: RequestItems<'_>, texts: &TextList) -> Option<Vec<FrameCa
         | R::QueryReturnTerms(_)
         | R::QueryCart(_)
         | R::QueryTurn(_)
+        | R::JoinAtDoor(_)
+        | R::BanAddress(_)
         | R::QueryAvailability(_)
         | R::ListKeyLimits(_)
         | R::ReadDrop(_)

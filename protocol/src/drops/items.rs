@@ -97,7 +97,8 @@ layouts! {
         /// those of one round, 6 = with those of one trial, 7 = the draws that are not over,
         /// 8 = history, 9 = the titles of all products, 10 = the refused buyers of all rounds, 11 =
         /// those of one round, 12 = those of one trial, 13 = what remains after its removal, 14 =
-        /// the format of the ledger. Add 128 to get terms and offers with their added settings.
+        /// the format of the ledger, 15 = the lots of addresses. Add 128 to get terms and offers
+        /// with their added settings.
         subject: u8,
         reserved: [u8; 7] as WireForm::Reserved,
     }
@@ -144,6 +145,8 @@ pub enum DropSubject {
     Ended,
     /// The format that the ledger has reached. It needs no name.
     Format,
+    /// The addresses with the most lots, and the banned ones.
+    Lots,
 }
 
 fn padded(piece: &[u8]) -> (U32, [u8; PIECE_LEN]) {
@@ -281,6 +284,7 @@ impl ReadDropItem {
             DropSubject::Titles => (9, 0),
             DropSubject::Ended => (13, 0),
             DropSubject::Format => (14, 0),
+            DropSubject::Lots => (15, 0),
             DropSubject::Refusals(None) => (10, 0),
             DropSubject::Refusals(Some(round)) => (11 + u8::from(round.is_trial), round.slot_ms),
             DropSubject::Products(None) => (4, 0),
@@ -316,6 +320,7 @@ impl ReadDropItem {
             11 | 12 => Some(DropSubject::Refusals(Some(round))),
             13 => Some(DropSubject::Ended),
             14 => Some(DropSubject::Format),
+            15 => Some(DropSubject::Lots),
             _ => None,
         }
     }

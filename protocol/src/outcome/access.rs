@@ -113,6 +113,9 @@ outcomes! {
         /// The user has reached the rate limit of the sale. Nothing was done.
         Limited { retry_after: Duration } = (Limited, _)
             => refusal(Is::Limited).scope(RateScope::User);
+        /// The drop lets nobody join this draw before `opens_ms`.
+        NotOpen { opens_ms: u64, opens_in_ms: u64, at: LedgerPosition } = (NotOpen, _)
+            => refusal(Is::NotOpen).with_schedule(opens_ms);
     }
 
     /// The result of presenting a place.

@@ -179,6 +179,12 @@ impl InvalidField {
             }
             ReturnPeriod => format!("The return period is at most {high} ms."),
             Absence => format!("A line forgives an absence of at most {high} ms."),
+            OlderDoor => {
+                "This drop has settings that older doors cannot enforce. Upgrade the door. \
+                          A shop joins with join_line."
+                    .to_owned()
+            }
+            AddressBans => format!("A waiting room has at most {high} banned addresses."),
             OutageLease => format!("The report of an outage lasts at most {high} ms. Renew it."),
             CartName => format!("The name of a cart has 1 to {high} bytes."),
             PaymentId => {

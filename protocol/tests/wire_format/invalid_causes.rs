@@ -36,6 +36,8 @@ const RELEASED: &[(InvalidCause, RefusedField, [u64; 2], &str, &str)] = &[
     (PaymentId, Reservation, [1, 200], "reservation", "a payment"),
     (Absence, TicketMs, [0, 3_600_000], "absence_ms", "an absence"),
     (OutageLease, WaveMs, [0, 60_000], "lease_ms", "an outage"),
+    (OlderDoor, SaleName, [5, 5], "sale_name", "Upgrade the door"),
+    (AddressBans, SaleName, [0, 1024], "sale_name", "banned addresses"),
     (StateFilter, Reservation, [0, 4], "reservation", "The state"),
     (OrderState, Reservation, [1, 4], "reservation", "The state"),
     (MemberOfPool, Member, [0, 0], "member", "is a pool"),

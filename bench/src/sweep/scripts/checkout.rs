@@ -9,6 +9,7 @@ use sluice_protocol::door::ExchangeItem;
 use sluice_protocol::drops::{SteerAction, SteerSaleItem};
 use sluice_protocol::hold::{ExtendItem, ReserveForItem};
 use sluice_protocol::key_limit::{KeyLimit, KeyLimitItem};
+use sluice_protocol::line::lots::{AddressBanItem, DoorJoinItem, JoinProofs};
 use sluice_protocol::line::{
     BindTicketItem, JoinLineItem, JoinOnceItem, MovePlaceItem, MoveToTierItem, OutageItem,
     SignedReply,
@@ -179,6 +180,10 @@ pub(super) fn wait_in_line(shop: &mut SweepShop) -> SweepResult {
     let moved = MovePlaceItem::new(line_sale(), place, guest.user(), shop.new_user());
     shop.time_done(R::MovePlaceToTier(&[MoveToTierItem::new(&moved, 0)]))?;
     shop.time_done(R::ReportOutage(&OutageItem::new(line_sale(), 0)))?;
+    let once = JoinOnceItem::new(JoinLineItem::new(line_sale(), shop.new_user(), 0), 0);
+    let line_id = place.claims().line_id;
+    shop.time_done(R::JoinAtDoor(&[DoorJoinItem::new(once, 1, line_id, JoinProofs::default())]))?;
+    shop.time_done(R::BanAddress(&AddressBanItem::new(line_sale(), 2, line_id, true)))?;
 
     let again = shop.join_line(order.user())?;
     shop.wait_for_call(&again)?;

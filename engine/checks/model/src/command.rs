@@ -208,7 +208,7 @@ pub(crate) fn commands_in(entry: &ArchivedEntryPayload) -> Vec<(ModelCommand, Te
 fn decode_batch(batch: &ArchivedCommandBatch, texts: BatchTexts<'_>) -> Vec<(ModelCommand, Texts)> {
     use AccessOperation::{AddBan, Forget, KeyLimit, PutTier, RemoveBan, Sale};
     use ArchivedCommandBatch as Batch;
-    use LoggedLineCommand::{Bind, Change, Claim, Join, JoinOnce, Leave, Move, Wish};
+    use LoggedLineCommand::{Bind, Change, Claim, Join, JoinAtDoor, JoinOnce, Leave, Move, Wish};
     use ModelCommand as Command;
     let without_texts = |command| (command, Texts::default());
     match batch {
@@ -292,6 +292,7 @@ fn decode_batch(batch: &ArchivedCommandBatch, texts: BatchTexts<'_>) -> Vec<(Mod
         }
         Batch::MovePlace(all) => texts.each(all, |it| Command::Line(Move(it.into()))),
         Batch::Lines(all) => texts.each(all, |it| Command::Line(Change(it.into()))),
+        Batch::JoinAtDoor(all) => texts.each(all, |it| Command::Line(JoinAtDoor(transmute!(*it)))),
         Batch::JoinLineOnce(all) => texts.each(all, |it| Command::Line(JoinOnce(transmute!(*it)))),
         Batch::JoinLine(all) => texts.each(all, |it| Command::Line(Join(transmute!(*it)))),
         Batch::Claim(all) => texts.each(all, |it| Command::Line(Claim(it.into()))),

@@ -8,6 +8,7 @@ use sluice_ledger::command::{
     BindCommand, ClaimCommand, LineCommand, MovePlaceCommand, WishCommand,
 };
 use sluice_protocol::UserId;
+use sluice_protocol::line::lots::DoorJoinItem;
 use sluice_protocol::line::{
     BindTicketItem, ClaimItem, JoinLineItem, JoinOnceItem, MovePlaceItem, MoveToTierItem,
     WantedUnits, WishItem,
@@ -51,6 +52,8 @@ pub enum LoggedLineCommand {
     Join(JoinLineItem),
     /// The same, unless the user has had a turn.
     JoinOnce(JoinOnceItem),
+    /// The same, with what a door has checked.
+    JoinAtDoor(DoorJoinItem),
     /// A user presents a place. A net thread has replaced the place with its position.
     Claim(ClaimCommand),
     /// The same with products.
@@ -134,6 +137,8 @@ impl LoggedLineCommand {
             Self::Join(item) => hashed_command((3, item.as_bytes())),
             Self::JoinOnce(item) => hashed_command((9, item.as_bytes())),
             Self::Change(LineCommand::Outage(item)) => hashed_command((10, item.as_bytes())),
+            Self::JoinAtDoor(item) => hashed_command((11, item.as_bytes())),
+            Self::Change(LineCommand::BanAddress(item)) => hashed_command((12, item.as_bytes())),
             Self::Claim(claim) => claim_command(claim.name, claim.user, claim.quantity),
             Self::Wish(WishCommand { claim, wanted }) => {
                 wish_command(claim.name, claim.user, claim.quantity, wanted)

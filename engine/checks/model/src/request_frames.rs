@@ -105,6 +105,7 @@ impl RecordedRequest {
                 LineRequest::MoveToTier(item) => encode(R::MovePlaceToTier(&[item])),
                 LineRequest::JoinOnce(item) => encode(R::JoinLineOnce(&[item])),
                 LineRequest::Change(LineCommand::Outage(item)) => encode(R::ReportOutage(&item)),
+                LineRequest::Change(LineCommand::BanAddress(item)) => encode(R::BanAddress(&item)),
                 LineRequest::Query(name) => encode(R::QueryLine(&name)),
             },
         }

@@ -388,6 +388,11 @@ impl ServerSession {
         }
     }
 
+    /// Whether the client has the version of the first doors, whose joins look like those of a shop.
+    pub fn can_be_first_door(&self) -> bool {
+        self.version == 3
+    }
+
     /// Whether the connection has the maximum number of unanswered frames.
     pub fn is_at_frame_limit(&self) -> bool {
         self.in_flight >= self.server_info.frames_in_flight_max

@@ -204,6 +204,9 @@ impl<'a> EntryApplier<'_, 'a> {
             }),
             Batch::JoinLine(items) => self
                 .apply_each(items, |applier, item| applier.reception().join_line(&read_item(item))),
+            Batch::JoinAtDoor(items) => self.apply_each(items, |applier, item| {
+                applier.reception().join_at_door(&read_item(item))
+            }),
             Batch::JoinLineOnce(items) => self.apply_each(items, |applier, item| {
                 applier.reception().join_line_once(&read_item(item))
             }),

@@ -109,6 +109,9 @@ impl Formats {
     /// The first format of entries and snapshots with references and payments.
     pub const PAYMENTS_FROM: u8 = 5;
 
+    /// The first format of entries and snapshots with the lots of addresses.
+    pub const LOTS_FROM: u8 = 5;
+
     /// The newest formats that two builds both read.
     pub fn shared_with(self, other: Self) -> Self {
         Self {

@@ -110,7 +110,7 @@ pub use effect::LineVisit;
 pub use image::{Image, ImageError};
 pub use lifetime::purchases::PURCHASE_BYTES;
 pub use limits::padded_users::PaddedUsers;
-pub use lines::PlaceGivers;
+pub use lines::{JoinRules, PlaceGivers};
 pub use reads::availability::ProductOnSale;
 pub use reads::busiest::BusiestProducts;
 pub use reads::hold_ages::{HOLD_AGE_BOUNDS_MS, HoldAges};

@@ -57,7 +57,9 @@ impl ModelApplier<'_> {
 
     pub(super) fn admit_line_command(&mut self, command: &LineCommand) -> Result<(), Answer> {
         match command {
-            LineCommand::BeaconValue(_) | LineCommand::Outage(_) => Ok(()),
+            LineCommand::BeaconValue(_) | LineCommand::Outage(_) | LineCommand::BanAddress(_) => {
+                Ok(())
+            }
             _ => self.admit_sale_change(command.name()),
         }
     }

@@ -17,6 +17,7 @@ use sluice_protocol::line::{
 };
 use sluice_protocol::sale::NOT_SCHEDULED;
 
+use super::line_lots::ModelLots;
 use super::line_stock::LineStock;
 use super::line_turns::ModelTurns;
 
@@ -106,6 +107,7 @@ pub(super) struct ModelLine {
     /// For each giver of a place: the receiver and the position of the last move, and the position
     /// below which the places of the giver are void.
     pub(super) moved: BTreeMap<u64, ((u64, u64), u64)>,
+    pub(super) lots: ModelLots,
     pub(super) turns: ModelTurns,
     /// Unless the sale is a drop.
     pub(super) absence_ms: u32,
@@ -170,6 +172,7 @@ impl ModelLine {
             wishes: Vec::new(),
             kept: Vec::new(),
             moved: BTreeMap::new(),
+            lots: ModelLots::default(),
             turns: ModelTurns::default(),
             absence_ms: 300_000,
             shop_returns_ms: 0,

@@ -7,6 +7,7 @@ use std::sync::Arc;
 
 use sluice_ledger::command::{BindCommand, ClaimCommand, LineCommand, ReserveCommand};
 use sluice_ledger::settings::SWEEP_RETRY_MS;
+use sluice_protocol::ban::BanTerms;
 use sluice_protocol::event::EventKind;
 use sluice_protocol::limits::{
     BEACON_GAP_MS_MIN, LINE_PERIOD_MS_MAX, LINE_PERIOD_MS_MIN, LINE_TIERS_MAX, SALE_NAME_MAX,
@@ -16,7 +17,7 @@ use sluice_protocol::line::{
 };
 use sluice_protocol::sale::SaleName;
 use sluice_protocol::ticket::TicketFault;
-use sluice_protocol::{Answer, RefusedField, Status};
+use sluice_protocol::{Answer, InvalidCause, RefusedField, Status};
 
 use super::access::ModelSale;
 use super::applier::ModelApplier;
@@ -56,8 +57,12 @@ impl ModelApplier<'_> {
             LoggedLineCommand::Change(change) => {
                 self.admit_line_command(change).and_then(|()| self.change_line(change))
             }
-            LoggedLineCommand::Join(item) => self.join_line(item),
-            LoggedLineCommand::JoinOnce(item) => self.join_line_once(item),
+            LoggedLineCommand::Join(item) => self.join_line(item, false),
+            LoggedLineCommand::JoinOnce(it) if self.added_room(it.join.name).restricts_joins() => {
+                Err(InvalidCause::OlderDoor.answer(self.at, 0))
+            }
+            LoggedLineCommand::JoinOnce(item) => self.join_line_once(item, false),
+            LoggedLineCommand::JoinAtDoor(item) => self.join_at_door(item),
             LoggedLineCommand::Claim(claim) => self.present(claim, |it| it.claim(claim)),
             LoggedLineCommand::Wish(wish) => self.present(&wish.claim, |it| it.wish(*wish)),
             LoggedLineCommand::Leave(claim) => self.leave_line(claim),
@@ -120,6 +125,7 @@ impl ModelApplier<'_> {
             }
             LineCommand::Remove(_) if is_drop => return self.remove_drop_room(name),
             LineCommand::Outage(item) => self.report_outage(item)?,
+            LineCommand::BanAddress(item) => self.ban_address(item)?,
             LineCommand::BeaconValue(item) => self.put_beacon_value(item)?,
             LineCommand::Remove(_) => {
                 self.sale_mut(name).line_secret = None;
@@ -199,7 +205,11 @@ impl ModelApplier<'_> {
         Ok(true)
     }
 
-    fn join_line_once(&mut self, once: &JoinOnceItem) -> Result<Answer, Answer> {
+    pub(super) fn join_line_once(
+        &mut self,
+        once: &JoinOnceItem,
+        has_place: bool,
+    ) -> Result<Answer, Answer> {
         let item = &once.join;
         let user = item.user().0;
         let all = self.state.lines.values().chain(self.state.later_lines.values());
@@ -210,16 +220,16 @@ impl ModelApplier<'_> {
         }) {
             return Err(Answer::status_only(self.at, Status::PlacePassed));
         }
-        self.join_line(item)
+        self.join_line(item, has_place)
     }
 
-    fn join_line(&mut self, item: &JoinLineItem) -> Result<Answer, Answer> {
+    fn join_line(&mut self, item: &JoinLineItem, has_place: bool) -> Result<Answer, Answer> {
         let (name, user, tier, at) = (item.name, item.user().0, item.tier, self.at);
         let (sale, line) = self.line_for_user(name, user)?;
         let product = sale.products.iter().copied().find(|id| !self.state.products[id].retired);
         let product = product.ok_or(Answer::closed(at, 0))?;
         if sale.is_drop {
-            return Ok(self.join_draws(item, product));
+            return Ok(self.join_draws(item, product, has_place));
         }
         if line.public.tier(tier).is_none() && !self.keeps_places() {
             self.check_count(RefusedField::LineTiers, line.public.tiers.len() + 1, LINE_TIERS_MAX)?;
@@ -336,6 +346,10 @@ impl ModelApplier<'_> {
         }
         if (1..=self.at.time_ms).contains(&sale.settings.closes_ms) {
             return Err(Answer::closed(self.at, sale.settings.closes_ms));
+        }
+        if self.is_guest_banned(name, user) {
+            let ban = BanTerms { until_ms: 0, reason: 0, cancels_holds: false };
+            return Err(Answer::banned(self.at, &ban));
         }
         Ok((sale, line))
     }

@@ -25,6 +25,7 @@
 //! - `lines`: the commands about lines. `line_state` is one line, `line_waves` chooses its users,
 //!   and `line_supply` counts its units into a `line_stock`. `line_claims` answers claims,
 //!   `line_absences` forgives with `line_turns`, and `line_standstill` stops a line.
+//!   `line_lots` has the joins of doors.
 //!   `lost_places` has the users whom the backup of a line lacks, and `room_debts` what it owes.
 //! - `drops`: drops with their rounds, quotas and draws, and the pause of any sale
 //! - `groups`: consumer groups. `group_commands` and `pools` change them.
@@ -70,6 +71,7 @@ mod large_work;
 mod line_absences;
 mod line_claims;
 mod line_history;
+mod line_lots;
 mod line_standstill;
 mod line_state;
 mod line_stock;

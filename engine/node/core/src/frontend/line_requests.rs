@@ -1,4 +1,4 @@
-//! Joins, claims and bindings: checks places, and signs places and tickets.
+//! Claims and bindings: checks places, and signs places and tickets.
 //!
 //! A claim reaches the log if its place is genuine, and the line has called or passed it. It also
 //! does if this node does not know its line. The other claims are answered here. They need no
@@ -6,11 +6,10 @@
 //!
 //! Deliberately not here: the decision which users get tickets, which the ledger makes.
 
-use sluice_protocol::limits::RATE_PERIOD_MS_MAX;
 use sluice_protocol::line::order::late_position;
 use sluice_protocol::line::{
-    BindTicketItem, ClaimItem, JoinLineItem, JoinOnceItem, LineSettings, MoveToTierItem, Place,
-    PlaceClaims, SignedReply, WishItem, WishObstacle,
+    BindTicketItem, ClaimItem, JoinLineItem, MoveToTierItem, Place, PlaceClaims, SignedReply,
+    WishItem, WishObstacle,
 };
 use sluice_protocol::operation::Operation;
 use sluice_protocol::sale::{RateLimit, RateScope, SaleName};
@@ -30,9 +29,6 @@ use crate::published::PublishedState;
 use crate::request::{ReplicaOperation, ReplicaRequest, ReplyItems};
 use crate::time::Moment;
 
-/// The number of late joins that a user can make at once.
-const LATE_JOINS_BURST: u32 = 5;
-
 /// The limit for the claims of each user that reach the log. It does not follow the sale's limit,
 /// because a low limit would make a called user miss the wave.
 const CLAIM_RATE: RateLimit = RateLimit { requests: 4, period_ms: 1000, burst: 10 };
@@ -42,21 +38,6 @@ const CLAIM_RATE: RateLimit = RateLimit { requests: 4, period_ms: 1000, burst: 1
 const PASSED_CLAIM_RATE: RateLimit = RateLimit { requests: 20, period_ms: 1000, burst: 100 };
 
 impl Frontend {
-    pub(super) fn submit_joins(&mut self, frame: NewFrame, items: &[JoinLineItem], now: Moment) {
-        let decisions = items.iter().map(|it| self.take_join_tokens(it, now).map(|()| *it));
-        self.send_line_commands(frame, decisions.collect(), CommandBatch::JoinLine);
-    }
-
-    pub(super) fn submit_single_joins(
-        &mut self,
-        frame: NewFrame,
-        items: &[JoinOnceItem],
-        now: Moment,
-    ) {
-        let decisions = items.iter().map(|it| self.take_join_tokens(&it.join, now).map(|()| *it));
-        self.send_line_commands(frame, decisions.collect(), CommandBatch::JoinLineOnce);
-    }
-
     pub(super) fn submit_claims(&mut self, frame: NewFrame, items: &[ClaimItem], now: Moment) {
         let decisions = items.iter().map(|item| {
             self.check_claim(item, now, |line, claims| {
@@ -145,6 +126,9 @@ impl Frontend {
         for (at, (item_index, answer)) in request.item_indexes.iter().zip(answers).enumerate() {
             let reply = match batch {
                 _ if answer.status() != Some(Status::Done) => Some((*answer).into()),
+                CommandBatch::JoinAtDoor(items) => {
+                    sign_place(&self.published, &items[at].once.join, answer)
+                }
                 CommandBatch::JoinLineOnce(items) => {
                     sign_place(&self.published, &items[at].join, answer)
                 }
@@ -167,7 +151,7 @@ impl Frontend {
     }
 
     /// Sends the commands of a frame to the replica. An error is the answer to its item.
-    fn send_line_commands<T>(
+    pub(super) fn send_line_commands<T>(
         &mut self,
         frame: NewFrame,
         decisions: Vec<Result<T, Answer>>,
@@ -349,22 +333,6 @@ impl Frontend {
         Err(Answer::bad_ticket(self.published.applied(), fault))
     }
 
-    /// Takes a token of the sale's limit for each user, and one of the limit for late joins.
-    fn take_join_tokens(&self, item: &JoinLineItem, now: Moment) -> Result<(), Answer> {
-        let Some(line) = self.published.line(item.name) else { return Ok(()) };
-        let user = item.user();
-        take_token(self.published.user_bucket(&line.sale, user.0, now.mono_ms))?;
-        if line.view.root.is_none() {
-            return Ok(());
-        }
-        // Each late place can block units for a wave and a ticket. So a user must not collect
-        // places faster than the line can pass them.
-        let LineSettings { wave_ms, ticket_ms, .. } = line.view.settings;
-        let period_ms = (wave_ms + ticket_ms).min(RATE_PERIOD_MS_MAX / LATE_JOINS_BURST);
-        let limit = RateLimit { requests: 1, period_ms, burst: LATE_JOINS_BURST };
-        take_token(Some(self.published.line_bucket(line.view.id, limit, user.0, now.mono_ms)))
-    }
-
     /// Takes a token of the limit for claims, if the sale has a limit for each user.
     fn take_claim_token(
         &self,
@@ -380,12 +348,14 @@ impl Frontend {
 /// Whether a success of this write comes with a place or a ticket.
 pub(super) fn has_signed_replies(operation: Operation) -> bool {
     use Operation::{
-        BindTicket, ClaimItems, ClaimTicket, JoinLine, JoinLineOnce, MovePlace, MovePlaceToTier,
+        BindTicket, ClaimItems, ClaimTicket, JoinAtDoor, JoinLine, JoinLineOnce, MovePlace,
+        MovePlaceToTier,
     };
     matches!(
         operation,
         JoinLine
             | JoinLineOnce
+            | JoinAtDoor
             | ClaimTicket
             | ClaimItems
             | BindTicket
@@ -394,7 +364,7 @@ pub(super) fn has_signed_replies(operation: Operation) -> bool {
     )
 }
 
-fn take_token(bucket: Option<UserBucket<'_>>) -> Result<(), Answer> {
+pub(super) fn take_token(bucket: Option<UserBucket<'_>>) -> Result<(), Answer> {
     let taken = bucket.map_or(Ok(()), |bucket| bucket.take());
     taken.map_err(|empty| Answer::limited(RateScope::User, empty.wait_ms))
 }

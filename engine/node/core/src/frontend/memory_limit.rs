@@ -27,6 +27,7 @@ impl Frontend {
             | ImportBuyers(_)
             | JoinLine(_)
             | JoinLineOnce(_)
+            | JoinAtDoor(_)
             | MovePlaceToTier(_)
             | ClaimTicket(_)
             | ClaimItems(_) => true,
@@ -89,6 +90,7 @@ impl Frontend {
             | PutBeaconValue(_)
             | LeaveLine(_)
             | ReportOutage(_)
+            | BanAddress(_)
             | CreatePool(_)
             | AckEvents(_)
             | SetReturnTerms(_)

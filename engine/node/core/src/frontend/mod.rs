@@ -7,7 +7,8 @@
 //! - `access`: checks its ticket, the ban of its user, and the rate limits
 //! - `published_view`: what the rule of admission sees of the published state
 //! - `basket_requests`, `basket_decision`: the same for baskets and changes
-//! - `line_requests`: joins of lines, and claims of tickets; `door_requests`: bulletins of doors
+//! - `join_requests`: decides which joins reach the log
+//! - `line_requests`: places, and claims of tickets; `door_requests`: bulletins of doors
 //! - `event_fetches`: fetches that wait for events
 //! - `pool_requests`: the requests of the workers of pools
 //! - `staff_requests`: the requests of the console
@@ -44,6 +45,7 @@ mod cart_requests;
 mod door_requests;
 mod event_fetches;
 pub mod fair_queue;
+mod join_requests;
 mod line_requests;
 mod load;
 mod memory_limit;

@@ -141,6 +141,8 @@ impl Frontend {
             R::PutBeaconValue(item) => line(LineCommand::BeaconValue(*item)),
             R::ReportOutage(item) => line(LineCommand::Outage(*item)),
             R::JoinLine(items) => return self.submit_joins(frame, items, now),
+            R::BanAddress(item) => line(LineCommand::BanAddress(*item)),
+            R::JoinAtDoor(all) => return self.submit_door_joins(frame, all, now),
             R::JoinLineOnce(all) => return self.submit_single_joins(frame, all, now),
             R::ClaimTicket(items) => return self.submit_claims(frame, items, now),
             R::ClaimItems(items) => return self.submit_wishes(frame, items, now),

@@ -104,6 +104,7 @@ mod tests {
     fn each_write_that_names_a_user_is_found_with_its_offset() {
         let found = Operation::ALL.iter().filter_map(|it| Some((*it, offset_of_named_user(*it)?)));
         let expected = [
+            (Operation::JoinAtDoor, 32),
             (Operation::HoldPurchase, 24),
             (Operation::HoldPurchaseWithTicket, 24),
             (Operation::ReturnPurchase, 40),

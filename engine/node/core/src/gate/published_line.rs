@@ -13,7 +13,7 @@ use sluice_protocol::ticket::{Ticket, TicketKey};
 use super::product_rules::PublishedSale;
 use crate::hash_key::HashKey;
 use crate::ledger::settings::line_poll_ms;
-use crate::ledger::{Ledger, PlaceGivers};
+use crate::ledger::{JoinRules, Ledger, PlaceGivers};
 
 /// All lines, by the name of their sale.
 pub(crate) type PublishedLines = papaya::HashMap<SaleName, Arc<PublishedLine>, HashKey>;
@@ -24,6 +24,7 @@ pub(crate) type PublishedLines = papaya::HashMap<SaleName, Arc<PublishedLine>, H
 pub(crate) struct PublishedLine {
     pub(crate) sale: Arc<PublishedSale>,
     pub(crate) view: LineView,
+    pub(crate) joins: JoinRules,
     /// `None` before the start.
     pub(crate) draw: Option<Draw>,
     /// A ticket whose signed end is earlier has expired. The ledger decides about the others.
@@ -42,6 +43,7 @@ impl PublishedLine {
         let restored_ms = ledger.restore_status().map_or(0, |status| status.counts_from_ms());
         let presale_keys = ledger.presale_keys(&sale.source);
         Self {
+            joins: ledger.join_rules(&sale.source),
             sale,
             draw: view.draw(),
             view,

@@ -6,6 +6,7 @@ use sluice_protocol::basket::{DrawsItem, ReturnItem};
 use sluice_protocol::binding::BindGroupItem;
 use sluice_protocol::drops::{CommitDropItem, DropPartItem, SteerSaleItem};
 use sluice_protocol::key_limit::KeyLimitItem;
+use sluice_protocol::line::lots::DoorJoinItem;
 use sluice_protocol::line::{JoinLineItem, JoinOnceItem};
 use sluice_protocol::payment::{PayingItem, PurchaseReturnItem, SettleItem};
 use sluice_protocol::replacement::{AcceptReplacementsItem, MoveHoldItem, ReplaceItem};
@@ -86,6 +87,7 @@ command_lists! {
     Lines: ArchivedLineCommand,
     JoinLine: JoinLineItem,
     JoinLineOnce: JoinOnceItem,
+    JoinAtDoor: DoorJoinItem,
     Claim: ArchivedClaimCommand,
     Wish: ArchivedWishCommand,
     LeaveLine: ArchivedClaimCommand,

@@ -29,6 +29,9 @@ impl CommandBatch {
             Self::SetKeyLimit(items) if items.iter().any(|item| item.limit.keeps_count()) => {
                 Formats::LASTING_ORDERS_FROM
             }
+            Self::Lines(all) if all.iter().any(|it| matches!(it, LineCommand::BanAddress(_))) => {
+                Formats::LOTS_FROM
+            }
             Self::Lines(all) if all.iter().any(|it| matches!(it, LineCommand::Outage(_))) => {
                 Formats::ABSENCES_FROM
             }
@@ -101,6 +104,7 @@ impl CommandBatch {
             Self::Settle(_) | Self::AnnouncePayment(_) | Self::ReturnPurchase(_) => {
                 Formats::PAYMENTS_FROM
             }
+            Self::JoinAtDoor(_) => Formats::LOTS_FROM,
             Self::JoinLineOnce(_) => Formats::ABSENCES_FROM,
             Self::RecordCatalogue(_) => Formats::DEFINITIONS_FROM,
         }

@@ -1,6 +1,7 @@
 //! The commands that change lines.
 
 use rkyv::{Archive, Deserialize, Serialize, rancor};
+use sluice_protocol::line::lots::AddressBanItem;
 use sluice_protocol::line::{BeaconValueItem, OutageItem, Place, PutLineItem, WantedUnits};
 use sluice_protocol::sale::SaleName;
 
@@ -17,6 +18,8 @@ pub enum LineCommand {
     BeaconValue(#[rkyv(with = WireBytes<64>)] BeaconValueItem),
     /// Say that the shop is down.
     Outage(#[rkyv(with = WireBytes<40>)] OutageItem),
+    /// Ban an address, or lift its ban.
+    BanAddress(#[rkyv(with = WireBytes<56>)] AddressBanItem),
 }
 
 impl LineCommand {
@@ -27,6 +30,7 @@ impl LineCommand {
             Self::Remove(name) => *name,
             Self::BeaconValue(item) => item.name,
             Self::Outage(item) => item.name,
+            Self::BanAddress(item) => item.name,
         }
     }
 }

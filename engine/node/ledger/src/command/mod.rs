@@ -35,6 +35,7 @@ use sluice_protocol::binding::BindGroupItem;
 use sluice_protocol::drops::{ADDED_SETTINGS_FROM, CommitDropItem, DropPartItem, SteerSaleItem};
 use sluice_protocol::key_limit::KeyLimitItem;
 use sluice_protocol::limits_request::RaiseLimitsItem;
+use sluice_protocol::line::lots::DoorJoinItem;
 use sluice_protocol::line::{JoinLineItem, JoinOnceItem};
 use sluice_protocol::payment::{PayingItem, PurchaseReturnItem, SettleItem};
 use sluice_protocol::replacement::{AcceptReplacementsItem, MoveHoldItem, ReplaceItem};
@@ -212,6 +213,8 @@ pub enum CommandBatch {
     AnnouncePayment(#[rkyv(with = Map<WireBytes<32>>)] Vec<PayingItem>),
     /// Take sold units of purchases back.
     ReturnPurchase(#[rkyv(with = Map<WireBytes<88>>)] Vec<PurchaseReturnItem>),
+    /// Add the visitors of doors to lines.
+    JoinAtDoor(#[rkyv(with = Map<WireBytes<80>>)] Vec<DoorJoinItem>),
 }
 
 /// Refusals of unmarked requests that one process has given without the log.

@@ -58,6 +58,7 @@ impl Planning<'_, '_> {
         let mut draws = self.wanted_draws(sale);
         let drop = self.drops.drop_mut(sale);
         let mut earlier = std::mem::take(&mut drop.draws);
+        let public = earlier.last().map(|draw| (draw.round, draw.line_id));
         let name = drop.name;
         let trial = drop.trial;
         let room = drop.terms.room.unwrap_or_default();
@@ -86,6 +87,13 @@ impl Planning<'_, '_> {
             let settings = RoomTerms { list_lead_ms, ..room }.line_settings(draw.start_ms);
             let list_ms = self.rooms.plan_later(draw.line_id, settings, draw.start_ms, now_ms);
             lists_ms = lists_ms.min(list_ms);
+        }
+        // The guests of a postponed draw get places in the new one, so their lots still count.
+        if let Some((round, line_id)) = public {
+            let heir = draws
+                .last()
+                .filter(|it| it.round == round && now_ms < self.drops.rounds[&round].closes_ms);
+            self.rooms.pass_lots_on(sale, line_id, heir.map(|it| it.line_id));
         }
         for draw in earlier {
             if let Some(next) =

@@ -63,6 +63,7 @@ impl Market<'_> {
             }
             (Some(DropSubject::Status), _) => self.drop_status(sale).pack_for(item),
             (Some(DropSubject::Draws), _) => self.drop_draws(sale).to_packed(),
+            (Some(DropSubject::Lots), _) => self.rooms.lot_summary(sale).to_packed(),
             (_, None) => return Err(DropRefusal::from(DropFault::NotADrop).answer(at)),
             (Some(DropSubject::Memo), Some(drop)) => memo_page(drop, from).to_packed(),
             (Some(DropSubject::History), Some(drop)) => drop.history.to_packed(),

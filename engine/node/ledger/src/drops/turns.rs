@@ -1,10 +1,11 @@
 //! Who joins which draw of a drop.
 
+use sluice_protocol::drops::NEVER;
 use sluice_protocol::line::JoinLineItem;
 
 use super::table::DropDraw;
 use crate::limits::tallies::alias;
-use crate::outcome::{Decision, Outcome, Refusal};
+use crate::outcome::{Decision, Outcome, Refusal, ensure};
 use crate::{Drops, Reception};
 
 impl Drops {
@@ -17,7 +18,13 @@ impl Drops {
 impl Reception<'_, '_> {
     /// Adds a user to the first draw that is for this user, and returns the decision. A member also
     /// enters the early lists of the later draws, and gets that place by joining again then.
-    pub(crate) fn join_draws(&mut self, sale: u64, item: &JoinLineItem, product: u32) -> Decision {
+    pub(crate) fn join_draws(
+        &mut self,
+        sale: u64,
+        item: &JoinLineItem,
+        product: u32,
+        has_place: bool,
+    ) -> Decision {
         let user = item.user();
         let drop = &self.drops.drops[&sale];
         let is_tester = drop.testers.is_empty() || drop.testers.contains(&user);
@@ -25,6 +32,14 @@ impl Reception<'_, '_> {
         let is_own = |draw: &&DropDraw| draw.round == round && drop.is_for(draw, item.tier);
         let own: Vec<u64> = drop.draws.iter().filter(is_own).map(|draw| draw.line_id).collect();
         let (&line_id, later) = own.split_first().ok_or(Refusal::UnknownLine)?;
+        let lead_ms = drop.terms.room.map_or(0, |room| room.added.list_opens_ms);
+        if lead_ms > 0 && round == drop.round && !has_place {
+            let opens_ms = match drop.draws.iter().find(is_own).expect("it has a line").start_ms {
+                NEVER => NEVER,
+                start_ms => start_ms.saturating_sub(lead_ms),
+            };
+            ensure(opens_ms <= self.log.at_ms(), Refusal::NotOpen { opens_ms })?;
+        }
         let number = self.limits.tallies().get(round, entry_holder(item, line_id)).units;
         let decision = match number > 0 && !self.market().is_early_place_spent(sale, line_id, item)
         {

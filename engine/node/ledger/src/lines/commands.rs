@@ -5,10 +5,9 @@
 //! early list, which does not change the user's position. After the list has closed, it gives the
 //! user a second place.
 
+use sluice_protocol::ban::BanTerms;
 use sluice_protocol::limits::{LINE_TIERS_MAX, SALE_NAME_MAX};
-use sluice_protocol::line::{
-    BeaconValueItem, JoinLineItem, JoinOnceItem, LineSettings, PutLineItem,
-};
+use sluice_protocol::line::{BeaconValueItem, JoinLineItem, LineSettings, PutLineItem};
 use sluice_protocol::sale::{SaleName, SaleSettings};
 use sluice_protocol::staff::VisitStep;
 use sluice_protocol::ticket::{SECRET_LEN, TicketFault};
@@ -47,6 +46,7 @@ impl Planning<'_, '_> {
             }
             LineCommand::BeaconValue(item) => self.put_beacon_value(&sale, item),
             LineCommand::Outage(item) => self.report_outage(sale.id, item),
+            LineCommand::BanAddress(item) => self.rooms.ban_address(&sale, item),
         }
     }
 
@@ -116,6 +116,11 @@ impl Planning<'_, '_> {
 
 impl Reception<'_, '_> {
     pub(crate) fn join_line(&mut self, item: &JoinLineItem) -> Decision {
+        self.add_user(item, false)
+    }
+
+    /// A user who `has_place` in the round need not wait until a list opens.
+    pub(super) fn add_user(&mut self, item: &JoinLineItem, has_place: bool) -> Decision {
         let user = item.user();
         let (sale, key) = match self.find_line(item.name, user.0, false) {
             Ok(found) => found,
@@ -123,23 +128,9 @@ impl Reception<'_, '_> {
         };
         let slot = self.sales.index(sale).slots().next().ok_or(Refusal::Closed { closes_ms: 0 })?;
         if self.drops.has(sale) {
-            return self.join_draws(sale, item, slot);
+            return self.join_draws(sale, item, slot, has_place);
         }
         self.enter_line((sale, key.line_id), item, slot)
-    }
-
-    /// Like [`Self::join_line`], with a proof that is worth one turn.
-    pub(crate) fn join_line_once(&mut self, once: &JoinOnceItem) -> Decision {
-        let item = &once.join;
-        let user = item.user().0;
-        let has_had_turn = self.sales.by_name(item.name).is_some_and(|sale| {
-            self.rooms.lines_of(sale).any(|it| {
-                it.moved.get(user).is_some()
-                    || it.room.turns.served_at_ms(user) >= Some(once.since_ms())
-            })
-        });
-        ensure(!has_had_turn, Refusal::PlacePassed)?;
-        self.join_line(item)
     }
 
     /// Adds a user to the line of a sale, or to a later one. The event names the product in `slot`.
@@ -259,6 +250,10 @@ impl Reception<'_, '_> {
         let settings = sale.settings();
         if settings.schedule().has_closed(self.log.at_ms()) {
             return Err(Refusal::Closed { closes_ms: settings.closes_ms });
+        }
+        if self.rooms.lots(sale).is_some_and(|lots| lots.is_guest_banned(user)) {
+            let terms = BanTerms { until_ms: 0, reason: 0, cancels_holds: false };
+            return Err(Refusal::Banned { terms, key: None });
         }
         Ok((sale.id, key))
     }

@@ -29,6 +29,7 @@ use super::admissions::{LineAdmission, LineAdmissions, ProductPromise};
 use super::cart_turns::CartTurns;
 use super::early_list::EarlyList;
 use super::givers::PlaceGivers;
+use super::lots::AddressLots;
 use super::turns::LineTurns;
 use super::wishes::{LineWish, LineWishes};
 use crate::command::wire_bytes::WireBytes;
@@ -149,6 +150,8 @@ packed! {
         pub(super) listening: Option<(u64, u64)>,
         /// The places before this position have been called for a whole wave.
         pub(super) silent_below: u64,
+        /// It must stay just before `carts`.
+        pub(super) lots: AddressLots,
         /// It must stay the last field.
         pub(super) carts: CartTurns,
     }

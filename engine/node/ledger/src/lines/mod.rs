@@ -3,7 +3,8 @@
 //! The ledger has no record for a user who waits. A join changes a counter and a Merkle tree, and
 //! an early join also creates an event, which the event files keep. The user keeps a signed place.
 //! The ledger has records only for applicants and valid tickets, and their units never exceed the
-//! stock that their owners may buy. It also keeps a limited number of wishes, places and turns.
+//! stock that their owners may buy. It also keeps a limited number of wishes, places, turns and
+//! lots.
 //!
 //! - `line`: the state of one line, and its public view
 //! - `early_list`: the Merkle tree and the size of the early crowd
@@ -15,6 +16,7 @@
 //! - `short_line`: gives tickets at once while nobody waits
 //! - `turns`: the passed places that can return; `absences`: forgives them
 //! - `cart_turns`: the carts that have used a ticket; `shopping`: lets them grow
+//! - `lots`: the guests of each address; `door_joins`: who may join through a door
 //! - `standstill`: an outage of the shop, and a room that is off
 //! - `moved_places`: gives places to other users; `givers`: the users who have done so
 //! - `lost_places`: the places that the backup of a restored line lacks
@@ -31,12 +33,14 @@ mod bounds;
 mod cart_turns;
 mod claims;
 mod commands;
+mod door_joins;
 mod early_list;
 mod givers;
 mod late_confirm;
 mod later;
 mod line;
 mod lost_places;
+mod lots;
 mod moved_places;
 mod shopping;
 mod short_line;
@@ -60,6 +64,7 @@ use crate::fault::mutant;
 use crate::formats::Rules;
 use crate::tables::image_parts::{ArchivedRowSection, ImageError, check_section_position};
 pub(super) use claims::SupplyMemo;
+pub use door_joins::JoinRules;
 pub(super) use givers::MovedPlace;
 pub use givers::PlaceGivers;
 pub(super) use later::LaterLineRow;

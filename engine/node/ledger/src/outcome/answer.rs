@@ -158,6 +158,7 @@ impl ToAnswer for Refusal {
             }
             Self::WishBlocked { obstacle, poll_ms } => Answer::wish_blocked(obstacle, poll_ms),
             Self::PlacePassed => plain(Status::PlacePassed),
+            Self::LacksProof { obstacle } => obstacle.answer(at),
             Self::UnknownGroup => plain(Status::UnknownGroup),
             Self::UnknownDeadLetter => plain(Status::UnknownDeadLetter),
             Self::NotMember { epoch, partitions } => Answer::not_member(at, epoch, partitions),

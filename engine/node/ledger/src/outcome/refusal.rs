@@ -5,6 +5,7 @@
 use sluice_protocol::ban::BanTerms;
 use sluice_protocol::drops::DropRefusal;
 use sluice_protocol::limits::QUANTITY_MAX;
+use sluice_protocol::line::lots::JoinObstacle;
 use sluice_protocol::line::{LinePhase, WaitStage, WishObstacle};
 use sluice_protocol::payment::{RefundCause, UnknownCause};
 use sluice_protocol::text::KeyKind;
@@ -82,6 +83,7 @@ pub enum Refusal {
     Waiting { stage: WaitStage, ahead: u64, poll_ms: u32 },
     WishBlocked { obstacle: WishObstacle, poll_ms: u32 },
     PlacePassed,
+    LacksProof { obstacle: JoinObstacle },
 
     // Consumer groups
     UnknownGroup,

@@ -18,8 +18,8 @@ use sluice_protocol::{Answer, ProductId, ReservationId, ReservationState, Texts,
 
 use crate::command::{BasketCommand, ReserveCommand};
 use crate::{
-    HoldAges, IdLookup, Ledger, LedgerSale, LedgerSettings, LineVisit, PaddedUsers, PlaceGivers,
-    ProductState, ProductTiers,
+    HoldAges, IdLookup, JoinRules, Ledger, LedgerSale, LedgerSettings, LineVisit, PaddedUsers,
+    PlaceGivers, ProductState, ProductTiers,
 };
 
 macro_rules! forward {
@@ -81,6 +81,7 @@ forward! { to log:
 }
 
 forward! { to market():
+    fn join_rules(sale: &LedgerSale) -> JoinRules;
     fn turn_of(item: &TurnItem) -> Answer;
     fn drop_draws(sale: &LedgerSale) -> DropDraws;
     fn read_drop(item: &ReadDropItem) -> Result<(Answer, Vec<u8>), Answer>;

@@ -77,6 +77,7 @@ impl EntryApplier<'_, '_> {
             | Batch::Lines(_)
             | Batch::JoinLine(_)
             | Batch::JoinLineOnce(_)
+            | Batch::JoinAtDoor(_)
             | Batch::Claim(_)
             | Batch::Wish(_)
             | Batch::LeaveLine(_)

@@ -63,6 +63,7 @@ pub(super) fn refuse_mistakes(
         RemoveLine(_) | PutBeaconValue(_) | JoinLine(_) | JoinLineOnce(_) | MovePlaceToTier(_)
         | ReportOutage(_) | ClaimTicket(_) | ClaimItems(_) | BindTicket(_) | LeaveLine(_)
         | QueryLine(_) | ExchangeBulletins(_) => None,
+        JoinAtDoor(_) | BanAddress(_) => None,
         QueryPurchase(_) | ListRefusals(_) | ListVisits(_) | LockSale(_) => None,
         Fetch(_) | QueryStream(_) | QueryQueuePosition(_) => None,
         RemoveGroup(_) | SeekGroup(_) | BindGroup(_) | Join(_) | Leave(_) | Ack(_) | Nak(_)
@@ -169,7 +170,10 @@ fn refuse_one(checked: Result<(), Answer>) -> Option<Vec<Answer>> {
     checked.err().map(|refusal| vec![refusal])
 }
 
-fn refuse_some<T>(items: &[T], check: impl Fn(&T) -> Result<(), Answer>) -> Option<Vec<Answer>> {
+pub(super) fn refuse_some<T>(
+    items: &[T],
+    check: impl Fn(&T) -> Result<(), Answer>,
+) -> Option<Vec<Answer>> {
     if items.iter().all(|item| check(item).is_ok()) {
         return None;
     }

@@ -89,6 +89,7 @@ pub(super) fn check_frame(
         PutLine(_) | RemoveLine(_) | PutBeaconValue(_) | JoinLine(_) | JoinLineOnce(_)
         | MovePlaceToTier(_) | ReportOutage(_) | ClaimTicket(_) | ClaimItems(_) | BindTicket(_)
         | LeaveLine(_) | QueryLine(_) | ExchangeBulletins(_) => false,
+        JoinAtDoor(_) | BanAddress(_) => false,
         QueryPurchase(_) | ListRefusals(_) | ListVisits(_) | LockSale(_) => false,
         RemoveGroup(_) | Redrive(_) | DropDeadLetter(_) => false,
         RaiseLimits(_) | TakeOver(_) | Resume(_) | QueryRestore(_) | CheckOldNodes(_) => false,

@@ -43,7 +43,12 @@ impl ModelState {
 
 impl ModelApplier<'_> {
     /// A user joins the first draw that is for this user. A member also enters the later ones.
-    pub(in crate::model) fn join_draws(&mut self, item: &JoinLineItem, product: u64) -> Answer {
+    pub(in crate::model) fn join_draws(
+        &mut self,
+        item: &JoinLineItem,
+        product: u64,
+        has_place: bool,
+    ) -> Answer {
         let (name, member) = (item.name, (item.user().0, item.tier));
         let drop = self.drops().all[&name].clone();
         let round = if drop.lets_in(member.0) { drop.front() } else { drop.round };
@@ -55,6 +60,11 @@ impl ModelApplier<'_> {
         let Some((_, first)) = own.next() else {
             return Answer::status_only(self.at, Status::UnknownLine);
         };
+        let open_ms = self.added_room(name).list_opens_ms;
+        let opens_ms = earlier_by(first.start_ms, open_ms);
+        if open_ms > 0 && self.at.time_ms < opens_ms && drop.trial != Some(round) && !has_place {
+            return Answer::not_open(self.at, opens_ms);
+        }
         let line = self.state.line_with_id(first.line_id);
         let entered = first.entered.get(&member).filter(|_| !self.has_spent_place(line, item));
         self.note_drop(DropCase::MemberInBothDraws, entered.is_some());
@@ -76,6 +86,9 @@ impl ModelApplier<'_> {
         let front = self.state.lines.remove(&name);
         self.state.later_lines.extend(front.map(|line| (line.public.id, line)));
         let mut old = std::mem::take(&mut self.drop_mut(name).draws);
+        let lots = old.last().map(|it| {
+            (it.round, std::mem::take(&mut self.state.line_with_id_mut(it.line_id).lots))
+        });
         let mut times = Vec::new();
         let wanted = self.wanted_draws(name);
         for &(round, tier, start_ms) in &wanted {
@@ -99,6 +112,13 @@ impl ModelApplier<'_> {
             let mut draw = ModelDraw { tier, start_ms, ..draw };
             times.extend([start_ms, self.plan_line(name, &mut draw)]);
             self.drop_mut(name).draws.push(draw);
+        }
+        if let Some((round, lots)) = lots
+            && let Some(line_id) = self.drops().all[&name].line_ids().last()
+            && round == self.drops().all[&name].round
+            && self.at.time_ms < self.drops().rounds[&round].closes_ms
+        {
+            self.state.line_with_id_mut(line_id).lots = lots;
         }
         old.iter().for_each(|draw| self.end_draw(draw));
         let first = self.drops().all[&name].line_ids().next();

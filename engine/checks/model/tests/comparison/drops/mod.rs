@@ -4,6 +4,7 @@
 //! - `changes`: chooses terms, offers and changes of products
 //! - `days`: chooses what buyers and staff do; `visitors`: what the users of a waiting room do
 //! - `payments`: buyers who pay with references; `payment_bugs`: their rarest errors
+//! - `lots`: the joins of doors
 //! - `restores`: a shop that is lost, and catches up
 //! - `every_command`: each kind of command, for a drop of each age
 //! - `extremes`: values that no shop means, for the ledger alone
@@ -14,6 +15,7 @@ mod days;
 mod every_command;
 mod extremes;
 mod found_bugs;
+mod lots;
 mod payment_bugs;
 mod payments;
 mod restores;

@@ -136,6 +136,7 @@ impl DropShop {
             }
 
             Kind::JoinLine => vec![Batch::JoinLine(vec![self.join_item()])],
+            Kind::JoinAtDoor => vec![Batch::JoinAtDoor(vec![self.door_join(drop_name())])],
             Kind::JoinLineOnce => {
                 let since_ms = self.pair.now_ms() - self.pick(&[0, 5000]);
                 vec![Batch::JoinLineOnce(vec![JoinOnceItem::new(self.join_item(), since_ms)])]
@@ -234,6 +235,7 @@ impl DropShop {
             LineVariant::BeaconValue => {
                 LineCommand::BeaconValue(BeaconValueItem { name, value: Bytes32([1; 32]) })
             }
+            LineVariant::BanAddress => self.address_ban(name),
             LineVariant::Outage => LineCommand::Outage(OutageItem::new(name, self.pick(&[0, 200]))),
         }
     }

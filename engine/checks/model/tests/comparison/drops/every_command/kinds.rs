@@ -29,7 +29,7 @@ kinds! { BatchVariant of CommandBatch:
     SetCount, SetStock, Seal, Retire,
     Sales, SetKeyLimit, ForgetUser, PutTier, AddBan, RemoveBan, ImportBuyers,
     StageDrop, CommitDrop, SteerSale,
-    Lines, JoinLine, JoinLineOnce, Claim, Wish, LeaveLine, MovePlace, BindTicket,
+    Lines, JoinLine, JoinLineOnce, JoinAtDoor, Claim, Wish, LeaveLine, MovePlace, BindTicket,
     ConsumerGroups, BindGroup, AcceptReplacements, CreatePool, AckEvents,
     RaiseLimits, ForgetPurchases, RecordCatalogue, TakeOver, Resume,
     Texts, HandOver, PauseLines
@@ -37,7 +37,7 @@ kinds! { BatchVariant of CommandBatch:
 kinds! { SaleVariant of SaleCommand:
     Put, Open, Close, Remove, AddProduct, RemoveProduct, AddKey, RemoveKey, SetLimit
 }
-kinds! { LineVariant of LineCommand: Put, Remove, BeaconValue, Outage }
+kinds! { LineVariant of LineCommand: Put, Remove, BeaconValue, Outage, BanAddress }
 kinds! { SteerVariant of SteerAction:
     Pause, Resume, RoomOff, RoomOn, SetAbsence, CallOff, BeginTrial, EndTrial
 }
