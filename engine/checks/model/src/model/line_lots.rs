@@ -38,6 +38,9 @@ impl ModelApplier<'_> {
             return Err(obstacle.answer(self.at));
         }
         let answer = self.join_line_once(&item.once, has_place)?;
+        if has_login && answer.status() == Some(Status::Done) {
+            self.remember_early_join(&join, answer);
+        }
         if is_new_guest && answer.status() == Some(Status::Done) {
             self.lots_mut(join.name, item.line_id())?.all.insert(lot);
         }

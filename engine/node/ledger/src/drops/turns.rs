@@ -58,10 +58,25 @@ impl Reception<'_, '_> {
         }
         decision
     }
+
+    /// Lets later joins of an account get this early place, such as those of another device.
+    pub(crate) fn remember_early_join(
+        &mut self,
+        (sale, line_id): (u64, u64),
+        item: &JoinLineItem,
+        number: u64,
+    ) {
+        let Some(drop) = self.drops.drops.get(&sale) else { return };
+        let round = drop.draws.iter().find(|it| it.line_id == line_id).expect("it is a draw").round;
+        let holder = entry_holder(item, line_id);
+        if self.limits.tallies().get(round, holder).units == 0 {
+            self.limits.add_to_tally(round, holder, number.cast_signed());
+        }
+    }
 }
 
-/// The holder of the tally with the number of the join by which a presale has entered a member in
-/// a later line. The low bits are for the slots of products.
+/// The holder of the tally with the number of an early join: that of an account, or that by which a
+/// presale has entered a member in a later line. The low bits are for the slots of products.
 fn entry_holder(item: &JoinLineItem, line_id: u64) -> u64 {
     alias(item.user().0, line_id << 32 | u64::from(item.tier) << 20)
 }

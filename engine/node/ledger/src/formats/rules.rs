@@ -110,6 +110,8 @@ rules! {
     repeats_payments: 5,
     /// A request without items never empties a cart that has sold units.
     keeps_paid_carts: 5,
+    /// A join returns a remembered early place also while this has a ticket or a wish.
+    rejoins_claimed_places: 5,
 }
 
 impl Rules {

@@ -75,6 +75,11 @@ impl Reception<'_, '_> {
         let proofs = item.proofs();
         self.check_proof_is_unused(&item.once)?;
         let joined = self.add_user(join, proofs.has_place)?;
+        if proofs.has_login
+            && let Outcome::JoinedLine { line_id, number, is_late: false } = joined
+        {
+            self.remember_early_join((sale, line_id), join, number);
+        }
         if !proofs.has_login && !proofs.has_place {
             let limit = self.drops.room_terms(sale).map(|room| room.added.lots_per_address);
             let lots = &mut self.rooms.find_mut(sale, line_id).room.lots;

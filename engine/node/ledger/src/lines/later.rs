@@ -160,6 +160,10 @@ impl Market<'_> {
             return true;
         }
         let Some(draw) = line.view(item.name).draw() else { return false };
-        !self.shelf().has_turn_left(line, item.user().0, item.tier, draw.position(item.user()))
+        let user = item.user().0;
+        let position = draw.position(item.user());
+        let is_in_use =
+            self.log.rules().rejoins_claimed_places && line.position_of(user) == Some(position);
+        !is_in_use && !self.shelf().has_turn_left(line, user, item.tier, position)
     }
 }

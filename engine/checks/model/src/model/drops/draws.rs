@@ -81,6 +81,16 @@ impl ModelApplier<'_> {
         answer
     }
 
+    pub(in crate::model) fn remember_early_join(&mut self, item: &JoinLineItem, joined: Answer) {
+        let [number, is_late, line_id] = joined.numbers();
+        if is_late == 0 && self.drops().all.contains_key(&item.name) {
+            for draw in self.drop_mut(item.name).draws.iter_mut().filter(|it| it.line_id == line_id)
+            {
+                draw.entered.entry((item.user().0, item.tier)).or_insert(number);
+            }
+        }
+    }
+
     /// Ends, moves and creates draws. Returns when they start, and when their lists close.
     pub(super) fn arrange_draws(&mut self, name: SaleName) -> Vec<u64> {
         let front = self.state.lines.remove(&name);
@@ -221,6 +231,9 @@ impl ModelApplier<'_> {
     fn has_spent_place(&self, line: &ModelLine, item: &JoinLineItem) -> bool {
         let user = item.user();
         let position = line.public.draw().map(|draw| draw.position(user));
+        let wished = line.wish(user.0).map(|it| it.rank().0);
+        let claimed = line.promise(user.0).map(|it| it.position).or(wished);
+        let position = position.filter(|it| self.format < 5 || claimed != Some(*it));
         position.is_some_and(|it| self.is_turn_over(line, user.0, item.tier, it))
             || line.moved.contains_key(&user.0)
     }
