@@ -31,6 +31,8 @@ pub enum OfferResult {
         needs_ticket: bool,
         /// The drop, if it sells through a waiting room.
         room: Option<String>,
+        /// How long a turn lasts, if this room gives turns.
+        turn_ms: Option<u32>,
     },
     /// Such a user cannot.
     #[non_exhaustive]
@@ -98,6 +100,7 @@ impl Shop {
             closes_ms: schedule.closing_ms(),
             needs_ticket: entrance.needs_ticket,
             room,
+            turn_ms: entrance.turn_ms,
         })
     }
 

@@ -110,3 +110,34 @@ fn the_other_ports_give_the_same_sentence() {
     let reply = format!("{:?}", redis_client(&shop).call("SLUICE.USER ann EXPLAIN SHOE").unwrap());
     assert!(reply.contains(sentence), "{reply}");
 }
+
+#[test]
+fn a_customer_with_a_turn_can_buy_more_than_her_ticket() {
+    let shop = TestShop::start_with(&[]);
+    let file = "drop = 'air'\nopens = '2026-01-01T00:00Z'\nproducts.SHOE.stock = 9\n\
+        [waiting_room]\nwave = '500ms'\nturn = '10m'";
+    shop.write("air.toml", file);
+    shop.run("sluice apply air.toml --yes");
+    let hold = |tickets: &str| {
+        json_of(
+            &shop,
+            &format!("cart hold C SHOE=2 --user ann --one-purchase --ticket '{tickets}'"),
+        )
+    };
+    let can_buy = || json_of(&shop, "explain SHOE --user ann --quantity 2")["can_buy"] == true;
+    assert_eq!(hold("")["wait_path"], "/_sluice/rooms/air/wait");
+    assert!(!can_buy());
+
+    let claim = "line claim air --user ann --place $(sluice line join air --user ann) --wait";
+    let admitted = json_of(&shop, claim);
+    assert!(can_buy());
+    let held =
+        hold(&format!("old={}&air={}", "A".repeat(150), admitted["ticket"].as_str().unwrap()));
+    let turn = json_of(&shop, "line turn air --user ann");
+    assert_eq!((&turn["stage"], &turn["time_ms"]), (&"shopping".into(), &held["turn_ends_ms"]));
+    assert!(can_buy());
+    let story = || json_of(&shop, "explain SHOE --user ann").to_string();
+    assert!(story().contains("The turn goes on"), "{}", story());
+    shop.run(&format!("sluice payment settle {} pi", held["reference"].as_str().unwrap()));
+    assert!(story().contains("this turn was paid") && !can_buy(), "{}", story());
+}

@@ -8,7 +8,7 @@ use std::{env, fs};
 
 use sluice_protocol::drops::DropFault;
 use sluice_protocol::event::{EventKind, EventType};
-use sluice_protocol::line::{LinePhase, SignedReply, WaitStage, WishObstacle};
+use sluice_protocol::line::{LinePhase, SignedReply, TurnStage, WaitStage, WishObstacle};
 use sluice_protocol::operation::{Effect, Operation, ReplyLength};
 use sluice_protocol::outcome::{self, Outcome};
 use sluice_protocol::payment::{RefundCause, UnknownCause};
@@ -206,6 +206,7 @@ fn numbers() -> String {
         list("## Rate limits", "The `a` of `Limited`.", RateScope::ROWS),
         list("## Phases of a line", "The `phase` in a [LineReply](#linereply).", LinePhase::ROWS),
         list("## Stages of a claim", "The `a` of `Queueing` after a claim.", WaitStage::ROWS),
+        list("## Stages of a turn", "The `aux` of the answer to QueryTurn.", TurnStage::ROWS),
         list("## Obstacles of a wish", "The `c` of `Queueing` after a claim.", WishObstacle::ROWS),
         section(
             "## Kinds of events",

@@ -3,14 +3,16 @@
 use sluice_protocol::basket::ReturnItem;
 use sluice_protocol::cart::{CartItem, TicketCartItem};
 use sluice_protocol::definition::Definition;
+use sluice_protocol::line::{TurnBegun, TurnItem, TurnStage};
 use sluice_protocol::operation::RequestItems;
 use sluice_protocol::payment::{
     CartIdItem, PayingItem, PaymentText, PurchaseReturnItem, Reference, RefundCause, RefundHead,
     SettleItem, UnknownCause,
 };
 use sluice_protocol::response::LedgerPosition;
+use sluice_protocol::sale::SaleName;
 use sluice_protocol::text::{TEXTS_LEN_MAX, TextFields, TextKinds, TextList};
-use sluice_protocol::{Answer, ProductId, ReservationId};
+use sluice_protocol::{Answer, DropRound, ProductId, ReservationId, UserId};
 use zerocopy::{FromZeros, IntoBytes};
 
 use crate::version_4::bytes;
@@ -94,5 +96,28 @@ fn the_event_of_a_refund_has_its_bytes() {
     let refund = Definition::Refund(RefundHead::new(reference(), 7, RefundCause::Banned), b"pi");
     let note = around_reference(&[25], &[7, 0, 0, 0, 0, 0, 0, 0, 4, b'p', b'i']);
     assert_eq!(refund.encode(), note);
+    assert_eq!(Definition::decode(&note).unwrap().encode(), note);
+}
+
+#[test]
+fn a_turn_has_its_bytes() {
+    let drop = SaleName::new("a").unwrap();
+    let item = [TurnItem::new(drop, UserId(7))];
+    check(RequestItems::QueryTurn(&item), 0x0E, &bytes(40, &[(0, b'a'), (32, 7)]));
+    let at = LedgerPosition::default();
+    let found = Answer::turn_found(at, TurnStage::Holding, 9);
+    assert_eq!(found.as_bytes()[1..], bytes(48, &[(4, 3), (24, 9)])[1..]);
+    let held = Answer::reserved(at, 9, 8).of_cart(2, 3, 4);
+    let mut expected = held.as_bytes().to_vec();
+    expected[3] = 1;
+    expected[40] = 6;
+    assert_eq!(held.with_turn_end(6).as_bytes(), expected);
+
+    let round = DropRound::new(drop, 0, false);
+    let note = [&bytes(26, &[(0, 26), (1, 1), (17, 7), (25, 2)])[..], &round.to_text()].concat();
+    assert_eq!(
+        Definition::Turn(TurnBegun::new(ReservationId(1), UserId(7), 2), round).encode(),
+        note
+    );
     assert_eq!(Definition::decode(&note).unwrap().encode(), note);
 }

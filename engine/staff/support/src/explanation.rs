@@ -5,7 +5,7 @@ use schemars::JsonSchema;
 use serde::Serialize;
 use sluice_client::{
     BanTerms, Client, Error, Opening, Product, ProductKey, RateLimit, Sale, Status, TicketFault,
-    UserKey,
+    TurnStage, UserKey,
 };
 use sluice_protocol::drops::{DropStatus, RoundView};
 use sluice_protocol::report::ReportStatus;
@@ -15,6 +15,7 @@ use crate::drops::{front_round, read_status, selling_sale};
 use crate::keys::UncheckedKeys;
 use crate::limits::LimitingOrders;
 use crate::refusals::{ToldRefusal, tell_refusals};
+use crate::waiting::read_turn;
 use crate::waiting::tell_stays;
 use crate::words::{SupportWords, listed, units};
 
@@ -64,6 +65,9 @@ struct JudgedPurchase<'a> {
     status: Option<DropStatus>,
     /// Whether the sale needs a ticket that nobody can issue.
     lacks_issuer: bool,
+    /// Whether a turn allows units that no ticket covers. The ledger has judged a request without a
+    /// cart, which has no turn.
+    relies_on_turn: bool,
 }
 
 impl PurchaseQuestion {
@@ -88,6 +92,12 @@ impl PurchaseQuestion {
             None => false,
         };
         let status = read_status(client, name).await?;
+        let room = status.as_ref().and_then(|status| status.terms.as_ref()?.room);
+        let relies_on_turn = reply.line_fault().is_some()
+            && match read_turn(client, name, user.id()).await?.map(|turn| turn.stage) {
+                Some(TurnStage::Ticket) => room.is_some_and(|room| room.added.turn_ms > 0),
+                stage => stage == Some(TurnStage::Shopping),
+            };
         let judged = JudgedPurchase {
             client,
             words,
@@ -98,6 +108,7 @@ impl PurchaseQuestion {
             sale,
             status,
             lacks_issuer,
+            relies_on_turn,
         };
         let orders = LimitingOrders::read(client, &judged.user, &reply).await?;
         let obstacles = judged.ticket_obstacle().into_iter().chain(judged.obstacle(&orders).await?);
@@ -127,7 +138,7 @@ async fn lacks_issuer(client: &Client, sale: &Sale) -> Result<bool, Error> {
 impl JudgedPurchase<'_> {
     fn answer(&self) -> ReportStatus {
         match self.reply.verdict.status() {
-            _ if self.lacks_issuer || self.reply.line_fault().is_some() => ReportStatus::BadTicket,
+            _ if self.lacks_issuer || self.line_fault().is_some() => ReportStatus::BadTicket,
             Some(Status::Done) => ReportStatus::Reserved,
             Some(Status::Queueing) => ReportStatus::Queueing,
             Some(Status::Invalid) => ReportStatus::Invalid,
@@ -146,14 +157,18 @@ impl JudgedPurchase<'_> {
         format!("{} {}", if self.round().is_some() { "drop" } else { "sale" }, self.reply.sale)
     }
 
+    fn line_fault(&self) -> Option<TicketFault> {
+        self.reply.line_fault().filter(|_| !self.relies_on_turn)
+    }
+
     fn ticket_obstacle(&self) -> Option<String> {
-        let Self { user, reply, .. } = self;
+        let user = &self.user;
         let seller = self.seller();
         if self.lacks_issuer {
             let lack = "needs a ticket, but has neither a waiting room nor a key to issue one";
             return Some(format!("The {seller} {lack}."));
         }
-        Some(match reply.line_fault()? {
+        Some(match self.line_fault()? {
             TicketFault::TooManyUnits => {
                 format!("The waiting room of the {seller} has not promised these units to {user}.")
             }
@@ -425,7 +440,10 @@ impl JudgedPurchase<'_> {
         if let Some(view) = self.round().filter(|_| is_yes) {
             remarks.push(format!("The order would belong to {}.", self.words.round(view.round)));
         }
-        if is_yes && settings.requires_ticket {
+        if is_yes && self.relies_on_turn {
+            remarks
+                .push("Only the cart of the turn gets units, and none promised to others.".into());
+        } else if is_yes && settings.requires_ticket {
             remarks.push("The shop must send the customer's ticket with the order.".to_owned());
         }
         if is_yes && [settings.user_rate, settings.sale_rate] != [RateLimit::NONE; 2] {

@@ -82,6 +82,7 @@ fn cause_of(refusal: &RefusalReply) -> &'static str {
             Some(TicketFault::NotAdmitted) => "the turn in the waiting room was used or over",
             Some(TicketFault::TooManyUnits) => "the waiting room had promised fewer units",
             Some(TicketFault::WrongUser) => "the ticket belonged to another customer",
+            Some(TicketFault::WrongReservation) => "the ticket belonged to another cart or order",
             _ => "the ticket was not valid",
         },
         _ => "it was refused",

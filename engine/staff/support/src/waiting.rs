@@ -3,7 +3,7 @@
 
 use schemars::JsonSchema;
 use serde::Serialize;
-use sluice_client::{Client, Error, Status, UserId};
+use sluice_client::{Client, Error, SaleName, Status, TurnStage, UserId, UserTurn};
 use sluice_protocol::line::LinePhase;
 use sluice_protocol::sale::NOT_SCHEDULED;
 use sluice_protocol::staff::{VisitReply, VisitStep};
@@ -44,9 +44,44 @@ pub(crate) async fn tell_stays(
             sentences.extend(tell_standstill(client, &rows[0]).await?.map(str::to_owned));
         }
         let sale = rows[0].sale;
+        let last_ticket = visits
+            .iter()
+            .filter(|it| it.sale == sale && it.step() == Some(VisitStep::GotTicket))
+            .max_by_key(|it| it.time_ms());
+        if last_ticket.is_some_and(|it| is_same_line(it, &rows[0])) {
+            let turn = read_turn(client, sale, user).await?;
+            sentences.extend(turn.and_then(|turn| tell_turn(turn, words)));
+        }
         stays.push(ToldStay { sale: sale.is_valid().then(|| sale.to_string()), sentences });
     }
     Ok(stays)
+}
+
+/// `None` without a sale, or if the release of the node has no turns.
+pub(crate) async fn read_turn(
+    client: &Client,
+    sale: SaleName,
+    user: UserId,
+) -> Result<Option<UserTurn>, Error> {
+    if !sale.is_valid() {
+        return Ok(None);
+    }
+    match client.turn(sale.as_str(), user).await {
+        Err(Error::NeedsUpgrade) => Ok(None),
+        turn => turn.map(Some),
+    }
+}
+
+/// What has become of the cart that has used a ticket.
+fn tell_turn(turn: UserTurn, words: &SupportWords<'_>) -> Option<String> {
+    let time = words.time(turn.time_ms);
+    Some(match turn.stage {
+        TurnStage::Shopping => format!("The turn goes on, and its cart can grow until {time}."),
+        TurnStage::Holding => format!("The turn is over, but its cart can be paid until {time}."),
+        TurnStage::Paid => format!("The cart of this turn was paid at {time}."),
+        TurnStage::Over => format!("The turn ended at {time}, and its cart holds nothing."),
+        _ => return None,
+    })
 }
 
 fn is_same_line(row: &VisitReply, next: &VisitReply) -> bool {

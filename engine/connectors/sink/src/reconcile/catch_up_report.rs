@@ -124,8 +124,10 @@ impl CatchUpReport {
             return self.add_outdated_drop(head.name);
         }
         let moves_units = matches!(definition, Some(Definition::Restock | Definition::WriteOff));
-        let is_about_ticket =
-            matches!(definition, Some(Definition::TicketMove(_) | Definition::TicketUse(_)));
+        let is_about_ticket = matches!(
+            definition,
+            Some(Definition::TicketMove(_) | Definition::TicketUse(_) | Definition::Turn(..))
+        );
         let is_refund = matches!(definition, Some(Definition::Refund(..)));
         match (status == Status::Done, moves_units) {
             (true, true) => self.stock_changes += u64::from(answer.has_changed()),

@@ -96,13 +96,16 @@ fn remove_needless_texts(request: &mut ReplicaRequest) {
     request.texts = FrameTexts::default();
 }
 
-/// Whether a takeover or a nak repeats a reference or a refund.
+/// Whether a takeover or a nak repeats a reference, a refund or a turn.
 fn has_payment_texts(request: &ReplicaRequest) -> bool {
     let is_takeover = matches!(command_batch(request), CommandBatch::TakeOver(_));
     request.command_texts().any(|texts| {
         !texts.payment.is_empty()
             || (is_takeover
-                && matches!(Definition::decode(texts.note), Some(Definition::Refund(..))))
+                && matches!(
+                    Definition::decode(texts.note),
+                    Some(Definition::Refund(..) | Definition::Turn(..))
+                ))
     })
 }
 
