@@ -1,7 +1,12 @@
 package shop;
 
+import static java.nio.charset.StandardCharsets.UTF_8;
+
+import java.net.URLEncoder;
 import java.util.List;
 import java.util.Map;
+import java.util.Objects;
+import java.util.stream.Collectors;
 import org.springframework.jdbc.core.JdbcTemplate;
 import org.springframework.stereotype.Service;
 import org.springframework.transaction.annotation.Transactional;
@@ -25,13 +30,19 @@ class Checkout {
         this.transactions = transactions;
     }
 
-    public String checkOut(String cart, String user, List<Item> items, long cents, String ticket) {
-        HoldResult hold = shop.hold(cart, user, items, it -> it.note(cents + " cents").ticket(ticket));
+    public String checkOut(String cart, String user, List<Item> items, long cents, String tickets) {
+        HoldResult hold = shop.hold(cart, user, items, it -> it.note(cents + " cents").ticket(tickets));
         if (!(hold instanceof Held held)) {
             throw new Refusal(hold.message());
         }
         shop.paying(held.reference());
         return provider.create(held.reference(), cents);
+    }
+
+    public String checkoutAddress(List<Item> items) {
+        return items.stream().map(item -> shop.offer(item.product()).room()).filter(Objects::nonNull)
+                .distinct().map(room -> "drop=" + URLEncoder.encode(room, UTF_8))
+                .collect(Collectors.joining("&", "/checkout?", ""));
     }
 
     public String settle(String id) {

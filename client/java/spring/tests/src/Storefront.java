@@ -11,14 +11,17 @@ import org.springframework.jdbc.core.JdbcTemplate;
 import org.springframework.web.bind.annotation.GetMapping;
 import org.springframework.web.bind.annotation.PostMapping;
 import org.springframework.web.bind.annotation.RequestBody;
+import org.springframework.web.bind.annotation.RequestHeader;
 import org.springframework.web.bind.annotation.RequestParam;
 import org.springframework.web.bind.annotation.RestController;
 import org.springframework.web.client.HttpClientErrorException;
 import org.springframework.web.client.RestClient;
 import sluice.client.Item;
 import sluice.client.SluiceException;
+import sluice.shop.Refused;
+import sluice.shop.Shop;
 
-/** The guide's checkout with a payment service. engine/tests/platforms/spring_payments.py drives it. */
+/** The guide's checkout with a payment service. engine/tests/platforms/spring_shop.py starts it. */
 @EnableAutoConfiguration
 @Import({Checkout.class, Storefront.PaymentService.class})
 @RestController
@@ -72,10 +75,12 @@ class Storefront {
 
     private static volatile String crash = "";
 
+    private final Shop shop;
     private final Checkout checkout;
     private final JdbcTemplate database;
 
-    Storefront(Checkout checkout, JdbcTemplate database) {
+    Storefront(Shop shop, Checkout checkout, JdbcTemplate database) {
+        this.shop = shop;
         this.checkout = checkout;
         this.database = database;
     }
@@ -84,11 +89,20 @@ class Storefront {
         SpringApplication.run(Storefront.class, settings);
     }
 
+    @PostMapping("/cart")
+    Map<String, String> showCart(@RequestBody Cart cart) {
+        if (cart.items().isEmpty() && shop.release(cart.id(), cart.user()) instanceof Refused refused) {
+            return Map.of("refusal", refused.message());
+        }
+        return Map.of("checkout", checkout.checkoutAddress(cart.items()));
+    }
+
     @PostMapping("/checkout")
-    Map<String, String> goToPayment(@RequestBody Cart cart) {
+    Map<String, String> goToPayment(
+            @RequestBody Cart cart, @RequestHeader(name = "Sluice-Tickets", required = false) String tickets) {
         long cents = 100 * cart.items().stream().mapToLong(Item::quantity).sum();
         try {
-            return Map.of("intent", checkout.checkOut(cart.id(), cart.user(), cart.items(), cents, null));
+            return Map.of("intent", checkout.checkOut(cart.id(), cart.user(), cart.items(), cents, tickets));
         } catch (Refusal refusal) {
             return Map.of("refusal", refusal.getMessage());
         } catch (SluiceException error) {

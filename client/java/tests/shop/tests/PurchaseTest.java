@@ -94,7 +94,7 @@ class PurchaseTest {
 
     @Test
     void anOfferAndARefusalSayWhy() throws IOException {
-        assertEquals(new OnSale(3L, 2L, null, false), shop.offer(SHOE));
+        assertEquals(new OnSale(3L, 2L, null, false, null, null), shop.offer(SHOE));
         String first = hold("ada", 2);
         var refused = assertInstanceOf(Refused.class, shop.hold("bob", "bob", pairs(2)));
         assertEquals(List.of(new RefusedItem(SHOE, "insufficient", 1L)), refused.items());
@@ -115,7 +115,7 @@ class PurchaseTest {
     @Test
     void aReleasedCartIsEmptyAndAConfirmedOneIsUnknown() {
         String reference = hold("ada", 1);
-        assertEquals(new Released(), shop.release("ada", "ada", options -> options.revision(9)));
+        assertEquals(new Released(null), shop.release("ada", "ada", options -> options.revision(9)));
         assertInstanceOf(Refused.class, shop.hold("ada", "ada", pairs(1), options -> options.revision(8)));
         assertEquals(new EmptyCart(), shop.show("ada"));
         assertInstanceOf(NotHeld.class, shop.paying(reference));
@@ -124,6 +124,27 @@ class PurchaseTest {
         assertTrue(client.confirmCart("ada", "ada", pairs(1)).ok());
         var unknown = assertInstanceOf(Unknown.class, new Shop(client).settle(reference, "pi_1"));
         assertEquals("sold_without_id", unknown.reason());
+    }
+
+    @Test
+    void aTicketFromAListGivesTheCartATurn() throws IOException, InterruptedException {
+        apply("drop = 'caps'\nproducts.CAP.stock = 5\nwaiting_room = { wave = '1s', turn = '10m' }");
+        assertEquals("caps", notOnSale("CAP").room());
+        sluice.startDrop("caps");
+        var caps = List.of(new Item("CAP", 2));
+        var refused = assertInstanceOf(Refused.class, shop.hold("A-1", "ada", caps));
+        assertEquals("caps", refused.room());
+        assertEquals("/_sluice/rooms/caps/wait", refused.waitPath());
+
+        String tickets = "caps=" + awaitTicket("caps", "ada");
+        var offer = assertInstanceOf(OnSale.class, shop.offer("CAP"));
+        assertEquals(List.of("caps", 600_000L), List.of(offer.room(), offer.turnMs()));
+        var held = assertInstanceOf(Held.class, shop.hold("A-1", "ada", caps, it -> it.ticket(tickets)));
+        var released = assertInstanceOf(Released.class, shop.release("A-1", "ada"));
+        assertTrue(released.turnEndsMs() >= held.turnEndsMs());
+        assertInstanceOf(Held.class, shop.hold("A-1", "ada", caps));
+        var shoes = shop.hold("A-2", "ada", pairs(1), it -> it.ticket(tickets));
+        assertNull(assertInstanceOf(Held.class, shoes).turnEndsMs());
     }
 
     @Test
@@ -141,7 +162,7 @@ class PurchaseTest {
             .thenCompose(order -> async.show(order.replace("#1", "")))).toList();
         assertEquals(held.stream().map(Held::reference).toList(),
             sales.stream().map(sale -> ((PaidCart) sale.join()).reference()).toList());
-        assertEquals(new OnSale(60L, null, null, false), async.offer("CAP").join());
+        assertEquals(new OnSale(60L, null, null, false, null, null), async.offer("CAP").join());
     }
 
     @Test
@@ -186,6 +207,17 @@ class PurchaseTest {
 
     private void apply(String drop) throws IOException {
         sluice.apply(Files.writeString(folder.resolve("drop.toml"), drop));
+    }
+
+    private String awaitTicket(String drop, String user) throws InterruptedException {
+        String place = client.join(drop, user).place();
+        while (true) {
+            var claim = client.claim(drop, user, place);
+            if (claim.status() == Status.ADMITTED) {
+                return claim.ticket();
+            }
+            Thread.sleep(100);
+        }
     }
 
     private String hold(String user, int units) {

@@ -7,4 +7,4 @@ package sluice.shop;
  *     {@code unknown_product}
  * @param opensMs null unless it is known
  */
-public record NotOnSale(String reason, String message, Long opensMs) implements Offer {}
+public record NotOnSale(String reason, String message, Long opensMs, String room) implements Offer {}

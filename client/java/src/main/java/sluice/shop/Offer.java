@@ -1,4 +1,7 @@
 package sluice.shop;
 
 /** What the page of a product shows. */
-public sealed interface Offer permits OnSale, NotOnSale {}
+public sealed interface Offer permits OnSale, NotOnSale {
+    /** The name of the product's drop if this has a waiting room, or null. */
+    String room();
+}

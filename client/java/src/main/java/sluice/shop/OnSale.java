@@ -5,5 +5,7 @@ package sluice.shop;
  *
  * @param limit the most units for one buyer
  * @param needsTicket whether she must pass the waiting room first
+ * @param turnMs how long a cart can then grow, or null if a ticket allows only one hold
  */
-public record OnSale(Long units, Long limit, Long closesMs, boolean needsTicket) implements Offer {}
+public record OnSale(Long units, Long limit, Long closesMs, boolean needsTicket, String room, Long turnMs)
+        implements Offer {}

@@ -15,23 +15,24 @@ final class Results {
 
     static Offer offer(Document reply) {
         if (reply.status().equals("unknown_product")) {
-            return new NotOnSale("unknown_product", "This is not for sale.", null);
+            return new NotOnSale("unknown_product", "This is not for sale.", null, null);
         }
         if (!reply.status().equals("done")) {
             return null;
         }
+        String room = reply.text("room");
         return switch (Objects.toString(reply.text("state"), "open")) {
-            case "open" -> openOffer(reply);
-            case "paused" -> new NotOnSale("paused", "The sale is paused. Please try again soon.", null);
-            case "closed" -> new NotOnSale("closed", "This sale has ended.", null);
-            default -> new NotOnSale("not_open", "This is not on sale yet.", reply.bound("opens_ms"));
+            case "open" -> openOffer(reply, room);
+            case "paused" -> new NotOnSale("paused", "The sale is paused. Please try again soon.", null, room);
+            case "closed" -> new NotOnSale("closed", "This sale has ended.", null, room);
+            default -> new NotOnSale("not_open", "This is not on sale yet.", reply.bound("opens_ms"), room);
         };
     }
 
     static HoldResult hold(Document reply) {
         return switch (reply.status()) {
-            case "reserved" ->
-                new Held(reply.text("reference"), reply.text("order"), reply.number("deadline_ms"));
+            case "reserved" -> new Held(reply.text("reference"), reply.text("order"),
+                reply.number("deadline_ms"), reply.number("turn_ends_ms"));
             case "paid" -> new Paid(reply.text("message"));
             // Only the shop can correct these.
             case "key_missing", "secret_changed" -> null;
@@ -41,7 +42,7 @@ final class Results {
 
     static ReleaseResult release(Document reply) {
         return switch (reply.status()) {
-            case "cancelled" -> new Released();
+            case "cancelled" -> new Released(reply.number("turn_ends_ms"));
             case "paid" -> new Paid(reply.text("message"));
             default -> refused(reply, "We cannot do this right now.");
         };
@@ -81,18 +82,19 @@ final class Results {
             : refused(reply, "We cannot take these items back.");
     }
 
-    private static Offer openOffer(Document reply) {
+    private static Offer openOffer(Document reply, String room) {
         long units = Objects.requireNonNullElse(reply.number("for_public"), reply.number("available"));
         if (units == 0 && reply.numberOrZero("held") > 0) {
-            return new NotOnSale("all_held", "All units are in other carts. Some may come back.", null);
+            return new NotOnSale("all_held", "All units are in other carts. Some may come back.", null, room);
         }
         if (units == 0) {
-            return new NotOnSale("sold_out", "Sorry, this is sold out.", null);
+            return new NotOnSale("sold_out", "Sorry, this is sold out.", null, room);
         }
         Long limit = Stream.of(reply.bound("per_user_limit"), reply.bound("sale_limit"))
             .filter(Objects::nonNull).min(Long::compare).orElse(null);
         Long closesMs = reply.bound("closes_ms");
-        return new OnSale(units < UNLIMITED ? units : null, limit, closesMs, reply.isSet("needs_ticket"));
+        return new OnSale(units < UNLIMITED ? units : null, limit, closesMs, reply.isSet("needs_ticket"),
+            room, reply.number("turn_ms"));
     }
 
     private static SettleResult sale(Document reply) {
@@ -109,7 +111,8 @@ final class Results {
         String message = Objects.toString(reply.text("message"), usualMessage);
         var items = reply.list("failed_items").stream()
             .map(item -> new RefusedItem(item.text("product"), item.status(), item.number("free"))).toList();
-        return new Refused(reason, message, items, reply.bound("opens_ms"), reply.number("retry_after_ms"));
+        return new Refused(reason, message, items, reply.bound("opens_ms"), reply.number("retry_after_ms"),
+            reply.text("room"), reply.text("wait_path"));
     }
 
     private static List<Item> items(Document cart) {

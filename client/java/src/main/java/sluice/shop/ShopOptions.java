@@ -37,7 +37,7 @@ public abstract sealed class ShopOptions<O> {
             super(call);
         }
 
-        /** The header {@code Sluice-Ticket} from a door, or null. */
+        /** The header {@code Sluice-Tickets} from a door, one ticket, or null. */
         public Hold ticket(String ticket) {
             if (ticket != null && !ticket.isEmpty()) {
                 call.put("ticket", ticket);
