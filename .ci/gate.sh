@@ -31,7 +31,7 @@ gate() {
     side_by_side build "tools scripts install_clients install_platforms spring_starter dependencies"
     side_by_side tests "after_tests_have_begun lint"
     side_by_side "long_tests tests_with_tools" instructions
-    in_order twins
+    side_by_side twins door_twins
     side_by_side "short_kafka released_spring demo" "client_scenarios spring" platforms
 }
 
@@ -134,6 +134,9 @@ instructions() { cargo test --workspace --bench instructions; }
 
 # Runs one history of a shop on a new node, on an aged one, and on a cluster that is restored.
 twins() { twins_with_seeds 1 && payment_twins 1 --twins first aged released postgres; }
+
+# The same buyers shop with and without a door. They mostly wait.
+door_twins() { python3 -B engine/tests/twins/run_door.py "$built"/sluice --brief; }
 
 payment_twins() { python3 -B engine/tests/twins/run_payments.py "$built"/sluice "$@"; }
 

@@ -15,9 +15,10 @@ declare -A parts=(
     [door]="build wordpress debian_caddy door_tests"
     [commands]="build schemathesis other_slow_tests benchmarks packed_client"
     [connectors]="build connector_tests newer_nats newest_postgres"
-    [java]="build go_redis rocketmq_proxy seckill_example java_tests with_spring_boot_3 spring_payments kafka"
+    [java]="build go_redis rocketmq_proxy seckill_example java_tests with_spring_boot_3 spring_shop spring_payments kafka"
     [platforms]="build install_platforms platform_upgrades platform_storefront platform_crowds"
     [payments]="build install_platforms platform_histories"
+    [turns]="build slow_door_twins install_platforms platform_door_twins spring_starter spring_shop spring_door_twins"
     [simulations]="build simulations new_simulations"
     [histories]="build more_twins"
     [simulated-bugs]="build simulated_bugs"
@@ -164,15 +165,29 @@ java_tests() { ignored_tests "$of_java"; }
 
 with_spring_boot_3() { with_spring_boot 3.5.16 -Dseeds=60 -Dthorough=true; }
 
-# Generated payments in the shop of the guide. It needs the installed starter.
-spring_payments() {
+# Installs the shop of the guide. It needs the installed starter.
+spring_shop() {
     local tests=$libraries/spring/spring/tests shops=$clients_folder/platforms
     python3 -m venv "$shops"/driver
     "$shops"/driver/bin/pip install --quiet --disable-pip-version-check 'aiohttp~=3.12' 'psycopg[binary]==3.3.11'
     maven --file "$tests"/pom.xml test-compile dependency:copy-dependencies "-DoutputDirectory=$shops/spring"
     cp -R "$tests"/target/4.*/test-classes/. "$shops"/spring
-    "$shops"/driver/bin/python -B engine/tests/platforms/spring_payments.py "$shops" "$built"/sluice
 }
+
+# drive_spring_shop PROGRAM
+drive_spring_shop() {
+    local shops=$clients_folder/platforms
+    "$shops"/driver/bin/python -B "engine/tests/platforms/$1" "$shops" "$built"/sluice
+}
+
+spring_payments() { drive_spring_shop spring_payments.py; }
+
+spring_door_twins() { drive_spring_shop spring_door.py; }
+
+platform_door_twins() { engine/tests/platforms/check door "$clients_folder" "$built"/sluice; }
+
+# With the times of the guides, a buyer dawdles for minutes.
+slow_door_twins() { python3 -B engine/tests/twins/run_door.py "$built"/sluice --seed 10 --buyers 60; }
 
 platform_upgrades() { engine/tests/platforms/check upgrade "$clients_folder" "$built"/sluice; }
 

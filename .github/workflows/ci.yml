@@ -32,7 +32,7 @@ jobs:
           - name: clusters
             checks: compilers tools build long_tests instructions demo
           - name: connectors
-            checks: compilers tools build tests_with_tools twins short_kafka
+            checks: compilers tools build tests_with_tools twins door_twins short_kafka
           - name: clients
             checks: compilers tools build install_clients client_scenarios
           - name: shops
@@ -79,6 +79,7 @@ jobs:
           - payments
           - simulations
           - histories
+          - turns
           - simulated-bugs
           - fail-points
           - bug-bank
