@@ -33,6 +33,9 @@ const RATE_PERCENT: u32 = 90;
 
 const SHORT_WAVE_SECONDS: u32 = 2;
 
+/// The lots for each address, as the door's guide prints them.
+const LOTS: u32 = 3;
+
 /// How long the cache in front of the doors keeps the public state.
 const CACHE_TIME: Duration = Duration::from_secs(1);
 
@@ -84,6 +87,18 @@ enum CrowdCase {
     ManyPlaces,
     /// As `anonymous`, with waves of 2 seconds
     ShortWaves,
+    /// As `many-places`, with 3 lots for each address. Further people pass a captcha
+    Lots,
+    /// As `lots`, but the script joins three times from ten times as many addresses
+    MoreAddresses,
+    /// As `lots`, but the script buys ten captchas for each address
+    BoughtCaptchas,
+}
+
+impl CrowdCase {
+    fn has_lots(self) -> bool {
+        matches!(self, Self::Lots | Self::MoreAddresses | Self::BoughtCaptchas)
+    }
 }
 
 /// The programs of one case, and what their visitors share.
@@ -124,8 +139,14 @@ impl DoorCrowdArgs {
     fn run_case(&self, case: CrowdCase, bar: &ProgressBar) -> Result<CrowdCaseReport, BenchError> {
         let wave = if case == CrowdCase::ShortWaves { SHORT_WAVE_SECONDS } else { self.wave };
         let rate = self.admissions_per_second();
-        let line = format!("--rate {rate}/s --wave {wave}s --ticket-time 1m");
-        let site = DoorSite::start(&self.bench.folder, self.units, &line)?;
+        let site = if case.has_lots() {
+            let times = format!("rate = '{rate}/s', wave = '{wave}s', ticket_time = '1m'");
+            let room = format!("{times}, lots_per_address = {LOTS}");
+            DoorSite::start_drop(&self.bench.folder, self.units, &room)?
+        } else {
+            let line = format!("--rate {rate}/s --wave {wave}s --ticket-time 1m");
+            DoorSite::start(&self.bench.folder, self.units, &line)?
+        };
         let shop = BenchShop::start(&site.server.url())?;
         let doors = self.start_doors(case, &site, &shop)?;
         let sale = CrowdSale { doors, shop, site, progress: CrowdProgress::default() };
@@ -258,6 +279,11 @@ impl DoorCrowdArgs {
         if matches!(case, CrowdCase::Logins) {
             flags.extend(["--login-secret-file", &secret, "--login-page", "/login"]);
         }
+        let service = format!("http://{}", shop.address);
+        if case.has_lots() {
+            flags.extend("--captcha turnstile --captcha-if-needed --captcha-site-key a".split(' '));
+            flags.extend(["--captcha-url", &service, "--captcha-secret-file", &secret]);
+        }
         let start = || site.door(Command::new(binary()?), Some(shop.address), &flags);
         Ok([start()?, start()?])
     }
@@ -266,8 +292,11 @@ impl DoorCrowdArgs {
         let (has_logins, places) = match case {
             CrowdCase::Logins => (true, 3),
             CrowdCase::Anonymous | CrowdCase::ShortWaves => (false, 1),
-            CrowdCase::ManyPlaces => (false, 50),
+            CrowdCase::ManyPlaces | CrowdCase::Lots => (false, 50),
+            CrowdCase::MoreAddresses => (false, LOTS),
+            CrowdCase::BoughtCaptchas => (false, LOTS + 10),
         };
+        let addresses = self.identities * if case == CrowdCase::MoreAddresses { 10 } else { 1 };
         let mut random = fastrand::Rng::with_seed(1);
         let mut up_to = |seconds: u32| Duration::from_secs(seconds.into()).mul_f64(random.f64());
         let mut members: Vec<_> = (0..self.visitors).map(LineMember::honest).collect();
@@ -276,11 +305,16 @@ impl DoorCrowdArgs {
             let start = up_to(wave + self.units / self.admissions_per_second());
             member.lock = Some(start..start + up_to(self.lock));
         }
-        for place in 0..self.identities * places {
-            let nth = place % self.identities;
+        for place in 0..addresses * places {
+            let nth = place % addresses;
             // Without logins, the script needs an account only for each place that wins.
             let account = if has_logins { nth } else { place };
-            members.push(LineMember::of_script(script_address(nth, self.identities), account));
+            let address = script_address(nth, addresses.min(1 << 16));
+            members.push(LineMember::of_script(
+                address,
+                account,
+                case == CrowdCase::BoughtCaptchas,
+            ));
         }
         for member in members.iter_mut().filter(|_| has_logins) {
             let account = member.account.clone();

@@ -80,6 +80,7 @@ impl CrowdCaseReport {
             ("alone at an address", describe_group(&counts.alone)),
             ("in an office", describe_group(&counts.office)),
             ("the script", describe_group(&counts.script)),
+            ("its refused joins", counts.script_joins_refused.load(Relaxed).to_string()),
             (
                 "memory of a door",
                 format!("{early:.1} MiB after a tenth of the joins, then {late:.1}"),
@@ -93,7 +94,8 @@ impl CrowdCaseReport {
 fn describe_group(group: &GroupCounts) -> String {
     let joins = group.joins.load(Relaxed);
     format!(
-        "{joins} joins at {:.1} × the work, {:.1} % in the first tenth, {:.2} % bought",
+        "{joins} joins, {} captchas, {:.1} × the work, {:.1} % in the first tenth, {:.2} % bought",
+        group.captchas.load(Relaxed),
         group.work.load(Relaxed) as f64 / joins.max(1) as f64,
         percent(group.in_first_tenth.load(Relaxed), joins),
         percent(group.bought.load(Relaxed), joins),

@@ -66,6 +66,7 @@ pub(super) struct JoinCost {
     pub(super) hashes: u64,
     /// How often the door has put the sender off.
     pub(super) refusals: u64,
+    pub(super) has_captcha: bool,
 }
 
 pub(super) struct DoorConnection {
@@ -131,16 +132,37 @@ impl DoorConnection {
 
     /// Solves puzzles until the sender has a place.
     pub(super) fn join(&mut self, sender: &mut DoorIdentity) -> Result<JoinCost, BenchError> {
+        self.try_join(sender, false)?.ok_or_else(|| self.unexpected("a place"))
+    }
+
+    /// `None` if the door insists on a captcha that the sender cannot pass.
+    pub(super) fn try_join(
+        &mut self,
+        sender: &mut DoorIdentity,
+        passes_captcha: bool,
+    ) -> Result<Option<JoinCost>, BenchError> {
         for refusals in 0..JOIN_ATTEMPTS {
             let Some(VisitorState::New(offer)) = self.ask(sender)? else {
                 std::thread::sleep(JOIN_PAUSE);
                 continue;
             };
             let (answer, hashes) = solve(&offer.seed, offer.work);
-            let solved = SolvedPuzzle { puzzle: offer.puzzle, answer, captcha: None };
+            let has_captcha = passes_captcha && offer.captcha.is_some();
+            let captcha = has_captcha.then(|| "solved".to_owned());
+            let solved = SolvedPuzzle { puzzle: offer.puzzle, answer, captcha };
             match self.send(sender, "POST /_sluice/join", "", &json!(solved).to_string())? {
                 200 if matches!(self.last_state()?, VisitorState::Waiting(_)) => {
-                    return Ok(JoinCost { work: offer.work.into(), hashes, refusals });
+                    return Ok(Some(JoinCost {
+                        work: offer.work.into(),
+                        hashes,
+                        refusals,
+                        has_captcha,
+                    }));
+                }
+                200 if matches!(self.last_state()?, VisitorState::New(_)) => {
+                    if !passes_captcha {
+                        return Ok(None);
+                    }
                 }
                 403 => {}
                 429 | 503 => std::thread::sleep(JOIN_PAUSE),

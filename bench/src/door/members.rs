@@ -29,6 +29,7 @@ pub(super) struct LineMember {
     pub(super) identity: DoorIdentity,
     pub(super) account: String,
     pub(super) group: MemberGroup,
+    pub(super) passes_captcha: bool,
     /// When the phone is locked, counted from the opening of the sale.
     pub(super) lock: Option<Range<Duration>>,
 }
@@ -40,13 +41,19 @@ impl LineMember {
             _ => (MemberGroup::Alone, Ipv4Addr::from_bits((10 << 24) + (nth << 5))),
         };
         let account = format!("{HONEST_ACCOUNT}-{nth}");
-        Self { identity: DoorIdentity::new(address), account, group, lock: None }
+        Self {
+            identity: DoorIdentity::new(address),
+            account,
+            group,
+            passes_captcha: true,
+            lock: None,
+        }
     }
 
-    pub(super) fn of_script(address: Ipv4Addr, nth_account: u32) -> Self {
+    pub(super) fn of_script(address: Ipv4Addr, nth_account: u32, passes_captcha: bool) -> Self {
         let identity = DoorIdentity::new(address);
         let account = format!("script-{nth_account}");
-        Self { identity, account, group: MemberGroup::Script, lock: None }
+        Self { identity, account, group: MemberGroup::Script, passes_captcha, lock: None }
     }
 
     pub(super) fn is_locked(&self, now: Duration) -> bool {

@@ -36,6 +36,7 @@ pub(super) struct CachedRoom {
 pub(super) struct CrowdCounts {
     pub(super) honest_requests: AtomicU64,
     pub(super) script_requests: AtomicU64,
+    pub(super) script_joins_refused: AtomicU64,
     /// The honest visitors who have lost their place.
     pub(super) honest_missed: AtomicU64,
     /// Their requests that were refused in spite of a badge.
@@ -52,6 +53,7 @@ pub(super) struct CrowdCounts {
 #[derive(Debug, Default, Serialize)]
 pub(super) struct GroupCounts {
     pub(super) joins: AtomicU64,
+    pub(super) captchas: AtomicU64,
     /// The work of their puzzles, as a multiple of the easiest one.
     pub(super) work: AtomicU64,
     /// Those whom the draw has put into the first tenth of the line.
@@ -95,7 +97,10 @@ impl CrowdCounts {
         counter.fetch_add(requests, Relaxed);
     }
 
+    /// It includes those that have got no place.
     pub(super) fn joins(&self) -> u64 {
-        [&self.alone, &self.office, &self.script].iter().map(|it| it.joins.load(Relaxed)).sum()
+        let all =
+            [&self.alone.joins, &self.office.joins, &self.script.joins, &self.script_joins_refused];
+        all.iter().map(|it| it.load(Relaxed)).sum()
     }
 }

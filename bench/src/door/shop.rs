@@ -1,5 +1,5 @@
 //! The shop behind the doors. It notes when each request arrives, and sells to the account in the
-//! header `Account`, with the checkout of the door's guide.
+//! header `Account`, with the checkout of the door's guide. It is also the captcha service.
 
 use std::collections::{HashMap, HashSet};
 use std::net::SocketAddr;
@@ -7,7 +7,7 @@ use std::sync::{Arc, Mutex, MutexGuard, PoisonError};
 use std::time::{Duration, Instant};
 
 use sluice_client::{Cart, CartOutcome, Client};
-use tokio::io::{AsyncBufReadExt, AsyncWriteExt, BufReader};
+use tokio::io::{AsyncBufReadExt, AsyncReadExt, AsyncWriteExt, BufReader};
 use tokio::net::{TcpListener, TcpStream};
 use tokio::sync::oneshot;
 
@@ -69,18 +69,25 @@ impl BenchShop {
     }
 }
 
-/// No request that the shop gets has a body.
+/// Only the check of a captcha has a body. Nobody sends a wrong token.
 async fn serve(socket: TcpStream, client: Client, log: Arc<Mutex<ShopLog>>) -> Option<()> {
     let log = || log.lock().unwrap_or_else(PoisonError::into_inner);
     let (reader, mut writer) = socket.into_split();
     let mut lines = BufReader::new(reader).lines();
     loop {
         let request_line = lines.next_line().await.ok()??;
-        log().arrivals.push(Instant::now());
         let mut headers = HashMap::new();
         while let Some((name, value)) = lines.next_line().await.ok()??.split_once(": ") {
             headers.insert(name.to_owned(), value.to_owned());
         }
+        if request_line.contains("/siteverify") {
+            let mut form = vec![0; headers.get("content-length")?.parse().ok()?];
+            lines.get_mut().read_exact(&mut form).await.ok()?;
+            let verdict = b"HTTP/1.1 200 OK\r\ncontent-length: 16\r\n\r\n{\"success\":true}";
+            writer.write_all(verdict).await.ok()?;
+            continue;
+        }
+        log().arrivals.push(Instant::now());
         let account = headers.get("account").map_or("", String::as_str);
         let is_probe = headers.get("user-agent").is_some_and(|it| it == "sluice-door-health");
         log().script_requests += u64::from(!is_probe && !account.starts_with(HONEST_ACCOUNT));

@@ -10,7 +10,7 @@ use serde_json::Value;
 use crate::error::BenchError;
 use crate::process::ProcessStats;
 use crate::server::OwnedChild;
-use crate::server::sluice::{SluiceServer, binary};
+use crate::server::sluice::{SluiceServer, binary, create_data_folder};
 
 pub(super) const SALE: &str = "drop";
 pub(super) const PRODUCT: &str = "SHOE";
@@ -30,21 +30,34 @@ impl DoorSite {
         Ok(site)
     }
 
+    /// The same as a drop. `room` has the keys of its waiting room.
+    pub(super) fn start_drop(folder: &Path, units: u32, room: &str) -> Result<Self, BenchError> {
+        let site = Self { server: SluiceServer::start(folder, &[])? };
+        let files = create_data_folder(folder)?;
+        let file = files.path().join("drop.toml");
+        let text = format!(
+            "drop = '{SALE}'\nuser_rate = '5/s'\nwaiting_room = {{ {room} }}\n\
+             products.{PRODUCT} = {{ stock = {units}, limit = 1 }}"
+        );
+        std::fs::write(&file, text).map_err(BenchError::io("writing the drop's file"))?;
+        site.run_words(&["apply", &file.to_string_lossy()])?;
+        Ok(site)
+    }
+
     /// Runs a command of `sluice` against the node.
     pub(super) fn run(&self, words: &str) -> Result<(), BenchError> {
+        self.run_words(&Vec::from_iter(words.split_whitespace()))
+    }
+
+    fn run_words(&self, words: &[&str]) -> Result<(), BenchError> {
         let mut command = Command::new(binary()?);
-        command.args(words.split_whitespace()).args([
-            "--deadline",
-            "60s",
-            "--server",
-            &self.server.url(),
-        ]);
+        command.args(words).args(["--deadline", "60s", "--server", &self.server.url()]);
         let output = command.output().map_err(BenchError::io("running sluice"))?;
         if output.status.success() {
             return Ok(());
         }
         let said = String::from_utf8_lossy(&output.stderr);
-        Err(BenchError::Protocol(format!("`sluice {words}` has failed: {said}")))
+        Err(BenchError::Protocol(format!("`sluice {}` has failed: {said}", words.join(" "))))
     }
 
     /// Starts a door with one thread. `command` runs the binary `sluice`.

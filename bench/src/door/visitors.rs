@@ -53,7 +53,7 @@ pub(super) fn wait_in_line(
     let mut connection = DoorConnection::open(door)?;
     let members = members.into_iter().take_while(|_| !progress.has_ended());
     let joined = members.map(|member| MemberBrowser::join(member, &mut connection, progress));
-    let mut browsers = joined.collect::<Result<Vec<_>, _>>()?;
+    let mut browsers = joined.filter_map(Result::transpose).collect::<Result<Vec<_>, _>>()?;
     while !progress.cache().is_drawn && !progress.has_ended() {
         sleep(PAUSE);
     }
@@ -114,11 +114,12 @@ fn ask_door(
 }
 
 impl MemberBrowser {
+    /// `None` if the member has got no place.
     fn join(
         mut member: LineMember,
         connection: &mut DoorConnection,
         progress: &CrowdProgress,
-    ) -> Result<Self, BenchError> {
+    ) -> Result<Option<Self>, BenchError> {
         let counts = &progress.counts;
         let identity = &mut member.identity;
         let is_honest = member.group.is_honest();
@@ -127,21 +128,26 @@ impl MemberBrowser {
             // The page asks twice before it joins, because another tab may join meanwhile.
             connection.ask(identity)?;
         }
-        let cost = connection.join(identity)?;
+        let Some(cost) = connection.try_join(identity, member.passes_captcha)? else {
+            counts.add_requests(member.group, std::mem::take(&mut connection.requests));
+            counts.script_joins_refused.fetch_add(1, Relaxed);
+            return Ok(None);
+        };
         if is_honest {
             connection.ask(identity)?;
             counts.honest_joins_repeated.fetch_add(cost.refusals, Relaxed);
         }
         counts.add_requests(member.group, std::mem::take(&mut connection.requests));
         counts.of(member.group).work.fetch_add(cost.work, Relaxed);
+        counts.of(member.group).captchas.fetch_add(cost.has_captcha.into(), Relaxed);
         counts.of(member.group).joins.fetch_add(1, Relaxed);
-        Ok(Self {
+        Ok(Some(Self {
             member,
             stage: BrowserStage::Asking(Duration::ZERO),
             asked: Duration::ZERO,
             knows_position: false,
             was_called_while_locked: false,
-        })
+        }))
     }
 
     fn is_called(&self, room: CachedRoom) -> bool {

@@ -7,10 +7,14 @@ mod thorough {
     #[ignore = "keeps both cores busy for many seconds"]
     fn all_units_sell_no_place_is_lost_and_the_scripts_stop_at_the_door() {
         let command = "door --visitors 300 --units 40 --identities 20 --wave 2 --lock 20 \
-                       --side-by-side --cases logins,short-waves";
+                       --side-by-side --cases logins,short-waves,lots";
         let report = report(&command.split(' ').collect::<Vec<_>>());
         let cases = report["cases"].as_array().unwrap();
-        assert_eq!(cases.len(), 2, "{report}");
+        assert_eq!(cases.len(), 3, "{report}");
+        assert_eq!(cases[2]["script"]["joins"], 20 * 3, "{report}");
+        assert_eq!(cases[2]["script_joins_refused"], 20 * 47, "{report}");
+        assert_eq!(cases[2]["office"]["captchas"], 57, "{report}");
+        assert_eq!(cases[2]["alone"]["captchas"], 0, "{report}");
         for case in cases {
             let number = |name: &str| case[name].as_u64().unwrap();
             assert_eq!(number("sold"), 40, "{report}");

@@ -43,6 +43,16 @@ impl Subscriber {
         }
     }
 
+    /// An IPv4 address gets the number of a network that IPv6 does not assign.
+    pub(crate) fn to_number(self) -> u64 {
+        (self.0 >> 64) as u64 | self.0 as u64
+    }
+
+    pub(crate) fn from_number(number: u64) -> Self {
+        let is_version_4 = Ipv6Addr::from_bits(number.into()).to_ipv4_mapped().is_some();
+        Self(if is_version_4 { number.into() } else { u128::from(number) << 64 })
+    }
+
     /// Its network: the first 24 bits of IPv4, or the first 48 of IPv6.
     pub(crate) fn network(self) -> u128 {
         let is_version_4 = Ipv6Addr::from_bits(self.0).to_ipv4_mapped().is_some();

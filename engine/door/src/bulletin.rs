@@ -8,6 +8,11 @@ use sluice_protocol::door::{BulletinBytes, ExchangeItem, ExchangeReply};
 use zerocopy::little_endian::{U32, U64, U128};
 use zerocopy::{FromBytes, FromZeros, Immutable, IntoBytes};
 
+/// The bits in the `level` of a sign of life. The doors of earlier releases set none.
+pub(crate) const CHECKS_JOINS: u8 = 1;
+pub(crate) const HAS_CAPTCHA: u8 = 2;
+pub(crate) const HAS_LOGIN_PAGE: u8 = 4;
+
 #[derive(Clone, Copy, Debug, PartialEq, Eq, strum::FromRepr)]
 #[repr(u8)]
 pub(crate) enum BulletinKind {

@@ -12,7 +12,10 @@ use sluice_client::{Error, ReservationId, SaleName, ServerAttempt, ServerFailure
 use sluice_protocol::door::BULLETINS_MAX;
 use tokio::time::sleep;
 
-use crate::bulletin::{Bulletin, BulletinKind, BulletinReader, Exchanged, new_sender};
+use crate::bulletin::{
+    Bulletin, BulletinKind, BulletinReader, CHECKS_JOINS, Exchanged, HAS_CAPTCHA, HAS_LOGIN_PAGE,
+    new_sender,
+};
 use crate::door::Door;
 use crate::limits::AddressBan;
 use crate::room::{Room, RoomFacts, RoomPhase, RoomView};
@@ -61,7 +64,11 @@ async fn read_room(door: &Door, room: &Room) {
         let calls = DropCalls { client: &door.client, name: room.name };
         facts.add_titles(calls, &room.view.load_full().facts).await;
     }
+    let missing = read.as_ref().ok().and_then(|facts| missing_flag(door, facts));
     let report = match &read {
+        Ok(_) if let Some(flag) = missing => {
+            format!("visitors cannot join {sale}, because its file needs a door with {flag}")
+        }
         Ok(facts) => describe(facts, sale),
         Err(error) => format!("cannot read the sale {sale}, so nobody new is admitted: {error}"),
     };
@@ -70,7 +77,9 @@ async fn read_room(door: &Door, room: &Room) {
     let mut last_report = room.last_report.lock();
     if report != *last_report && !(is_away && was_away) {
         match &read {
-            Ok(RoomFacts::Line(_) | RoomFacts::Ended(_)) => tracing::info!("{report}"),
+            Ok(RoomFacts::Line(_) | RoomFacts::Ended(_)) if missing.is_none() => {
+                tracing::info!("{report}")
+            }
             _ => tracing::warn!("{report}"),
         }
     }
@@ -124,6 +133,14 @@ fn note_cluster(door: &Door, error: Option<&Error>) {
     }
 }
 
+fn missing_flag(door: &Door, facts: &RoomFacts) -> Option<&'static str> {
+    let terms = facts.added();
+    if terms.needs_captcha && door.captcha.is_none() {
+        return Some("--captcha");
+    }
+    (terms.needs_login && door.settings.login_page().is_none()).then_some("--login-page")
+}
+
 fn describe(facts: &RoomFacts, sale: &str) -> String {
     match (facts, facts.phase()) {
         (RoomFacts::Unknown | RoomFacts::NoSale, _) => format!(
@@ -145,6 +162,9 @@ fn describe(facts: &RoomFacts, sale: &str) -> String {
 /// The limits are those of the whole door, so it posts them in each of its rooms.
 pub(crate) async fn exchange_bulletins(door: Arc<Door>) {
     let sender = new_sender();
+    let abilities = CHECKS_JOINS
+        + HAS_CAPTCHA * u8::from(door.captcha.is_some())
+        + HAS_LOGIN_PAGE * u8::from(door.settings.login_page().is_some());
     let mut boards: HashMap<SaleName, RoomBoard> = HashMap::new();
     let mut neighbours = Neighbours::default();
     loop {
@@ -165,7 +185,7 @@ pub(crate) async fn exchange_bulletins(door: Arc<Door>) {
         let mut own = Vec::new();
         if now_ms.abs_diff(neighbours.greeted_ms) >= ALIVE_INTERVAL_MS {
             neighbours.greeted_ms = now_ms;
-            own.push(Bulletin::new(BulletinKind::Alive, now_ms));
+            own.push(Bulletin::new(BulletinKind::Alive, now_ms).about(0, abilities, 0));
             door.limits.bans.forgive(now_ms);
             for room in &rules.rooms {
                 room.seats.forget_absent(now_ms);

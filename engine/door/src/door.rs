@@ -72,8 +72,7 @@ impl Door {
 
     /// Whether each visitor must pass a captcha or log in.
     pub(crate) fn needs_person(&self) -> bool {
-        let needs_login = self.settings.login.as_ref().is_some_and(|login| login.page.is_some());
-        needs_login || self.captcha.is_some()
+        self.settings.demands_login() || self.settings.demands_captcha()
     }
 
     pub(crate) fn stay_ms(&self) -> u64 {

@@ -10,6 +10,7 @@
 //! - `spellings`: the ways in which shops read a path
 //! - `visitor`: what a visitor carries and proves
 //! - `limits`: rates and bans, which the doors share through bulletins
+//! - `refused`: the addresses whose guests must prove more
 //! - `seats`: counts the active visitors of a shop whose stock is elsewhere
 //! - `turns`: what the cluster has said about badges whose tickets have run out
 //! - `room_line`, `room_view`: the state of the lines, as the door has last read it
@@ -17,7 +18,7 @@
 //! - `metrics`, `pages`: what operators and visitors read
 //! - `door`: what all requests share; `cluster`, `reload`, `outage`: the tasks that keep it current
 //! - `web`: answers requests, and passes them on
-//! - [`staff`], [`pass`], [`check`]: the commands for people
+//! - [`staff`], [`lots`], [`pass`], [`check`]: the commands for people
 //!
 //! This crate is internal to Sluice. Its Rust API promises nothing, and can change in any release.
 
@@ -31,11 +32,13 @@ mod error;
 mod host;
 mod http_client;
 mod limits;
+pub mod lots;
 mod metrics;
 mod outage;
 mod pages;
 pub mod pass;
 mod paths;
+mod refused;
 mod reload;
 mod room;
 mod room_line;
@@ -63,5 +66,5 @@ pub use settings::{
     PageSettings,
 };
 pub use shop_health::ShopHealthCheck;
-pub use visitor::{Invitation, LoginClaims, SolvedPuzzle, VisitorState, WaitingPlace};
+pub use visitor::{BlockReason, Invitation, LoginClaims, SolvedPuzzle, VisitorState, WaitingPlace};
 pub use web::RunningDoor;

@@ -10,6 +10,7 @@ use sluice_client::SaleName;
 use sluice_protocol::door::ExchangeReply;
 
 use crate::bulletin::{Bulletin, BulletinKind};
+use crate::refused::RefusedAddresses;
 pub(crate) use crate::room_line::{RoomLine, RoomPhase};
 pub(crate) use crate::room_view::{PlaceFate, RoomFacts, RoomLines, RoomView};
 use crate::seats::SeatKeeper;
@@ -55,6 +56,7 @@ pub(crate) struct Room {
     pub(crate) draining_seen_ms: AtomicU64,
     pub(crate) shop: ShopSightings,
     pub(crate) seats: SeatKeeper,
+    pub(crate) refused: RefusedAddresses,
     pub(crate) findings: TurnFindings,
     /// What the log has last said about it.
     pub(crate) last_report: Mutex<String>,
@@ -79,6 +81,7 @@ impl Room {
             draining_seen_ms: AtomicU64::new(0),
             shop: ShopSightings::default(),
             seats: SeatKeeper::default(),
+            refused: RefusedAddresses::default(),
             findings: TurnFindings::default(),
             last_report: Mutex::default(),
             outbox: Mutex::default(),

@@ -61,6 +61,10 @@ pub struct DoorSettings {
     pub login_audience: Option<String>,
     /// The captcha that a join needs.
     pub captcha: Option<CaptchaSettings>,
+    /// Whether visitors are sent to the login page only if a drop needs that.
+    pub logs_in_if_needed: bool,
+    /// Whether they get the captcha only if a drop needs that.
+    pub shows_captcha_if_needed: bool,
     /// The look of the page.
     pub page: PageSettings,
 }
@@ -91,8 +95,23 @@ impl DoorSettings {
             login: None,
             login_audience: None,
             captcha: None,
+            logs_in_if_needed: false,
+            shows_captcha_if_needed: false,
             page: PageSettings::default(),
         }
+    }
+
+    pub(crate) fn login_page(&self) -> Option<&str> {
+        self.login.as_ref()?.page.as_deref()
+    }
+
+    /// Whether each visitor must log in, whatever the drop says.
+    pub(crate) fn demands_login(&self) -> bool {
+        self.login_page().is_some() && !self.logs_in_if_needed
+    }
+
+    pub(crate) fn demands_captcha(&self) -> bool {
+        self.captcha.is_some() && !self.shows_captcha_if_needed
     }
 }
 

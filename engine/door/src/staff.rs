@@ -13,7 +13,9 @@ use sluice_protocol::limits::LINE_PERIOD_MS_MAX;
 use tokio::time::{Instant, sleep};
 
 use crate::address::Subscriber;
-use crate::bulletin::{Bulletin, BulletinKind, BulletinReader};
+use crate::bulletin::{
+    Bulletin, BulletinKind, BulletinReader, CHECKS_JOINS, HAS_CAPTCHA, HAS_LOGIN_PAGE,
+};
 use crate::cluster::EXCHANGE_INTERVAL;
 use crate::error::DoorError;
 pub use crate::limits::AddressBan;
@@ -217,8 +219,7 @@ pub async fn switch_on(client: &Client, sale: &str) -> Result<(), DoorError> {
 /// # Errors
 /// No trial with a waiting room runs, the user is not its tester, or the cluster refuses the join.
 pub async fn trial_path(client: &Client, sale: &str, user: &UserKey) -> Result<String, DoorError> {
-    let exchanged = reader_of(client, sale).await?.exchange(&[]).await?;
-    let keys = DoorKeys::from_reply(&exchanged.ok_or_else(|| unknown_sale(sale))?.reply);
+    let keys = keys_of(client, sale).await?;
     let facts = RoomFacts::read(client, sale).await?;
     let trial =
         facts.lines().filter(|it| it.is_trial(it.joined_by(Some(user.id()), 0).line.state.id));
@@ -251,6 +252,14 @@ pub struct DoorSurvey {
     pub phase: &'static str,
     /// The number of doors that run.
     pub doors: usize,
+    /// Those of earlier releases, which cannot enforce the settings of a drop.
+    pub older_doors: usize,
+    /// Those of the others that have no captcha.
+    pub doors_without_captcha: usize,
+    /// Those of the others that have no login page.
+    pub doors_without_login: usize,
+    /// Those of the others that have neither.
+    pub doors_without_either: usize,
     /// The active and the allowed visitors, if the shop keeps its stock elsewhere.
     pub visitors: Option<[u64; 2]>,
     /// The bans in force, sorted by address.
@@ -268,7 +277,7 @@ pub async fn survey(client: &Client, sale: &str) -> Result<DoorSurvey, DoorError
     let asked_ms = read_clock(&mut reader_of(client, sale).await?, sale).await?;
     let mut own = vec![Bulletin::new(BulletinKind::Hello, asked_ms)];
     let bans = BanTable::default();
-    let mut doors = std::collections::BTreeSet::new();
+    let mut doors = std::collections::BTreeMap::new();
     let now_ms = loop {
         let exchanged = reader.exchange(&std::mem::take(&mut own)).await?;
         let exchanged = exchanged.ok_or_else(|| unknown_sale(sale))?;
@@ -280,7 +289,7 @@ pub async fn survey(client: &Client, sale: &str) -> Result<DoorSurvey, DoorError
             if bulletin.kind() == Some(BulletinKind::Alive)
                 && bulletin.time_ms.get() + 500 > asked_ms
             {
-                doors.insert(bulletin.sender.get());
+                doors.insert(bulletin.sender.get(), bulletin.level);
             }
         }
         let now_ms = exchanged.reply.clock_ms.get();
@@ -299,9 +308,15 @@ pub async fn survey(client: &Client, sale: &str) -> Result<DoorSurvey, DoorError
         let active = count_visitors(client, sale, &seats).await?;
         visitors = Some([active, seats.stock - seats.shortfall]);
     }
+    let without =
+        |bits: u8| doors.values().filter(|it| **it & (CHECKS_JOINS | bits) == CHECKS_JOINS).count();
     Ok(DoorSurvey {
         phase: RoomPhase::into(facts.phase()),
         doors: doors.len(),
+        older_doors: doors.len() - without(0),
+        doors_without_captcha: without(HAS_CAPTCHA),
+        doors_without_login: without(HAS_LOGIN_PAGE),
+        doors_without_either: without(HAS_CAPTCHA | HAS_LOGIN_PAGE),
         visitors,
         bans,
         now_ms,
@@ -332,6 +347,11 @@ pub(crate) async fn reader_of(client: &Client, sale: &str) -> Result<BulletinRea
     let mut reader = BulletinReader::new(client.clone(), name);
     reader.has_ended = DropCalls { client, name }.ended().await?.is_some();
     Ok(reader)
+}
+
+pub(crate) async fn keys_of(client: &Client, sale: &str) -> Result<Option<DoorKeys>, DoorError> {
+    let exchanged = reader_of(client, sale).await?.exchange(&[]).await?;
+    Ok(DoorKeys::from_reply(&exchanged.ok_or_else(|| unknown_sale(sale))?.reply))
 }
 
 pub(crate) fn unknown_sale(sale: &str) -> DoorError {
@@ -372,7 +392,7 @@ async fn find_product(client: &Client, name: &str) -> Result<Product, DoorError>
     client.product(name).await?.ok_or_else(missing)
 }
 
-fn done(outcome: &impl Outcome) -> Result<(), DoorError> {
+pub(crate) fn done(outcome: &impl Outcome) -> Result<(), DoorError> {
     let report = outcome.report();
     if report.is_success {
         return Ok(());

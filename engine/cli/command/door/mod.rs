@@ -41,10 +41,12 @@ pub struct DoorArgs {
 enum DoorSubcommand {
     /// Create or change a room for a shop whose stock is not in Sluice
     Capacity(staff::CapacityArgs),
-    /// Show the room, its doors, and the addresses that they have banned
+    /// Show the room, its doors, the addresses with the most lots, and the banned ones
     Show(SaleNameArgs),
+    /// Let no guest of an address join or get a ticket, until the round ends
+    Ban(staff::DoorAddressArgs),
     /// Lift the ban of an address
-    Unban(staff::UnbanArgs),
+    Unban(staff::DoorAddressArgs),
     /// Let everybody pass. Admitted buyers lose nothing
     Off(staff::SwitchOffArgs),
     /// Make visitors wait again
@@ -65,7 +67,8 @@ impl DoorArgs {
             None => self.serve.run(),
             Some(DoorSubcommand::Capacity(args)) => args.run(),
             Some(DoorSubcommand::Show(args)) => staff::show(args),
-            Some(DoorSubcommand::Unban(args)) => args.run(),
+            Some(DoorSubcommand::Ban(args)) => args.ban(),
+            Some(DoorSubcommand::Unban(args)) => args.unban(),
             Some(DoorSubcommand::Off(args)) => args.run(),
             Some(DoorSubcommand::On(args)) => staff::switch_on(args),
             Some(DoorSubcommand::Try(args)) => args.run(),

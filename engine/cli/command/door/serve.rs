@@ -137,6 +137,9 @@ struct DoorProofArgs {
     /// Require a login, and send visitors to this page for it
     #[arg(long, value_name = "URL", requires = "login_secret_file", value_parser = parse_page)]
     login_page: Option<String>,
+    /// Require the login only if the drop does, or an address has no lot left
+    #[arg(long, requires = "login_page")]
+    login_if_needed: bool,
     /// Accept logins with this `aud` in all rooms, beside those that name the sale
     #[arg(long, value_name = "NAME", requires = "login_secret_file")]
     login_audience: Option<String>,
@@ -144,6 +147,9 @@ struct DoorProofArgs {
     #[arg(long, value_name = "SERVICE", value_parser = parse_captcha)]
     #[arg(requires_all = ["captcha_site_key", "captcha_secret_file"])]
     captcha: Option<CaptchaService>,
+    /// Require the captcha only if the drop does, or an address has no lot left
+    #[arg(long, requires = "captcha")]
+    captcha_if_needed: bool,
     /// Show the captcha of this site key
     #[arg(long, value_name = "KEY", requires = "captcha")]
     captcha_site_key: Option<String>,
@@ -250,6 +256,8 @@ impl DoorServeArgs {
             login: self.proofs.login()?,
             login_audience: self.proofs.login_audience.clone(),
             captcha: self.proofs.captcha()?,
+            logs_in_if_needed: self.proofs.login_if_needed,
+            shows_captcha_if_needed: self.proofs.captcha_if_needed,
             page: self.page.settings(),
             ..defaults
         })

@@ -1,5 +1,5 @@
-//! `sluice door capacity`, `show`, `unban`, `off`, `on` and `try`. They reach all doors of a sale
-//! through the cluster.
+//! `sluice door capacity`, `show`, `ban`, `unban`, `off`, `on` and `try`. They reach all doors of a
+//! sale through the cluster.
 
 use std::time::Duration;
 
@@ -7,6 +7,7 @@ use clap::Args;
 use serde_json::json;
 use sluice_client::{RateLimit, UserKey};
 use sluice_door::Subscriber;
+use sluice_door::lots::{self, SurveyedAddress};
 use sluice_door::staff::{self, AddressBan, RoomCapacity};
 use sluice_input::parse_rate;
 
@@ -65,24 +66,46 @@ pub(super) fn show(SaleNameArgs { name, remote }: &SaleNameArgs) -> Exit {
             fields["visitors"] = active.into();
             fields["visitors_max"] = allowed.into();
         }
-        Ok(CommandOutput::success("shown", fields)
-            .table("banned_addresses", survey.bans.iter().map(row)))
+if survey.older_doors > 0 { fields["older_doors"] = survey.older_doors.into(); }
+let lots = lots::read(&client, name).await?;
+if lots.lots > 0 { fields["lots"] = lots.lots.into(); }
+let mut output = CommandOutput::success("shown", fields);
+if !lots.addresses.is_empty() || remote.is_json() {
+output = output.table("addresses", lots.addresses.iter().map(lot_row));
+}
+let note = "The cluster counts no further lot. With lots_per_address, each new visitor \
+                    needs a captcha or a login.";
+Ok(output.table("banned_addresses", survey.bans.iter().map(row)).note_if(lots.is_full, note))
     })
 }
 
 #[derive(Debug, Args)]
-pub(super) struct UnbanArgs {
+pub(super) struct DoorAddressArgs {
     #[command(flatten)]
     sale: SaleNameArgs,
     /// The address, as `sluice door show` lists it
     address: Subscriber,
 }
 
-impl UnbanArgs {
-    pub(super) fn run(&self) -> Exit {
+impl DoorAddressArgs {
+    pub(super) fn ban(&self) -> Exit {
         let SaleNameArgs { name, remote } = &self.sale;
         remote.run(async |client| {
-            let changed = staff::lift_ban(&client, name, self.address).await?;
+            let changed = lots::ban(&client, name, self.address).await?;
+            let address = self.address.to_string();
+            let fields = json!({ "sale": name, "address": address, "changed": changed });
+            let note = "Visitors from this address must log in to join or to get a ticket. Those \
+                        who are in the shop stay. `sluice door unban` makes its lots valid again.";
+            Ok(CommandOutput::success("done", fields).note(note))
+        })
+    }
+
+    pub(super) fn unban(&self) -> Exit {
+        let SaleNameArgs { name, remote } = &self.sale;
+        remote.run(async |client| {
+            let was_banned_by_staff = lots::unban(&client, name, self.address).await?;
+            let changed =
+                staff::lift_ban(&client, name, self.address).await? || was_banned_by_staff;
             let address = self.address.to_string();
             let fields = json!({ "sale": name, "address": address, "changed": changed });
             Ok(CommandOutput::success("done", fields))
@@ -164,6 +187,10 @@ impl DoorTryArgs {
             Ok(printer::print_result(Ok(output), true))
         })
     }
+}
+
+fn lot_row(it: &SurveyedAddress) -> serde_json::Value {
+    json!({ "address": it.address.to_string(), "lots": it.lots, "banned_by_staff": it.is_banned })
 }
 
 fn parse_visitors(text: &str) -> Result<u32, String> {

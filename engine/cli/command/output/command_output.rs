@@ -31,7 +31,7 @@ pub(crate) struct CommandOutput {
 pub(super) struct TextSelection {
     pub(super) fields: Vec<String>,
     /// The field whose rows are shown as a table.
-    pub(super) table: Option<&'static str>,
+    pub(super) tables: Vec<&'static str>,
     /// `None` = all fields of a row.
     pub(super) columns: Option<Vec<&'static str>>,
     /// A column, and for each row the text that replaces its value.
@@ -130,7 +130,7 @@ impl CommandOutput {
         rows: impl IntoIterator<Item = Json>,
     ) -> Self {
         self.fields.insert(name.to_owned(), rows.into_iter().collect());
-        self.text.table = Some(name);
+        self.text.tables.push(name);
         self
     }
 

@@ -10,8 +10,8 @@ impl CommandOutput {
     /// A table without other fields is printed without the outcome, unless it explains a refusal.
     pub(crate) fn text(&self) -> String {
         let explains_refusal = !self.is_success() && !self.text.notes.is_empty();
-        match self.text.table {
-            Some(name) if self.text.fields.is_empty() && !explains_refusal => self.table_text(name),
+        match self.text.tables[..] {
+            [name] if self.text.fields.is_empty() && !explains_refusal => self.table_text(name),
             _ => format!("{}\n{}", self.headline(), self.details()),
         }
     }
@@ -41,7 +41,7 @@ impl CommandOutput {
             }
         }
         let mut text = self.aligned(&lines);
-        if let Some(name) = self.text.table {
+        for name in &self.text.tables {
             text += &format!("\n{}", self.table_text(name));
         }
         if !self.text.notes.is_empty() {

@@ -13,6 +13,11 @@ use ring::hmac;
 use sluice_client::KeySecret;
 use sluice_protocol::door::{ExchangeReply, KEY_PERIOD_MS, PAST_KEYS, PERIOD_KEYS};
 
+use crate::address::Subscriber;
+
+/// The rounds of the hash of an address. Four make it a pseudorandom permutation.
+const HASH_ROUNDS: u8 = 6;
+
 /// The longest text that the door tries to open. Its own are shorter.
 const SEALED_LEN_MAX: usize = 1024;
 
@@ -90,6 +95,26 @@ impl DoorKeys {
         bytes.truncate(bytes.len() - SIGNATURE_LEN);
         bytes.drain(..HEAD_LEN);
         Some(bytes)
+    }
+
+    /// What the cluster knows of an address. It is a Feistel network (Luby and Rackoff, 1988), so
+    /// two addresses never share their lots, and staff can find the address with the key.
+    pub(crate) fn hash_of(&self, address: Subscriber) -> u64 {
+        (0..HASH_ROUNDS)
+            .fold(address.to_number(), |bits, round| self.mix(bits, round).rotate_left(32))
+    }
+
+    pub(crate) fn address_of(&self, hash: u64) -> Subscriber {
+        let undo = |bits: u64, round| self.mix(bits.rotate_left(32), round);
+        Subscriber::from_number((0..HASH_ROUNDS).rev().fold(hash, undo))
+    }
+
+    /// Changes the lower half by a signature of the upper one. No sealed value begins with 0.
+    fn mix(&self, bits: u64, round: u8) -> u64 {
+        let message = u64::from(round) << 32 | bits >> 32;
+        let signature = hmac::sign(&self.lasting, &message.to_be_bytes());
+        let mask = *signature.as_ref().first_chunk().expect("a signature has 32 bytes");
+        bits ^ u64::from(u32::from_be_bytes(mask))
     }
 
     fn key_of(&self, purpose: SealPurpose, period: u32) -> Option<&hmac::Key> {

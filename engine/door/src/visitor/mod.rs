@@ -28,4 +28,4 @@ pub use login::LoginClaims;
 pub(crate) use puzzle::Puzzle;
 pub use puzzle::SolvedPuzzle;
 pub(crate) use staff_pass::StaffPass;
-pub use state::{Invitation, VisitorState, WaitingPlace};
+pub use state::{BlockReason, Invitation, VisitorState, WaitingPlace};

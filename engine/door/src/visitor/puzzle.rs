@@ -60,6 +60,8 @@ impl Puzzle {
             work: self.work.get(),
             captcha: None,
             has_badge: false,
+            reason: None,
+            login_page: None,
             line_id: keys.line_id(),
         }
     }

@@ -32,6 +32,23 @@ pub enum VisitorState {
         login_page: String,
         /// What was wrong with the visitor's token.
         token_error: Option<String>,
+        /// Why this visitor must, if others need not.
+        #[serde(default, skip_serializing_if = "Option::is_none")]
+        reason: Option<BlockReason>,
+    },
+    /// The drop lets nobody join this draw yet.
+    NotOpen {
+        /// When it does. `None` while the drop has no date.
+        list_opens_ms: Option<u64>,
+        /// The line that the visitor would join.
+        line_id: u64,
+    },
+    /// The visitor would have to prove something that this door cannot ask for.
+    Blocked {
+        /// Why.
+        reason: BlockReason,
+        /// The same in English.
+        message: String,
     },
     /// The sale has no line yet, or the door has yet to read it.
     NotReady,
@@ -60,6 +77,38 @@ pub struct Invitation {
     pub has_badge: bool,
     /// The line that the visitor would join.
     pub line_id: u64,
+    /// Why this visitor gets a captcha, if others do not.
+    #[serde(default, skip_serializing_if = "Option::is_none")]
+    pub reason: Option<BlockReason>,
+    /// Where the visitor can log in instead.
+    #[serde(default, skip_serializing_if = "Option::is_none")]
+    pub login_page: Option<String>,
+}
+
+/// Why a puzzle is not enough to join.
+#[derive(Clone, Copy, Debug, PartialEq, Eq, Deserialize, Serialize)]
+#[serde(rename_all = "snake_case")]
+pub enum BlockReason {
+    /// The address has no lot left, or the cluster counts no further one.
+    AddressFull,
+    /// Staff have banned the address.
+    AddressBanned,
+    /// The drop needs a captcha, and the door has none.
+    NoCaptcha,
+    /// The drop needs a login, and the door has no login page.
+    NoLogin,
+}
+
+impl BlockReason {
+    pub(crate) fn to_state(self) -> VisitorState {
+        let message = match self {
+            Self::AddressFull => "No further guest can join from this address.",
+            Self::AddressBanned => "The shop lets no guest join from this address.",
+            Self::NoCaptcha => "This drop needs a captcha, but the door runs without --captcha.",
+            Self::NoLogin => "This drop needs a login, but the door runs without --login-page.",
+        };
+        VisitorState::Blocked { reason: self, message: message.to_owned() }
+    }
 }
 
 /// How far a place is from its turn.

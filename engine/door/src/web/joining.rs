@@ -3,7 +3,9 @@
 use std::time::Duration;
 
 use hyper::StatusCode;
-use sluice_client::JoinLineOutcome;
+use sluice_client::{Error, JoinLineOutcome, UserKey};
+use sluice_protocol::line::lots::{DoorJoinItem, JoinObstacle, JoinProofs};
+use sluice_protocol::line::{JoinLineItem, JoinOnceItem};
 
 use super::guard::count_stranger;
 use super::permit;
@@ -51,6 +53,10 @@ impl RoomVisit<'_> {
     /// Moves a visitor to another draw of the round. The first place has already cost a puzzle.
     pub(super) async fn join_again(&self, kept: &KeptPlace) -> DoorResponse {
         let claims = kept.place.claims();
+        // The drop has begun to need a login. No later login could move a place that has ended.
+        if self.lines.added().needs_login && Puzzle::is_visitor(&kept.visitor) {
+            return self.invite(VisitorState::New);
+        }
         if self.view.is_held_up {
             return unavailable();
         }
@@ -72,18 +78,32 @@ impl RoomVisit<'_> {
         self.with_place(self.waiting(place, Duration::ZERO, None), kept)
     }
 
-    /// `None` if the visitor has had a turn since `proof_ms`, so that the proof is used up.
-    #[deny(clippy::wildcard_enum_match_arm, reason = "a new outcome needs a decision")]
+    /// [`Self::enter`] for a visitor who has a place already.
     pub(super) async fn join_line(
         &self,
         visitor: &str,
         tier: u8,
         proof_ms: u64,
     ) -> Result<Option<KeptPlace>, Box<DoorResponse>> {
-        let Visit { door, room, .. } = *self.visit;
-        let outcome = match door.client.join_line_once(&room.sale, visitor, tier, proof_ms).await {
-            Ok(Some(outcome)) => outcome,
-            Ok(None) => return Ok(None),
+        let has_login = !Puzzle::is_visitor(visitor);
+        let proofs = JoinProofs { has_login, has_captcha: false, has_place: true };
+        self.enter(visitor, tier, proof_ms, proofs).await
+    }
+
+    /// `None` if the visitor has had a turn since `proof_ms`, so that the proof is used up.
+    #[deny(clippy::wildcard_enum_match_arm, reason = "a new outcome needs a decision")]
+    async fn enter(
+        &self,
+        visitor: &str,
+        tier: u8,
+        proof_ms: u64,
+        proofs: JoinProofs,
+    ) -> Result<Option<KeptPlace>, Box<DoorResponse>> {
+        let door = self.visit.door;
+        let outcome = match self.send_join(&visitor.into(), tier, proof_ms, proofs).await {
+            Ok(Ok(Some(outcome))) => outcome,
+            Ok(Ok(None)) => return Ok(None),
+            Ok(Err(obstacle)) => return Err(self.ask_for_proof(obstacle).into()),
             Err(error) => {
                 tracing::warn!(%error, "a join has failed; its visitor will repeat it");
                 return Err(unavailable().into());
@@ -97,6 +117,7 @@ impl RoomVisit<'_> {
             }
             JoinLineOutcome::Banned { .. } => self.state(&VisitorState::Banned),
             JoinLineOutcome::Closed { .. } => self.state(&VisitorState::Closed),
+            JoinLineOutcome::NotOpen { .. } => self.state(&VisitorState::NotReady),
             JoinLineOutcome::Limited { retry_after } => too_many_requests(retry_after),
             JoinLineOutcome::UnknownLine { .. } | JoinLineOutcome::Invalid(_) => unavailable(),
             _ => unavailable(),
@@ -104,9 +125,31 @@ impl RoomVisit<'_> {
         Err(refusal.into())
     }
 
+    /// A room that counts visitors never ends, so it keeps no lots.
+    async fn send_join(
+        &self,
+        user: &UserKey,
+        tier: u8,
+        proof_ms: u64,
+        proofs: JoinProofs,
+    ) -> Result<Result<Option<JoinLineOutcome>, JoinObstacle>, Error> {
+        let Visit { door, room, origin, .. } = *self.visit;
+        if self.room.seats.is_none() {
+            let once = JoinOnceItem::new(JoinLineItem::new(room.name, user.id(), tier), proof_ms);
+            let address = self.keys.hash_of(origin.subscriber());
+            let item = DoorJoinItem::new(once, address, self.keys.line_id(), proofs);
+            match door.client.join_at_door(user, item).await {
+                // No drop has a setting for joins before all nodes are upgraded.
+                Err(Error::NeedsUpgrade) => {}
+                result => return result,
+            }
+        }
+        door.client.join_line_once(&room.sale, user, tier, proof_ms).await.map(Ok)
+    }
+
     async fn join(&self, solved: &SolvedPuzzle) -> DoorResponse {
         let Visit { door, origin, now, .. } = *self.visit;
-        let login = match self.login() {
+        let login = match self.check_newcomer() {
             Ok(login) => login,
             Err(state) => return self.state(&state),
         };
@@ -137,9 +180,12 @@ impl RoomVisit<'_> {
             return too_many_requests(wait);
         }
         door.limits.count_puzzle_use(puzzle.seed(), now);
-        if let Some(refusal) = self.check_captcha(solved).await {
-            return refusal;
-        }
+        let proofs = match self.check_captcha(solved).await {
+            Ok(has_captcha) => {
+                JoinProofs { has_login: login.is_some(), has_captcha, has_place: false }
+            }
+            Err(refusal) => return *refusal,
+        };
         let tier = login.as_ref().map_or(0, |login| login.tier);
         let visitor = login.map_or_else(|| puzzle.visitor(), |login| login.account);
         if self.visit.room.has_spare_seat(self.view, now.ms)
@@ -150,25 +196,29 @@ impl RoomVisit<'_> {
         }
         // The id of a guest belongs to this puzzle alone, so no clock matters.
         let proof_ms = if puzzle.account == 0 { 0 } else { puzzle.issued_ms.get() };
-        match self.join_line(&visitor, tier, proof_ms).await {
+        match self.enter(&visitor, tier, proof_ms, proofs).await {
             Ok(Some(kept)) => self.joined(&kept),
             Ok(None) => wrong_answer("This puzzle has had its turn. Get a new one."),
             Err(refusal) => *refusal,
         }
     }
 
-    async fn check_captcha(&self, solved: &SolvedPuzzle) -> Option<DoorResponse> {
-        let captcha = self.visit.door.captcha.as_ref()?;
+    /// Returns whether the visitor has passed one.
+    async fn check_captcha(&self, solved: &SolvedPuzzle) -> Result<bool, Box<DoorResponse>> {
+        let Some(captcha) = &self.visit.door.captcha else { return Ok(false) };
         let verdict = match solved.captcha.as_deref() {
+            None | Some("") if !self.needs_captcha() => return Ok(false),
             None | Some("") => Ok(false),
             Some(token) => captcha.is_genuine(token, self.visit.origin.address).await,
         };
         match verdict {
-            Ok(true) => None,
-            Ok(false) => Some(wrong_answer("The captcha is missing, wrong or used. Do it again.")),
+            Ok(true) => Ok(true),
+            Ok(false) => {
+                Err(wrong_answer("The captcha is missing, wrong or used. Do it again.").into())
+            }
             Err(why) => {
-                tracing::warn!("nobody can join, because the captcha service fails: {why}");
-                Some(unavailable())
+                tracing::warn!("a visitor cannot join, because the captcha service fails: {why}");
+                Err(unavailable().into())
             }
         }
     }

@@ -8,6 +8,7 @@
 //! - `upload` reads its body and `proxy` passes it on, or `gateway` tells a gateway to do so
 //! - `refusal`: the answer to a request that may not
 //! - `joining` and `standing`: the requests of the waiting page; `staff_entry`: that of a pass
+//! - `proofs`: asks for a login or a captcha
 //! - `claiming` gives the badge to a called place, and `accounts` lets a place follow the login
 //! - `choice`: the product for which a visitor waits; `turn_report`: what has become of a turn
 //! - `entrance`: takes a spare seat; `readers` need none; `permit` lifts the limit of an address
@@ -29,6 +30,7 @@ mod joining;
 mod occupancy;
 mod permit;
 mod probe;
+mod proofs;
 mod proxy;
 mod readers;
 mod refusal;

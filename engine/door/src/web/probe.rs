@@ -29,7 +29,7 @@ pub(super) fn answer(visit: &Visit<'_>, peer: DoorPeer) -> DoorResponse {
         "state_ms": visit.room.view.load().made_ms,
         "has_rules": settings.rules_file.is_some(),
         "methods": ruled_methods(visit, visit.query()),
-        "needs_login": settings.login.as_ref().is_some_and(|login| login.page.is_some()),
+        "needs_login": settings.demands_login(),
         "watches_shop": settings.shop_health.address(settings.upstream.as_ref()).is_some(),
     });
     json(&body).with_cookie(cookies::OFFER, "", visit)

@@ -7,7 +7,7 @@ use std::time::Duration;
 
 use hyper::StatusCode;
 use serde::Serialize;
-use sluice_client::{LeaveLineOutcome, Standstill, UserId, UserKey, WishObstacle};
+use sluice_client::{LeaveLineOutcome, Standstill, UserKey, WishObstacle};
 
 use super::permit;
 use super::responses::{DoorResponse, ResponseHeaders, error, json};
@@ -16,8 +16,7 @@ use super::visit::Visit;
 use crate::room::{PlaceFate, RoomLine, RoomLines, RoomPhase, RoomView};
 use crate::seats::Seating;
 use crate::visitor::{
-    Badge, DoorKeys, Invitation, KeptPlace, LoginClaims, Puzzle, VisitorState, WaitingPlace,
-    cookies,
+    Badge, DoorKeys, KeptPlace, LoginClaims, Puzzle, VisitorState, WaitingPlace, cookies,
 };
 
 /// How often a visitor who is not called asks again. The public state says when it is earlier.
@@ -122,38 +121,6 @@ impl<'a> RoomVisit<'a> {
         let paused =
             matches!(self.lines.standstill(), Some(Standstill::Paused | Standstill::ShopDown));
         VisitorState::Admitted { is_new, paused }
-    }
-
-    /// The account that may join. An error is the state of a visitor who needs one.
-    pub(super) fn login(&self) -> Result<Option<LoginClaims>, Box<VisitorState>> {
-        let token_error = match self.visit.token() {
-            Some(Ok(login)) if login.has_expired(self.visit.now.ms) => Some("it has expired"),
-            Some(Ok(login)) => return Ok(Some(login)),
-            Some(Err(why)) => Some(why),
-            None => None,
-        };
-        let page = self.visit.door.settings.login.as_ref().and_then(|login| login.page.clone());
-        let Some(login_page) = page else { return Ok(None) };
-        Err(VisitorState::Login { login_page, token_error: token_error.map(str::to_owned) }.into())
-    }
-
-    /// Answers a visitor who has no place. `state` says why.
-    pub(super) fn invite(&self, state: fn(Invitation) -> VisitorState) -> DoorResponse {
-        let Visit { door, origin, now, .. } = *self.visit;
-        let login = match self.login() {
-            Ok(login) => login,
-            Err(state) => return self.state(&state),
-        };
-        let account = account_number(login.as_ref());
-        let tier = login.as_ref().map_or(0, |login| login.tier);
-        let own = self.lines.joined_by(login.map(|_| UserId(account)), tier);
-        let work = door.limits.work_for(origin.subscriber(), now);
-        self.state(&state(Invitation {
-            captcha: door.captcha.as_ref().map(|captcha| captcha.widget.clone()),
-            has_badge: self.visit.badge(self.keys, self.view).is_some(),
-            line_id: own.line.state.id,
-            ..Puzzle::new(work, account, now.ms).to_invitation(self.keys)
-        }))
     }
 
     pub(super) fn waiting(
