@@ -82,7 +82,7 @@ class Adapter(ABC):
         """Starts a new shop for the node with this HTTP URL, and gives the shop's URL.
 
         It sells `UNITS` of `SOCKS` and of each product. A shop with a stock of its own hands the
-        products over to Sluice. The twins then create those that Sluice lacks, and apply the drops.
+        products over to Sluice. For any other shop, the drop's file creates them.
         """
 
     @abstractmethod

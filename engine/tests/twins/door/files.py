@@ -38,7 +38,8 @@ class Drops:
         terms["drop"] = week + self.name
         terms["products"] = {week + name: it for name, it in terms["products"].items()}
         for product in [*terms["products"].values(), terms.get("each_product", {})]:
-            product.pop("stock", None)
+            if "stock" in product:
+                product["stock"] = UNITS
         terms.pop("closes", None)
         terms["opens"] = f"{datetime.now(UTC) + timedelta(days=7):%Y-%m-%dT%H:%MZ}"
         if not has_room:

@@ -9,7 +9,7 @@ from urllib.request import Request
 from programs import DEADLINE_S, Json, free_address, output, start, stop
 from twin import SETTINGS
 
-from .adapter import UNITS, Adapter
+from .adapter import Adapter
 from .browser import Browser
 from .faults import Relay
 from .files import WEEKS, Drops
@@ -40,7 +40,7 @@ class ShopSite(AsyncExitStack):
         self.folder.mkdir()
         ports = [f"--listen={self.native}", f"--http-listen={self.http}"]
         ports.append(f"--ops-listen={free_address()}")
-        self.start("serve", f"--data-dir={self.folder}/data", *ports, *SETTINGS.split())
+        self.start("serve", f"--data={self.folder}/data", *ports, *SETTINGS.split())
         await await_page(f"http://{self.http}/v1/sales")
         shop = adapter.running(f"http://{self.http}", self.drops.all_products())
         self.relay = Relay(await self.enter_async_context(shop))
@@ -53,9 +53,8 @@ class ShopSite(AsyncExitStack):
 
     async def apply_drops(self) -> None:
         for product in self.drops.all_products():
-            if (await self.ask(f"products/{product}"))["status"] == "unknown_product":
-                await self.command("product", "set-stock", product, str(UNITS))
-            await self.command("product", "close", product)
+            if (await self.ask(f"products/{product}")).get("code") != "unknown_product":
+                await self.command("product", "close", product)
         for week in WEEKS:
             file = self.folder / f"{week}drop.toml"
             file.write_text(self.drops.file(week, self.has_door), encoding="utf-8")
