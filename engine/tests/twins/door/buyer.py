@@ -122,14 +122,14 @@ class Buyer:
     async def dawdle(self) -> None:
         self.has_stale_ticket |= await self.site.turn_stage(self.browser) == "ticket"
         line = await self.site.ask(f"sales/{self.site.drops.name}/line")
-        await asyncio.sleep(line["ticket_ms"] / 1000 + READING_S)
+        await asyncio.sleep(int(line["ticket_ms"]) / 1000 + READING_S)
 
     async def click(
         self, action: Callable[[], Awaitable[None]], faults: tuple[str, ...] = ()
     ) -> None:
         for _ in range(1 + VISITS_OF_A_CLICK):
             self.browser.faults = list(faults)
-            await asyncio.sleep(READING_S)
+            pages = len(self.browser.history)
             try:
                 return await action()
             except (SentToRoom, Told) as refusal:
@@ -138,6 +138,8 @@ class Buyer:
                 await self.visit_room(refusal.link)
             finally:
                 self.browser.faults = []
+                if len(self.browser.history) > pages:
+                    await asyncio.sleep(READING_S)
         raise Broken(NO_LOOP, f"with {self.cart}, the room and the shop send her to each other")
 
     async def visit_room(self, link: str) -> None:

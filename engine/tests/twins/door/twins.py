@@ -95,6 +95,7 @@ async def audit(site: ShopSite, plans: list[Plan], outcome: Outcome) -> None:
     for product in site.drops.all_products():
         ordered = sum(plan.cart.get(product, 0) for plan in plans)
         stock = await site.ask(f"products/{product}")
-        if (stock["sold"], stock["held"]) != (ordered, 0):
-            facts = f"{site.folder.name}: the orders have {ordered} units, and the ledger {stock}"
+        sold, held = int(stock["sold"]), int(stock["held"])
+        if (sold, held) != (ordered, 0):
+            facts = f"{site.folder.name}: {product}: {ordered} ordered, {sold} sold, {held} held"
             outcome.findings.append((SAME_ORDER, facts))
