@@ -87,13 +87,19 @@ front:
         resource: {name: cpu, target: {type: Utilization, averageUtilization: 60}}
 
 # The waiting room in front of your shop. With it, the chart adds the account door.
-#   args: [--sale=drop, --upstream=http://shop:8000, --protect=/checkout, --trusted-proxy=10.0.0.0/8]
+#   args: [--upstream=http://shop:8000, --trusted-proxy=10.0.0.0/8]
+#   rules: |
+#     [[rule]]
+#     query = "drop=air"
+#     turn = "air"
+#     [otherwise]
+#     access = "open"
 # Optional: env, volumes and volumeMounts for a logo or a certificate, resources (it requests 1 core and
 # 256Mi), service (type, port, annotations), and autoscaler (2 to 20 pods, at 50 % of their request).
 door:
   enabled: false
   args: []
-  # The text of a file of rules, in place of --sale and --protect. A change restarts no pod.
+  # The text of its file of rules. A change restarts no pod.
   rules: ""
 
 # Each connector is a command of `sluice` that runs until it is stopped. It gets the addresses of the

@@ -65,7 +65,7 @@ def start_shop() -> None:
 
 def buy(door: str, buyer: str) -> None:
     """Waits at the door, holds a pair, pays, and finds the order in the table."""
-    curl = ["curl", "--silent", "--cacert", AUTHORITY, f"https://{door}/checkout?account={buyer}"]
+    curl = ["curl", "--silent", "--cacert", AUTHORITY, f"https://{door}/checkout?drop=sneakers&account={buyer}"]
     wait_for(f"the door of {door}", lambda: "not_admitted" in run(*curl))
     visitor = example("reference/door.md", "def solve").replace("http://127.0.0.1:7280", f"https://{door}")
     wait_for("a turn", lambda: "admitted" in run("env", f"SSL_CERT_FILE={AUTHORITY}", sys.executable, "-c", visitor))

@@ -123,8 +123,17 @@ fn a_lost_or_revoked_secret_does_not_come_back_unasked() {
 }
 
 #[test]
+fn without_a_path_the_rule_names_the_drop_in_the_query() {
+    let folder = PreparedFolder::new();
+    fs::remove_file(folder.path("shared/door/rules.toml")).unwrap();
+    folder.change("--upstream http://shop:8000 --sale air");
+    assert!(folder.read("shared/door/rules.toml").contains("query = \"drop=air\"\nturn = "));
+}
+
+#[test]
 fn the_edits_of_the_operator_stay() {
     let folder = PreparedFolder::new();
+    assert!(folder.read("shared/door/rules.toml").contains("\nturn = \"air\"\n"));
     folder.append("shared/door/rules.toml", "# Ours\n");
     folder.append("shared/sluice.toml", "[limits]\r\nconnections_max = 999\r\n");
     assert_eq!(folder.change(FIRST_RUN), "rules.toml sluice.toml");

@@ -81,6 +81,7 @@ fn a_prepared_folder_keeps_its_secrets_and_gets_another_host() {
     let sources = || ["shared", "tokens", "certificates"].map(|name| contents(&root.join(name)));
     let recorded = sources();
     prepare(&[]);
+    prepare(&["--upstream=http://shop:8000", "--sale=air", "--protect=/checkout"]);
     assert!(sources() == recorded, "a file of the operator has changed");
 
     let secret = recorded[0][Path::new("node/cluster.secret")];

@@ -258,7 +258,7 @@ impl ProductionFolder {
         if is_derived(path) { Ok(()) } else { File::open(directory)?.sync_all() }
     }
 
-    fn has_written(&self, path: &str, content: &[u8]) -> bool {
+    pub(super) fn has_written(&self, path: &str, content: &[u8]) -> bool {
         self.recorded.get(path).is_some_and(|checksums| checksums.contains(&checksum(content)))
     }
 

@@ -27,9 +27,9 @@ pub(super) struct ServiceArgs {
     upstream: Option<String>,
     /// Let the doors admit visitors to this drop or sale
     #[arg(long, value_name = "SALE", value_parser = parse_sale)]
-    #[arg(requires_all = ["upstream", "protect"])]
+    #[arg(requires = "upstream")]
     sale: Option<String>,
-    /// Let the doors require a turn for this path. Repeat it for more
+    /// Let the doors require a turn for this path, and not for ?drop=SALE. Repeat it for more
     #[arg(long, value_name = "PATH", value_parser = check_as::<PathPattern>, requires = "sale")]
     protect: Vec<String>,
     /// Add sinks that keep the orders in this database
@@ -87,11 +87,19 @@ impl ServiceArgs {
         hosts: &ProductionHosts,
     ) -> Result<(), CommandError> {
         let (Some(upstream), Some(sale)) = (&self.upstream, &self.sale) else { return Ok(()) };
-        let rules = format!(
-            "[[rule]]\npath = {}\nroom = {}\n\n[otherwise]\naccess = \"open\"\n",
-            Value::from(self.protect.clone()),
-            Value::from(sale.as_str()),
-        );
+        let condition = match self.protect.is_empty() {
+            true => format!("query = \"drop={sale}\""),
+            false => format!("path = {}", Value::from(self.protect.clone())),
+        };
+        let [released, rules] = ["room", "turn"].map(|effect| {
+            format!(
+                "[[rule]]\n{condition}\n{effect} = {}\n\n[otherwise]\naccess = \"open\"\n",
+                Value::from(sale.as_str()),
+            )
+        });
+        // The same flags leave the folder of an earlier release as it is.
+        let is_released = folder.has(RULES) && folder.has_written(RULES, released.as_bytes());
+        let rules = if is_released { released } else { rules };
         let earlier = folder.has(RULES).then(|| folder.text(RULES)).transpose()?;
         folder.derive(RULES, rules)?;
         if let Some(earlier) = earlier

@@ -3,7 +3,7 @@
 {{- if $door.enabled }}
 {{- $name := print (include "sluice.name" .) "-door" }}
 {{- $labels := include "sluice.labels" (list . "door") }}
-{{- if not $door.args }}{{ fail "set door.args to the flags of the door, such as --sale, --upstream and --protect" }}{{ end }}
+{{- if not $door.args }}{{ fail "set door.args to the flags of the door, such as --upstream, and door.rules to its rules" }}{{ end }}
 {{- $scheme := ternary "HTTPS" "HTTP" (contains "--tls-certificate" (join " " $door.args)) }}
 {{- $defaults := dict "resources" (dict "requests" (dict "cpu" "1" "memory" "256Mi"))
   "autoscaler" (dict "minReplicas" 2 "maxReplicas" 20 "metrics" (list (dict "type" "Resource"
