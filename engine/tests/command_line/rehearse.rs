@@ -172,6 +172,15 @@ fn a_presale_keeps_to_its_share_and_each_draw_gets_its_beacon() {
 }
 
 #[test]
+fn the_crowd_waits_for_the_list_to_open_and_has_each_proof() {
+    let terms = "limit = 2\nproducts.A.stock = 90\n[waiting_room]
+turn = '10m'\nlogin = true\ncaptcha = true\nlots_per_address = 1\nlist_opens = '10s'";
+    let flags = ["--customers", "100", "--paying", "100"];
+    let report = assert_verdict(&(as_drop(START) + terms), &flags, &[]);
+    assert_eq!(sum(&report["products"], "sold"), 90, "{report}");
+}
+
+#[test]
 fn a_capacity_counts_once() {
     let terms = "limit = 2
 capacities.HALL = 80

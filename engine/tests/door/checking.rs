@@ -75,7 +75,7 @@ fn the_check_recognises_a_protected_page_among_the_answers_of_a_shop() {
     assert_found(&output, "problem", "/checkout without a badge: /?pagename=checkout. ");
     assert_found(&output, "ok", "/cart needs a badge. 20 other spellings did not give its page.");
     assert_found(&output, "ok", "could not be compared with it: /en/app/ ");
-    assert_eq!(advice_in(&output), ["aliases", "logins"]);
+    assert_eq!(advice_in(&output), ["aliases", "payers", "other_customers", "logins"]);
 }
 
 #[test]
@@ -123,9 +123,96 @@ fn the_check_follows_the_rules_of_its_room() {
     let output = check(&site, door.address, &format!("dunk {paths}"));
     assert_found(&output, "ok", "A badge opens /?buy=7.");
     assert_found(&output, "problem", "No rule sends /air to the room dunk.");
-    assert_found(&output, "not_checked", "A rule names /cart for POST.");
+    assert_found(&output, "ok", "A rule names /cart for POST, and has stopped");
     assert_found(&output, "not_checked", "also needs a turn at /_sluice/rooms/air/");
-    assert_found(&check(&site, door.address, "later --protect /later"), "not_checked", "far off");
+    assert_found(&check(&site, door.address, "later --protect /later"), "ok", "A badge opens");
+}
+
+#[test]
+fn long_before_a_drop_the_check_finds_a_gateway_that_goes_around_the_door() {
+    let site = Site::without_sale();
+    site.plan_drop("air", "SHOE");
+    let rules = format!(
+        "[[rule]]\nquery = 'drop=air'\nturn = 'air'
+         [[rule]]\npath = '/api'\nmethod = 'POST'\nturn = 'air'\n{OTHERWISE_OPEN}"
+    );
+    let door = site.door_with_rules(&rules, &[]);
+    door.visitor("192.0.2.1").assert_sent_to("shop", "/cart?drop=air");
+    let arguments = "air --protect /cart?drop=air --protect /api --open /cart";
+    let output = check(&site, door.address, arguments);
+    assert_found(&output, "ok", "A badge opens /cart?drop=air.");
+    assert_found(&output, "ok", "No rule of a drop stops /cart.");
+    assert_eq!(output["outcome"], "checked", "{output:#}");
+    assert_eq!(advice_in(&output), ["logins"]);
+
+    let upstream = door.address;
+    let gateway = start_server(move |head| match head.contains(" /_sluice/") {
+        true => pass_on(head, upstream),
+        false => "HTTP/1.0 200 OK\r\n\r\nThe shop".to_owned(),
+    });
+    let output = check(&site, gateway, arguments);
+    assert_found(&output, "problem", "/cart?drop=air without a badge gives the status 200");
+    assert_found(&output, "problem", "/api for POST, but a request");
+}
+
+#[test]
+fn the_check_names_the_rules_that_stop_payers_and_the_buyers_of_other_goods() {
+    let site = Site::with_running_drops(&["air", "old"]);
+    site.done("drop end old --yes");
+    site.plan_drop("dunk", "dunk");
+    let rules = format!(
+        "[[rule]]\npath = '/cart'\nturn = ['air', 'dunk']
+         [[rule]]\npath = '/checkout'\nroom = 'air'
+         [[rule]]\npath = '/checkout'\nroom = 'dunk'
+         [[rule]]\npath = '/checkout'\nroom = 'old'\n{OTHERWISE_OPEN}"
+    );
+    let door = site.door_with_rules(&rules, &[]);
+    let output = check(&site, door.address, "air --protect /cart --open /cart?add=SOCKS");
+    assert_found(&output, "problem", "The buyers of air are stopped by rule 3 (/checkout)");
+    assert_found(&output, "problem", "The buyers of dunk are stopped by rule 2 (/checkout)");
+    assert_found(&output, "problem", "/cart?add=SOCKS is closed by rule 1 (/cart).");
+    assert_eq!(output.to_string().matches(r#""problem""#).count(), 3, "{output:#}");
+    assert!(output["advice"].to_string().contains("cannot pay under rule 2 (/checkout)."));
+    let public = door.visitor("192.0.2.1").get("/_sluice/probe").json();
+    assert!(!public.to_string().contains("dunk"), "{public}");
+}
+
+#[test]
+fn the_check_names_a_login_page_and_a_health_probe_that_do_not_work() {
+    let site = Site::selling(1);
+    let shop = start_server(|head| match head.split(' ').nth(1).unwrap() {
+        "/login" => "HTTP/1.0 302 Found\r\nLocation: /checkout/login\r\n\r\n".to_owned(),
+        _ => "HTTP/1.0 400 Bad Request\r\n\r\n".to_owned(),
+    });
+    let secret = format!("--login-secret-file={}", site.file("secret", "s".repeat(32)).display());
+    for (page, words) in [("/login", "/checkout/login leads back"), ("/in", "page /in gives")] {
+        let door = door_before(&site, shop, &[&secret, "--login-page", page]);
+        let probe = || door.visitor("").get("/_sluice/probe").json();
+        wait_until("a probe of the shop", || probe()["useless_health_status"] == 400);
+        let output = check(&site, door.address, "drop --protect /checkout");
+        assert_found(&output, "problem", words);
+        assert!(advice_in(&output).contains(&"shop_health"), "{output:#}");
+    }
+}
+
+#[test]
+fn both_checks_name_what_the_file_needs_and_a_door_lacks() {
+    let site = Site::without_sale();
+    let file = "drop = 'drop'\nopens = '2037-01-15T10:00Z'\nproducts.A.stock = 9
+        waiting_room = { login = true, captcha = true, lots_per_address = 3 }";
+    site.done(&format!("apply {}", site.file("drop.toml", file).display()));
+    let secret = format!("--login-secret-file={}", site.file("secret", "s".repeat(32)).display());
+    for flags in [&[secret.as_str(), "--login-page=/login", "--login-if-needed"][..], &[]] {
+        let door = door_before(&site, site.shop.address, flags);
+        let output = check(&site, door.address, "drop --protect /checkout");
+        assert_found(&output, "problem", "has no --captcha");
+        let (exit, drop) = site.node.run_command("drop check drop");
+        let both = format!("{output}{drop}");
+        assert!(exit == 1 && both.contains("door_without_captcha"), "{both}");
+        for words in ["no --login-page", "no way to join", "door_without_login", "no_way_past"] {
+            assert_eq!(both.contains(words), flags.is_empty(), "{words}: {both}");
+        }
+    }
 }
 
 #[test]

@@ -18,6 +18,9 @@ pub(super) struct DoorCheckArgs {
     /// Expect that this path needs a turn. It can have a query. Repeat it for more
     #[arg(long, value_name = "PATH", required = true, value_parser = parse_target)]
     protect: Vec<String>,
+    /// Expect that payers or other customers pass this path without one. Repeat it for more
+    #[arg(long, value_name = "PATH", value_parser = parse_target)]
+    open: Vec<String>,
     /// Expect that pages of this origin can call the first path. Repeat it for more
     #[arg(long, value_name = "ORIGIN", value_parser = SiteUrl::parse_origin)]
     storefront: Vec<SiteUrl>,
@@ -41,6 +44,7 @@ impl DoorCheckArgs {
             sale: name.clone(),
             site: self.site.clone(),
             protected: self.protect.clone(),
+            open: self.open.clone(),
             storefronts: self.storefront.clone(),
             origins: self.origin.clone(),
             echo: self.echo.as_ref().map(PathPattern::example),

@@ -21,9 +21,8 @@ use crate::command::output::{CommandError, Exit, printer};
 /// The end of `sluice door --help`.
 const EXAMPLES: &str = "\
 Examples:
-  sluice door --sale drop --upstream http://127.0.0.1:8000 --protect /checkout
-  sluice door --sale drop --trusted-proxy 10.0.0.7 --protect /checkout
   sluice door --rules rules.toml --upstream http://127.0.0.1:8000
+  sluice door --rules rules.toml --trusted-proxy 10.0.0.7
   sluice door capacity shop --visitors 200 --rate 10/s";
 
 /// Run a waiting room in front of a shop.

@@ -6,12 +6,15 @@
 //! - `plan`: what to check, and the results; `run`: sends requests, and collects findings
 //! - `routing`: the way to the door, with its caches and proxies
 //! - `protection`: the protected paths; `aliases`: their other addresses
-//! - `shop`: forged headers, and ways around the door
+//! - `bystanders`: whom else the rules stop; `joining`: logins, captchas and lots
+//! - `shop`: its health, forged headers, and ways around the door
 //! - `storefront`: requests from another origin
 //! - `advice`: settings that work, but have a known weakness
 
 mod advice;
 mod aliases;
+mod bystanders;
+mod joining;
 mod plan;
 mod protection;
 mod routing;
@@ -25,7 +28,7 @@ use crate::error::DoorError;
 use crate::http_client::{site_client, tls_for};
 use crate::room::{RoomFacts, RoomPhase, named_base};
 use crate::staff::{ended_drop, reader_of, unknown_sale};
-use crate::visitor::{Badge, DoorKeys, cookies};
+use crate::visitor::{Badge, DoorKeys, StaffPass, cookies};
 pub use plan::{CheckAdvice, CheckFinding, CheckPlan, CheckResult, DoorCheckReport};
 use run::{CheckRun, GENUINE_VISITOR};
 
@@ -48,6 +51,7 @@ pub async fn check(client: &Client, plan: &CheckPlan) -> Result<DoorCheckReport,
         plan,
         http: site_client(tls_for(secure, plan.trust.as_deref())?),
         base: named_base(&plan.sale),
+        guard_cookie: None,
         report: DoorCheckReport::default(),
     };
     let seen = run.check_routes().await;
@@ -65,18 +69,25 @@ pub async fn check(client: &Client, plan: &CheckPlan) -> Result<DoorCheckReport,
                 ticket: Some(Ticket::from_bytes([0; _])),
             };
             let cookie = format!("{}={}", cookies::BADGE, badge.seal(&keys));
+            if seen["guards"] == false {
+                run.guard_cookie = Some(format!("{}={}", cookies::CHECK, plan.sale));
+            }
             let mut refused = None;
             for target in &plan.protected {
                 if run.check_protection(target, &cookie).await {
                     refused.get_or_insert(target.as_str());
                 }
             }
+            let has_tickets = facts.lines().is_some_and(|lines| lines.front().seats.is_none());
+            let pass = StaffPass::new(badge.expires_ms).seal(&keys);
+            run.check_bystanders(&format!("{}={pass}", cookies::PASS), has_tickets).await;
+            run.check_joining(&seen, facts.added()).await;
+            run.check_health().await;
             run.check_headers(&cookie).await;
             for storefront in &plan.storefronts {
                 run.check_storefront(storefront, refused, &cookie).await;
             }
-            let has_tickets = facts.lines().is_some_and(|lines| lines.front().seats.is_none());
-            run.give_advice(&seen, has_tickets).await;
+            run.give_advice(&seen, has_tickets, facts.added()).await;
         }
         (Some(_), None) => {}
     }

@@ -15,6 +15,8 @@ pub struct CheckPlan {
     pub site: SiteUrl,
     /// The paths that should need a badge. Each can have a query.
     pub protected: Vec<String>,
+    /// The paths of payers and other customers, which should need none.
+    pub open: Vec<String>,
     /// The shop's own servers, which visitors should not reach.
     pub origins: Vec<SiteUrl>,
     /// The origins whose pages call the site.

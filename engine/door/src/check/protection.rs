@@ -3,8 +3,8 @@
 use hyper::header::LOCATION;
 
 use super::run::{
-    CheckRun, FORGED_VISITOR, describe, header_of, is_sent_to_wait, is_success, is_unanswered,
-    json_of,
+    CheckRun, FORGED_VISITOR, MISSING_NAME, describe, header_of, is_sent_to_wait, is_success,
+    is_unanswered, json_of,
 };
 
 impl CheckRun<'_> {
@@ -13,29 +13,47 @@ impl CheckRun<'_> {
         let probe = json_of(&self.ask_door(&format!("probe?{path}"), &[]).await);
         // A door of an earlier release does not name the methods.
         let methods: Option<Vec<String>> = serde_json::from_value(probe["methods"].clone()).ok();
+        let is_idle = probe["guards"] == false && probe["guards_for_check"] != true;
         let sale = &self.plan.sale;
         match methods.filter(|_| probe["has_rules"] == true) {
             Some(methods) if methods.is_empty() => {
                 self.problem("protection", format!("No rule sends {path} to the room {sale}."));
             }
-            Some(_) if probe["guards"] == false => self.not_checked(
+            Some(_) if is_idle => self.not_checked(
                 "protection",
                 format!(
                     "A rule names {path}, but everybody passes while {sale} is far off or over. \
                      Check again in a trial, or shortly before the start."
                 ),
             ),
-            Some(methods) if !methods.iter().any(|it| it == "GET") => self.not_checked(
-                "protection",
-                format!(
-                    "A rule names {path} for {}. Such a request could place an order, so it was \
-                     not sent.",
-                    methods.join(", ")
-                ),
-            ),
+            Some(methods) if !methods.iter().any(|it| it == "GET") => {
+                self.try_other_methods(path, &methods.join(", ")).await;
+            }
             _ => return self.try_path(path, cookie).await,
         }
         false
+    }
+
+    /// A real POST could place an order. The door takes a GET with an override for any method.
+    async fn try_other_methods(&mut self, path: &str, methods: &str) {
+        const CODE: &str = "protection";
+        // A cache may rightly have the page of the path itself.
+        let target = format!("{path}{}{MISSING_NAME}", if path.contains('?') { '&' } else { '?' });
+        let fetched =
+            self.get(&self.plan.site, &target, &[("x-http-method-override", "GET")]).await;
+        if is_sent_to_wait(&fetched) {
+            let message = format!(
+                "A rule names {path} for {methods}, and has stopped a harmless request in its \
+                 place."
+            );
+            return self.ok(CODE, message);
+        }
+        let message = format!(
+            "A rule names {path} for {methods}, but a request that it should stop gives {}. Let \
+             the gateway ask the door about every path, with all headers.",
+            describe(&fetched)
+        );
+        self.problem(CODE, message);
     }
 
     async fn try_path(&mut self, path: &str, cookie: &str) -> bool {
@@ -50,7 +68,7 @@ impl CheckRun<'_> {
                 _ if header_of(&plain, LOCATION).contains("/_sluice/") => {
                     "The gateway must keep the door's Location as it is"
                 }
-                _ => "Add it to --protect, and let the gateway ask the door about every path",
+                _ => "Protect it, and let the gateway ask the door about every path",
             };
             self.problem(
                 "protection",

@@ -21,6 +21,8 @@ pub(super) struct CheckRun<'a> {
     pub(super) http: SiteClient,
     /// The folder of the room's routes.
     pub(super) base: String,
+    /// While the drop is far off: the cookie that makes the door apply its rules to the sender.
+    pub(super) guard_cookie: Option<String>,
     pub(super) report: DoorCheckReport,
 }
 
@@ -49,9 +51,18 @@ impl CheckRun<'_> {
         url: String,
         headers: &[(&str, &str)],
     ) -> Fetched {
+        // A preflight has no cookies.
+        let guard_cookie = self.guard_cookie.as_deref().filter(|_| method == Method::GET);
         let mut request = Request::builder().method(method).uri(url);
+        let mut cookies = Vec::from_iter(guard_cookie);
         for (name, value) in headers.iter().filter(|(_, value)| !value.is_empty()) {
-            request = request.header(*name, *value);
+            match *name {
+                "cookie" => cookies.push(value),
+                _ => request = request.header(*name, *value),
+            }
+        }
+        if !cookies.is_empty() {
+            request = request.header("cookie", cookies.join("; "));
         }
         fetch(&self.http, request.body(Body::empty()).map_err(|error| error.to_string())?).await
     }

@@ -1,8 +1,22 @@
 //! Checks that the shop believes no forged header, and cannot be reached around the door.
 
-use super::run::{CheckRun, FORGED_VISITOR, Fetched, GENUINE_VISITOR, describe, is_sent_to_wait};
+use super::run::{
+    CheckRun, FORGED_VISITOR, Fetched, GENUINE_VISITOR, describe, is_sent_to_wait, json_of,
+};
 
 impl CheckRun<'_> {
+    pub(super) async fn check_health(&mut self) {
+        let probe = json_of(&self.ask_door("probe", &[]).await);
+        if let Some(status) = probe["useless_health_status"].as_u64() {
+            let message = format!(
+                "The shop answers the door's health probe with the status {status}, which it may \
+                 also give in an outage. Put your site first in `hosts` of the rules, or name a \
+                 page that gives 200 with --shop-health."
+            );
+            self.advise("shop_health", message);
+        }
+    }
+
     pub(super) async fn check_headers(&mut self, cookie: &str) {
         const CODE: &str = "forged_headers";
         let Some(echo) = &self.plan.echo else {

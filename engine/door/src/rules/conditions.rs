@@ -27,6 +27,16 @@ pub(crate) enum RuleEffect {
     Bypass,
 }
 
+impl RuleEffect {
+    /// `None` if no later rule applies.
+    pub(crate) fn rooms(&self) -> Option<&[Arc<Room>]> {
+        match self {
+            Self::Rooms(rooms) | Self::Turn(rooms) => Some(rooms),
+            Self::Open | Self::Bypass => None,
+        }
+    }
+}
+
 pub(super) struct DoorRule {
     pub(super) conditions: RuleConditions,
     pub(super) effect: RuleEffect,

@@ -6,9 +6,11 @@
 //! - `conditions`: whether a request matches a rule
 //! - `query`: the same for its parameters
 //! - `file`: reads the rules from a file
+//! - `outline`: describes them for `sluice door check`
 
 mod conditions;
 mod file;
+mod outline;
 mod query;
 
 use std::cmp::Reverse;
@@ -24,6 +26,7 @@ use conditions::{DoorRule, RuleConditions};
 pub(crate) use conditions::{RuleEffect, RuledRequest, has_method_override};
 pub use file::check_rules;
 pub(crate) use file::read_rules_text;
+pub(crate) use outline::RuleOutline;
 
 /// The rules of a door at one time.
 pub(crate) struct DoorRules {

@@ -7,7 +7,7 @@
 use std::borrow::Cow;
 use std::str::FromStr;
 
-use percent_encoding::percent_decode_str;
+use percent_encoding::{AsciiSet, NON_ALPHANUMERIC, percent_decode_str, percent_encode};
 
 /// Parameters that a request must all have, such as `route=cart&id=7`.
 pub(super) struct QueryPattern(Vec<ParameterPattern>);
@@ -35,6 +35,16 @@ impl FromStr for QueryPattern {
 }
 
 impl QueryPattern {
+    /// A query that it matches.
+    pub(super) fn example(&self) -> String {
+        const UNSAFE: &AsciiSet = &NON_ALPHANUMERIC.remove(b'-').remove(b'_').remove(b'.');
+        let pair = |own: &ParameterPattern| {
+            let value = own.value.as_ref().map_or(&[][..], |value| &value.exact);
+            format!("{}={}", percent_encode(&own.name, UNSAFE), percent_encode(value, UNSAFE))
+        };
+        self.0.iter().map(pair).collect::<Vec<_>>().join("&")
+    }
+
     /// Whether some server could find these parameters in the query.
     pub(super) fn may_match(&self, query: &str) -> bool {
         self.is_found(query, ValuePattern::may_match)

@@ -267,7 +267,7 @@ pub(super) fn find_place(visit: &Visit<'_>, room: &Arc<Room>) -> Option<KeptPlac
     Visit { room, ..*visit }.place(room.keys.load().as_ref()?)
 }
 
-fn find_pass(visit: &Visit<'_>, room: &Room) -> Option<StaffPass> {
+pub(super) fn find_pass(visit: &Visit<'_>, room: &Room) -> Option<StaffPass> {
     let mut values = cookies::room_values(visit.headers, cookies::PASS, &room.sale);
     values.find_map(|sealed| StaffPass::open(sealed, room.keys.load().as_ref()?, visit.now.ms))
 }

@@ -56,6 +56,23 @@ pub(crate) enum WantedStock {
 }
 
 impl WantedDrop {
+    /// Those of its keys that a cluster with ledger format 4 cannot store.
+    pub fn newer_keys(&self) -> Vec<&'static str> {
+        let terms = &self.rules.added;
+        let room = self.rules.room.unwrap_or_default().added;
+        let keys = [
+            ("title", !terms.title.is_empty()),
+            ("payment_hold", terms.payment_hold_ms > 0),
+            ("slow_payment_hold", terms.slow_payment_hold_ms > 0),
+            ("turn", room.turn_ms > 0),
+            ("login", room.needs_login),
+            ("captcha", room.needs_captcha),
+            ("list_opens", room.list_opens_ms > 0),
+            ("lots_per_address", room.lots_per_address > 0),
+        ];
+        keys.into_iter().filter_map(|(key, is_set)| is_set.then_some(key)).collect()
+    }
+
     /// Replaces the stock of a product with a count of its unsold units.
     pub fn set_count(&mut self, product: &ProductKey, units: u32, taken_ms: Option<u64>) {
         self.counts.insert(product.clone(), WantedStock::Count { units, taken_ms });

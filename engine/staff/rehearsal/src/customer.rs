@@ -5,6 +5,7 @@ use std::ops::Range;
 use serde::Serialize;
 use sluice_client::outcome::Outcome;
 use sluice_client::{Cart, ClaimOutcome, Error, Place, ReservationKey, Ticket, UserKey};
+use sluice_protocol::drops::NEVER;
 use sluice_protocol::report::{Report, ReportStatus};
 
 use crate::shop::RehearsalShop;
@@ -150,7 +151,10 @@ impl Customer {
         if report.status == ReportStatus::Closed {
             self.disappoint(Disappointment::Closed);
         }
-        Ok(Vec::from_iter(self.retry_ms(&report, now_ms).map(|ms| (ms, CustomerStep::Join))))
+        // The waiting page joins by itself when the list opens.
+        let opens_ms = report.opens_ms.filter(|ms| (now_ms + 1..NEVER).contains(ms));
+        let again_ms = opens_ms.or_else(|| self.retry_ms(&report, now_ms));
+        Ok(Vec::from_iter(again_ms.map(|ms| (ms, CustomerStep::Join))))
     }
 
     async fn claim(&mut self, shop: &RehearsalShop, now_ms: u64) -> Result<NextSteps, Error> {

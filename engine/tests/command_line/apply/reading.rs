@@ -77,6 +77,28 @@ fn a_plan_foretells_the_check_and_an_export_rebuilds_the_drop() {
 }
 
 #[test]
+fn the_keys_for_the_door_are_stored_exported_and_removed() {
+    let shop = TestShop::start();
+    let plain = "drop = 'drop'\nlimit = 2\nproducts.A.stock = 9\n[waiting_room]\n";
+    let keys =
+        "turn = '10m'\nlogin = true\ncaptcha = true\nlist_opens = '1d'\nlots_per_address = 3";
+    let applied = apply(&shop, &format!("title = '鞋 \"Air\"'\n{plain}{keys}"), "", "applied");
+    assert_says(&applied, "changes", "customers can join: from 1d before each draw");
+    assert!(!applied["problems"].to_string().contains("no_turn"), "{applied}");
+    let room = terms(&shop).room.unwrap().added;
+    assert_eq!((room.turn_ms, room.list_opens_ms, room.lots_per_address), (600_000, 86_400_000, 3));
+    assert!(room.needs_login && room.needs_captcha);
+    assert_eq!(terms(&shop).added.title, "鞋 \"Air\"");
+    apply(&shop, &shop.run("sluice drop export drop"), "--overwrite --dry-run", "unchanged");
+
+    let removed = apply(&shop, plain, "", "applied");
+    assert_eq!(removed["changes"].as_array().unwrap().len(), 6, "{removed}");
+    assert_says(&removed, "problems", "no_turn");
+    let single = apply(&shop, &plain.replace("= 2", "= 1"), "", "applied");
+    assert!(!single["problems"].to_string().contains("no_turn"), "{single}");
+}
+
+#[test]
 fn a_mistake_has_its_line_and_its_way_out() {
     let shop = TestShop::start();
     let head = format!("{LIVE}time_zone = 'Europe/Berlin'\n");
@@ -93,6 +115,12 @@ fn a_mistake_has_its_line_and_its_way_out() {
         ("payment_hold = '25h'", "to 1d"),
         ("payment_hold = '0s'", "to 1d"),
         ("slow_payment_hold = '15d'", "to 14d"),
+        ("title = \"a\\nb\"", "one line"),
+        ("waiting_room.turn = '3h'", "to 2h"),
+        ("waiting_room.login = 'yes'", "true or false"),
+        ("waiting_room.lots_per_address = 0", "for no limit"),
+        ("waiting_room.lots_per_address = 101", "1 to 100"),
+        ("waiting_room = { list_opens = '5m', list_closes = '5m' }", "closes 5m before"),
         ("slots = []", "a list of slots"),
         ("slots = ['10']", "no hour"),
         ("slots = ['10:00+02:00']", "no hour"),

@@ -70,6 +70,7 @@ fn a_drop_its_door_and_its_sink_of_the_fourth_release_go_on() {
         shop.expect(&old, "line show first", &json!({ "seed": seed }));
         shop.ok(&old, "sale close first");
         shop.sell_second_drop(&old, new);
+        shop.refuse_released_door(&old, new);
 
         shop.compare_nodes_and_table(&old).await;
         shop.add_rounds_to_table(new);
@@ -96,6 +97,10 @@ fn carts_in_a_drop_its_door_and_its_sink_of_the_fifth_release_go_on() {
         shop.ok(&old, "drop start first --yes");
         shop.hold_cart(&old, &mut waiting[0], 0);
         let client = shop.harness.client().await;
+        let file = tempfile::NamedTempFile::new().unwrap();
+        std::fs::write(&file, "drop = 'third'\nwaiting_room.turn = '10m'").unwrap();
+        let refused = shop.command(new, &format!("apply {}", file.path().display())).output();
+        assert!(format!("{refused:?}").contains("the file sets `turn`"), "{refused:?}");
 
         for ((node, leader), visitor) in [(1, 2), (2, 1), (3, 1)].into_iter().zip(&mut waiting[1..])
         {
@@ -119,6 +124,7 @@ fn carts_in_a_drop_its_door_and_its_sink_of_the_fifth_release_go_on() {
         shop.apply(&old, NEW_FILE);
         shop.ok(&old, "drop start second --yes");
         shop.hold_cart(&old, &mut shop.start_door(&old, "second").joined(), 4);
+        shop.refuse_released_door(&old, new);
         shop.compare_nodes_and_table(new).await;
         drop((sink, doors));
         shop.harness.stop_and_compare().await;
@@ -165,6 +171,26 @@ impl UpgradedShop {
         }
         door.wait_for("phase", "sold_out");
         self.expect(old, "product show SHOE", &json!({ "free": 2, "held": 3, "sold": 4 }));
+    }
+
+    /// A released door serves a drop only while its file has no setting for joins.
+    fn refuse_released_door(&self, old: &Path, new: &Path) {
+        let file = "drop = 'guarded'\nproducts.HAT.stock = 1\n[waiting_room]\nwave = '1s'";
+        self.apply(new, file);
+        let door = self.start_door(old, "guarded");
+        for setting in
+            ["login = true", "captcha = true", "list_opens = '1d'", "lots_per_address = 3"]
+        {
+            self.apply(new, &format!("{file}\n{setting}"));
+            let mut visitor = Visitor::new(door.address, "");
+            let solved = json!(visitor.solve());
+            assert_eq!(visitor.call("join", &solved).status, 503, "{setting}");
+        }
+        self.expect(new, "line show guarded", &json!({ "early_joins": 0 }));
+        wait_until("the older door", || self.ok(new, "door show guarded")["older_doors"] == 1);
+        self.start_door(new, "guarded").joined();
+        self.apply(new, file);
+        door.joined();
     }
 
     /// They cannot keep a line that is off, so today's command removes it.

@@ -3,7 +3,7 @@
 use std::path::PathBuf;
 
 use clap::Args;
-use sluice_client::{Client, ProductKey};
+use sluice_client::{Client, Error, ProductKey};
 use sluice_drop::{
     DropError, DropPlan, PlanOptions, SalePlan, ShopFile, ShopZone, WantedDrop, WantedSale,
     read_shop_file,
@@ -83,7 +83,8 @@ impl ApplyArgs {
     }
 
     async fn apply_drop(&self, client: &Client, wanted: &WantedDrop) -> Result<Exit, CommandError> {
-        let plan = DropPlan::read(client, wanted, &self.options()).await?;
+        let plan = DropPlan::read(client, wanted, &self.options()).await;
+        let plan = plan.map_err(|error| with_newer_keys(error, wanted))?;
         let view = PlanView::of_drop(wanted.name, &plan);
         self.show(&view, &wanted.zone)?;
         if self.dry_run {
@@ -178,6 +179,15 @@ fn report_stage(view: &PlanView<'_>, stage: &str) {
     if view.changes.len() > QUICK_CHANGES_MAX {
         printer::report(stage);
     }
+}
+
+/// Names the keys that an older cluster lacks.
+fn with_newer_keys(error: DropError, wanted: &WantedDrop) -> CommandError {
+    let keys = wanted.newer_keys().join("`, `");
+    if keys.is_empty() || !matches!(error, DropError::Cluster(Error::NeedsUpgrade)) {
+        return error.into();
+    }
+    CommandError::from(error).concerning(format!("the file sets `{keys}`"))
 }
 
 impl From<DropError> for CommandError {

@@ -2,9 +2,10 @@
 //! of the shop lead through it.
 
 use sluice_client::{Client, Standstill};
-use sluice_drop::DropDemand;
+use sluice_drop::{DropDemand, ProblemSeverity};
 
 use super::report::DropFinding;
+use crate::command::admission::sale::doors::door_problems;
 use crate::command::output::CommandError;
 
 pub(super) async fn check(
@@ -18,14 +19,20 @@ pub(super) async fn check(
     let mut findings = vec![match count_doors(client, name).await? {
         0 => {
             let text = format!(
-                "No door serves its waiting room. Start `sluice door --sale {name}`, or add the \
-                drop to the rules of your doors. With your own waiting page, pass --skip door."
+                "No door serves its waiting room. Add a rule with turn = \"{name}\" to the \
+                rules of your doors. With your own waiting page, pass --skip door."
             );
             DropFinding::error("no_door", text)
         }
         1 => DropFinding::hint("one_door", "Only one door runs. Start a second one."),
         doors => DropFinding::ok(format!("{doors} doors serve its waiting room.")),
     }];
+    for problem in door_problems(client, name).await? {
+        findings.push(match problem.severity {
+            ProblemSeverity::Error => DropFinding::error(problem.code, problem.message),
+            ProblemSeverity::Hint => DropFinding::hint(problem.code, problem.message),
+        });
+    }
     let standstill = client.room(name).await?.and_then(|room| room.standstill);
     if standstill == Some(Standstill::Off) {
         let text = format!("The room is off, so everybody passes. Run `sluice door on {name}`.");

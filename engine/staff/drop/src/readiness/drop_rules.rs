@@ -116,6 +116,15 @@ pub(super) const DROP_RULES: &[ReadinessRule<DropCatalogue>] = &[
     },
     ReadinessRule {
         severity: ProblemSeverity::Hint,
+        code: "no_turn",
+        message: "A customer may buy several units, but cannot add to a cart after its first \
+            hold. To allow this, set `turn` in `[waiting_room]`.",
+        applies: |drop| {
+            drop.terms.room.is_some_and(|room| room.added.turn_ms == 0) && allows_several(drop)
+        },
+    },
+    ReadinessRule {
+        severity: ProblemSeverity::Hint,
         code: "no_beacon",
         message: "The waiting room has no beacon, so its order cannot be proven. To prove it, set \
             `beacon`.",
@@ -136,6 +145,14 @@ pub(super) const DROP_RULES: &[ReadinessRule<DropCatalogue>] = &[
         applies: |drop| drop.has_keys && drop.terms.room.is_some(),
     },
 ];
+
+/// Whether the limits let some customer buy more than one unit.
+fn allows_several(drop: &DropCatalogue) -> bool {
+    let offers = || drop.offers().filter(|(product, _)| !product.is_capacity).map(|(_, it)| it);
+    let has_several = offers().count() > 1
+        || offers().any(|it| it.limit != 1 || it.tiers.values().any(|tier| tier.limit > 1));
+    drop.terms.limit != 1 && has_several
+}
 
 /// When the value appears that the present draw lacks.
 fn missing_value_ms(drop: &DropCatalogue, is_drawn: bool) -> Option<u64> {
