@@ -3,8 +3,9 @@
 use sluice_ledger::command::{ClaimCommand, CommandBatch, MovePlaceCommand};
 use sluice_ledger::settings::LedgerSettings;
 use sluice_protocol::drops::{
-    CommitDropItem, DropCalendar, DropChange, DropPartItem, DropSubject, DropTerms, NEVER,
-    OfferTerms, OfferTier, Packed, ReadDropItem, RoomTerms, RoundPage, SteerAction, SteerSaleItem,
+    ChangeHead, CommitDropItem, DropCalendar, DropChange, DropPartItem, DropSubject, DropTerms,
+    NEVER, OfferTerms, OfferTier, Packed, ReadDropItem, RoomTerms, RoundPage, SteerAction,
+    SteerSaleItem,
 };
 use sluice_protocol::line::{LineReply, LineView, Place, PlaceClaims};
 use sluice_protocol::ticket::{KeySecret, TicketKey};
@@ -57,7 +58,7 @@ impl SaleWithLine {
         let ledger = &self.observed.ledger;
         let revision =
             ledger.sale_named(sale_name()).map_or(0, |it| ledger.drop_status(it).revision);
-        let (number, bytes) = (ledger.index(), change.to_packed());
+        let (number, bytes) = (ledger.index(), ChangeHead::of(change).pack_change(change));
         self.apply(CommandBatch::StageDrop(DropPartItem::split(number, &bytes)));
         let item =
             CommitDropItem::new(sale_name(), revision, number, bytes.len(), KeySecret([1; 32]));
