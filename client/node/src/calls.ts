@@ -6,7 +6,7 @@ import type { CallOptions, Fields, Item, Name, Route } from "./request.js";
 import * as routes from "./routes.js";
 import type {
   Announcement, Answer, Availability, Ban, Draw, DropResults, DropState, EventBatch, EventKind,
-  Group, KeyLimit, Line, Order, Product, Rate, Reservation, ReturnTerms, Sale, TakenEvents,
+  Group, KeyLimit, Line, Order, Product, Rate, Reservation, ReturnTerms, Sale, TakenEvents, Turn,
 } from "./types.js";
 
 export interface ReserveOptions extends CallOptions {
@@ -667,6 +667,16 @@ export abstract class Calls {
    */
   showDropResults(drop: string, options?: ShowDropResultsOptions): Promise<DropResults | undefined> {
     return this.read("DropResults", routes.SHOW_DROP_RESULTS, { drop }, options);
+  }
+
+  /**
+   * Read what has become of the last ticket that a waiting room has given to a user. `undefined` if
+   * it does not exist.
+   * @param drop The name of the drop.
+   * @param user The user whom the ticket names. A cart can have another.
+   */
+  showTurn(drop: string, user: Name, options?: CallOptions): Promise<Turn | undefined> {
+    return this.read("Turn", routes.SHOW_TURN, { drop, user }, options);
   }
 
   /**

@@ -167,6 +167,10 @@ export const SHOW_DROP_RESULTS: Route = {
   operation: "showDropResults", method: "GET", path: "/v1/drops/{drop}/results", lane: "alone",
   takesId: false, query: ["slotMs"], waitMs: 0, isView: true,
 };
+export const SHOW_TURN: Route = {
+  operation: "showTurn", method: "GET", path: "/v1/drops/{drop}/turns/{user}", lane: "alone",
+  takesId: false, query: [], waitMs: 0, isView: true,
+};
 export const PAUSE_DROP: Route = {
   operation: "pauseDrop", method: "POST", path: "/v1/drops/{drop}/pause", lane: "alone",
   takesId: false, query: [], waitMs: 0, isView: false,

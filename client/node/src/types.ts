@@ -169,6 +169,10 @@ export interface Availability {
   readonly drop?: string;
   /** Otherwise its sale, if it has one. */
   readonly sale?: string;
+  /** The drop, if it sells through a waiting room. Only `available` has it. */
+  readonly room?: string;
+  /** How long a turn lasts, if this room gives turns. */
+  readonly turnMs?: number;
 }
 
 /** The stock and the terms of a product. */
@@ -311,6 +315,14 @@ export interface DropResults {
   readonly byProduct: readonly ProductResults[];
   /** The present round, and the remembered rounds and trials that have had orders or joins. */
   readonly byRound: readonly RoundResults[];
+}
+
+/** What has become of the last ticket of a user. */
+export interface Turn {
+  /** `none`, `ticket`, `shopping`, `holding`, `paid` or `over`. */
+  readonly stage: string;
+  /** The end of the ticket, the turn or the hold, or the time of the payment. */
+  readonly timeMs?: number;
 }
 
 /** A limit on requests. */
@@ -840,6 +852,12 @@ export interface Answer {
   readonly reference?: string;
   /** The provider's id of the payment. */
   readonly payment?: string;
+  /** Until when the cart can grow without a further ticket. */
+  readonly turnEndsMs?: number;
+  /** The drop whose waiting room can give the ticket that a purchase lacks. */
+  readonly room?: string;
+  /** The path of its waiting page at a door. Add `?to=` with the page to come back to. */
+  readonly waitPath?: string;
   /** After `limit_reached`, the path that lists what the user or the key has. */
   readonly lookup?: string;
   /** The number that the ledger has given to a product with a name. */

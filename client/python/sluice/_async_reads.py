@@ -25,6 +25,7 @@ from ._types import (
     ReturnTerms,
     Sale,
     TakenEvents,
+    Turn,
 )
 
 
@@ -222,6 +223,25 @@ class AsyncReads(ABC):
         }
         reply = await self._read(routes.SHOW_DROP_RESULTS, fields, timeout, traceparent)
         return reply.record_or_none(DropResults)
+
+    async def show_turn(
+        self,
+        drop: str,
+        user: str | int,
+        *,
+        timeout: float | None = None,
+        traceparent: str | None = None,
+    ) -> Turn | None:
+        """Read what has become of the last ticket that a waiting room has given to a user. `None` if it does not exist.
+
+        :param drop: The name of the drop.
+        :param user: The user whom the ticket names. A cart can have another.
+        """
+        fields: Fields = {
+            "drop": drop, "user": user,
+        }
+        reply = await self._read(routes.SHOW_TURN, fields, timeout, traceparent)
+        return reply.record_or_none(Turn)
 
     def list_sales(
         self,

@@ -128,6 +128,9 @@ SHOW_DROP = Route(
 SHOW_DROP_RESULTS = Route(
     "showDropResults", "GET", "/v1/drops/{drop}/results", "alone", query=("slot_ms",), is_view=True
 )
+SHOW_TURN = Route(
+    "showTurn", "GET", "/v1/drops/{drop}/turns/{user}", "alone", is_view=True
+)
 PAUSE_DROP = Route(
     "pauseDrop", "POST", "/v1/drops/{drop}/pause", "alone"
 )

@@ -184,6 +184,10 @@ class Availability(Record):
     """The drop whose terms these are."""
     sale: str | None = None
     """Otherwise its sale, if it has one."""
+    room: str | None = None
+    """The drop, if it sells through a waiting room. Only `available` has it."""
+    turn_ms: int | None = None
+    """How long a turn lasts, if this room gives turns."""
 
 
 @dataclass(frozen=True, kw_only=True, repr=False)
@@ -342,6 +346,16 @@ class DropResults(Record):
     """Each product that the drop offers, or has sold."""
     by_round: tuple[RoundResults, ...] = ()
     """The present round, and the remembered rounds and trials that have had orders or joins."""
+
+
+@dataclass(frozen=True, kw_only=True, repr=False)
+class Turn(Record):
+    """What has become of the last ticket of a user."""
+
+    stage: str = ""
+    """`none`, `ticket`, `shopping`, `holding`, `paid` or `over`."""
+    time_ms: int | None = None
+    """The end of the ticket, the turn or the hold, or the time of the payment."""
 
 
 @dataclass(frozen=True, kw_only=True, repr=False)
@@ -893,6 +907,12 @@ class Answer(Record):
     """What a payment for this hold must name. In a sold order, what its payment has named."""
     payment: str | None = None
     """The provider's id of the payment."""
+    turn_ends_ms: int | None = None
+    """Until when the cart can grow without a further ticket."""
+    room: str | None = None
+    """The drop whose waiting room can give the ticket that a purchase lacks."""
+    wait_path: str | None = None
+    """The path of its waiting page at a door. Add `?to=` with the page to come back to."""
     lookup: str | None = None
     """After `limit_reached`, the path that lists what the user or the key has."""
     product_number: int | None = None

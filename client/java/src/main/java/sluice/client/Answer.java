@@ -314,6 +314,15 @@ public final class Answer extends View {
     /** The provider's id of the payment. */
     public String payment() { return text("payment"); }
 
+    /** Until when the cart can grow without a further ticket. */
+    public Long turnEndsMs() { return number("turn_ends_ms"); }
+
+    /** The drop whose waiting room can give the ticket that a purchase lacks. */
+    public String room() { return text("room"); }
+
+    /** The path of its waiting page at a door. Add {@code ?to=} with the page to come back to. */
+    public String waitPath() { return text("wait_path"); }
+
     /** After {@code limit_reached}, the path that lists what the user or the key has. */
     public String lookup() { return text("lookup"); }
 
@@ -497,6 +506,11 @@ public final class Answer extends View {
         public Builder trial(boolean value) { return set("trial", value); }
         public Builder reference(String value) { return set("reference", value); }
         public Builder payment(String value) { return set("payment", value); }
+        public Builder turnEndsMs(long value) {
+            return set("turn_ends_ms", Long.toUnsignedString(value));
+        }
+        public Builder room(String value) { return set("room", value); }
+        public Builder waitPath(String value) { return set("wait_path", value); }
         public Builder lookup(String value) { return set("lookup", value); }
         public Builder productNumber(long value) {
             return set("product_number", Long.toUnsignedString(value));

@@ -52,6 +52,12 @@ public final class Availability extends View {
     /** Otherwise its sale, if it has one. */
     public String sale() { return text("sale"); }
 
+    /** The drop, if it sells through a waiting room. Only {@code available} has it. */
+    public String room() { return text("room"); }
+
+    /** How long a turn lasts, if this room gives turns. */
+    public Long turnMs() { return number("turn_ms"); }
+
     /** Starts a value of this class, for an option or for a test. */
     public static Builder builder() {
         return new Builder();
@@ -86,5 +92,7 @@ public final class Availability extends View {
         public Builder saleLimit(long value) { return set("sale_limit", value); }
         public Builder drop(String value) { return set("drop", value); }
         public Builder sale(String value) { return set("sale", value); }
+        public Builder room(String value) { return set("room", value); }
+        public Builder turnMs(long value) { return set("turn_ms", value); }
     }
 }

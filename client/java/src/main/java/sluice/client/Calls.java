@@ -2091,6 +2091,48 @@ public abstract class Calls {
     }
 
     /**
+     * Read what has become of the last ticket that a waiting room has given to a user. Empty if it
+     * does not exist.
+     * @param drop The name of the drop.
+     * @param user The user whom the ticket names. A cart can have another.
+     */
+    public Optional<Turn> showTurn(String drop, String user) {
+        return showTurn(drop, user, options -> {});
+    }
+
+    /**
+     * Read what has become of the last ticket that a waiting room has given to a user. Empty if it
+     * does not exist.
+     */
+    public Optional<Turn> showTurn(String drop, String user,
+            Consumer<CallOptions> options) {
+        var fields = CallOptions.of(options)
+            .put("drop", drop).put("user", user);
+        return call(Routes.SHOW_TURN, fields).recordIfAny(Turn::new);
+    }
+
+    /**
+     * Read what has become of the last ticket that a waiting room has given to a user. Empty if it
+     * does not exist.
+     * @param drop The name of the drop.
+     * @param user The user whom the ticket names. A cart can have another.
+     */
+    public CompletableFuture<Optional<Turn>> showTurnAsync(String drop, String user) {
+        return showTurnAsync(drop, user, options -> {});
+    }
+
+    /**
+     * Read what has become of the last ticket that a waiting room has given to a user. Empty if it
+     * does not exist.
+     */
+    public CompletableFuture<Optional<Turn>> showTurnAsync(String drop, String user,
+            Consumer<CallOptions> options) {
+        var fields = CallOptions.of(options)
+            .put("drop", drop).put("user", user);
+        return callAsync(Routes.SHOW_TURN, fields, reply -> reply.recordIfAny(Turn::new));
+    }
+
+    /**
      * Stop the new orders of a drop or a sale.
      * @param drop The name of the drop or the sale.
      */

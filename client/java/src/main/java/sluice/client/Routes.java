@@ -130,6 +130,9 @@ final class Routes {
     static final Route SHOW_DROP_RESULTS = new Route(
         "showDropResults", "GET", "/v1/drops/{drop}/results", Route.Kind.ALONE,
         false, List.of("slot_ms"), 0, true);
+    static final Route SHOW_TURN = new Route(
+        "showTurn", "GET", "/v1/drops/{drop}/turns/{user}", Route.Kind.ALONE,
+        false, List.of(), 0, true);
     static final Route PAUSE_DROP = new Route(
         "pauseDrop", "POST", "/v1/drops/{drop}/pause", Route.Kind.ALONE,
         false, List.of(), 0, false);
