@@ -75,7 +75,7 @@ class Buyer:
             case "dawdle" if self.site.has_door:
                 await self.dawdle()
             case "old tab" if self.has_turn:
-                state = (await self.room.ask("me"))["state"]
+                state = (await self.room.ask("me?again"))["state"]
                 require(state == "admitted", TRUTH, f"in her turn, the waiting page says {state}")
             case "pay":
                 await self.click(self.pay)

@@ -3,6 +3,8 @@
 import asyncio
 import hashlib
 import itertools
+import json
+from urllib.request import Request
 
 from programs import DEADLINE_S, Json
 
@@ -15,7 +17,15 @@ class Room:
         self.path = f"/_sluice/rooms/{name}/"
 
     async def ask(self, request: str, **body: object) -> Json:
-        return dict((await self.browser.send("POST", self.path + request, json=body)).json())
+        url = self.browser.site + self.path + request
+        async with asyncio.timeout(DEADLINE_S):
+            while True:
+                post = Request(url, json.dumps(body).encode(), {"Content-Type": "application/json"})
+                page = await asyncio.to_thread(self.browser.exchange, post)
+                if page.status != 503:
+                    assert page.status == 200, page
+                    return dict(page.json())
+                await asyncio.sleep(1)
 
     async def await_phase(self, phase: str) -> None:
         async with asyncio.timeout(DEADLINE_S):
@@ -25,16 +35,16 @@ class Room:
     async def wait(self) -> set[str]:
         """Returns the states and the phases that she has seen, with `admitted` if she was."""
         seen = set()
-        me = await self.ask("me")
+        me = await self.ask("me?again")
         async with asyncio.timeout(DEADLINE_S):
             while "puzzle" in me or me.get("paused") or me["state"] in ("waiting", "not_ready"):
                 seen |= {me["state"], (await self.ask("state"))["phase"]}
                 if "puzzle" in me:
-                    answer = solve(me["seed"], me["work"])
+                    answer = await asyncio.to_thread(solve, me["seed"], me["work"])
                     me = await self.ask("join", puzzle=me["puzzle"], answer=answer)
                 else:
                     await asyncio.sleep(0.5)
-                    me = await self.ask("me")
+                    me = await self.ask("me?again")
         return seen | {me["state"]}
 
 

@@ -1,4 +1,4 @@
-"""The node and the door of one twin. The door has no flags but its rules and its addresses."""
+"""The node and the door of one twin. The door has its default limits."""
 
 import asyncio
 import signal
@@ -65,7 +65,8 @@ class ShopSite(AsyncExitStack):
         file.write_text(self.drops.rules(rules), encoding="utf-8")
         address = free_address()
         addresses = [f"--listen={address}", f"--upstream={self.url}", f"--server={self.native}"]
-        self.start("door", f"--rules={file}", *addresses)
+        puzzle = ["--work=100"] if self.drops.is_brief else []
+        self.start("door", f"--rules={file}", *addresses, *puzzle)
         self.url = f"http://{address}"
         await await_page(f"{self.url}/_sluice/health")
 
