@@ -11,6 +11,7 @@ pub enum Verb {
     HoldCart,
     ConfirmCart,
     ShowCart,
+    ShowTurn,
     AnnouncePayment,
     Settle,
     ReturnPurchase,
@@ -119,6 +120,10 @@ pub fn confirm_cart(cart: &str, user: &str, items: &[(&str, u32)]) -> Call {
 
 pub fn show_cart(cart: &str) -> Call {
     Call::new(Verb::ShowCart).with("cart", cart)
+}
+
+pub fn show_turn(drop: &str, user: &str) -> Call {
+    Call::new(Verb::ShowTurn).with("drop", drop).with("user", user)
 }
 
 pub fn announce_payment(reference: &str) -> Call {

@@ -46,6 +46,7 @@ fn route(verb: Verb) -> &'static str {
         Verb::HoldCart => "PUT /v1/carts/{cart}",
         Verb::ConfirmCart => "POST /v1/carts/{cart}/confirm",
         Verb::ShowCart => "GET /v1/carts/{cart}",
+        Verb::ShowTurn => "GET /v1/drops/{drop}/turns/{user}",
         Verb::AnnouncePayment => "POST /v1/payments/notice",
         Verb::Settle => "POST /v1/payments/settle",
         Verb::ReturnPurchase => "POST /v1/payments/return",

@@ -4,6 +4,7 @@
 use std::time::Duration;
 
 use serde_json::Value;
+use sluice_client::entrances::EntranceCache;
 use sluice_client::payments::for_buyer;
 use sluice_client::{
     Basket, Beacon, BeaconSource, BuyerKey, Cart, ClaimOutcome, Client, Count, Error, KeyLimit,
@@ -11,6 +12,7 @@ use sluice_client::{
     Replacement, ReservationKey, Return, StockChange, StockTarget, TermsChange, Wish,
 };
 use sluice_json::carts::cart_view;
+use sluice_json::drops::TurnJson;
 use sluice_json::port::{ProductNumberJson, to_value};
 use sluice_json::refusals::{with_drawn_product, with_pause_message};
 use sluice_json::views::{
@@ -63,6 +65,14 @@ async fn execute(client: &Client, call: &Call) -> Result<Reply, Error> {
     let report = match call.verb {
         Verb::Reserve => reserve(client, call).await?,
         Verb::Basket | Verb::Change => reserve_basket(client, call).await?,
+        Verb::ShowTurn => {
+            let turn = TurnJson::from(&client.turn(call.text("drop"), user()).await?);
+            return Ok(with_view(success(ReportStatus::Done), &to_value(&turn)));
+        }
+        Verb::HoldCart if call.flag("one_purchase") == Some(true) => {
+            let report = client.hold_cart(&call.to_cart()).await?.report();
+            EntranceCache::new(Duration::ZERO).explain(client, report).await
+        }
         Verb::HoldCart => client.hold_cart(&call.to_cart()).await?.report(),
         Verb::ConfirmCart => client.confirm_cart(&call.to_cart()).await?.report(),
         Verb::ShowCart => {
@@ -343,7 +353,7 @@ impl Call {
         let cart = self.number("revision").into_iter().fold(cart, Cart::revision);
         let cart = self.number("sent_us").into_iter().fold(cart, Cart::sent_us);
         let cart = text("last").into_iter().fold(cart, Cart::last);
-        text("ticket").into_iter().fold(cart, |cart, it| cart.with_ticket(it.parse().unwrap()))
+        text("ticket").into_iter().fold(cart, Cart::with_tickets)
     }
 
     fn to_return(&self, whole: Return) -> Return {

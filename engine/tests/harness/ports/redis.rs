@@ -92,6 +92,7 @@ fn syntax(verb: Verb) -> &'static str {
         Verb::HoldCart => "CART cart HOLD user",
         Verb::ConfirmCart => "CART cart CONFIRM user",
         Verb::ShowCart => "CART cart SHOW",
+        Verb::ShowTurn => "DROP drop TURN user",
         Verb::AnnouncePayment => "PAYMENT reference NOTICE",
         Verb::Settle => "PAYMENT reference SETTLE payment",
         Verb::ReturnPurchase => "PAYMENT reference RETURN id",

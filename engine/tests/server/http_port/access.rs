@@ -44,7 +44,7 @@ fn roles_of(operation: &str) -> &'static [&'static str] {
         | "showProduct" | "listProducts" | "showSale" | "listSales" | "listSaleProducts" => {
             &["buy"]
         }
-        "holdCart" | "confirmCart" | "showDrop" | "showDropResults" => &["buy"],
+        "holdCart" | "confirmCart" | "showDrop" | "showDropResults" | "showTurn" => &["buy"],
         "listUserReservations" | "listProductReservations" => &["buy"],
         "reserveBasket" | "changeItems" | "showOrder" | "listDraws" | "showAvailable" => &["buy"],
         "showReturnTerms" | "explainPurchase" | "moveHold" | "listKeyLimits" => &["buy"],

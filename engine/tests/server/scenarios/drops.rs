@@ -18,7 +18,7 @@ on_each_port! {
     an_order_names_its_drop_and_why_it_was_cancelled,
 }
 
-fn with_client<T>(shop: &Shop, call: impl AsyncFnOnce(Client) -> T) -> T {
+pub(super) fn with_client<T>(shop: &Shop, call: impl AsyncFnOnce(Client) -> T) -> T {
     let runtime = tokio::runtime::Builder::new_current_thread().enable_all().build().unwrap();
     let url = shop.server.url();
     runtime.block_on(async {

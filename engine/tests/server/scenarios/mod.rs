@@ -9,6 +9,7 @@
 //! - `names`: texts, and the names of retired products; `counts`: a warehouse counts
 //! - `replacements`: another owner or other items; `customers`: buyer keys, and forgetting
 //! - `drops`: pauses, and what the refusals and the orders of a drop say
+//! - `turns`: the tickets of a purchase, and the turn that they begin
 //! - `shop`: the server and the port of a scenario
 //!
 //! Deliberately not here: what belongs to the syntax of one port.
@@ -57,3 +58,4 @@ mod reserves;
 mod returns;
 pub mod shop;
 mod stock_targets;
+mod turns;

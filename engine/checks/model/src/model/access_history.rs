@@ -80,25 +80,26 @@ impl Timeline {
         let product = item.reserve.product().0;
         let is_unknown =
             request.run().is_some() && self.product(product, *indexes.start()).is_none();
+        let is_purchase = matches!(request, RecordedRequest::Cart(cart) if cart.is_purchase);
         self.access_versions(indexes).any(|access| {
             let is_in_sale = |item: &ReserveItem| {
                 access
                     .selling_sale_of(item.product().0)
                     .is_some_and(|it| it.name == ticket.claims().sale)
             };
-            let applies = is_in_sale(&item.reserve) || !items.iter().any(is_in_sale);
+            let applies =
+                is_in_sale(&item.reserve) || !(is_purchase || items.iter().any(is_in_sale));
+            let sale = access.selling_sale_of(product);
+            let is_true = |verdict| is_verdict_true(verdict, &item, order, sale, times_ms);
+            // A purchase ignores an invalid ticket unless its sale requires one.
+            let is_ignored = || {
+                is_purchase
+                    && sale.is_some_and(|sale| !sale.settings.requires_ticket)
+                    && TicketFault::ALL.iter().any(|it| is_true(TicketVerdict::Invalid(*it as u8)))
+            };
             match verdict {
-                TicketVerdict::Absent => !applies || is_unknown,
-                _ => {
-                    applies
-                        && is_verdict_true(
-                            verdict,
-                            &item,
-                            order,
-                            access.selling_sale_of(product),
-                            times_ms,
-                        )
-                }
+                TicketVerdict::Absent => !applies || is_unknown || is_ignored(),
+                _ => applies && is_true(verdict),
             }
         })
     }

@@ -113,7 +113,9 @@ impl RunItem for CartItem {
         }
         let may_be_new =
             item.reserve.quantity > 0 && CartCommand::names_first_order(run.texts.get(run.start));
-        basket.items.extend(run.commands.iter().map(|command| command.item));
+        // The ledger never sees the items that only carry a ticket.
+        let item_count = run.commands.len() as u8;
+        basket.items.extend(run.commands.iter().map(|it| BasketCommand { item_count, ..it.item }));
         basket.cart = Some(CartAttempt { terms, may_be_new });
         attempt
     }
