@@ -38,5 +38,6 @@ export type {
   Slot,
   Status,
   TakenEvents,
+  Turn,
 } from "./types.js";
 export { buyerKey } from "./keys.js";

@@ -41,6 +41,7 @@ from ._types import (
     Slot,
     Status,
     TakenEvents,
+    Turn,
     __version__,
 )
 
@@ -86,6 +87,7 @@ __all__ = [
     "SluiceError",
     "Status",
     "TakenEvents",
+    "Turn",
     "Unavailable",
     "__version__",
     "buyer_key",

@@ -160,6 +160,7 @@ async def use_drops(shop: Client, stage: Stage) -> None:
     await shop.resume_drop("done", **drop)
     [sales] = (await shop.show_drop_results(**drop))["by_product"]
     assert numbers(sales, "quota", "held") == [3, 1]
+    assert (await shop.show_turn(user="ada", **drop))["stage"] == "none"
     await shop.call_off_drop("done", **drop)
     assert (await shop.confirm("cancelled", id=hold))["cause"] == "called_off"
     assert await shop.show_drop(drop="never") == {}
