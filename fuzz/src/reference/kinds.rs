@@ -250,7 +250,11 @@ const KINDS_OF_VERSION_4: [KindRow; 26] = [
 ];
 
 /// The kinds that version 5 adds.
-const KINDS_OF_VERSION_5: [KindRow; 14] = [
+const KINDS_OF_VERSION_5: [KindRow; 18] = [
+    row(0x06, 80, (1, 256), REQUEST_BODY_MAX, &[(41, 48), (76, 80)]),
+    row(0x86, 160, (1, 256), REPLY_BODY_MAX, &[]),
+    row(0x07, 56, (1, 1), REQUEST_BODY_MAX, &[(52, 56)]),
+    row(0x87, 48, (1, 1), REPLY_BODY_MAX, &[]),
     row(0x08, 64, (1, 1024), REQUEST_BODY_MAX, &[(37, 40), (54, 64)]),
     row(0x88, 48, (1, 1024), REPLY_BODY_MAX, &[]),
     row(0x09, 176, (1, 372), REQUEST_BODY_MAX, &[(37, 40), (54, 64)]),
