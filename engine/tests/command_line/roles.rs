@@ -112,6 +112,7 @@ const EXAMPLES: &str = "
     sale open drop
     line claim drop --user 3 --place $place --wait 2m
     line bind --ticket $ticket --user 4
+    line turn drop --user 3
     line leave drop --user 3 --place $place
     line move drop --user 3 --place $place --to-user 5
     line export drop --file line.txt
