@@ -8,6 +8,7 @@ from functools import partial
 
 from .adapter import SOCKS, Goods, Shopper, Told
 from .browser import Browser, SentToRoom, ShopError
+from .files import NEXT
 from .plans import Plan, Step, changed
 from .room import Room
 from .site import ShopSite
@@ -144,6 +145,10 @@ class Buyer:
 
     async def visit_room(self, link: str) -> None:
         require(self.wants_drop(), SOCKS_PASS, f"with {self.cart}, she is sent to {link}")
+        later = Room(self.browser, NEXT + self.site.drops.name)
+        if later.path in link and any(product.startswith(NEXT) for product in self.cart):
+            phase = (await later.ask("state"))["phase"]
+            raise Told(f"the waiting page of next week shows: {phase}")
         require(self.site.has_door and self.room.path in link, TRUTH, f"she is sent to {link}")
         stage = await self.site.turn_stage(self.browser)
         require(stage not in ("ticket", "shopping"), TRUTH, f"she must wait at the stage {stage}")

@@ -70,7 +70,7 @@ class Plan:
             case "too many":
                 self.exceed_limit(product)
             case "other week":
-                truths = {LAST: "has ended", NEXT: r"\byet\b|opens|starts|On sale from"}
+                truths = {LAST: "has ended", NEXT: r"\byet\b|countdown|opens|starts|On sale from"}
                 week = self.random.choice(list(truths))
                 self.steps.append(Step("try", week + product, 1, truth=truths[week]))
             case _:
