@@ -11,6 +11,10 @@ use crate::outcome::buyer_message::{for_buyer, needs_new_ticket, ticket_sentence
 use crate::read_cache::ReadCache;
 use crate::{Client, Error, ProductAvailability, ProductKey, SaleName};
 
+/// The room can help even then, with an early place or a presale.
+const BEFORE_OPENING: &str =
+    "The public sale has not started yet. To take part, please go to the waiting room.";
+
 /// What a new order of a product must pass.
 #[derive(Clone, Copy, Debug, Default)]
 pub struct SaleEntrance {
@@ -75,6 +79,9 @@ impl EntranceCache {
         report.message = Some(ticket_sentence(&report, true).to_owned());
         if !needs_new_ticket(&report) {
             return report;
+        }
+        if !first.is_paused && !first.schedule().has_opened(at.time_ms.max(first.at.time_ms)) {
+            report.message = Some(BEFORE_OPENING.to_owned());
         }
         report.room(room.as_str()).wait_path(format!("/_sluice/rooms/{room}/wait"))
     }
