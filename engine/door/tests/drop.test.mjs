@@ -58,6 +58,8 @@ it("names the drop, its date, its sizes and its presale long before the start", 
 it("says when the list opens, and then joins by itself", LIMIT, async (test) => {
   const { sluice, visit } = await startDrop(test, { room: `list_opens = "1d"\nturn = "10m"` });
   const page = await visit("/checkout");
+  await page.addInitScript(`Object.defineProperty(navigator, "languages", { value: ["en-US@posix"] })`);
+  await page.reload();
   assert.match(await figure(page, "The line opens"), /Jan 14/);
   await inspect(page, "door-list-later");
   await sluice("drop postpone drop --until +30m");
@@ -107,7 +109,7 @@ it("returns nobody in vain in a drop without turns", LIMIT, async (test) => {
   const page = await visit("/checkout");
   await inShop(page);
   await returnToRoom(page, "again#/checkout");
-  await reads(page, "The most items that one turn allows: 1.");
+  await reads(page, "at most 1 in one turn");
   await inspect(page, "door-refused");
   await button(page, "Back to the shop").click();
   await page.waitForURL(({ pathname }) => pathname === "/");
@@ -124,7 +126,7 @@ it("offers the captcha and the login beyond the lots of an address", LIMIT, asyn
   await sees(await visit("/checkout"), "You have your place");
   for (const way of ["I am human", "Log in"]) {
     const page = await visit("/checkout");
-    await reads(page, "No more visitors can join from your network");
+    await reads(page, "already joined from your network");
     await inspect(page, "door-lots");
     await button(page, way).click();
     await sees(page, "You have your place");

@@ -41,8 +41,10 @@ export const say = (key, value = "") => (texts[key ?? ""] ?? "").replace("{}", (
 /** @param {string} name @param {string} [title] @returns {string} */
 export const productName = (name, title) => say(`product.${name}`) || title || name;
 
-/** The visitor's region decides the order of a date, and whether a day has 24 hours. */
-const calendar = new Intl.DateTimeFormat(wanted.find((tag) => tag.startsWith(language)) ?? language, {
+/** The visitor's region decides the order of a date, and whether a day has 24 hours. Some browsers
+ * have a tag such as `en-US@posix`, which `Intl` refuses. */
+const region = wanted.find((tag) => tag.startsWith(language) && /^[a-z]{2,3}-[a-z]{2}$/i.test(tag));
+const calendar = new Intl.DateTimeFormat(region ?? language, {
   weekday: "short", month: "short", day: "numeric", hour: "numeric", minute: "2-digit",
 });
 
