@@ -121,7 +121,8 @@ class Buyer:
         await self.put(step.product, before)
 
     async def dawdle(self) -> None:
-        self.has_stale_ticket |= await self.site.turn_stage(self.browser) == "ticket"
+        stage = await self.site.turn_stage(self.browser)
+        self.has_stale_ticket = "joined" in self.seen and stage != "shopping"
         line = await self.site.ask(f"sales/{self.site.drops.name}/line")
         await asyncio.sleep(int(line["ticket_ms"]) / 1000 + READING_S)
 
@@ -151,7 +152,8 @@ class Buyer:
             raise Told(f"the waiting page of next week shows: {phase}")
         require(self.site.has_door and self.room.path in link, TRUTH, f"she is sent to {link}")
         stage = await self.site.turn_stage(self.browser)
-        require(stage not in ("ticket", "shopping"), TRUTH, f"she must wait at the stage {stage}")
+        # She can have a ticket, if its renewal took longer than the door delays a request.
+        require(stage != "shopping", TRUTH, "she must wait, but the ledger has her turn")
         require(not self.has_turn, ONE_TURN, f"with {self.cart}, she must wait again")
         read = await self.room.wait()
         require(read <= TRUE_OF_ROOM, TRUTH, f"the waiting page says {read - TRUE_OF_ROOM}")

@@ -95,9 +95,9 @@ class TutorialShopper(Shopper):
         path = f"/checkout?{query}" if query else "/other-goods"
         form = {"cart": self.session.name, "name": self.user}
         page = await self.browser.send("POST", path, form=form)
-        link = re.search(r'href="(.*?)">Pay now', page.text)
-        if not link:
-            raise Told(page.text)
+        link = re.search(r'href="(.*?)"', page.text)
+        if not link or "Pay now" not in page.text:
+            raise Told(page.text, link[1] if link else None)
         self.payment = link[1]
 
     async def go_back(self) -> None:
