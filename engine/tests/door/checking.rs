@@ -49,6 +49,11 @@ fn assert_found(output: &Value, result: &str, words: &str) {
     assert!(output["findings"].as_array().unwrap().iter().any(is_it), "{output:#}");
 }
 
+fn problems_in(output: &Value) -> Vec<&str> {
+    let findings = output["findings"].as_array().unwrap().iter();
+    findings.filter(|it| it["result"] == "problem").map(|it| it["code"].as_str().unwrap()).collect()
+}
+
 fn advice_in(output: &Value) -> Vec<&str> {
     output["advice"].as_array().unwrap().iter().map(|it| it["code"].as_str().unwrap()).collect()
 }
@@ -142,7 +147,7 @@ fn long_before_a_drop_the_check_finds_a_gateway_that_goes_around_the_door() {
     let output = check(&site, door.address, arguments);
     assert_found(&output, "ok", "A badge opens /cart?drop=air.");
     assert_found(&output, "ok", "No rule of a drop stops /cart.");
-    assert_eq!(output["outcome"], "checked", "{output:#}");
+    assert_eq!(problems_in(&output), ["address"], "this door trusts the test as its proxy");
     assert_eq!(advice_in(&output), ["logins"]);
 
     let upstream = door.address;
@@ -171,7 +176,7 @@ fn the_check_names_the_rules_that_stop_payers_and_the_buyers_of_other_goods() {
     assert_found(&output, "problem", "The buyers of air are stopped by rule 3 (/checkout)");
     assert_found(&output, "problem", "The buyers of dunk are stopped by rule 2 (/checkout)");
     assert_found(&output, "problem", "/cart?add=SOCKS is closed by rule 1 (/cart).");
-    assert_eq!(output.to_string().matches(r#""problem""#).count(), 3, "{output:#}");
+    assert_eq!(problems_in(&output), ["address", "open", "other_rooms", "other_rooms"]);
     assert!(output["advice"].to_string().contains("cannot pay under rule 2 (/checkout)."));
     let public = door.visitor("192.0.2.1").get("/_sluice/probe").json();
     assert!(!public.to_string().contains("dunk"), "{public}");

@@ -188,6 +188,8 @@ impl UpgradedShop {
         }
         self.expect(new, "line show guarded", &json!({ "early_joins": 0 }));
         wait_until("the older door", || self.ok(new, "door show guarded")["older_doors"] == 1);
+        let check = || format!("{:?}", self.command(new, "drop check guarded").output());
+        wait_until("its error", || check().contains("A door runs an older release"));
         self.start_door(new, "guarded").joined();
         self.apply(new, file);
         door.joined();
