@@ -28,6 +28,7 @@ mod gateways;
 mod http2;
 mod limits;
 mod logins;
+mod lots;
 mod outages;
 mod proofs;
 mod proxying;

@@ -2,13 +2,15 @@
 
 use sluice_protocol::drops::{
     ChangeHead, CommitDropItem, DropCalendar, DropChange, DropFault, DropPartItem, DropRefusal,
-    DropTerms, OfferTerms, Packed,
+    DropTerms, OfferTerms, Packed, RoomTerms,
 };
+use sluice_protocol::line::lots::{DoorJoinItem, JoinProofs};
+use sluice_protocol::line::{JoinLineItem, JoinOnceItem};
 use sluice_protocol::operation::RequestItems;
 use sluice_protocol::request::ProductTerms;
 use sluice_protocol::sale::{SaleKeyItem, SaleName};
 use sluice_protocol::ticket::{KeySecret, TicketClaims, TicketKey, TicketReserveItem};
-use sluice_protocol::{Status, UserId};
+use sluice_protocol::{Answer, Status, UserId};
 
 use crate::support::cluster::TestCluster;
 use crate::support::{START_MS, TERMS, TestNode, reserve_item, status};
@@ -115,4 +117,38 @@ fn a_change_with_an_unknown_setting_does_not_reach_the_log() {
         assert_eq!(DropRefusal::of(&answers[0]).map(|refusal| refusal.fault), fault);
         assert_eq!(node.proposed_sizes.len(), entries);
     }
+}
+
+/// The answer, without the place.
+fn join(node: &mut TestNode, items: RequestItems<'_>) -> Answer {
+    let mut answers = Vec::new();
+    node.reply_to(items).visit_answers(|some| answers.extend_from_slice(some));
+    answers[0]
+}
+
+#[test]
+fn neither_a_surplus_guest_nor_an_older_door_reaches_the_log() {
+    let mut node = TestNode::new();
+    node.put(1, 100, TERMS);
+    let name = SaleName::new("drop").unwrap();
+    let mut room = RoomTerms::default();
+    room.added.lots_per_address = 2;
+    let calendar = DropCalendar::once(START_MS + 600_000, START_MS + 900_000);
+    let terms = DropTerms { room: Some(room), ..DropTerms::new(calendar) };
+    let offers = vec![(1.into(), Some(OfferTerms::new(3)))];
+    let change = DropChange { offers, ..terms.into() };
+    let bytes = ChangeHead::of(&change).pack_change(&change);
+    node.request(RequestItems::StageDrop(&DropPartItem::split(1, &bytes)));
+    node.request(RequestItems::CommitDrop(&CommitDropItem::new(name, 0, 1, bytes.len(), SECRET)));
+    let once = |user| JoinOnceItem::new(JoinLineItem::new(name, UserId(user), 0), 0);
+    let line_id = join(&mut node, RequestItems::JoinLine(&[once(1).join])).numbers()[2];
+
+    node.proposed_sizes.clear();
+    for user in 2..20 {
+        let item = DoorJoinItem::new(once(user), 7, line_id, JoinProofs::default());
+        let expected = if user < 4 { Status::Done } else { Status::LimitReached };
+        assert_eq!(status(join(&mut node, RequestItems::JoinAtDoor(&[item]))), expected);
+    }
+    assert_eq!(status(node.request(RequestItems::JoinLineOnce(&[once(20)]))[0]), Status::Invalid);
+    assert_eq!(node.proposed_sizes.len(), 2);
 }

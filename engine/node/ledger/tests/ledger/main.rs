@@ -40,6 +40,7 @@ mod line_visits;
 mod line_waves;
 mod line_wishes;
 mod listed_orders;
+mod lots;
 mod model;
 mod padded_users;
 mod product_scripts;

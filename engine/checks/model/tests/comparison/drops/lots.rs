@@ -5,7 +5,7 @@ use std::collections::BTreeSet;
 use sluice_ledger::command::{CommandBatch as Batch, FORMAT, LineCommand};
 use sluice_protocol::Status;
 use sluice_protocol::drops::{
-    DropCalendar, DropChange, DropTerms, OfferTerms, OfferTier, Packed, RoomTerms, SteerAction,
+    ChangeHead, DropCalendar, DropChange, DropTerms, OfferTerms, OfferTier, RoomTerms, SteerAction,
 };
 use sluice_protocol::line::lots::{AddressBanItem, DoorJoinItem, JoinObstacle, JoinProofs};
 use sluice_protocol::line::{JoinLineItem, JoinOnceItem};
@@ -81,6 +81,6 @@ impl DropShop {
         let offer = OfferTerms { tiers: [(1, tier)].into(), ..OfferTerms::new(9) };
         let terms = DropTerms { room: Some(room), ..DropTerms::new(calendar) };
         let change = DropChange { offers: vec![(5_u64.into(), Some(offer))], ..terms.into() };
-        self.commit(name, &change.to_packed())
+        self.commit(name, &ChangeHead { last_known: 8, last_set: 8 }.pack_change(&change))
     }
 }

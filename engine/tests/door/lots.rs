@@ -1,0 +1,206 @@
+//! What a drop's file demands of those who join, and the lots of addresses.
+
+use serde_json::{Value, json};
+use sluice_door::SolvedPuzzle;
+use sluice_protocol::handshake::Hello;
+use sluice_protocol::header::{HEADER_LEN, write_header};
+use sluice_protocol::line::{JoinLineItem, SignedReply};
+use sluice_protocol::response::parse_items;
+use sluice_protocol::sale::SaleName;
+use sluice_protocol::{FrameKind, Status, UserId};
+use sluice_testkit::raw_client::{RawClient, frame};
+use zerocopy::IntoBytes;
+
+use crate::drop_site::{PRESALE, SLOTS};
+use crate::proofs::{SECRET, log_in};
+use crate::site::{DoorProcess, Site, wait_until};
+use crate::visitor::Visitor;
+
+const TWO_LOTS: &str = "waiting_room.lots_per_address = 2";
+const IF_NEEDED: &str = "--captcha-if-needed --login-if-needed";
+const OFFICE: &str = "192.0.2.1";
+
+/// A door with a captcha and a login page.
+fn equipped_door(site: &Site, flags: &str) -> DoorProcess {
+    let flags = format!(
+        "--captcha turnstile --captcha-site-key public --captcha-url http://{} \
+         --captcha-secret-file {} --login-secret-file {} --login-page /login {flags}",
+        site.shop.address,
+        site.file("captcha.secret", "s3cret").display(),
+        site.file("login.secret", SECRET).display()
+    );
+    site.door(&Vec::from_iter(flags.split_whitespace()))
+}
+
+fn join_with(visitor: &mut Visitor, solved: &Value) -> Value {
+    let mut answer = Value::Null;
+    wait_until("a decision", || {
+        answer = visitor.call("join", solved).json();
+        answer["error"] != "unavailable" && answer["state"] != "not_ready"
+    });
+    answer
+}
+
+/// Like a script, it gets its puzzle at another address, whatever `me` would say at its own.
+fn insist(visitor: &mut Visitor, captcha: Option<&str>) -> Value {
+    let solved = Visitor { address: "198.51.100.1".to_owned(), ..visitor.clone() }.solve();
+    join_with(visitor, &json!(SolvedPuzzle { captcha: captcha.map(str::to_owned), ..solved }))
+}
+
+#[track_caller]
+fn assert_state(answer: &Value, state: &str, reason: &str) {
+    assert!(answer["state"] == state && answer["reason"] == reason, "{answer}");
+}
+
+#[test]
+fn further_visitors_of_an_address_pass_the_captcha_or_log_in_at_any_door() {
+    let site = Site::before_the_drop(TWO_LOTS);
+    let bare = site.door(&[]);
+    let door = equipped_door(&site, IF_NEEDED);
+    let solved = json!(door.visitor(OFFICE).solve());
+    assert_eq!(door.visitor(OFFICE).me()["captcha"], json!(null));
+    assert_eq!(join_with(&mut bare.visitor(OFFICE), &solved)["state"], "waiting");
+    let mut second = door.visitor(OFFICE);
+    assert_eq!(second.join()["state"], "waiting");
+    assert_eq!(join_with(&mut door.visitor(OFFICE), &solved)["state"], "waiting", "a repeat");
+    assert_eq!(second.call("leave", &json!({})).json()["state"], "left");
+
+    assert_state(&bare.visitor(OFFICE).join(), "blocked", "address_full");
+    let mut third = door.visitor(OFFICE);
+    let asked = third.join();
+    assert_state(&asked, "new", "address_full");
+    assert!(asked["captcha"]["site_key"] == "public" && asked["login_page"] == "/login", "{asked}");
+    assert_eq!(insist(&mut third, Some("bot"))["error"], "wrong_answer");
+    assert_eq!(insist(&mut third, Some("person"))["state"], "waiting");
+    let mut ada = door.visitor(OFFICE);
+    log_in(&mut ada, "ada", 0, SECRET);
+    assert_eq!(ada.join()["state"], "waiting");
+
+    let household = ["2001:db8::1", "2001:db8::2", "2001:db8::3"];
+    assert_eq!(
+        household.map(|it| bare.visitor(it).join()["state"].take()),
+        ["waiting", "waiting", "blocked"]
+    );
+    drop((bare, door));
+    let expected = json!([
+        { "address": OFFICE, "lots": 3, "banned_by_staff": false },
+        { "address": "2001:db8::/64", "lots": 2, "banned_by_staff": false },
+    ]);
+    assert_eq!(site.done("door show drop")["addresses"], expected);
+}
+
+#[test]
+fn lots_count_for_late_joins_and_after_a_postponement_but_not_in_the_next_slot() {
+    let site = Site::before_the_drop(&format!("{SLOTS}\n{TWO_LOTS}"));
+    let door = site.door(&[]);
+    let mut early = door.visitor(OFFICE);
+    let first_line = early.join()["line_id"].take();
+    site.open_in(0);
+    door.wait_for_phase("admitting");
+    assert_eq!(door.visitor(OFFICE).join()["state"], "waiting");
+    assert_state(&door.visitor(OFFICE).join(), "blocked", "address_full");
+
+    site.open_in(5);
+    door.wait_for_phase("countdown");
+    early.wait_for("waiting");
+    assert_ne!(early.me()["line_id"], first_line);
+    assert_state(&insist(&mut door.visitor(OFFICE), None), "blocked", "address_full");
+
+    site.open_in(0);
+    door.wait_for_phase("admitting");
+    site.end_round();
+    door.wait_for_phase("countdown");
+    assert_eq!(door.visitor(OFFICE).join()["state"], "waiting");
+}
+
+#[test]
+fn a_ban_outlasts_the_doors_and_makes_the_lots_of_guests_worthless() {
+    let site = Site::before_the_drop("");
+    let door = site.door(&[]);
+    let mut guests = [(); 5].map(|()| door.visitor(OFFICE));
+    guests.iter_mut().for_each(|guest| assert_eq!(guest.join()["state"], "waiting"));
+    assert_eq!(site.done(&format!("door ban drop {OFFICE}"))["changed"], true);
+    drop(door);
+    let door = equipped_door(&site, IF_NEEDED);
+    assert_state(&insist(&mut door.visitor(OFFICE), Some("person")), "login", "address_banned");
+    assert_eq!(door.visitor("192.0.2.2").join()["state"], "waiting");
+    let expected = json!({ "address": OFFICE, "lots": 5, "banned_by_staff": true });
+    assert_eq!(site.done("door show drop")["addresses"][0], expected);
+
+    site.open_in(0);
+    let [mut script, mut ada, ..] = guests.map(|guest| guest.at(door.address));
+    script.wait_for("banned");
+    log_in(&mut ada, "ada", 0, SECRET);
+    ada.wait_for("admitted");
+    assert_eq!(site.done(&format!("door unban drop {OFFICE}"))["changed"], true);
+    script.wait_for("admitted");
+    assert_eq!(insist(&mut door.visitor(OFFICE), None)["state"], "waiting");
+}
+
+#[test]
+fn a_file_adds_to_the_flags_of_a_door_and_never_weakens_them() {
+    let site = Site::before_the_drop("waiting_room.login = false\nwaiting_room.captcha = false");
+    let [strict, door] = ["", IF_NEEDED].map(|flags| equipped_door(&site, flags));
+    let bare = site.door(&[]);
+    let solved = json!(door.visitor(OFFICE).solve());
+    let needs_both = |door: &DoorProcess| {
+        let mut ada = door.visitor(OFFICE);
+        ada.wait_for("login");
+        assert_eq!(join_with(&mut ada, &solved)["state"], "login");
+        log_in(&mut ada, "ada", 0, SECRET);
+        assert_eq!(insist(&mut ada, None)["error"], "wrong_answer");
+        assert_eq!(insist(&mut ada, Some("person"))["state"], "waiting");
+    };
+    needs_both(&strict);
+
+    let site = site.with_drop("waiting_room.login = true\nwaiting_room.captcha = true");
+    needs_both(&door);
+    bare.visitor(OFFICE).wait_for("blocked");
+    assert_state(&join_with(&mut bare.visitor(OFFICE), &solved), "blocked", "no_captcha");
+    let site = site.with_drop("waiting_room.login = true");
+    wait_until("the change", || bare.visitor(OFFICE).me()["reason"] == "no_login");
+    assert_eq!(site.done("line join drop --user bo")["outcome"], "joined", "a shop vouches itself");
+}
+
+#[test]
+fn each_list_opens_before_its_own_draw_and_a_postponement_takes_no_place() {
+    let site = Site::before_the_drop(&format!("{PRESALE}\nwaiting_room.list_opens = '2h'"));
+    let start_ms = site.open_in(25);
+    let door = equipped_door(&site, IF_NEEDED);
+    let mut guest = door.visitor(OFFICE);
+    guest.wait_for("not_open");
+    assert_eq!(guest.me()["list_opens_ms"], start_ms - 7_200_000);
+    assert_eq!(site.node.outcome("line join drop --user bo").1, "not_open");
+    let mut member = door.visitor(OFFICE);
+    log_in(&mut member, "ada", 1, SECRET);
+    assert_eq!(member.join()["state"], "waiting");
+
+    site.open_in(0);
+    door.wait_for_phase("admitting");
+    assert_eq!(guest.join()["state"], "waiting");
+    site.open_in(48);
+    door.visitor(OFFICE).wait_for("not_open");
+    guest.wait_for("waiting");
+}
+
+#[test]
+fn a_plain_join_is_refused_only_in_the_version_of_the_first_doors() {
+    let join = |site: &Site, version| {
+        let mut raw =
+            RawClient::connect(site.node.url.rsplit('/').next().unwrap().parse().unwrap());
+        let mut hello = Vec::new();
+        Hello { version_min: 1, version_max: version, name: "", credentials: b"" }
+            .encode(&mut hello);
+        raw.send(&frame(FrameKind::Hello, 0, 0, &hello));
+        raw.receive();
+        let item = JoinLineItem::new(SaleName::new("drop").unwrap(), UserId(7), 0);
+        let mut bytes = [&[0; HEADER_LEN], item.as_bytes()].concat();
+        write_header(&mut bytes, FrameKind::JoinLine, version, 1, 60_000, 1);
+        raw.send(&bytes);
+        parse_items::<SignedReply>(&raw.receive().1).unwrap()[0].answer.status().unwrap()
+    };
+    let site = Site::before_the_drop("");
+    assert_eq!(join(&site, 3), Status::Done);
+    let site = site.with_drop(TWO_LOTS);
+    assert_eq!([2, 3, 4].map(|it| join(&site, it)), [Status::Done, Status::Invalid, Status::Done]);
+}
