@@ -1,11 +1,13 @@
 """The cases that only Oscar has. Each gets a drop of its own, with two units."""
 
+import time
 from contextlib import suppress
 from typing import TYPE_CHECKING
 
 from aiohttp import ClientError
 from link import Link
 from shops import Buyer, pages_are_current, refusal
+from sluice import Shop as Purchases
 from world import DROP, ORDINARY, servers, until
 
 if TYPE_CHECKING:
@@ -44,6 +46,29 @@ class Case:
         await self.shop.payments.charge(intent)
         await self.shop.call("edit", sku=self.sku, num_in_stock=1)
         return buyer, intent
+
+    async def pay_without_the_reference(self, **cart: object) -> None:
+        """The plug-in's row gets these fields during each of three payments."""
+        await self.shop.call("edit", sku=self.sku, num_in_stock=3)
+        for units in ("held", "free", "taken"):
+            buyer = await self.buyer_with(1)
+            intent = await buyer.go_to_payment()
+            await self.shop.payments.charge(intent)
+            key, basket = await self.shop.call("edit_newest_cart", **cart)
+            if units != "held":
+                await self.node.command("cart", "hold", key, f"--user=guest-{basket}")
+            if units == "taken":
+                await (await self.buyer_with(1)).begin()
+                assert "get a refund" in (await buyer.post("/checkout/paid/"))[1]
+                continue
+            await buyer.come_back(intent)
+            sold = await self.node.ask("GET", f"carts/{key}")
+            # A hold that lasts is confirmed, and only a new one is settled.
+            assert sold.get("payment") == (None if units == "held" else f"basket-{basket}"), sold
+            line, *_ = (await self.shop.lines(self.sku))[-1]
+            assert await self.shop.call("may_capture", line=line)
+        await self.has(0, 1, 2)
+        await self.refund_one_payment()
 
     async def refund_one_payment(self) -> None:
         report = await self.shop.repair()
@@ -201,6 +226,22 @@ async def a_buyer_who_goes_back_buys_once_with_either_payment(case: Case) -> Non
         await case.refund_one_payment()
 
 
+async def a_payment_that_sluice_does_not_know_is_decided(case: Case) -> None:
+    async with servers.own_node(case.node.sluice) as other:
+        with Purchases(other.http, timeout=60) as purchases:
+            purchases.client.put_product(case.sku, stock=500)
+            # Like a lost cluster after its last backup, it has had more events than the shop's.
+            for cart in range(500):
+                reference = purchases.hold(f"lost-{cart}", cart, {case.sku: 1}).reference
+    with Purchases(case.node.http, timeout=60) as purchases:
+        assert purchases.settle(reference, "any").reason == "lost"
+    await case.pay_without_the_reference(reference=reference)
+
+
+async def a_payment_after_23_hours_is_decided(case: Case) -> None:
+    await case.pay_without_the_reference(deadline_ms=int(time.time() - 23 * 3600) * 1000)
+
+
 async def a_buyer_learns_when_a_drop_opens(case: Case) -> None:
     buyer = await case.buyer_with(1)
 
@@ -274,6 +315,8 @@ CASES = [
         a_lost_charge_is_reported_before_the_next,
         a_checkout_after_a_refund_gets_a_new_payment,
         a_buyer_who_goes_back_buys_once_with_either_payment,
+        a_payment_that_sluice_does_not_know_is_decided,
+        a_payment_after_23_hours_is_decided,
         a_buyer_learns_when_a_drop_opens,
         a_card_is_charged_once_while_sluice_is_away,
     ),

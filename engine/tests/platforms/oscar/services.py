@@ -8,6 +8,7 @@ from contextlib import suppress
 from typing import Any
 
 import payment
+from django.contrib.auth import get_user_model
 from django.core.management import CommandError, call_command
 from django.http import HttpRequest, JsonResponse
 from oscar.apps.order.exceptions import UnableToPlaceOrder
@@ -89,6 +90,18 @@ def may_capture(line: int) -> bool:
     from sluice_oscar import orders
 
     return orders.may_capture(lines.get(pk=line).order)
+
+
+def edit_newest_cart(**fields: Any) -> tuple[str, int]:
+    """Returns its name in Sluice, and its basket."""
+    cart = get_model("sluice_oscar", "Cart").objects.latest("pk")
+    vars(cart).update(fields)
+    cart.save()
+    return cart.key, cart.basket_id
+
+
+def add_customer(email: str) -> None:
+    get_user_model().objects.create_user(email, email, "secret")
 
 
 def delete_order(line: int) -> None:
