@@ -8,6 +8,7 @@ import tempfile
 from contextlib import suppress
 from pathlib import Path
 
+import oscar_turns
 import payments
 import plug_in_surface
 import world
@@ -252,6 +253,8 @@ async def play(shop, sluice):
         for step in SITUATIONS:
             await step(situations)
             print(f"{shop.NAME}: {step.__name__.replace('_', ' ')}", flush=True)
+        if isinstance(shop, OscarShop):
+            await oscar_turns.check(shop, node, [oscar_turns.a_turn_lasts_for_a_whole_purchase])
 
 
 async def main(folder, sluice, *names):

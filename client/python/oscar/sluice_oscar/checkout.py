@@ -14,6 +14,7 @@ from django.db.models import Q
 from oscar.core.loading import get_class, get_model
 from sluice import shop as results
 
+from . import door
 from .client import client, shop
 from .models import Cart, Drop, Refund, Sale
 from .refusals import Refused, refusal_of, try_again
@@ -42,14 +43,35 @@ def hold(basket: Any, request: Any) -> None:
         logger.warning("basket %s has got no hold: %s", basket.pk, error)
         raise Refused(try_again()) from error
     if not isinstance(result, results.Held):
+        # Oscar's redirects pass several steps at once, which can exceed the drop's `user_rate`.
+        is_repeat = cart.items == items and request.session.get(SESSION_KEY) == _note(cart, basket)
+        if is_repeat and is_holding(cart) and _is_refused(result, "limited"):
+            return
         titles = {drop.sku: line.product.get_title() for line, drop in drops.items()}
         raise refusal_of(result, items, titles)
     cart.hold = result.order
     cart.reference = result.reference
     cart.items = cart.reference_items = items
     cart.deadline_ms = result.deadline_ms
+    cart.turn_ends_ms = result.turn_ends_ms or min(cart.turn_ends_ms, now_ms())
     _store(cart, basket)
-    request.session[SESSION_KEY] = {"basket": basket.pk, "id": result.order, "items": dict(items)}
+    request.session[SESSION_KEY] = _note(cart, basket)
+    request.session.pop(door.SESSION_KEY, None)
+
+
+def hold_in_turn(request: Any) -> list[str]:
+    """Holds before the checkout, because a ticket runs out long before the turn that it begins.
+    Returns why the basket cannot be bought. The checkout repeats what has only failed for now."""
+    if not door.has_badge(request):
+        return []
+    try:
+        if door.rooms_with_turns(items_of(drops_of(request.basket.all_lines()))):
+            hold(request.basket, request)
+    except sluice.SluiceError as error:
+        logger.warning("basket %s has got no hold: %s", request.basket.pk, error)
+    except Refused as refused:
+        return [message for message in refused.args if message != try_again()]
+    return []
 
 
 def replace_refunded_basket(request: Any) -> bool:
@@ -98,14 +120,21 @@ def holding_carts() -> Any:
     return Cart.objects.filter(deadline_ms__gt=now_ms()).exclude(items={}).select_related("basket")
 
 
+def is_holding(cart: Cart) -> bool:
+    return bool(cart.items and cart.deadline_ms > now_ms())
+
+
 def shrink(cart: Cart) -> None:
-    """Frees the units that have left the basket. Only the checkout makes a hold larger."""
+    """Frees the units that have left the basket. It never makes a hold larger."""
     lines = get_model("basket", "Line").objects.filter(basket=cart.basket_id)
     items = items_of(drops_of(lines)) & Counter(cart.items)
-    newer = Cart.objects.filter(key=cart.key).exclude(pk=cart.pk, items=cart.items)
-    if items == cart.items or newer.exists():
-        return
     row = Cart.objects.filter(pk=cart.pk, items=cart.items)
+    others = Cart.objects.filter(key=cart.key).exclude(pk=cart.pk)
+    if cart.turn_ends_ms:
+        # Nobody is paying for a basket that she has left behind, as with a double click.
+        others = others.exclude(basket__status=cart.basket.OPEN)
+    if items == cart.items or not row.exists() or others.exists():
+        return
     with suppress(sluice.SluiceError):
         if not items:
             if shop().release(cart.key, user_of(cart.basket)):
@@ -116,15 +145,16 @@ def shrink(cart: Cart) -> None:
 
 def take_over(basket: Any, merged: Any) -> None:
     """Call it before Oscar merges two baskets, as it does when a guest logs in."""
-    if not merged.pk or not drops_of(merged.lines.all()):
+    if not merged.pk:
         return
-    own, other = cart_of(basket), cart_of(merged)
-    if own.items:
-        if not other.items:
-            return
-        release(own.key, user_of(basket), basket.pk)
+    other = cart_of(merged)
+    if not other.turn_ends_ms and not drops_of(merged.lines.all()):
+        return
+    lost, kept = sorted([cart_of(basket), other], key=_worth)
+    if lost.items:
+        release(lost.key, user_of(lost.basket), lost.basket_id)
     Cart.objects.filter(basket=merged.pk).delete()
-    _store(other, basket)
+    _store(kept, basket)
 
 
 def drops_of(lines: Iterable[Any]) -> dict[Any, Drop]:
@@ -179,21 +209,42 @@ def _hold_cart(
 ) -> results.Held | results.Paid | results.Refused:
     """It may give the cart another name."""
     user = user_of(basket)
-    ticket = request.headers.get("Sluice-Ticket")
+    ticket = door.tickets(request)
+    # A turn stays with its name. A new basket is lost with a rollback, a double click or a logout.
+    if not cart.hold and (admission := door.admission(request, items)):
+        key = CART_PREFIX + admission
+        if not Sale.objects.filter(hold__startswith=key).exists():
+            cart.key = key
     result = shop().hold(cart.key, user, items, ticket=ticket)
     # Without a sale, a second payment would hide the first, which the repair job has yet to report.
     if isinstance(result, results.Paid) and has_sale(cart.key):
         cart.key = new_key(basket)
         result = shop().hold(cart.key, user, items, ticket=ticket)
-    if not isinstance(result, results.Refused) or result.reason not in OWN_OBSTACLES:
+    if not _is_refused(result, *OWN_OBSTACLES):
         return result
     # She may have come back from a payment page. The shared cart sells once, whichever she pays.
     frozen = _frozen_carts(basket, request).exclude(key=cart.key).last()
-    if frozen and (held := shop().hold(frozen.key, user, items, ticket=ticket)):
+    if not frozen:
+        return result
+    if shared := shop().hold(frozen.key, user, items, ticket=ticket):
         release(cart.key, user, basket.pk)
         cart.key = frozen.key
-        return held
-    return result
+        return shared
+    # That cart has used her ticket, so its refusal names the real obstacle.
+    return shared if _is_refused(result, "bad_ticket") else result
+
+
+def _is_refused(result: object, *reasons: str) -> bool:
+    return isinstance(result, results.Refused) and result.reason in reasons
+
+
+def _worth(cart: Cart) -> tuple[int, ...]:
+    """Of two merged carts, the greater keeps its name."""
+    return cart.turn_ends_ms > now_ms(), is_holding(cart), cart.turn_ends_ms, bool(cart.items)
+
+
+def _note(cart: Cart, basket: Any) -> dict[str, object]:
+    return {"basket": basket.pk, "user": user_of(basket), "id": cart.hold, "items": cart.items}
 
 
 def _frozen_carts(basket: Any, request: Any) -> Any:
@@ -204,6 +255,6 @@ def _frozen_carts(basket: Any, request: Any) -> Any:
 
 
 def _store(cart: Cart, basket: Any) -> None:
-    names = ("key", "hold", "items", "deadline_ms", "reference", "reference_items")
+    names = ("key", "hold", "items", "deadline_ms", "reference", "reference_items", "turn_ends_ms")
     fields = {name: getattr(cart, name) for name in names}
     Cart.objects.update_or_create(basket_id=basket.pk, defaults=fields)

@@ -7,6 +7,7 @@ from oscar.core.loading import default_class_loader
 
 EXTENDED = {
     ("partner.strategy", "Selector"),
+    ("basket.views", "BasketView"),
     ("checkout.session", "CheckoutSessionMixin"),
     ("order.utils", "OrderCreator"),
 }

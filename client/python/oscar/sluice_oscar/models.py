@@ -36,6 +36,8 @@ class Cart(models.Model):
     reference = models.CharField(max_length=64, default="", db_default="")
     # What the reference buys. During an upgrade, a worker of an earlier release changes only `items`.
     reference_items = models.JSONField(default=dict, db_default={})
+    # As last heard: a pause of the drop makes a turn longer. 0 if the name has never had one.
+    turn_ends_ms = models.BigIntegerField(default=0, db_default=0)
 
 
 class Sale(models.Model):

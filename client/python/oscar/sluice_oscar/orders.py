@@ -12,7 +12,7 @@ from oscar.apps.order.exceptions import UnableToPlaceOrder
 from oscar.core.loading import get_model
 from sluice import shop as results
 
-from . import checkout, refusals, stock
+from . import checkout, door, refusals, stock
 from .client import client, shop
 from .models import Cart, Refund, Sale, SoldLine
 from .refusals import Refused
@@ -48,11 +48,11 @@ def sell(basket: Any, order: Any, request: Any) -> None:
     )
     getattr(request, "session", {}).pop(checkout.SESSION_KEY, None)
     try:
-        _confirm(sale, getattr(request, "headers", {}).get("Sluice-Ticket"))
+        _confirm(sale, door.tickets(request))
     except sluice.SluiceError as error:
         if not _may_be_paid(basket):
             raise Refused(refusals.try_again()) from error
-    Cart.objects.filter(basket=basket.pk).update(items={})
+    Cart.objects.filter(basket=basket.pk).update(items={}, turn_ends_ms=0)
 
 
 def refuse(basket: Any, order: Any, refused: Refused) -> str:

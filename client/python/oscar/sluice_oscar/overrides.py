@@ -3,14 +3,13 @@
 from contextlib import suppress
 from copy import copy
 from typing import TYPE_CHECKING, Any
-from urllib.parse import quote
 
 from django.urls import reverse
 from django.utils.translation import gettext as _
 from oscar.apps.checkout.exceptions import FailedPreCondition
 from oscar.apps.order.exceptions import UnableToPlaceOrder
 
-from . import checkout, loading, orders, stock
+from . import checkout, door, loading, notices, orders, stock
 from .refusals import Refused, not_open
 
 if TYPE_CHECKING:
@@ -74,7 +73,19 @@ class Selector(Mixin):
         return strategy
 
 
+class BasketView(Mixin):
+    def get_context_data(self, **context: Any) -> Any:
+        """It follows each edit on the basket's page. The checkout tells of a refusal."""
+        checkout.hold_in_turn(self.request)
+        notices.show_deadlines(self.request)
+        return super().get_context_data(**context)
+
+
 class CheckoutSessionMixin(Mixin):
+    def get_context_data(self, **context: Any) -> Any:
+        notices.show_deadlines(self.request)
+        return super().get_context_data(**context)
+
     def check_basket_is_valid(self, request: Any) -> None:
         """Each step of the checkout calls this, and so does the order's submission."""
         request._sluice_decides = True
@@ -91,11 +102,7 @@ class CheckoutSessionMixin(Mixin):
         try:
             checkout.hold(basket, request)
         except Refused as refused:
-            if refused.needs_ticket and "Sluice-Visitor" in request.headers:
-                url = f"/_sluice/wait?again#{quote(reverse('checkout:index'))}"
-                raise FailedPreCondition(url) from refused
-            url = reverse("basket:summary")
-            raise FailedPreCondition(url, messages=list(refused.args)) from refused
+            raise _next_step(request, refused) from refused
 
 
 class OrderCreator(Mixin):
@@ -120,3 +127,20 @@ class OrderCreator(Mixin):
         self._lines_left -= 1
         if self._lines_left == 0:
             orders.sell(self._basket, self._order, self._request)
+
+
+def _next_step(request: Any, refused: Refused) -> Any:
+    """Leads to a waiting room, or to the basket. Whoever still holds units can choose."""
+    messages = list(refused.args)
+    if refused.for_ticket is not None:
+        cart = checkout.cart_of(request.basket)
+        is_holding = checkout.is_holding(cart)
+        page = door.waiting_page(request, refused.for_ticket)
+        if page and not is_holding and door.note_redirect(request):
+            return FailedPreCondition(page)
+        # With a turn, the basket's page says this anyway.
+        if is_holding and not cart.turn_ends_ms:
+            messages.append(notices.reserved(cart))
+        if page:
+            messages.append(notices.link_to_room(page))
+    return FailedPreCondition(reverse("basket:summary"), messages=messages)

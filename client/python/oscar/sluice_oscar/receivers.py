@@ -5,13 +5,15 @@ from functools import wraps
 from typing import Any
 
 import sluice
+from django.contrib import messages
 from django.db import transaction
 from django.db.models.signals import post_init, post_save, pre_delete, pre_save
+from oscar.apps.basket.signals import basket_addition
 from oscar.apps.checkout.signals import pre_payment
 from oscar.apps.order.signals import order_line_status_changed, order_status_changed
 from oscar.core.loading import get_model
 
-from . import checkout, returns, stock
+from . import checkout, notices, returns, stock
 from .models import Drop
 
 logger = logging.getLogger(__name__)
@@ -31,6 +33,18 @@ def merge(self: Any, basket: Any, *arguments: Any, **options: Any) -> Any:
 def on_basket_change(instance: Any, **_: Any) -> None:
     if cart := checkout.holding_carts().filter(basket=instance.basket_id).first():
         transaction.on_commit(lambda: checkout.shrink(cart), robust=True)
+
+
+def after_addition(request: Any = None, **_: Any) -> None:
+    """Until the commit, Oscar's analytics lock a row that each visitor of the product needs."""
+
+    def hold() -> None:
+        for refusal in checkout.hold_in_turn(request):
+            messages.warning(request, refusal, fail_silently=True)
+        notices.show_deadlines(request)
+
+    if request is not None:
+        transaction.on_commit(hold, robust=True)
 
 
 def before_payment(view: Any, **_: Any) -> None:
@@ -90,6 +104,7 @@ def _follow_later(drop: Drop) -> None:
 Basket.merge = merge
 post_save.connect(on_basket_change, get_model("basket", "Line"))
 pre_delete.connect(on_basket_change, get_model("basket", "Line"))
+basket_addition.connect(after_addition)
 pre_payment.connect(before_payment)
 order_status_changed.connect(after_status)
 order_line_status_changed.connect(after_status)

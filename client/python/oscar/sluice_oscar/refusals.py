@@ -15,7 +15,8 @@ TEMPORARY = ("limited", "queueing", "changed", "unknown_product")
 class Refused(Exception):
     """Its arguments are messages for the buyer."""
 
-    needs_ticket = False
+    # Sluice's answer, if it is about a ticket.
+    for_ticket: results.Refused | None = None
 
 
 def try_again() -> str:
@@ -43,7 +44,8 @@ def refusal_of(
     for sku in failed or items:
         item = failed.get(sku) or result
         refused.args += (_sentence(result, item, titles[sku], items[sku]),)
-    refused.needs_ticket = result.reason == "bad_ticket"
+    if result.reason == "bad_ticket":
+        refused.for_ticket = result
     return refused
 
 
@@ -71,6 +73,6 @@ def _sentence(
             return no_longer_available(title, most)
     if item.reason == "not_open" and result.reason != "paused":
         return f"{title}: {not_open(result.opens_ms)}"
-    if result.reason in ("paused", "limit_reached"):
+    if result.reason in ("paused", "closed", "limit_reached", "bad_ticket"):
         return f"{title}: {result.message}"
     return no_longer_available(title, _("unavailable"))

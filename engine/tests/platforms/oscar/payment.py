@@ -53,6 +53,20 @@ class Paid(Preview):
         return self.submit(**self.build_submission(basket=self.frozen))
 
 
+class Cancelled(Preview):
+    """The payment service sends a buyer here who does not pay."""
+
+    def get_pre_conditions(self, request: HttpRequest) -> tuple[()]:
+        return ()
+
+    def get(self, request: HttpRequest) -> HttpResponse:
+        # Oscar cannot merge a basket that was never saved.
+        request.basket.save()
+        self.restore_frozen_basket()
+        request.cookies_to_delete.append("oscar_open_basket")
+        return HttpResponse()
+
+
 @csrf_exempt
 def webhook(request: HttpRequest) -> HttpResponse:
     signed = dict(it.split("=") for it in request.headers["Stripe-Signature"].split(","))

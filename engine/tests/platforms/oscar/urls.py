@@ -14,6 +14,7 @@ urlpatterns = [
     path("services/<name>", services.view),
     path("checkout/preview/", payment.Preview.as_view()),
     path("checkout/paid/", payment.Paid.as_view()),
+    path("checkout/cancelled/", payment.Cancelled.as_view()),
     path("elsewhere/<intent>", lambda request, intent: HttpResponse()),
     path("back/<intent>", payment.come_back),
     path("webhook", payment.webhook),
