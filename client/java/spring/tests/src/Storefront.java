@@ -99,7 +99,8 @@ class Storefront {
 
     @PostMapping("/checkout")
     Map<String, String> goToPayment(
-            @RequestBody Cart cart, @RequestHeader(name = "Sluice-Tickets", required = false) String tickets) {
+            @RequestBody Cart cart,
+            @RequestHeader(name = "Sluice-Tickets", required = false) String tickets) {
         long cents = 100 * cart.items().stream().mapToLong(Item::quantity).sum();
         try {
             return Map.of("intent", checkout.checkOut(cart.id(), cart.user(), cart.items(), cents, tickets));

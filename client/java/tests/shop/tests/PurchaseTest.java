@@ -130,14 +130,15 @@ class PurchaseTest {
     void aTicketFromAListGivesTheCartATurn() throws IOException, InterruptedException {
         apply("drop = 'caps'\nproducts.CAP.stock = 5\nwaiting_room = { wave = '1s', turn = '10m' }");
         assertEquals("caps", notOnSale("CAP").room());
-        sluice.startDrop("caps");
         var caps = List.of(new Item("CAP", 2));
         var refused = assertInstanceOf(Refused.class, shop.hold("A-1", "ada", caps));
+        assertTrue(refused.message().contains("not started yet"), refused.message());
         assertEquals("caps", refused.room());
         assertEquals("/_sluice/rooms/caps/wait", refused.waitPath());
 
+        sluice.startDrop("caps");
         String tickets = "caps=" + awaitTicket("caps", "ada");
-        var offer = assertInstanceOf(OnSale.class, shop.offer("CAP"));
+        var offer = awaitOpening("CAP");
         assertEquals(List.of("caps", 600_000L), List.of(offer.room(), offer.turnMs()));
         var held = assertInstanceOf(Held.class, shop.hold("A-1", "ada", caps, it -> it.ticket(tickets)));
         var released = assertInstanceOf(Released.class, shop.release("A-1", "ada"));
@@ -207,6 +208,16 @@ class PurchaseTest {
 
     private void apply(String drop) throws IOException {
         sluice.apply(Files.writeString(folder.resolve("drop.toml"), drop));
+    }
+
+    /** An offer comes from a cache. */
+    private OnSale awaitOpening(String product) throws InterruptedException {
+        while (true) {
+            if (shop.offer(product) instanceof OnSale offer) {
+                return offer;
+            }
+            Thread.sleep(100);
+        }
     }
 
     private String awaitTicket(String drop, String user) throws InterruptedException {

@@ -23,7 +23,8 @@ final class Results {
         String room = reply.text("room");
         return switch (Objects.toString(reply.text("state"), "open")) {
             case "open" -> openOffer(reply, room);
-            case "paused" -> new NotOnSale("paused", "The sale is paused. Please try again soon.", null, room);
+            case "paused" ->
+                new NotOnSale("paused", "The sale is paused. Please try again soon.", null, room);
             case "closed" -> new NotOnSale("closed", "This sale has ended.", null, room);
             default -> new NotOnSale("not_open", "This is not on sale yet.", reply.bound("opens_ms"), room);
         };
