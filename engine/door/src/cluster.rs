@@ -58,11 +58,13 @@ async fn read_room(door: &Door, room: &Room) {
     if matches!(read, Ok(RoomFacts::Line(_) | RoomFacts::Off(_))) && room.keys.load().is_none() {
         _ = fetch_keys(door, room).await;
     }
-    if let Ok(facts) = &mut read
-        && room.options().offers_products
-    {
+    if let Ok(facts) = &mut read {
         let calls = DropCalls { client: &door.client, name: room.name };
-        facts.add_titles(calls, &room.view.load_full().facts).await;
+        let earlier = room.view.load_full();
+        facts.add_longest_hold(calls, &earlier.facts).await;
+        if room.options().offers_products {
+            facts.add_titles(calls, &earlier.facts).await;
+        }
     }
     let missing = read.as_ref().ok().and_then(|facts| missing_flag(door, facts));
     let report = match &read {

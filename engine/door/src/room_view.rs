@@ -38,6 +38,15 @@ pub(crate) struct RoomLines {
     /// `None` for a sale.
     status: Option<DropStatus>,
     titles: OfferTitles,
+    longest_hold: LongestHold,
+}
+
+/// The longest `hold` in one revision of a drop. The records of its products do not have it.
+#[derive(Clone, Copy, Debug, Default)]
+struct LongestHold {
+    /// The id of the drop, and the revision.
+    source: (u64, u64),
+    ms: u32,
 }
 
 /// The titles of the products that a page offers.
@@ -91,7 +100,26 @@ impl RoomFacts {
         } else {
             status = DropCalls { client, name }.status().await?.map(|(status, _)| status);
         }
-        Ok(Self::Line(Box::new(RoomLines { all, drop, status, titles: OfferTitles::default() })))
+        Ok(Self::Line(Box::new(RoomLines {
+            all,
+            drop,
+            status,
+            titles: OfferTitles::default(),
+            longest_hold: LongestHold::default(),
+        })))
+    }
+
+    /// It reads the offers only after a change. If that fails, the earlier time stays.
+    pub(crate) async fn add_longest_hold(&mut self, calls: DropCalls<'_>, earlier: &Self) {
+        let Self::Line(lines) = self else { return };
+        let Some(source) = lines.status.as_ref().map(|it| (it.id, it.revision)) else { return };
+        lines.longest_hold = earlier.lines().map(|it| it.longest_hold).unwrap_or_default();
+        if lines.longest_hold.source != source
+            && let Ok(products) = calls.products(None).await
+        {
+            let times = products.iter().filter_map(|it| Some(it.offer.as_ref()?.hold_ms));
+            lines.longest_hold = LongestHold { source, ms: times.max().unwrap_or(0) };
+        }
     }
 
     /// Adds the titles of the offers. The list of all titles can be long, so it is read only after
@@ -149,10 +177,12 @@ impl RoomLines {
         room.map(|room| room.added).unwrap_or_default()
     }
 
-    /// How long a payment that is under way can keep its units, in milliseconds.
-    pub(crate) fn payment_hold_ms(&self) -> u64 {
+    /// How long a hold and its payment can keep units, in milliseconds.
+    pub(crate) fn held_ms_max(&self) -> u64 {
+        // By default, a hold can be extended to twice its time.
+        let hold_ms = self.front().hold_ms_max().max(2 * u64::from(self.longest_hold.ms));
         let terms = self.status.as_ref().and_then(|status| status.terms.as_ref());
-        terms.map_or(0, |terms| terms.added.payment_hold_ms.into())
+        hold_ms + terms.map_or(0, |terms| u64::from(terms.added.payment_hold_ms))
     }
 
     pub(crate) fn title(&self) -> Option<&str> {

@@ -11,7 +11,7 @@ use crate::visitor::PAGE;
 fn writes(site: &Site) -> u64 {
     let ops = site.node.ops.trim_start_matches("http://");
     let (_, metrics) = http_client::get(ops, "/metrics", TIMEOUT).unwrap();
-    let is_write = |line: &&str| line.contains("kind=\"join_line") || line.contains("kind=\"claim");
+    let is_write = |line: &&str| line.contains("kind=\"join_") || line.contains("kind=\"claim");
     let count = |line: &str| line.rsplit(' ').next().unwrap().parse::<u64>().unwrap();
     let writes = metrics.lines().filter(is_write).map(count).sum();
     assert!(writes > 0, "{metrics}");
@@ -167,9 +167,7 @@ fn a_form_without_a_badge_gets_a_page_that_leads_back_to_it() {
         format!("{PAGE}Accept-Language: zh-CN\r\nReferer: https://shop.example/cart?a=\"b\r\n");
     let reply = door.visitor("192.0.2.1").send("POST /checkout", &headers, "size=42");
     assert_eq!(reply.status, 403);
-    assert!(
-        reply.body.contains("表单未提交") && reply.body.contains("/_sluice/wait#/cart?a=%22b\"")
-    );
+    assert!(reply.body.contains("请先排队") && reply.body.contains("/_sluice/wait#/cart?a=%22b\""));
 }
 
 #[test]

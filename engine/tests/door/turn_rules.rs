@@ -1,5 +1,6 @@
 //! Rules that ask for a turn, and what the waiting page learns about one.
 
+use base64::prelude::{BASE64_URL_SAFE_NO_PAD, Engine};
 use serde_json::json;
 use sluice_protocol::drops::SteerAction;
 
@@ -118,4 +119,18 @@ fn the_shop_learns_the_chosen_product() {
     ada.cookies.insert("sluice_item_air".to_owned(), "socks".to_owned());
     let reply = ada.send("GET /shoes", "Sluice-Product: socks\r\n", "");
     assert_eq!(reply.seen_by_shop("sluice-product"), None);
+}
+
+#[test]
+fn a_badge_outlasts_the_turn_the_hold_and_the_payment() {
+    // The ticket and the hold have an hour each.
+    for (key, hours) in [("", 12), ("waiting_room.turn = '2h'", 14)] {
+        let site = Site::before_the_drop(&format!("payment_hold = '10h'\n{key}"));
+        let start_ms = site.open_in(0);
+        let ada = site.door(&["--stay", "1ms"]).admitted("192.0.2.1");
+        let sealed = BASE64_URL_SAFE_NO_PAD.decode(&ada.cookies["sluice_badge"]).unwrap();
+        // Its end follows the purpose and the period of the key.
+        let expires_ms = u64::from_le_bytes(sealed[5..13].try_into().unwrap());
+        assert!(expires_ms >= start_ms + hours * 3_600_000, "{key}");
+    }
 }

@@ -86,7 +86,7 @@ impl RoomVisit<'_> {
         if self.has_turns() {
             return longest_ms;
         }
-        let held_ms = self.room.hold_ms_max() + self.lines.payment_hold_ms();
+        let held_ms = self.lines.held_ms_max();
         ticket_ends_ms.saturating_add(held_ms + self.visit.door.stay_ms()).min(longest_ms)
     }
 
