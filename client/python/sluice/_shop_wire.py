@@ -74,6 +74,7 @@ def read_offer(reply: Reply) -> shop.OnSale | shop.NotOnSale:
         _number(found, "closes_ms") or None,
         found.get("needs_ticket", False),
         room,
+        _number(found, "turn_ms"),
     )
 
 

@@ -35,6 +35,8 @@ class OnSale:
     needs_ticket: bool = False
     room: str | None = None
     """The drop of the product, if it has a waiting room."""
+    turn_ms: int | None = None
+    """The length of a turn, if that room gives turns."""
 
 
 @dataclass(slots=True)

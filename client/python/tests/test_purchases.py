@@ -128,6 +128,23 @@ def test_a_refusal_says_why(shop, sluice_server, sluice_client, drop):
     assert shop.offer("BOOT").needs_ticket
 
 
+def test_a_list_of_tickets_begins_a_turn(shop, sluice_server, sluice_client, drop):
+    drop.write_text(DROP + '[waiting_room]\nwave = "1s"\nturn = "5m"')
+    sluice_server.apply(drop)
+    assert (shop.offer("SHOE").reason, shop.offer("SHOE").room) == ("not_open", "sneakers")
+    sluice_server.apply(drop, start=True)
+    assert (shop.offer("SHOE").room, shop.offer("SHOE").turn_ms) == ("sneakers", 300_000)
+    refused = shop.hold("A", "ada", {"SHOE": 2}, ticket="")
+    assert (refused.room, refused.wait_path) == ("sneakers", "/_sluice/rooms/sneakers/wait")
+    place = sluice_client.join("sneakers", "ada").place
+    while (claim := sluice_client.claim("sneakers", "ada", place)).status == "queueing":
+        time.sleep(0.1)
+    held = shop.hold("A", "ada", {"SHOE": 2}, ticket=f"other=old&sneakers={claim.ticket}")
+    assert 0 < held.turn_ends_ms < held.deadline_ms
+    assert shop.release("A", "ada").turn_ends_ms >= held.turn_ends_ms
+    assert shop.hold("A", "ada", {"SHOE": 1})
+
+
 def test_a_consumer_gets_only_what_is_shipped():
     client, got = create_autospec(sluice.Client, instance=True), []
     sluice.Shop(client).consume("orders", got.append)
