@@ -87,7 +87,7 @@ fn each_item_gets_its_ticket_and_socks_need_none(shop: &mut Shop) {
 
     let older = hold_cart("F", "ada", &[("SOCKS", 1)]);
     shop.fails(&older.with("ticket", &*air), "bad_ticket fault=wrong_sale !message");
-    shop.fails(&older.with("ticket", &*all), "invalid");
+    shop.fails(&older.with("ticket", &*all).malformed(), "invalid");
 }
 
 fn a_turn_lasts_until_its_cart_is_paid(shop: &mut Shop) {

@@ -37,6 +37,19 @@ pub(crate) struct ArgumentError {
     pub(crate) why: String,
 }
 
+/// Reads a whole input. A rule about several of its fields names the wrong one, as `field: why`.
+#[inline]
+pub(crate) fn read_input<'a, T: Deserialize<'a>>(
+    arguments: &'a Argument<'a>,
+) -> Result<T, ArgumentError> {
+    T::deserialize(arguments).map_err(|error| match error.why.split_once(": ") {
+        Some((field, why)) if error.field.is_empty() => {
+            ArgumentError { field: field.to_owned(), why: why.to_owned() }
+        }
+        _ => error,
+    })
+}
+
 /// Checks that a request has only the allowed fields.
 pub(crate) fn check_names<'a>(
     mut names: impl Iterator<Item = &'a str>,

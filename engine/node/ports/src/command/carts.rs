@@ -26,15 +26,13 @@ use super::values::{
 
 /// All items of a cart.
 #[derive(Clone, Debug, PartialEq, Eq, Deserialize, JsonSchema)]
-#[serde(from = "HoldCartFields")]
+#[serde(try_from = "HoldCartFields")]
 #[schemars(with = "HoldCartFields")]
 pub struct HoldCartInput {
     pub(crate) cart: Cart,
     pub(super) traceparent: TraceValue,
     /// Two fields of the request that exclude each other.
     conflict: Option<[&'static str; 2]>,
-    /// Whether a cart that is no purchase has something else than one ticket.
-    has_invalid_ticket: bool,
 }
 
 /// A cart that is paid.
@@ -129,7 +127,7 @@ impl HoldCartInput {
                 options.read(keyword, word)?;
             }
         }
-        Some(Self::from(HoldCartFields {
+        Self::try_from(HoldCartFields {
             cart: CartValue::from_word(cart)?,
             user: UserValue::from_word(user)?,
             items: ListValue(items),
@@ -143,7 +141,8 @@ impl HoldCartInput {
             keys: options.keys,
             one_purchase,
             traceparent: options.trace.unwrap_or(TraceValue(None)),
-        }))
+        })
+        .ok()
     }
 
     pub(super) async fn send(&self, client: &Client) -> AdapterResult {
@@ -151,17 +150,13 @@ impl HoldCartInput {
             let detail = format!("send either {first} or {second}, but not both");
             return Err(refusal(ReportStatus::Invalid).field(second).detail(detail).into());
         }
-        if self.has_invalid_ticket {
-            let detail = "ticket must be 150 characters of base64url, without padding";
-            return Err(refusal(ReportStatus::Invalid).field("ticket").detail(detail).into());
-        }
         let found = client.hold_cart(&self.cart).await.map_err(AdapterReply::with_fallback)?;
         Ok(found.report().into())
     }
 
     /// Does nothing if two fields conflict. Their types have checked everything else.
     pub(super) fn visit_items(&self, visit: impl FnMut(RequestItems<'_>, TextFields<'_>)) {
-        if self.conflict.is_none() && !self.has_invalid_ticket {
+        if self.conflict.is_none() {
             visit_cart(&self.cart, false, traced(self.traceparent, visit));
         }
     }
@@ -247,8 +242,10 @@ impl ShowCartInput {
     }
 }
 
-impl From<HoldCartFields> for HoldCartInput {
-    fn from(fields: HoldCartFields) -> Self {
+impl TryFrom<HoldCartFields> for HoldCartInput {
+    type Error = &'static str;
+
+    fn try_from(fields: HoldCartFields) -> Result<Self, Self::Error> {
         let is_purchase = fields.one_purchase.get() == Some(true);
         let mut conflict = match (is_purchase, &fields.sent_us, &fields.last) {
             (true, Some(_), _) => Some(["one_purchase", "sent_us"]),
@@ -271,14 +268,15 @@ impl From<HoldCartFields> for HoldCartInput {
             }
             (None, None) => {}
         }
-        let mut has_invalid_ticket = false;
         match fields.ticket.map(|value| value.0) {
             Some(CartTickets::One(ticket)) => cart = cart.with_ticket(ticket),
             Some(CartTickets::List(list)) if is_purchase => cart = cart.with_tickets(&list),
-            Some(CartTickets::List(_)) => has_invalid_ticket = true,
+            Some(CartTickets::List(_)) => {
+                return Err("ticket: must be 150 characters of base64url, without padding");
+            }
             None => {}
         }
-        Self { cart, traceparent: fields.traceparent, conflict, has_invalid_ticket }
+        Ok(Self { cart, traceparent: fields.traceparent, conflict })
     }
 }
 

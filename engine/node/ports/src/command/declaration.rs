@@ -143,7 +143,7 @@ macro_rules! commands {
             summary: $summary.trim_ascii_start(),
             basis: $basis,
             input: <$input as schemars::JsonSchema>::json_schema,
-            parse: |arguments| serde::Deserialize::deserialize(arguments).map(AdapterCommand::$name),
+            parse: |arguments| super::arguments::read_input(arguments).map(AdapterCommand::$name),
             route: $route,
             reply: $reply,
             syntax: concat!($($syntax)?),
