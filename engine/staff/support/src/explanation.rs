@@ -92,10 +92,9 @@ impl PurchaseQuestion {
             None => false,
         };
         let status = read_status(client, name).await?;
-        let room = status.as_ref().and_then(|status| status.terms.as_ref()?.room);
         let relies_on_turn = reply.line_fault().is_some()
             && match read_turn(client, name, user.id()).await?.map(|turn| turn.stage) {
-                Some(TurnStage::Ticket) => room.is_some_and(|room| room.added.turn_ms > 0),
+                Some(TurnStage::Ticket) => gives_turns(status.as_ref()),
                 stage => stage == Some(TurnStage::Shopping),
             };
         let judged = JudgedPurchase {
@@ -126,6 +125,10 @@ impl PurchaseQuestion {
             time_ms: reply.answer.as_of().time_ms,
         }))
     }
+}
+
+fn gives_turns(status: Option<&DropStatus>) -> bool {
+    status.and_then(|it| it.terms.as_ref()?.room).is_some_and(|room| room.added.turn_ms > 0)
 }
 
 async fn lacks_issuer(client: &Client, sale: &Sale) -> Result<bool, Error> {
@@ -172,6 +175,10 @@ impl JudgedPurchase<'_> {
             TicketFault::TooManyUnits => {
                 format!("The waiting room of the {seller} has not promised these units to {user}.")
             }
+            _ if gives_turns(self.status.as_ref()) => format!(
+                "The waiting room of the {seller} has no turn under the name {user} now. A cart \
+                 can still have one that the customer has got as a guest."
+            ),
             _ => format!("{user} has no turn in the waiting room of the {seller} now."),
         })
     }
