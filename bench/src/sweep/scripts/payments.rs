@@ -3,6 +3,7 @@
 use sluice_core::session::RequestItems as R;
 use sluice_protocol::basket::ReturnItem;
 use sluice_protocol::cart::{CartItem, CartStamp, TicketCartItem, cart_order_id};
+use sluice_protocol::line::TurnItem;
 use sluice_protocol::payment::{CartIdItem, PayingItem, PurchaseReturnItem, Reference, SettleItem};
 use sluice_protocol::request::ReserveItem;
 use sluice_protocol::text::TextFields;
@@ -30,6 +31,7 @@ pub(super) fn pay_late(shop: &mut SweepShop) -> SweepResult {
 fn hold_and_change(shop: &mut SweepShop) -> SweepResult<[Reference; 2]> {
     let ticket = ticket_of_new_user(shop)?;
     let user = ticket.claims().user;
+    shop.time_done(R::QueryTurn(&[TurnItem::new(ticket.claims().sale, user)]))?;
     let id = cart_order_id(&user.to_string(), 1);
     let texts = TextFields { id: id.text().unwrap_or_default().as_bytes(), ..TextFields::NONE };
     let line =
