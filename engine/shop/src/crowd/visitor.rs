@@ -14,7 +14,7 @@ use sluice_door::SolvedPuzzle;
 use tokio::sync::Semaphore;
 
 use crate::http_client::JsonClient;
-use crate::settings::{ShopError, now_ms};
+use crate::settings::{SALE, ShopError, now_ms};
 
 /// The paths of the door.
 pub(super) const DOOR_STATE: &str = "/_sluice/state";
@@ -183,10 +183,10 @@ impl Visitor {
         let cookies: Vec<String> =
             self.cookies().iter().map(|(name, value)| format!("{name}={value}")).collect();
         let cookies = cookies.join("; ");
-        let ticket = "A".repeat(150);
+        let ticket = format!("{SALE}={}", "A".repeat(150));
         let mut headers = vec![("cookie", &*cookies)];
         if self.log().trick == Some(Trick::ForgedPlace) {
-            headers.extend([("sluice-turn", "1"), ("sluice-ticket", &*ticket)]);
+            headers.extend([("sluice-turn", "1"), ("sluice-tickets", &*ticket)]);
         }
         if let Ok(response) = self.http.send(self.gateway, path, &headers, body).await {
             let headers = response.headers().get_all(SET_COOKIE).iter();

@@ -96,7 +96,8 @@ impl ShopBuyer {
         let mut buyer = Self::new(String::from_utf8(name).ok()?, gateway);
         let header = |name| request.headers.get(name)?.to_str().ok();
         let id = header("sluice-turn").and_then(|text| text.parse().ok());
-        let ticket = header("sluice-ticket").and_then(|text| text.parse().ok());
+        // This door has one room, so its list has one ticket.
+        let ticket = header("sluice-tickets").and_then(|list| list.split_once('=')?.1.parse().ok());
         buyer.turn = id.zip(ticket).map(|(id, ticket)| BuyerTurn { id, ticket });
         let sku = cookie(request, ITEM_COOKIE);
         buyer.shoe = gateway.catalogue.shoes().find(|shoe| Some(&*shoe.sku) == sku).cloned();

@@ -309,7 +309,7 @@ async fn a_turn_belongs_to_the_account_that_has_waited() {
     let mut fixture = GatewayFixture::new("1h").await;
     fixture.open_sale().await;
     fixture.get_admitted().await;
-    for (name, state) in [("Bo", "passed"), ("Ada", "admitted")] {
+    for (name, state) in [("Bo", "new"), ("Ada", "admitted")] {
         fixture.send("/api/login", Some(json!({ "name": name }))).await;
         assert_eq!(fixture.send("/api/me", None).await["state"], state, "{name}");
     }
