@@ -63,6 +63,10 @@ async function startSite(test, commands = SELLING) {
       const refusal = { error: "not_admitted", page: REFUSALS[url] };
       return response.writeHead(403).end(JSON.stringify(refusal));
     }
+    if (method === "POST" && url === "/pay" && !headers["sluice-tickets"]) {
+      response.setHeader("access-control-expose-headers", "sluice-wait");
+      return response.setHeader("sluice-wait", "/_sluice/rooms/drop/wait").end();
+    }
     if (method === "POST") site.orders++;
     if (url.startsWith("/shoe")) site.loads++;
     response.setHeader("content-type", "text/html").end(storefrontPage(site.api));
@@ -110,6 +114,13 @@ it("goes to the room only once without a click, and nowhere else", LIMIT, async 
   await button(page, "Buy").click();
   await waitUntil("a click leads through the room again", () => site.loads === 3);
   await reads(page, "still_refused");
+});
+
+it("goes to the room that the shop names on an open path", LIMIT, async (test) => {
+  const site = await startSite(test);
+  const page = await site.visit(`${site.origin("www.shop")}/shoe?load=/pay`);
+  await reads(page, "status 200");
+  assert.equal(site.loads, 2);
 });
 
 it("lets nobody wait on another site, or on an origin that is not named", LIMIT, async (test) => {

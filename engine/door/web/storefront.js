@@ -1,21 +1,21 @@
 // @ts-check
-// A `fetch` for storefronts. If the door refuses a request, the browser goes to the waiting page,
-// which returns to the present address. No request is ever sent a second time.
+// A `fetch` for storefronts. If the door or the shop asks for a turn, the browser goes to the
+// waiting page, which returns to the present address. No request is ever sent a second time.
 //
 // The browser goes to each room only once between two clicks, so no fault ends in a loop.
 
 const STORAGE_KEY = "sluice_rooms_visited";
 
 const MESSAGES = {
-  waiting: "The request was not sent. The waiting room is opening.",
-  still_refused: "The request was not sent, because it needs a turn in the waiting room.",
+  waiting: "This needs a turn. The waiting room is opening.",
+  still_refused: "This needs a turn in the waiting room.",
   other_site: "The storefront and its API must share a domain, or browsers withhold the cookies.",
 };
 
 let hasClicked = false;
 let isLeaving = false;
 
-/** A request that has not reached the shop, because the visitor has no badge. */
+/** A request that the door or the shop has refused, because the visitor has no turn. */
 export class NotAdmittedError extends Error {
   /** @param {keyof typeof MESSAGES} reason @param {string} page The address of the waiting page. */
   constructor(reason, page) {
@@ -49,14 +49,15 @@ export function isBackFromRoom() {
 
 /** @param {Response} response @returns {Promise<{room: string, isCrossSite: boolean} | null>} */
 async function refusalIn(response) {
-  if (response.status !== 403 && response.status !== 429) return null;
-  const body = await response.clone().json().catch(() => null);
+  const isRefused = response.status === 403 || response.status === 429;
+  const body = isRefused ? await response.clone().json().catch(() => null) : null;
   // A visitor with a place has limits of its own, so the door also offers it to a crowded address.
-  if (typeof body?.page !== "string") return null;
-  const [path] = body.page.split(/[?#]/);
+  const address = response.headers.get("Sluice-Wait") ?? body?.page;
+  if (typeof address !== "string") return null;
+  const [path] = address.split(/[?#]/);
   const page = new URL(path, response.url);
   if (!page.href.startsWith(new URL("/_sluice/", response.url).href)) return null;
-  return { room: page.href, isCrossSite: body.other_site === true };
+  return { room: page.href, isCrossSite: body?.other_site === true };
 }
 
 /** @param {string} room @returns {boolean} Whether the browser may go there. */
