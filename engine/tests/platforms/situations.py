@@ -11,6 +11,7 @@ from pathlib import Path
 import oscar_turns
 import payments
 import plug_in_surface
+import vendure_turns
 import world
 from link import Link
 from oscar_shop import OscarShop
@@ -255,6 +256,8 @@ async def play(shop, sluice):
             print(f"{shop.NAME}: {step.__name__.replace('_', ' ')}", flush=True)
         if isinstance(shop, OscarShop):
             await oscar_turns.check(shop, node, [oscar_turns.a_turn_lasts_for_a_whole_purchase])
+        else:
+            await vendure_turns.check(shop, node, [vendure_turns.a_turn_outlasts_an_empty_cart_and_a_login])
 
 
 async def main(folder, sluice, *names):

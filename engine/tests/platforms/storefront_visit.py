@@ -2,29 +2,26 @@
 
 import asyncio
 import sys
-import time
 from pathlib import Path
 
 import world
-from situations import Situations
 from vendure_shop import VendureShop
-from world import DROP, servers
-
-HOUR_MS = 3_600_000
+from vendure_turns import LARGE, SMALL, Site
+from world import servers
 
 
 async def visit(shop: VendureShop, node: servers.Node) -> None:
-    drop = Situations(shop, node)
-    await shop.hand_over()
-    await drop.has(20, 0, 0)
-    await node.ask("PUT", "sales/drop", opens_ms=int(time.time() * 1000) + HOUR_MS)
-    await node.ask("PUT", f"sales/drop/products/{DROP}")
-    await node.ask("PUT", "sales/drop/line", rate_per_minute=6000, wave_ms=1000)
+    site = Site(shop, node)
+    await site.adapter.hand_over([SMALL, LARGE])
+    await site.apply(site.adapter.drop_file(), SMALL, LARGE)
+    await node.command("drop", "postpone", "air", "--until=+20m", "--yes")
+    rules = shop.postgres.folder / "rules.toml"
+    rules.write_text(site.adapter.rules_file())
     environment = {"SLUICE_BINARY": node.sluice, "SLUICE_SERVER": node.native, "SHOP_URL": shop.url}
-    await servers.output(["node", Path(__file__).parent / "storefront/buyer.mjs"], environment)
-    await drop.has(19, 0, 1)
-    assert await shop.units(DROP) == (19, 1)
-    print("vendure: a buyer of the storefront has waited, and has bought one pair")
+    await servers.output(["node", Path(__file__).parent / "storefront/buyer.mjs", rules], environment)
+    assert await shop.units(SMALL) == (998, 2)
+    assert int((await node.ask("GET", f"products/{SMALL}"))["sold"]) == 2
+    print("vendure: a buyer of the storefront has waited, and has bought two pairs")
 
 
 async def main(folder: str, sluice: str) -> None:

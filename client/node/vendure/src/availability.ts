@@ -10,11 +10,11 @@ import {
   type StockLevel,
   TransactionalConnection,
 } from "@vendure/core";
-import { Client } from "sluice-client";
+import { Client, Shop } from "sluice-client";
 import { MoreThan, Not } from "typeorm";
 import { type Cart, heldUnits } from "./carts.js";
 import { SluiceCart } from "./entities.js";
-import { type Refusal, shortageOf } from "./messages.js";
+import { asUnavailable, type Refusal, shortageOf } from "./messages.js";
 import { SluiceStock, skuOf, sum, unallocated } from "./stock.js";
 
 const DROPS_CACHE_MS = 1000;
@@ -32,6 +32,7 @@ export class SluiceAvailability {
   constructor(
     private readonly connection: TransactionalConnection,
     private readonly client: Client,
+    private readonly shop: Shop,
     private readonly productVariants: ProductVariantService,
     private readonly stock: SluiceStock,
   ) {}
@@ -51,6 +52,17 @@ export class SluiceAvailability {
     // Vendure subtracts the threshold from the result.
     const threshold = await this.stock.threshold(ctx, variant);
     return Math.min(units, own + quota + threshold, own + unallocated(levels) - Number(product.held));
+  }
+
+  /** If Sluice is away, the page still loads. The step before the payment then leads to the room. */
+  async room(ctx: RequestContext, id: ID): Promise<string | undefined> {
+    const variant = await this.findDrop(ctx, id);
+    try {
+      return variant && (await this.shop.offer(skuOf(variant))).room;
+    } catch (error) {
+      asUnavailable(error);
+      return undefined;
+    }
   }
 
   /** Staff can take held units from Vendure's table, and a channel may sell only a part of what Sluice has. */

@@ -1,9 +1,11 @@
 // Keeps the cart of an order in Sluice, and its row in the shop's database.
 
+import { createHash } from "node:crypto";
+import { setTimeout } from "node:timers/promises";
 import { Injectable } from "@nestjs/common";
 import { Order, OrderLine, ProductVariant, type RequestContext, TransactionalConnection } from "@vendure/core";
 import { Client, type Held, type Item, type Paid, type PaidCart, type Refused, Shop } from "sluice-client";
-import { In, IsNull, Not } from "typeorm";
+import { In, IsNull, Like, MoreThan, Not } from "typeorm";
 import { SluiceCart, SluiceSale } from "./entities.js";
 import { asUnavailable } from "./messages.js";
 import { SluiceStock, skuOf, sum } from "./stock.js";
@@ -12,6 +14,10 @@ import { SluiceStock, skuOf, sum } from "./stock.js";
 export const CART_PREFIX = "vendure-";
 /** The key of the return that takes back a whole sale. */
 export const NO_ORDER = "no-order";
+
+/** A request keeps its connection to the database while it waits. */
+const RATE_WAIT_MS_MAX = 500;
+const ROW_LOCK = { mode: "pessimistic_write" } as const;
 
 export interface DropItem {
   variant: ProductVariant;
@@ -43,7 +49,7 @@ export class SluiceCarts {
       const query = this.connection.getRepository(ctx, Order).createQueryBuilder().whereInIds(known.id);
       const order = (await query.setLock("for_no_key_update").getOne()) ?? known;
       const rows = this.connection.getRepository(ctx, SluiceCart);
-      const row = (await rows.findOneBy({ orderId: order.id })) ?? newRow(order);
+      const row = (await rows.findOne({ where: { orderId: order.id }, lock: ROW_LOCK })) ?? newRow(order);
       const before = JSON.stringify(row);
       const result = await work({ ctx, order, row, items: await this.itemsOf(ctx, order) });
       if (JSON.stringify(row) !== before) await rows.save(row);
@@ -60,10 +66,17 @@ export class SluiceCarts {
     const { ctx, order, row } = cart;
     // A request without an answer can leave a hold too.
     row.hold ||= `${row.key}#1`;
-    const options = { ticket: ctx.req?.get("Sluice-Ticket") };
-    const held = await this.inOpenCart<Held | Refused>(cart, items, (name) => this.shop.hold(name, userOf(order), items, options));
+    const user = userOf(order);
+    const options = { ticket: ticketsOf(ctx) };
+    const send = () => this.inOpenCart<Held | Refused>(cart, items, (name) => withinRate(() => this.shop.hold(name, user, items, options)));
+    const admission = admissionOf(ctx);
+    let held = await send();
+    const lacksTurn = held.kind === "refused" && held.reason === "bad_ticket" && !hasTurn(row);
+    if (lacksTurn && admission && (await this.fetchTurn(cart, admission))) held = await send();
     if (held.kind === "held") {
       row.hold = `${held.order} ${held.reference}`;
+      row.turnEndsAt = held.turnEndsMs ? new Date(held.turnEndsMs) : null;
+      if (held.turnEndsMs && admission) row.admissions = [...new Set(row.admissions).add(admission)];
       row.items = Object.fromEntries(items.map((item) => [item.product, item.quantity]));
       row.heldUntil = new Date(held.deadlineMs);
     }
@@ -81,7 +94,7 @@ export class SluiceCarts {
     }
   }
 
-  /** Frees the held units that an order no longer has. Only the checkout takes further ones. */
+  /** Frees the held units that an order no longer has. It never takes further ones. */
   async shrink(ctx: RequestContext, order: Order): Promise<void> {
     if (!(await this.hasRow(ctx, order))) return;
     await this.locked(ctx, order, async (cart) => {
@@ -94,21 +107,19 @@ export class SluiceCarts {
     });
   }
 
-  /** At a login, Vendure moves the lines of the guest's order into another one. */
+  /** At a login, Vendure moves the lines of the guest's order into another one. Only one of their carts goes on. */
   async keepHold(ctx: RequestContext, guest: Order, existing: Order): Promise<void> {
     const rows = this.connection.getRepository(ctx, SluiceCart);
     const incoming = await rows.findOneBy({ orderId: guest.id });
     if (existing.state !== "AddingItems" || !incoming) return;
-    const own = heldUnits(await rows.findOneBy({ orderId: existing.id }));
-    const keepsOwn = own.size > 0 && heldUnits(incoming).size === 0;
-    // If the guest ever had a hold, a charge may follow, which finds the order through her row.
-    if (keepsOwn && !incoming.heldUntil) return;
-    await this.locked(ctx, existing, (cart) => this.release(cart));
-    await rows.delete({ orderId: existing.id });
-    await rows.update({ orderId: guest.id }, { orderId: existing.id });
-    if (!keepsOwn) return;
-    const items = [...own].map(([product, quantity]) => ({ product, quantity }));
-    await this.locked(ctx, existing, (cart) => this.hold(cart, items).catch(asUnavailable));
+    const own = await rows.findOneBy({ orderId: existing.id });
+    const keepsOwn = own && isBetter(own, incoming);
+    const loser = keepsOwn ? guest : existing;
+    await this.locked(ctx, loser, (cart) => this.release(cart));
+    await rows.delete({ orderId: loser.id });
+    if (!keepsOwn) await rows.update({ orderId: guest.id }, { orderId: existing.id });
+    // If the guest ever had a hold, a charge may follow, which finds the order through her key.
+    else if (incoming.heldUntil) await rows.update({ orderId: existing.id }, { key: incoming.key });
   }
 
   async itemsOf(ctx: RequestContext, order: Order, drops: "current" | "former" = "current"): Promise<DropItem[]> {
@@ -130,6 +141,24 @@ export class SluiceCarts {
   }
 
   /**
+   * A turn never leaves its cart, but Vendure often gives a buyer another order: after a lost response, a double
+   * click, a logout and some logins. The two orders then swap their carts, unless the former one is being paid.
+   */
+  private async fetchTurn(cart: Cart, admission: string): Promise<boolean> {
+    const { ctx, order, row } = cart;
+    const rows = this.connection.getRepository(ctx, SluiceCart);
+    const where = { turnEndsAt: MoreThan(new Date()), admissions: Like(`%${admission}%`), orderId: Not(order.id) };
+    const former = await rows.findOne({ where, lock: ROW_LOCK });
+    if (!former || isPaying(former) || isPaying(row)) return false;
+    if ((await this.shop.show(lastHold(former).cart)).kind === "paid_cart") return false;
+    await this.release(cart);
+    await rows.update(former.id, { hold: `${lastHold(row).cart}#1`, items: {}, turnEndsAt: null, admissions: null });
+    const { hold, items, heldUntil, turnEndsAt, admissions } = former;
+    Object.assign(row, { hold, items, heldUntil, turnEndsAt, admissions });
+    return true;
+  }
+
+  /**
    * A paid cart stays closed. So if its sale cannot serve these items, it is returned, and the order goes on
    * with the carts `KEY~2`, `KEY~3` and so on. After a rollback, the next request finds the same ones.
    */
@@ -148,8 +177,9 @@ export class SluiceCarts {
         if (sale ? sale.orderId !== null : sold.returned.length === 0 && isSame(sold.items, items)) return sold;
         await this.client.returnOnce(sold.order, NO_ORDER);
       }
-      const number = Number(cart.slice(row.key.length + 1) || 1);
-      row.hold = `${row.key}~${number + 1}#1`;
+      const first = firstCartOf(cart);
+      const number = Number(cart.slice(first.length + 1) || 1);
+      row.hold = `${first}~${number + 1}#1`;
       row.items = {};
     }
   }
@@ -160,12 +190,21 @@ export function lastHold(row: SluiceCart): { cart: string; order: string; refere
   return { cart: cartOf(order), order, reference };
 }
 
+/** Doors before version 0.1.2 send the list only for several rooms. */
+export function ticketsOf({ req }: RequestContext): string | undefined {
+  return req?.get("Sluice-Tickets") || req?.get("Sluice-Ticket");
+}
+
 export function lastItems(row: SluiceCart): Item[] {
   return Object.entries(row.items).map(([product, quantity]) => ({ product, quantity }));
 }
 
 export function cartOf(hold: string): string {
   return hold.replace(/#\d+$/, "");
+}
+
+export function firstCartOf(cart: string): string {
+  return cart.replace(/~\d+$/, "");
 }
 
 /** Each product must have one item. */
@@ -181,6 +220,36 @@ export function userOf(order: Order): string {
 export function heldUnits(row?: SluiceCart | null): Map<string, number> {
   const hasExpired = row?.heldUntil && row.heldUntil < new Date();
   return new Map(row && !hasExpired ? Object.entries(row.items) : []);
+}
+
+/** One click can send many mutations, and each repeats the hold. This must not cost a buyer her checkout. */
+async function withinRate(hold: () => Promise<Held | Paid | Refused>): Promise<Held | Paid | Refused> {
+  const held = await hold();
+  const waitMs = held.kind === "refused" && held.reason === "limited" && held.retryAfterMs;
+  if (!waitMs || waitMs > RATE_WAIT_MS_MAX) return held;
+  // A timer can fire a little early.
+  await setTimeout(waitMs + 10);
+  return hold();
+}
+
+function hasTurn(row: SluiceCart): boolean {
+  return Number(row.turnEndsAt) > Date.now();
+}
+
+function isPaying(row: SluiceCart): boolean {
+  return row.pending !== null || (Number(row.payingUntil) > Date.now() && heldUnits(row).size > 0);
+}
+
+/** A cart that can still grow is worth more than one that only has units. */
+function isBetter(row: SluiceCart, other: SluiceCart): boolean {
+  if (hasTurn(row) !== hasTurn(other)) return hasTurn(row);
+  return heldUnits(row).size > 0 && heldUnits(other).size === 0;
+}
+
+/** As a hash, no header can match a part of another one. */
+function admissionOf({ req }: RequestContext): string | undefined {
+  const id = req?.get("Sluice-Turn");
+  return id && createHash("sha256").update(id).digest("hex");
 }
 
 function newRow(order: Order): SluiceCart {

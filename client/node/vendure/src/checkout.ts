@@ -12,7 +12,7 @@ import {
 } from "@vendure/core";
 import { Client, type Held, Shop } from "sluice-client";
 import { SluiceAvailability } from "./availability.js";
-import { type Cart, SluiceCarts } from "./carts.js";
+import { type Cart, heldUnits, isSame, lastItems, SluiceCarts } from "./carts.js";
 import { type FailedPayment, SluiceCart, SluiceSale } from "./entities.js";
 import { asUnavailable, CHANGED, CHECKING, messageOf, NO_UNITS, NOT_AVAILABLE, PENDING, type Refusal, UNAVAILABLE } from "./messages.js";
 import { paidAmount } from "./payments.js";
@@ -46,7 +46,10 @@ export class SluiceCheckout {
     if (shortage) return shortage;
     try {
       const held = await this.carts.hold(cart, items);
-      if (held.kind === "refused") return messageOf(ctx, held, items);
+      if (held.kind === "refused") {
+        if (purpose === "payment" && held.waitPath) leadToRoom(ctx, held.waitPath);
+        return messageOf(ctx, held, items);
+      }
       // A worker has died before it could store this payment.
       if (held.kind === "paid_cart") return held.payment && !held.payment.startsWith(NO_PAYMENT) ? CHECKING : undefined;
       if (purpose === "checkout") return undefined;
@@ -57,6 +60,20 @@ export class SluiceCheckout {
       return undefined;
     } catch (error) {
       return asUnavailable(error);
+    }
+  }
+
+  /** A ticket lasts only minutes, and the first hold makes a turn of it. Without turns, it must wait for the whole cart. */
+  async holdInTurn(cart: Cart): Promise<void> {
+    const { order, items, row } = cart;
+    if (order.state !== "AddingItems" || (heldUnits(row).size > 0 && isSame(lastItems(row), items))) return;
+    try {
+      const offers = await Promise.all(items.map((it) => this.shop.offer(it.product)));
+      const inRooms = offers.filter((it) => it.kind === "on_sale").filter((it) => it.needsTicket);
+      const hasTurn = inRooms.length > 0 || row.turnEndsAt;
+      if (hasTurn && inRooms.every((it) => it.turnMs)) await this.hold(cart, "checkout");
+    } catch (error) {
+      asUnavailable(error);
     }
   }
 
@@ -148,6 +165,11 @@ export class SluiceCheckout {
   private isSold({ ctx, order }: Cart): Promise<boolean> {
     return this.connection.getRepository(ctx, SluiceSale).existsBy({ orderId: order.id });
   }
+}
+
+/** The door's script for storefronts follows this header. */
+function leadToRoom({ req }: RequestContext, waitPath: string): void {
+  if (req?.res && !req.res.headersSent) req.res.set("Sluice-Wait", waitPath).append("Access-Control-Expose-Headers", "Sluice-Wait");
 }
 
 /** Payment plug-ins make such a context. If their transition is refused, they never store the payment. */

@@ -21,7 +21,7 @@ export interface FailedPayment {
   message: string;
 }
 
-/** An order with drops, from the start of its checkout until each payment has its units or its refund. */
+/** An order with drops, from its first hold until each payment has its units or its refund. */
 @Entity()
 export class SluiceCart extends VendureEntity {
   constructor(input?: DeepPartial<SluiceCart>) {
@@ -47,6 +47,15 @@ export class SluiceCart extends VendureEntity {
   @Index()
   @Column({ type: Date, nullable: true })
   heldUntil!: Date | null;
+
+  /** As of the last hold. A pause of the room moves the true end. */
+  @Index()
+  @Column({ type: Date, nullable: true })
+  turnEndsAt!: Date | null;
+
+  /** Hashes of the header `Sluice-Turn`. With them, the buyer finds her turn from another order. */
+  @Column("simple-array", { nullable: true })
+  admissions!: string[] | null;
 
   /** If a worker dies after the sale, the sale waits this long for the payment to arrive again. */
   @Column({ type: Date, nullable: true })

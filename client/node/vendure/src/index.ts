@@ -26,6 +26,7 @@ import { SluiceAvailability } from "./availability.js";
 import { SluiceCarts } from "./carts.js";
 import { PAYMENT_MS, SluiceCheckout } from "./checkout.js";
 import { SluiceCart, SluiceSale } from "./entities.js";
+import { SHOP_FIELDS, SluiceOrderFields, SluiceVariantFields } from "./fields.js";
 import { PAYMENT_MUTATIONS, SluiceInterceptor } from "./interceptor.js";
 import { unsupported } from "./messages.js";
 import { SluicePayments } from "./payments.js";
@@ -62,6 +63,7 @@ let options: SluiceOptions;
   compatibility: "^3.7.0",
   imports: [PluginCommonModule],
   entities: [SluiceCart, SluiceSale],
+  shopApiExtensions: { schema: SHOP_FIELDS, resolvers: [SluiceOrderFields, SluiceVariantFields] },
   providers: [
     { provide: Client, useFactory: () => new Client(options.nodes, options) },
     { provide: Shop, useFactory: (client: Client) => new Shop(client), inject: [Client] },

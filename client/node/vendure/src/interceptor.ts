@@ -8,17 +8,19 @@ import {
   IllegalOperationError,
   internal_getRequestContext,
   internal_setRequestContext,
+  Order,
   parseContext,
   TransactionalConnection,
 } from "@vendure/core";
 import { from, lastValueFrom, type Observable } from "rxjs";
-import { SluiceCarts } from "./carts.js";
+import { SluiceCarts, ticketsOf } from "./carts.js";
 import { SluiceCheckout } from "./checkout.js";
 import { unsupported } from "./messages.js";
 import { SluiceStripe } from "./stripe.js";
 
 export const PAYMENT_MUTATIONS = Symbol("further mutations that begin a payment");
 
+const EDITS = ["addItemToOrder", "addItemsToOrder", "adjustOrderLine", "removeOrderLine"];
 const FIRST_STEPS = ["setCustomerForOrder", "setOrderShippingAddress"];
 const PAYMENTS = /^(addPaymentToOrder|create\w*PaymentIntent)$/;
 
@@ -42,8 +44,20 @@ export class SluiceInterceptor implements NestInterceptor {
       return from(this.stripe.webhook(exchange, handle));
     }
     const mutation = exchange.info?.parentType.name === "Mutation" ? exchange.info.fieldName : "";
+    if (EDITS.includes(mutation)) return from(this.holdAfterEdit(context, handle));
     const isPayment = PAYMENTS.test(mutation) || this.paymentMutations.includes(mutation);
     return isPayment || FIRST_STEPS.includes(mutation) ? from(this.holdFor(mutation, context, handle)) : next.handle();
+  }
+
+  /** The edit commits first. Otherwise a rollback could take a new order away, and with it the name that has the turn. */
+  private async holdAfterEdit(context: ExecutionContext, handle: () => Promise<unknown>): Promise<unknown> {
+    const ctx = internal_getRequestContext(parseContext(context).req, context);
+    const result = await handle();
+    const order = result instanceof Order ? result : (result as { order?: Order }).order;
+    if (order && (ticketsOf(ctx) || (await this.carts.hasRow(ctx, order)))) {
+      await this.carts.locked(ctx, order, (cart) => this.checkout.holdInTurn(cart));
+    }
+    return result;
   }
 
   private async holdFor(mutation: string, context: ExecutionContext, handle: () => Promise<unknown>): Promise<unknown> {

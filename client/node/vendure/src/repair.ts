@@ -3,8 +3,8 @@
 import { Injectable } from "@nestjs/common";
 import { type ID, Logger, Order, type ProductVariant, type RequestContext, TransactionalConnection } from "@vendure/core";
 import { Client, Shop, SluiceError } from "sluice-client";
-import { LessThan } from "typeorm";
-import { CART_PREFIX, cartOf, NO_ORDER, userOf } from "./carts.js";
+import { LessThan, Like } from "typeorm";
+import { CART_PREFIX, cartOf, firstCartOf, NO_ORDER, userOf } from "./carts.js";
 import { SluiceCart, SluiceSale } from "./entities.js";
 import { unsupported } from "./messages.js";
 import { SluicePayments } from "./payments.js";
@@ -112,8 +112,9 @@ export class SluiceRepair {
       const sales = this.connection.getRepository(ctx, SluiceSale);
       const known = await sales.findOneBy({ hold, variantId });
       if (known) return known.orderId === null;
-      const cart = await this.connection.getRepository(ctx, SluiceCart).findOneBy({ key: cartOf(hold).replace(/~\d+$/, "") });
-      if (cart?.pending || (cart?.payingUntil && cart.payingUntil > new Date())) return false;
+      const key = firstCartOf(cartOf(hold));
+      const carts = await this.connection.getRepository(ctx, SluiceCart).findBy([{ key }, { hold: Like(`${key}%`) }]);
+      if (carts.some((it) => it.pending || (it.payingUntil && it.payingUntil > new Date()))) return false;
       await sales.insert({ hold, variantId });
       return true;
     });

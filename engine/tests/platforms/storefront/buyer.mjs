@@ -1,4 +1,4 @@
-// Serves the storefront, and buys a pair there in Chromium. `storefront_visit.py` starts the rest.
+// Serves the storefront, and buys two pairs in Chromium. `storefront_visit.py` starts the rest.
 
 import assert from "node:assert/strict";
 import { execFile } from "node:child_process";
@@ -20,9 +20,9 @@ it("a buyer waits at the API's door, returns to the storefront, and pays", async
   const { port } = files.address();
   const storefront = `http://www.shop.localhost:${port}`;
   // Only browsers are sure to find the names under `localhost`.
-  const checked = `--protect /shop-api --storefront http://127.0.0.1:${port}`;
+  const checked = `--storefront http://127.0.0.1:${port}`;
   const shop = `--upstream ${process.env.SHOP_URL} --shop-health /health`;
-  const flags = `--sale drop --work 500 ${shop} ${checked} --storefront ${storefront}`;
+  const flags = `--rules ${process.argv[2]} --work 500 ${shop} ${checked} --storefront ${storefront}`;
   const door = await startDoor(test, flags.split(" "));
   const api = door.url.replace("127.0.0.1", "api.shop.localhost");
   files.on("request", ({ url }, response) => {
@@ -38,14 +38,16 @@ it("a buyer waits at the API's door, returns to the storefront, and pays", async
   const page = await openShop(test, browser, { url }, { tolerate: /status of 403/ });
   await button(page, "Add to the cart").click();
   await sees(page, "The sale opens soon");
-  const { stdout } = await sluice(`door check drop --site ${door.url} ${checked}`);
+  const { stdout } = await sluice(`door check air --site ${door.url} --protect /shop-api?drop=air ${checked}`);
   assert.match(stdout, /may call \/shop-api/);
 
-  await sluice("sale put drop --opens +1s");
+  await sluice("drop start air --yes");
   await reads(page, "Welcome back");
   assert.equal(page.url(), url);
   await button(page, "Add to the cart").click();
-  await reads(page, "In your cart: 1");
+  await reads(page, "In your cart: 1. You can add more until");
+  await button(page, "Add to the cart").click();
+  await reads(page, "In your cart: 2");
   await page.getByLabel("Email").fill("bo@example.org");
   await button(page, "Pay").click();
   await reads(page, "is paid");

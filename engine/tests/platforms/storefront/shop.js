@@ -7,26 +7,37 @@ const notice = document.querySelector("[role=status]");
 const addButton = document.querySelector("#add");
 const form = document.querySelector("form");
 
-/** @param {string} mutation @returns {Promise<{code: string, totalQuantity: number}>} */
-async function changeOrder(mutation) {
-  const result = "... on Order { code totalQuantity } ... on ErrorResult { message }";
+/** @param {string} query @param {string | null} [room] The room in which this call needs a turn. */
+async function ask(query, room) {
   const headers = new Headers({ "Content-Type": "application/json" });
   if (localStorage.token) headers.set("Authorization", `Bearer ${localStorage.token}`);
-  const body = JSON.stringify({ query: `mutation { order: ${mutation} { ${result} } }` });
-  const response = await doorFetch(`${api}/shop-api`, { method: "POST", headers, body });
+  const address = `${api}/shop-api${room ? `?drop=${encodeURIComponent(room)}` : ""}`;
+  const response = await doorFetch(address, { method: "POST", headers, body: JSON.stringify({ query }) });
   const token = response.headers.get("vendure-auth-token");
   if (token) localStorage.token = token;
   const answer = await response.json();
-  const failure = answer.message ?? answer.errors?.[0].message ?? answer.data.order.message;
+  const failure = answer.message ?? answer.errors?.[0].message;
   if (failure) throw new Error(failure);
-  return answer.data.order;
+  return answer.data;
+}
+
+/** @param {string} mutation @param {string | null} [room] */
+async function changeOrder(mutation, room) {
+  const result = `... on Order { code totalQuantity sluiceTurnEndsAt }
+    ... on ErrorResult { message ... on OrderStateTransitionError { transitionError } }`;
+  const { order } = await ask(`mutation { order: ${mutation} { ${result} } }`, room);
+  if (order.message) throw new Error(order.transitionError ?? order.message);
+  return order;
 }
 
 /** @returns {Promise<string>} */
 async function addToCart() {
-  const order = await changeOrder("addItemToOrder(productVariantId: 1, quantity: 1)");
+  const { product } = await ask('{ product(slug: "snk-air-42") { variants { id sluiceRoom } } }');
+  const [{ id, sluiceRoom }] = product.variants;
+  const order = await changeOrder(`addItemToOrder(productVariantId: ${id}, quantity: 1)`, sluiceRoom);
   form.hidden = false;
-  return `In your cart: ${order.totalQuantity}`;
+  const end = order.sluiceTurnEndsAt && new Date(order.sluiceTurnEndsAt).toLocaleTimeString();
+  return `In your cart: ${order.totalQuantity}.${end ? ` You can add more until ${end}.` : ""}`;
 }
 
 /** @param {string} email @returns {Promise<string>} */

@@ -32,6 +32,11 @@ exports.create = async (app, ctx, sku, stockOnHand, sluiceDrop, name = sku) => {
   await app.get(vendure.ProductVariantService).create(ctx, [variant]);
 };
 
+exports.register = async (app, ctx, firstName) => {
+  const customer = { emailAddress: `${firstName}@example.org`, firstName, lastName: "L" };
+  await app.get(vendure.CustomerService).create(ctx, customer, "secret");
+};
+
 exports.importProduct = async (app, ctx, sku, units, isDrop) => {
   const empty = "description,assets,facets,optionGroups,optionValues,variantAssets,variantFacets";
   const header = `name,slug,sku,price,taxCategory,stockOnHand,trackInventory,variant:sluiceDrop,${empty}`;
