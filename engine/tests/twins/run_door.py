@@ -51,7 +51,7 @@ async def main() -> None:
     parser.add_argument("sluice", type=Path, help="the program")
     parser.add_argument("--buyers", type=int, default=10, help="how many shop at once, up to 250")
     parser.add_argument("--seed", type=int, default=0, help="that of the first buyer")
-    parser.add_argument("--brief", action="store_true", help="shorten tickets, waves and puzzles")
+    parser.add_argument("--brief", action="store_true", help="shorten `ticket_time` and `wave`")
     options = parser.parse_args()
     signal.signal(signal.SIGTERM, signal.default_int_handler)
     seeds = range(options.seed, options.seed + options.buyers)

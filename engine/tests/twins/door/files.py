@@ -19,7 +19,6 @@ class Drops:
         self.name: str = self.terms["drop"]
         self.products: list[str] = list(self.terms["products"])
         self.has_turns = "turn" in self.terms["waiting_room"]
-        self.is_brief = is_brief
         if is_brief:
             self.terms["waiting_room"] |= {"ticket_time": "5s", "wave": "1s"}
 

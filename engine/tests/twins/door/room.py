@@ -40,7 +40,7 @@ class Room:
             while "puzzle" in me or me.get("paused") or me["state"] in ("waiting", "not_ready"):
                 seen |= {me["state"], (await self.ask("state"))["phase"]}
                 if "puzzle" in me:
-                    answer = await asyncio.to_thread(solve, me["seed"], me["work"])
+                    answer = solve(me["seed"], me["work"])
                     me = await self.ask("join", puzzle=me["puzzle"], answer=answer)
                 else:
                     await asyncio.sleep(0.5)

@@ -65,8 +65,8 @@ class ShopSite(AsyncExitStack):
         file.write_text(self.drops.rules(rules), encoding="utf-8")
         address = free_address()
         addresses = [f"--listen={address}", f"--upstream={self.url}", f"--server={self.native}"]
-        puzzle = ["--work=100"] if self.drops.is_brief else []
-        self.start("door", f"--rules={file}", *addresses, *puzzle)
+        # One process solves the puzzles of all buyers, and would starve its relay.
+        self.start("door", f"--rules={file}", *addresses, "--work=100")
         self.url = f"http://{address}"
         await await_page(f"{self.url}/_sluice/health")
 

@@ -28,7 +28,7 @@ class Outcome:
 async def check(
     adapter: Adapter, sluice: Path, seeds: Iterable[int], is_brief: bool = False
 ) -> Counter[str]:
-    """Each seed is one buyer. `is_brief` shortens `ticket_time`, `wave` and the puzzle."""
+    """Each seed is one buyer. `is_brief` shortens `ticket_time` and `wave` to seconds."""
     outcome = await compare(adapter, sluice, seeds, is_brief)
     for rule, facts in outcome.findings:
         print(f"{adapter.name}: BROKEN: {rule}: {facts}", flush=True)
