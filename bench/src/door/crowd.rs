@@ -234,7 +234,7 @@ impl DoorCrowdArgs {
         show_status: impl Fn(String) -> Result<(), BenchError>,
     ) -> Result<(), BenchError> {
         let CrowdSale { doors, shop, site, progress } = sale;
-        site.run(&format!("sale open {SALE}"))?;
+        site.open()?;
         let opened = *progress.opened.get_or_init(Instant::now);
         progress.flood_goal.store(self.flood_requests(), Relaxed);
         let mut connection = DoorConnection::open(doors[0].address)?;

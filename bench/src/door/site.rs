@@ -17,12 +17,13 @@ pub(super) const PRODUCT: &str = "SHOE";
 
 pub(super) struct DoorSite {
     pub(super) server: SluiceServer,
+    is_drop: bool,
 }
 
 impl DoorSite {
     /// The sale is not open yet. `line` has the flags of its line.
     pub(super) fn start(folder: &Path, units: u32, line: &str) -> Result<Self, BenchError> {
-        let site = Self { server: SluiceServer::start(folder, &[])? };
+        let site = Self { server: SluiceServer::start(folder, &[])?, is_drop: false };
         site.run(&format!("sale put {SALE} --user-rate 5/s"))?;
         site.run(&format!("product put {PRODUCT} --stock {units} --per-user-limit 1"))?;
         site.run(&format!("sale product add {SALE} {PRODUCT}"))?;
@@ -32,7 +33,7 @@ impl DoorSite {
 
     /// The same as a drop. `room` has the keys of its waiting room.
     pub(super) fn start_drop(folder: &Path, units: u32, room: &str) -> Result<Self, BenchError> {
-        let site = Self { server: SluiceServer::start(folder, &[])? };
+        let site = Self { server: SluiceServer::start(folder, &[])?, is_drop: true };
         let files = create_data_folder(folder)?;
         let file = files.path().join("drop.toml");
         let text = format!(
@@ -42,6 +43,11 @@ impl DoorSite {
         std::fs::write(&file, text).map_err(BenchError::io("writing the drop's file"))?;
         site.run_words(&["apply", &file.to_string_lossy()])?;
         Ok(site)
+    }
+
+    pub(super) fn open(&self) -> Result<(), BenchError> {
+        let command = if self.is_drop { "drop start --yes" } else { "sale open" };
+        self.run(&format!("{command} {SALE}"))
     }
 
     /// Runs a command of `sluice` against the node.
@@ -56,7 +62,8 @@ impl DoorSite {
         if output.status.success() {
             return Ok(());
         }
-        let said = String::from_utf8_lossy(&output.stderr);
+        let said =
+            String::from_utf8_lossy(&output.stdout) + String::from_utf8_lossy(&output.stderr);
         Err(BenchError::Protocol(format!("`sluice {}` has failed: {said}", words.join(" "))))
     }
 

@@ -388,7 +388,7 @@ impl ServerSession {
         }
     }
 
-    /// Whether the client has the version of the first doors, whose joins look like those of a shop.
+    /// Whether the client has the version of the first doors, whose joins look like a shop's.
     pub fn can_be_first_door(&self) -> bool {
         self.version == 3
     }
