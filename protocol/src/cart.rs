@@ -57,6 +57,8 @@ layouts! {
         flags: u8 {
             /// The field `revision` has the time of the call instead, in microseconds since 1970.
             const FLAG_SENT_US: u8 = 1;
+            /// This item of a purchase asks for the deal.
+            const FLAG_DEAL: u8 = 2;
         },
         reserved: [u8; 10] as WireForm::Reserved,
     }
@@ -81,6 +83,17 @@ impl CartItem {
         };
         let revision = revision.into();
         Self { reserve, revision, hold_ms: hold_ms.into(), lines, flags, reserved: [0; 10] }
+    }
+
+    /// Lets this item of a purchase ask for the deal.
+    #[must_use]
+    pub fn with_deal(self, asks: bool) -> Self {
+        Self { flags: self.flags | if asks { FLAG_DEAL } else { 0 }, ..self }
+    }
+
+    /// Whether it asks for the deal.
+    pub fn asks_deal(&self) -> bool {
+        self.flags & FLAG_DEAL != 0
     }
 
     /// What orders this request among the others for its cart.

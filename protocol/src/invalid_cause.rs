@@ -107,6 +107,8 @@ causes! {
     AddressBans = (SaleName, 0, ADDRESS_BANS_MAX as u64);
     /// The report of an outage would last too long.
     OutageLease = (WaveMs, 0, OUTAGE_LEASE_MS_MAX.into());
+    /// A cart wants one product both with the deal and without it, or asks and is no purchase.
+    MixedTerms = (Product, 1, 1);
 }
 
 /// What an answer contains in the place of a cause.

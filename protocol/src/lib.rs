@@ -52,6 +52,7 @@ pub mod binding;
 pub mod cart;
 pub mod consumer_request;
 pub mod consumer_response;
+pub mod deal;
 #[doc(hidden)]
 pub mod definition;
 #[doc(hidden)]

@@ -101,6 +101,9 @@ limits! {
     /// The longest time for which a payment that is not slow keeps its units: 24 hours.
     pub const PAYMENT_HOLD_MS_MAX: u32 = 24 * 3600 * 1000;
 
+    /// The most products of a drop with a shared quota.
+    pub const SHARING_PRODUCTS_MAX: usize = 128;
+
     /// The longest turn of a cart: 2 hours.
     pub const TURN_MS_MAX: u32 = 2 * 3600 * 1000;
 

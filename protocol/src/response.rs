@@ -60,6 +60,8 @@ layouts! {
             const FLAG_OF_DROP: u8 = 128;
             /// In the answer to HoldPurchase, `c` is the end of the cart's turn, and no revision.
             const FLAG_TURN: u16 = 256;
+            /// With `Insufficient` for a purchase, these three bits say what binds.
+            const BINDING_BITS: u16 = 3584;
         },
         aux: U32,
         /// The answer is true at this log index. 0 if it says nothing about the ledger.

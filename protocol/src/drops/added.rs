@@ -16,6 +16,14 @@ added_settings! {
         2, since 5: slow_payment_hold_ms: u32,
         /// What buyers read in place of its name.
         3, since 5: title: String,
+        /// Whether its products also sell on their own terms, to items that do not ask.
+        9, since 5: has_usual_orders: bool,
+        /// Whether the next round keeps its quota from other orders.
+        10, since 5: keeps_back: bool,
+        /// The most ordered units of all its products in one round. 0 = no such quota.
+        11, since 5: shared_quota: u64,
+        /// The most of them before the public start. 0 = all.
+        12, since 5: shared_presale: u64,
         #[cfg(feature = "sample-settings")]
         1001, since 5: sample_text: String,
         #[cfg(feature = "sample-settings")]

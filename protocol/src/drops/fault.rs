@@ -57,6 +57,8 @@ faults! {
     BadLots = 31: "An address has up to 100 lots.",
     BadListOpening = 32: "The early list must open before it closes.",
     BadTitle = 33: "The title of a drop has up to 200 bytes.",
+    NeedsQuota = 34: "To sell beside usual orders or to keep units back, each product needs a quota.",
+    BadSharedQuota = 35: "A shared quota is for up to 128 products, without units that are set aside.",
 }
 
 /// A refusal with what it is about. On the wire it is `WrongPhase`, with the fault in `aux`.

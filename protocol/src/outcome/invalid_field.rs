@@ -155,6 +155,9 @@ impl InvalidField {
             Items | Version | SaleUserLimit | Deadline | HoldTime | HoldTimeForProduct { .. } => {
                 return None;
             }
+            MixedTerms => "A cart has each product either with the deal or without it, also as a \
+                part of a bundle. Only the items of a purchase can ask for the deal."
+                .to_owned(),
             ReplacementItems => "An exchange or a transfer must first name the items that come \
                 back. Only an exchange can then name new items or keys, or write the old ones off."
                 .to_owned(),

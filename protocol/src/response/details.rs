@@ -10,7 +10,8 @@ use super::{
     Answer, FLAG_BY_KEY, FLAG_CART, FLAG_FAILED_LINE, FLAG_FINAL_EXPIRY, FLAG_FOLDED,
     FLAG_FORGOTTEN_EARLY, FLAG_UNVERIFIED, ReservationState, Status,
 };
-use super::{FLAG_OF_DROP, FLAG_TURN, LedgerPosition};
+use super::{BINDING_BITS, FLAG_OF_DROP, FLAG_TURN, LedgerPosition};
+use crate::deal::Binding;
 use crate::schedule::NOT_SCHEDULED;
 
 /// The bits of the number `c` in the answer to a put.
@@ -201,6 +202,22 @@ impl Answer {
 
     fn has_drop_flag(&self, status: Status) -> bool {
         self.status() == Some(status) && self.flags[0] & FLAG_OF_DROP != 0
+    }
+
+    /// Adds what has too few units.
+    #[inline]
+    #[must_use]
+    pub fn with_binding(mut self, binds: Option<Binding>) -> Self {
+        let bits = binds.map_or(0, |it| (it as u16) << BINDING_BITS.trailing_zeros());
+        self.flags = (u16::from_le_bytes(self.flags) | bits).to_le_bytes();
+        self
+    }
+
+    /// What has too few units for this item of a purchase.
+    #[inline]
+    pub fn binding(&self) -> Option<Binding> {
+        let bits = u16::from_le_bytes(self.flags) & BINDING_BITS;
+        Binding::from_byte((bits >> BINDING_BITS.trailing_zeros()) as u8)
     }
 
     /// Replaces the revision of a cart with the end of its turn, unless this is 0.

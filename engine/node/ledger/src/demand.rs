@@ -5,6 +5,7 @@
 //! Deliberately not here: the checks (`admission`).
 
 use sluice_protocol::Answer;
+use sluice_protocol::deal::Binding;
 use sluice_protocol::limits::QUANTITY_MAX;
 use sluice_protocol::response::LedgerPosition;
 use sluice_protocol::text::BuyerKey;
@@ -59,6 +60,10 @@ pub struct ProductDemand {
     pub sale: u64,
     /// The number of the round in which it is taken. 0 outside drops.
     pub round: u32,
+    /// Whether its items ask for the deal.
+    pub asks_deal: bool,
+    /// Whether a purchase has held it on the other terms. All its units are then further ones.
+    pub(crate) changes_terms: bool,
     /// Whether the order becomes a further unpaid hold in this round.
     pub(crate) begins_hold: bool,
     /// The units of its own items.
@@ -238,6 +243,12 @@ pub struct BasketDemand {
     /// Whether its products may have closed, as in an exchange after the sale.
     pub(crate) ignores_closing: bool,
 
+    /// Whether the request is a purchase. Only its items can ask for the deal, or stop asking.
+    pub is_purchase: bool,
+    /// The products whose items ask for the deal.
+    pub deals: Vec<u64>,
+    /// Whether its refusals say what binds. It outlasts [`Self::forget_cart`], as they do.
+    names_bindings: bool,
     /// The keys that the order would have.
     pub(crate) keys: Vec<BuyerKey>,
     /// The tickets of other users that a cart may use.
@@ -257,11 +268,13 @@ impl BasketDemand {
         self.components.clear();
         self.keys.clear();
         self.turns.clear();
+        self.names_bindings = self.is_purchase;
         for (product, quantity, ticket) in items {
             let nth = self.position_of(product);
             if nth == self.portions.len() {
                 self.portions.push((nth, false));
                 self.products[nth].ticket = ticket;
+                self.products[nth].asks_deal = self.deals.contains(&product);
             }
             self.products[nth].ordered += u64::from(quantity);
             self.items.push(nth);
@@ -378,8 +391,27 @@ impl BasketDemand {
         self.answers(|nth| {
             let wanted = &self.products[nth];
             let item = RefusedItem::from(wanted.refusal?);
-            Some(RefusedItem { free: free_units(wanted, self.components_of(nth)), ..item })
+            let free = free_units(wanted, self.components_of(nth));
+            Some(RefusedItem { free, binds: self.binding_of(nth), ..item })
         })
+    }
+
+    /// What has too few units for the product at this position, if the request is a purchase.
+    #[inline]
+    fn binding_of(&self, nth: usize) -> Option<Binding> {
+        let refusal = self.products[nth]
+            .refusal
+            .filter(|it| self.names_bindings && matches!(it, Refusal::Insufficient { .. }))?;
+        let (part, _) = self.parts(nth).nth(refusal.component().unwrap_or(0))?;
+        Some(part.known_offer().state.binds)
+    }
+
+    /// The ordered products that take the one at this position as a component.
+    pub(crate) fn bundles_of(&self, nth: usize) -> impl Iterator<Item = &ProductDemand> {
+        self.components
+            .iter()
+            .filter(move |it| it.source == nth)
+            .map(|it| &self.products[it.product])
     }
 
     /// Like [`Self::refusal_answers`], with the reason for the product at each position.
@@ -410,6 +442,8 @@ impl BasketDemand {
     pub(crate) fn forget_cart(&mut self) {
         self.lent_tickets.clear();
         self.cart = None;
+        self.is_purchase = false;
+        self.deals.clear();
     }
 
     /// The records that its portions and their keys count as.

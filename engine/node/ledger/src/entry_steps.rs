@@ -46,6 +46,7 @@ impl<'a> EntryApplier<'_, 'a> {
         self.holds().forget_old_outcomes(last_unneeded);
         self.holds().continue_recall();
         self.offering().move_sale_units();
+        self.holds().mark_sharers();
         debug_assert!(!self.drops.awaits_removals(), "no image has these");
         commands
     }

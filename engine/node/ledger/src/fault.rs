@@ -121,6 +121,12 @@ mutants! {
     ForgottenDropUsed = "forgotten_drop_used", Occurred;
     /// Held units do not count towards the quota of a drop.
     QuotaIgnoresHolds = "quota_ignores_holds", Proves("replicas");
+    /// Each item of a cart meets a shared quota alone.
+    SharedQuotaPerItem = "shared_quota_per_item", Proves("replicas");
+    /// Other orders take the units that a drop keeps back.
+    KeptUnitsSold = "kept_units_sold", Proves("replicas");
+    /// A usual order takes units of a deal.
+    DealWithoutAsking = "deal_without_asking", Proves("replicas");
     /// The gate has tokens for the free units beyond the quota of a drop.
     GateIgnoresQuota = "gate_ignores_quota", Proves("gate");
     /// A refusal can still be evicted after a cancel or a resolve has reported it.

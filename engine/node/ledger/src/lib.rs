@@ -111,7 +111,7 @@ pub use image::{Image, ImageError};
 pub use lifetime::purchases::PURCHASE_BYTES;
 pub use limits::padded_users::PaddedUsers;
 pub use lines::{JoinRules, PlaceGivers};
-pub use reads::availability::ProductOnSale;
+pub use reads::availability::{ProductDeal, ProductOnSale};
 pub use reads::busiest::BusiestProducts;
 pub use reads::hold_ages::{HOLD_AGE_BOUNDS_MS, HoldAges};
 pub use reads::key_reader;

@@ -1,6 +1,7 @@
 //! The state of a product as the replica publishes it, and its form as the words of a seqlock.
 
 use sluice_protocol::ProductId;
+use sluice_protocol::deal::Binding;
 use sluice_protocol::response::LedgerPosition;
 use sluice_protocol::schedule::Schedule;
 
@@ -13,6 +14,8 @@ pub(super) const FLAGS_WORD: usize = 8;
 const UNLIMITED: u64 = 1;
 const SEALED: u64 = 1 << 1;
 pub(super) const HAS_RULES: u64 = 1 << 2;
+/// Its second byte says what binds.
+const BINDING_SHIFT: u32 = 8;
 
 /// The state of one product as of one applied index.
 #[derive(Clone, Copy, Debug, PartialEq, Eq, Default)]
@@ -38,6 +41,8 @@ pub struct PublishedProductState {
     pub unlimited: bool,
     /// Whether the product is sealed, so that its stock can never grow.
     pub sealed: bool,
+    /// What limits `free`. `None` = the stock.
+    pub binds: Option<Binding>,
 }
 
 impl PublishedProductState {
@@ -54,6 +59,7 @@ impl PublishedProductState {
             per_user_limit: state.per_user_limit,
             unlimited: state.unlimited,
             sealed: state.sealed,
+            binds: Some(state.binds).filter(|binds| *binds != Binding::Stock),
         }
     }
 
@@ -69,6 +75,7 @@ impl PublishedProductState {
             per_user_limit: self.per_user_limit,
             unlimited: self.unlimited,
             sealed: self.sealed,
+            binds: self.binds.unwrap_or(Binding::Stock),
         }
     }
 
@@ -84,7 +91,7 @@ impl PublishedProductState {
             self.opens_ms,
             self.closes_ms,
             u64::from(self.per_user_limit),
-            flags,
+            flags | self.binds.map_or(0, |binds| (binds as u64) << BINDING_SHIFT),
         ]
     }
 
@@ -103,6 +110,7 @@ impl PublishedProductState {
             per_user_limit,
             unlimited: flags & UNLIMITED != 0,
             sealed: flags & SEALED != 0,
+            binds: Binding::from_byte((flags >> BINDING_SHIFT) as u8),
         }
     }
 

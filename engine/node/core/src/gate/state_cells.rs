@@ -124,6 +124,7 @@ mod tests {
     #[test]
     fn a_cell_returns_the_last_published_state() {
         let first = PublishedProductState {
+            binds: Some(sluice_protocol::deal::Binding::Kept),
             index: 1,
             time_ms: 10,
             free: 2,

@@ -144,6 +144,7 @@ proptest! {
 #[test]
 fn a_reader_never_sees_a_mix_of_two_product_states() {
     let state_of = |index: u64| PublishedProductState {
+        binds: None,
         index,
         time_ms: index,
         free: index * 3,

@@ -3,20 +3,23 @@
 
 use std::collections::BTreeSet;
 
+use sluice_protocol::deal::Binding;
 use sluice_protocol::text::BuyerKey;
 
 use super::LimitScope;
 use super::ledger_view::LedgerView;
 use super::rule::{NO_COMPONENTS, check_basket, check_units};
+use crate::catalogue::offer::is_of_drop;
 use crate::catalogue::sales::NO_SALE;
 use crate::command::{BasketCommand, TicketVerdict};
 use crate::demand::{BasketDemand, ProductDemand};
+use crate::drops::RequestSoFar;
 use crate::fault::mutant;
 use crate::formats::Rules;
 use crate::outcome::Refusal;
 use crate::records::order::Portion;
 use crate::records::row::OutcomeRecord;
-use crate::{LimitCheck, Market};
+use crate::{LimitCheck, Market, ProductState};
 
 /// A portion that a request replaces: of the hold in a change or a move, or of a paid order.
 #[derive(Clone, Copy)]
@@ -78,6 +81,9 @@ impl Market<'_> {
         limits.find_products(demand, true);
         self.shelf().choose_rounds(demand, old);
         demand.check_quantities()?;
+        if !demand.deals.is_empty() {
+            self.shelf().check_one_set_of_terms(demand)?;
+        }
         if demand.cart.is_some() {
             self.find_turns(demand, user, old);
         }
@@ -170,7 +176,17 @@ impl Market<'_> {
         wanted.replaced = units_where(old, |it| it.product == slot && it.frees_units);
         wanted.released = units_where(old, |it| is_same(it) && it.frees_limits);
         wanted.ordered_before = units_where(old, |it| is_same(it) && !it.is_component);
+        if wanted.changes_terms {
+            wanted.replaced = 0;
+            if !is_of_drop(scope.round) {
+                // The product's own limit counts the units of deals too.
+                wanted.released = units_where(old, |it| it.product == slot && it.frees_limits);
+            }
+        }
         let mut offer = self.limit_check().offer_for(wanted, user, old);
+        if wanted.changes_terms || self.shelf().is_shared_in(scope.round, slot) {
+            self.share_units(&mut offer.state, demand, nth, old);
+        }
         if offer.sale_limit != 0 {
             let growth =
                 self.limit_check().growth_in(scope, demand, old, |portion| portion.frees_limits);
@@ -181,6 +197,37 @@ impl Market<'_> {
             offer.state.closes_ms = 0;
         }
         demand.products[nth].offer = Some(offer);
+    }
+
+    /// Replaces the units of an offer with those that other rounds and products leave to it.
+    #[inline(never)]
+    fn share_units(
+        &self,
+        state: &mut ProductState,
+        demand: &BasketDemand,
+        nth: usize,
+        old: &[OldPortion],
+    ) {
+        let wanted = &demand.products[nth];
+        let slot = wanted.known_slot();
+        let product = self.stock.get(slot);
+        let offer =
+            is_of_drop(wanted.round).then(|| self.shelf().offer_of_round(wanted.round, slot));
+        let request = RequestSoFar::before(demand, nth, old);
+        let mut whole = self.shelf().shared_state(slot, offer.as_deref(), &request);
+        // A shared quota needs no particular product, but its tickets can name one.
+        if let Some(other) =
+            product.offer.as_ref().filter(|it| it.is_shared && it.round != wanted.round)
+        {
+            let promised = self.promised_to_others(other.sale, (slot, 0), None);
+            let held = units_where(old, |it| it.product == slot && it.frees_units);
+            whole.limit(product.free_stock() - promised + held, u64::MAX, Binding::Kept);
+        }
+        let tiers = offer.as_ref().map_or(&product.tiers, |offer| &offer.tiers);
+        let ProductState { free, held, earliest_return_ms, binds, .. } =
+            whole.for_tier(tiers, wanted.tier, self.log.now_ms());
+        let free = free.max(wanted.replaced.min(whole.free));
+        *state = ProductState { free, held, earliest_return_ms, binds, ..*state };
     }
 
     /// The sales of the ordered products, unless no line can have promised any units.
@@ -197,10 +244,17 @@ impl Market<'_> {
             let ProductDemand { slot: Some(slot), offer: Some(offer), .. } = wanted else {
                 continue;
             };
+            // The round keeps its promised units from usual orders.
+            if !is_of_drop(wanted.round) && self.stock.get(*slot).has_usual_orders() {
+                continue;
+            }
             let promised = self.promised_to_others(sale, (*slot, wanted.tier), holder);
             let units = promised.min(offer.state.free.saturating_sub(wanted.replaced));
             offer.state.free -= units;
             offer.state.held += units;
+            if units > 0 {
+                offer.state.binds = Binding::SetAside;
+            }
         }
     }
 }

@@ -88,6 +88,16 @@ impl CartCommand {
         }
         for (nth, command) in items.iter().enumerate() {
             command.item.check_fields(!texts(nth).product.is_empty())?;
+            let is_rival = |(other, it): (usize, &Self)| {
+                !it.terms.asks_deal()
+                    && it.item.reserve.product == command.item.reserve.product
+                    && (it.item.reserve.product != 0 || texts(other).product == texts(nth).product)
+            };
+            if command.terms.asks_deal()
+                && (!command.terms.is_purchase() || items.iter().enumerate().any(is_rival))
+            {
+                return Err(Refusal::invalid(InvalidCause::MixedTerms, 2));
+            }
         }
         Ok(place)
     }

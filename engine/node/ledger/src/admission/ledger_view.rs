@@ -6,6 +6,7 @@ use sluice_protocol::ticket::TicketFault;
 
 use super::LimitScope;
 use super::rule::{AdmissionView, NO_COMPONENTS, check_item, check_units};
+use crate::catalogue::offer::is_of_drop;
 use crate::catalogue::product::LedgerProduct;
 use crate::command::{ReserveCommand, TicketVerdict};
 use crate::demand::{LentTicket, ProductDemand, TierOffer};
@@ -62,6 +63,10 @@ impl AdmissionView for LedgerView<'_> {
     #[inline(always)]
     fn takes_promised_units(&self, part: &ProductDemand) -> bool {
         if !self.market.rooms.has_lines() {
+            return false;
+        }
+        // The round keeps its promised units from usual orders.
+        if !is_of_drop(part.round) && self.market.stock.get(part.known_slot()).has_usual_orders() {
             return false;
         }
         let product = (part.known_slot(), part.tier);

@@ -9,6 +9,7 @@ use sluice_protocol::response::LedgerPosition;
 use sluice_protocol::schedule::NOT_SCHEDULED;
 use sluice_protocol::ticket::TicketFault;
 
+use crate::catalogue::offer::is_of_drop;
 use crate::catalogue::product_state::ProductState;
 use crate::demand::{BasketDemand, ProductDemand, WantedComponent, free_units};
 use crate::outcome::Refusal;
@@ -65,6 +66,9 @@ pub fn check_item<'a>(
     }
     if let Some(banned) = view.ban() {
         return Err(banned);
+    }
+    if item.asks_deal && !is_of_drop(item.round) {
+        return Err(Refusal::Closed { closes_ms: 0 });
     }
     if item.needs_ticket()
         && let Some(fault) = item.ticket.fault(offer.requires_ticket)

@@ -7,6 +7,7 @@ use crate::catalogue::offer::NO_ROUND;
 use crate::catalogue::sales::NO_SALE;
 use crate::demand::{BasketDemand, ProductDemand, TierOffer};
 use crate::outcome::Refusal;
+use sluice_protocol::deal::Binding;
 
 /// The sale and the round whose limits apply to a product of a demand.
 #[derive(Clone, Copy, PartialEq, Eq)]
@@ -61,6 +62,9 @@ impl LimitCheck<'_> {
         // What a round keeps can become free again, so it counts as held.
         let kept = offer.state.free.saturating_sub(product.free_stock_for(NO_ROUND));
         offer.state.held += kept;
+        if kept > 0 {
+            offer.state.binds = Binding::Kept;
+        }
         offer.state.free = offer.state.free - kept + wanted.replaced;
         offer
     }

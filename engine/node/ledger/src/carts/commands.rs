@@ -60,7 +60,8 @@ impl Checkout<'_, '_> {
         if request.first().confirms {
             return Ok(self.confirm_cart(request, &cart)?);
         }
-        let outcome = match self.book().plan_cart(request, &cart)? {
+        let has_terms = self.market().has_wanted_terms(request, &cart);
+        let outcome = match self.book().plan_cart(request, &cart, has_terms)? {
             CartStep::Unchanged(outcome) => Ok(outcome),
             CartStep::Keep(order) => {
                 ensure(cart.row_slot.is_some() || self.book().has_capacity(), Refusal::Full)?;

@@ -77,6 +77,9 @@ impl Market<'_> {
         demand: &mut BasketDemand,
     ) {
         demand.forget_cart();
+        demand.is_purchase = request.terms().is_purchase();
+        let asking = request.items.iter().filter(|it| it.terms.asks_deal());
+        demand.deals.extend(asking.map(|it| it.item.reserve.product));
         if !self.rooms.has_lines() {
             return;
         }
@@ -107,6 +110,23 @@ impl Market<'_> {
         }
     }
 
+    /// Whether the hold of a purchase has each product on the terms that its item wants.
+    #[inline]
+    pub(super) fn has_wanted_terms(&self, request: CartRequest<'_>, cart: &FoundCart<'_>) -> bool {
+        let held =
+            cart.last.as_ref().filter(|it| it.state == Held && request.terms().is_purchase());
+        held.is_none_or(|held| {
+            self.orders.order(held.head).ordered_portions().all(|portion| {
+                let product = self.stock.get(portion.row.product).id;
+                let asks = request
+                    .items
+                    .iter()
+                    .any(|it| it.item.reserve.product == product && it.terms.asks_deal());
+                self.drops.suits(self.limit_check().round_of(portion.slot), asks)
+            })
+        })
+    }
+
     /// Adds the end of its turn to the outcome of a purchase that is held or emptied.
     #[inline]
     pub(super) fn with_turn_end(
@@ -129,6 +149,7 @@ impl OrderBook<'_> {
         &self,
         request: CartRequest<'_>,
         cart: &'a FoundCart<'a>,
+        has_wanted_terms: bool,
     ) -> Result<CartStep<'a>, Refusal> {
         if let Some(refusal) = self.closed_outcome(request, cart) {
             return Ok(CartStep::Unchanged(refusal));
@@ -155,7 +176,7 @@ impl OrderBook<'_> {
                 CartStep::Unchanged(self.outcome_about(cart, order, Err(sold)))
             }
             _ if request.is_empty() => CartStep::Empty,
-            (Some(order), None) if self.holds_all_of(order, request) => {
+            (Some(order), None) if has_wanted_terms && self.holds_all_of(order, request) => {
                 if is_repeat || (stamp == 0 && cart.row_slot.is_some()) {
                     let held = self.already_held(order.head);
                     return Ok(CartStep::Unchanged(self.outcome_about(cart, order, Err(held))));

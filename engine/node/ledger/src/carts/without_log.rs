@@ -43,7 +43,8 @@ impl Ledger {
             return CartCheck::NeedsLog;
         }
         let mut basket = Vec::new();
-        match self.book().plan_cart(request, &cart) {
+        let has_terms = self.market().has_wanted_terms(request, &cart);
+        match self.book().plan_cart(request, &cart, has_terms) {
             Err(refusal) => return CartCheck::Answer(refusal.to_answer(at)),
             Ok(CartStep::Unchanged(outcome)) => {
                 let outcome = self.market().with_turn_end(outcome, request, cart.row.key);

@@ -2,6 +2,7 @@
 //!
 //! Deliberately not here: which offer a product has (`drops`).
 
+use sluice_protocol::deal::Binding;
 use sluice_protocol::drops::NO_QUOTA;
 use sluice_protocol::schedule::Schedule;
 
@@ -28,6 +29,10 @@ pub(crate) struct ProductOffer {
     pub(crate) round: u32,
     pub(crate) sale: u64,
     pub(crate) is_running: bool,
+    /// Whether only the items that ask get it.
+    pub(crate) has_usual_orders: bool,
+    /// Whether its ordered units also count towards a quota of the whole drop.
+    pub(crate) is_shared: bool,
     pub(crate) schedule: Schedule,
     pub(crate) quota: u64,
     /// The part of the quota that can be taken before `presale_until_ms`.
@@ -57,6 +62,12 @@ impl ProductOffer {
 
     #[inline]
     pub(crate) fn has_quota(&self) -> bool {
-        self.present_quota != NO_QUOTA
+        self.present_quota != NO_QUOTA || self.is_shared
+    }
+
+    /// What binds if [`Self::room`] does.
+    #[inline]
+    pub(crate) fn binding(&self) -> Binding {
+        if self.present_quota < self.quota { Binding::Presale } else { Binding::Quota }
     }
 }

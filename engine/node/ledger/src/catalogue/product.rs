@@ -112,6 +112,9 @@ pub(crate) struct LedgerProduct {
     /// The offer of a drop, while it stands in for the own terms.
     #[rkyv(with = Skip)]
     pub(crate) offer: Option<Box<ProductOffer>>,
+    /// Whether a drop that has not ended shares it with other orders or products.
+    #[rkyv(with = Skip)]
+    pub(crate) is_shared: bool,
 }
 
 /// The layout of [`FoldedSales`] in an image.
@@ -274,7 +277,10 @@ impl LedgerProduct {
     /// Whether a reserve depends on other products, or on a drop.
     #[inline]
     pub(crate) fn is_compound(&self) -> bool {
-        self.offer.is_some() || self.is_sale_limited || !self.components().is_empty()
+        self.offer.is_some()
+            || self.is_shared
+            || self.is_sale_limited
+            || !self.components().is_empty()
     }
 
     /// Whether the product is still the one that this expired hold had.

@@ -1,5 +1,6 @@
 //! What the ledger publishes about a product after each entry.
 
+use sluice_protocol::deal::Binding;
 use sluice_protocol::response::LedgerPosition;
 use sluice_protocol::sale::SaleSettings;
 use sluice_protocol::schedule::Schedule;
@@ -33,6 +34,8 @@ pub struct ProductState {
     pub unlimited: bool,
     /// Whether the product is sealed, so that its stock can never grow.
     pub sealed: bool,
+    /// What limits `free`.
+    pub binds: Binding,
 }
 
 impl ProductState {
@@ -44,6 +47,9 @@ impl ProductState {
         self.per_user_limit = tiers.per_user_limit(tier, self.per_user_limit);
         if let Some(release_ms) = tiers.earliest_release_ms(tier, time_ms) {
             let set_aside = tiers.set_aside_for_others(tier, time_ms);
+            if self.free.min(set_aside) > 0 {
+                self.binds = Binding::SetAside;
+            }
             self.free = self.free.saturating_sub(set_aside);
             self.held += set_aside;
             if !(1..release_ms).contains(&self.earliest_return_ms) {
@@ -51,6 +57,23 @@ impl ProductState {
             }
         }
         self
+    }
+
+    /// Applies a quota that allows `room` units now, and `unsold` ones if all holds end.
+    pub(crate) fn limit(&mut self, room: u64, unsold: u64, binds: Binding) {
+        let unsold = unsold.min(self.free + self.held);
+        if room < self.free {
+            self.free = room;
+            self.binds = binds;
+        }
+        self.held = unsold.saturating_sub(self.free);
+    }
+
+    /// Notes a further time at which units can become free, unless it is 0.
+    pub(crate) fn expect_return(&mut self, time_ms: u64) {
+        if time_ms != 0 && !(1..time_ms).contains(&self.earliest_return_ms) {
+            self.earliest_return_ms = time_ms;
+        }
     }
 
     /// Whether no hold is due at this ledger time. Then `free` is exact. Otherwise a request that
@@ -91,21 +114,17 @@ impl ProductState {
 }
 
 impl LedgerProduct {
-    /// The state that a new order meets. `sale` has the settings of its own sale.
-    #[inline]
-    pub(crate) fn state(&self, grace: GracePeriod, sale: Option<SaleSettings>) -> ProductState {
-        match &self.offer {
-            Some(offer) => self.state_under(offer, grace),
-            None => self.own_state(grace, sale),
-        }
-    }
-
     /// The state for the orders of one round. Units that a presale must leave count as held.
     #[inline]
     pub(crate) fn state_under(&self, offer: &ProductOffer, grace: GracePeriod) -> ProductState {
         let (opens_ms, closes_ms) = offer.schedule.to_fields();
         let stock = self.free_stock_for(offer.round);
         let free = offer.room().min(stock);
+        let binds = match () {
+            () if free < stock => offer.binding(),
+            () if stock < self.free() => Binding::Kept,
+            () => Binding::Stock,
+        };
         let unlimited = self.is_unlimited() && !offer.has_quota();
         let mut earliest_return_ms = self.earliest_return_ms(grace);
         if offer.present_quota < offer.quota
@@ -124,6 +143,7 @@ impl LedgerProduct {
             unlimited,
             // A quota can grow, so only the stock can make a refusal final.
             sealed: self.sealed && !self.is_unlimited() && self.free() + self.held() == 0,
+            binds: self.binding_for(binds),
         }
     }
 
@@ -141,6 +161,7 @@ impl LedgerProduct {
             per_user_limit: self.per_user_limit,
             unlimited: self.is_unlimited(),
             sealed: self.sealed,
+            binds: self.binding_for(Binding::Stock),
         }
     }
 }

@@ -160,15 +160,17 @@ impl Stock {
         self.changed.iter().map(|slot| self.rows.get(*slot))
     }
 
-    /// Calls `f` for each product that was changed since the last call.
-    pub(crate) fn drain_changed(&mut self, mut f: impl FnMut(&LedgerProduct)) {
+    pub(crate) fn forget_changes(&mut self) {
         for slot in self.changed.drain(..) {
             self.is_changed[slot as usize] = false;
-            f(self.rows.get(slot));
         }
     }
 
-    /// Makes the next call of [`Self::drain_changed`] report this product.
+    pub(crate) fn has_changed(&self, slot: u32) -> bool {
+        self.is_changed[slot as usize]
+    }
+
+    /// Makes [`Self::changed`] report this product.
     #[inline]
     pub(crate) fn mark_changed(&mut self, slot: u32) {
         let is_changed = &mut self.is_changed[slot as usize];

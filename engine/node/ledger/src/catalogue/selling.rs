@@ -1,9 +1,10 @@
 //! What a new order meets: the offer of a drop if the product has one, and else its own terms.
 
+use sluice_protocol::deal::Binding;
 use sluice_protocol::sale::SaleSettings;
 use sluice_protocol::schedule::{NOT_SCHEDULED, Schedule};
 
-use super::offer::NO_ROUND;
+use super::offer::{NO_ROUND, ProductOffer};
 use super::product::LedgerProduct;
 use super::tiers::ProductTiers;
 
@@ -11,6 +12,30 @@ use super::tiers::ProductTiers;
 pub(crate) const UNLIMITED_UNITS: u64 = 1 << 48;
 
 impl LedgerProduct {
+    /// The offer that an item meets which does not ask for the deal.
+    #[inline]
+    pub(crate) fn unasked_offer(&self) -> Option<&ProductOffer> {
+        self.offer.as_deref().filter(|offer| !offer.has_usual_orders)
+    }
+
+    #[inline]
+    pub(crate) fn has_usual_orders(&self) -> bool {
+        self.offer.as_ref().is_some_and(|offer| offer.has_usual_orders)
+    }
+
+    /// The time of a new hold in this round.
+    #[inline]
+    pub(crate) fn hold_ms_in(&self, round: u32) -> u32 {
+        let offer = if round == NO_ROUND { self.unasked_offer() } else { self.offer.as_deref() };
+        offer.map_or(self.terms().hold_ms, |offer| offer.hold_ms)
+    }
+
+    /// Staff know the stock and the quota of a capacity only as its places.
+    #[inline]
+    pub(crate) fn binding_for(&self, binds: Binding) -> Binding {
+        if self.is_capacity() && binds != Binding::Kept { Binding::Capacity } else { binds }
+    }
+
     #[inline]
     pub(crate) fn selling_round(&self) -> u32 {
         self.offer.as_ref().map_or(NO_ROUND, |offer| offer.round)
@@ -95,8 +120,8 @@ impl LedgerProduct {
     }
 
     /// The longest time from the start of a new hold to its deadline.
-    pub(crate) fn hold_age_ms_max(&self) -> u32 {
-        self.hold_age_ms_for(self.selling_hold_ms())
+    pub(crate) fn hold_age_ms_max(&self, round: u32) -> u32 {
+        self.hold_age_ms_for(self.hold_ms_in(round))
     }
 
     /// The same under this hold time.
@@ -108,7 +133,7 @@ impl LedgerProduct {
     }
 
     #[inline]
-    fn free_stock(&self) -> u64 {
+    pub(crate) fn free_stock(&self) -> u64 {
         if self.is_unlimited() { UNLIMITED_UNITS } else { self.free() }
     }
 }

@@ -9,6 +9,7 @@ use super::BasketCommand;
 /// The flags of [`CartTerms`].
 const IS_TIME: u8 = 1;
 const IS_PURCHASE: u8 = 2;
+const ASKS_DEAL: u8 = 4;
 
 /// One item of a cart. All its items follow each other in one batch.
 #[derive(Archive, Serialize, Deserialize, Clone, Copy, Debug, PartialEq, Eq)]
@@ -50,6 +51,18 @@ impl CartTerms {
         Self { flags: self.flags | IS_PURCHASE, ..self }
     }
 
+    /// These terms for an item that asks for the deal, or does not.
+    #[must_use]
+    pub fn with_deal(self, asks: bool) -> Self {
+        Self { flags: self.flags & !ASKS_DEAL | if asks { ASKS_DEAL } else { 0 }, ..self }
+    }
+
+    /// Whether this item asks for the deal.
+    #[inline]
+    pub fn asks_deal(&self) -> bool {
+        self.flags & ASKS_DEAL != 0
+    }
+
     /// Whether `stamp` is a time.
     #[inline]
     pub fn is_time(&self) -> bool {
@@ -75,7 +88,7 @@ impl CartCommand {
     #[inline]
     pub fn shared(&self) -> (u8, impl PartialEq + use<>) {
         let (item_count, shared) = self.item.shared();
-        (item_count, (shared, self.terms.stamp, self.terms.flags))
+        (item_count, (shared, self.terms.stamp, self.terms.flags & !ASKS_DEAL))
     }
 }
 

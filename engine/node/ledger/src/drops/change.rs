@@ -12,6 +12,7 @@ use sluice_protocol::limits::SALE_PRODUCTS_MAX;
 use sluice_protocol::sale::{SaleName, SaleSettings};
 use sluice_protocol::ticket::SECRET_LEN;
 
+use super::change_checks::check_sharing;
 use super::products::never_opening;
 use super::table::{DropOffers, LedgerDrop};
 use crate::Planning;
@@ -54,6 +55,7 @@ impl Planning<'_, '_> {
         })?;
         let offers = self.shelf().changed_offers(name, &change, &products)?;
         self.shelf().check_terms(name, &change.terms, &offers)?;
+        check_sharing(&change.terms, &offers)?;
         let titles = self.market().changed_titles(&change.titles, &products)?;
         ensure(self.book().has_capacity_for(products.records()), Refusal::Full)?;
         if item.is_preview() {

@@ -5,9 +5,11 @@ use std::sync::Arc;
 
 use sluice_protocol::ProductKey;
 use sluice_protocol::drops::{
-    DropCalendar, DropChange, DropFault, DropRefusal, DropTerms, NEVER, TITLE_MAX,
+    DropCalendar, DropChange, DropFault, DropRefusal, DropTerms, NEVER, NO_QUOTA, TITLE_MAX,
 };
-use sluice_protocol::limits::{PRODUCT_TIERS_MAX, SALE_PRODUCTS_MAX, SALES_MAX};
+use sluice_protocol::limits::{
+    PRODUCT_TIERS_MAX, SALE_PRODUCTS_MAX, SALES_MAX, SHARING_PRODUCTS_MAX, STOCK_MAX,
+};
 use sluice_protocol::sale::{SaleName, SaleSettings};
 
 use super::products::ProductPlan;
@@ -30,6 +32,22 @@ pub(super) fn fault_of(terms: &DropTerms) -> Option<DropFault> {
     let of_room =
         terms.room.and_then(|room| lines::check_line_settings(&room.line_settings(NEVER)).err());
     terms.fault().or(of_rates).or(of_room.map(|_| DropFault::BadRoom))
+}
+
+/// Checks the quotas of a drop that shares its products.
+pub(super) fn check_sharing(terms: &DropTerms, offers: &DropOffers) -> Result<(), DropFault> {
+    let added = &terms.added;
+    let quota = added.shared_quota;
+    if quota == 0 {
+        let needs_quotas = added.has_usual_orders || added.keeps_back;
+        let lacks_one = needs_quotas && offers.values().any(|offer| offer.quota == NO_QUOTA);
+        return ensure(!lacks_one && added.shared_presale == 0, DropFault::NeedsQuota);
+    }
+    let sets_aside = offers.values().flat_map(|it| it.tiers.values()).any(|it| it.set_aside > 0);
+    ensure(
+        quota <= STOCK_MAX && offers.len() <= SHARING_PRODUCTS_MAX && !sets_aside,
+        DropFault::BadSharedQuota,
+    )
 }
 
 impl Market<'_> {

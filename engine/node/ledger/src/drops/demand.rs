@@ -6,13 +6,26 @@
 
 use std::borrow::Cow;
 
-use sluice_protocol::DropRound;
+use sluice_protocol::{DropRound, InvalidCause};
 
 use crate::admission::{OldPortion, units_where};
 use crate::catalogue::offer::{NO_ROUND, ProductOffer};
 use crate::catalogue::sales::NO_SALE;
 use crate::demand::{BasketDemand, ProductDemand, TierOffer};
-use crate::{LimitCheck, Shelf};
+use crate::fault::mutant;
+use crate::outcome::{Refusal, ensure};
+use crate::{Drops, LimitCheck, Shelf};
+
+impl Drops {
+    /// Whether units in this round are what an item of a purchase wants.
+    #[inline]
+    pub(crate) fn suits(&self, round: u32, asks_deal: bool) -> bool {
+        match round {
+            NO_ROUND => !asks_deal,
+            round => asks_deal || !self.owner(round).terms.added.has_usual_orders,
+        }
+    }
+}
 
 impl LimitCheck<'_> {
     /// The round of the portion in this slot. [`NO_ROUND`] if it has none, or that is forgotten.
@@ -86,16 +99,14 @@ impl<'p> Shelf<'p> {
         for nth in 0..demand.products.len() {
             let wanted = &demand.products[nth];
             let Some(slot) = wanted.slot else { continue };
-            // The times of a component do not stop its bundle, so only a running round claims it.
-            let present = self.stock.get(slot).offer.as_ref().filter(|offer| {
-                let is_ordered = || demand.ordered().iter().any(|it| it.round == offer.round);
-                wanted.ordered > 0 || offer.is_running || is_ordered()
-            });
-            let (round, sale) = match (self.kept_round(wanted, old), present) {
-                (Some(round), _) => (round, self.sale_for(round, slot)),
-                (None, Some(offer)) => (offer.round, offer.sale),
-                (None, None) => continue,
-            };
+            let mut kept = self.kept_round(wanted, old);
+            let changes_terms = self.changes_terms(demand, nth, old);
+            kept.take_if(|_| changes_terms);
+            let chosen = kept
+                .map(|round| (round, self.sale_for(round, slot)))
+                .or_else(|| self.new_round(demand, nth));
+            demand.products[nth].changes_terms = changes_terms;
+            let Some((round, sale)) = chosen else { continue };
             let is_known = old.iter().any(|portion| portion.round == round && portion.frees_limits)
                 || demand.products[..nth].iter().any(|earlier| earlier.round == round);
             let wanted = &mut demand.products[nth];
@@ -103,6 +114,62 @@ impl<'p> Shelf<'p> {
             wanted.sale = sale;
             wanted.begins_hold = round != NO_ROUND && !is_known;
         }
+    }
+
+    /// The round and the sale of a product that its request has not had on these terms.
+    #[inline]
+    fn new_round(&self, demand: &BasketDemand, nth: usize) -> Option<(u32, u64)> {
+        let wanted = &demand.products[nth];
+        if wanted.asks_deal {
+            return self
+                .deal_round(wanted.known_slot())
+                .map(|it| (it, self.drops.rounds[&it].sale));
+        }
+        let offer = self.stock.get(wanted.known_slot()).offer.as_ref()?;
+        let is_taken = if offer.has_usual_orders {
+            mutant!(DealWithoutAsking => return Some((offer.round, offer.sale)));
+            wanted.ordered == 0 && demand.bundles_of(nth).any(|it| it.round == offer.round)
+        } else {
+            // The times of a component do not stop its bundle, so only a running round claims it.
+            wanted.ordered > 0
+                || offer.is_running
+                || demand.ordered().iter().any(|it| it.round == offer.round)
+        };
+        is_taken.then_some((offer.round, offer.sale))
+    }
+
+    /// Whether a purchase wants a product on other terms than it holds it. A component follows its bundles.
+    #[inline]
+    fn changes_terms(&self, demand: &BasketDemand, nth: usize, old: &[OldPortion]) -> bool {
+        let wanted = &demand.products[nth];
+        let held = old.iter().find(|it| demand.is_purchase && Some(it.product) == wanted.slot);
+        held.is_some_and(|held| {
+            let is_part_of_deal = |bundle: &ProductDemand| {
+                bundle.asks_deal
+                    && bundle.round != NO_ROUND
+                    && self.drops.owner(bundle.round).offers.contains_key(&held.product)
+            };
+            let asks = wanted.asks_deal
+                || (wanted.ordered == 0 && demand.bundles_of(nth).any(is_part_of_deal));
+            !self.drops.suits(held.round, asks)
+        })
+    }
+
+    /// Refuses if a bundle and another item need one product, and only one of them has the deal.
+    pub(crate) fn check_one_set_of_terms(&self, demand: &BasketDemand) -> Result<(), Refusal> {
+        let parts = demand.products.iter().enumerate().filter(|(_, it)| it.as_component > 0);
+        for (nth, part) in parts {
+            let is_deal = |round| {
+                !self.drops.suits(round, false)
+                    && self.drops.owner(round).offers.contains_key(&part.known_slot())
+            };
+            let is_mixed =
+                demand.bundles_of(nth).any(|it| is_deal(it.round) != is_deal(part.round));
+            let has_rival =
+                part.ordered > 0 || demand.bundles_of(nth).any(|it| it.round == part.round);
+            ensure(!(is_mixed && has_rival), Refusal::invalid(InvalidCause::MixedTerms, 2))?;
+        }
+        Ok(())
     }
 
     /// What its round offers to a product of a demand, with the units that the request replaces.

@@ -201,7 +201,7 @@ impl Market<'_> {
     fn offer_stock(&self, round: u32, slot: u32) -> OfferStock {
         let offer = self.shelf().offer_in(round, slot);
         let product = self.stock.get(slot);
-        let state = product.state_under(&offer, self.log.grace());
+        let state = self.shelf().state_in(product, Some(&offer));
         let parts =
             || product.components().iter().map(|it| (self.stock.get(it.0), u64::from(it.1)));
         let mut tiers = offer.tiers.views().iter().map(|view| view.tier).chain([0]);

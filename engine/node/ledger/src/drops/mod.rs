@@ -10,6 +10,7 @@
 //! - `rounds`: begins, ends and forgets rounds by the calendar; `ended`: what remains of a drop
 //! - `trimming`: takes the unsold offers from large drops that have ended
 //! - `offers`: gives each product the offer that buyers meet
+//! - `sharing`: shared quotas, and the units that a round keeps from other orders
 //! - `draws`: the lines of a round; `turns`: who joins which
 //! - `demand`: the round of each item of a request; `limits`: whether its buyer may have the units
 //! - `counting`: the results and the tallies of a round; `kept_tallies`: those of forgotten buyers
@@ -37,6 +38,7 @@ mod restored;
 mod rounds;
 mod sale_commands;
 mod sections;
+mod sharing;
 mod steering;
 mod table;
 mod titles;
@@ -44,4 +46,5 @@ mod trimming;
 mod turns;
 
 pub(crate) use sections::{DropLoader, FrozenDrops};
+pub(crate) use sharing::RequestSoFar;
 pub(crate) use table::Drops;

@@ -37,6 +37,8 @@ impl Holds<'_, '_> {
         if self.drops.is_empty() {
             return;
         }
+        // This also publishes the product, whose next deal can have changed.
+        self.stock.get_mut(slot).is_shared = self.drops.is_shared(slot);
         let offer =
             self.shelf().present_round(slot).map(|round| self.shelf().offer_in(round, slot));
         let product = self.stock.get(slot);
@@ -141,6 +143,8 @@ impl Shelf<'_> {
             round: number,
             sale: round.sale,
             is_running: round.is_running_at(drop.advanced_ms),
+            has_usual_orders: drop.terms.added.has_usual_orders,
+            is_shared: drop.terms.added.shared_quota > 0 && !self.stock.get(slot).is_capacity(),
             schedule: schedule(
                 if self.stock.get(slot).is_capacity() { NEVER } else { opens_ms },
                 after(terms.closes_after_ms).unwrap_or(NEVER).min(end_ms),
@@ -177,6 +181,19 @@ impl Shelf<'_> {
         }
     }
 
+    /// The round that an item meets which asks for the deal.
+    pub(crate) fn deal_round(&self, slot: u32) -> Option<u32> {
+        let product = self.stock.get(slot);
+        let next = || {
+            let coming = self
+                .drops
+                .offering(slot)
+                .filter(|drop| !self.drops.has_ended(drop) && !product.retired);
+            coming.min_by_key(|drop| self.drops.rank_of(drop)).map(LedgerDrop::front_round)
+        };
+        product.offer.as_ref().map(|offer| offer.round).or_else(next)
+    }
+
     pub(super) fn present_round(&self, slot: u32) -> Option<u32> {
         let product = self.stock.get(slot);
         let drop = self.drops.offering(slot).min_by_key(|drop| self.drops.rank_of(drop))?;
@@ -199,7 +216,26 @@ impl Drops {
 
     /// Whether a drop that has not ended offers the product in this slot.
     pub(crate) fn is_scheduled(&self, slot: u32) -> bool {
-        self.offering(slot).any(|drop| !matches!(self.rank_of(drop), RoundRank::Ended(_)))
+        self.offering(slot).any(|drop| !self.has_ended(drop))
+    }
+
+    /// Whether such a drop shares it with other orders or products.
+    pub(super) fn is_shared(&self, slot: u32) -> bool {
+        self.offering(slot).any(|drop| drop.shares_products() && !self.has_ended(drop))
+    }
+
+    pub(super) fn has_ended(&self, drop: &LedgerDrop) -> bool {
+        matches!(self.rank_of(drop), RoundRank::Ended(_))
+    }
+
+    /// Call it after a drop has advanced, or was loaded or removed.
+    pub(super) fn index_sharing(&mut self, sale: u64) {
+        let shares = |drop: &LedgerDrop| drop.terms.added.shared_quota > 0 && !self.has_ended(drop);
+        if self.get(sale).is_some_and(shares) {
+            self.sharing.insert(sale);
+        } else {
+            self.sharing.remove(&sale);
+        }
     }
 
     fn rank_of(&self, drop: &LedgerDrop) -> RoundRank {

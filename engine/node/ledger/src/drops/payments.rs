@@ -1,7 +1,6 @@
 //! What a drop allows a payment that is late, or still under way.
 
 use sluice_protocol::DropRound;
-use sluice_protocol::drops::NO_QUOTA;
 
 use super::table::Drops;
 use crate::LimitCheck;
@@ -35,7 +34,8 @@ impl LimitCheck<'_> {
         let now_ms = self.log.now_ms();
         let is_open = self.orders.portion(slot).is_component()
             || (offer.schedule.has_opened(now_ms) && !offer.schedule.has_closed(now_ms));
-        let is_rationed = offer.present_quota != NO_QUOTA
+        let is_rationed = offer.has_quota()
+            || offer.has_usual_orders
             || drop.terms.room.is_some()
             || sale.settings().requires_ticket;
         (offer.is_running && is_open && sale.pause.is_none() && !is_trial && !is_rationed)

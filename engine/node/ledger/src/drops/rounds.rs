@@ -58,6 +58,7 @@ impl Planning<'_, '_> {
             }
         }
         self.offering().mirror_sale(sale);
+        self.drops.index_sharing(sale);
         for slot in Arc::clone(&self.drops.drops[&sale].offers).keys() {
             self.holds().attach_offer(*slot);
         }
@@ -98,6 +99,7 @@ impl Planning<'_, '_> {
             self.drops.ended.add(drop.name, &drop.terms, is_room_off);
         }
         self.drops.wakes.remove(&(drop.wakes_ms, sale));
+        self.drops.index_sharing(sale);
         self.drops.rounds.retain(|_, round| round.sale != sale);
         self.drops.rounds_by_name.retain(|name, _| name.drop != drop.name);
         self.rooms.set_aside(sale);

@@ -166,6 +166,7 @@ impl Ledger {
         is_valid.then_some(()).ok_or(INVALID)?;
         for drop in table.drops.values().cloned().collect::<Vec<_>>() {
             self.drops.wakes.insert((drop.wakes_ms, drop.sale));
+            self.drops.index_sharing(drop.sale);
             drop.offers.keys().for_each(|slot| self.offering().index_offer(drop.sale, *slot));
             let sale = LedgerSale::clone(self.sales.get(drop.sale).ok_or(INVALID)?);
             self.sales.put(LedgerSale { marks: Some(self.shelf().marks_of(&drop)), ..sale });
@@ -174,6 +175,7 @@ impl Ledger {
             let offer =
                 self.shelf().present_round(slot).map(|round| self.shelf().offer_in(round, slot));
             self.stock.get_mut(slot).offer = offer.map(Box::new);
+            self.stock.get_mut(slot).is_shared = self.drops.is_shared(slot);
         }
         Ok(())
     }

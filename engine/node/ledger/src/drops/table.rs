@@ -126,6 +126,8 @@ pub(crate) struct Drops {
     pub(super) rounds_by_name: BTreeMap<DropRound, u32>,
     /// For the slot of each product, the ids of the drops that offer it, in ascending order.
     pub(super) offered: Vec<Vec<u64>>,
+    /// The drops with a shared quota that have not ended.
+    pub(super) sharing: BTreeSet<u64>,
     /// The `wakes_ms` of each drop, with its id.
     pub(super) wakes: BTreeSet<(u64, u64)>,
     /// The latest `advanced_ms` since the ledger was loaded.

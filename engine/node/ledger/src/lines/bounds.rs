@@ -10,6 +10,7 @@ use super::wishes::LineWish;
 use crate::Market;
 use crate::catalogue::product::LedgerProduct;
 use crate::catalogue::selling::UNLIMITED_UNITS;
+use crate::drops::RequestSoFar;
 use crate::fault::mutant;
 
 /// A product id or [`WHOLE_SALE`], the units that one wanted unit takes of it, and those it has.
@@ -153,6 +154,7 @@ impl<'p> Market<'p> {
         let Some(product) = self.unclosed_product(sale, id) else { return vec![NO_UNITS] };
         self.parts_of(product, 0)
             .map(|it| (it.product.id, it.each, it.product.selling_unsold()))
+            .chain(self.drops.shared_units_of(sale).map(|shared| (WHOLE_SALE, 1, shared.unsold)))
             .collect()
     }
 
@@ -227,7 +229,15 @@ impl<'p> Market<'p> {
             return UNLIMITED_UNITS;
         }
         let set_aside = product.selling_tiers().set_aside_for_others(tier, self.log.now_ms());
-        product.selling_free().saturating_sub(set_aside)
+        let mut free = product.selling_free();
+        if product.is_shared
+            && let Some(slot) = self.stock.find(product.id)
+        {
+            let kept =
+                self.shelf().kept_from(product.selling_round(), slot, &RequestSoFar::default());
+            free = free.min(product.free_stock().saturating_sub(kept));
+        }
+        free.saturating_sub(set_aside)
     }
 
     /// The free units of a product that no ticket names: those of this tier, and the common ones.

@@ -35,7 +35,7 @@ pub(super) struct CartTurns {
     by_cart: BTreeMap<u128, CartTurn>,
     by_holder: BTreeMap<u64, u128>,
     by_end: BTreeSet<(u64, u128)>,
-    /// The purposes of the presales whose tickets the line has taken over. Their keys follow from them.
+    /// The purposes of the presales whose tickets the line has taken over, for their keys.
     pub(super) presales: Vec<Vec<u8>>,
 }
 

@@ -97,12 +97,20 @@ impl Market<'_> {
             settings.closes_ms = 0;
             supply = self.supply_under(line, settings, true, |it, tier| self.free_for(it, tier));
         }
-        let rest = self.supply_under(line, settings, is_shut, |product, tier| {
+        let mut rest = self.supply_under(line, settings, is_shut, |product, tier| {
             let free = self.free_for(product, tier);
             let Some(&((_, taker), units)) = taken.get(&product.id) else { return free };
             let set_aside = self.free_for(product, taker) - self.free_for(product, 0);
             free.saturating_sub(if tier == taker { units } else { units.saturating_sub(set_aside) })
         });
+        let is_in_sale = |slot| {
+            let product = self.stock.get(slot);
+            product.selling_sale() == line.state.sale && !product.is_capacity()
+        };
+        let of_sale = taken.values().filter(|((slot, _), _)| is_in_sale(*slot));
+        if let Some(shared) = self.drops.shared_units_of(line.state.sale) {
+            rest.limit(shared.room.saturating_sub(of_sale.map(|(_, units)| units).sum()));
+        }
         line.lacking_units(&rest).saturating_sub(line.lacking_units(&supply))
     }
 }

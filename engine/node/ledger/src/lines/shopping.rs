@@ -2,6 +2,7 @@
 //! promised to nobody. `docs/reference/line.md` has the rules.
 
 use sluice_protocol::ReservationState::{Confirmed, Held};
+use sluice_protocol::deal::Binding;
 use sluice_protocol::definition::Definition;
 use sluice_protocol::line::{LinePhase, TurnBegun, TurnItem, TurnStage};
 use sluice_protocol::ticket::TicketFault;
@@ -152,6 +153,7 @@ impl Market<'_> {
                 let free = wanted.ordered.saturating_sub(lacking);
                 state.held += state.free - free;
                 state.free = free;
+                state.binds = Binding::SetAside;
                 wanted.refusal = Some(state.insufficient());
             }
         }

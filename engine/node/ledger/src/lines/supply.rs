@@ -51,6 +51,11 @@ pub(super) struct SaleSupply {
 }
 
 impl SaleSupply {
+    /// Applies a quota that all products share. Such a drop sets no units aside.
+    pub(super) fn limit(&mut self, units: u64) {
+        self.tiers.iter_mut().for_each(|tier| tier.common = tier.common.min(units));
+    }
+
     /// The common units of the tier for which most products are open.
     pub(super) fn common(&self) -> u64 {
         self.tiers.iter().map(|tier| tier.common).max().unwrap_or(0)
@@ -149,6 +154,10 @@ impl<'p> Market<'p> {
             });
             units.add(common, all);
         }
+        if let Some(shared) = self.drops.shared_units_of(sale) {
+            supply.has_stock &= shared.unsold > 0;
+            supply.limit(shared.room);
+        }
         let is_postponed = |tier: u8| {
             line.admissions.last_of(tier).is_some()
                 && (!self.has_opened_for(sale, settings, tier)
@@ -243,6 +252,9 @@ impl<'p> Market<'p> {
     /// Whether the sale has this many free units that each tier can buy now. It reads only until it
     /// has found them, and skips the bundles.
     pub(super) fn has_common_units(&self, sale: u64, mut units: u64) -> bool {
+        if self.shared_room(sale) < units {
+            return false;
+        }
         let settings = self.settings_of_sale(sale);
         for slot in self.sales.index(sale).slots() {
             self.rooms.count_reads(1);
@@ -272,7 +284,12 @@ impl<'p> Market<'p> {
         }
         let free =
             self.parts_of(product, tier).map(|it| self.free_for(it.product, it.tier) / it.each);
-        free.min().unwrap_or(0)
+        free.fold(self.shared_room(product.selling_sale()), u64::min)
+    }
+
+    /// The units that all products of a sale can have together.
+    pub(super) fn shared_room(&self, sale: u64) -> u64 {
+        self.drops.shared_units_of(sale).map_or(u64::MAX, |shared| shared.room)
     }
 
     fn most_units<'a>(

@@ -120,8 +120,9 @@ impl<'a> Checkout<'_, 'a> {
             }
             Err(BasketFailure::HoldTime(_)) => {
                 let items = demand.answers(|nth| {
+                    let wanted = &demand.products[nth];
                     self.stock
-                        .check_hold_time(demand.products[nth].known_slot(), first.hold_ms)
+                        .check_hold_time(wanted.known_slot(), wanted.round, first.hold_ms)
                         .err()
                 });
                 items.collect::<Vec<_>>().iter().for_each(|item| self.answer_items(item, 1));

@@ -45,8 +45,13 @@ impl Holds<'_, '_> {
 
 impl Stock {
     /// Refuses if the product does not allow the hold time that a reserve names.
-    pub(crate) fn check_hold_time(&self, product_slot: u32, hold_ms: u32) -> Result<(), Refusal> {
-        let high = self.get(product_slot).hold_age_ms_max();
+    pub(crate) fn check_hold_time(
+        &self,
+        product_slot: u32,
+        round: u32,
+        hold_ms: u32,
+    ) -> Result<(), Refusal> {
+        let high = self.get(product_slot).hold_age_ms_max(round);
         let cause = InvalidCause::HoldTimeForProduct { high: high.into() };
         ensure((1..=high).contains(&hold_ms), Refusal::invalid(cause, hold_ms.into()))
     }

@@ -33,13 +33,15 @@ impl<'p> OrderCheck<'p> {
         let ordered = demand.ordered().iter();
         let length_ms = match first.own_hold_ms() {
             Some(own_ms) => {
-                let strictest = ordered.min_by_key(|it| self.product_of(it).hold_age_ms_max());
+                let strictest =
+                    ordered.min_by_key(|it| self.product_of(it).hold_age_ms_max(it.round));
                 let strictest = strictest.expect("a basket has an item");
-                self.stock.check_hold_time(strictest.known_slot(), own_ms)?;
+                self.stock.check_hold_time(strictest.known_slot(), strictest.round, own_ms)?;
                 own_ms
             }
             None => {
-                let hold_times = ordered.map(|wanted| self.product_of(wanted).selling_hold_ms());
+                let hold_times =
+                    ordered.map(|wanted| self.product_of(wanted).hold_ms_in(wanted.round));
                 hold_times.min().expect("a basket has an item")
             }
         };
@@ -69,12 +71,13 @@ impl<'p> OrderCheck<'p> {
         let left_ms = kept.deadline_ms.saturating_sub(self.log.at_ms());
         let left_ms = left_ms.clamp(1, kept.length_ms.into()) as u32;
         let growing = demand.ordered().iter().filter(|wanted| wanted.growth() > 0);
-        let mut too_short = growing.filter(|it| self.product_of(it).hold_age_ms_max() < left_ms);
+        let mut too_short =
+            growing.filter(|it| self.product_of(it).hold_age_ms_max(it.round) < left_ms);
         let Some(first) = too_short.next() else { return Ok(kept) };
         if !self.log.rules().shortening_changes {
-            self.stock.check_hold_time(first.known_slot(), left_ms)?;
+            self.stock.check_hold_time(first.known_slot(), first.round, left_ms)?;
         }
-        let hold_time = |wanted| self.product_of(wanted).selling_hold_ms();
+        let hold_time = |wanted: &ProductDemand| self.product_of(wanted).hold_ms_in(wanted.round);
         let hold_ms = too_short.map(hold_time).fold(hold_time(first), u32::min);
         Ok(HoldTerms {
             length_ms: kept.length_ms - left_ms + hold_ms,

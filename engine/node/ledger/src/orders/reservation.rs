@@ -26,6 +26,7 @@ use sluice_protocol::text::TextFields;
 use sluice_protocol::{ReservationId, ReservationState, UserId};
 
 use crate::admission::check_payload;
+use crate::catalogue::offer::NO_ROUND;
 use crate::command::{ReserveCommand, TicketVerdict};
 use crate::effect::LedgerChange;
 use crate::fault::mutant;
@@ -58,7 +59,7 @@ impl Checkout<'_, '_> {
             return Err(self.holds().refuse(&payload, refusal));
         }
         if let Some(hold_ms) = hold_ms {
-            self.stock.check_hold_time(product_slot, hold_ms)?;
+            self.stock.check_hold_time(product_slot, NO_ROUND, hold_ms)?;
         }
         self.book().check_new_hold(id, self.book().is_single_use(ticket))?;
         self.hold_units(&payload, product_slot, ticket.tier(), hold_ms)

@@ -210,7 +210,7 @@ impl ToAnswer for CartOutcome {
 impl ToAnswer for RefusedItem {
     #[inline]
     fn to_answer(&self, at: LedgerPosition) -> Answer {
-        let answer = self.refusal.to_answer(at).with_free_units(self.free);
+        let answer = self.refusal.to_answer(at).with_free_units(self.free).with_binding(self.binds);
         if self.is_cause { answer.for_failed_line() } else { answer }
     }
 }

@@ -3,6 +3,7 @@
 #![allow(missing_docs, reason = "the names of the variants and their fields are the description")]
 
 use sluice_protocol::ban::BanTerms;
+use sluice_protocol::deal::Binding;
 use sluice_protocol::drops::DropRefusal;
 use sluice_protocol::limits::QUANTITY_MAX;
 use sluice_protocol::line::lots::JoinObstacle;
@@ -137,11 +138,12 @@ pub(crate) struct RefusedItem {
     pub(crate) is_cause: bool,
     /// The free units that the buyer is told of. `None` = unlimited.
     pub(crate) free: Option<u64>,
+    pub(crate) binds: Option<Binding>,
 }
 
 impl From<Refusal> for RefusedItem {
     fn from(refusal: Refusal) -> Self {
-        Self { refusal, is_cause: false, free: Some(0) }
+        Self { refusal, is_cause: false, free: Some(0), binds: None }
     }
 }
 

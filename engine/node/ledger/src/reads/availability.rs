@@ -1,5 +1,7 @@
 //! What a page shows about a product. The ledger and the net threads compute it in the same way.
 
+use std::sync::Arc;
+
 use sluice_protocol::ProductId;
 use sluice_protocol::availability::ProductAvailability;
 use sluice_protocol::limits::STOCK_MAX;
@@ -16,6 +18,19 @@ pub struct ProductOnSale<'a> {
     pub tiers: Option<&'a ProductTiers>,
     /// Its sale or its drop.
     pub sale: Option<&'a LedgerSale>,
+}
+
+/// What an item meets that asks for the deal of a product.
+#[derive(Clone, Debug)]
+pub struct ProductDeal<'a> {
+    /// Its units and its terms.
+    pub state: ProductState,
+    /// The tiers of its offer.
+    pub tiers: ProductTiers,
+    /// The number of its round.
+    pub round: u32,
+    /// The sale of its drop.
+    pub sale: &'a Arc<LedgerSale>,
 }
 
 impl ProductOnSale<'_> {
@@ -71,6 +86,21 @@ impl<'p> Shelf<'p> {
             self.product_on_sale(component)?.limit_bundle(&mut found, units);
         }
         Some(found)
+    }
+
+    /// `None` if asking changes nothing, or the product has no deal.
+    pub(crate) fn separate_deal(self, id: ProductId) -> Option<ProductDeal<'p>> {
+        let slot = self.stock.find(id.0)?;
+        let product = self.stock.get(slot);
+        let round = self.deal_round(slot).filter(|_| product.unasked_offer().is_none())?;
+        let offer = self.offer_of_round(round, slot);
+        let state = self.state_in(product, Some(&offer));
+        Some(ProductDeal {
+            state,
+            tiers: offer.tiers.clone(),
+            round,
+            sale: self.sales.get(offer.sale)?,
+        })
     }
 
     fn product_on_sale(self, product: ProductId) -> Option<ProductOnSale<'p>> {

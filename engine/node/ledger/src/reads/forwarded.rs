@@ -16,6 +16,7 @@ use sluice_protocol::text::{TextFields, TextList};
 use sluice_protocol::ticket::TicketKey;
 use sluice_protocol::{Answer, ProductId, ReservationId, ReservationState, Texts, UserId};
 
+use crate::ProductDeal;
 use crate::command::{BasketCommand, ReserveCommand};
 use crate::{
     HoldAges, IdLookup, JoinRules, Ledger, LedgerSale, LedgerSettings, LineVisit, PaddedUsers,
@@ -125,6 +126,7 @@ forward! { to shelf():
     fn may_change_sale(product: u64, since_ms: u64, until_ms: u64) -> bool;
     fn availability(product: ProductId) -> Option<ProductAvailability>;
     fn product_state(product: ProductId) -> Option<ProductState>;
+    fn separate_deal(product: ProductId) -> Option<ProductDeal<'_>>;
     fn selling_tiers(product: ProductId) -> Option<(&ProductTiers, u32)>;
     fn sale_of(product: ProductId) -> Option<&Arc<LedgerSale>>;
     fn sale_named(name: SaleName) -> Option<&Arc<LedgerSale>>;

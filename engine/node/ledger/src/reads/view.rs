@@ -17,7 +17,9 @@ use sluice_protocol::sale::{SaleName, SaleSettings, SaleView};
 
 use sluice_protocol::{Answer, ProductId, ReservationId, UserId};
 
+use crate::catalogue::offer::{NO_ROUND, ProductOffer};
 use crate::catalogue::product_state::ProductState;
+use crate::drops::RequestSoFar;
 use crate::outcome::Refusal;
 
 use crate::catalogue::product::LedgerProduct;
@@ -171,8 +173,11 @@ impl Ledger {
         let Some(product) = self.stock.find(product.0).map(|it| self.stock.get(it)) else {
             return (None, None);
         };
-        let offer = product.offer.as_ref().filter(|offer| offer.has_quota());
-        ((!product.is_unlimited()).then(|| product.free()), offer.map(|offer| offer.room()))
+        let offer = product.unasked_offer().filter(|offer| offer.has_quota());
+        let allowed = |offer: &ProductOffer| {
+            if offer.is_shared { self.shelf().state_of(product).free } else { offer.room() }
+        };
+        ((!product.is_unlimited()).then(|| product.free()), offer.map(allowed))
     }
 
     /// The products that [`Self::drain_changed`] will report, unless there has never been a drop.
@@ -208,10 +213,8 @@ impl Ledger {
     /// Calls `f` for each product whose state may have changed since the last call. After an image
     /// is loaded, these are all products.
     pub fn drain_changed(&mut self, mut f: impl FnMut(ProductState)) {
-        self.stock.drain_changed(|product| {
-            let sale = self.sales.get(product.sale).map(|sale| sale.settings());
-            f(product.state(self.log.grace(), sale));
-        });
+        self.stock.changed().for_each(|product| f(self.shelf().state_of(product)));
+        self.stock.forget_changes();
     }
 
     /// The ledger time of the next change that only depends on time: a hold expires, a product or a
@@ -321,8 +324,27 @@ impl<'p> Shelf<'p> {
         self.stock.find(product.0).map(|slot| self.state_of(self.stock.get(slot)))
     }
 
+    /// The state that an item meets which does not ask for the deal.
+    #[inline]
     pub(crate) fn state_of(&self, product: &LedgerProduct) -> ProductState {
-        product.state(self.log.grace(), self.sale_settings(product))
+        self.state_in(product, product.unasked_offer())
+    }
+
+    /// The state under an offer, or under the product's own terms.
+    #[inline]
+    pub(crate) fn state_in(
+        &self,
+        product: &LedgerProduct,
+        offer: Option<&ProductOffer>,
+    ) -> ProductState {
+        if product.is_shared || offer.is_some_and(|offer| offer.is_shared) {
+            let slot = self.stock.find(product.id).expect("the product exists");
+            return self.shared_state(slot, offer, &RequestSoFar::default());
+        }
+        match offer {
+            Some(offer) => product.state_under(offer, self.log.grace()),
+            None => product.own_state(self.log.grace(), self.sale_settings(product)),
+        }
     }
 
     /// The state of a product under its own terms, for the users of one tier.
@@ -341,12 +363,13 @@ impl<'p> Shelf<'p> {
     /// The tiers that a new order meets, and the number of its round. That is 0 outside drops.
     pub(crate) fn selling_tiers(self, product: ProductId) -> Option<(&'p ProductTiers, u32)> {
         let product = self.stock.get(self.stock.find(product.0)?);
-        Some((product.selling_tiers(), product.selling_round()))
+        Some(product.unasked_offer().map_or((&product.tiers, NO_ROUND), |it| (&it.tiers, it.round)))
     }
 
     /// The sale whose rules a new order of this product meets. It can be that of a drop.
     pub(crate) fn sale_of(self, product: ProductId) -> Option<&'p Arc<LedgerSale>> {
-        self.sales.get(self.stock.get(self.stock.find(product.0)?).selling_sale())
+        let product = self.stock.get(self.stock.find(product.0)?);
+        self.sales.get(product.unasked_offer().map_or(product.sale, |offer| offer.sale))
     }
 
     /// The sale with this name.

@@ -180,3 +180,29 @@ fn the_winners_of_a_presale_keep_ticket_and_turn_in_a_pause_past_the_public_star
     assert!(sale.run_wave(&public).is_empty());
     assert_eq!(bob.hold(sale, &[(SHIRT, 1)]), Reserved);
 }
+
+#[test]
+fn the_line_and_the_turns_stay_within_a_shared_quota() {
+    for names_product in [false, true] {
+        let mut change = with_turns(plain_drop());
+        change.terms.added.shared_quota = 2;
+        let sale = &mut SaleWithLine::of_drop(&change);
+        sale.go_to(OPENS_MS);
+        ADA.enter(sale);
+        let places = sale.join_each(8..12, 0);
+        for _ in 0..2 {
+            sale.wait(250);
+            for place in &places {
+                _ = if names_product {
+                    sale.wish(place, &[(SHIRT, 1)], 1)
+                } else {
+                    sale.claim(place, 1)
+                };
+            }
+            sale.wait(WAVE_MS / 2);
+        }
+        assert_eq!(sale.view().tickets, 2);
+        assert_eq!(ADA.hold(sale, &[(SHIRT, 2)]), Insufficient);
+        assert_eq!([ADA, BOB].map(|it| it.hold(sale, &[(SHIRT, 1)])), [Reserved; 2]);
+    }
+}

@@ -134,7 +134,8 @@ impl LimitCheck<'_> {
         if own.is_open(time_ms) || item.knows_round() {
             return None;
         }
-        let earliest_ms = time_ms.saturating_sub(product.hold_age_ms_max().into());
+        let earliest_ms =
+            time_ms.saturating_sub(product.hold_age_ms_max(product.selling_round()).into());
         let last_round = |drop: &LedgerDrop| {
             let present = &self.drops.rounds[&drop.round];
             let has_begun = present.has_begun || present.begins_ms <= time_ms;
