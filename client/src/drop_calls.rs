@@ -7,7 +7,7 @@ use sluice_protocol::drops::{
     RefusedBuyers, RoundPage, RoundView, SteerAction, SteerSaleItem, TitlePage,
 };
 use sluice_protocol::limits::is_time_ms;
-use sluice_protocol::line::lots::LotSummary;
+use sluice_protocol::lots::LotSummary;
 use sluice_protocol::operation::RequestItems;
 use sluice_protocol::response::LedgerPosition;
 use sluice_protocol::sale::SaleName;

@@ -4,11 +4,11 @@
 use std::time::Duration;
 
 use sluice_protocol::drops::SteerAction;
-use sluice_protocol::line::lots::{AddressBanItem, DoorJoinItem, JoinObstacle};
 use sluice_protocol::line::{
     JoinLineItem, JoinOnceItem, LineChange, MovePlaceItem, MoveToTierItem, OutageItem, Place,
     RoomStatus, SignedReply,
 };
+use sluice_protocol::lots::{AddressBanItem, DoorJoinItem, JoinObstacle};
 use sluice_protocol::operation::RequestItems;
 use sluice_protocol::{Status, UserKey};
 

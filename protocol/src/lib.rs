@@ -24,6 +24,7 @@
 //! - [`sale`], [`ticket`], [`tier`], [`ban`]: the rules on who may buy; [`schedule`]: when
 //! - `drops`: sales with quotas and rounds; [`availability`]: what a new order would meet
 //! - [`line`](mod@line): the waiting room of a sale
+//! - `lots`: the joins of doors, and the addresses of their guests
 //! - [`restore`]: how a restored cluster catches up; `definition`: what events say for this
 //! - [`returns`]: the return terms of a product
 //! - [`event`]: committed changes, as consumers receive them
@@ -74,6 +75,9 @@ pub mod key_limit;
 pub mod limits;
 pub mod limits_request;
 pub mod line;
+#[doc(hidden)]
+#[allow(missing_docs, reason = "only the programs of Sluice use it")]
+pub mod lots;
 #[doc(hidden)]
 pub mod old_nodes;
 #[doc(hidden)]

@@ -42,11 +42,11 @@ use crate::limits::{
     SALE_PRODUCTS_PER_FRAME_MAX, SALES_PAGE_MAX,
 };
 use crate::limits_request::RaiseLimitsItem;
-use crate::line::lots::{AddressBanItem, DoorJoinItem};
 use crate::line::{
     BeaconValueItem, BindTicketItem, ClaimItem, JoinLineItem, JoinOnceItem, LineReply,
     MovePlaceItem, MoveToTierItem, OutageItem, PutLineItem, SignedReply, TurnItem, WishItem,
 };
+use crate::lots::{AddressBanItem, DoorJoinItem};
 use crate::old_nodes::{CheckOldNodesItem, OLD_NODES_MAX, OldNodeReply};
 use crate::payment::{CartIdItem, PayingItem, PurchaseReturnItem, SettleItem};
 use crate::pool::{PendingReply, PoolAckItem, PoolChangeItem, PoolReply, SelectionItem, TakeItem};

@@ -2,7 +2,7 @@
 
 use sluice_client::drop_calls::DropCalls;
 use sluice_client::{Client, LineOutcome, SaleName};
-use sluice_protocol::line::lots::AddressBanItem;
+use sluice_protocol::lots::AddressBanItem;
 
 use crate::address::Subscriber;
 use crate::error::DoorError;

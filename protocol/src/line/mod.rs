@@ -12,15 +12,11 @@
 //! - [`order`]: the hashes from which any person can compute the order again
 //! - `view`: the public state of a line
 //! - `room`: its absence, why it stands still, and the requests of doors
-//! - `lots`: the joins of doors, and the addresses of their guests
 //! - `estimate`: the estimated place and waiting time of one user
 //!
 //! Deliberately not here: the rules by which a line advances. The ledger has them.
 
 mod estimate;
-#[doc(hidden)]
-#[allow(missing_docs, reason = "only the programs of Sluice use it")]
-pub mod lots;
 pub mod order;
 mod place;
 mod room;

@@ -9,11 +9,11 @@ use sluice_protocol::door::ExchangeItem;
 use sluice_protocol::drops::{SteerAction, SteerSaleItem};
 use sluice_protocol::hold::{ExtendItem, ReserveForItem};
 use sluice_protocol::key_limit::{KeyLimit, KeyLimitItem};
-use sluice_protocol::line::lots::{AddressBanItem, DoorJoinItem, JoinProofs};
 use sluice_protocol::line::{
     BindTicketItem, JoinLineItem, JoinOnceItem, MovePlaceItem, MoveToTierItem, OutageItem,
     SignedReply,
 };
+use sluice_protocol::lots::{AddressBanItem, DoorJoinItem, JoinProofs};
 use sluice_protocol::replacement::{MoveHoldItem, ReplaceItem};
 use sluice_protocol::request::{ProductIdItem, ReservationIdItem, ReserveItem};
 use sluice_protocol::staff::PurchaseItem;

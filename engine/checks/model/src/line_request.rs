@@ -8,11 +8,11 @@ use sluice_ledger::command::{
     BindCommand, ClaimCommand, LineCommand, MovePlaceCommand, WishCommand,
 };
 use sluice_protocol::UserId;
-use sluice_protocol::line::lots::DoorJoinItem;
 use sluice_protocol::line::{
     BindTicketItem, ClaimItem, JoinLineItem, JoinOnceItem, MovePlaceItem, MoveToTierItem,
     WantedUnits, WishItem,
 };
+use sluice_protocol::lots::DoorJoinItem;
 use sluice_protocol::sale::SaleName;
 use zerocopy::IntoBytes;
 

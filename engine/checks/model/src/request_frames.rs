@@ -90,30 +90,32 @@ impl RecordedRequest {
                 AccessQuery::Draws(item) => encode(R::ListDraws(&item)),
                 AccessQuery::Bans(item) => encode(R::ListBans(&item)),
             },
-            Self::Line(request) => match request {
-                LineRequest::Change(LineCommand::Put(item)) => encode(R::PutLine(&item)),
-                LineRequest::Change(LineCommand::Remove(name)) => encode(R::RemoveLine(&name)),
-                LineRequest::Change(LineCommand::BeaconValue(item)) => {
-                    encode(R::PutBeaconValue(&item))
-                }
-                LineRequest::Join(item) => encode(R::JoinLine(&[item])),
-                LineRequest::Claim(item) => encode(R::ClaimTicket(&[item])),
-                LineRequest::Wish(item) => encode(R::ClaimItems(&[item])),
-                LineRequest::Leave(item) => encode(R::LeaveLine(&[item])),
-                LineRequest::Bind(item) => encode(R::BindTicket(&[item])),
-                LineRequest::Move(item) => encode(R::MovePlace(&[item])),
-                LineRequest::MoveToTier(item) => encode(R::MovePlaceToTier(&[item])),
-                LineRequest::JoinOnce(item) => encode(R::JoinLineOnce(&[item])),
-                LineRequest::Change(LineCommand::Outage(item)) => encode(R::ReportOutage(&item)),
-                LineRequest::Change(LineCommand::BanAddress(item)) => encode(R::BanAddress(&item)),
-                LineRequest::Query(name) => encode(R::QueryLine(&name)),
-            },
+            Self::Line(request) => encode_line(request),
         }
     }
 }
 
 fn encode(items: R<'_>) -> EncodedFrame {
     (items.operation(), items.bytes().to_vec())
+}
+
+fn encode_line(request: LineRequest) -> EncodedFrame {
+    match request {
+        LineRequest::Change(LineCommand::Put(item)) => encode(R::PutLine(&item)),
+        LineRequest::Change(LineCommand::Remove(name)) => encode(R::RemoveLine(&name)),
+        LineRequest::Change(LineCommand::BeaconValue(item)) => encode(R::PutBeaconValue(&item)),
+        LineRequest::Join(item) => encode(R::JoinLine(&[item])),
+        LineRequest::Claim(item) => encode(R::ClaimTicket(&[item])),
+        LineRequest::Wish(item) => encode(R::ClaimItems(&[item])),
+        LineRequest::Leave(item) => encode(R::LeaveLine(&[item])),
+        LineRequest::Bind(item) => encode(R::BindTicket(&[item])),
+        LineRequest::Move(item) => encode(R::MovePlace(&[item])),
+        LineRequest::MoveToTier(item) => encode(R::MovePlaceToTier(&[item])),
+        LineRequest::JoinOnce(item) => encode(R::JoinLineOnce(&[item])),
+        LineRequest::Change(LineCommand::Outage(item)) => encode(R::ReportOutage(&item)),
+        LineRequest::Change(LineCommand::BanAddress(item)) => encode(R::BanAddress(&item)),
+        LineRequest::Query(name) => encode(R::QueryLine(&name)),
+    }
 }
 
 fn encode_basket(basket: &BasketRequest) -> EncodedFrame {

@@ -4,8 +4,8 @@ use std::time::Duration;
 
 use hyper::StatusCode;
 use sluice_client::{Error, JoinLineOutcome, UserKey};
-use sluice_protocol::line::lots::{DoorJoinItem, JoinObstacle, JoinProofs};
 use sluice_protocol::line::{JoinLineItem, JoinOnceItem};
+use sluice_protocol::lots::{DoorJoinItem, JoinObstacle, JoinProofs};
 
 use super::guard::count_stranger;
 use super::permit;

@@ -2,7 +2,7 @@
 //! and more if the cluster has refused the guests of the address.
 
 use sluice_client::UserId;
-use sluice_protocol::line::lots::JoinObstacle;
+use sluice_protocol::lots::JoinObstacle;
 
 use super::responses::DoorResponse;
 use super::standing::{RoomVisit, account_number};

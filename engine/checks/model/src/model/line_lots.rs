@@ -5,7 +5,7 @@
 use std::collections::BTreeSet;
 
 use sluice_protocol::drops::AddedRoom;
-use sluice_protocol::line::lots::{AddressBanItem, DoorJoinItem, JoinObstacle, JoinProofs};
+use sluice_protocol::lots::{AddressBanItem, DoorJoinItem, JoinObstacle, JoinProofs};
 use sluice_protocol::sale::SaleName;
 use sluice_protocol::{Answer, Status};
 

@@ -2,8 +2,8 @@
 //! visitor waits or proves more, and joins again.
 
 use sluice_protocol::limits::RATE_PERIOD_MS_MAX;
-use sluice_protocol::line::lots::DoorJoinItem;
 use sluice_protocol::line::{JoinLineItem, JoinOnceItem, LineSettings};
+use sluice_protocol::lots::DoorJoinItem;
 use sluice_protocol::sale::RateLimit;
 use sluice_protocol::{Answer, InvalidCause};
 

@@ -126,13 +126,9 @@ impl Frontend {
         for (at, (item_index, answer)) in request.item_indexes.iter().zip(answers).enumerate() {
             let reply = match batch {
                 _ if answer.status() != Some(Status::Done) => Some((*answer).into()),
-                CommandBatch::JoinAtDoor(items) => {
-                    sign_place(&self.published, &items[at].once.join, answer)
+                _ if let Some(join) = join_in(batch, at) => {
+                    sign_place(&self.published, join, answer)
                 }
-                CommandBatch::JoinLineOnce(items) => {
-                    sign_place(&self.published, &items[at].join, answer)
-                }
-                CommandBatch::JoinLine(items) => sign_place(&self.published, &items[at], answer),
                 CommandBatch::MovePlace(items) => {
                     let MovePlaceCommand { claim, place } = items[at];
                     let place = sign_for_line(&self.published, claim.name, claim.line_id, |key| {
@@ -367,6 +363,15 @@ pub(super) fn has_signed_replies(operation: Operation) -> bool {
 pub(super) fn take_token(bucket: Option<UserBucket<'_>>) -> Result<(), Answer> {
     let taken = bucket.map_or(Ok(()), |bucket| bucket.take());
     taken.map_err(|empty| Answer::limited(RateScope::User, empty.wait_ms))
+}
+
+fn join_in(batch: &CommandBatch, at: usize) -> Option<&JoinLineItem> {
+    match batch {
+        CommandBatch::JoinLine(items) => Some(&items[at]),
+        CommandBatch::JoinLineOnce(items) => Some(&items[at].join),
+        CommandBatch::JoinAtDoor(items) => Some(&items[at].once.join),
+        _ => None,
+    }
 }
 
 fn sign_place(

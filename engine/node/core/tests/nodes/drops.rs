@@ -4,8 +4,8 @@ use sluice_protocol::drops::{
     ChangeHead, CommitDropItem, DropCalendar, DropChange, DropFault, DropPartItem, DropRefusal,
     DropTerms, OfferTerms, Packed, RoomTerms,
 };
-use sluice_protocol::line::lots::{DoorJoinItem, JoinProofs};
 use sluice_protocol::line::{JoinLineItem, JoinOnceItem};
+use sluice_protocol::lots::{DoorJoinItem, JoinProofs};
 use sluice_protocol::operation::RequestItems;
 use sluice_protocol::request::ProductTerms;
 use sluice_protocol::sale::{SaleKeyItem, SaleName};

@@ -1,8 +1,8 @@
 //! The commands that change lines.
 
 use rkyv::{Archive, Deserialize, Serialize, rancor};
-use sluice_protocol::line::lots::AddressBanItem;
 use sluice_protocol::line::{BeaconValueItem, OutageItem, Place, PutLineItem, WantedUnits};
+use sluice_protocol::lots::AddressBanItem;
 use sluice_protocol::sale::SaleName;
 
 use crate::command::wire_bytes::WireBytes;

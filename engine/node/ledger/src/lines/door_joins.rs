@@ -7,7 +7,7 @@ use sluice_protocol::InvalidCause;
 use sluice_protocol::drops::AddedRoom;
 use sluice_protocol::limits::ADDRESS_BANS_MAX;
 use sluice_protocol::line::JoinOnceItem;
-use sluice_protocol::line::lots::{AddressBanItem, DoorJoinItem, JoinObstacle, LotSummary};
+use sluice_protocol::lots::{AddressBanItem, DoorJoinItem, JoinObstacle, LotSummary};
 
 use super::lots::AddressLots;
 use crate::outcome::{Decision, Outcome, Refusal, ensure};

@@ -9,7 +9,7 @@ use std::sync::Arc;
 
 use sluice_protocol::drops::Packed;
 use sluice_protocol::limits::{ADDRESS_BANS_MAX, LINE_LOTS_MAX};
-use sluice_protocol::line::lots::LotSummary;
+use sluice_protocol::lots::LotSummary;
 
 /// With fewer, a join would copy and move more lots.
 const PARTS: u64 = 1021;

@@ -3,10 +3,8 @@
 use sluice_ledger::command::{CommandBatch, LineCommand};
 use sluice_protocol::drops::{DropSubject, Packed, ReadDropItem};
 use sluice_protocol::limits::{ADDRESS_BANS_MAX, LINE_LOTS_MAX};
-use sluice_protocol::line::lots::{
-    AddressBanItem, DoorJoinItem, JoinObstacle, JoinProofs, LotSummary,
-};
 use sluice_protocol::line::{JoinLineItem, JoinOnceItem};
+use sluice_protocol::lots::{AddressBanItem, DoorJoinItem, JoinObstacle, JoinProofs, LotSummary};
 use sluice_protocol::{Status, UserId};
 
 use crate::ledger_support::drop_with_draws::{HOUR, OPENS_MS, plain_drop};

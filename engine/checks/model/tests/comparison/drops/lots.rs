@@ -7,8 +7,8 @@ use sluice_protocol::Status;
 use sluice_protocol::drops::{
     ChangeHead, DropCalendar, DropChange, DropTerms, OfferTerms, OfferTier, RoomTerms, SteerAction,
 };
-use sluice_protocol::line::lots::{AddressBanItem, DoorJoinItem, JoinObstacle, JoinProofs};
 use sluice_protocol::line::{JoinLineItem, JoinOnceItem};
+use sluice_protocol::lots::{AddressBanItem, DoorJoinItem, JoinObstacle, JoinProofs};
 use sluice_protocol::sale::SaleName;
 
 use super::days::{DropShop, steer};

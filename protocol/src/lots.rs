@@ -4,9 +4,9 @@
 
 use zerocopy::little_endian::{U32, U64};
 
-use super::room::JoinOnceItem;
 use crate::drops::{AddedRoom, Packed};
 use crate::ids::SaleName;
+use crate::line::JoinOnceItem;
 use crate::request::RequestItem;
 use crate::response::LedgerPosition;
 use crate::status::byte_enum;
