@@ -24,6 +24,8 @@ added_settings! {
         11, since 5: shared_quota: u64,
         /// The most of them before the public start. 0 = all.
         12, since 5: shared_presale: u64,
+        /// The share from which a plan has computed that number. The ledger does not read it.
+        13, since 5: shared_presale_percent: u8,
         #[cfg(feature = "sample-settings")]
         1001, since 5: sample_text: String,
         #[cfg(feature = "sample-settings")]
@@ -53,6 +55,8 @@ added_settings! {
 
     /// Those of an offer and of its tiers.
     pub struct AddedOffer {
+        /// The share from which a plan has computed the presale. The ledger does not read it.
+        14, since 5: presale_percent: u8,
         #[cfg(feature = "sample-settings")]
         1005, since 5: sample_number: u32,
         #[cfg(feature = "sample-settings")]

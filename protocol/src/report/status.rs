@@ -69,7 +69,7 @@ statuses! {
     NotHeld: Decided,
     /// The change was made, or the read has succeeded.
     Done: Decided,
-    /// Too few units are free. Only the `held` units can return without a restock.
+    /// Too few units are free, in the stock or in a quota. The `held` units can return.
     Insufficient: Decided,
     /// No unit is free or held, and the product will never be restocked.
     SoldOut: Decided,
