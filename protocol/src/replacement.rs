@@ -4,6 +4,9 @@
 //! A hold *moves* to another user as a change of its version. A paid order is *replaced*: one
 //! command returns its units, and sells a new order. So their events are those of a change, a
 //! return and a sale.
+//!
+//! From version 5 on, the first item of an exchange can have the mark of staff among its texts. So
+//! can a transfer that has only new lines, and its own id as the old order. It replaces nothing.
 
 use zerocopy::FromZeros;
 use zerocopy::little_endian::{U64, U128};

@@ -12,7 +12,7 @@
 //! … … the order: its length in one byte, an OrderLink, and the name of the order
 //! … … the keys: their number in one byte, and each BuyerKey
 //! … … the round: its length in one byte, the slot (8 bytes), 1 for a trial, and the drop
-//! … … the payment, if bit 11 is set: its length in one byte, and a PaymentText
+//! … … the payment, if bit 11 is set: its length in one byte, and a PaymentText or a staff mark
 //! … … the trace: the 25 bytes of a TraceParent
 //! ```
 //!
@@ -28,6 +28,8 @@ mod kinds;
 mod list;
 pub(crate) mod payment;
 mod round;
+#[doc(hidden)]
+mod staff_mark;
 mod trace;
 
 use std::fmt;
@@ -45,6 +47,8 @@ pub use self::kinds::TextKinds;
 #[doc(hidden)]
 pub use self::list::TextList;
 pub use self::round::DropRound;
+#[doc(hidden)]
+pub use self::staff_mark::{is_staff_reason, staff_mark};
 pub use self::trace::{TraceParent, TraceParentError};
 use crate::limits::{NAME_MAX, NOTE_MAX};
 use crate::{ProductId, ReservationId, UserId};
@@ -142,6 +146,11 @@ impl Texts {
     /// The provider's id of the payment that has bought the order.
     pub fn payment(&self) -> Option<&str> {
         as_name(self.fields().payment_text()?.id)
+    }
+
+    /// Why staff have placed this order past the rules for buyers. `None` for all other orders.
+    pub fn staff_reason(&self) -> Option<&str> {
+        self.fields().staff_reason()
     }
 
     /// The trace of the request that has caused the event. An expiry has none, and neither has a

@@ -60,7 +60,7 @@ pub struct TextFields<'a> {
     pub keys: &'a [BuyerKey],
     /// The round of a drop, which only the ledger chooses.
     pub round: &'a [u8],
-    /// A [`PaymentText`], which only the ledger chooses.
+    /// A [`PaymentText`], which only the ledger chooses, or the mark of an order by staff.
     pub payment: &'a [u8],
     /// It passes from a request to its events. No record stores it, and no repeat compares it.
     pub trace: Option<&'a TraceParent>,
@@ -229,7 +229,8 @@ impl<'a> TextFields<'a> {
             && (self.round.is_empty() || allowed.0 & TextKinds::ROUND != 0)
             && (self.payment.is_empty()
                 || (allowed.0 & TextKinds::PAYMENT != 0
-                    && PaymentText::checked(self.payment).is_some()))
+                    && (PaymentText::checked(self.payment).is_some()
+                        || self.staff_reason().is_some())))
             && (self.keys.is_empty() || self.has_valid_keys(allowed))
     }
 
@@ -288,6 +289,9 @@ impl fmt::Debug for TextFields<'_> {
         }
         if let Some(PaymentText { reference, id }) = self.payment_text() {
             out.field("payment", &(reference, String::from_utf8_lossy(id)));
+        }
+        if let Some(reason) = self.staff_reason() {
+            out.field("staff_reason", &reason);
         }
         if let Some(trace) = self.trace {
             out.field("trace", trace);

@@ -10,12 +10,13 @@ impl TextKinds {
     pub const USER: Self = Self(2);
     pub const ID: Self = Self(4);
     pub const NOTE: Self = Self(8);
+    pub const OF_ROUND: Self = Self(Self::ROUND);
     pub const REQUEST: Self = Self(15 | Self::TRACE | Self::KEYS);
     pub const CONFIRM: Self = Self(4 | Self::TRACE | Self::KEYS);
     pub const SETTLE: Self = Self(8 | Self::TRACE | Self::KEYS);
     pub const TRACED: Self = Self(Self::TRACE);
     pub const RETURN: Self = Self(23 | Self::TRACE);
-    pub const REPLACEMENT: Self = Self(Self::RETURN.0 | Self::KEYS);
+    pub const REPLACEMENT: Self = Self(Self::RETURN.0 | Self::KEYS | Self::PAYMENT);
     pub const TRACED_USER: Self = Self(2 | Self::TRACE);
     pub const TRACED_ID: Self = Self(4 | Self::TRACE);
     pub const TRACED_OWNER: Self = Self(6 | Self::TRACE);
