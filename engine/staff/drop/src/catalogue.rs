@@ -5,8 +5,11 @@ use std::collections::{HashMap, HashSet};
 
 use sluice_client::drop_calls::DropCalls;
 use sluice_client::{Client, Error, LineView, Product, ProductId, ProductKey, SaleName};
-use sluice_protocol::drops::{DropProduct, DropStatus, DropTerms, OfferTerms, RoundTimes};
+use sluice_protocol::drops::{
+    DropProduct, DropStatus, DropTerms, NO_QUOTA, OfferTerms, RoundTimes,
+};
 
+use crate::appetite::{DropAppetite, QuotaUse};
 use crate::error::DropError;
 use crate::groups::{ListedGroup, read_groups};
 use crate::rules::{DropRules, default_terms, presale_ms};
@@ -43,6 +46,8 @@ pub struct DropCatalogue {
     pub(crate) ledger_room_bytes: Option<u64>,
     /// `None` if the account may not list them.
     pub(crate) groups: Option<Vec<ListedGroup>>,
+    /// The other drops that have not ended.
+    pub(crate) others: Vec<DropAppetite>,
     /// Those that it offers, those that a file names, and what these contain.
     pub(crate) products: Vec<CatalogueProduct>,
     /// A product can have several keys, such as `7` and `007`.
@@ -61,6 +66,7 @@ pub(crate) struct CatalogueProduct {
     pub(crate) stock: Option<u64>,
     /// What the present round has sold.
     pub(crate) round_sold: u64,
+    pub(crate) round_held: u64,
     /// Sorted by their SKUs.
     pub(crate) contains: Vec<(ProductKey, u32)>,
     pub(crate) is_capacity: bool,
@@ -113,10 +119,14 @@ impl DropCatalogue {
                 ledger_room_bytes: calls.ledger_room_bytes().await?,
                 groups: read_groups(client).await?,
                 products: Vec::new(),
+                others: Vec::new(),
                 positions: HashMap::new(),
             };
             let listed = calls.products(round).await?;
             catalogue.read_products(client, &listed, named.unwrap_or_default()).await?;
+            if !catalogue.products.is_empty() {
+                catalogue.others = DropAppetite::read_others(client, name).await?;
+            }
             for (key, title) in calls.titles().await? {
                 if let Some(position) = catalogue.positions.get(&key) {
                     catalogue.products[*position].title = title;
@@ -163,6 +173,27 @@ impl DropCatalogue {
     /// Whether a round or its presale has begun.
     pub(crate) fn is_running(&self) -> bool {
         self.round().is_some_and(|round| round.start_ms(self.presale_ms()) <= self.now_ms)
+    }
+
+    /// Whether its next round has not begun.
+    pub(crate) fn is_coming(&self) -> bool {
+        self.round().is_some() && !self.is_running()
+    }
+
+    pub(crate) fn appetite(&self) -> DropAppetite {
+        let offers = self.offers().map(|(it, offer)| {
+            let used = QuotaUse { quota: offer.quota, taken: it.round_held + it.round_sold };
+            (&it.key, used, &it.contains[..])
+        });
+        DropAppetite::new(self.status.as_ref(), &self.terms, &Vec::from_iter(offers), self.now_ms)
+    }
+
+    /// Whether the present round has sold the quota that its products share.
+    pub(crate) fn is_shared_quota_sold(&self) -> bool {
+        let round = self.status.as_ref().and_then(|status| status.round.as_ref());
+        round.is_some_and(|it| {
+            (1..=it.results.ordered.sold).contains(&self.terms.added.shared_quota)
+        })
     }
 
     pub(crate) fn is_paused(&self) -> bool {
@@ -228,6 +259,7 @@ impl CatalogueProduct {
             offer: None,
             stock: None,
             round_sold: 0,
+            round_held: 0,
             contains: Vec::new(),
             is_capacity: false,
         }
@@ -241,6 +273,19 @@ impl CatalogueProduct {
     /// The free and the held units. `u64::MAX` if it is unlimited.
     pub(crate) fn unsold(&self) -> u64 {
         self.stock.map_or(u64::MAX, |stock| stock.saturating_sub(self.sold()))
+    }
+
+    /// The units that no order has.
+    pub(crate) fn free(&self) -> u64 {
+        self.unsold().saturating_sub(self.stored.map_or(0, |stored| stored.held))
+    }
+
+    /// The units of which a presale is a share. `None` if they are unlimited.
+    pub(crate) fn presale_base(&self, quota: u64) -> Option<u64> {
+        match quota {
+            NO_QUOTA => self.stock.map(|_| self.unsold() + self.round_sold),
+            quota => Some(quota),
+        }
     }
 
     /// Whether its own terms let anybody buy it at this time.
@@ -270,6 +315,7 @@ impl CatalogueProduct {
             offer: listed.and_then(|it| it.offer.clone()),
             stock: (!stored.terms.unlimited).then(|| stored.stock - stored.shortfall),
             round_sold: listed.map_or(0, |it| it.results.sold()),
+            round_held: listed.map_or(0, |it| it.results.held()),
             contains,
             is_capacity: stored.is_capacity,
         })

@@ -58,7 +58,9 @@ impl DropDemand {
         };
         let left = |key: &ProductKey| drop.find(key).map_or(NO_QUOTA, units_left);
         let demand = Self::new(offered, left, drop.terms.key_limits.len());
-        Self { has_room: drop.terms.room.is_some(), ..demand }
+        let shared = Some(drop.terms.added.shared_quota).filter(|quota| *quota > 0);
+        let units = demand.units.into_iter().chain(shared.map(|quota| quota * rounds)).min();
+        Self { has_room: drop.terms.room.is_some(), units, ..demand }
     }
 
     fn of_sale(sale: &SaleCatalogue) -> Self {

@@ -5,6 +5,8 @@
 //! - `error`, `remarks`, `stock_remarks`, `problems`: what the package has to say
 //! - `values`, `clock`: the texts of times; `renewal`, `slots`: times that repeat, as instants
 //! - `rules`: the terms of a drop as a shop says them; `groups`: its consumer groups
+//! - `presale`: a number or a share; `appetite`: what a drop can still take of the stock
+//! - `outside`: whether a product sells outside drops; `binding`: what limits its units
 //! - `wanted`: what a file asks for; `memo`: what it said last; `catalogue`: what the cluster has
 //! - `file`: reads a file, and writes one from a catalogue
 //! - `readiness`: what is missing in a catalogue; `refusal`: the ledger's refusals in words
@@ -16,6 +18,8 @@
 //!
 //! This crate is internal to Sluice. Its Rust API promises nothing, and can change in any release.
 
+mod appetite;
+mod binding;
 mod catalogue;
 mod clock;
 mod demand;
@@ -24,7 +28,9 @@ mod file;
 mod groups;
 mod history;
 mod memo;
+mod outside;
 mod plan;
+mod presale;
 mod problems;
 mod readiness;
 mod refusal;
@@ -40,11 +46,13 @@ mod stock_remarks;
 mod values;
 mod wanted;
 
+pub use binding::read_bindings;
 pub use catalogue::DropCatalogue;
 pub use demand::DropDemand;
 pub use error::DropError;
 pub use file::{ROUND_GAP_MS, drop_schema, read_drop_text, write_drop_file};
 pub use history::describe_edit;
+pub use outside::{outside_drops, sells_outside_drops};
 pub use plan::DropPlan;
 pub use problems::{ProblemSeverity, SaleProblem, SaleReadiness};
 pub use refusal::explain_refusal;

@@ -8,7 +8,7 @@ use sluice_client::{LinePhase, ProductKey};
 pub(crate) const PAUSED_RULE: ReadinessRule<bool> = ReadinessRule {
     severity: ProblemSeverity::Error,
     code: "paused",
-    message: "It is paused, so nobody can order. Resume it with `sluice drop resume`.",
+    message: "It is paused, so it takes no orders. Resume it with `sluice drop resume`.",
     applies: |is_paused| *is_paused,
 };
 

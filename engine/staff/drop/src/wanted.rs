@@ -25,6 +25,8 @@ pub struct WantedDrop {
     pub(crate) products: Vec<WantedProduct>,
     /// Uploaded counts, which replace the stock of their products.
     pub(crate) counts: HashMap<ProductKey, WantedStock>,
+    /// The units that staff add to existing products.
+    pub(crate) deliveries: HashMap<ProductKey, u32>,
     pub(crate) groups: Vec<WantedGroup>,
     pub(crate) stock_file: StockRemarks,
     pub(crate) notes: Vec<PlanRemark>,
@@ -64,6 +66,9 @@ impl WantedDrop {
             ("title", !terms.title.is_empty()),
             ("payment_hold", terms.payment_hold_ms > 0),
             ("slow_payment_hold", terms.slow_payment_hold_ms > 0),
+            ("usual_orders", terms.has_usual_orders),
+            ("keep_back", terms.keeps_back),
+            ("quota", terms.shared_quota > 0),
             ("turn", room.turn_ms > 0),
             ("login", room.needs_login),
             ("captcha", room.needs_captcha),
@@ -76,6 +81,20 @@ impl WantedDrop {
     /// Replaces the stock of a product with a count of its unsold units.
     pub fn set_count(&mut self, product: &ProductKey, units: u32, taken_ms: Option<u64>) {
         self.counts.insert(product.clone(), WantedStock::Count { units, taken_ms });
+    }
+
+    /// Adds units to an existing product, whatever its stock is by then.
+    pub fn set_delivery(&mut self, product: &ProductKey, units: u32) {
+        self.deliveries.insert(product.clone(), units);
+    }
+
+    /// The file with numbers in place of shares, for a ledger that cannot store a share.
+    pub(crate) fn without_shares(&self) -> Self {
+        let mut wanted = self.clone();
+        for product in wanted.products.iter_mut().filter(|it| it.offer.presale.is_some()) {
+            product.offer.added.presale_percent = 0;
+        }
+        wanted
     }
 
     /// The terms that the file gives a new drop at this time.

@@ -36,6 +36,18 @@ pub(crate) struct DropFileTable {
     /// Repeats the drop, such as ["10:00-12:00", "14:00", "Fri 20:00-21:00"].
     #[schemars(with = "Option<Vec<String>>")]
     pub(crate) slots: FileField,
+    /// Whether the products also sell on their own terms. Only items that ask then get the deal.
+    #[schemars(with = "Option<bool>")]
+    pub(crate) usual_orders: FileField,
+    /// Whether no other order can take the units of the quota, from now on.
+    #[schemars(with = "Option<bool>")]
+    pub(crate) keep_back: FileField,
+    /// The most units that each round sells of all products together.
+    #[schemars(with = "Option<LimitSchema>")]
+    pub(crate) quota: FileField,
+    /// The most of them that tiers can buy before the public, such as 30 or "30%".
+    #[schemars(with = "Option<ShareSchema>")]
+    pub(crate) presale: FileField,
     /// How often one customer may hold units in a round without paying.
     #[schemars(with = "Option<LimitSchema>")]
     pub(crate) unpaid_holds: FileField,
@@ -98,7 +110,7 @@ pub(crate) struct ProductTable {
     /// The most of them that tiers can buy before the public, such as 30 or "30%".
     #[schemars(with = "Option<ShareSchema>")]
     pub(crate) presale: FileField,
-    /// All units of the product, with those that are sold, or "unlimited".
+    /// The units of a new product, or "unlimited". Later, it also counts those that are sold.
     #[schemars(with = "Option<StockSchema>")]
     pub(crate) stock: FileField,
     /// The most units of this product for one customer.

@@ -13,6 +13,7 @@ use toml::{Spanned, Value};
 use super::fields::{EARLY_MS_MAX, FieldReader, parse_count, parse_supply};
 use super::format::{DropFileTable, FileField, FileValue, ProductTable, TierTable};
 use crate::error::DropError;
+use crate::presale::{PresalePart, SHARE_OF_UNLIMITED};
 use crate::stock_remarks::StockRemarks;
 use crate::wanted::{WantedProduct, WantedStock};
 
@@ -123,6 +124,10 @@ impl FieldReader<'_> {
         if offer.closes_after_ms.is_some_and(|closes_ms| closes_ms <= offer.opens_after_ms) {
             return fault("closes before it opens");
         }
+        let is_unlimited = stock == Some(WantedStock::Unlimited);
+        if is_unlimited && offer.added.presale_percent > 0 && offer.presale.is_none() {
+            return fault(SHARE_OF_UNLIMITED);
+        }
         if offer.tiers.len() > PRODUCT_TIERS_MAX {
             return fault(&format!("has more than {PRODUCT_TIERS_MAX} tiers"));
         }
@@ -157,10 +162,10 @@ impl FieldReader<'_> {
         let mut tiers = self.tiers(tables.each)?;
         tiers.extend(self.tiers(tables.own)?);
         tiers.retain(|_, tier| *tier != OfferTier::default());
-        Ok(OfferTerms {
+        let mut offer = OfferTerms {
             added: AddedOffer::default(),
             quota: defaults.quota,
-            presale: self.field(presale, |text| parse_share(text, quota.or(stock)))?.flatten(),
+            presale: None,
             limit: self.limit(tables.get(|it| &it.limit), u32::MAX)?.unwrap_or(0),
             hold_ms: hold_ms.unwrap_or(defaults.hold_ms),
             allows_late_confirms: self.flag(tables.get(|it| &it.late_confirms))?.unwrap_or(true),
@@ -170,7 +175,10 @@ impl FieldReader<'_> {
                 field => self.span(field, 0..=EARLY_MS_MAX)?,
             },
             tiers,
-        })
+        };
+        let presale = self.field(presale, parse_presale)?.unwrap_or_default();
+        presale.within(quota.or(stock)).put_into_offer(&mut offer);
+        Ok(offer)
     }
 
     fn tiers(&self, table: &ProductTable) -> Result<BTreeMap<u8, OfferTier>, DropError> {
@@ -197,16 +205,18 @@ pub(super) fn parse_title(text: &str) -> Result<String, String> {
     Ok(text.trim().to_owned())
 }
 
-fn parse_quota(text: &str) -> Result<Option<u64>, String> {
+pub(super) fn parse_quota(text: &str) -> Result<Option<u64>, String> {
     if matches!(text, "none" | "unlimited") {
         return Ok(None);
     }
     parse_count(text, 0..=STOCK_MAX).map(Some)
 }
 
-/// Reads units, or a percentage of `whole`, which is rounded down.
-fn parse_share(text: &str, whole: Option<u64>) -> Result<Option<u64>, String> {
-    let Some(percent) = text.trim().strip_suffix('%') else { return parse_quota(text) };
-    let whole = whole.ok_or("a percentage needs a quota: add one, or write a number of units")?;
-    Ok(Some(whole * parse_count::<u64>(percent.trim(), 0..=100)? / 100))
+/// Reads units, or a percentage.
+pub(super) fn parse_presale(text: &str) -> Result<PresalePart, String> {
+    let Some(percent) = text.trim().strip_suffix('%') else {
+        return Ok(PresalePart { units: parse_quota(text)?, percent: 0 });
+    };
+    let percent: u8 = parse_count(percent.trim(), 0..=100)?;
+    Ok(PresalePart { units: (percent == 0).then_some(0), percent })
 }

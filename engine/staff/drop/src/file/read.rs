@@ -5,7 +5,9 @@ use std::path::Path;
 
 use sluice_client::{BeaconSchedule, BeaconSource};
 use sluice_input::parse_line_rate;
-use sluice_protocol::drops::{AddedCalendar, AddedRoom, AddedTerms, BeaconTerms, NEVER, RoomTerms};
+use sluice_protocol::drops::{
+    AddedCalendar, AddedRoom, AddedTerms, BeaconTerms, NEVER, NO_QUOTA, RoomTerms,
+};
 use sluice_protocol::limits::{
     HOLD_AGE_MS_MAX, LINE_PERIOD_MS_MAX, LINE_PERIOD_MS_MIN, LOTS_PER_ADDRESS_MAX,
     PAYMENT_HOLD_MS_MAX, RETURN_PERIOD_MS_MAX, SALE_USER_LIMIT_MAX, TURN_MS_MAX,
@@ -15,13 +17,14 @@ use toml::Value;
 use super::ROUND_GAP_MS;
 use super::fields::{EARLY_MS_MAX, FieldReader, NAME_RULE, parse_count};
 use super::format::{DropFileTable, FileValue, RoomTable};
-use super::products::parse_title;
+use super::products::{parse_presale, parse_quota, parse_title};
 use crate::error::DropError;
+use crate::presale::PresalePart;
 use crate::remarks::PlanSubject;
 use crate::rules::{DropRules, KeyRule, default_terms};
 use crate::slots::SlotPlan;
 use crate::values::{DAY_MS, WEEK_MS, format_span};
-use crate::wanted::WantedDrop;
+use crate::wanted::{WantedDrop, WantedProduct};
 
 /// Reads the text of a file. It may name no stock file, so a server can take it from a browser.
 ///
@@ -39,6 +42,7 @@ pub(crate) fn read_drop(text: &str, folder: Option<&Path>) -> Result<WantedDrop,
     let rules = reader.rules(&file)?;
     let notes = reader.zoneless_limits(&file.key_limits, &rules.key_limits)?;
     let (products, stock_file) = reader.products(&file, folder)?;
+    reader.check_quotas(&file, &rules.added, &products)?;
     let groups = file.groups.iter().map(|(name, table)| reader.group(name, table));
     Ok(WantedDrop {
         name,
@@ -46,6 +50,7 @@ pub(crate) fn read_drop(text: &str, folder: Option<&Path>) -> Result<WantedDrop,
         names_opening: file.opens.is_some(),
         products,
         counts: HashMap::new(),
+        deliveries: HashMap::new(),
         groups: groups.collect::<Result<_, _>>()?,
         stock_file,
         notes: notes.iter().map(|text| PlanSubject::Drop.remark(text)).collect(),
@@ -92,7 +97,31 @@ impl FieldReader<'_> {
         added.payment_hold_ms = hold(&file.payment_hold, PAYMENT_HOLD_MS_MAX)?.unwrap_or(0);
         added.slow_payment_hold_ms = hold(&file.slow_payment_hold, HOLD_AGE_MS_MAX)?.unwrap_or(0);
         added.title = self.field(&file.title, parse_title)?.unwrap_or_default();
+        added.has_usual_orders = self.flag(&file.usual_orders)?.unwrap_or(false);
+        added.keeps_back = self.flag(&file.keep_back)?.unwrap_or(false);
+        let quota = self.field(&file.quota, parse_shared_quota)?.flatten();
+        added.shared_quota = quota.unwrap_or(0);
+        let presale = self.field(&file.presale, |text| parse_shared_presale(text, quota))?;
+        presale.unwrap_or_default().put_into_drop(&mut added);
         Ok(added)
+    }
+
+    fn check_quotas(
+        &self,
+        file: &DropFileTable,
+        added: &AddedTerms,
+        products: &[WantedProduct],
+    ) -> Result<(), DropError> {
+        let usual_orders = file.usual_orders.as_ref().filter(|_| added.has_usual_orders);
+        if added.shared_quota == 0
+            && let Some(at) = usual_orders.or(file.keep_back.as_ref().filter(|_| added.keeps_back))
+            && let Some(product) = products.iter().find(|it| it.offer.quota == NO_QUOTA)
+        {
+            let key = &product.key;
+            let why = format!("this needs a quota: give one to {key}, or to the whole drop");
+            return Err(self.error(at, why));
+        }
+        Ok(())
     }
 
     fn slots(&self, list: &FileValue) -> Result<SlotPlan, DropError> {
@@ -198,6 +227,24 @@ impl FieldReader<'_> {
             is_required,
         }))
     }
+}
+
+fn parse_shared_quota(text: &str) -> Result<Option<u64>, String> {
+    match parse_quota(text)? {
+        Some(0) => Err("a shared quota is at least 1. To sell nothing, pause the drop".to_owned()),
+        quota => Ok(quota),
+    }
+}
+
+fn parse_shared_presale(text: &str, quota: Option<u64>) -> Result<PresalePart, String> {
+    let presale = parse_presale(text)?.within(quota);
+    if quota.is_none() && presale != PresalePart::default() {
+        return Err("this needs a shared quota: add one, or give each product a presale".to_owned());
+    }
+    if presale.units == Some(0) {
+        return Err("a shared presale has at least 1 unit".to_owned());
+    }
+    Ok(presale)
 }
 
 fn parse_lots(text: &str) -> Result<u32, String> {

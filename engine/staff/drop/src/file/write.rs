@@ -6,6 +6,7 @@ use toml::Value;
 
 use super::writer::{FileWriter, key_text};
 use crate::catalogue::{CatalogueProduct, DropCatalogue};
+use crate::presale::PresalePart;
 use crate::rules::default_terms;
 use crate::values::format_span;
 
@@ -24,6 +25,10 @@ pub fn write_drop_file(catalogue: &DropCatalogue) -> String {
         file.time("closes", rules.closes_ms);
     }
     file.plain("slots", rules.slots.map(|slots| Value::from(slots.texts())));
+    file.plain("usual_orders", rules.added.has_usual_orders.then_some(true));
+    file.plain("keep_back", rules.added.keeps_back.then_some(true));
+    file.number("quota", rules.added.shared_quota);
+    file.presale(PresalePart::of_drop(&rules.added));
     file.number("limit", rules.limit.into());
     file.number("unpaid_holds", rules.unpaid_holds.into());
     file.span("payment_hold", rules.added.payment_hold_ms.into());
@@ -50,6 +55,13 @@ impl FileWriter<'_> {
     pub(crate) fn absence(&mut self, absence_ms: u32) {
         if absence_ms != RoomTerms::default().absence_ms {
             self.text("absence", Some(&format_span(absence_ms.into())));
+        }
+    }
+
+    fn presale(&mut self, presale: PresalePart) {
+        match presale.percent {
+            0 => self.plain("presale", presale.units),
+            percent => self.text("presale", Some(&format!("{percent}%"))),
         }
     }
 
@@ -88,7 +100,7 @@ impl FileWriter<'_> {
         if product.is_capacity {
             return;
         }
-        self.plain("presale", offer.presale);
+        self.presale(PresalePart::of_offer(offer));
         if offer.hold_ms != OfferTerms::new(0).hold_ms {
             self.span("hold", offer.hold_ms.into());
         }

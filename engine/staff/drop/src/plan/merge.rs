@@ -2,6 +2,7 @@
 //! staff. If both have, a person must choose.
 
 use super::DropPlan;
+use crate::presale::PresalePart;
 use crate::remarks::PlanSubject;
 
 /// The three values of a setting.
@@ -63,6 +64,35 @@ impl SettingMerge<'_> {
             )));
         }
         ledger
+    }
+
+    /// Merges a share as a share. It gets its units from `whole`, unless it `keeps_units`.
+    pub(super) fn presale(
+        &mut self,
+        name: &str,
+        mut sides: MergeSides<PresalePart>,
+        whole: Option<u64>,
+        keeps_units: bool,
+    ) -> PresalePart {
+        // Earlier releases have stored only the units of the file's share.
+        let number = PresalePart { percent: 0, ..sides.file };
+        if number.units.is_some() && sides.said == Some(number) && !self.plan.options.is_by_staff {
+            sides.said = Some(sides.file);
+            if sides.ledger == number {
+                sides.ledger = sides.file;
+            }
+        }
+        let stored = sides.ledger;
+        let sides = sides.map(|it| it.within(whole));
+        let words = |it: PresalePart| if it == sides.ledger { stored } else { it }.words();
+        let merged = self.setting(name, sides, words);
+        if merged == sides.ledger && merged != stored {
+            if keeps_units {
+                return stored;
+            }
+            self.change(format!("{name}: {} → {}", stored.words(), merged.words()));
+        }
+        merged
     }
 
     pub(super) fn change(&mut self, text: impl Into<String>) {

@@ -3,18 +3,21 @@
 //! - `merge`: decides one setting from the file, the memo and the ledger, and says so
 //! - `terms`, `products`: do this for each setting
 //! - `stock`: totals and counts, which belong to the product and so need more care
+//! - `ended`: what has ended stays as it was
 
+mod ended;
 mod merge;
 mod products;
 mod stock;
 mod terms;
 
+use std::collections::HashMap;
 use std::time::Duration;
 
 use ring::digest::{SHA256, digest};
 use sluice_client::drop_calls::DropCalls;
 use sluice_client::outcome::Outcome;
-use sluice_client::{Client, Error};
+use sluice_client::{Client, Error, ProductKey};
 use sluice_protocol::drops::{DropChange, DropFault, DropRefusal};
 
 use crate::catalogue::DropCatalogue;
@@ -27,6 +30,10 @@ use crate::refusal::explain_refusal;
 use crate::remarks::{PlanOptions, PlanRemark, PlanSubject};
 use crate::values::ShopZone;
 use crate::wanted::WantedDrop;
+
+/// The problems with which a drop harms the everyday business of its shop, or is harmed by it.
+const HARMS: [&str; 4] =
+    ["shelf_off_sale", "quota_not_kept", "capacity_as_quota", "takes_from_other_drop"];
 
 /// What a file would change.
 #[derive(Debug)]
@@ -44,6 +51,7 @@ pub struct DropPlan {
     before: DropCatalogue,
     after: DropCatalogue,
     change: DropChange,
+    deliveries: HashMap<ProductKey, u32>,
     zone: ShopZone,
     options: PlanOptions,
 }
@@ -58,9 +66,21 @@ impl DropPlan {
         wanted: &WantedDrop,
         options: &PlanOptions,
     ) -> Result<Self, DropError> {
+        match Self::make(client, wanted.clone(), options).await {
+            Err(DropError::Cluster(Error::NeedsUpgrade)) => {
+                Self::make(client, wanted.without_shares(), options).await
+            }
+            plan => plan,
+        }
+    }
+
+    async fn make(
+        client: &Client,
+        mut wanted: WantedDrop,
+        options: &PlanOptions,
+    ) -> Result<Self, DropError> {
         // This changes nothing. It needs the role of the changes, and has the time of the ledger.
         let at = client.raise_limits(0, Duration::ZERO).await?.report().at;
-        let mut wanted = wanted.clone();
         let keys = wanted.products.iter_mut().map(|product| &mut product.key).collect();
         wanted.stock_file.keep_earlier_names(client, keys).await?;
         let parts = wanted.products.iter().flat_map(|it| &it.contains).map(|(key, _)| key);
@@ -77,15 +97,23 @@ impl DropPlan {
             change: before.terms.clone().into(),
             after: before.clone(),
             before,
+            deliveries: HashMap::new(),
             zone: wanted.zone.clone(),
             options: options.clone(),
         };
+        if plan.is_removed(client, &wanted).await? {
+            plan.leave_removed();
+            return Ok(plan);
+        }
         plan.use_stored_keys(&mut wanted);
         let counts = plan.preview_counts(client, &wanted, &said).await?;
         let products = plan.plan_products(&wanted, &said, &counts);
         let rules = plan.plan_terms(&wanted, said.rules.as_ref());
         let memo = FileMemo { rules: Some(rules), products };
-        if memo != said && !options.is_by_staff {
+        if plan.stays_ended() {
+            plan.leave_ended(said);
+            wanted.groups.clear();
+        } else if memo != said && !options.is_by_staff {
             plan.change.memo = Some(memo.into_bytes());
         }
         plan.finish(&wanted);
@@ -189,12 +217,34 @@ impl DropPlan {
         if self.before.is_paused() {
             self.notes.push(drop.remark("is paused, and stays so until you resume it"));
         }
+        self.describe_sharing();
         self.plan_memory();
         plan_groups(self.after.groups.get_or_insert_default(), &wanted.groups);
         self.changes.extend(self.groups().changes());
         self.obstacles.extend(self.groups().obstacles());
         for remarks in [&mut self.changes, &mut self.differences, &mut self.obstacles] {
             remarks.sort_by_key(|it| (it.subject != drop, it.subject != PlanSubject::WaitingRoom));
+        }
+    }
+
+    fn describe_sharing(&mut self) {
+        let terms = &self.after.terms;
+        if terms.added.has_usual_orders && self.after.round().is_some() {
+            let text = "gives its deal only to items that ask for it. All others are usual orders";
+            self.notes.push(PlanSubject::Drop.remark(text));
+            let text = "is only for the deal: usual orders need no turn in it";
+            self.notes.extend(terms.room.map(|_| PlanSubject::WaitingRoom.remark(text)));
+        }
+        // The review in the console always shows the problems, and asks.
+        if self.options.is_by_staff || self.changes.is_empty() {
+            return;
+        }
+        let known = self.before.readiness().problems;
+        for harm in self.readiness().problems.into_iter().filter(|it| HARMS.contains(&it.code)) {
+            if !known.iter().any(|it| it.code == harm.code && it.products == harm.products) {
+                let subjects = harm.products.into_iter().map(|(key, _)| PlanSubject::Product(key));
+                self.warnings.extend(subjects.map(|it| it.remark(harm.message)));
+            }
         }
     }
 

@@ -11,6 +11,7 @@ use super::merge::{MergeSides, SettingMerge};
 use super::stock::CountPreviews;
 use crate::catalogue::CatalogueProduct;
 use crate::memo::{FileMemo, MemoProduct};
+use crate::presale::{PresalePart, SHARE_OF_UNLIMITED};
 use crate::remarks::{NOT_IN_FILE, PlanSubject, limit, units, yes_or_no};
 use crate::values::{format_span, nearest};
 use crate::wanted::{WantedDrop, WantedProduct};
@@ -24,7 +25,9 @@ impl DropPlan {
         let stored = |key: &ProductKey| self.before.find(key).map_or(key, |it| &it.key).clone();
         for product in &mut wanted.products {
             product.stock = wanted.counts.remove(&product.key).or(product.stock);
+            let delivery = wanted.deliveries.remove(&product.key);
             product.key = stored(&product.key);
+            self.deliveries.extend(delivery.map(|units| (product.key.clone(), units)));
             product.contains.iter_mut().for_each(|(part, _)| *part = stored(part));
             product.contains.sort_by_key(|(part, _)| part.to_string());
         }
@@ -93,11 +96,14 @@ impl DropPlan {
         let said = said.map(|said| &said.wanted);
         self.plan_title(wanted, said, &before);
         let mut merge = SettingMerge { plan: self, subject, is_new: before.offer.is_none() };
-        after.offer = Some(merge.offer(MergeSides {
-            said: said.map(|said| &said.offer),
-            file: &wanted.offer,
-            ledger: before.offer.as_ref().unwrap_or(&OfferTerms::new(NO_QUOTA)),
-        }));
+        after.offer = Some(merge.offer(
+            &after,
+            MergeSides {
+                said: said.map(|said| &said.offer),
+                file: &wanted.offer,
+                ledger: before.offer.as_ref().unwrap_or(&OfferTerms::new(NO_QUOTA)),
+            },
+        ));
         merge.is_new = before.stored.is_none();
         merge.contents(wanted, said, &mut after);
         let contains = Some(after.contains.clone()).filter(|it| *it != before.contains);
@@ -204,19 +210,26 @@ impl DropPlan {
 }
 
 impl SettingMerge<'_> {
-    fn offer(&mut self, sides: MergeSides<&OfferTerms>) -> OfferTerms {
+    fn offer(&mut self, product: &CatalogueProduct, sides: MergeSides<&OfferTerms>) -> OfferTerms {
         let quota = |quota| if quota == NO_QUOTA { "none".to_owned() } else { units(quota) };
-        let share = |share: Option<u64>| share.map_or("all units".to_owned(), units);
         let count = |units: u32| limit(units.into());
         let time = |ms: Option<u64>| match ms {
             None | Some(0) => "with the drop".to_owned(),
             Some(ms) => format!("{} after the start", format_span(ms)),
         };
         let late = sides.map(|it| it.allows_late_confirms);
-        OfferTerms {
+        let quota = self.setting("quota", sides.map(|it| it.quota), quota);
+        let whole = product.presale_base(quota);
+        // Members must not lose units while they buy.
+        let keeps_units = quota == sides.ledger.quota && !self.plan.before.is_coming();
+        let presale = self.presale("presale", sides.map(PresalePart::of_offer), whole, keeps_units);
+        if presale.percent > 0 && whole.is_none() {
+            self.plan.refuse(&product.key, SHARE_OF_UNLIMITED);
+        }
+        let mut offer = OfferTerms {
             added: sides.ledger.added.clone(),
-            quota: self.setting("quota", sides.map(|it| it.quota), quota),
-            presale: self.setting("presale", sides.map(|it| it.presale), share),
+            quota,
+            presale: None,
             limit: self.setting("limit for each customer", sides.map(|it| it.limit), count),
             hold_ms: self
                 .setting("time to pay", sides.map(|it| it.hold_ms), |ms| format_span(ms.into())),
@@ -225,7 +238,9 @@ impl SettingMerge<'_> {
                 .setting("opens", sides.map(|it| it.opens_after_ms), |ms| time(Some(ms))),
             closes_after_ms: self.setting("closes", sides.map(|it| it.closes_after_ms), time),
             tiers: self.tiers(sides.map(|it| &it.tiers)),
-        }
+        };
+        presale.put_into_offer(&mut offer);
+        offer
     }
 
     fn tiers(&mut self, sides: MergeSides<&BTreeMap<u8, OfferTier>>) -> BTreeMap<u8, OfferTier> {

@@ -17,6 +17,9 @@ use crate::memo::{FileMemo, MemoProduct};
 use crate::remarks::{PlanSubject, units};
 use crate::wanted::{WantedDrop, WantedProduct, WantedStock};
 
+const ABOUT_TOTALS: &str = "exists already, so `stock` is its total with all that was ever sold. \
+    Remove the key. Write a `quota`, or use `sluice product restock` or `sluice product count`";
+
 /// The counts that are new to the file, by their existing products.
 pub(super) type CountPreviews = HashMap<ProductKey, CountVerdict>;
 
@@ -93,6 +96,7 @@ impl DropPlan {
         let mut memo = MemoProduct { wanted: wanted.clone(), stock_since_ms: 0 };
         let change = match (wanted.stock, product.stock) {
             _ if product.stored.is_none() => Some(self.plan_creation(wanted, product)),
+            _ if self.deliveries.contains_key(&product.key) => self.plan_delivery(wanted, product),
             (None, _) | (Some(WantedStock::Unlimited), None) => None,
             (Some(WantedStock::Total(to)), Some(from)) => {
                 let change = self.plan_total(product, [from, to], said_stock);
@@ -145,6 +149,24 @@ impl DropPlan {
         StockChange::Create(product.stock)
     }
 
+    fn plan_delivery(
+        &mut self,
+        wanted: &WantedProduct,
+        product: &mut CatalogueProduct,
+    ) -> Option<StockChange> {
+        let is_counted = matches!(wanted.stock, Some(WantedStock::Count { .. }));
+        let Some(from) = product.stock.filter(|_| !is_counted) else {
+            self.refuse(&product.key, "is unlimited or has a count, so it cannot get a delivery");
+            return None;
+        };
+        let added = u64::from(self.deliveries[&product.key]);
+        let to = from + added;
+        product.stock = Some(to);
+        let text = format!("delivery: {}, so {} are unsold", units(added), product.unsold());
+        self.changes.push(subject_of(product).remark(text));
+        Some(StockChange::Total { from, to })
+    }
+
     fn plan_total(
         &mut self,
         product: &mut CatalogueProduct,
@@ -152,6 +174,13 @@ impl DropPlan {
         said: Option<WantedStock>,
     ) -> Option<StockChange> {
         let is_forced = self.options.changes_stock_of(&product.key);
+        if product.offer.is_none()
+            && !product.is_capacity
+            && !self.options.is_by_staff
+            && !is_forced
+        {
+            self.warnings.push(subject_of(product).remark(ABOUT_TOTALS));
+        }
         if from == to || (self.options.is_by_staff && !is_forced) {
             return None;
         }
@@ -159,7 +188,7 @@ impl DropPlan {
         let sold = product.sold();
         match said {
             _ if self.options.is_by_staff => {}
-            Some(WantedStock::Total(said)) if said == from => {}
+            Some(WantedStock::Total(said)) if said == from => self.warn_of_total(product, from, to),
             _ if is_forced => {
                 let text = "gets the stock of the file, which undoes restocks, write-offs and \
                     counts. `sluice product restock` adds units and keeps these";
@@ -187,6 +216,16 @@ impl DropPlan {
         self.changes.push(subject.remark(text));
         product.stock = Some(to);
         Some(StockChange::Total { from, to })
+    }
+
+    /// Until a unit is sold, the total is what staff see on the shelf.
+    fn warn_of_total(&mut self, product: &CatalogueProduct, from: u64, to: u64) {
+        if product.sold() > 0 && !product.is_capacity {
+            let verb = if to > from { "adds" } else { "writes off" };
+            let text = format!("this {verb} {}", units(from.abs_diff(to)));
+            let subject = subject_of(product);
+            self.warnings.extend([subject.remark(ABOUT_TOTALS), subject.remark(text)]);
+        }
     }
 
     fn plan_count(

@@ -8,11 +8,14 @@ use sluice_protocol::drops::{AddedRoom, AddedTerms, BeaconTerms, DropCalendar, N
 
 use super::DropPlan;
 use super::merge::{MergeSides, SettingMerge};
+use crate::presale::PresalePart;
 use crate::remarks::{NOT_IN_FILE, PlanSubject, limit, yes_or_no};
 use crate::rules::{DropRules, KeyRule};
 use crate::slots::{SlotLead, SlotPlan};
 use crate::values::{ShopZone, format_span};
 use crate::wanted::WantedDrop;
+
+pub(super) const KEEPS_RESULTS: &str = "keeps results for";
 
 impl DropPlan {
     /// Returns the rules for the memo. Plan the products first, because their presale moves the
@@ -112,7 +115,7 @@ impl DropPlan {
                 format_rate,
             ),
             room,
-            keep_ms: merge.setting("keeps results for", sides.map(|it| it.keep_ms), format_span),
+            keep_ms: merge.setting(KEEPS_RESULTS, sides.map(|it| it.keep_ms), format_span),
         }
     }
 
@@ -192,8 +195,7 @@ impl DropPlan {
     fn check_schedule(&mut self) {
         let drop = PlanSubject::Drop;
         let round = self.after.round();
-        let may_reopen = self.options.reopens || self.options.is_by_staff;
-        if self.before.round().is_none() && round.is_some() && !may_reopen {
+        if self.before.round().is_none() && round.is_some() && !self.may_reopen() {
             self.obstacles.push(drop.remark(
                 "has ended. For a new quota and new limits, give the file another name in `drop`. \
                  To go on with those that it has, add --reopen",
@@ -230,7 +232,21 @@ impl SettingMerge<'_> {
             sides.map(|it| it.slow_payment_hold_ms),
             span_if_set,
         );
+        self.sharing(sides, &mut added);
         added
+    }
+
+    fn sharing(&mut self, sides: MergeSides<&AddedTerms>, added: &mut AddedTerms) {
+        added.has_usual_orders =
+            self.setting("usual orders go on", sides.map(|it| it.has_usual_orders), yes_or_no);
+        added.keeps_back =
+            self.setting("keeps its quota back", sides.map(|it| it.keeps_back), yes_or_no);
+        added.shared_quota =
+            self.setting("quota of all products", sides.map(|it| it.shared_quota), limit);
+        let quota = Some(added.shared_quota).filter(|quota| *quota > 0);
+        let is_same = added.shared_quota == sides.ledger.shared_quota;
+        self.presale("presale of all products", sides.map(PresalePart::of_drop), quota, is_same)
+            .put_into_drop(added);
     }
 
     fn added_room(&mut self, sides: MergeSides<AddedRoom>) -> AddedRoom {

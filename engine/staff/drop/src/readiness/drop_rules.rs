@@ -3,6 +3,7 @@
 use sluice_client::RateLimit;
 use sluice_protocol::drops::NEVER;
 
+use super::offer_rules::units_of_round;
 use crate::catalogue::DropCatalogue;
 use crate::problems::{ProblemSeverity, ReadinessRule};
 
@@ -143,6 +144,30 @@ pub(super) const DROP_RULES: &[ReadinessRule<DropCatalogue>] = &[
         message: "The drop accepts only the tickets of its waiting room, and ignores its own \
             keys. Remove them with `sluice drop key remove`.",
         applies: |drop| drop.has_keys && drop.terms.room.is_some(),
+    },
+    ReadinessRule {
+        severity: ProblemSeverity::Hint,
+        code: "quota_above_stock",
+        message: "The quota of the drop is higher than what its products have left, so it sells \
+            fewer.",
+        applies: |drop| {
+            let quota = drop.terms.added.shared_quota;
+            quota > 0 && drop.round().is_some() && units_of_round(drop) < quota
+        },
+    },
+    ReadinessRule {
+        severity: ProblemSeverity::Hint,
+        code: "sold_out",
+        message: "This round has sold the quota that its products share. To sell more, raise the \
+            quota of the drop.",
+        applies: |drop| drop.round().is_some() && drop.is_shared_quota_sold(),
+    },
+    ReadinessRule {
+        severity: ProblemSeverity::Hint,
+        code: "doors_not_checked",
+        message: "The doors may lack the login or the captcha that this drop needs. Ask them \
+            with `sluice drop check`.",
+        applies: |drop| drop.terms.room.is_some_and(|room| room.added.restricts_joins()),
     },
 ];
 

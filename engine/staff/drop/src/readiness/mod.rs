@@ -1,14 +1,17 @@
 //! Decides what is missing in a drop, so that an operator can check it days before it opens.
 //!
 //! - `drop_rules`, `offer_rules`: the problems, with their codes and their advice
+//! - `sharing_rules`: those that come from usual orders and from other drops
 
 mod drop_rules;
 mod offer_rules;
+mod sharing_rules;
 
 use sluice_client::{Client, KeyKind, Sale};
 
 use self::drop_rules::DROP_RULES;
 use self::offer_rules::{OFFER_RULES, OfferFacts};
+use self::sharing_rules::sharing_problems;
 use crate::catalogue::DropCatalogue;
 use crate::error::DropError;
 use crate::problems::{PAUSED_RULE, ProblemSeverity, ReadinessRule, SaleProblem, SaleReadiness};
@@ -45,9 +48,15 @@ impl DropCatalogue {
             let keys: Vec<_> = affected.map(|facts| (facts.product.key.clone(), None)).collect();
             problems.extend((!keys.is_empty()).then(|| SaleProblem::new(rule, keys)));
         }
+        problems.extend(sharing_problems(self));
+        let has_next_slot = self.terms.calendar.rounds_from(self.now_ms).nth(1).is_some();
+        let has_offer = offers.iter().any(|facts| facts.can_be_bought(has_next_slot))
+            && (has_next_slot || !self.is_shared_quota_sold());
+        // A drop can do without one of its sizes.
+        for problem in problems.iter_mut().filter(|it| has_offer && it.code == "no_stock") {
+            problem.severity = ProblemSeverity::Hint;
+        }
         if problems.iter().all(|problem| problem.severity != ProblemSeverity::Error) {
-            let has_next_slot = self.terms.calendar.rounds_from(self.now_ms).nth(1).is_some();
-            let has_offer = offers.iter().any(|facts| facts.can_be_bought(has_next_slot));
             problems.extend(NOTHING_TO_BUY_RULE.check(&has_offer));
         }
         problems.extend(PAUSED_RULE.check(&self.is_paused()));

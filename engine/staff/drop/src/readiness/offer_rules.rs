@@ -1,7 +1,8 @@
 //! The rules for each product of a drop that has not ended.
 
-use std::collections::HashSet;
+use std::collections::{HashMap, HashSet};
 
+use sluice_client::ProductKey;
 use sluice_protocol::drops::{NEVER, NO_QUOTA, OfferTerms};
 
 use crate::catalogue::{CatalogueProduct, DropCatalogue};
@@ -23,6 +24,7 @@ pub(super) struct OfferFacts {
     drop_limit: u32,
     drop_has_limit: bool,
     drop_has_signer: bool,
+    drop_has_presale: bool,
     is_open_outside: bool,
     has_group: bool,
     must_queue: bool,
@@ -38,8 +40,7 @@ pub(super) const OFFER_RULES: &[ReadinessRule<OfferFacts>] = &[
     ReadinessRule {
         severity: ProblemSeverity::Error,
         code: "no_stock",
-        message: "No unit is left for this drop. Its stock also counts what was sold earlier. \
-            Add units with `sluice product restock`.",
+        message: "No unit is left in its stock. Add units with `sluice product restock`.",
         applies: |it| it.product.unsold() == 0 && it.product.round_sold == 0 && it.offer.quota > 0,
     },
     ReadinessRule {
@@ -84,17 +85,19 @@ pub(super) const OFFER_RULES: &[ReadinessRule<OfferFacts>] = &[
         severity: ProblemSeverity::Hint,
         code: "quota_above_stock",
         message: "Its quota is higher than the units that are left, so the drop sells fewer.",
-        applies: |it| {
-            it.offer.quota != NO_QUOTA && (1..it.offer.quota).contains(&round_units(&it.product))
-        },
+        applies: |it| it.offer.quota != NO_QUOTA && (1..it.offer.quota).contains(&it.round_units()),
     },
     ReadinessRule {
         severity: ProblemSeverity::Hint,
         code: "sold_out",
-        message: "This round has no more units of it.",
-        applies: |it| {
-            it.offer.quota == 0 || (it.product.round_sold > 0 && units_left(&it.product) == 0)
-        },
+        message: "This round has sold its quota. To sell more, raise the quota.",
+        applies: |it| it.product.round_sold >= it.offer.quota,
+    },
+    ReadinessRule {
+        severity: ProblemSeverity::Hint,
+        code: "sold_out",
+        message: "Its stock is sold. Add a delivery with `sluice product restock`.",
+        applies: |it| it.product.round_sold > 0 && it.product.unsold() == 0,
     },
     ReadinessRule {
         severity: ProblemSeverity::Hint,
@@ -115,9 +118,10 @@ pub(super) const OFFER_RULES: &[ReadinessRule<OfferFacts>] = &[
         severity: ProblemSeverity::Hint,
         code: "presale_takes_all",
         message: "A tier can buy all its units before the public start. To prevent this, set \
-            `presale`.",
+            a smaller `presale`.",
         applies: |it| {
-            it.offer.presale.is_none()
+            it.offer.presale.is_none_or(|presale| (1..=presale).contains(&it.round_units()))
+                && !it.drop_has_presale
                 && it.offer.leads_ms().next().is_some()
                 && is_scarce(&it.product)
         },
@@ -193,12 +197,21 @@ impl OfferFacts {
                 drop_limit: drop.terms.limit,
                 drop_has_limit: drop.has_limit(),
                 drop_has_signer: drop.has_keys || drop.terms.room.is_some(),
-                is_open_outside: outside_ms != NEVER && product.sells_alone(outside_ms),
+                drop_has_presale: drop.terms.added.shared_presale > 0,
+                is_open_outside: !drop.terms.added.has_usual_orders
+                    && outside_ms != NEVER
+                    && product.sells_alone(outside_ms),
                 has_group: drop.groups.is_none() || receivers.clone().next().is_some(),
                 must_queue: receivers.any(ListedGroup::stops_reserves),
             }
         };
         drop.offers().map(facts).collect()
+    }
+
+    /// The most units that the present round can sell of it, as far as its parts allow.
+    fn round_units(&self) -> u64 {
+        let of_parts = self.parts.iter().map(|(part, each)| round_units(part) / u64::from(*each));
+        of_parts.fold(round_units(&self.product), u64::min)
     }
 
     /// Whether a new user can get one unit. Held units can return, and each slot has a new quota.
@@ -210,6 +223,26 @@ impl OfferFacts {
             && left(&self.product) > 0
             && self.parts.iter().all(|(part, each)| left(part) >= u64::from(*each))
     }
+}
+
+/// The most units that the present round can sell of all products. A part counts only once.
+pub(super) fn units_of_round(drop: &DropCatalogue) -> u64 {
+    let mut used = HashMap::<ProductKey, u64>::new();
+    let mut sum = 0;
+    for (product, _) in drop.offers().filter(|(it, _)| !it.is_capacity) {
+        let parts = product
+            .contains
+            .iter()
+            .filter_map(|(key, each)| Some((drop.find(key)?, u64::from(*each))));
+        let parts = parts.chain([(product, 1)]);
+        let left = |it: &CatalogueProduct| {
+            round_units(it).saturating_sub(*used.get(&it.key).unwrap_or(&0))
+        };
+        let units = parts.clone().map(|(part, each)| left(part) / each).min().unwrap_or(0);
+        parts.for_each(|(part, each)| *used.entry(part.key.clone()).or_default() += units * each);
+        sum += units;
+    }
+    sum
 }
 
 fn quota_of(product: &CatalogueProduct) -> u64 {
