@@ -27,7 +27,7 @@ mod terms;
 mod views;
 
 pub use self::added::{AddedCalendar, AddedOffer, AddedRoom, AddedTerms, SETTING_FORMATS};
-pub use self::calendar::{DropCalendar, NEVER, RoundTimes, SlotSeries};
+pub use self::calendar::{DropCalendar, NEVER, RoundTimes, SKIPS_MAX, SlotSeries};
 pub use self::draws::{
     DrawView, DropDraws, ENDED_DROPS_MAX, EndedDrop, LISTED_OFFERS_MAX, OfferStock,
 };

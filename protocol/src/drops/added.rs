@@ -26,6 +26,10 @@ added_settings! {
         12, since 5: shared_presale: u64,
         /// The share from which a plan has computed that number. The ledger does not read it.
         13, since 5: shared_presale_percent: u8,
+        /// The most ordered units of one user in all rounds together. 0 = no limit.
+        16, since 5: limit_in_all_slots: u32,
+        /// The bits of each kind of key whose limit counts all rounds together, unless it renews.
+        17, since 5: kinds_in_all_slots: Vec<u64>,
         #[cfg(feature = "sample-settings")]
         1001, since 5: sample_text: String,
         #[cfg(feature = "sample-settings")]
@@ -33,6 +37,9 @@ added_settings! {
     }
 
     pub struct AddedCalendar {
+        /// The start and the end of each span of time whose slots are left out, in ascending order.
+        /// A slot belongs to the span that has its regular start.
+        15, since 5: skipped_ms: Vec<u64>,
         #[cfg(feature = "sample-settings")]
         1003, since 5: sample_list: Vec<u64>,
     }

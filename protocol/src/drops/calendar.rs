@@ -11,6 +11,9 @@ use crate::packed;
 /// A time that never comes: the start of a drop without a date, or the end of an endless one.
 pub const NEVER: u64 = u64::MAX;
 
+/// The most dates and slots that a calendar leaves out.
+pub const SKIPS_MAX: usize = 100;
+
 /// The search for an overlap looks at this many rounds, and at those of this many milliseconds.
 /// That covers both changes of the clocks.
 const SEARCHED_ROUNDS: usize = 4096;
@@ -79,6 +82,7 @@ impl DropCalendar {
         }
         let regular = self.slots.iter().filter_map(|series| self.regular_slot(series, time_ms));
         let moved = self.moved.filter(|it| it.closes_ms > time_ms.max(it.opens_ms));
+        let moved = moved.filter(|it| self.end_of_skip(it.slot_ms).is_none());
         let first = regular.chain(moved).min_by_key(|round| round.opens_ms)?;
         let closes_ms = first.closes_ms.min(closes_ms);
         (first.opens_ms < closes_ms).then_some(RoundTimes { closes_ms, ..first })
@@ -91,6 +95,29 @@ impl DropCalendar {
 
     /// The start of the first slot that opens less than `gap_ms` after another has closed.
     pub fn first_crowded_slot(&self, gap_ms: u64, from_ms: u64) -> Option<u64> {
+        self.search_crowded_slot(gap_ms, from_ms).or_else(|| {
+            // A skip must not hide from the search that the slots collide on all other days.
+            self.added.skipped_ms.first()?;
+            let regular = Self { added: AddedCalendar::default(), moved: None, ..self.clone() };
+            regular.search_crowded_slot(gap_ms, from_ms)
+        })
+    }
+
+    /// The end of the span that leaves out the slot with this regular start, if one does.
+    pub fn end_of_skip(&self, slot_ms: u64) -> Option<u64> {
+        let bounds_ms = &self.added.skipped_ms;
+        let passed = bounds_ms.partition_point(|bound_ms| *bound_ms <= slot_ms);
+        bounds_ms.get(passed).copied().filter(|_| passed % 2 == 1)
+    }
+
+    pub(super) fn has_valid_skips(&self) -> bool {
+        let bounds_ms = &self.added.skipped_ms;
+        bounds_ms.len().is_multiple_of(2)
+            && bounds_ms.len() <= 2 * SKIPS_MAX
+            && bounds_ms.is_sorted()
+    }
+
+    fn search_crowded_slot(&self, gap_ms: u64, from_ms: u64) -> Option<u64> {
         let until_ms = from_ms.max(self.opens_ms).saturating_add(SEARCHED_MS);
         let rounds = self.rounds_from(from_ms).take(SEARCHED_ROUNDS / self.slots.len().max(1) + 1);
         rounds.take_while(|round| round.opens_ms < until_ms).find_map(|round| {
@@ -101,6 +128,7 @@ impl DropCalendar {
             let moved = self.moved.filter(|it| {
                 it.slot_ms != round.slot_ms && (round.opens_ms..it.closes_ms).contains(&it.opens_ms)
             });
+            let moved = moved.filter(|it| self.end_of_skip(it.slot_ms).is_none());
             let regular = regular.filter(|_| !self.slots.is_empty());
             let next_ms = regular.into_iter().chain(moved).map(|it| it.opens_ms).min()?;
             (next_ms < round.closes_ms.saturating_add(gap_ms)).then_some(next_ms)
@@ -111,7 +139,9 @@ impl DropCalendar {
     /// with its longest early access.
     pub fn first_overlap(both: [(&Self, u64); 2], from_ms: u64) -> Option<u64> {
         let openings = both.iter().map(|(calendar, _)| calendar.opens_ms);
-        let until_ms = openings.fold(from_ms, u64::max).saturating_add(SEARCHED_MS);
+        let skips = both.iter().filter_map(|(calendar, _)| calendar.added.skipped_ms.last());
+        let until_ms =
+            openings.chain(skips.copied()).fold(from_ms, u64::max).saturating_add(SEARCHED_MS);
         let mut time_ms = from_ms;
         for _ in 0..SEARCHED_ROUNDS {
             let [own_ms, other_ms] =
@@ -130,7 +160,16 @@ impl DropCalendar {
     }
 
     fn regular_slot(&self, series: &SlotSeries, time_ms: u64) -> Option<RoundTimes> {
-        let first = series.starts.period_at(time_ms.max(self.opens_ms));
+        let mut slot = self.slot_from(series, self.opens_ms, time_ms)?;
+        while let Some(end_ms) = self.end_of_skip(slot.slot_ms) {
+            slot = self.slot_from(series, end_ms, time_ms)?;
+        }
+        Some(slot)
+    }
+
+    /// The first slot of a series that opens from `from_ms` on, and has not closed at `time_ms`.
+    fn slot_from(&self, series: &SlotSeries, from_ms: u64, time_ms: u64) -> Option<RoundTimes> {
+        let first = series.starts.period_at(time_ms.max(from_ms));
         // The first may have closed, and the second may be the moved one.
         let periods = successors(first, |(_, end_ms)| series.starts.period_at(*end_ms)).take(3);
         let mut slots = periods.filter_map(|(slot_ms, _)| {
@@ -138,9 +177,7 @@ impl DropCalendar {
             Some(RoundTimes { slot_ms, opens_ms: slot_ms, closes_ms })
         });
         slots.find(|slot| {
-            slot.opens_ms >= self.opens_ms
-                && slot.closes_ms > time_ms
-                && !self.is_moved(slot.slot_ms)
+            slot.opens_ms >= from_ms && slot.closes_ms > time_ms && !self.is_moved(slot.slot_ms)
         })
     }
 }

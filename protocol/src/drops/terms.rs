@@ -199,6 +199,17 @@ impl DropTerms {
         }
     }
 
+    /// Whether one of its limits for keys counts the orders of all rounds together.
+    pub fn counts_all_slots(&self, limit: &KeyLimit) -> bool {
+        !limit.renews() && self.added.kinds_in_all_slots.contains(&limit.kind.to_bits())
+    }
+
+    /// Whether any limit does, for users or for keys.
+    pub fn has_limit_in_all_slots(&self) -> bool {
+        self.added.limit_in_all_slots > 0
+            || self.key_limits.iter().any(|it| self.counts_all_slots(it))
+    }
+
     /// What is wrong with the added settings, the calendar, the limits, the absence or the beacon.
     pub fn fault(&self) -> Option<DropFault> {
         if let Some(fault) = fault_of_added(&self.added).or(fault_of_added(&self.calendar.added)) {
@@ -208,6 +219,7 @@ impl DropTerms {
         let mut renewals = slots.iter().flat_map(|series| [&series.starts, &series.ends]);
         if (*opens_ms != NEVER && closes_ms <= opens_ms)
             || slots.len() > SLOT_SERIES_MAX
+            || !self.calendar.has_valid_skips()
             || renewals.any(|it| it.period_ms() == 0 || !it.is_valid())
             || self.zone.len() > NAME_MAX
             || self.keep_ms > RETURN_PERIOD_MS_MAX
@@ -217,8 +229,10 @@ impl DropTerms {
         let is_invalid = |limit: &KeyLimit| {
             limit.units() == 0 || limit.invalid_answer(LedgerPosition::default()).is_some()
         };
-        if self.limit.max(self.unpaid_holds) > SALE_USER_LIMIT_MAX
+        if self.limit.max(self.unpaid_holds).max(self.added.limit_in_all_slots)
+            > SALE_USER_LIMIT_MAX
             || self.key_limits.len() > KEY_LIMITS_MAX
+            || self.added.kinds_in_all_slots.len() > KEY_LIMITS_MAX
             || self.key_limits.iter().any(is_invalid)
             || !self.key_limits.is_sorted_by(|it, next| it.kind.as_str() < next.kind.as_str())
         {
