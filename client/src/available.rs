@@ -1,6 +1,7 @@
 //! What a shop's page shows about a product.
 
 use sluice_protocol::availability::{AvailabilityReply, ProductAvailability};
+use sluice_protocol::deal::DealReply;
 use sluice_protocol::operation::Operation;
 use sluice_protocol::{ProductId, ProductKey};
 use tokio::task::JoinSet;
@@ -12,11 +13,24 @@ use crate::view::Product;
 
 impl Client {
     /// Returns the units and the terms that a new order of each product meets, or `None` if it does
-    /// not exist. Unlike [`Client::product`], it knows drops, pauses and set-aside units.
+    /// not exist. Unlike [`Client::product`], it knows deals, pauses and set-aside units.
     ///
     /// # Errors
     /// As [`Client::product`]. [`Error::NeedsUpgrade`] if the server runs a release without drops.
     pub async fn availability(
+        &self,
+        products: &[ProductKey],
+    ) -> Result<Vec<Option<ProductAvailability>>, Error> {
+        let mut found = Vec::with_capacity(products.len());
+        let collect =
+            |reply: &CallReply| found.extend(reply.rows::<DealReply>().iter().map(DealReply::view));
+        match self.ask_about(Operation::QueryDeal, products, collect).await {
+            Err(Error::NeedsUpgrade) => self.availability_without_deals(products).await,
+            result => result.map(|()| found),
+        }
+    }
+
+    async fn availability_without_deals(
         &self,
         products: &[ProductKey],
     ) -> Result<Vec<Option<ProductAvailability>>, Error> {
@@ -47,7 +61,7 @@ impl Client {
     /// # Errors
     /// As [`Client::product`].
     pub async fn available(&self, products: &[ProductKey]) -> Result<Vec<Option<u64>>, Error> {
-        match self.availability(products).await {
+        match self.availability_without_deals(products).await {
             Err(Error::NeedsUpgrade) => self.available_without_drops(products).await,
             found => Ok(found?.into_iter().map(|it| Some(it?.available)).collect()),
         }

@@ -5,6 +5,7 @@ use std::time::{SystemTime, UNIX_EPOCH};
 use sluice_protocol::cart::CartStamp;
 use sluice_protocol::{Answer, ReservationState};
 
+use crate::call::CallReply;
 use crate::client::Client;
 use crate::client::retry_loop::outcome_about;
 use crate::error::Error;
@@ -61,7 +62,11 @@ impl Client {
     async fn decide_cart<O: Outcome>(&self, call: CartCall<'_>) -> Result<CartResult<O>, Error> {
         call.check()?;
         let reply = self.reply_or_resolve(&call).await;
-        let mut result = match reply.and_then(|reply| cart_result(call.cart, reply.rows())) {
+        let decode = |reply: CallReply| {
+            Ok(cart_result::<O>(call.cart, reply.rows())?
+                .with_items(call.cart, |nth| reply.texts(nth)))
+        };
+        let mut result = match reply.and_then(decode) {
             // That error would advise a resolve.
             Err(Error::Unresolved { .. }) => return Err(Error::Unanswered),
             result => result?,
@@ -80,7 +85,10 @@ pub fn cart_result<O: Outcome>(cart: &Cart, answers: &[Answer]) -> Result<CartRe
     let first = *answers.first().ok_or(Error::Unanswered)?;
     let id = cart.first_id();
     let items = cart.items.iter().map(|(product, quantity)| (product, *quantity));
-    let found = Itemised::new(outcome_about(id, Ok(first))?, id, items, answers);
+    let mut found = Itemised::new(outcome_about(id, Ok(first))?, id, items, answers);
+    for failed in &mut found.failed_items {
+        failed.asks_deal = cart.asks_deal(usize::from(failed.item) - 1);
+    }
     let position = first.cart();
     let is_sold = first.state() == ReservationState::Confirmed;
     let turn_ends_ms = first.turn_ends_ms();
@@ -100,6 +108,7 @@ pub fn cart_result<O: Outcome>(cart: &Cart, answers: &[Answer]) -> Result<CartRe
         is_forgotten_early: first.is_forgotten_early(),
         details: found.details,
         reference: first.reference_in(id).filter(|_| cart.is_purchase),
+        items: Vec::new(),
         is_purchase: cart.is_purchase,
     })
 }

@@ -5,6 +5,7 @@ use std::slice;
 use std::time::Duration;
 
 use sluice_protocol::report::{NumberOrText, Report, ReportStatus, refusal};
+use sluice_protocol::schedule::NOT_SCHEDULED;
 
 use crate::drop_calls::DropCalls;
 use crate::outcome::buyer_message::{for_buyer, needs_new_ticket, ticket_sentence};
@@ -61,6 +62,7 @@ impl EntranceCache {
                 continue;
             }
             let Some(offer) = self.offer(client, &item.product).await else { break };
+            let offer = if item.asks_deal { with_terms_of_deal(offer) } else { offer };
             if offer.schedule().has_closed(at.time_ms.max(offer.at.time_ms)) {
                 item.status = ReportStatus::Closed;
             }
@@ -95,6 +97,21 @@ impl EntranceCache {
             async { Ok(client.availability(slice::from_ref(&product)).await?.pop().flatten()) };
         self.products.get(product.clone(), |_| false, read).await.ok()?
     }
+}
+
+/// Replaces the sale and the times with those that an item meets which asks for the deal.
+fn with_terms_of_deal(mut product: ProductAvailability) -> ProductAvailability {
+    match product.deal {
+        Some(deal) => {
+            product.sale = Some(deal.round.drop);
+            product.opens_ms = deal.opens_ms.unwrap_or(NOT_SCHEDULED);
+            product.closes_ms = deal.closes_ms.unwrap_or(0);
+            product.is_paused = deal.is_paused;
+        }
+        None if product.is_drop => {}
+        None => product.closes_ms = product.at.time_ms,
+    }
+    product
 }
 
 async fn read_entrance(client: &Client, name: SaleName) -> Result<SaleEntrance, Error> {

@@ -235,6 +235,7 @@ pub use shop::Shop;
 pub use sluice_protocol::availability::ProductAvailability;
 pub use sluice_protocol::ban::BanTerms;
 pub use sluice_protocol::basket::{REASON_CHANGED, ReturnedUnits};
+pub use sluice_protocol::deal::{Binding, DealOffer};
 pub use sluice_protocol::event::{Event, EventKind, EventType, EventView};
 pub use sluice_protocol::group::{GroupName, GroupSettings, GroupSettingsChange};
 pub use sluice_protocol::key_limit::{KeyLimit, Renewal};

@@ -4,6 +4,7 @@ use zerocopy::FromZeros;
 use zerocopy::little_endian::{U32, U64};
 
 use crate::Status;
+use crate::deal::DealOffer;
 use crate::response::{Answer, LedgerPosition};
 use crate::sale::SaleName;
 use crate::schedule::Schedule;
@@ -13,7 +14,8 @@ use crate::wire_type::{flags_where, layouts};
 pub(crate) const AVAILABILITIES_MAX: usize = 512;
 
 /// The units and the terms that a new order of a product meets as of `at`. They are those of a drop
-/// while it offers the product. Times and limits are those of a user without a tier.
+/// while it offers the product, unless it has usual orders. Times and limits are those of a user
+/// without a tier.
 #[derive(Clone, Copy, Debug, Default, PartialEq, Eq)]
 #[non_exhaustive]
 pub struct ProductAvailability {
@@ -39,6 +41,8 @@ pub struct ProductAvailability {
     pub is_drop: bool,
     /// Whether staff have paused it.
     pub is_paused: bool,
+    /// What an item meets that asks for the deal, if one runs or is still to come.
+    pub deal: Option<DealOffer>,
     /// When this was true.
     pub at: LedgerPosition,
 }
@@ -109,6 +113,7 @@ impl AvailabilityReply {
             sale: Some(self.sale).filter(SaleName::is_valid),
             is_drop: self.flags.get() & IS_DROP != 0,
             is_paused: self.flags.get() & IS_PAUSED != 0,
+            deal: None,
             at: self.answer.as_of(),
         })
     }

@@ -27,6 +27,7 @@ use crate::consumer_request::{
     AckItem, DeadLetterItem, FetchItem, MemberItem, NakItem, QueryStreamItem,
 };
 use crate::consumer_response::{DeadLetterReply, DeliveryHeader, GroupReply, MemberReply};
+use crate::deal::DealReply;
 use crate::definition::RecordCatalogueItem;
 use crate::door::{ExchangeItem, ExchangeReply};
 use crate::drops::{
@@ -79,10 +80,10 @@ operations! {
 
     /// Like HoldCart, for a cart that is one purchase. Its holds have references.
     HoldPurchase = 0x08, since 5: [CartItem], ITEMS_MAX => Answer, Each;
-        [Buy], Write(AllRequests), texts REQUEST => NONE;
+        [Buy], Write(AllRequests), texts REQUEST => OF_ROUND;
     /// Like HoldPurchase, with a ticket.
     HoldPurchaseWithTicket = 0x09, since 5: [TicketCartItem], ITEMS_MAX => Answer, Each;
-        [Buy], Write(AllRequests), texts REQUEST => NONE;
+        [Buy], Write(AllRequests), texts REQUEST => OF_ROUND;
     /// Says that a payment is under way, so that its goods stay held.
     AnnouncePayment = 0x0A, since 5: [PayingItem], ITEMS_MAX => Answer, Each;
         [Buy], Write(ExistingReservations), texts TRACED => NONE;
@@ -97,6 +98,9 @@ operations! {
         [Returns], Write(AllRequests), texts RETURN => NONE;
     /// Reads what has become of the last ticket that a line has given to a user.
     QueryTurn = 0x0E, since 5: [TurnItem], LINE_ITEMS_MAX => Answer, Each; [Buy, Support], Read;
+    /// Like QueryAvailability, with the running or next deal of the product.
+    QueryDeal = 0x0F, since 5: [ProductIdItem], AVAILABILITIES_MAX => DealReply, Each;
+        [Buy, Support], Read, texts PRODUCT => NONE;
     /// Reserves units.
     Reserve = 0x10, since 1: [ReserveItem], ITEMS_MAX => Answer, Each;
         [Buy], Write(AllRequests), texts REQUEST => NONE;

@@ -6,11 +6,13 @@
 //!
 //! This module is internal to Sluice.
 
+mod item;
 mod status;
 
 use std::borrow::Cow;
 use std::time::Duration;
 
+pub use self::item::{CartItemReport, ItemReport};
 pub use self::status::{ReportStatus, StatusClass};
 use crate::line::order::late_position;
 use crate::line::{Place, WishObstacle};
@@ -324,36 +326,16 @@ report_fields! {
     reference: String,
     /// The provider's id of the payment.
     payment: String,
+    /// Why staff have placed the order past the rules for buyers.
+    staff_reason: String,
     /// Until when the cart can grow without a further ticket.
     turn_ends_ms: u64,
     /// The drop whose waiting room can give the ticket that a purchase lacks.
     room: String,
     /// The path of its waiting page at a door. Add `?to=` with the page to come back to.
     wait_path: String,
-}
-
-/// Why one item of a basket or of a return was refused.
-#[derive(Clone, Debug, PartialEq, Eq)]
-#[cfg_attr(feature = "json", derive(serde::Serialize, schemars::JsonSchema))]
-pub struct ItemReport {
-    /// The number of the item in the request, from 1.
-    pub item: u16,
-    /// The name or the number of its product.
-    pub product: NumberOrText,
-    /// The reason.
-    pub status: ReportStatus,
-    /// The units of the product that the user may take, unless it is unlimited or unknown.
-    #[cfg_attr(feature = "json", serde(skip_serializing_if = "Option::is_none"))]
-    pub free: Option<u64>,
-    /// The most units for one user.
-    #[cfg_attr(feature = "json", serde(skip_serializing_if = "Option::is_none"))]
-    pub limit: Option<u64>,
-    /// The sold units that can still come back.
-    #[cfg_attr(feature = "json", serde(skip_serializing_if = "Option::is_none"))]
-    pub returnable: Option<u64>,
-    /// The product that lacks the units or has the limit, if this item draws on it.
-    #[cfg_attr(feature = "json", serde(skip_serializing_if = "Option::is_none"))]
-    pub drawn_product: Option<NumberOrText>,
+    /// The items of a purchase that is held, each with its drop.
+    items: Vec<CartItemReport>,
 }
 
 impl Report {

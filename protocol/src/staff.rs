@@ -79,7 +79,11 @@ layouts! {
         quantity: U32 => u32,
         /// The tier of the user. A ticket that a line has issued to the user replaces it.
         tier: u8 => u8,
-        reserved: [u8; 3] as WireForm::Reserved,
+        flags: u8 {
+            /// It is the item of a purchase that asks for the deal. This needs version 5.
+            const ASKS_DEAL: u8 = 1;
+        },
+        reserved: [u8; 2] as WireForm::Reserved,
     }
 
     /// The reply to QueryPurchase. Everything after the answer is zero unless the answer is `Done`.
@@ -151,7 +155,25 @@ impl PurchaseItem {
     /// Creates the item.
     pub fn new(product: ProductId, user: UserId, quantity: u32, tier: u8) -> Self {
         let product = product.0.into();
-        Self { product, user: user.0.into(), quantity: quantity.into(), tier, reserved: [0; 3] }
+        Self {
+            product,
+            user: user.0.into(),
+            quantity: quantity.into(),
+            tier,
+            flags: 0,
+            reserved: [0; 2],
+        }
+    }
+
+    /// Lets the item ask for the deal.
+    #[must_use]
+    pub fn with_deal(self, asks: bool) -> Self {
+        Self { flags: if asks { ASKS_DEAL } else { 0 }, ..self }
+    }
+
+    /// Whether it asks for the deal.
+    pub fn asks_deal(&self) -> bool {
+        self.flags & ASKS_DEAL != 0
     }
 }
 

@@ -5,7 +5,8 @@
 
 use std::borrow::Cow;
 
-use sluice_protocol::report::{NumberOrText, Report, ReportStatus as Is};
+use sluice_protocol::deal::Binding;
+use sluice_protocol::report::{ItemReport, NumberOrText, Report, ReportStatus as Is};
 use sluice_protocol::ticket::TicketFault;
 
 pub(crate) const PAID: &str = "This order is paid already.";
@@ -49,6 +50,7 @@ pub(crate) fn shortage_sentence(product: Option<&str>, free: u64, held: u64) -> 
 }
 
 fn sentence(report: &Report) -> Cow<'static, str> {
+    let asks_deal = causing_item(report).is_some_and(|item| item.asks_deal);
     Cow::Borrowed(match report.status {
         Is::Sold => sold_sentence(report.returned.unwrap_or(0), report.returnable.unwrap_or(0)),
         Is::Paid | Is::Confirmed => PAID,
@@ -56,7 +58,9 @@ fn sentence(report: &Report) -> Cow<'static, str> {
         Is::Insufficient | Is::SoldOut => return shortage_of(report).into(),
         Is::LimitReached => return limit_sentence(report),
         Is::NotOpen if report.paused.is_some() => PAUSED,
+        Is::NotOpen if asks_deal => "The deal has not started yet.",
         Is::NotOpen => NOT_OPEN,
+        Is::Closed if asks_deal => "This deal is no longer offered.",
         Is::Closed => CLOSED,
         Is::UnknownProduct => UNKNOWN_PRODUCT,
         Is::Banned => "We cannot accept this order.",
@@ -75,15 +79,37 @@ fn sentence(report: &Report) -> Cow<'static, str> {
     })
 }
 
+pub(crate) fn binding_of(item: &ItemReport) -> Option<Binding> {
+    Binding::ALL.iter().copied().find(|binds| Some(binds.name()) == item.binds)
+}
+
+fn causing_item(report: &Report) -> Option<&ItemReport> {
+    report.failed_items.iter().flatten().find(|item| item.status == report.status)
+}
+
 fn shortage_of(report: &Report) -> String {
-    let item = report.failed_items.iter().flatten().find(|item| item.status == report.status);
+    let item = causing_item(report);
     let product = item.and_then(|item| match &item.product {
         NumberOrText::Text(name) => Some(name.as_str()),
         NumberOrText::Number(_) => None,
     });
     // The number of the whole report can be that of a bundle's part.
-    let free = item.and_then(|item| item.free).or(report.free);
-    shortage_sentence(product, free.unwrap_or(0), report.held.unwrap_or(0))
+    let free = item.and_then(|item| item.free).or(report.free).unwrap_or(0);
+    let held = report.held.unwrap_or(0);
+    let name = product.unwrap_or("this item");
+    match item.and_then(binding_of) {
+        Some(Binding::Presale) if free == 0 => {
+            format!("Sorry, the presale of {name} is taken. More comes with the public sale.")
+        }
+        Some(Binding::Kept) if free == 0 => {
+            format!("Sorry, the rest of {name} is kept for a deal.")
+        }
+        // The buyer of an item that does not ask may know of no deal.
+        Some(Binding::Quota | Binding::SharedQuota) if item.is_some_and(|it| it.asks_deal) => {
+            shortage_sentence(Some(&format!("the deal on {name}")), free, held)
+        }
+        _ => shortage_sentence(product, free, held),
+    }
 }
 
 fn limit_sentence(report: &Report) -> Cow<'static, str> {

@@ -1,12 +1,15 @@
 //! The outcome of a request for a cart, with the order that the cart has.
 
-use sluice_protocol::ReservationKey;
 use sluice_protocol::outcome::Outcome;
 use sluice_protocol::payment::Reference;
-use sluice_protocol::report::{Report, ReportStatus};
+use sluice_protocol::report::{CartItemReport, Report, ReportStatus};
+use sluice_protocol::text::TextFields;
+use sluice_protocol::{DropRound, ReservationKey};
 
 use super::buyer_message::for_buyer;
-use super::itemised::{FailedItem, add_failed_items};
+use super::itemised::{FailedItem, add_failed_items, as_named};
+use crate::Cart;
+use crate::shop::ShownItem;
 
 /// The result of holding or confirming a cart.
 #[derive(Clone, Debug, PartialEq, Eq)]
@@ -36,10 +39,29 @@ pub struct CartResult<O> {
     /// Until when a purchase can grow without a further ticket.
     #[doc(hidden)]
     pub turn_ends_ms: Option<u64>,
+    /// The items of a purchase that is held.
+    #[doc(hidden)]
+    pub items: Vec<ShownItem>,
     pub(crate) is_purchase: bool,
 }
 
 impl<O: Outcome> CartResult<O> {
+    /// Sets the items. `texts` gives the texts of the answer to each.
+    #[doc(hidden)]
+    #[inline]
+    pub fn with_items<'a>(mut self, cart: &Cart, texts: impl Fn(usize) -> TextFields<'a>) -> Self {
+        if self.reference.is_some() {
+            let items = cart.items.iter().enumerate().map(|(nth, (product, quantity))| ShownItem {
+                product: product.clone(),
+                quantity: *quantity,
+                returned: 0,
+                round: DropRound::from_text(texts(nth).round),
+            });
+            self.items = items.collect();
+        }
+        self
+    }
+
     #[doc(hidden)]
     pub fn report(&self) -> Report {
         let report = self.details.explain_refusal(self.outcome.report());
@@ -59,6 +81,9 @@ impl<O: Outcome> CartResult<O> {
             }
             report.reference = self.reference.map(|reference| reference.to_string());
             report.turn_ends_ms = self.turn_ends_ms;
+            let item =
+                |it: &ShownItem| CartItemReport::new(as_named(&it.product), it.quantity, it.round);
+            report.items = (!self.items.is_empty()).then(|| self.items.iter().map(item).collect());
             report = for_buyer(report);
         }
         if self.is_forgotten_early { report.with_forgotten_early() } else { report }

@@ -1,5 +1,6 @@
 //! The outcome of a basket or of a return, with the items that have caused a refusal.
 
+use sluice_protocol::deal::Binding;
 use sluice_protocol::outcome::{Outcome, OutcomeDetails};
 use sluice_protocol::report::{ItemReport, NumberOrText, Report, ReportStatus};
 use sluice_protocol::{Answer, ProductKey, ReservationId};
@@ -33,6 +34,9 @@ pub struct FailedItem<O> {
     pub free: Option<u64>,
     /// The product that lacks the units or has the limit, if this item draws on it.
     pub drawn_product: Option<ProductKey>,
+    /// What has too few units, if the request is a purchase.
+    pub binds: Option<Binding>,
+    pub(crate) asks_deal: bool,
     pub(crate) refusing_draw: Option<usize>,
     quantity: u32,
 }
@@ -54,6 +58,8 @@ impl<O: Outcome> Itemised<O> {
                 outcome: O::from_answer_about(id, answer)?,
                 free: answer.free_units_of_line(),
                 drawn_product: None,
+                binds: answer.binding(),
+                asks_deal: false,
                 refusing_draw: answer.refusing_draw(),
                 quantity,
             })
@@ -82,7 +88,17 @@ impl<O: Outcome> FailedItem<O> {
         let product = as_named(&self.product);
         let free = self.free;
         let drawn_product = self.drawn_product.as_ref().map(as_named);
-        ItemReport { item, product, status, free, limit, returnable, drawn_product }
+        ItemReport {
+            item,
+            product,
+            status,
+            free,
+            limit,
+            returnable,
+            drawn_product,
+            binds: self.binds.map(Binding::name),
+            asks_deal: self.asks_deal,
+        }
     }
 
     /// Adds to the report of the whole request what its status and its numbers do not show.
@@ -100,6 +116,9 @@ impl<O: Outcome> FailedItem<O> {
                 {most_ms} ms. Lower the one, or raise the other."
             ));
         }
+        if let Some(cause) = self.binds.and_then(shortage_cause) {
+            return report.detail(format!("{product} has too few units: {cause}"));
+        }
         let would_fit_alone = self.free >= Some(self.quantity.into());
         if own.status == ReportStatus::Insufficient
             && would_fit_alone
@@ -113,7 +132,22 @@ impl<O: Outcome> FailedItem<O> {
     }
 }
 
-fn as_named(product: &ProductKey) -> NumberOrText {
+/// `None` for the stock, which the status explains.
+fn shortage_cause(binds: Binding) -> Option<&'static str> {
+    Some(match binds {
+        Binding::Quota => {
+            "its quota in the drop binds. A higher quota helps, and a restock does not."
+        }
+        Binding::SharedQuota => "the quota of the whole drop binds. A higher one helps.",
+        Binding::Presale => "the presale binds. The rest of the quota sells from the public start.",
+        Binding::Capacity => "a capacity binds. A higher one helps.",
+        Binding::Kept => "a drop keeps the others. A restock helps, or a lower quota of that drop.",
+        Binding::SetAside => "the others are for another tier, or are promised to admitted buyers.",
+        _ => return None,
+    })
+}
+
+pub(super) fn as_named(product: &ProductKey) -> NumberOrText {
     NumberOrText::new(product.id().0, product.text())
 }
 

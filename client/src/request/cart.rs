@@ -27,6 +27,9 @@ pub struct Cart {
     last: Option<ReservationKey>,
     user: UserKey,
     pub(crate) items: Vec<(ProductKey, u32)>,
+    /// The products whose items ask for the deal, and the positions of further items that do.
+    deals: Vec<ProductKey>,
+    deal_items: Vec<usize>,
     pub(crate) stamp: CartStamp,
     pub(crate) is_passed_on: bool,
     pub(crate) is_purchase: bool,
@@ -46,6 +49,8 @@ impl Cart {
             last: None,
             user: user.into(),
             items: Vec::new(),
+            deals: Vec::new(),
+            deal_items: Vec::new(),
             stamp: CartStamp::None,
             is_passed_on: false,
             is_purchase: false,
@@ -66,6 +71,19 @@ impl Cart {
         let wanted = items.into_iter().filter(|(_, quantity)| *quantity > 0);
         self.items.extend(wanted.map(|(product, quantity)| (product.into(), quantity)));
         self
+    }
+
+    /// Lets the items of these products ask a [`Shop`](crate::Shop) for the deal. They then get it
+    /// or a refusal, and never the usual terms. A product without an item is ignored.
+    pub fn with_deals(self, products: impl IntoIterator<Item = impl Into<ProductKey>>) -> Self {
+        Self { deals: products.into_iter().map(Into::into).collect(), ..self }
+    }
+
+    /// Adds one item that asks for the deal, whatever other items of its product do.
+    #[doc(hidden)]
+    pub fn deal_item(mut self, product: impl Into<ProductKey>, quantity: u32) -> Self {
+        self.deal_items.extend((quantity > 0).then_some(self.items.len()));
+        self.item(product, quantity)
     }
 
     /// Names a number from 1 that your shop raises with each edit, and when the user changes. A
@@ -159,6 +177,14 @@ impl Cart {
     /// Returns the id of the cart's first order, under which the ledger finds the cart.
     pub fn first_id(&self) -> ReservationId {
         self.first.id()
+    }
+
+    #[inline]
+    pub(crate) fn asks_deal(&self, nth: usize) -> bool {
+        let item = self.items.get(nth);
+        item.is_some_and(|(product, _)| {
+            self.deals.contains(product) || self.deal_items.contains(&nth)
+        })
     }
 
     pub(crate) fn order_id(&self, number: u16) -> ReservationKey {
@@ -274,10 +300,11 @@ impl CartCall<'_> {
         let count = if self.confirms { cart.items.len() } else { cart.frame_items() };
         let items = cart.items.iter().map(|(product, quantity)| (product.id(), *quantity));
         let nothing = std::iter::repeat_n((ProductId(0), 0), count - cart.items.len());
-        items.chain(nothing).map(move |(product, quantity)| {
+        items.chain(nothing).enumerate().map(move |(nth, (product, quantity))| {
             let mut reserve = ReserveItem::new(self.id(), product, cart.user.id(), quantity);
             reserve.attempt = attempt;
             CartItem::new(reserve, count as u8, self.stamp, cart.hold_ms.unwrap_or(0))
+                .with_deal(!self.confirms && cart.asks_deal(nth))
         })
     }
 }

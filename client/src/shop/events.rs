@@ -2,8 +2,8 @@
 
 use super::Shop;
 use crate::{
-    ConsumeError, ConsumerMessage, Event, EventType, ProductKey, Reference, RefundCause, RefundDue,
-    ReplacementKind, ReservationKey, Texts, UserKey,
+    ConsumeError, ConsumerMessage, DropRound, Event, EventType, ProductKey, Reference, RefundCause,
+    RefundDue, ReplacementKind, ReservationKey, Texts, UserKey,
 };
 
 /// What the handler of [`Shop::consume`] gets.
@@ -42,6 +42,8 @@ pub struct OrderMovement {
     pub product: ProductKey,
     /// The units.
     pub quantity: u64,
+    /// The drop and the slot whose deal it has. `None` on the usual terms.
+    pub round: Option<DropRound>,
     /// The note of the order.
     pub note: Option<Vec<u8>>,
     /// What was paid for, if a `Shop` has made the hold.
@@ -126,6 +128,7 @@ impl OrderMovement {
             user: texts.user_key(event.user),
             product: texts.product_key(event.product),
             quantity: event.quantity,
+            round: texts.round(),
             note: texts.note().map(<[u8]>::to_vec),
             reference: texts.reference(),
             payment: texts.payment().map(str::to_owned),

@@ -152,6 +152,7 @@ impl Shop {
                 HoldResult::Held {
                     reference,
                     order,
+                    items: result.items,
                     deadline_ms,
                     turn_ends_ms: result.turn_ends_ms,
                 }

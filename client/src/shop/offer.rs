@@ -9,7 +9,7 @@ use super::{RefusalReason, Shop, ShopRefusal};
 use crate::entrances::EntranceCache;
 use crate::outcome::buyer_message::{CLOSED, NOT_OPEN, PAUSED, UNKNOWN_PRODUCT, shortage_sentence};
 use crate::read_cache::ReadCache;
-use crate::{Error, ProductAvailability, ProductKey};
+use crate::{DealOffer, Error, ProductAvailability, ProductKey};
 
 /// How long the settings of a sale are reused. So a call in a rush costs one request.
 const AGE_MAX: Duration = Duration::from_millis(250);
@@ -33,6 +33,8 @@ pub enum OfferResult {
         room: Option<String>,
         /// How long a turn lasts, if this room gives turns.
         turn_ms: Option<u32>,
+        /// What an item meets that asks for the deal, if one runs or is still to come.
+        deal: Option<DealOffer>,
     },
     /// Such a user cannot.
     #[non_exhaustive]
@@ -45,6 +47,8 @@ pub enum OfferResult {
         opens_ms: Option<u64>,
         /// The drop, if it sells through a waiting room.
         room: Option<String>,
+        /// What an item meets that asks for the deal, if one runs or is still to come.
+        deal: Option<DealOffer>,
     },
 }
 
@@ -67,12 +71,14 @@ impl Shop {
         let found = self.availability(&product).await?;
         let entrance = self.cache.entrances.get(&self.client, &found.unwrap_or_default()).await?;
         let room = entrance.room.map(|name| name.to_string());
+        let deal = found.and_then(|found| found.deal);
         let not_on_sale = |reason, message: &str, opens_ms| {
             Ok(OfferResult::NotOnSale {
                 reason,
                 message: message.to_owned(),
                 opens_ms,
                 room: room.clone(),
+                deal,
             })
         };
         let Some(found) = found else {
@@ -101,6 +107,7 @@ impl Shop {
             needs_ticket: entrance.needs_ticket,
             room,
             turn_ms: entrance.turn_ms,
+            deal,
         })
     }
 
@@ -123,7 +130,9 @@ impl Shop {
     /// A failed read must not hide the pause.
     async fn pause_message(&self, product: &ProductKey) -> Option<String> {
         let read = async {
-            let sale = self.availability(product).await?.and_then(|found| found.sale);
+            let found = self.availability(product).await?.unwrap_or_default();
+            let sale =
+                if found.is_paused { found.sale } else { found.deal.map(|it| it.round.drop) };
             let Some(sale) = sale else { return Ok(None) };
             Ok(self.client.drop_state(sale.as_str()).await?.and_then(|state| state.pause_message))
         };

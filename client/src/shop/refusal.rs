@@ -2,8 +2,8 @@
 
 use sluice_protocol::report::{NumberOrText, Report, ReportStatus};
 
-use crate::outcome::buyer_message::for_buyer;
-use crate::{Error, ProductKey};
+use crate::outcome::buyer_message::{binding_of, for_buyer};
+use crate::{Binding, Error, ProductKey};
 
 /// Why a call has changed nothing.
 #[derive(Clone, Debug, PartialEq, Eq)]
@@ -35,6 +35,8 @@ pub struct ItemRefusal {
     pub reason: RefusalReason,
     /// The most units that it could have, if that is known.
     pub free: Option<u64>,
+    /// What has too few units, if the reason is `Insufficient`.
+    pub binds: Option<Binding>,
 }
 
 /// The reason of a refusal, or why a product is not on sale. Its text is that of the HTTP port.
@@ -91,6 +93,7 @@ impl ShopRefusal {
         let Report { failed_items, message, opens_ms, retry_after_ms, room, wait_path, .. } =
             report;
         let items = failed_items.into_iter().flatten().map(|item| {
+            let binds = binding_of(&item);
             let product = match item.product {
                 NumberOrText::Number(number) => number.into(),
                 NumberOrText::Text(name) => name.into(),
@@ -99,6 +102,7 @@ impl ShopRefusal {
                 product,
                 reason: reason_of(item.status).unwrap_or(reason),
                 free: item.free,
+                binds,
             }
         });
         let message = message.unwrap_or_default();

@@ -2,8 +2,8 @@
 
 use super::refusal::ShopRefusal;
 use crate::{
-    ProductKey, Reference, RefundCause, ReservationKey, ReservationState, UnknownCause, UserKey,
-    WholeOrder,
+    DropRound, ProductKey, Reference, RefundCause, ReservationKey, ReservationState, UnknownCause,
+    UserKey, WholeOrder,
 };
 
 /// The result of [`Shop::hold`](super::Shop::hold).
@@ -18,6 +18,8 @@ pub enum HoldResult {
         reference: Reference,
         /// The id of the order, such as `cart-1#1`.
         order: ReservationKey,
+        /// The items of the cart. Give those with a round the price of its drop.
+        items: Vec<ShownItem>,
         /// When the hold expires, in milliseconds since 1970.
         deadline_ms: u64,
         /// Until when the cart can grow without a further ticket, if it has a turn.
@@ -173,6 +175,8 @@ pub struct ShownItem {
     pub quantity: u32,
     /// Those of them that have come back.
     pub returned: u32,
+    /// The drop and the slot whose deal it has. `None` on the usual terms.
+    pub round: Option<DropRound>,
 }
 
 impl ShownCart {
@@ -185,6 +189,7 @@ impl ShownCart {
             product: item.product_key(),
             quantity: item.quantity,
             returned: item.returned,
+            round: item.texts.round(),
         });
         let items = items.collect();
         match state {

@@ -182,6 +182,7 @@ pub fn calls_in(items: RequestItems<'_>, texts: &TextList) -> Option<Vec<FrameCa
         | R::JoinAtDoor(_)
         | R::BanAddress(_)
         | R::QueryAvailability(_)
+        | R::QueryDeal(_)
         | R::ListKeyLimits(_)
         | R::ReadDrop(_)
         | R::SignTicket(_)

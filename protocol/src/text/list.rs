@@ -158,6 +158,18 @@ impl TextList {
         }
     }
 
+    /// Gives the items that have no texts those which they have in `other`.
+    #[inline]
+    pub fn merge(&mut self, other: Self) {
+        if self.is_empty() {
+            *self = other;
+        } else if !other.is_empty() {
+            let either =
+                |nth| if self.get(nth).is_empty() { other.get(nth) } else { self.get(nth) };
+            *self = (0..self.starts.len().max(other.starts.len())).map(either).collect();
+        }
+    }
+
     /// Appends the entries of `count` items, also if none has a text.
     pub fn encode(&self, count: usize, out: &mut Vec<u8>) {
         out.extend_from_slice(&self.bytes);

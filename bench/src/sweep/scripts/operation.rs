@@ -40,6 +40,7 @@ pub(super) fn manage_products(shop: &mut SweepShop) -> SweepResult {
     shop.time_done(R::SetReturnTerms(&[ReturnTermsItem::new(product, Some(1000), None)]))?;
     shop.time_done(R::QueryReturnTerms(&[id]))?;
     shop.time_done(R::QueryAvailability(&[id]))?;
+    shop.time_done(R::QueryDeal(&[id]))?;
     shop.time_done(R::Seal(&[id]))?;
     shop.time_done(R::Retire(&[id]))?;
 

@@ -14,6 +14,7 @@
 //!
 //! Deliberately not here: the decisions that net threads make from this state.
 
+mod availability;
 mod bulletin_board;
 mod memory;
 mod read_indexes;
@@ -29,22 +30,21 @@ use std::sync::Arc;
 use std::sync::atomic::{AtomicBool, AtomicI64, AtomicU8, AtomicU64, Ordering};
 
 use arc_swap::ArcSwapOption;
-use sluice_protocol::availability::ProductAvailability;
 use sluice_protocol::line::LineView;
 pub use sluice_protocol::operation::WriteLevel;
 use sluice_protocol::response::LedgerPosition;
 use sluice_protocol::sale::{RateLimit, RateScope, SaleName};
 use sluice_protocol::ticket::TicketKey;
-use sluice_protocol::{Answer, NodeId, ProductId, ProductKey, ReservationId};
+use sluice_protocol::{Answer, NodeId, ProductId, ReservationId};
 
 use crate::fault::mutant;
 use crate::gate::{
-    AppliedCell, AppliedPosition, BannedUsers, Gate, ProductRules, ProductStateCell, PublishedLine,
+    AppliedCell, AppliedPosition, BannedUsers, Gate, ProductStateCell, PublishedLine,
     PublishedLines, PublishedSale, UserBucket, UserBuckets,
 };
 use crate::hash_key::HashKey;
 use crate::ledger::key_reader::{KeyReader, LedgerKeys};
-use crate::ledger::{Ledger, LedgerSale, PaddedUsers, ProductOnSale, ProductState};
+use crate::ledger::{Ledger, LedgerSale, PaddedUsers};
 use crate::refusal_memory::{RefusalLimits, RefusalMemory};
 use crate::stream::{EventStream, RecentEvents};
 use crate::time::Moment;
@@ -323,31 +323,6 @@ impl PublishedState {
         }
     }
 
-    /// What a new order of a product meets, as of the applied index of this node or a later one. It
-    /// is only for display.
-    pub fn availability(&self, key: &ProductKey) -> Option<ProductAvailability> {
-        let at = self.applied();
-        let products = self.products.pin();
-        let name = key.text().map(str::as_bytes);
-        let id = name.map_or(Some(key.id()), |name| self.product_names.pin().get(name).copied());
-        let cell = match id {
-            Some(id) => products.get(&id)?,
-            None => {
-                products.get(&ProductKey::padded_number(name?)?).filter(|it| it.predates_names)?
-            }
-        };
-        let mut rules = None;
-        let state = cell.read_with_rules(&mut rules).to_product_state(id.unwrap_or(key.id()));
-        let mut found = on_sale(state, rules.as_deref()).availability(at);
-        for (id, units) in rules.iter().flat_map(|rules| &rules.components) {
-            let mut rules = None;
-            let Some(cell) = products.get(id) else { continue };
-            let state = cell.read_with_rules(&mut rules).to_product_state(*id);
-            on_sale(state, rules.as_deref()).limit_bundle(&mut found, *units);
-        }
-        Some(found)
-    }
-
     /// Whether a sale exists, as of the applied index of this node.
     pub fn has_sale(&self, name: SaleName) -> bool {
         self.sales.pin().contains_key(&name)
@@ -458,9 +433,4 @@ impl PublishedState {
         keys.may_contain_id(id.0)
             || id.created_ms().is_some_and(|ms| ms < self.id_horizon_ms.load(Ordering::Acquire))
     }
-}
-
-fn on_sale(state: ProductState, rules: Option<&ProductRules>) -> ProductOnSale<'_> {
-    let sale = rules.and_then(|rules| rules.sale.as_ref()).map(|sale| &*sale.source);
-    ProductOnSale { state, tiers: rules.map(|rules| &rules.tiers), sale }
 }

@@ -93,6 +93,8 @@ pub enum ReplicaOperation {
     ReadProducts(Vec<ProductId>),
     /// Reads what new orders of these products would meet.
     ReadAvailability(Vec<ProductId>),
+    /// The same, with their deals.
+    ReadDeals(Vec<ProductId>),
     /// Reads the last restore, and what it has added to these products.
     ReadRestore(Vec<ProductId>),
     /// Asks the nodes that a paused cluster replaces. The server does it, because it needs I/O.
@@ -318,6 +320,8 @@ pub struct ReplicaRequest {
     /// longer in `item_indexes`. The other items are proposed to the log. All of them return
     /// together, because the frontend expects each request back exactly once.
     pub answered_early: Vec<(u16, Answer)>,
+    /// The rounds of the items that purchases hold, by their index in the frame.
+    pub rounds: TextList,
     /// The results. Empty until the replica has answered.
     pub reply_items: ReplyItems,
 }
@@ -332,6 +336,7 @@ impl ReplicaRequest {
             ReplicaOperation::ReadReservations(ids) => ids.len(),
             ReplicaOperation::ReadProducts(ids)
             | ReplicaOperation::ReadAvailability(ids)
+            | ReplicaOperation::ReadDeals(ids)
             | ReplicaOperation::ReadRestore(ids)
             | ReplicaOperation::ReadReturnTerms(ids) => ids.len(),
             ReplicaOperation::ReadPurchases(items) => items.len(),

@@ -22,6 +22,9 @@ pub trait EffectSink {
     /// Reports the id of the order that the next answer is about. Only a sold payment has one.
     fn on_answer_text(&mut self, _: &[u8]) {}
 
+    /// Reports the round of the item that the next answer is about, if a purchase holds it in one.
+    fn on_answer_round(&mut self, _: &[u8]) {}
+
     /// Reports a committed change of a product or a reservation. Sequences start at 1 and have no
     /// gaps during the life of the cluster.
     fn on_event(&mut self, event: LedgerEvent);

@@ -106,6 +106,7 @@ pub use carts::CartCheck;
 pub use catalogue::product_state::ProductState;
 pub use catalogue::sales::{DropMarks, LedgerSale};
 pub use catalogue::tiers::ProductTiers;
+pub use drops::{DealMarks, JointUnits};
 pub use effect::LineVisit;
 pub use image::{Image, ImageError};
 pub use lifetime::purchases::PURCHASE_BYTES;

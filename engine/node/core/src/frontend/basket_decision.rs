@@ -7,73 +7,22 @@
 
 use std::sync::Arc;
 
+use sluice_ledger::JointUnits;
 use sluice_protocol::Answer;
 use sluice_protocol::ticket::{Ticket, TicketFault};
 
 use super::access::{AccessCheck, AccessRejection, ReserveAttempt};
+use super::basket_attempt::{BasketAttempt, TicketPick};
 use super::published_view::{PublishedView, may_have_units, published_offer, skip_limits_if_short};
 use super::reserve_decision::{DecisionContext, ReserveDecision, leaves_set_aside};
 use crate::gate::{Gate, LentTokens, ProductGate, ProductRules, PublishedProductState};
 use crate::ledger::admission::check_basket;
-use crate::ledger::command::{BasketCommand, CartTerms, TicketVerdict};
+use crate::ledger::command::TicketVerdict;
 use crate::ledger::demand::{BasketDemand, ProductDemand};
 use crate::ledger::outcome::{Refusal, ToAnswer};
 
 /// The number of product gates that a net thread finds without a hash.
 const CACHED_GATES: usize = 256;
-
-/// One basket, with the results of its checks so far.
-#[derive(Clone, Debug, Default)]
-pub(super) struct BasketAttempt {
-    pub(super) items: Vec<BasketCommand>,
-    /// The id of each of its sales, with the checks of the ticket and the rate limits in that sale.
-    pub(super) sales: Vec<(u64, ReserveAttempt)>,
-    pub(super) cart: Option<CartAttempt>,
-    /// All tickets of a purchase. Empty for other requests.
-    pub(super) tickets: Vec<Ticket>,
-    pub(super) picks: Vec<TicketPick>,
-}
-
-/// The ticket that a purchase uses for one of its products.
-#[derive(Clone, Copy, Debug)]
-pub(super) struct TicketPick {
-    pub(super) product: u64,
-    /// The user whose ticket a line must have.
-    pub(super) holder: u64,
-    ticket: Ticket,
-    /// Only the ledger knows whether the ticket of a line is spent, and which cart has its turn.
-    needs_ledger: bool,
-}
-
-/// What a basket has besides, if its items are those of a cart.
-#[derive(Clone, Copy, Debug)]
-pub(super) struct CartAttempt {
-    pub(super) terms: CartTerms,
-    /// Whether it has items and the id of its first order. If this id is unknown, so is the cart.
-    pub(super) may_be_new: bool,
-}
-
-impl BasketAttempt {
-    #[inline]
-    pub(super) fn clear(&mut self) {
-        self.items.clear();
-        self.sales.clear();
-        self.tickets.clear();
-        self.picks.clear();
-    }
-
-    /// The checks in one sale so far. They start as those of `whole`.
-    fn attempt_in(&mut self, sale: u64, whole: &ReserveAttempt) -> &mut ReserveAttempt {
-        let nth = self.sales.iter().position(|(id, _)| *id == sale).unwrap_or(self.sales.len());
-        if nth == self.sales.len() {
-            self.sales.push((sale, *whole));
-        }
-        let attempt = &mut self.sales[nth].1;
-        attempt.command.id = self.items[0].reserve.id;
-        attempt.command.ticket = TicketVerdict::Absent;
-        attempt
-    }
-}
 
 /// What a net thread has read about one product.
 #[derive(Debug)]
@@ -81,9 +30,19 @@ struct SeenProduct {
     gate: Arc<ProductGate>,
     rules: Option<Arc<ProductRules>>,
     state: PublishedProductState,
+    /// Whether the rules and the state are those of a deal that other items do not get.
+    is_deal: bool,
 }
 
 impl SeenProduct {
+    fn joint(&self) -> Option<JointUnits> {
+        self.rules.as_ref()?.joint
+    }
+
+    fn lender(&self) -> &Arc<ProductGate> {
+        self.gate.lender_for(self.is_deal)
+    }
+
     fn is_in_sale_of(&self, ticket: &Ticket) -> bool {
         let sale = self.rules.as_ref().and_then(|rules| rules.sale.as_ref());
         sale.is_some_and(|sale| sale.source.name == ticket.claims().sale)
@@ -110,7 +69,7 @@ impl BasketScratch {
         (*cached == product).then(|| gate.state.slot)
     }
 
-    fn read_product(&mut self, gate: &Gate, product: u64) -> Option<SeenProduct> {
+    fn read_product(&mut self, gate: &Gate, product: u64, asks_deal: bool) -> Option<SeenProduct> {
         let cached = &mut self.gates[product as usize % CACHED_GATES];
         if cached.as_ref().is_none_or(|(cached, _)| *cached != product) {
             *cached = gate.product_gate(product.into()).map(|gate| (product, gate));
@@ -118,7 +77,10 @@ impl BasketScratch {
         let (_, gate) = cached.clone()?;
         let mut rules = None;
         let state = gate.state.read_with_rules(&mut rules);
-        Some(SeenProduct { gate, rules, state })
+        if asks_deal && let Some(deal) = rules.as_ref().and_then(|rules| rules.deal.clone()) {
+            return Some(SeenProduct { gate, state: deal.state, rules: Some(deal), is_deal: true });
+        }
+        Some(SeenProduct { gate, rules, state, is_deal: false })
     }
 }
 
@@ -140,7 +102,7 @@ impl BasketDecision<'_> {
             self.pick_tickets();
         }
         let tokens_before = self.scratch.tokens.mark();
-        let mut decision = match self.decide_from_state() {
+        let mut decision = match self.decide_from_state(gate) {
             Ok(decision) => decision,
             Err(rejection) => self.context.decide_rejected(rejection, self.whole),
         };
@@ -162,12 +124,13 @@ impl BasketDecision<'_> {
         decision
     }
 
-    fn decide_from_state(&mut self) -> Result<ReserveDecision, AccessRejection> {
+    fn decide_from_state(&mut self, gate: &Gate) -> Result<ReserveDecision, AccessRejection> {
         let at = self.context.applied;
         if self.is_change()
             || self.may_be_known_cart()
             || self.basket.picks.iter().any(|pick| pick.needs_ledger)
             || self.has_foreign_component()
+            || self.has_dependent_products()
             || self.scratch.demand.check_quantities().is_err()
         {
             return self.leave_to_replica();
@@ -186,7 +149,7 @@ impl BasketDecision<'_> {
             return Ok(ReserveDecision::CheckLedger);
         }
         self.for_ordered(|access, attempt, _| access.take_sale_token(attempt))?;
-        if self.take_tokens() || self.whole.is_retry {
+        if self.take_tokens(gate) || self.whole.is_retry {
             return Ok(ReserveDecision::Propose);
         }
         Ok(ReserveDecision::Defer)
@@ -202,6 +165,18 @@ impl BasketDecision<'_> {
         let mut components = demand.products[demand.ordered().len()..].iter();
         components
             .any(|it| it.round != 0 && demand.ordered().iter().all(|item| item.round != it.round))
+    }
+
+    /// Whether the terms or the free units of one product depend on what another takes.
+    fn has_dependent_products(&self) -> bool {
+        let BasketScratch { demand, seen, .. } = &*self.scratch;
+        if seen.len() == 1 {
+            return false;
+        }
+        if demand.products.iter().any(|wanted| wanted.as_component > 0) {
+            return seen.iter().flatten().any(|it| it.is_deal || it.joint().is_some());
+        }
+        seen.iter().flatten().filter_map(SeenProduct::joint).nth(1).is_some()
     }
 
     fn may_be_known_cart(&self) -> bool {
@@ -222,8 +197,8 @@ impl BasketDecision<'_> {
             return Ok(ReserveDecision::Defer);
         }
         self.for_ordered(|access, attempt, _| access.take_user_token(attempt))?;
-        // The replica takes those of a cart, if its hold must change.
-        if self.basket.cart.is_none() || self.whole.is_retry {
+        // The replica takes those of a new basket, and those of a cart whose hold must change.
+        if self.is_change() || self.whole.is_retry {
             self.for_ordered(|access, attempt, _| access.take_sale_token(attempt))?;
         }
         if self.whole.is_retry {
@@ -238,11 +213,16 @@ impl BasketDecision<'_> {
         scratch.gates.resize(CACHED_GATES, None);
         scratch.seen.clear();
         scratch.refusals.clear();
+        scratch.demand.is_purchase = self.basket.cart.is_some_and(|cart| cart.terms.is_purchase());
+        scratch.demand.deals.clear();
+        for nth in &self.basket.deals {
+            scratch.demand.deals.push(self.basket.items[usize::from(*nth)].reserve.product);
+        }
         let reserves = self.basket.items.iter().map(|item| &item.reserve);
         scratch.demand.begin(reserves.map(|it| (it.product, it.quantity, TicketVerdict::Absent)));
         while let Some(wanted) = scratch.demand.products.get(scratch.seen.len()) {
             let nth = scratch.seen.len();
-            let product = scratch.read_product(gate, wanted.product);
+            let product = scratch.read_product(gate, wanted.product, wanted.asks_deal);
             if let Some(product) = &product {
                 scratch.demand.products[nth].slot = Some(product.gate.state.slot);
             }
@@ -440,17 +420,20 @@ impl BasketDecision<'_> {
     }
 
     /// Takes the tokens of all products, or none. No item has failed, so all products are known.
-    fn take_tokens(&mut self) -> bool {
+    fn take_tokens(&mut self, gate: &Gate) -> bool {
         let BasketScratch { demand, seen, tokens, .. } = self.scratch;
         let products = demand.products.iter().zip(seen.iter().flatten());
         for (wanted, product) in products.clone() {
             let set_aside = product.state.free - wanted.known_offer().state.free;
-            if !leaves_set_aside(&product.gate.lender().tokens, wanted.units(), set_aside) {
+            if !leaves_set_aside(&product.lender().tokens, wanted.units(), set_aside) {
                 return false;
             }
         }
+        let joint = products.clone().find_map(|(wanted, product)| {
+            Some((gate.joint_gate(product.joint()?)?, wanted.units() as u32))
+        });
         let wanted =
-            products.map(|(it, product)| (Arc::clone(product.gate.lender()), it.units() as u32));
-        tokens.take_all(self.context.stripe, wanted)
+            products.map(|(it, product)| (Arc::clone(product.lender()), it.units() as u32));
+        tokens.take_all(self.context.stripe, wanted.chain(joint))
     }
 }

@@ -10,7 +10,8 @@ use sluice_protocol::ticket::Ticket;
 use sluice_protocol::{Answer, Status};
 
 use super::access::ReserveAttempt;
-use super::basket_decision::{BasketAttempt, BasketDecision};
+use super::basket_attempt::BasketAttempt;
+use super::basket_decision::BasketDecision;
 use super::pending_frames::{NewFrame, PendingFrame};
 use super::reserve_decision::{DecisionContext, ReserveDecision, to_attempt};
 use super::reserve_requests::DeferredRequest;
@@ -182,6 +183,9 @@ impl Frontend {
                 }
             }
             decision => routed.route_basket(decision, attempt, basket, *item_index),
+        }
+        for nth in &basket.deals {
+            self.pending_frames[frame].deals.push(*item_index + nth);
         }
         true
     }

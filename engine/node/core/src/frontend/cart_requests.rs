@@ -13,7 +13,7 @@ use sluice_protocol::ticket::Ticket;
 
 use super::Frontend;
 use super::access::{BOUND_EARLIEST_MS, ReserveAttempt};
-use super::basket_decision::{BasketAttempt, CartAttempt};
+use super::basket_attempt::{BasketAttempt, CartAttempt};
 use super::basket_requests::{ItemRun, RunItem, to_reserve};
 use super::pending_frames::NewFrame;
 use crate::ledger::command::{BasketCommand, CartCommand, CartTerms, CommandBatch};
@@ -55,7 +55,7 @@ impl RunItem for CartItem {
             confirms: operation == Operation::ConfirmCart,
             ..reserve.into()
         };
-        let terms = CartTerms::new(self.stamp(), reserve.user);
+        let terms = CartTerms::new(self.stamp(), reserve.user).with_deal(self.asks_deal());
         let is_purchase =
             matches!(operation, Operation::HoldPurchase | Operation::HoldPurchaseWithTicket);
         CartCommand { item, terms: if is_purchase { terms.as_purchase() } else { terms } }
@@ -116,7 +116,9 @@ impl RunItem for CartItem {
         // The ledger never sees the items that only carry a ticket.
         let item_count = run.commands.len() as u8;
         basket.items.extend(run.commands.iter().map(|it| BasketCommand { item_count, ..it.item }));
-        basket.cart = Some(CartAttempt { terms, may_be_new });
+        let asking = (0..).zip(run.commands).filter(|(_, command)| command.terms.asks_deal());
+        basket.deals.extend(asking.map(|(nth, _): (u16, _)| nth));
+        basket.cart = Some(CartAttempt { terms: terms.with_deal(false), may_be_new });
         attempt
     }
 }

@@ -105,9 +105,10 @@ impl Frontend {
             Ping(()) | ExchangeBulletins(_) | QueryPurchase(_) | ListRefusals(_)
             | ListVisits(_) | LockSale(_) => false,
             QueryReservation(_) | ListReservations(_) | QueryProduct(_) | ListProducts(_)
-            | ListDraws(_) | QueryReturnTerms(_) | QueryAvailability(_) | SignTicket(_)
-            | ListSales(_) | ListSaleProducts(_) | ListTiers(_) | ListKeyLimits(_)
-            | ReadDrop(_) | ListBans(_) | QueryLine(_) | QueryCart(_) | QueryTurn(_) => false,
+            | ListDraws(_) | QueryReturnTerms(_) | QueryAvailability(_) | QueryDeal(_)
+            | SignTicket(_) | ListSales(_) | ListSaleProducts(_) | ListTiers(_)
+            | ListKeyLimits(_) | ReadDrop(_) | ListBans(_) | QueryLine(_) | QueryCart(_)
+            | QueryTurn(_) => false,
             Fetch(_) | QueryStream(_) | QueryQueuePosition(_) => false,
             ListGroups(_) | ListMembers(_) | QueryBinding(_) | ListDeadLetters(_)
             | TakeEvents(_) | ChangePool(_) | ListPending(_) | QueryPool(_) | QueryRestore(_)

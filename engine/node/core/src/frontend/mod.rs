@@ -6,7 +6,7 @@
 //! - `reserve_decision`: decides one reserve request
 //! - `access`: checks its ticket, the ban of its user, and the rate limits
 //! - `published_view`: what the rule of admission sees of the published state
-//! - `basket_requests`, `basket_decision`: the same for baskets and changes
+//! - `basket_requests`, `basket_decision`, `basket_attempt`: the same for baskets and changes
 //! - `join_requests`: decides which joins reach the log
 //! - `line_requests`: places, and claims of tickets; `door_requests`: bulletins of doors
 //! - `event_fetches`: fetches that wait for events
@@ -38,6 +38,7 @@
 //! queues, threads.
 
 mod access;
+mod basket_attempt;
 mod basket_decision;
 mod basket_requests;
 pub mod buffer_budget;
@@ -67,6 +68,7 @@ use sluice_protocol::InvalidCause;
 use sluice_protocol::consumer_response::GroupReply;
 use sluice_protocol::operation::{Effect, Operation};
 use sluice_protocol::response::LedgerPosition;
+use sluice_protocol::text::TextList;
 use sluice_protocol::{Answer, ProductId, Status};
 
 use self::basket_decision::BasketScratch;
@@ -122,6 +124,7 @@ pub struct Frontend {
     items_in_flight: usize,
     counts: FrontendCounts,
     refusal_counter: RefusalCounter,
+    deal_refusal_counter: RefusalCounter,
     /// The product gate that was used last. Consecutive requests for a popular product find it
     /// without a hash lookup.
     last_product_gate: Option<(ProductId, Arc<ProductGate>)>,
@@ -148,7 +151,8 @@ impl Frontend {
             deferred_items: 0,
             basket_scratch: BasketScratch::default(),
             has_long_wait: false,
-            refusal_counter: RefusalCounter::new(),
+            refusal_counter: RefusalCounter::new(false),
+            deal_refusal_counter: RefusalCounter::new(true),
             event_fetches: EventFetches::default(),
             outgoing: Vec::new(),
             replies: Vec::new(),
@@ -285,6 +289,7 @@ impl Frontend {
                     "the number of answers differs from the number of items"
                 );
                 let frame = &mut self.pending_frames[key];
+                frame.rounds.merge(request.rounds);
                 for (item_index, answer) in
                     request.item_indexes.into_iter().zip(answers).chain(request.answered_early)
                 {
@@ -327,6 +332,7 @@ impl Frontend {
             .map(|(key, _)| key)
             .collect();
         for key in keys {
+            let rounds = std::mem::take(&mut self.pending_frames[key].rounds);
             let (target, mut answers) = self.pending_frames.remove(key).into_parts();
             if target.operation.declaration().effect == Effect::Read {
                 answers.fill(match self.published.leader() {
@@ -334,7 +340,7 @@ impl Frontend {
                     _ => Answer::busy(BUSY_RETRY_MS),
                 });
             }
-            self.reply_answers(target, answers);
+            self.replies.push(FrameReply::with_rounds(target, answers, rounds));
         }
     }
 
@@ -433,6 +439,7 @@ impl Frontend {
             fallback_answers: Vec::new(),
             copy_keys: Vec::new(),
             answered_early,
+            rounds: TextList::new(),
             reply_items: ReplyItems::default(),
         });
         let item_count = request.initial_len();

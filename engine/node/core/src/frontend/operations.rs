@@ -85,6 +85,7 @@ impl Frontend {
             R::QueryAvailability(ids) => {
                 ReplicaOperation::ReadAvailability(each(ids, |id| id.product()))
             }
+            R::QueryDeal(ids) => ReplicaOperation::ReadDeals(each(ids, |id| id.product())),
             R::ListProducts(item) => ReplicaOperation::ListProducts {
                 from: item.first_id(),
                 limit: item.limit() as usize,

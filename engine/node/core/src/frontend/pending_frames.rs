@@ -3,6 +3,7 @@
 
 use sluice_protocol::Answer;
 use sluice_protocol::operation::Operation;
+use sluice_protocol::text::TextList;
 
 use crate::published::ItemBuyer;
 use crate::request::{FrameTexts, ReplyItems};
@@ -30,6 +31,17 @@ pub struct FrameReply {
     pub items: ReplyItems,
 }
 
+impl FrameReply {
+    pub(super) fn with_rounds(target: ReplyTarget, answers: Vec<Answer>, rounds: TextList) -> Self {
+        let items = if rounds.is_empty() {
+            ReplyItems::Answers(answers)
+        } else {
+            ReplyItems::with_texts(&answers, rounds)
+        };
+        Self { target, items }
+    }
+}
+
 /// What belongs to a frame besides its items.
 pub(super) struct NewFrame {
     pub(super) target: ReplyTarget,
@@ -49,6 +61,10 @@ pub(super) struct PendingFrame {
     /// The buyer of each item, if the node keeps its refusal for support.
     pub(super) buyers: Vec<ItemBuyer>,
     pub(super) has_baskets: bool,
+    /// The indexes of the items that ask for the deal.
+    pub(super) deals: Vec<u16>,
+    /// The rounds of the items that purchases hold.
+    pub(super) rounds: TextList,
     answers: Vec<Answer>,
     /// The number of items without an answer.
     unanswered: usize,
@@ -66,6 +82,8 @@ impl PendingFrame {
             texts,
             buyers: Vec::new(),
             has_baskets: false,
+            deals: Vec::new(),
+            rounds: TextList::new(),
             answers,
             unanswered: item_count,
         }

@@ -58,8 +58,8 @@ pub(super) enum ReserveDecision {
     /// not completed, the id is too old and a copy of the request is in flight, or the leader is
     /// handing its refusals over.
     Defer,
-    /// The product has components, or is unlimited and has a quota. So the request must be decided
-    /// like a basket.
+    /// The product has components or joint units, or is unlimited and has a quota. So the request
+    /// must be decided like a basket.
     AsBasket,
 }
 
@@ -147,7 +147,9 @@ impl DecisionContext<'_> {
         };
         let published = product_gate.state.read_with_rules(rules);
         let borrows_tokens = |rules: &ProductRules| {
-            !rules.components.is_empty() || (rules.round != 0 && product_gate.has_second_gate())
+            !rules.components.is_empty()
+                || rules.joint.is_some()
+                || (rules.round != 0 && product_gate.has_second_gate())
         };
         if rules.as_deref().is_some_and(borrows_tokens) {
             return ReserveDecision::AsBasket;

@@ -12,7 +12,7 @@ use sluice_protocol::ticket::{Ticket, TicketReserveItem};
 use sluice_protocol::{Answer, ProductId, ProductKey};
 
 use super::access::ReserveAttempt;
-use super::basket_decision::BasketAttempt;
+use super::basket_attempt::BasketAttempt;
 use super::pending_frames::{NewFrame, PendingFrame};
 use super::reserve_decision::{self, DecisionContext, ReserveDecision};
 use super::routing::{RoutedItems, RoutedRequests};
@@ -377,6 +377,7 @@ impl Frontend {
             fallback_answers: std::mem::take(&mut items.fallback_answers),
             copy_keys: std::mem::take(&mut items.copy_keys),
             answered_early: Vec::new(),
+            rounds: Default::default(),
             reply_items: ReplyItems::default(),
         });
         self.in_flight += 1;

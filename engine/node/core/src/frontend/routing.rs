@@ -4,7 +4,7 @@ use sluice_protocol::Answer;
 use sluice_protocol::response::LedgerPosition;
 
 use super::access::ReserveAttempt;
-use super::basket_decision::BasketAttempt;
+use super::basket_attempt::BasketAttempt;
 use super::reserve_decision::ReserveDecision;
 use crate::ledger::command::{BasketCommand, CartCommand, CommandBatch, ReserveCommand};
 use crate::refusal_memory::CopyKey;
@@ -135,6 +135,9 @@ impl RoutedItems {
             Some(terms) => {
                 let start = self.carts.len();
                 self.carts.extend(items.iter().map(|&item| CartCommand { item, terms }));
+                for nth in &basket.deals {
+                    self.carts[start + usize::from(*nth)].terms = terms.with_deal(true);
+                }
                 for command in &mut self.carts[start..] {
                     let product = command.item.reserve.product;
                     if let Some(pick) = basket.picks.iter().find(|pick| pick.product == product) {

@@ -25,6 +25,8 @@ impl Frontend {
     pub(super) fn reply_frame(&mut self, mut frame: PendingFrame) {
         let buyers = std::mem::take(&mut frame.buyers);
         let has_baskets = frame.has_baskets;
+        let deals = std::mem::take(&mut frame.deals);
+        let rounds = std::mem::take(&mut frame.rounds);
         let (target, answers) = frame.into_parts();
         if !buyers.is_empty() {
             let at = self.published.applied();
@@ -43,13 +45,16 @@ impl Frontend {
                         )
                     )
             };
+            for nth in deals.into_iter().map(usize::from).filter(|nth| is_own(&answers[*nth])) {
+                self.deal_refusal_counter.count(&self.published, at, &buyers[nth], &answers[nth]);
+            }
             let items = buyers.into_iter().zip(&answers).filter(|(_, answer)| is_own(answer));
             let counter = &mut self.refusal_counter;
             let items =
                 items.inspect(|(it, answer)| counter.count(&self.published, at, it, answer));
             self.published.recent_refusals.record(items, at.time_ms);
         }
-        self.reply_answers(target, answers);
+        self.replies.push(FrameReply::with_rounds(target, answers, rounds));
     }
 
     pub(super) fn list_refusals(&mut self, target: ReplyTarget, item: &UserIdItem) {

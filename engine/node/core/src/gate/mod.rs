@@ -10,6 +10,8 @@
 //! ledger, minus the units that requests in flight may take. So most reservations that the ledger
 //! would refuse are not written to the log. The ledger does not rely on the gate.
 //!
+//! A deal for which items must ask has tokens of its own, and so have [`JointUnits`].
+//!
 //! The folder also contains the state that the replica publishes: [`ProductStateCell`],
 //! [`AppliedCell`], the bans, and the buckets of the rate limits. All of it
 //! is lock-free and has no `unsafe` code. The test `interleavings` checks the tokens and the
@@ -35,6 +37,7 @@ use std::sync::atomic::Ordering::Relaxed;
 use std::sync::{Arc, OnceLock};
 
 use papaya::HashMap;
+use sluice_ledger::JointUnits;
 use sluice_protocol::ProductId;
 use sluice_protocol::drops::NO_QUOTA;
 
@@ -58,6 +61,7 @@ pub struct Gate {
     term: u64,
     stripes: usize,
     products: ProductGateMap,
+    joint: HashMap<JointUnits, Arc<ProductGate>, HashKey>,
 }
 
 /// One product at the gate of one term.
@@ -70,14 +74,41 @@ pub struct ProductGate {
     pub tokens: Tokens,
     /// The free units beyond the quota of a drop, which have no tokens. Only the replica uses it.
     withheld: AtomicU64,
-    /// An unlimited product has no tokens, so those of a quota are in a second gate. That one
-    /// counts as having [`NO_QUOTA`] free units, and only lends its tokens.
+    /// An unlimited product has no tokens, so those of a quota are in a second gate.
     of_quota: OnceLock<Arc<ProductGate>>,
+    /// The tokens for the items that ask for the deal, while others do not get it.
+    of_deal: OnceLock<Arc<ProductGate>>,
 }
 
 impl ProductGate {
     fn new(state: Arc<ProductStateCell>, tokens: Tokens) -> Arc<Self> {
-        Arc::new(Self { state, tokens, withheld: AtomicU64::new(0), of_quota: OnceLock::new() })
+        Arc::new(Self {
+            state,
+            tokens,
+            withheld: AtomicU64::new(0),
+            of_quota: OnceLock::new(),
+            of_deal: OnceLock::new(),
+        })
+    }
+
+    /// A gate that only lends its tokens. It counts as having [`NO_QUOTA`] free units, and
+    /// withholds them until [`Self::allow`].
+    fn lending(stripes: usize) -> Arc<Self> {
+        let state = Arc::new(ProductStateCell::new(PublishedProductState::default()));
+        let gate = Self::new(state, Tokens::new(stripes, Some(0)));
+        gate.withheld.store(NO_QUOTA, Relaxed);
+        gate
+    }
+
+    /// Sets the units of a gate that only lends. `None` = no limit.
+    fn allow(&self, units: Option<u64>, stripes: usize) {
+        self.follow(0, (Some(NO_QUOTA), units), stripes);
+    }
+
+    /// Like [`Self::lender`], for an item that gets a deal only because it asks, or for another.
+    #[inline]
+    pub fn lender_for(self: &Arc<Self>, is_deal: bool) -> &Arc<Self> {
+        self.of_deal.get().filter(|_| is_deal).unwrap_or_else(|| self.lender())
     }
 
     /// The gate from which a basket borrows its tokens.
@@ -97,13 +128,7 @@ impl ProductGate {
     fn follow(&self, change: i64, (free, allowed): (Option<u64>, Option<u64>), stripes: usize) {
         let Some(free) = free else {
             if allowed.is_some() || self.has_second_gate() {
-                let new = || Self::new(Arc::clone(&self.state), Tokens::new(stripes, Some(0)));
-                let second = self.of_quota.get_or_init(|| {
-                    let gate = new();
-                    gate.withheld.store(NO_QUOTA, Relaxed);
-                    gate
-                });
-                second.follow(0, (Some(NO_QUOTA), allowed), stripes);
+                self.of_quota.get_or_init(|| Self::lending(stripes)).allow(allowed, stripes);
             }
             return;
         };
@@ -132,6 +157,7 @@ impl Gate {
             term,
             stripes: stripes.next_power_of_two(),
             products: ProductGateMap::with_hasher(hash_key),
+            joint: HashMap::with_hasher(hash_key),
         }
     }
 
@@ -175,6 +201,31 @@ impl Gate {
         if let Some(product_gate) = self.products.pin().get(&product) {
             product_gate.follow(change, units, self.stripes);
         }
+    }
+
+    /// Sets the free units of a product's deal. `None` = no limit.
+    pub(crate) fn follow_deal(&self, product: ProductId, units: Option<u64>) {
+        if let Some(product_gate) = self.products.pin().get(&product) {
+            let deal = product_gate.of_deal.get_or_init(|| ProductGate::lending(self.stripes));
+            deal.allow(units, self.stripes);
+        }
+    }
+
+    pub(crate) fn follow_joint(&self, joint: JointUnits, units: u64) {
+        let new = || ProductGate::lending(self.stripes);
+        self.joint.pin().get_or_insert_with(joint, new).allow(Some(units), self.stripes);
+    }
+
+    /// Call it when a drop is removed.
+    pub(crate) fn forget_joint(&self, sale: u64) {
+        for joint in [JointUnits::Quota(sale), JointUnits::Spare(sale)] {
+            self.joint.pin().remove(&joint);
+        }
+    }
+
+    /// The gate that lends the tokens of these units.
+    pub fn joint_gate(&self, joint: JointUnits) -> Option<Arc<ProductGate>> {
+        self.joint.pin().get(&joint).cloned()
     }
 
     /// The gate of a product. The caller may keep it.

@@ -5,7 +5,7 @@
 use std::hash::BuildHasher;
 use std::sync::Arc;
 
-use sluice_ledger::DropMarks;
+use sluice_ledger::{DropMarks, JointUnits};
 use sluice_protocol::ProductId;
 use sluice_protocol::sale::{RateLimit, SaleSettings};
 use sluice_protocol::ticket::TicketKey;
@@ -29,6 +29,12 @@ pub(crate) struct ProductRules {
     pub(crate) sale_limit: u32,
     /// The lowest limit of its sale for buyer keys or periods. 0 = none.
     pub(crate) key_limit: u32,
+    /// Its own quota in its round.
+    pub(crate) quota: Option<u64>,
+    /// What its orders share with those of other products.
+    pub(crate) joint: Option<JointUnits>,
+    /// What an item meets instead that asks for the deal.
+    pub(crate) deal: Option<Arc<ProductRules>>,
 }
 
 impl ProductRules {

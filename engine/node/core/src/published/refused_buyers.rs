@@ -61,6 +61,7 @@ pub(crate) struct RefusalCounter(Box<[CountedProduct; CACHED_PRODUCTS]>);
 /// Where the refusals of a product count at one log index.
 #[derive(Debug, Default)]
 struct CountedProduct {
+    asks_deal: bool,
     product: u64,
     index: u64,
     key: Option<SketchKey>,
@@ -107,8 +108,12 @@ impl BuyerSketches {
 }
 
 impl RefusalCounter {
-    pub(crate) fn new() -> Self {
-        Self(Box::new(std::array::from_fn(|_| CountedProduct::default())))
+    /// A counter is either for the items that ask for the deal, or for all items.
+    pub(crate) fn new(asks_deal: bool) -> Self {
+        Self(Box::new(std::array::from_fn(|_| CountedProduct {
+            asks_deal,
+            ..CountedProduct::default()
+        })))
     }
 
     /// Counts the buyer if the answer is a refusal. `at` is the applied position.
@@ -140,6 +145,7 @@ impl CountedProduct {
         if let Some(cell) = published.products.pin().get(&ProductId(product)) {
             cell.read_with_rules(&mut rules);
         }
+        let rules = if self.asks_deal { rules.and_then(|it| it.deal.clone()) } else { rules };
         let rules = rules.filter(|rules| rules.sale.is_some());
         let key = rules.map(|it| (it.sale_id(), it.marks().map(|marks| marks.front_round)));
         if key != self.key || self.sketches.iter().any(|it| it.is_replaced.load(Relaxed)) {

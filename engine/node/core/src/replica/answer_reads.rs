@@ -113,7 +113,9 @@ impl Replica {
                 refusals: &self.applied.published().refusals,
                 gate: self.leadership.gate().map(Arc::as_ref),
                 clock_ms: self.applied.published().ledger_clock_ms(now),
-                take_sale_token: &|product, user| self.take_sale_token(product, user, now),
+                take_sale_token: &|product, asks_deal, user| {
+                    self.take_sale_token(product, asks_deal, user, now)
+                },
             };
             check.answer(&mut request);
             if request.is_empty() {
@@ -126,8 +128,16 @@ impl Replica {
     }
 
     /// Takes a token from the rate limit of the product's sale, if it has one.
-    fn take_sale_token(&self, product: u64, user: u64, now: Moment) -> Result<(), Answer> {
-        let Some(sale) = self.applied.published_sale(product.into()) else { return Ok(()) };
+    fn take_sale_token(
+        &self,
+        product: u64,
+        asks_deal: bool,
+        user: u64,
+        now: Moment,
+    ) -> Result<(), Answer> {
+        let Some(sale) = self.applied.published_sale(product.into(), asks_deal) else {
+            return Ok(());
+        };
         self.applied.published().take_sale_token(sale, user, now.mono_ms)
     }
 

@@ -45,7 +45,7 @@ pub(super) struct AppliedLedger {
     answers: Vec<Answer>,
     /// The changes of free units in the last entry, for which the gate gains or loses tokens.
     credits: Vec<(ProductId, i64)>,
-    /// The ids of the orders that the last entry has settled, at the positions of their answers.
+    /// The texts of these answers: the ids of settled orders, and the rounds of held items.
     answer_texts: TextList,
     /// Events of applied entries that are not published yet.
     events: Vec<EventRecord>,
@@ -80,7 +80,14 @@ impl AppliedLedger {
     }
 
     /// The sale of a product, as the net threads see it.
-    pub(super) fn published_sale(&self, product: ProductId) -> Option<&PublishedSale> {
+    pub(super) fn published_sale(
+        &self,
+        product: ProductId,
+        asks_deal: bool,
+    ) -> Option<&PublishedSale> {
+        if asks_deal && let Some(deal) = self.ledger.separate_deal(product) {
+            return self.publisher.sale(deal.sale.id);
+        }
         self.publisher.sale(self.ledger.sale_of(product)?.id)
     }
 
@@ -151,6 +158,14 @@ impl AppliedLedger {
                 // Such a request is always a whole frame, so its rows are the reply.
                 ReplicaOperation::Commands(CommandBatch::Settle(_)) => {
                     ReplyItems::with_texts(answers, own.map(|nth| texts.get(nth)).collect())
+                }
+                ReplicaOperation::Commands(CommandBatch::Cart(_)) if !texts.is_empty() => {
+                    let mut rounds = TextList::new();
+                    for (item_index, nth) in request.item_indexes.iter().zip(own) {
+                        rounds.set((*item_index).into(), texts.get(nth));
+                    }
+                    request.rounds.merge(rounds);
+                    ReplyItems::Answers(answers.to_vec())
                 }
                 _ => ReplyItems::Answers(answers.to_vec()),
             };

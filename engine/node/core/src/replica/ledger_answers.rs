@@ -3,6 +3,7 @@
 use sluice_protocol::availability::AvailabilityReply;
 use sluice_protocol::ban::{BanReply, ListBansItem};
 use sluice_protocol::consumer_response::{DeadLetterReply, GroupReply, MemberReply};
+use sluice_protocol::deal::DealReply;
 use sluice_protocol::drops::{DropPieceReply, ReadDropItem};
 use sluice_protocol::group::GroupName;
 use sluice_protocol::key_limit::KeyLimitReply;
@@ -66,6 +67,9 @@ pub(super) fn answer_query(applied: &AppliedLedger, request: &mut ReplicaRequest
                 .enumerate()
                 .map(|(nth, id)| availability(ledger, *id, texts.get(nth).product)),
         ),
+        ReplicaOperation::ReadDeals(ids) => ReplyItems::from_rows(
+            ids.iter().enumerate().map(|(nth, id)| deal(applied, *id, texts.get(nth).product)),
+        ),
         ReplicaOperation::ReadPurchases(items) => {
             let busy = PurchaseReply::undecided(Answer::busy(BUSY_RETRY_MS));
             ReplyItems::from_rows(items.iter().map(|it| ledger.purchase_reply(it).unwrap_or(busy)))
@@ -125,6 +129,13 @@ fn product<'a>(ledger: &'a Ledger, id: ProductId, name: &[u8]) -> (ProductReply,
 fn availability(ledger: &Ledger, id: ProductId, name: &[u8]) -> AvailabilityReply {
     let id = if name.is_empty() { Some(id) } else { ledger.find_name(name) };
     AvailabilityReply::new(ledger.position(), id.and_then(|id| ledger.availability(id)))
+}
+
+/// The replica publishes the applied entries before it answers reads.
+fn deal(applied: &AppliedLedger, id: ProductId, name: &[u8]) -> DealReply {
+    let id = if name.is_empty() { Some(id) } else { applied.ledger().find_name(name) };
+    let found = id.and_then(|id| applied.published().availability(&id.into()));
+    DealReply::new(applied.ledger().position(), found)
 }
 
 fn product_row(ledger: &Ledger, view: ProductView) -> (ProductReply, TextFields<'_>) {

@@ -3,7 +3,7 @@
 
 use std::sync::Arc;
 
-use sluice_protocol::text::TextFields;
+use sluice_protocol::text::{TextFields, TextList};
 use sluice_protocol::{Answer, Status};
 
 use crate::formats::Formats;
@@ -25,7 +25,8 @@ pub(super) struct LedgerCheck<'a> {
     /// The ledger clock, which can be ahead of the ledger time.
     pub(super) clock_ms: u64,
     /// Takes a token of a product's sale for a user, or returns the answer if the sale has none.
-    pub(super) take_sale_token: &'a dyn Fn(u64, u64) -> Result<(), Answer>,
+    /// The flag says whether the item asks for the deal.
+    pub(super) take_sale_token: &'a dyn Fn(u64, bool, u64) -> Result<(), Answer>,
 }
 
 impl LedgerCheck<'_> {
@@ -34,6 +35,7 @@ impl LedgerCheck<'_> {
     pub(super) fn answer(&self, request: &mut ReplicaRequest) {
         let mut answers = Vec::with_capacity(request.len());
         let mut tokens = LentTokens::default();
+        let mut rounds = TextList::new();
         let mut demand = BasketDemand::default();
         let ReplicaOperation::CheckThenPropose(batch) = &request.operation else {
             unreachable!("the caller answers other operations")
@@ -59,7 +61,8 @@ impl LedgerCheck<'_> {
             while let rest @ [first, ..] = &commands[answers.len()..] {
                 let items = &rest[..first.item.item_count.into()];
                 let start = request.item_indexes[answers.len()];
-                let result = self.check_cart(request, start, items, &mut demand, &mut tokens);
+                let result =
+                    self.check_cart(request, start, items, &mut demand, &mut tokens, &mut rounds);
                 add_answers(&mut answers, result, items.len());
             }
             CommandBatch::Cart(unanswered(commands, &answers))
@@ -73,6 +76,7 @@ impl LedgerCheck<'_> {
         request.item_indexes = unanswered(&request.item_indexes, &answers);
         request.operation = ReplicaOperation::Commands(remaining);
         request.lent_tokens = tokens;
+        request.rounds = rounds;
     }
 
     fn check_reserve(
@@ -100,7 +104,7 @@ impl LedgerCheck<'_> {
         {
             return Some(answer);
         }
-        (self.take_sale_token)(command.product, command.user).err()
+        (self.take_sale_token)(command.product, false, command.user).err()
     }
 
     /// Returns the answer to each item, or none if the log decides. An error is the answer to all.
@@ -153,6 +157,7 @@ impl LedgerCheck<'_> {
         items: &[CartCommand],
         demand: &mut BasketDemand,
         tokens: &mut LentTokens,
+        rounds: &mut TextList,
     ) -> Result<Vec<Answer>, Answer> {
         if let Some(limited) = of_item(&request.fallback_answers, start) {
             return Err(limited);
@@ -167,6 +172,12 @@ impl LedgerCheck<'_> {
             (start..).take(items.len()).map(|nth| request.texts.get(nth)).collect();
         match self.ledger.check_cart(items, &texts, self.clock_ms, demand) {
             CartCheck::Answer(answer) => return Err(answer),
+            CartCheck::Held(answer, held) => {
+                for (item_index, round) in (usize::from(start)..).zip(held) {
+                    rounds.set(item_index, TextFields { round, ..TextFields::NONE });
+                }
+                return Err(answer);
+            }
             CartCheck::ItemsRefused => return Ok(demand.refusal_answers(self.ledger.position())),
             CartCheck::NeedsLog => {}
         }
@@ -180,7 +191,7 @@ impl LedgerCheck<'_> {
         let ordered = demand.ordered();
         for (nth, wanted) in ordered.iter().enumerate() {
             if ordered[..nth].iter().all(|earlier| earlier.sale != wanted.sale) {
-                (self.take_sale_token)(wanted.product, user)?;
+                (self.take_sale_token)(wanted.product, wanted.asks_deal, user)?;
             }
         }
         Ok(())
@@ -190,9 +201,15 @@ impl LedgerCheck<'_> {
     fn take_gate_tokens(&self, demand: &BasketDemand, tokens: &mut LentTokens) {
         let wanted = demand.products.iter().filter_map(|wanted| {
             let more = wanted.growth().try_into().ok()?;
-            Some((Arc::clone(self.gate?.product_gate(wanted.product.into())?.lender()), more))
+            let product = wanted.product.into();
+            let is_deal = wanted.asks_deal && self.ledger.separate_deal(product).is_some();
+            Some((Arc::clone(self.gate?.product_gate(product)?.lender_for(is_deal)), more))
         });
-        tokens.take_all(0, wanted);
+        let joint = demand.ordered().iter().filter_map(|wanted| {
+            let joint = self.ledger.joint_units_of(wanted.round, wanted.slot?)?;
+            Some((self.gate?.joint_gate(joint)?, wanted.growth().try_into().ok()?))
+        });
+        tokens.take_all(0, wanted.chain(joint));
     }
 
     /// Remembers the refusal of an unmarked request, and returns the answer to send.

@@ -19,7 +19,7 @@ use crate::gate::{
 use crate::hash_key::HashKey;
 use crate::ledger::command::{ArchivedHandedRefusals, CommandBatch};
 use crate::ledger::effect::{EffectSink, LedgerEvent};
-use crate::ledger::{Ledger, LedgerSale, LineVisit, ProductState};
+use crate::ledger::{Ledger, LedgerSale, LineVisit, ProductState, ProductTiers};
 use crate::published::{ItemBuyer, PublishedState};
 use crate::request::{ReplicaOperation, ReplicaRequest};
 use crate::stream::{EventBlock, EventLogStep};
@@ -82,6 +82,10 @@ impl EffectSink for EffectCollector<'_> {
 
     fn on_answer_text(&mut self, id: &[u8]) {
         self.answer_texts.set(self.answers.len(), TextFields { id, ..TextFields::NONE });
+    }
+
+    fn on_answer_round(&mut self, round: &[u8]) {
+        self.answer_texts.set(self.answers.len(), TextFields { round, ..TextFields::NONE });
     }
 
     fn on_event(&mut self, event: LedgerEvent) {
@@ -176,7 +180,9 @@ impl Publisher {
         let gate = Gate::new(term, self.stripes, self.published.hash_key());
         for (product, cell) in self.product_states.iter().flatten() {
             gate.add_within(*product, Arc::clone(cell), ledger.free_and_allowed(*product));
+            follow_deal(&gate, ledger, *product);
         }
+        ledger.visit_joint_units(true, |joint, units| gate.follow_joint(joint, units));
         let gate = Arc::new(gate);
         self.published.padded_users.store(ledger.padded_users());
         self.published.stream.forget_pools();
@@ -200,6 +206,8 @@ impl Publisher {
             let units = changes.iter().map(|it| it.1).sum::<i64>();
             gate.follow(product, units, ledger.free_and_allowed(product));
         }
+        ledger.changed_with_drops().for_each(|product| follow_deal(gate, ledger, product));
+        ledger.visit_joint_units(false, |joint, units| gate.follow_joint(joint, units));
     }
 
     /// Publishes the current bans of these users. Call it before [`Self::publish_changes`].
@@ -259,6 +267,7 @@ impl Publisher {
         let sale = ledger.sale_of(state.product).map(|sale| self.published_sale(sale));
         let (tiers, round) =
             ledger.selling_tiers(state.product).expect("the ledger contains each changed product");
+        let deal = ledger.separate_deal(state.product).map(|it| (self.published_sale(it.sale), it));
         let shard =
             &mut self.product_states[product_shard(state.product, self.published.hash_key())];
         let mut is_new = false;
@@ -269,18 +278,18 @@ impl Publisher {
             cell.predates_names = ledger.predates_names(state.product);
             Arc::new(cell)
         });
-        let components: Box<[_]> = ledger.components_of(state.product).collect();
-        if sale.is_some() || !tiers.views().is_empty() || !components.is_empty() || cell.has_rules()
+        let is_bundle = ledger.components_of(state.product).next().is_some();
+        if sale.is_some()
+            || deal.is_some()
+            || !tiers.views().is_empty()
+            || is_bundle
+            || cell.has_rules()
         {
-            cell.publish_with_rules(ProductRules {
-                state: published_state,
-                sale_limit: sale.as_ref().map_or(0, |sale| sale.source.per_user_limit()),
-                key_limit: sale.as_ref().map_or(0, |sale| sale.source.lowest_key_limit()),
-                components,
-                sale,
-                tiers: tiers.clone(),
-                round,
+            let deal = deal.map(|(sale, it)| {
+                Arc::new(rules_of(ledger, cell.slot, &it.state, Some(sale), it.tiers, it.round))
             });
+            let own = rules_of(ledger, cell.slot, &state, sale, tiers.clone(), round);
+            cell.publish_with_rules(ProductRules { deal, ..own });
         } else {
             cell.publish(published_state);
         }
@@ -293,6 +302,7 @@ impl Publisher {
                 Arc::clone(cell),
                 ledger.free_and_allowed(state.product),
             );
+            follow_deal(gate, ledger, state.product);
         }
         if is_new {
             self.published.products.pin().insert(state.product, Arc::clone(cell));
@@ -312,6 +322,9 @@ impl Publisher {
         };
         if let Some(id) = earlier_id.filter(|id| ledger.sale(*id).is_none()) {
             self.sales.remove(&id);
+            if let Some(gate) = self.published.gate() {
+                gate.forget_joint(id);
+            }
         }
         let Some((sale, view)) = sale.zip(ledger.line(name)) else {
             self.published.lines.pin().remove(&name);
@@ -332,6 +345,34 @@ impl Publisher {
             Arc::new(PublishedSale::new(Arc::clone(sale), previous.map(Arc::as_ref), hash_key));
         self.sales.insert(sale.id, Arc::clone(&published));
         published
+    }
+}
+
+fn rules_of(
+    ledger: &Ledger,
+    slot: u32,
+    state: &ProductState,
+    sale: Option<Arc<PublishedSale>>,
+    tiers: ProductTiers,
+    round: u32,
+) -> ProductRules {
+    ProductRules {
+        state: PublishedProductState::new(state, ledger.position()),
+        sale_limit: sale.as_ref().map_or(0, |sale| sale.source.per_user_limit()),
+        key_limit: sale.as_ref().map_or(0, |sale| sale.source.lowest_key_limit()),
+        components: ledger.components_of(state.product).collect(),
+        sale,
+        tiers,
+        round,
+        quota: ledger.quota_in(round, slot),
+        joint: ledger.joint_units_of(round, slot),
+        deal: None,
+    }
+}
+
+fn follow_deal(gate: &Gate, ledger: &Ledger, product: ProductId) {
+    if let Some(deal) = ledger.separate_deal(product) {
+        gate.follow_deal(product, (!deal.state.unlimited).then_some(deal.state.free));
     }
 }
 

@@ -21,8 +21,8 @@ impl Ledger {
         let at = self.position();
         let user = item.user().0;
         let product = item.product();
-        let sale =
-            self.stock.find(product.0).map_or(NO_SALE, |it| self.stock.get(it).selling_sale());
+        let deal = self.separate_deal(product).filter(|_| item.asks_deal());
+        let sale = deal.map(|it| it.sale).or(self.sale_of(product)).map_or(NO_SALE, |it| it.id);
         let ticket = match sale {
             NO_SALE => TicketVerdict::Absent,
             _ => TicketVerdict::Valid(self.rooms.ticket_tier(sale, user).unwrap_or(item.tier())),
@@ -39,6 +39,7 @@ impl Ledger {
             return Some(reply(Err(invalid), product));
         }
         let mut demand = BasketDemand::default();
+        demand.deals.extend(item.asks_deal().then_some(product.0));
         let items = [command.into()];
         if let Err(whole) =
             self.market().assess_basket((&items, &[]), &[], &Rules::LATEST, &mut demand)
@@ -66,6 +67,12 @@ impl Ledger {
         let part = demand.parts(0).nth(refusal.and_then(Refusal::component).unwrap_or(0));
         let (part, _) = part.expect("a refusal names one of the components");
         let mut reply = reply(verdict, ProductId(part.product));
+        // Older releases know no binding, and no drop that shares.
+        if matches!(refusal, Some(Refusal::Insufficient { .. }))
+            && self.stock.get(part.known_slot()).is_shared
+        {
+            reply.verdict = reply.verdict.with_binding(Some(part.known_offer().state.binds));
+        }
         if refusal.is_some_and(Refusal::is_limit) && !exceeds_own_limit(&view, part) {
             reply.limiting_sale = self.name_of_sale(part.sale);
         }

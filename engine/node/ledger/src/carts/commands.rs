@@ -34,12 +34,28 @@ impl Checkout<'_, '_> {
         self.for_each_run(items, CartCommand::shared, prefetch, |checkout, items, texts| {
             let TextFields { keys, trace, .. } = texts_of(texts, 0);
             checkout.entry.texts = TextFields { keys, trace, ..TextFields::NONE };
-            let result = checkout.apply_cart(CartRequest { items, texts }, &mut scratch);
-            checkout.answer_basket(&items[0].item, result, &scratch.demand);
+            let request = CartRequest { items, texts };
+            match checkout.apply_cart(request, &mut scratch) {
+                Ok(outcome) if request.terms().is_purchase() && checkout.drops.were_used() => {
+                    checkout.answer_with_rounds(request, &outcome);
+                }
+                result => checkout.answer_basket(&items[0].item, result, &scratch.demand),
+            }
         });
         scratch.demand.forget_cart();
         self.entry.demand = scratch.demand;
         items.len() as u32
+    }
+
+    fn answer_with_rounds(&mut self, request: CartRequest<'_>, outcome: &CartOutcome) {
+        for nth in 0..request.items.len() {
+            let round =
+                outcome.hold.map(|head| request.round_of(nth, head, self.orders, self.stock));
+            if let Some(round @ [_, ..]) = round {
+                self.entry.effects.on_answer_round(round);
+            }
+            self.answer_items(outcome, 1);
+        }
     }
 
     fn apply_cart(
@@ -69,7 +85,8 @@ impl Checkout<'_, '_> {
                 self.orders.store_cart(cart.row_slot, row);
                 let decision = Err(self.book().already_held(order.head));
                 let version = self.orders.order(order.head).version();
-                Ok(CartOutcome::new(decision, row.number, version, row.revision))
+                Ok(CartOutcome::new(decision, row.number, version, row.revision)
+                    .with_hold(order.head))
             }
             CartStep::Empty => Ok(self.empty_cart(request, &cart)?),
             CartStep::Hold { id, version } => {
@@ -128,7 +145,7 @@ impl Checkout<'_, '_> {
         }
         let decision = Ok(reserved);
         let version = basket[0].version;
-        Ok(CartOutcome::new(decision, id.number, version, row.revision))
+        Ok(CartOutcome::new(decision, id.number, version, row.revision).with_hold(head))
     }
 
     fn empty_cart(

@@ -14,7 +14,7 @@ use crate::orders::{NamedItem, named_items, texts_of};
 use crate::outcome::{CartOutcome, Decision, EarlierOutcome, Refusal};
 use crate::records::cart_row::CartRow;
 use crate::records::row::OutcomeRecord;
-use crate::{Market, OrderBook};
+use crate::{Market, OrderBook, Orders, Stock};
 
 /// The valid items of one request, with their texts.
 #[derive(Clone, Copy)]
@@ -56,6 +56,23 @@ impl<'a> CartRequest<'a> {
         self.first().reserve.quantity == 0
     }
 
+    /// The label that the hold in the slot `head` has for one item. It is empty outside drops.
+    pub(super) fn round_of<'o>(
+        self,
+        nth: usize,
+        head: u32,
+        orders: &'o Orders,
+        stock: &Stock,
+    ) -> &'o [u8] {
+        let name = texts_of(self.texts, nth).product;
+        let own = orders.order(head).ordered_portions().find(|portion| {
+            let product = stock.get(portion.row.product);
+            product.id == self.items[nth].item.reserve.product
+                || (!name.is_empty() && product.name() == name)
+        });
+        own.map_or(&[], |portion| orders.texts().get(portion.slot).round)
+    }
+
     /// Replaces `basket` with the items of this version of an order.
     pub(super) fn write_basket(self, id: u128, version: u16, basket: &mut Vec<BasketCommand>) {
         basket.clear();
@@ -92,7 +109,9 @@ impl Market<'_> {
             if holder == item.reserve.user {
                 return None;
             }
-            let sale = self.stock.get(self.stock.find(item.reserve.product)?).selling_sale();
+            let product = self.stock.get(self.stock.find(item.reserve.product)?);
+            let is_usual = product.has_usual_orders() && !terms.asks_deal();
+            let sale = if is_usual { product.sale } else { product.selling_sale() };
             let has_ticket = |user| self.rooms.ticket_tier(sale, user).is_some();
             let is_usable = is_signed(item) && has_ticket(holder);
             // Such a ticket buys nothing, but it explains the refusal.
@@ -179,7 +198,9 @@ impl OrderBook<'_> {
             (Some(order), None) if has_wanted_terms && self.holds_all_of(order, request) => {
                 if is_repeat || (stamp == 0 && cart.row_slot.is_some()) {
                     let held = self.already_held(order.head);
-                    return Ok(CartStep::Unchanged(self.outcome_about(cart, order, Err(held))));
+                    return Ok(CartStep::Unchanged(
+                        self.outcome_about(cart, order, Err(held)).with_hold(order.head),
+                    ));
                 }
                 CartStep::Keep(order)
             }

@@ -12,9 +12,11 @@ use crate::records::cart_row::CartPlace;
 
 /// What the replica can say about a cart without a log entry.
 #[derive(Debug)]
-pub enum CartCheck {
+pub enum CartCheck<'a> {
     /// The answer to all items.
     Answer(Answer),
+    /// The answer to a purchase that is held already, and the text of each item's round.
+    Held(Answer, Vec<&'a [u8]>),
     /// The demand has the refusals of the items.
     ItemsRefused,
     /// The log decides. The demand has the products that the cart would hold.
@@ -29,7 +31,7 @@ impl Ledger {
         texts: &[TextFields<'_>],
         clock_ms: u64,
         demand: &mut BasketDemand,
-    ) -> CartCheck {
+    ) -> CartCheck<'_> {
         let at = self.position();
         let request = CartRequest { items, texts };
         demand.begin(std::iter::empty());
@@ -48,7 +50,14 @@ impl Ledger {
             Err(refusal) => return CartCheck::Answer(refusal.to_answer(at)),
             Ok(CartStep::Unchanged(outcome)) => {
                 let outcome = self.market().with_turn_end(outcome, request, cart.row.key);
-                return CartCheck::Answer(outcome.to_answer(at));
+                let Some(head) = outcome.hold.filter(|_| request.terms().is_purchase()) else {
+                    return CartCheck::Answer(outcome.to_answer(at));
+                };
+                let round = |nth| request.round_of(nth, head, &self.orders, &self.stock);
+                return CartCheck::Held(
+                    outcome.to_answer(at),
+                    (0..items.len()).map(round).collect(),
+                );
             }
             Ok(CartStep::Keep(_) | CartStep::Empty) => return CartCheck::NeedsLog,
             Ok(CartStep::Hold { id, version }) => request.write_basket(id.id, version, &mut basket),

@@ -86,6 +86,8 @@ pub struct LedgerSale {
 pub struct DropMarks {
     /// The round that new orders join.
     pub front_round: DropRound,
+    /// What a page shows.
+    pub deal: crate::DealMarks,
     /// Unless it is empty, a trial runs in which only these users can buy.
     pub testers: Vec<UserId>,
     /// When the drop opens for the other users.

@@ -11,6 +11,7 @@
 //! - `trimming`: takes the unsold offers from large drops that have ended
 //! - `offers`: gives each product the offer that buyers meet
 //! - `sharing`: shared quotas, and the units that a round keeps from other orders
+//! - `published`: what the gate and the net threads must know about deals
 //! - `draws`: the lines of a round; `turns`: who joins which
 //! - `demand`: the round of each item of a request; `limits`: whether its buyer may have the units
 //! - `counting`: the results and the tallies of a round; `kept_tallies`: those of forgotten buyers
@@ -33,6 +34,7 @@ mod notices;
 mod offers;
 mod payments;
 mod products;
+mod published;
 mod reads;
 mod restored;
 mod rounds;
@@ -45,6 +47,7 @@ mod titles;
 mod trimming;
 mod turns;
 
+pub use published::{DealMarks, JointUnits};
 pub(crate) use sections::{DropLoader, FrozenDrops};
 pub(crate) use sharing::RequestSoFar;
 pub(crate) use table::Drops;

@@ -169,6 +169,7 @@ impl Shelf<'_> {
         let beacon = drop.terms.room.and_then(|room| room.beacon);
         DropMarks {
             front_round: self.drops.rounds[&drop.front_round()].name(),
+            deal: self.drops.deal_marks(drop),
             testers: drop.testers.clone(),
             real_opens_ms: self.drops.rounds[&drop.round].opens_ms,
             real_closes_ms: schedule(0, self.drops.rounds[&drop.round].closes_ms).to_fields().1,

@@ -79,11 +79,18 @@ pub(crate) struct CartOutcome {
     pub(crate) revision: u64,
     /// 0 = the answer names no turn.
     pub(crate) turn_ends_ms: u64,
+    /// The first slot of the order, if it holds the items of the request.
+    pub(crate) hold: Option<u32>,
 }
 
 impl CartOutcome {
     #[inline]
     pub(crate) fn new(decision: Decision, number: u16, version: u16, revision: u64) -> Self {
-        Self { decision, number, version, revision, turn_ends_ms: 0 }
+        Self { decision, number, version, revision, turn_ends_ms: 0, hold: None }
+    }
+
+    #[inline]
+    pub(crate) fn with_hold(self, head: u32) -> Self {
+        Self { hold: Some(head), ..self }
     }
 }

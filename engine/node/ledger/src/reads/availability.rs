@@ -90,6 +90,9 @@ impl<'p> Shelf<'p> {
 
     /// `None` if asking changes nothing, or the product has no deal.
     pub(crate) fn separate_deal(self, id: ProductId) -> Option<ProductDeal<'p>> {
+        if self.drops.is_empty() {
+            return None;
+        }
         let slot = self.stock.find(id.0)?;
         let product = self.stock.get(slot);
         let round = self.deal_round(slot).filter(|_| product.unasked_offer().is_none())?;

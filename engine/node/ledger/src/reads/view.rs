@@ -167,17 +167,19 @@ impl Ledger {
         self.stock.find(product.0).map(|slot| &self.stock.get(slot).tiers)
     }
 
-    /// The free stock of a product, and the units that the quota of its drop allows. Each is `None`
-    /// if it does not limit new orders.
+    /// The free stock of a product, and the units that drops allow to an item that does not ask.
+    /// Each is `None` if it does not limit such orders.
     pub fn free_and_allowed(&self, product: ProductId) -> (Option<u64>, Option<u64>) {
         let Some(product) = self.stock.find(product.0).map(|it| self.stock.get(it)) else {
             return (None, None);
         };
         let offer = product.unasked_offer().filter(|offer| offer.has_quota());
-        let allowed = |offer: &ProductOffer| {
-            if offer.is_shared { self.shelf().state_of(product).free } else { offer.room() }
+        let allowed = if product.is_shared || offer.is_some_and(|offer| offer.is_shared) {
+            Some(self.shelf().state_of(product)).filter(|it| !it.unlimited).map(|it| it.free)
+        } else {
+            offer.map(ProductOffer::room)
         };
-        ((!product.is_unlimited()).then(|| product.free()), offer.map(allowed))
+        ((!product.is_unlimited()).then(|| product.free()), allowed)
     }
 
     /// The products that [`Self::drain_changed`] will report, unless there has never been a drop.

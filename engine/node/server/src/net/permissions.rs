@@ -79,7 +79,7 @@ pub(super) fn check_frame(
         PutProduct(_) | PutProductWithHoldAge(_) | ReuseName(_) => false,
         SetDraws(_) | SetReturnTerms(_) | Restock(_) | WriteOff(_) | SetCount(_) | SetStock(_)
         | Seal(_) | Retire(_) | QueryProduct(_) | ListProducts(_) | ListDraws(_)
-        | QueryReturnTerms(_) | QueryAvailability(_) => false,
+        | QueryReturnTerms(_) | QueryAvailability(_) | QueryDeal(_) => false,
         PutSale(_) | OpenSale(_) | CloseSale(_) | RemoveSale(_) | SetSaleLimit(_)
         | AddSaleProduct(_) | RemoveSaleProduct(_) | AddSaleKey(_) | RemoveSaleKey(_)
         | SignTicket(_) | ListSales(_) | ListSaleProducts(_) => false,

@@ -127,7 +127,10 @@ impl LimitCheck<'_> {
         if item.knows_round() && (item.is_drawn() || !own.is_unscheduled()) {
             return None;
         }
-        let drops = || self.drops.offering(slot);
+        // Beside usual orders, the time does not show which order had the deal.
+        let is_alone =
+            |drop: &&LedgerDrop| !drop.terms.added.has_usual_orders || !own.is_open(time_ms);
+        let drops = || self.drops.offering(slot).filter(is_alone);
         if let Some(running) = drops().find_map(|drop| self.round_running_at(drop, time_ms)) {
             return Some(running);
         }
