@@ -80,6 +80,9 @@ impl CallRequest {
         if version < 4 && self.keeps_count() {
             return false;
         }
+        if version < 5 && self.is_by_staff() {
+            return false;
+        }
         version >= 2 || self.remove_texts()
     }
 
@@ -93,6 +96,10 @@ impl CallRequest {
     /// Whether its first item has buyer keys, which an older server does not know.
     fn has_keys(&self) -> bool {
         TextFields::decode(&self.texts).is_some_and(|(texts, _)| !texts.keys.is_empty())
+    }
+
+    fn is_by_staff(&self) -> bool {
+        TextFields::decode(&self.texts).is_some_and(|(texts, _)| texts.staff_reason().is_some())
     }
 
     /// The bytes that the call adds to a frame that has texts.

@@ -3,7 +3,7 @@
 use sluice_protocol::basket::ReturnItem;
 use sluice_protocol::operation::RequestItems;
 use sluice_protocol::replacement::ReplaceItem;
-use sluice_protocol::text::TextFields;
+use sluice_protocol::text::{TextFields, is_staff_reason, staff_mark};
 use sluice_protocol::{ProductId, ProductKey, ReservationId, ReservationKey, UserKey};
 
 use super::checkout::{bytes_of, check_items, item_list_methods, order_text, request_of};
@@ -23,7 +23,8 @@ use crate::ids::new_reservation_id;
 pub struct Replacement {
     id: ReservationKey,
     id_origin: IdOrigin,
-    order: ReservationKey,
+    /// `None` for an order by staff, which replaces nothing.
+    order: Option<ReservationKey>,
     pub(crate) user: Option<UserKey>,
     recipient: Option<UserKey>,
     items: Vec<(ProductKey, u32)>,
@@ -32,6 +33,7 @@ pub struct Replacement {
     writes_off: bool,
     keeps_limit: bool,
     is_after_closing: bool,
+    staff_reason: Option<String>,
 }
 
 impl Replacement {
@@ -41,15 +43,33 @@ impl Replacement {
         new_items: impl IntoIterator<Item = (impl Into<ProductKey>, u32)>,
     ) -> Self {
         let new_items = new_items.into_iter().map(|(product, units)| (product.into(), units));
-        Self { new_items: new_items.collect(), ..Self::of(order.into()) }
+        Self { new_items: new_items.collect(), ..Self::of(Some(order.into())) }
     }
 
     /// Creates a transfer with a new id: another user gets the units.
     pub fn transfer(order: impl Into<ReservationKey>, to: impl Into<UserKey>) -> Self {
-        Self { recipient: Some(to.into()), ..Self::of(order.into()) }
+        Self { recipient: Some(to.into()), ..Self::of(Some(order.into())) }
+    }
+
+    /// Creates an order [by staff](Self::by_staff) with a new id. Nothing comes back, so it needs
+    /// no consent of the consumer groups.
+    pub fn staff_order(
+        user: impl Into<UserKey>,
+        new_items: impl IntoIterator<Item = (impl Into<ProductKey>, u32)>,
+        reason: impl Into<String>,
+    ) -> Self {
+        let new_items = new_items.into_iter().map(|(product, units)| (product.into(), units));
+        Self { recipient: Some(user.into()), new_items: new_items.collect(), ..Self::of(None) }
+            .by_staff(reason)
     }
 
     item_list_methods!();
+
+    /// Lets an exchange pass the waiting room, the times, the quotas and the limits. The new order
+    /// belongs to no drop, and is marked with the reason, which has 1 to 200 bytes.
+    pub fn by_staff(self, reason: impl Into<String>) -> Self {
+        Self { staff_reason: Some(reason.into()), ..self }
+    }
 
     /// Makes the request fail unless the old order belongs to this user.
     pub fn user(self, user: impl Into<UserKey>) -> Self {
@@ -86,7 +106,14 @@ impl Replacement {
     pub(crate) fn check(&self) -> Result<(), Error> {
         id_texts(&self.id)?;
         super::check_keys(&self.keys)?;
-        self.order.checked_bytes().map_err(invalid_text("order"))?;
+        if let Some(order) = &self.order {
+            order.checked_bytes().map_err(invalid_text("order"))?;
+        }
+        if let Some(reason) = self.staff_reason.as_ref().filter(|it| !is_staff_reason(it)) {
+            let got = format!("a text of {} bytes", reason.len());
+            let allowed = "some words of up to 200 bytes, without NUL";
+            return Err(Error::InvalidSetting { setting: "staff_reason", got, allowed });
+        }
         self.user.as_ref().map(user_texts).transpose()?;
         self.recipient.as_ref().map(user_texts).transpose()?;
         if self.recipient.is_none() {
@@ -108,7 +135,7 @@ impl Replacement {
     }
 
     pub(crate) fn is_whole(&self) -> bool {
-        self.items.is_empty()
+        self.items.is_empty() && self.order.is_some()
     }
 
     /// All items in the frame. One without a product stands for all units of the old order.
@@ -117,7 +144,7 @@ impl Replacement {
         whole.into_iter().chain(self.items.iter().chain(&self.new_items).cloned()).collect()
     }
 
-    fn of(order: ReservationKey) -> Self {
+    fn of(order: Option<ReservationKey>) -> Self {
         Self {
             id: new_reservation_id().into(),
             id_origin: IdOrigin::Generated,
@@ -130,6 +157,7 @@ impl Replacement {
             writes_off: false,
             keeps_limit: false,
             is_after_closing: false,
+            staff_reason: None,
         }
     }
 }
@@ -150,8 +178,9 @@ impl IdempotentRequest for Replacement {
 
     fn with_item<T>(&self, _: u8, visit: impl FnOnce(RequestItems<'_>) -> T) -> T {
         let owner = self.user.as_ref().map(UserKey::id);
-        let whole = ReturnItem::new(self.id(), self.order.id(), owner)
-            .with_terms(self.writes_off, self.keeps_limit);
+        let order = self.order.as_ref().unwrap_or(&self.id).id();
+        let whole =
+            ReturnItem::new(self.id(), order, owner).with_terms(self.writes_off, self.keeps_limit);
         let lines = self.lines();
         let first_new = lines.len() - self.new_items.len();
         let item = |(nth, (product, units)): (usize, &(ProductKey, u32))| {
@@ -167,8 +196,9 @@ impl IdempotentRequest for Replacement {
     }
 
     fn to_request(&self, attempt: u8) -> CallRequest {
-        let order = order_text(&self.order);
-        let first = TextFields { order: &order, ..self.texts() };
+        let order = self.order.as_ref().map(order_text).unwrap_or_default();
+        let mark = self.staff_reason.as_deref().map(staff_mark).unwrap_or_default();
+        let first = TextFields { order: &order, payment: &mark, ..self.texts() };
         self.with_item(attempt, |run| request_of(run, first, &self.lines()))
     }
 }

@@ -137,6 +137,9 @@ pub struct EventJson {
     /// Why this payment has bought nothing. Give the money back.
     #[serde(skip_serializing_if = "Option::is_none")]
     pub refund: Option<&'static str>,
+    /// Why staff have placed the order past the rules for buyers. Sluice knows no payment for it.
+    #[serde(skip_serializing_if = "Option::is_none")]
+    pub staff_reason: Option<String>,
 }
 
 impl EventJson {
@@ -202,6 +205,7 @@ impl EventJson {
             reference: reference.map(|reference| reference.to_string()),
             payment,
             refund,
+            staff_reason: texts.staff_reason().map(str::to_owned),
         }
     }
 }

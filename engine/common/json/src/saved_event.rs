@@ -14,7 +14,7 @@ use sluice_protocol::basket::{OrderLink, ReturnedUnits};
 use sluice_protocol::limits::NOTE_MAX;
 use sluice_protocol::payment::{PaymentText, is_payment_id};
 use sluice_protocol::replacement::ReplacementKind;
-use sluice_protocol::text::{BuyerKey, DropRound, TextFields, keys_from_words};
+use sluice_protocol::text::{BuyerKey, DropRound, TextFields, keys_from_words, staff_mark};
 use sluice_protocol::{ProductId, ProductKey, ReservationId, ReservationKey, UserId, UserKey};
 
 /// A larger number with a decimal point may lose digits when it is written or parsed.
@@ -143,6 +143,10 @@ impl<'a> SavedEvent<'a> {
     fn payment(self) -> Result<Vec<u8>, String> {
         if self.get("refund").is_some() {
             return self.get("definition").map(|_| Vec::new()).ok_or_else(|| missing("definition"));
+        }
+        if let Some(reason) = self.name::<String>("staff_reason")? {
+            let is_valid = is_payment_id(reason.as_bytes());
+            return is_valid.then(|| staff_mark(&reason)).ok_or_else(|| invalid("staff_reason"));
         }
         let Some(reference) = self.name("reference")? else { return Ok(Vec::new()) };
         let id = self.name::<String>("payment")?.unwrap_or_default();

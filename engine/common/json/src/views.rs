@@ -335,6 +335,7 @@ pub fn reservation_report(found: &NamedReservation) -> Report {
         cause: cause_of(found.reason),
         reference: found.texts.reference().map(|reference| reference.to_string()),
         payment: found.texts.payment().map(str::to_owned),
+        staff_reason: found.texts.staff_reason().map(str::to_owned),
         ..report
     }
     .product(NumberOrText::new(found.product.0, found.texts.product()))

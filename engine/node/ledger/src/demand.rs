@@ -242,6 +242,7 @@ pub struct BasketDemand {
     components: Vec<DemandComponent>,
     /// Whether its products may have closed, as in an exchange after the sale.
     pub(crate) ignores_closing: bool,
+    pub(crate) is_by_staff: bool,
 
     /// Whether the request is a purchase. Only its items can ask for the deal, or stop asking.
     pub is_purchase: bool,
@@ -268,7 +269,7 @@ impl BasketDemand {
         self.components.clear();
         self.keys.clear();
         self.turns.clear();
-        self.names_bindings = self.is_purchase;
+        self.names_bindings = self.is_purchase || self.is_by_staff;
         for (product, quantity, ticket) in items {
             let nth = self.position_of(product);
             if nth == self.portions.len() {

@@ -5,7 +5,7 @@ use sluice_client::{Event, Texts};
 use sluice_sink::Order;
 use sluice_sink::orders::changes::ChangeRow;
 use sluice_sink::orders::customers::key_text;
-use sluice_sink::orders::payments::RefundRow;
+use sluice_sink::orders::payments::{RefundRow, payment_values};
 use sluice_sink::orders::rounds::slot_ms_of;
 use sluice_sink::orders::{link_of, order_name};
 
@@ -43,8 +43,8 @@ pub(super) fn round(texts: &Texts) -> String {
 }
 
 pub(super) fn payment(texts: &Texts) -> String {
-    let Some(reference) = texts.reference() else { return "NULL,NULL".to_owned() };
-    format!("'{reference}',{}", name(texts.payment()))
+    let (Some(reference), payment) = payment_values(texts) else { return "NULL,NULL".to_owned() };
+    format!("'{reference}',{}", name(payment))
 }
 
 pub(super) fn refund(RefundRow { refund, decided_ms }: &RefundRow) -> String {

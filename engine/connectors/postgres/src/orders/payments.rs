@@ -1,7 +1,7 @@
 //! The columns for the reference and the payment, in the tables of orders and returns.
 
 use sluice_client::Texts;
-use sluice_sink::orders::payments::{PAYMENT_COLUMNS, with_stored_payment};
+use sluice_sink::orders::payments::{PAYMENT_COLUMNS, payment_values, with_stored_payment};
 use sluice_sink::orders::storable;
 use tokio_postgres::types::{ToSql, Type};
 use tokio_postgres::{GenericClient, Row};
@@ -22,8 +22,9 @@ impl<'a> PaymentArrays<'a> {
     pub(crate) fn new(rows: impl IntoIterator<Item = &'a Texts>, is_unicode: bool) -> Self {
         let mut arrays = Self::default();
         for texts in rows {
-            arrays.references.push(texts.reference().map(|reference| reference.to_string()));
-            arrays.payments.push(storable(texts.payment(), is_unicode));
+            let (reference, payment) = payment_values(texts);
+            arrays.references.push(reference);
+            arrays.payments.push(storable(payment, is_unicode));
         }
         arrays
     }

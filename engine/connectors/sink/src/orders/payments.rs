@@ -3,10 +3,13 @@
 use sluice_client::statement::StatementRefund;
 use sluice_client::{Event, Texts};
 use sluice_protocol::payment::{PaymentText, RefundCause, is_payment_id};
-use sluice_protocol::text::TextFields;
+use sluice_protocol::text::{TextFields, is_staff_reason, staff_mark};
 
 /// A shop may have its own columns with these names. Those of the sink have exact lengths.
 pub const PAYMENT_COLUMNS: &str = "reference, payment";
+
+/// The `reference` of an order by staff. Its `payment` is the reason.
+const BY_STAFF: &str = "staff";
 
 /// The columns, in the order in which the sink writes them. The first two are the key, because a
 /// restored cluster can decide on a payment again.
@@ -51,8 +54,20 @@ pub fn has_reference(texts: &Texts) -> bool {
     !texts.fields().payment.is_empty()
 }
 
+/// The values of [`PAYMENT_COLUMNS`] for a row with these texts.
+pub fn payment_values(texts: &Texts) -> (Option<String>, Option<&str>) {
+    match texts.staff_reason() {
+        Some(reason) => (Some(BY_STAFF.to_owned()), Some(reason).filter(|it| !it.is_empty())),
+        None => (texts.reference().map(|reference| reference.to_string()), texts.payment()),
+    }
+}
+
 /// Adds the values of [`PAYMENT_COLUMNS`] to the other texts of a row, unless they are invalid.
 pub fn with_stored_payment(texts: Texts, reference: Option<&str>, payment: Option<&str>) -> Texts {
+    if reference == Some(BY_STAFF) {
+        let mark = staff_mark(payment.filter(|it| is_staff_reason(it)).unwrap_or_default());
+        return TextFields { payment: &mark, ..texts.fields() }.into();
+    }
     let Some(reference) = reference.and_then(|text| text.parse().ok()) else { return texts };
     let id = payment.map(str::as_bytes).filter(|id| is_payment_id(id)).unwrap_or_default();
     TextFields { payment: &PaymentText { reference, id }.to_text(), ..texts.fields() }.into()

@@ -7,11 +7,12 @@ use std::collections::HashMap;
 
 use sluice_client::Texts;
 use sluice_client::statement::StatementRefund;
-use sluice_protocol::payment::PaymentText;
+use sluice_protocol::text::TextFields;
 
 use super::error::ComparisonError;
 use super::finding::Difference;
 use super::session::{OpenTables, each_row};
+use crate::orders::payments::payment_values;
 use crate::orders::storable;
 
 /// The result of comparing the refunds since the start of the sink.
@@ -46,10 +47,11 @@ impl RefundsReport {
 
 /// `server` is the text `payment` that the servers have for this row.
 pub(super) fn payment_differences(server: &[u8], row: &Texts, is_unicode: bool) -> Vec<Difference> {
-    let server = PaymentText::checked(server);
-    let id = server.and_then(|text| str::from_utf8(text.id).ok()).filter(|id| !id.is_empty());
-    let reference = difference("reference", server.map(|text| text.reference), row.reference());
-    let payment = difference("payment", storable(id, is_unicode), row.payment());
+    let server = Texts::from(TextFields { payment: server, ..TextFields::NONE });
+    let (reference, payment) = payment_values(&server);
+    let (stored_reference, stored_payment) = payment_values(row);
+    let reference = difference("reference", reference, stored_reference);
+    let payment = difference("payment", storable(payment, is_unicode), stored_payment);
     reference.into_iter().chain(payment).collect()
 }
 

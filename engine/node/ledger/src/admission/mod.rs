@@ -17,6 +17,7 @@
 //! - `fields`: the values that no state allows
 //! - `ledger_view`: the ledger as a view, and the demand of a reserve
 //! - `basket`: the demand of a basket, a change or an expired order
+//! - `by_staff`: the demand of an order by staff
 //! - `scope`: whose terms apply, and where units count
 //! - `sweeps`: expires due holds before a log entry refuses
 //! - `without_log`: the refusals that need no log entry
@@ -28,6 +29,7 @@
 //! a refusal (`reservation`, `orders`).
 
 mod basket;
+mod by_staff;
 mod fields;
 mod inquiry;
 pub(crate) mod late;

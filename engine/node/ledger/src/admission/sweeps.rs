@@ -61,6 +61,22 @@ impl Checkout<'_, '_> {
         }
     }
 
+    /// Like [`Self::admit_basket`], for an order or an exchange by staff.
+    pub(crate) fn admit_staff_order(
+        &mut self,
+        request: (&[BasketCommand], &[BuyerKey]),
+        old: &[OldPortion],
+        demand: &mut BasketDemand,
+    ) -> Result<(), Refusal> {
+        demand.is_by_staff = true;
+        loop {
+            self.market().assess_staff_order(request, old, demand)?;
+            if !self.sweep_for(demand)? {
+                return Ok(());
+            }
+        }
+    }
+
     /// Decides the late confirm of an order. The refusals are in `demand`.
     pub(crate) fn admit_expired_order(
         &mut self,

@@ -32,6 +32,8 @@ pub(crate) struct RequestSoFar {
     /// The units of this product that a shared quota does not count.
     as_component: u64,
     is_only_component: bool,
+    /// Only `keep_back` keeps units from staff.
+    is_by_staff: bool,
 }
 
 impl RequestSoFar {
@@ -64,6 +66,7 @@ impl RequestSoFar {
             ordered_before: own.ordered_before,
             as_component: own.as_component,
             is_only_component: own.ordered == 0,
+            is_by_staff: demand.is_by_staff,
         }
     }
 
@@ -96,6 +99,11 @@ impl LedgerDrop {
 }
 
 impl Drops {
+    /// Whether any drop has a quota for the product in this slot.
+    pub(crate) fn has_quota_for(&self, slot: u32) -> bool {
+        self.offering(slot).any(|drop| drop.offers[&slot].quota != NO_QUOTA)
+    }
+
     /// `None` unless this sale is a drop with a shared quota.
     #[inline]
     pub(crate) fn shared_units_of(&self, sale: u64) -> Option<SharedUnits> {
@@ -207,8 +215,13 @@ impl Shelf<'_> {
 
     /// The units of a product that other rounds keep from the orders of the round `taker`.
     pub(crate) fn kept_from(&self, taker: u32, slot: u32, request: &RequestSoFar) -> u64 {
-        let rounds =
-            || self.drops.offering(slot).flat_map(|it| self.drops.keeping_rounds(it, taker));
+        let keeps = |drop: &&LedgerDrop| !request.is_by_staff || drop.terms.added.keeps_back;
+        let rounds = || {
+            self.drops
+                .offering(slot)
+                .filter(keeps)
+                .flat_map(|it| self.drops.keeping_rounds(it, taker))
+        };
         let shared_need = |round: &LedgerRound| {
             self.drops
                 .shared_units(round.number, request)

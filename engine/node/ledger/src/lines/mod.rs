@@ -44,6 +44,7 @@ mod lots;
 mod moved_places;
 mod shopping;
 mod short_line;
+mod staff_orders;
 mod standstill;
 mod supply;
 mod turns;

@@ -14,6 +14,7 @@
 //! - `confirm`: sells all portions, even late; `new_ids`: whether an id can get a record
 //! - `returns`: takes sold units back; `sold_order`: finds their order, and checks them against it
 //! - `moves`: gives a hold to another user; `replacements`: exchanges and transfers
+//! - `staff_orders`: sells units past the rules for buyers
 //! - `components`: products that take units of others, which the protocol calls draws
 
 pub(crate) mod basket;
@@ -31,6 +32,7 @@ mod replacements;
 mod reservation;
 pub(crate) mod returns;
 mod sold_order;
+mod staff_orders;
 
 use sluice_protocol::text::TextFields;
 

@@ -94,7 +94,9 @@ impl Holds<'_, '_> {
             let name = if id == order { texts.id } else { &[] };
             let label = self.drops.round(wanted.round).map_or(&[][..], |round| &round.label);
             let own = TextFields { product: &[], id: name, keys: &demand.keys, ..texts };
-            self.store_texts(slot, with_ledger_texts(own, &mut link, label, reference));
+            let own = with_ledger_texts(own, &mut link, label, reference);
+            let payment = if demand.is_by_staff { texts.payment } else { own.payment };
+            self.store_texts(slot, TextFields { payment, ..own });
             self.add_key_units(slot, quantity.into());
             let is_first = !is_component && part_of.is_none();
             self.count_hold(slot, wanted.round, wanted.begins_hold && is_first);

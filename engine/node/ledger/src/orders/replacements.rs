@@ -10,7 +10,7 @@
 use sluice_protocol::basket::ReturnItem;
 use sluice_protocol::key_limit::KeyLimit;
 use sluice_protocol::replacement::{ReplaceItem, ReplacementKind};
-use sluice_protocol::text::{BuyerKey, ReservationKey, TextFields};
+use sluice_protocol::text::{BuyerKey, ReservationKey, TextFields, is_staff_reason};
 use sluice_protocol::{InvalidCause, RefusedField, Texts};
 
 use super::basket::BasketFailure;
@@ -44,6 +44,10 @@ impl ReplaceRequest<'_> {
         self.first.line.id().0
     }
 
+    fn is_by_staff(&self) -> bool {
+        self.texts.staff_reason().is_some()
+    }
+
     fn return_item(&self) -> ReturnItem {
         self.first.line.with_id(self.return_id.id())
     }
@@ -69,6 +73,15 @@ impl<'a> Checkout<'_, 'a> {
         texts: &[TextFields<'a>],
     ) -> Result<Outcome, RunRefusal> {
         self.journal().check_event_limit()?;
+        if let Some(reason) = texts_of(texts, 0).staff_reason() {
+            let replaces = !items[0].is_new_line();
+            let is_transfer = replaces && items[0].kind() == ReplacementKind::Transfer;
+            let invalid = Refusal::invalid(InvalidCause::ReplacementItems, items.len() as u64);
+            ensure(is_staff_reason(reason) && !is_transfer, invalid)?;
+            if !replaces {
+                return self.place_staff_order(items, texts);
+            }
+        }
         let request = self.book().read_replacement(items, texts)?;
         if let Some(reason) = self.book().repeated_replacement(&request) {
             return Err(reason.into());
@@ -90,12 +103,14 @@ impl<'a> Checkout<'_, 'a> {
         let mut old = self.limit_check().returned_portions(&request, &plan);
         let grown_limits = self.limit_check().limits_of_grown_sales(&request, &basket, &old);
         let mut keys = own.keys.to_vec();
-        if grown_limits.iter().any(KeyLimit::renews) {
+        if request.is_by_staff() || grown_limits.iter().any(KeyLimit::renews) {
             self.limit_check().leave_old_periods(&mut old, &mut keys);
         }
         let mut demand = BasketDemand::default();
         demand.ignores_closing = request.first.is_after_closing();
-        if let Err(reason) = self.admit_basket((&basket, &keys), &old, &mut demand) {
+        let admit =
+            if request.is_by_staff() { Self::admit_staff_order } else { Self::admit_basket };
+        if let Err(reason) = admit(self, (&basket, &keys), &old, &mut demand) {
             return Err(self.refuse_return(request.id(), reason).into());
         }
         if let Some((_, refusal)) = demand.first_failure() {
@@ -144,7 +159,8 @@ impl<'a> Checkout<'_, 'a> {
         let is_whole = request.old_units.is_empty();
         let outcome =
             self.holds().record_return(&item, request.return_name(), plan, is_whole, Some(kind));
-        let texts = TextFields { id: request.texts.id, user, note, ..TextFields::NONE };
+        let TextFields { id, payment, .. } = request.texts;
+        let texts = TextFields { id, user, note, payment, ..TextFields::NONE };
         let head = self.holds().insert_portions(first, texts, demand, terms, Some(kind));
         self.report_taken(demand, 0);
         self.holds().confirm_held_order(head, Some(kind)).expect("a shortfall lacks no new unit");
@@ -208,6 +224,14 @@ impl OrderBook<'_> {
         Ok(ReplaceRequest { first, texts: own, old_items, old_units, new_units, return_id })
     }
 
+    /// The outcome of a request that has sold nothing, and whose id has the record in this slot.
+    pub(super) fn earlier_refusal(&self, slot: u32) -> Refusal {
+        let record = self.orders.get(slot);
+        let is_outcome =
+            matches!(record.kind(), IdUse::None | IdUse::Return) && record.state().took_nothing();
+        if is_outcome { self.repeated_outcome(record) } else { Refusal::IdConflict }
+    }
+
     /// The outcome if one of the two ids of a request has a record.
     fn repeated_replacement(&self, request: &ReplaceRequest<'_>) -> Option<Refusal> {
         let conflict = Refusal::IdConflict;
@@ -216,10 +240,7 @@ impl OrderBook<'_> {
             return Some(conflict);
         }
         let Some(returned) = self.orders.find(request.return_id.id().0) else {
-            let record = self.orders.get(own?);
-            let is_outcome = matches!(record.kind(), IdUse::None | IdUse::Return)
-                && record.state().took_nothing();
-            return Some(if is_outcome { self.repeated_outcome(record) } else { conflict });
+            return Some(self.earlier_refusal(own?));
         };
         if self.orders.get(returned).state().took_nothing() {
             return Some(conflict);
@@ -292,7 +313,10 @@ impl LimitCheck<'_> {
         basket: &[BasketCommand],
         old: &[OldPortion],
     ) -> Vec<KeyLimit> {
-        if !self.log.rules().exchanges_need_keys || request.new_units.is_empty() {
+        if !self.log.rules().exchanges_need_keys
+            || request.new_units.is_empty()
+            || request.is_by_staff()
+        {
             return Vec::new();
         }
         let mut demand = BasketDemand::default();

@@ -279,7 +279,9 @@ impl EntryApplier<'_, '_> {
         let quantity = item.quantity();
         let product_slot = self.stock.find(item.product().0).expect("it was checked");
         let (deadline_ms, length_ms) = self.hold_time(first);
-        let round = &self.planning().label_for(item, rounds);
+        // An order by staff has had no round and no turn.
+        let is_by_buyer = self.entry.texts.staff_reason().is_none();
+        let round = &if is_by_buyer { self.planning().label_for(item, rounds) } else { Vec::new() };
         self.provide(product_slot, quantity);
         let is_counted = self.holds().add_user_units(user, product_slot, quantity.into());
         assert!(is_counted, "unit counts were checked");
@@ -305,7 +307,7 @@ impl EntryApplier<'_, '_> {
         let texts =
             TextFields { product: &[], id: name, order: &link, round, payment, ..self.entry.texts };
         self.holds().store_texts(slot, texts);
-        if let Some(sale) = self.limit_check().sale_of_turn(slot) {
+        if is_by_buyer && let Some(sale) = self.limit_check().sale_of_turn(slot) {
             if self.log.rules().repeats_admissions {
                 self.rooms.end_turn(sale, user, user, self.log.rules());
             } else {

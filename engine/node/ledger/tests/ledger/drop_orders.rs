@@ -1,5 +1,6 @@
 //! Orders and the rounds of drops: whose quota and limits they meet, during a round and after it.
 
+mod by_staff;
 mod deals;
 mod payments;
 
