@@ -165,6 +165,10 @@ const BANK: &[(&str, BugCheck)] = &[
         "ticket_takes_promised_units",
         Test("ledger", "line_wishes::no_request_takes_the_size_of_another_ticket"),
     ),
+    (
+        "turn_takes_promised_units",
+        Test("comparison", "drops::turns::turns_follow_the_model_through_images_and_restores"),
+    ),
     ("place_unchecked", Simulator),
     (
         "answer_at_append",

@@ -205,6 +205,8 @@ mutants! {
     CloseForgetsOpening = "close_forgets_opening", Occurred;
     /// A user can take the units of a product that a line has promised to another ticket.
     TicketTakesPromisedUnits = "ticket_takes_promised_units", Occurred;
+    /// A cart grows in its turn with units that are promised to other tickets.
+    TurnTakesPromisedUnits = "turn_takes_promised_units", Occurred;
     /// A place in a line is not checked, so it can be forged or copied.
     PlaceUnchecked = "place_unchecked", Proves("lines");
 

@@ -81,6 +81,18 @@ pub(super) struct LineTickets {
 }
 
 impl LineTickets {
+    /// In a room with turns, the next draw may have each ticket that the presale may have had.
+    pub(super) fn pass_on(&self) -> Self {
+        let heir = |user: &LineUser| LineUser {
+            has_applied: true,
+            has_wished: user.has_wished,
+            received: 1,
+            ..LineUser::default()
+        };
+        let holders = self.users.iter().filter(|(_, user)| user.has_applied);
+        Self { users: holders.map(|(id, user)| (*id, heir(user))).collect(), ..Self::default() }
+    }
+
     /// Checks what the line has done before the commands of the entry.
     pub(super) fn begin_entry(&mut self, line: &LineEntry<'_>) -> Result<(), String> {
         let LineEntry { before, after, entry, timeline, .. } = *line;
@@ -324,7 +336,7 @@ impl LineTickets {
     }
 
     /// Records that the ticket of a user is not certain after the entry at `index`.
-    fn end_ticket(&mut self, user: u64, index: u64) {
+    pub(super) fn end_ticket(&mut self, user: u64, index: u64) {
         if let Some(ticket) = self.certain.remove(&user) {
             self.users.entry(user).or_default().former_tickets.push((ticket, index - 1));
         }

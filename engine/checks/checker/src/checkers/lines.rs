@@ -43,6 +43,8 @@ pub(super) struct LineChecker {
     /// The items of each request to hold a cart, because its command has only their hash.
     carts: BTreeMap<LogCommand, RunItems>,
     lines: BTreeMap<u64, (LineOrder, LineTickets)>,
+    /// The carts that have had a hold in a room with turns.
+    with_turn: BTreeSet<u128>,
 }
 
 impl LineChecker {
@@ -159,8 +161,13 @@ impl LineChecker {
         let index = timeline.last_index();
         let before = timeline.line(after.name, index - 1).filter(|view| view.id == after.id);
         let sale = timeline.access(index).sale(after.name).ok_or("the line has no sale")?;
-        let new_line = || (LineOrder::new(sale.is_drop), LineTickets::default());
-        let (order, tickets) = self.lines.entry(after.id).or_insert_with(new_line);
+        let has_turns = timeline.access(index).turn_ms(after.name) > 0;
+        if !self.lines.contains_key(&after.id) {
+            let presale = timeline.line(after.name, index - 1).filter(|_| has_turns);
+            let tickets = presale.map(|it| self.lines[&it.id].1.pass_on()).unwrap_or_default();
+            self.lines.insert(after.id, (LineOrder::new(sale.is_drop), tickets));
+        }
+        let (order, tickets) = self.lines.get_mut(&after.id).expect("it was added");
         let is_change = |(command, _): &_| matches!(command, &LoggedLineCommand::Change(_));
         let line = LineEntry {
             before: before.unwrap_or(after),
@@ -175,43 +182,24 @@ impl LineChecker {
         for (command, answer) in &entry.answers {
             let [_, user, ..] = command.payload;
             match command.kind {
-                CommandKind::Line => match line_commands.next() {
-                    Some(LoggedLineCommand::Join(item)) if has_joined(answer, after.id) => {
-                        order.check_join(item.user().0, answer, before)?;
-                    }
-                    Some(LoggedLineCommand::JoinOnce(item)) if has_joined(answer, after.id) => {
-                        order.check_join(item.join.user().0, answer, before)?;
-                    }
-                    Some(LoggedLineCommand::Claim(claim)) if claim.line_id == after.id => {
-                        check_place(claim, after, &self.presented)?;
-                        tickets.check_claim(claim, answer, &line)?;
-                    }
-                    Some(LoggedLineCommand::Wish(wish)) if wish.claim.line_id == after.id => {
-                        check_place(&wish.claim, after, &self.presented)?;
-                        tickets.check_wish(&wish.claim, answer, &line)?;
-                    }
-                    Some(LoggedLineCommand::Leave(claim))
-                        if claim.line_id == after.id && answer.has_changed() =>
-                    {
-                        check_place(claim, after, &self.presented)?;
-                        tickets.give_back(claim.user, index);
-                    }
-                    Some(LoggedLineCommand::Bind(bind)) if bind.line_id == after.id => {
-                        tickets.check_bind(bind, answer, &line)?;
-                    }
-                    Some(LoggedLineCommand::Move(it)) if has_joined(answer, after.id) => {
-                        tickets.hand_over(it.claim.user, it.place.holder().0, index);
-                    }
-                    _ => {}
-                },
-                // In the first entry of a line, a reservation can come before the line.
-                _ if before.is_some()
-                    && let units @ 1.. =
-                        new_units((command, answer), &sale.products, &self.carts) =>
-                {
-                    tickets.check_reservation(user, units, index)?;
+                CommandKind::Line => {
+                    let logged = (line_commands.next(), answer);
+                    check_command(logged, &line, before, order, tickets, &self.presented)?;
                 }
-                _ => {}
+                _ => {
+                    let units = new_units((command, answer), &sale.products, &self.carts);
+                    let is_turn = has_turns
+                        && command.kind == CommandKind::Cart
+                        && answer.status() == Some(Status::Reserved);
+                    if is_turn && self.with_turn.contains(&command.subject) {
+                        // The cart needs no further ticket, but may have used one.
+                        tickets.end_ticket(user, index);
+                    } else if units > 0 && before.is_some() {
+                        // In the first entry of a line, a reservation can come before the line.
+                        tickets.check_reservation(user, if is_turn { 1 } else { units }, index)?;
+                    }
+                    self.with_turn.extend((is_turn && units > 0).then_some(command.subject));
+                }
             }
         }
         tickets.end_entry(&line)?;
@@ -243,6 +231,49 @@ impl LineChecker {
         (item.place.claims().sale, item.place.holder()) == (item.name, item.user())
             && self.genuine.contains(item.place.as_bytes())
     }
+}
+
+/// `before` is `None` in the first entry of a line.
+fn check_command(
+    (command, answer): (Option<&LoggedLineCommand>, &Answer),
+    line: &LineEntry<'_>,
+    before: Option<&LineView>,
+    order: &mut LineOrder,
+    tickets: &mut LineTickets,
+    presented: &BTreeMap<(u64, u64), Vec<PlaceClaims>>,
+) -> Result<(), String> {
+    let after = line.after;
+    let index = line.timeline.last_index();
+    match command {
+        Some(LoggedLineCommand::Join(item)) if has_joined(answer, after.id) => {
+            order.check_join(item.user().0, answer, before)?;
+        }
+        Some(LoggedLineCommand::JoinOnce(item)) if has_joined(answer, after.id) => {
+            order.check_join(item.join.user().0, answer, before)?;
+        }
+        Some(LoggedLineCommand::Claim(claim)) if claim.line_id == after.id => {
+            check_place(claim, after, presented)?;
+            tickets.check_claim(claim, answer, line)?;
+        }
+        Some(LoggedLineCommand::Wish(wish)) if wish.claim.line_id == after.id => {
+            check_place(&wish.claim, after, presented)?;
+            tickets.check_wish(&wish.claim, answer, line)?;
+        }
+        Some(LoggedLineCommand::Leave(claim))
+            if claim.line_id == after.id && answer.has_changed() =>
+        {
+            check_place(claim, after, presented)?;
+            tickets.give_back(claim.user, index);
+        }
+        Some(LoggedLineCommand::Bind(bind)) if bind.line_id == after.id => {
+            tickets.check_bind(bind, answer, line)?;
+        }
+        Some(LoggedLineCommand::Move(it)) if has_joined(answer, after.id) => {
+            tickets.hand_over(it.claim.user, it.place.holder().0, index);
+        }
+        _ => {}
+    }
+    Ok(())
 }
 
 /// The units of these products in the new hold that a command has made. The model checks changes.

@@ -33,6 +33,8 @@ pub struct ModelSale {
     pub keys: BTreeMap<u32, [u8; 32]>,
     /// The secret that signs the tickets of its line. `None` if it has no line.
     pub line_secret: Option<[u8; 32]>,
+    /// The secret of each presale with turns, and that of the line which has its tickets now.
+    pub(super) presale_secrets: Vec<([u8; 32], [u8; 32])>,
     /// The ids of its products.
     pub products: BTreeSet<u64>,
     /// The most units that one user may have of all of them. 0 = no limit.
@@ -106,6 +108,12 @@ impl ModelAccess {
 
     pub(super) fn is_sold_by(&self, sale: &ModelSale, product: u64) -> bool {
         self.selling_sale_of(product).is_some_and(|own| own.name == sale.name)
+    }
+
+    /// The length of the turns that the room of a drop gives. 0 = none.
+    pub fn turn_ms(&self, name: SaleName) -> u64 {
+        let room = self.drops.all.get(&name).and_then(|drop| drop.terms.room);
+        room.map_or(0, |room| room.added.turn_ms.into())
     }
 
     /// The terms of a user's ban, if it is in force at this ledger time.

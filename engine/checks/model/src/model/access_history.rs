@@ -75,6 +75,16 @@ impl Timeline {
             let mut states = indexes.map(|index| PastState(self, self.at(index)));
             return states.any(|state| !<dyn ShopState>::is_unused_ticket(&state, id.0));
         }
+        let is_shopping = |index| {
+            let shop = PastState(self, self.at(index));
+            let room = shop.room_turns(ticket.claims().sale);
+            room.is_some_and(|room| room.is_shopping(&shop, ticket.claims().user.0))
+        };
+        if verdict == TicketVerdict::Invalid(TicketFault::WrongReservation as u8)
+            && indexes.clone().any(is_shopping)
+        {
+            return true;
+        }
         let order = cart_ticket.unwrap_or(item.reserve.id()).0;
         // A basket has no verdict for an unknown product.
         let product = item.reserve.product().0;

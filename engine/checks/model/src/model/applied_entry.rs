@@ -9,6 +9,7 @@ use sluice_protocol::sale::SaleName;
 
 use super::access::ModelAccess;
 use super::applier::CommandAnswer;
+use super::cart_turns::RoomTurns;
 use super::horizon::ModelHorizon;
 use super::line_state::ModelLine;
 use super::room_debts::RoomDebts;
@@ -53,6 +54,7 @@ pub struct AppliedEntry {
     /// The public state of each line after the entry.
     pub lines: Vec<LineView>,
     pub(super) room_debts: Vec<(SaleName, RoomDebts)>,
+    pub(super) room_turns: Vec<RoomTurns>,
     /// The products that may have changed.
     pub products: Vec<u64>,
     /// The ids whose record may have changed.
@@ -65,6 +67,9 @@ impl AppliedEntry {
     /// The results of an entry that has no data, and leaves this state.
     pub(super) fn without_commands(state: &ModelState) -> Self {
         let promising = state.lines.iter().filter(|(_, line)| line.keeps_promises_at(state.now_ms));
+        let with_turns = state.lines.values().filter(|line| {
+            !line.cart_turns.is_empty() || state.access.turn_ms(line.public.name) > 0
+        });
         Self {
             term: 0,
             checksum: 0,
@@ -84,6 +89,7 @@ impl AppliedEntry {
             regained: Vec::new(),
             lines: state.lines.values().map(ModelLine::view).collect(),
             room_debts: promising.map(|(name, line)| (*name, RoomDebts::of(line))).collect(),
+            room_turns: with_turns.map(RoomTurns::of).collect(),
             products: Vec::new(),
             ids: Vec::new(),
             touches_groups: false,

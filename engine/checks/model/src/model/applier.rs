@@ -19,7 +19,8 @@ use sluice_protocol::{
 
 use super::access::{ModelAccess, ModelSale, ProductOffer, tier_of};
 use super::cart_rows::ModelCart;
-use super::checkout_case::{CheckoutCase, DropCase, PaymentCase};
+use super::cart_turns::RoomTurns;
+use super::checkout_case::{CheckoutCase, DropCase, PaymentCase, TurnCase};
 use super::drops::RowRounds;
 use super::horizon::ModelHorizon;
 use super::order_record::ModelPurchase;
@@ -61,6 +62,8 @@ pub struct EntryChanges {
     pub drop_cases: Vec<DropCase>,
     /// Those of payments.
     pub payment_cases: Vec<PaymentCase>,
+    /// Those of turns.
+    pub turn_cases: Vec<TurnCase>,
     /// Each answer `sold`, with the name of its order.
     pub sold_orders: Vec<(Answer, Vec<u8>)>,
     /// The sequences of the new lines that only have units of an earlier order or hold.
@@ -77,8 +80,8 @@ pub struct ModelApplier<'a> {
     pub(super) state: &'a mut ModelState,
     /// The exchange or the transfer that is being executed.
     pub(super) replacement: Option<ReplacementKind>,
-    /// The sale and the holder of the ticket that the present cart borrows.
-    pub(super) lent_ticket: Option<(SaleName, u64)>,
+    /// The sale and the holder of each ticket that the present cart borrows.
+    pub(super) lent_tickets: Vec<(SaleName, u64)>,
     /// Whether a command of this entry has forgotten a user.
     pub(super) has_forgotten_user: bool,
     /// Whether one has tried to change a drop.
@@ -133,7 +136,7 @@ impl<'a> ModelApplier<'a> {
             texts: Texts::default(),
             trace: None,
             replacement: None,
-            lent_ticket: None,
+            lent_tickets: Vec::new(),
             has_forgotten_user: false,
             has_changed_drop: false,
             has_done_large_work: false,
@@ -409,10 +412,15 @@ impl<'a> ModelApplier<'a> {
 
 impl ShopState for ModelApplier<'_> {
     fn room_units(&self, sale: &ModelSale, part: (u64, u8), holder: Option<u64>) -> u64 {
-        if holder.is_some() && sale.is_room_off() {
-            return 0;
-        }
-        self.kept_units(sale, part, holder.map(|user| self.ticket_holder(Some(sale.name), user)))
+        self.kept_units(sale, part, holder)
+    }
+
+    fn room_turns(&self, name: SaleName) -> Option<RoomTurns> {
+        self.state.lines.get(&name).map(RoomTurns::of)
+    }
+
+    fn ticket_holder(&self, sale: Option<SaleName>, user: u64) -> u64 {
+        self.lent_tickets.iter().find(|lent| Some(lent.0) == sale).map_or(user, |lent| lent.1)
     }
 
     fn at(&self) -> LedgerPosition {

@@ -1,7 +1,5 @@
 //! Executes baskets and changes, and sets draws. `order_plan` decides which lines fail.
 
-use std::collections::BTreeSet;
-
 use sluice_ledger::command::{BasketCommand, ReserveCommand, TicketVerdict};
 use sluice_ledger::settings::SWEEP_RETRY_MS;
 use sluice_protocol::basket::{DrawsItem, REASON_CHANGED, line_id};
@@ -16,7 +14,7 @@ use super::checkout_case::CheckoutCase;
 use super::order_plan::{OrderPlan, depends_on_holds, refusal_answers};
 use super::order_record::ModelLink;
 use super::record::{ModelRecord, RecordKind};
-use super::shop_state::{StoredLine, named_items};
+use super::shop_state::{ShopState, StoredLine, named_items};
 
 impl ModelApplier<'_> {
     /// Returns the answer to each item. `Err` contains the answer to all of them.
@@ -340,7 +338,7 @@ impl ModelApplier<'_> {
         }
         old.iter().for_each(|(_, line)| self.pay_shortfall(line.product));
         let with_ticket = plan.lines.iter().filter(|line| plan.ticket_units(line.sale) > 0);
-        for sale in with_ticket.filter_map(|line| line.sale).collect::<BTreeSet<_>>() {
+        for sale in with_ticket.filter_map(|line| line.sale) {
             let holder = self.ticket_holder(Some(sale), user);
             if holder != user {
                 self.record_ticket_move(sale, holder, holder);

@@ -75,6 +75,11 @@ impl LastOrder {
 }
 
 impl KnownCart {
+    /// Whether it has an order, and this is not sold.
+    pub(super) fn is_unpaid(&self) -> bool {
+        self.last.as_ref().is_some_and(|order| order.first().state != Confirmed)
+    }
+
     /// Adds the last order and the revision to an answer.
     pub(super) fn describe(&self, answer: Answer) -> Answer {
         match &self.last {
@@ -191,10 +196,25 @@ impl dyn ShopState + '_ {
         match cart.last.as_ref().filter(|hold| cart.is_kept && self.is_right(hold, request)) {
             None => CartAction::Hold,
             Some(hold) if is_repeat || (stamp == 0 && cart.is_stored) => {
-                answer(self.already_held(hold.first()))
+                let held = cart.describe(self.already_held(hold.first()));
+                CartAction::Answer(self.with_turn_end(held, request, cart))
             }
             Some(_) => CartAction::Restamp,
         }
+    }
+
+    /// Completes the answer to a cart that is held or emptied.
+    pub(super) fn with_turn_end(
+        &self,
+        answer: Answer,
+        request: &SentCart<'_>,
+        cart: &KnownCart,
+    ) -> Answer {
+        answer.with_turn_end(if request.terms.is_purchase() {
+            self.turn_end_ms(cart.key)
+        } else {
+            0
+        })
     }
 
     /// The basket or the change for [`CartAction::Hold`]. The error is the answer if there is none.

@@ -1,6 +1,6 @@
 //! Holds and confirms carts. A refusal changes nothing, and is not stored.
 
-use sluice_ledger::command::{CartCommand, TicketVerdict};
+use sluice_ledger::command::{BasketCommand, CartCommand, TicketVerdict};
 use sluice_protocol::ReservationState::{Cancelled, Confirmed, Expired, Held};
 use sluice_protocol::payment::REASON_RELEASED;
 use sluice_protocol::sale::SaleName;
@@ -37,17 +37,12 @@ impl ModelApplier<'_> {
             CartAction::Restamp => Err(self.restamp_cart(&request, cart)),
             CartAction::Empty => Err(self.empty_cart(&request, &cart)),
             CartAction::Hold => {
-                self.lent_ticket = self.borrowed_ticket(&request);
+                self.lent_tickets = self.borrowed_tickets(commands);
                 let result = self.hold_cart(&request, &cart);
-                self.lent_ticket = None;
+                self.lent_tickets.clear();
                 result
             }
         }
-    }
-
-    /// Whose ticket the present request of this user needs in a sale.
-    pub(super) fn ticket_holder(&self, sale: Option<SaleName>, user: u64) -> u64 {
-        self.lent_ticket.filter(|lent| Some(lent.0) == sale).map_or(user, |(_, holder)| holder)
     }
 
     /// Finds the cart after its due and revoked holds have ended.
@@ -63,12 +58,47 @@ impl ModelApplier<'_> {
     }
 
     /// If the visitor has no ticket, the user may have got it through a binding.
-    fn borrowed_ticket(&self, request: &SentCart<'_>) -> Option<(SaleName, u64)> {
-        let holder = request.terms.ticket_holder;
-        let item =
-            request.items.iter().find(|it| matches!(it.reserve.ticket, TicketVerdict::Valid(_)))?;
-        let sale = self.state.access.selling_sale_of(item.reserve.product)?.name;
-        self.state.lines.get(&sale)?.promise(holder)?.latest_ms.map(|_| (sale, holder))
+    /// Only a purchase can have the tickets of several rooms.
+    fn borrowed_tickets(&self, commands: &[CartCommand]) -> Vec<(SaleName, u64)> {
+        let is_signed =
+            |it: &CartCommand| matches!(it.item.reserve.ticket, TicketVerdict::Valid(_));
+        let borrowed = |command: &CartCommand| {
+            let (item, holder) = (command.item.reserve, command.terms.ticket_holder);
+            let sale = self.state.access.selling_sale_of(item.product)?.name;
+            let line = self.state.lines.get(&sale).filter(|_| holder != item.user)?;
+            let counts = match line.has_ticket(holder) {
+                true => is_signed(command),
+                false => {
+                    !line.has_ticket(item.user)
+                        && line.cart_turns.iter().any(|it| it.holder == holder)
+                }
+            };
+            counts.then_some((sale, holder))
+        };
+        match commands[0].terms.is_purchase() {
+            true => commands.iter().filter_map(borrowed).collect(),
+            false => Vec::from_iter(commands.iter().find(|it| is_signed(it)).and_then(borrowed)),
+        }
+    }
+
+    /// The answers to a plan that fails even after a sweep. The error is `Busy`.
+    fn refuse_cart(
+        &mut self,
+        plan: &OrderPlan,
+        items: &[BasketCommand],
+    ) -> Result<Option<Vec<Answer>>, Answer> {
+        self.sweep_for(
+            |it| plan.reasons(it.shop(), items),
+            |it| plan.meets_promise(it.shop(), items),
+        )?;
+        if let Some(refusals) = plan.refusals(self.shop(), items) {
+            return Ok(Some(refusals));
+        }
+        if self.guard_promises(plan, items).is_none() {
+            return Ok(None);
+        }
+        self.sweep_for(|_| Vec::new(), |_| true)?;
+        Ok(self.guard_promises(plan, items))
     }
 
     fn hold_cart(
@@ -80,19 +110,16 @@ impl ModelApplier<'_> {
         {
             return Err(Answer::busy(1));
         }
-        let items = self.shop().basket_of_cart(request, cart)?;
+        let mut items = self.shop().basket_of_cart(request, cart)?;
         let sent = request.texts[0].fields();
         self.check_secret(sent.keys)?;
-        let mut plan = OrderPlan::of_basket(self.shop(), &items, sent.keys, self.format)?;
+        let mut plan = OrderPlan::of_cart(self.shop(), request, cart, &mut items, self.format)?
+            .unless_banned(self.shop(), self.format)?;
         let ended = cart.last.as_ref().filter(|_| !cart.is_kept);
         let had_reference = ended.is_some_and(|it| self.state.reference_of(it.first()).is_some());
         plan.purchase =
             (request.terms.is_purchase() || had_reference).then_some((cart.key, cart.number));
-        self.sweep_for(
-            |it| plan.reasons(it.shop(), &items),
-            |it| plan.meets_promise(it.shop(), &items),
-        )?;
-        if let Some(refusals) = plan.refusals(self.shop(), &items) {
+        if let Some(refusals) = self.refuse_cart(&plan, &items)? {
             self.note(CheckoutCase::CartRefused, cart.is_kept);
             return Ok(refusals);
         }
@@ -113,11 +140,13 @@ impl ModelApplier<'_> {
         let reserved = self.shop().with_early_warning(reserved, items[0].reserve.id);
         let row = self.stamped_row(request, cart, true);
         self.move_cart_on(cart, row, items[0].reserve.id);
+        self.begin_turns(&plan, cart);
         if uses_ticket {
             self.store_marks(ticket_marks(request.terms.ticket_id, items[0].reserve.id));
             self.record_ticket_use(request.terms.ticket_id, items[0].reserve.id);
         }
-        Ok(vec![reserved.of_cart(cart.number, items[0].version, row.revision); items.len()])
+        let reserved = reserved.of_cart(cart.number, items[0].version, row.revision);
+        Ok(vec![self.shop().with_turn_end(reserved, request, cart); items.len()])
     }
 
     /// Stores the row of a cart that has got a new hold or a new version of this order.
@@ -169,7 +198,11 @@ impl ModelApplier<'_> {
         self.store_cart(cart.key, cart.row, false);
         self.note(CheckoutCase::CartRestamped, true);
         let hold = cart.last.as_ref().expect("the hold is right");
-        cart.describe(self.shop().already_held(hold.first()))
+        self.shop().with_turn_end(
+            cart.describe(self.shop().already_held(hold.first())),
+            request,
+            &cart,
+        )
     }
 
     /// A request without a stamp leaves no row for a cart that has none.
@@ -197,7 +230,8 @@ impl ModelApplier<'_> {
             self.store_cart(cart.key, ModelCart { is_emptied: true, ..row }, is_alone);
         }
         let revision = self.shop().cart(cart.key).map_or(0, |row| row.revision);
-        answer.of_cart(cart.number + u16::from(cart.is_kept), 0, revision)
+        let answer = answer.of_cart(cart.number + u16::from(cart.is_kept), 0, revision);
+        self.shop().with_turn_end(answer, request, cart)
     }
 
     fn confirm_cart(&mut self, request: &SentCart<'_>, cart: &KnownCart) -> Answer {

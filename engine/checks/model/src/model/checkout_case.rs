@@ -199,3 +199,25 @@ cases! {
     /// A return was forgotten after its order.
     ReturnEnded,
 }
+
+cases! {
+    TurnCase:
+    /// The first hold of a turn has more units than its ticket.
+    BegunBeyondTicket,
+    /// A hold has grown without a ticket.
+    Grown,
+    /// A cart without a hold has got one without a ticket.
+    FilledAgain,
+    /// The user of the cart is not that of its ticket.
+    OtherUser,
+    /// A turn was refused units that are promised to others.
+    PromiseKept,
+    /// It has wanted a bundle.
+    PromisedPartKept,
+    /// One hold is in the turns of two drops.
+    InTwoRooms,
+    /// A presale has passed turns and tickets to the next draw.
+    PassedOn,
+    /// A restored ledger has taken a turn over.
+    TakenOver,
+}

@@ -2,12 +2,13 @@
 //! ledger.
 
 use sluice_ledger::Ledger;
-use sluice_protocol::line::{LineReply, LineView};
+use sluice_protocol::line::{LineReply, LineView, TurnItem};
 use sluice_protocol::sale::SaleName;
 use sluice_protocol::{Answer, Status};
 
+use super::cart_turns::RoomTurns;
 use super::line_state::ModelPromise;
-use super::timeline::Timeline;
+use super::timeline::{PastState, Timeline};
 
 impl Timeline {
     /// The public state of the line of a sale as of this index.
@@ -41,6 +42,22 @@ impl Timeline {
                 return Err(format!(
                     "at index {index} a line is {actual:?}, expected {expected:?}"
                 ));
+            }
+        }
+        self.compare_turns(ledger)
+    }
+
+    /// Compares the answers to QueryTurn, if the ledger is at the last index.
+    fn compare_turns(&self, ledger: &Ledger) -> Result<(), String> {
+        let at = ledger.position();
+        for line in self.state().lines.values().filter(|_| at.index == self.last_index()) {
+            let room = RoomTurns::of(line);
+            let holders = room.turns.iter().map(|it| it.holder);
+            for user in holders.chain(room.promises.iter().map(|it| it.user)).chain([0]) {
+                let expected = room.stage(&PastState(self, at), user, self.cutoff_ms(at.index));
+                let actual = ledger.turn_of(&TurnItem::new(room.name, user.into())).turn_stage();
+                self.check_equal(&actual, &Some(expected))
+                    .map_err(|difference| format!("the turn of user {user} is {difference}"))?;
             }
         }
         Ok(())

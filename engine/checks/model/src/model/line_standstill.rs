@@ -88,6 +88,6 @@ impl ModelApplier<'_> {
         let holder = ticket.map(|it| it.user);
         let sale = self.state.access.sales[&name].clone();
         taken.iter().any(|(part, units)| self.takes_kept_units(&sale, *part, *units, holder))
-            || holder.is_none() && self.raises_deficit(sale, taken)
+            || holder.is_none() && self.further_deficit(sale, taken) > 0
     }
 }

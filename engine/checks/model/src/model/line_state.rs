@@ -17,6 +17,7 @@ use sluice_protocol::line::{
 };
 use sluice_protocol::sale::NOT_SCHEDULED;
 
+use super::cart_turns::ModelCartTurn;
 use super::line_lots::ModelLots;
 use super::line_stock::LineStock;
 use super::line_turns::ModelTurns;
@@ -109,6 +110,7 @@ pub(super) struct ModelLine {
     pub(super) moved: BTreeMap<u64, ((u64, u64), u64)>,
     pub(super) lots: ModelLots,
     pub(super) turns: ModelTurns,
+    pub(super) cart_turns: Vec<ModelCartTurn>,
     /// Unless the sale is a drop.
     pub(super) absence_ms: u32,
     /// When the last report of an outage ends.
@@ -174,6 +176,7 @@ impl ModelLine {
             moved: BTreeMap::new(),
             lots: ModelLots::default(),
             turns: ModelTurns::default(),
+            cart_turns: Vec::new(),
             absence_ms: 300_000,
             shop_returns_ms: 0,
             off_since_ms: None,
@@ -296,6 +299,7 @@ impl ModelLine {
         let forgives = stock.forgives && self.is_drawn();
         if forgives {
             self.look_for_absent_users(stock, was_stopped);
+            self.forget_old_cart_turns();
         }
         self.promises.retain(|promise| promise.latest_ms.is_none_or(|ms| now_ms <= ms));
         self.named.retain(|user, _| self.promises.iter().any(|promise| promise.user == *user));

@@ -182,7 +182,7 @@ impl ModelApplier<'_> {
         let sales: Vec<_> = sales.filter(|_| self.protects_buyers()).collect();
         sales.into_iter().any(|sale| {
             taken.iter().any(|(part, units)| self.takes_kept_units(&sale, *part, *units, None))
-                || self.raises_deficit(sale, &taken)
+                || self.further_deficit(sale, &taken) > 0
         })
     }
 
@@ -252,9 +252,9 @@ impl ModelApplier<'_> {
         sums
     }
 
-    /// Tries the sale of the units, and then restores the products.
-    pub(super) fn raises_deficit(&mut self, mut sale: ModelSale, taken: &UnitsByProduct) -> bool {
-        let Some(line) = self.promising_line(sale.name).cloned() else { return false };
+    /// The further promised units that would be missing. It tries the sale, and then undoes it.
+    pub(super) fn further_deficit(&mut self, mut sale: ModelSale, taken: &UnitsByProduct) -> u64 {
+        let Some(line) = self.promising_line(sale.name).cloned() else { return 0 };
         let saved = (self.state.products.clone(), self.state.access.clone());
         if self.line_stock(&line, &sale).is_shut {
             sale.settings.closes_ms = 0;
@@ -266,13 +266,14 @@ impl ModelApplier<'_> {
             let sold = PlannedLine { product, sale: None, units, is_drawn: false, tier, round };
             self.add_round_line(&sold, 0);
             set_aside.push((product, tier, self.take_set_aside(product, tier, units)));
-            self.state.products.get_mut(&product).expect("the product exists").sold += units;
+            let product = self.state.products.get_mut(&product).expect("the product exists");
+            product.sold += units.min(product.free());
         }
         let after = self.line_stock(&line, &sale).deficit(&line);
         (self.state.products, self.state.access) = saved;
         self.ignores_openings = false;
         set_aside.into_iter().for_each(|(id, tier, units)| self.return_set_aside(id, tier, units));
-        after > before
+        after.saturating_sub(before)
     }
 
     fn selling_offer(&self, product: u64, tier: u8) -> ProductOffer {

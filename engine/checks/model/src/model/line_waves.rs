@@ -109,7 +109,10 @@ impl ModelLine {
         let weakness = |it: &ModelPromise| (it.latest_ms.unwrap_or(u64::MAX), it.position);
         let weakest_of = |tier: &u8| {
             let weakest = self.promises.iter().copied().filter(|it| it.tier == *tier);
-            Some((weakest.max_by_key(weakness)?, stock.common_need(self, *tier)))
+            Some((
+                weakest.max_by_key(|it| (weakness(it), it.user))?,
+                stock.common_need(self, *tier),
+            ))
         };
         let weakest: Vec<_> = stock.common.keys().filter_map(weakest_of).collect();
         for &(promise, need) in &weakest {

@@ -18,7 +18,7 @@
 //!   `folded_orders` has their answers, `recall` counts them for a late limit, and `doubts` says
 //!   whether an id may have had one. `purchase_history` has them at each index.
 //! - `carts`: the commands of `docs/reference/checkout.md`. `cart_plan` decides what a request must
-//!   do, and `cart_rows` how long a revision is remembered.
+//!   do, and `cart_rows` how long a revision is remembered. `cart_turns` has their turns.
 //! - `payments`: references, and the requests that name one
 //! - `access`: sales, bans, and what a product offers to a tier. `sale_commands`, `ban_commands`
 //!   and `tier_commands` change them. `ticket` verifies tickets, with `signature`.
@@ -50,6 +50,7 @@ mod baskets;
 mod bundle_parts;
 mod cart_plan;
 mod cart_rows;
+mod cart_turns;
 mod carts;
 mod catalogue;
 mod checkout_case;
@@ -121,7 +122,7 @@ pub use self::access::{ModelAccess, ModelSale, ProductOffer};
 pub use self::answers::unlogged_refusals;
 pub use self::applied_entry::AppliedEntry;
 pub use self::applier::{CommandAnswer, EntryChanges, ModelApplier};
-pub use self::checkout_case::{CheckoutCase, DropCase, PaymentCase};
+pub use self::checkout_case::{CheckoutCase, DropCase, PaymentCase, TurnCase};
 pub use self::groups::ModelGroup;
 pub use self::horizon::id_time_ms;
 pub use self::line_state::{ModelPromise, sha256};

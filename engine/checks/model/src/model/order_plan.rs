@@ -1,6 +1,8 @@
 //! The lines that an order or a return would have, and why a line of an order is refused. Nothing
 //! here changes the state.
 
+use std::collections::BTreeMap;
+
 use sluice_ledger::command::{BasketCommand, ReserveCommand, TicketVerdict};
 use sluice_protocol::limits::QUANTITY_MAX;
 use sluice_protocol::sale::SaleName;
@@ -8,6 +10,8 @@ use sluice_protocol::ticket::TicketFault;
 use sluice_protocol::{Answer, RefusedField, Status};
 
 use super::access::{ModelSale, ProductOffer, tier_of};
+use super::cart_plan::{KnownCart, SentCart};
+use super::cart_turns::PlannedTurn;
 use super::drops::{RoundId, choose_rounds, enters_renewing_round};
 use super::order_keys::{counted_number, key_ban, latest_start_ms, order_keys};
 use super::shop_state::{ShopState, StoredLine};
@@ -38,7 +42,7 @@ impl PlannedLine {
 }
 
 /// The lines that a user wants, and those that they replace.
-#[derive(Debug)]
+#[derive(Debug, Default)]
 pub(super) struct OrderPlan {
     pub(super) user: u64,
     pub(super) lines: Vec<PlannedLine>,
@@ -50,6 +54,7 @@ pub(super) struct OrderPlan {
     pub(super) is_late: bool,
     /// The key of a cart and a number in it, if the lines get a reference and a note of their own.
     pub(super) purchase: Option<(u128, u16)>,
+    pub(super) turns: BTreeMap<SaleName, PlannedTurn>,
 }
 
 /// What the new lines take the place of.
@@ -174,11 +179,45 @@ impl OrderPlan {
         old: OldUnits,
         format: u8,
     ) -> Result<Self, Answer> {
+        Self::of_items(shop, items, old)?.with_tiers_and_keys(shop, items, given, format)
+    }
+
+    /// The plan of the items that a cart must hold. It ignores bans.
+    pub(super) fn of_cart(
+        shop: &dyn ShopState,
+        request: &SentCart<'_>,
+        cart: &KnownCart,
+        items: &mut [BasketCommand],
+        format: u8,
+    ) -> Result<Self, Answer> {
+        let ReserveCommand { id, user, .. } = items[0].reserve;
+        let mut plan = Self::of_items(shop, items, OldUnits::of_hold(shop, &shop.lines(id), user))?;
+        plan.find_turns(shop, cart, items);
+        plan.with_tiers_and_keys(shop, items, request.texts[0].fields().keys, format)
+    }
+
+    fn of_items(
+        shop: &dyn ShopState,
+        items: &[BasketCommand],
+        old: OldUnits,
+    ) -> Result<Self, Answer> {
         let units = items.iter().map(|item| (item.reserve.product, item.reserve.quantity));
         let mut lines = plan_lines(shop, &units.collect::<Vec<_>>())?;
         choose_rounds(shop, &mut lines, &old);
-        let all = lines.clone();
-        for line in &mut lines {
+        let user = items[0].reserve.user;
+        Ok(Self { user, lines, old, stays_unpaid: !items[0].confirms, ..Self::default() })
+    }
+
+    fn with_tiers_and_keys(
+        mut self,
+        shop: &dyn ShopState,
+        items: &[BasketCommand],
+        given: &[BuyerKey],
+        format: u8,
+    ) -> Result<Self, Answer> {
+        let old = &self.old;
+        let all = self.lines.clone();
+        for line in &mut self.lines {
             let is_in_sale = |id| {
                 line.sale.is_some() && all.iter().any(|it| (it.product, it.sale) == (id, line.sale))
             };
@@ -194,34 +233,17 @@ impl OrderPlan {
             let ticket = item.map_or(TicketVerdict::Absent, |item| item.reserve.ticket);
             line.tier = kept.map_or(tier_of(ticket), |old| old.tier);
         }
-        let user = items[0].reserve.user;
         let mut earlier = if old.is_transfer { Vec::new() } else { old.keys.clone() };
-        let leaves_period = old.leaves_period || enters_renewing_round(shop, &lines, &old);
+        let leaves_period = old.leaves_period || enters_renewing_round(shop, &all, old);
         earlier.retain(|key| !leaves_period || key.period_start_ms().is_none());
-        let keys = order_keys(shop, user, &lines, given, &earlier)?;
-        Ok(Self {
-            user,
-            lines,
-            keys,
-            old,
-            stays_unpaid: !items[0].confirms,
-            is_late: false,
-            purchase: None,
-        })
+        self.keys = order_keys(shop, self.user, &self.lines, given, &earlier)?;
+        Ok(self)
     }
 
     /// The plan of a late confirm.
     pub(super) fn of_expired(shop: &dyn ShopState, lines: &[StoredLine]) -> Self {
         let keys = shop.names().texts(lines[0].1.texts).keys.to_vec();
-        Self {
-            user: lines[0].1.user,
-            lines: as_planned(shop, lines),
-            keys,
-            old: OldUnits::default(),
-            stays_unpaid: false,
-            is_late: false,
-            purchase: None,
-        }
+        Self { user: lines[0].1.user, lines: as_planned(shop, lines), keys, ..Self::default() }
     }
 
     /// The plan of a held or expired order that gets keys. The error is the answer to too many.
@@ -254,7 +276,10 @@ impl OrderPlan {
 
     /// The units for which a ticket of this sale is needed.
     pub(super) fn ticket_units(&self, sale: Option<SaleName>) -> u64 {
-        self.beyond(&self.old.lines, |line| line.sale == sale && !line.is_drawn)
+        match sale.and_then(|name| self.turns.get(&name)) {
+            Some(turn) => turn.with_ticket,
+            None => self.beyond(&self.old.lines, |line| line.sale == sale && !line.is_drawn),
+        }
     }
 
     /// Why each item fails, as a single reserve would be told.
@@ -388,7 +413,8 @@ impl OrderPlan {
         offer.free += self.regained(shop, line);
         let freed = sum_units(&self.old.freed, |it| it.product == product);
         for sale in self.sales(shop, false) {
-            let kept = shop.room_units(sale, (product, line.tier), None);
+            let begun = self.turns.get(&sale.name).filter(|turn| turn.with_ticket > 0);
+            let kept = shop.room_units(sale, (product, line.tier), begun.map(|turn| turn.holder));
             offer.withhold(kept.min(offer.free.saturating_sub(freed)));
         }
         Some(offer)
@@ -399,21 +425,23 @@ impl OrderPlan {
         self.lines.iter().find(|line| line.product == product)
     }
 
-    /// The sales of the ordered lines whose ticket the order uses, or the others.
+    /// The sales of the ordered lines whose ticket the order uses without a turn, or the others.
     fn sales<'a>(&self, shop: &'a dyn ShopState, uses_ticket: bool) -> Vec<&'a ModelSale> {
-        let counts = |sale| {
-            self.lines.iter().any(|line| line.sale == sale && !line.is_drawn)
-                && (self.ticket_units(sale) > 0) == uses_ticket
+        let counts = |name| {
+            self.lines.iter().any(|line| line.sale == Some(name) && !line.is_drawn)
+                && (self.ticket_units(Some(name)) > 0 && !self.turns.contains_key(&name))
+                    == uses_ticket
         };
-        shop.access().all_sales().filter(|sale| counts(Some(sale.name))).collect()
+        shop.access().all_sales().filter(|sale| counts(sale.name)).collect()
     }
 
     /// The refusal if a ticket would take free units that a waiting room keeps for others.
     fn promise_reason(&self, shop: &dyn ShopState, product: u64) -> Option<Answer> {
-        for sale in self.sales(shop, true) {
+        for sale in self.sales(shop, true).into_iter().filter(|it| !it.is_room_off()) {
+            let holder = shop.ticket_holder(Some(sale.name), self.user);
             for (id, _) in parts(shop, product) {
                 let (tier, more) = (self.line(id)?.tier, self.growth(|line| line.product == id));
-                let kept = shop.room_units(sale, (id, tier), Some(self.user));
+                let kept = shop.room_units(sale, (id, tier), Some(holder));
                 if (more..more + kept).contains(&shop.selling_offer(id, tier)?.free) {
                     return Some(Answer::bad_ticket(shop.at(), TicketFault::TooManyUnits));
                 }

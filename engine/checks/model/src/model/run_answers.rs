@@ -4,7 +4,6 @@
 use sluice_ledger::command::{BasketCommand, CartTerms, FORMAT, ReserveCommand, TicketVerdict};
 use sluice_protocol::basket::BasketItem;
 use sluice_protocol::response::LedgerPosition;
-use sluice_protocol::text::BuyerKey;
 use sluice_protocol::ticket::TicketFault;
 use sluice_protocol::{Answer, Status, Texts};
 
@@ -86,7 +85,10 @@ impl Timeline {
         {
             return all_equal(outcome);
         }
-        self.check_unlogged_refusal(call, &items, answers)
+        let keys = call.texts.fields().keys;
+        self.check_unlogged_refusal(call, &items, answers, |it| {
+            OrderPlan::without_ban(shop, it, keys, FORMAT)
+        })
     }
 
     /// The answer to a plain reserve, if it means a folded order.
@@ -123,7 +125,9 @@ impl Timeline {
         match shop.cart_action(&request, &cart, FORMAT) {
             CartAction::Answer(answer) => self.check_all_equal(answers, answer),
             CartAction::Hold => match shop.basket_of_cart(&request, &cart) {
-                Ok(items) => self.check_unlogged_refusal(call, &items, answers),
+                Ok(items) => self.check_unlogged_refusal(call, &items, answers, |items| {
+                    OrderPlan::of_cart(shop, &request, &cart, items, FORMAT)
+                }),
                 Err(invalid) => self.check_all_equal(answers, invalid),
             },
             CartAction::Restamp | CartAction::Empty => Err("the cart must change".to_owned()),
@@ -136,6 +140,7 @@ impl Timeline {
         call: &RecordedCall,
         items: &[BasketCommand],
         answers: &[Answer],
+        plan: impl Fn(&mut [BasketCommand]) -> Result<OrderPlan, Answer>,
     ) -> Result<(), String> {
         let shop: &dyn ShopState = &PastState(self, answers[0].as_of());
         if !call.request.may_bypass_log() {
@@ -156,19 +161,23 @@ impl Timeline {
                 };
             }
             let is_plain = call.request.reserve_item().is_some();
-            self.check_refusal(shop, (&items, call.texts.fields().keys), answers, is_plain)
+            self.check_refusal(shop, plan(&mut items), &items, answers, is_plain)
         };
         if call.request.ticket().is_none() {
             return check(0);
         }
-        (2..1 << items.len()).fold(check(1), |result, choice| result.or_else(|_| check(choice)))
+        // A purchase ignores a ticket that no item needs.
+        let is_purchase = matches!(call.request, RecordedRequest::Cart(cart) if cart.is_purchase);
+        let choices = (2..1 << items.len()).chain(is_purchase.then_some(0));
+        choices.fold(check(1), |result, choice| result.or_else(|_| check(choice)))
     }
 
     /// Checks that exactly the items which fail are flagged, each with its reason and free units.
     fn check_refusal(
         &self,
         shop: &dyn ShopState,
-        (items, keys): (&[BasketCommand], &[BuyerKey]),
+        plan: Result<OrderPlan, Answer>,
+        items: &[BasketCommand],
         answers: &[Answer],
         is_plain: bool,
     ) -> Result<(), String> {
@@ -181,8 +190,8 @@ impl Timeline {
         // A net thread leaves a ban to the log if it may have ended. It can still give the other
         // refusals that apply.
         let plan = match answers[0].status() {
-            Some(Status::Banned) => OrderPlan::of_basket(shop, items, keys, FORMAT),
-            _ => OrderPlan::without_ban(shop, items, keys, FORMAT),
+            Some(Status::Banned) => plan.and_then(|it| it.unless_banned(shop, FORMAT)),
+            _ => plan,
         };
         let plan = match plan {
             Ok(plan) => plan,
@@ -207,6 +216,9 @@ impl Timeline {
         }
         let expected =
             if is_plain { reasons[0].map(|it| vec![it]) } else { refusal_answers(&reasons) };
+        if expected.is_none() && may_spare_promises(shop, &plan, items, answers) {
+            return Ok(());
+        }
         self.check_equal(&Some(answers), &expected.as_deref())
     }
 
@@ -236,6 +248,24 @@ impl Timeline {
         };
         items.iter().map(basket_line).zip(texts).map(numbered).collect()
     }
+}
+
+/// Whether these answers refuse a turn some units that are promised to others. The timeline cannot
+/// count the stock of a past line, so it accepts any number up to that of these promises.
+fn may_spare_promises(
+    shop: &dyn ShopState,
+    plan: &OrderPlan,
+    items: &[BasketCommand],
+    answers: &[Answer],
+) -> bool {
+    plan.turns.keys().filter_map(|name| shop.room_turns(*name)).any(|room| {
+        let promised = room.promises.iter().map(|it| it.units).sum();
+        plan.beyond_ticket(shop, room.name).first().is_some_and(|(product, _)| {
+            let mut refusals =
+                (1..=promised).filter_map(|it| plan.turn_refusals(shop, items, *product, it));
+            refusals.any(|it| it == answers)
+        })
+    })
 }
 
 /// Without the log, a basket of one item without draws can get any refusal that applies, like a

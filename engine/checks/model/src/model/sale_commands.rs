@@ -217,6 +217,7 @@ pub(super) fn new_sale(name: SaleName) -> ModelSale {
         keeps_opening: false,
         keys: BTreeMap::new(),
         line_secret: None,
+        presale_secrets: Vec::new(),
         products: BTreeSet::new(),
         per_user_limit: 0,
         key_limits: Vec::new(),

@@ -5,11 +5,13 @@ use sluice_ledger::command::{BasketCommand, ReserveCommand};
 use sluice_protocol::basket::{REASON_CHANGED, line_id};
 use sluice_protocol::limits::{BASKET_VERSION_MAX, QUANTITY_MAX};
 use sluice_protocol::response::LedgerPosition;
+use sluice_protocol::sale::SaleName;
 use sluice_protocol::{Answer, RefusedField, ReservationState, Status, Texts};
 
 use super::access::{ModelAccess, ModelSale, ProductOffer};
 use super::bundle_parts::named_lines;
 use super::cart_rows::ModelCart;
+use super::cart_turns::RoomTurns;
 use super::horizon::ModelHorizon;
 use super::order_record::ModelPurchase;
 use super::product::ModelProduct;
@@ -40,6 +42,12 @@ pub(super) trait ShopState {
     /// The free units of a product and a tier that a waiting room keeps from the holder of a
     /// ticket, or from a user without one.
     fn room_units(&self, sale: &ModelSale, part: (u64, u8), holder: Option<u64>) -> u64;
+    /// It can be `None` for a room that neither gives nor has turns.
+    fn room_turns(&self, name: SaleName) -> Option<RoomTurns>;
+    /// Whose ticket the present request of this user needs in a sale.
+    fn ticket_holder(&self, _: Option<SaleName>, user: u64) -> u64 {
+        user
+    }
 }
 
 impl dyn ShopState + '_ {

@@ -35,8 +35,11 @@ pub(super) fn is_verdict_true(
     // A sale with a line accepts only the key of the line, which has the highest id.
     let (key_id, line_secret) =
         (number(4, 8) as u32, sale.and_then(|sale| sale.line_secret.as_ref()));
+    let presale = sale.iter().flat_map(|sale| &sale.presale_secrets).find(|(own, heir)| {
+        Some(heir) == line_secret && signature(own, &bytes[..80]) == bytes[80..]
+    });
     let secret = match line_secret {
-        Some(secret) => (key_id == u32::MAX).then_some(secret),
+        Some(secret) => (key_id == u32::MAX).then_some(presale.map_or(secret, |it| &it.0)),
         None => sale.and_then(|sale| sale.keys.get(&key_id)),
     };
     let has_fault = |fault: TicketFault| match fault {

@@ -13,6 +13,7 @@ use sluice_ledger::settings::LedgerSettings;
 use sluice_protocol::basket::line_id;
 use sluice_protocol::event::Event;
 use sluice_protocol::response::{LedgerPosition, ProductView};
+use sluice_protocol::sale::SaleName;
 use sluice_protocol::text::TextFields;
 use sluice_protocol::tier::TierView;
 use sluice_protocol::{Answer, ClusterId, Status, Texts};
@@ -21,7 +22,8 @@ use super::access::{ModelAccess, ModelSale, ProductOffer};
 use super::applied_entry::AppliedEntry;
 use super::applier::{EntryChanges, ModelApplier};
 use super::cart_rows::ModelCart;
-use super::checkout_case::{CheckoutCase, DropCase, PaymentCase};
+use super::cart_turns::RoomTurns;
+use super::checkout_case::{CheckoutCase, DropCase, PaymentCase, TurnCase};
 use super::groups::ModelGroup;
 use super::horizon::ModelHorizon;
 use super::order_record::ModelPurchase;
@@ -76,6 +78,7 @@ pub struct Timeline {
     cases: Vec<CheckoutCase>,
     drop_cases: Vec<DropCase>,
     payment_cases: Vec<PaymentCase>,
+    turn_cases: Vec<TurnCase>,
     pub(super) purchases: PurchaseHistory,
     carts: BTreeMap<u128, ValueHistory<Option<ModelCart>>>,
 }
@@ -129,11 +132,16 @@ impl ShopState for PastState<'_> {
         None
     }
 
-    /// The holder of a ticket gets a fault of this ticket, which the checker `lines` judges.
+    /// Without turns, the holder of a ticket gets a fault, which the checker `lines` judges.
     fn room_units(&self, sale: &ModelSale, part: (u64, u8), holder: Option<u64>) -> u64 {
-        let entry = self.0.applied_entry(self.1.index).filter(|_| holder.is_none());
+        let is_known = holder.is_none() || self.access().turn_ms(sale.name) > 0;
+        let entry = self.0.applied_entry(self.1.index).filter(|_| is_known);
         let own = entry.and_then(|it| it.room_debts.iter().find(|(name, _)| *name == sale.name));
-        own.map_or(0, |(_, debts)| debts.kept_units(self, part, None))
+        own.map_or(0, |(_, debts)| debts.kept_units(self, part, holder))
+    }
+
+    fn room_turns(&self, name: SaleName) -> Option<RoomTurns> {
+        self.0.state_after(self.1.index).room_turns.iter().find(|it| it.name == name).cloned()
     }
 }
 
@@ -170,6 +178,7 @@ impl Timeline {
             cases: Vec::new(),
             drop_cases: Vec::new(),
             payment_cases: Vec::new(),
+            turn_cases: Vec::new(),
             purchases: PurchaseHistory::default(),
             carts: BTreeMap::new(),
         }
@@ -199,6 +208,7 @@ impl Timeline {
         self.cases.append(&mut changed.cases);
         self.drop_cases.append(&mut changed.drop_cases);
         self.payment_cases.append(&mut changed.payment_cases);
+        self.turn_cases.append(&mut changed.turn_cases);
         let is_void = answers.is_none();
         let answers = answers.unwrap_or_default();
         for (command, answer) in &answers {
@@ -277,6 +287,11 @@ impl Timeline {
     /// Each occurrence of a rare case of a payment.
     pub fn payment_cases(&self) -> impl Iterator<Item = PaymentCase> {
         self.payment_cases.iter().copied()
+    }
+
+    /// Each occurrence of a rare case of a turn.
+    pub fn turn_cases(&self) -> impl Iterator<Item = TurnCase> {
+        self.turn_cases.iter().copied()
     }
 
     /// The last replayed index.

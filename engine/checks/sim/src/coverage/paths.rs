@@ -323,6 +323,8 @@ paths! {
     CartHeldInTrial = "drop: cart held in trial", true;
     /// A cart has got one with the ticket of a drop's waiting room.
     CartHeldInRoom = "drop: cart held after the waiting room", true;
+    /// A cart has got other units in its turn, without a ticket.
+    CartHeldInTurn = "drop: cart held in a turn", true;
     /// The hold of a cart in a drop has got other items or another user.
     CartChangedInDrop = "drop: cart changed", true;
     /// A cart in a drop was sold.

@@ -33,6 +33,9 @@ fn cart_path(cart: &CartRequest, answer: &Answer, timeline: &Timeline) -> Option
     let is_lost = LOST_CARTS.contains(&cart.cart) && timeline.event(record.sequence).is_none();
     Some(match answer.status()? {
         _ if is_lost => Path::CartFromList,
+        Status::Reserved if answer.turn_ends_ms().is_some() && cart.basket.ticket.is_none() => {
+            Path::CartHeldInTurn
+        }
         Status::Reserved if position.version > 1 => Path::CartChangedInDrop,
         Status::Reserved if round.drop == line_sale() => Path::CartHeldInRoom,
         Status::Reserved if round.is_trial => Path::CartHeldInTrial,

@@ -10,8 +10,8 @@ use sluice_model::history::RecordedRequest;
 use sluice_model::line_request::LineRequest;
 use sluice_protocol::ban::{AddBanItem, BanTerms};
 use sluice_protocol::drops::{
-    BeaconTerms, DropCalendar, DropChange, DropTerms, NEVER, OfferTerms, OfferTier, RoomTerms,
-    SteerAction,
+    AddedRoom, BeaconTerms, DropCalendar, DropChange, DropTerms, NEVER, OfferTerms, OfferTier,
+    RoomTerms, SteerAction,
 };
 use sluice_protocol::line::order::Bytes32;
 use sluice_protocol::line::{
@@ -40,6 +40,12 @@ pub(super) const LINE_PRODUCT: ProductId = ProductId(100);
 pub(crate) fn line_sizes(plan: &RunPlan) -> Vec<ProductId> {
     let count = *plan.random("line sizes", 0).pick(&[0, 0, 0, 1, 2, 3]);
     (0..count).map(|nth: u64| ProductId(LINE_PRODUCT.0 + nth)).collect()
+}
+
+/// The length of a turn. Only the drops of even seeds have turns.
+pub(super) fn turn_ms(plan: &RunPlan) -> u32 {
+    let has_turns = plan.has_drops && plan.seed.is_multiple_of(2);
+    if has_turns { plan.random("turn", 0).log_uniform(2000, 30_000) as u32 } else { 0 }
 }
 
 /// The first user of the line. No other job uses these users.
@@ -121,6 +127,7 @@ fn prepare_room(plan: &RunPlan, random: &mut SimRng) -> JobSteps {
         ticket_ms: random.log_uniform(1000, 15_000) as u32,
         list_lead_ms: 2500,
         beacon: random.chance(2, 3).then_some(beacon),
+        added: AddedRoom { turn_ms: turn_ms(plan), ..AddedRoom::default() },
         ..RoomTerms::default()
     });
     let early_ms = random.below(2) * presale_us(plan) / 1000;

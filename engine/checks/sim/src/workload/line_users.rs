@@ -21,7 +21,7 @@ use super::cart_jobs::{cart_request, payment_of};
 use super::choices::{SECOND_US, follow_up_requests};
 use super::client_job::{ClientJob, JobSteps};
 use super::gateway::ledger_ms;
-use super::line_jobs::{LINE_PRODUCT, line_sale, line_sizes, line_start_us};
+use super::line_jobs::{LINE_PRODUCT, line_sale, line_sizes, line_start_us, turn_ms};
 use crate::coverage::{Coverage, Path};
 use crate::plan::RunPlan;
 use crate::random::SimRng;
@@ -187,7 +187,8 @@ impl LineUsers {
             let id = self.plan.new_id(random, now_us);
             let reserve = ReserveItem::new(id, product, user, quantity);
             let steps = if self.plan.has_drops && random.chance(4, 5) {
-                buy_with_cart(&reserve, ticket, &self.sizes, random)
+                let buy = if turn_ms(&self.plan) > 0 { shop_in_turn } else { buy_with_cart };
+                buy(&reserve, ticket, &self.sizes, random)
             } else {
                 let first = RecordedRequest::TicketReserve(TicketReserveItem { reserve, ticket });
                 [vec![(0, first)], follow_up_requests(id, random, false)].concat()
@@ -275,6 +276,35 @@ fn buy_with_cart(
     for request in [payment_of(last), steps[0].1] {
         if random.chance(2, 3) {
             steps.push((random.log_uniform(10_000, 20 * SECOND_US), request));
+        }
+    }
+    steps
+}
+
+/// Holds a cart, and lets it grow, shrink or become empty. After a login, it has no ticket.
+fn shop_in_turn(
+    wanted: &ReserveItem,
+    ticket: Ticket,
+    sizes: &[ProductId],
+    random: &mut SimRng,
+) -> JobSteps {
+    let cart = random.next_u64();
+    let mut user = wanted.user();
+    let mut items =
+        vec![RunItem { product: wanted.product(), name: "", quantity: wanted.quantity() }];
+    let mut steps = JobSteps::new();
+    for revision in 1..=random.between(2, 5) {
+        let mut request = cart_request(cart, user, &items, CartStamp::Revision(revision));
+        request.basket.ticket = Some(ticket).filter(|_| user == wanted.user());
+        steps.push((random.log_uniform(1000, 2 * SECOND_US), RecordedRequest::Cart(request)));
+        let product = if sizes.is_empty() { wanted.product() } else { *random.pick(sizes) };
+        match random.below(8) {
+            0 => items.clear(),
+            1 => user = *random.pick(&ACCOUNTS),
+            2 => steps.push((SECOND_US, payment_of(request))),
+            _ => {
+                items.push(RunItem { product, name: "", quantity: random.log_uniform(1, 4) as u32 })
+            }
         }
     }
     steps

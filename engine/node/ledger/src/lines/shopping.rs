@@ -15,8 +15,9 @@ use super::late_confirm::TakenUnits;
 use super::line::LedgerLine;
 use crate::admission::{OldPortion, ticket_units};
 use crate::command::TicketVerdict;
-use crate::demand::{BasketDemand, LentTicket, ProductDemand, TurnUse};
+use crate::demand::{BasketDemand, LentTicket, ProductDemand, TurnUse, free_units};
 use crate::effect::LedgerChange;
+use crate::fault::mutant;
 use crate::{Market, Reception};
 
 /// No place can renew the ticket of an ended presale, so it lasts as long as the three of a place.
@@ -131,27 +132,37 @@ impl Market<'_> {
     /// Refuses an item if the units beyond a ticket are promised to others. The rule has run.
     #[inline(never)]
     pub(crate) fn protect_promises(&self, demand: &mut BasketDemand) {
+        mutant!(TurnTakesPromisedUnits => return);
         for TurnUse { sale, further, covered, .. } in demand.turns.clone() {
             let line = &self.rooms.lines[&sale];
             let mut beyond = u64::from(further - covered);
             let mut taken = TakenUnits::new();
             let mut last = None;
             for (nth, wanted) in demand.ordered().iter().enumerate().rev() {
-                let units = wanted.growth().min(beyond);
-                if wanted.sale == sale && units > 0 && !wanted.known_offer().state.unlimited {
-                    taken.insert(wanted.product, ((wanted.known_slot(), wanted.tier), units));
-                    beyond -= units;
-                    last.get_or_insert(nth);
+                let units = wanted.ordered.saturating_sub(wanted.ordered_before).min(beyond);
+                let most = free_units(wanted, demand.components_of(nth));
+                let Some(most) = most.filter(|_| wanted.sale == sale && units > 0) else {
+                    continue;
+                };
+                for (part, each) in demand.parts(nth) {
+                    if !part.known_offer().state.unlimited {
+                        let own = (part.known_slot(), part.tier);
+                        taken.entry(part.product).or_insert((own, 0)).1 += units * each;
+                    }
                 }
+                beyond -= units;
+                last.get_or_insert((nth, most));
             }
-            let Some(nth) = last.filter(|_| demand.is_met() && self.keeps_promises(line)) else {
+            let Some((nth, most)) = last.filter(|_| demand.is_met() && self.keeps_promises(line))
+            else {
                 continue;
             };
             if let lacking @ 1.. = self.further_lack(line, &taken) {
                 let wanted = &mut demand.products[nth];
                 let state = &mut wanted.offer.as_mut().expect("the product is known").state;
                 let free = wanted.ordered.saturating_sub(lacking);
-                state.held += state.free - free;
+                state.unlimited = false;
+                state.held += most - free;
                 state.free = free;
                 state.binds = Binding::SetAside;
                 wanted.refusal = Some(state.insufficient());

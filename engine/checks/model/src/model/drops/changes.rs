@@ -86,14 +86,8 @@ impl ModelApplier<'_> {
         let change = ChangeHead::unpack_change(bytes.ok_or(DropFault::Incomplete)?, self.format);
         let (head, mut change) =
             change.filter(|_| item.secret.0 != [0; 32]).ok_or(DropFault::Malformed)?;
-        // A sender cannot change the settings that it does not know.
-        if let Some(kept) = self.drops().all.get(&item.name).map(|drop| &drop.terms.added) {
-            if head.last_known < 1 {
-                change.terms.added.payment_hold_ms = kept.payment_hold_ms;
-            }
-            if head.last_known < 2 {
-                change.terms.added.slow_payment_hold_ms = kept.slow_payment_hold_ms;
-            }
+        if let Some(drop) = self.drops().all.get(&item.name) {
+            keep_unknown_settings(&mut change.terms, &drop.terms, head.last_known);
         }
         if !change.products.is_empty() {
             self.record_notice(item.name, &DropNotice::Beginning);
@@ -204,6 +198,22 @@ impl ModelApplier<'_> {
             self.leave_sale(sale, id).expect("the product is in the sale");
         }
         self.note_drop(DropCase::SaleConverted, true);
+    }
+}
+
+/// A sender cannot change the settings that it does not know.
+fn keep_unknown_settings(new: &mut DropTerms, old: &DropTerms, last_known: u32) {
+    macro_rules! keep {
+        ($new:expr, $old:expr; $($number:literal: $setting:ident),*) => {
+            $(if last_known < $number {
+                $new.added.$setting.clone_from(&$old.added.$setting);
+            })*
+        };
+    }
+    keep!(new, old; 1: payment_hold_ms, 2: slow_payment_hold_ms, 3: title);
+    if let (Some(new), Some(old)) = (&mut new.room, &old.room) {
+        keep!(new, old; 4: turn_ms, 5: needs_login, 6: needs_captcha, 7: list_opens_ms);
+        keep!(new, old; 8: lots_per_address);
     }
 }
 

@@ -12,7 +12,7 @@ use sluice_protocol::{Answer, Status};
 use super::calendar::{earlier_by, lead_ms};
 use super::state::{ModelDraw, ModelDrop, RoundId};
 use crate::model::applier::ModelApplier;
-use crate::model::checkout_case::DropCase;
+use crate::model::checkout_case::{DropCase, TurnCase};
 use crate::model::line_state::ModelLine;
 use crate::model::signature::signature;
 use crate::model::state::ModelState;
@@ -130,7 +130,10 @@ impl ModelApplier<'_> {
         {
             self.state.line_with_id_mut(line_id).lots = lots;
         }
-        old.iter().for_each(|draw| self.end_draw(draw));
+        for draw in &old {
+            self.pass_turns_on(name, draw);
+            self.end_draw(draw);
+        }
         let first = self.drops().all[&name].line_ids().next();
         let line = first.and_then(|id| self.state.later_lines.remove(&id));
         self.state.lines.extend(line.map(|line| (name, line)));
@@ -215,6 +218,26 @@ impl ModelApplier<'_> {
             view.phase = LinePhase::Gathering;
         }
         list_ms
+    }
+
+    fn pass_turns_on(&mut self, name: SaleName, ended: &ModelDraw) {
+        let presale = self.state.later_lines[&ended.line_id].clone();
+        if let Some(next) = self.drops().all[&name].draws.first()
+            && next.round == ended.round
+            && next.start_ms <= self.at.time_ms
+            && self.state.access.turn_ms(name) > 0
+            && presale.is_drawn()
+            && !self.state.later_lines[&next.line_id].is_drawn()
+        {
+            let heir = next.signing_key;
+            let line = self.state.line_with_id_mut(next.line_id);
+            line.follow_presale(&presale);
+            let has_both = !line.cart_turns.is_empty() && !line.promises.is_empty();
+            self.note_turn(TurnCase::PassedOn, has_both);
+            let secrets = &mut self.sale_mut(name).presale_secrets;
+            secrets.iter_mut().filter(|it| it.1 == ended.signing_key).for_each(|it| it.1 = heir);
+            secrets.push((ended.signing_key, heir));
+        }
     }
 
     /// The round keeps the last state of a line that somebody has joined.

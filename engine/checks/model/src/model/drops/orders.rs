@@ -155,7 +155,12 @@ impl OrderPlan {
     }
 
     pub(super) fn begins_hold_in(&self, round: RoundId) -> bool {
-        !self.old.is_paid && self.old.released.iter().all(|line| line.round != Some(round))
+        // However often it is filled again, a turn is one unpaid hold.
+        let mut sales =
+            self.lines.iter().filter(|it| it.round == Some(round)).filter_map(|it| it.sale);
+        !sales.any(|sale| self.turns.get(&sale).is_some_and(|turn| turn.with_ticket == 0))
+            && !self.old.is_paid
+            && self.old.released.iter().all(|line| line.round != Some(round))
     }
 
     fn ordered_beyond(&self, old: &[PlannedLine], round: RoundId) -> u64 {

@@ -133,6 +133,11 @@ impl ModelDrops {
         self.rounds[&round].name.drop
     }
 
+    /// The round that the new orders of a drop join.
+    pub(in crate::model) fn front_name(&self, name: SaleName) -> Option<DropRound> {
+        Some(self.rounds[&self.all.get(&name)?.front()].name)
+    }
+
     pub(in crate::model) fn has_round(&self, round: RoundId) -> bool {
         self.rounds.contains_key(&round)
     }

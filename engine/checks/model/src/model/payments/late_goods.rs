@@ -186,7 +186,7 @@ impl ModelApplier<'_> {
         });
         let keys = order_keys(shop, user, &lines, given, &self.keys_of(&ended[0].1))?;
         let purchase = Some((cart.known.key, cart.known.number));
-        Ok(OrderPlan { user, lines, keys, old, stays_unpaid: false, is_late: true, purchase })
+        Ok(OrderPlan { user, lines, keys, old, is_late: true, purchase, ..OrderPlan::default() })
     }
 
     fn check_late_units(&mut self, plan: &OrderPlan) -> Result<(), PaymentFailure> {

@@ -24,7 +24,10 @@ impl ModelApplier<'_> {
             self.format >= 5
                 || !matches!(
                     it,
-                    Definition::TicketUse(_) | Definition::KeptTally(..) | Definition::Refund(..)
+                    Definition::TicketUse(_)
+                        | Definition::KeptTally(..)
+                        | Definition::Refund(..)
+                        | Definition::Turn(..)
                 )
         };
         let Some(definition) = Definition::decode(&note).filter(is_known) else {
@@ -103,10 +106,10 @@ impl ModelApplier<'_> {
             Definition::DropPiece(head, piece) => {
                 self.repeat_piece(head, piece).map_err(|refusal| refusal.answer(self.at))
             }
-            Definition::Turn(..)
-            | Definition::HoldTier(_)
-            | Definition::OmittedBans
-            | Definition::OmittedBuyers => Ok(false),
+            Definition::Turn(begun, round) => Ok(self.repeat_turn(begun, *round)),
+            Definition::HoldTier(_) | Definition::OmittedBans | Definition::OmittedBuyers => {
+                Ok(false)
+            }
         }
     }
 
@@ -236,7 +239,7 @@ fn changed_part(definition: &Definition<'_>, product: u64, sequence: u64) -> Opt
             Some(CataloguePart::KeyLimit(item.name, item.limit.kind.to_bits()))
         }
         Definition::Forgotten(item) => Some(CataloguePart::Forgotten(item.user().0)),
-        Definition::KeptCount(_) | Definition::KeptTally(..) => {
+        Definition::KeptCount(_) | Definition::KeptTally(..) | Definition::Turn(..) => {
             Some(CataloguePart::KeptCount(sequence))
         }
         Definition::TicketMove(it) => Some(CataloguePart::TicketOf(it.name, it.giver().0)),
@@ -250,7 +253,6 @@ fn changed_part(definition: &Definition<'_>, product: u64, sequence: u64) -> Opt
         | Definition::Retire
         | Definition::ForgottenVersions(_)
         | Definition::OmittedBans
-        | Definition::Turn(..)
         | Definition::OmittedBuyers => None,
     }
 }

@@ -4,7 +4,7 @@
 //! - `changes`: chooses terms, offers and changes of products
 //! - `days`: chooses what buyers and staff do; `visitors`: what the users of a waiting room do
 //! - `payments`: buyers who pay with references; `payment_bugs`: their rarest errors
-//! - `lots`: the joins of doors
+//! - `lots`: the joins of doors; `turns`: carts that shop after a waiting room
 //! - `restores`: a shop that is lost, and catches up
 //! - `every_command`: each kind of command, for a drop of each age
 //! - `extremes`: values that no shop means, for the ledger alone
@@ -19,6 +19,7 @@ mod lots;
 mod payment_bugs;
 mod payments;
 mod restores;
+mod turns;
 mod visitors;
 
 use std::collections::BTreeSet;
@@ -56,8 +57,8 @@ fn drops_follow_the_model_through_images() {
     missing.retain(|fault| {
         ![DropFault::TooMany, DropFault::BadName, DropFault::UnknownSetting].contains(fault)
     });
-    // The test of payments requires this one.
-    missing.retain(|fault| *fault != DropFault::BadPaymentHold);
+    // The later ones are about added settings, which these shops lack.
+    missing.retain(|fault| (*fault as u8) < DropFault::BadPaymentHold as u8);
     assert!(cases.is_empty() && missing.is_empty(), "no run has reached {cases:?} {missing:?}");
     assert!(answers.iter().any(Answer::is_paused));
     assert!(answers.iter().any(Answer::is_too_many_unpaid));

@@ -18,8 +18,8 @@ use crate::{SeenAnswers, seeds};
 
 const DAY_MS: u32 = 86_400_000;
 
-struct PayingShop {
-    shop: DropShop,
+pub(super) struct PayingShop {
+    pub(super) shop: DropShop,
     has_drops: bool,
     payments: Vec<(SettleItem, String)>,
     /// Whether each payment of a cart was sold or refunded, in this cluster or in a lost one.
@@ -44,7 +44,7 @@ fn payments_follow_the_model_through_images_and_restores() {
         }
         paying.live(80);
         if seed % 7 < 3 {
-            paying.lose_cluster();
+            paying.lose_cluster(|it| it.live(40));
         }
         paying.live(50);
         let later_ms = u64::from(DAY_MS) * paying.shop.pick(&[0, 15, 400]);
@@ -84,7 +84,7 @@ fn payments_follow_the_model_through_images_and_restores() {
 }
 
 impl PayingShop {
-    fn new(seed: u64) -> Self {
+    pub(super) fn new(seed: u64) -> Self {
         let mut shop = DropShop::new(seed);
         shop.pair.upgrade(FORMAT);
         let has_drops = !seed.is_multiple_of(4);
@@ -134,7 +134,7 @@ impl PayingShop {
         (0..20).for_each(|nth| self.settle(1, item, format!("further-{nth}")));
     }
 
-    fn pay(&mut self, later_ms: u64) {
+    pub(super) fn pay(&mut self, later_ms: u64) {
         let shop = &mut self.shop;
         let repeated = shop.random.choice(&self.payments).filter(|_| shop.one_in(4)).cloned();
         let (item, id) = repeated.unwrap_or_else(|| shop.payment());
@@ -153,10 +153,11 @@ impl PayingShop {
         }
     }
 
-    fn lose_cluster(&mut self) {
+    /// The cluster is lost after `live`, and its backup is from before.
+    pub(super) fn lose_cluster(&mut self, live: impl Fn(&mut Self)) {
         let backup = self.shop.pair.backup();
         let last_known = self.shop.pair.ledger.sequence();
-        self.live(40);
+        live(self);
         let shop = &mut self.shop;
         let lost = std::mem::replace(&mut shop.pair, backup.restore());
         let later_ms = lost.now_ms().saturating_sub(shop.pair.now_ms());

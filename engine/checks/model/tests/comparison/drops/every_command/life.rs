@@ -7,8 +7,8 @@ use sluice_ledger::command::{
 };
 use sluice_protocol::ban::{AddBanItem, BanTerms};
 use sluice_protocol::drops::{
-    CommitDropItem, DropCalendar, DropChange, DropPartItem, DropStatus, NO_QUOTA, OfferTerms,
-    Packed, SlotSeries, SteerAction,
+    ChangeHead, CommitDropItem, DropCalendar, DropChange, DropPartItem, DropStatus, NO_QUOTA,
+    OfferTerms, SlotSeries, SteerAction,
 };
 use sluice_protocol::key_limit::Renewal;
 use sluice_protocol::ticket::KeySecret;
@@ -159,7 +159,12 @@ impl DropShop {
         change.offers = (1..UNLIMITED).map(|id| (id.into(), Some(self.offer()))).collect();
         let long = OfferTerms { hold_ms: LONG_HOLD_MS, ..OfferTerms::new(NO_QUOTA) };
         change.offers.push((ProductId(UNLIMITED).into(), Some(long)));
-        let bytes = change.to_packed();
+        let mut head = ChangeHead::default();
+        if self.pair.format() == FORMAT {
+            change.terms.room.iter_mut().for_each(|room| room.added.turn_ms = 2000);
+            head = ChangeHead::of(&change);
+        }
+        let bytes = head.pack_change(&change);
         let batches = vec![
             Batch::RecordCatalogue(vec![0]),
             Batch::RaiseLimits(vec![RaiseLimitsCommand { records_max: 900, retention_ms: 0 }]),
