@@ -96,7 +96,9 @@ pub struct DropMarks {
     pub real_closes_ms: u64,
     /// The most holds that one user can leave unpaid. 0 = no limit.
     pub unpaid_holds: u32,
-    /// The scopes whose tallies count for the limits that renew.
+    /// The most units of one user in all rounds. 0 = no limit.
+    pub limit_in_all_slots: u32,
+    /// The scopes whose tallies count for the limits that renew, and for those over all rounds.
     pub period_scopes: Vec<u32>,
     /// The secret from which the keys of its doors follow, and its real round.
     pub door_secret: Option<(KeySecret, u32)>,
@@ -176,7 +178,13 @@ impl LedgerSale {
 
     /// The lowest of these limits. 0 = none.
     pub fn lowest_key_limit(&self) -> u32 {
-        self.key_limits.iter().map(KeyLimit::units).min().unwrap_or(0)
+        self.key_limit_units().min().unwrap_or(0)
+    }
+
+    /// A user's limit in all slots is checked together with those for keys.
+    fn key_limit_units(&self) -> impl Iterator<Item = u32> {
+        let of_user = self.marks.as_ref().map(|marks| marks.limit_in_all_slots);
+        self.key_limits.iter().map(KeyLimit::units).chain(of_user.filter(|units| *units > 0))
     }
 
     /// A limit that counts all earlier orders. 0 = none.
@@ -340,7 +348,7 @@ impl Sales {
     pub(crate) fn put(&mut self, sale: LedgerSale) {
         let old = self.take(sale.id);
         let (products, index) = old.map(|it| (it.products, it.index)).unwrap_or_default();
-        self.key_limits += sale.key_limits.len();
+        self.key_limits += sale.key_limit_units().count();
         self.windows.extend(sale.windows());
         self.ids.insert(sale.name, sale.id);
         self.changed.insert(sale.name);
@@ -354,7 +362,7 @@ impl Sales {
 
     fn take(&mut self, id: u64) -> Option<SaleEntry> {
         let entry = self.entries.remove(&id)?;
-        self.key_limits -= entry.sale.key_limits.len();
+        self.key_limits -= entry.sale.key_limit_units().count();
         self.ids.remove(&entry.sale.name);
         self.changed.insert(entry.sale.name);
         for window in entry.sale.windows() {

@@ -102,6 +102,7 @@ impl Planning<'_, '_> {
     /// Gives a drop terms and offers that have passed their checks.
     pub(crate) fn set_drop_terms(&mut self, sale: u64, terms: DropTerms, offers: Arc<DropOffers>) {
         self.drops.drop_mut(sale).terms = terms;
+        self.offering().fit_lasting_scopes(sale);
         self.replace_offers(sale, offers);
         self.advance_drop(sale);
     }

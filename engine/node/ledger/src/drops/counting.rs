@@ -146,6 +146,7 @@ impl Offering<'_> {
             tally.units = tally.units.saturating_add_signed(ordered);
             tally.unpaid_holds += u64::from(begins_hold);
         });
+        self.count_in_all_slots(portion.round, portion.user, ordered);
         if self.orders.may_have_keys(portion.slot) {
             self.count_keys(portion, units, |_, _, _| true);
         }
@@ -170,6 +171,9 @@ impl Offering<'_> {
             };
             if let Some((scope, holder)) = scope.zip(key_holder(key.kind, user, &keys)) {
                 self.limits.add_to_tally(scope, holder.0, units);
+                if scope == round {
+                    self.count_in_all_slots(round, holder.0, units);
+                }
             }
         }
     }
@@ -207,7 +211,7 @@ impl Offering<'_> {
     fn add_period(&mut self, sale: u64, new: UsedPeriod) {
         let periods = &mut self.drops.drop_mut(sale).periods;
         let before = periods.len();
-        let of_kind = periods.iter().filter(|period| period.kind == new.kind);
+        let of_kind = periods.iter().filter(|it| it.kind == new.kind && !it.is_lasting());
         let oldest = of_kind.rev().nth(PERIODS_MAX - 1).copied();
         let earliest_ms = new.start_ms.saturating_sub(u32::MAX.into());
         periods.retain(|period| Some(*period) != oldest && period.last_ms >= earliest_ms);

@@ -63,6 +63,9 @@ impl Offering<'_> {
         let missing = u64::from(kept.units()).saturating_sub(known).cast_signed();
         self.limits.add_to_tally(scope, alias(holder, KEPT), missing);
         self.limits.add_to_tally(scope, holder, missing);
+        if scope == round {
+            self.count_in_all_slots(round, holder, missing);
+        }
         missing > 0
     }
 }

@@ -67,7 +67,7 @@ impl<'p> LimitCheck<'p> {
         (holds >= limit.into()).then_some(Refusal::TooManyUnpaid { limit, holds, component: 0 })
     }
 
-    /// Refuses if a key of the demand would have too many units.
+    /// Refuses if a key of the demand would have too many units, or its user in all slots.
     pub(crate) fn check_keys_in_round(
         &self,
         demand: &BasketDemand,
@@ -79,8 +79,18 @@ impl<'p> LimitCheck<'p> {
         let began_ms = demand.keys.iter().filter_map(BuyerKey::period_start_ms).max();
         let old_keys = old.first().map_or(&[][..], |it| self.orders.keys_of(it.keys_slot));
         let had = |number: UserId| old_keys.iter().any(|key| key.number() == number);
+        if let limit @ 1.. = drop.terms.added.limit_in_all_slots {
+            self.check_all_slots(demand, round, user, limit, old, |it| it.frees_limits)
+                .map_err(|refusal| refusal.of_key(KeyKind::USER, 0))?;
+        }
         for limit in &drop.terms.key_limits {
             let Some(holder) = key_holder(limit.kind, user, &demand.keys) else { continue };
+            if drop.terms.counts_all_slots(limit) {
+                let leaves = |it: &OldPortion| had(holder) && it.frees_keys;
+                self.check_all_slots(demand, round, holder.0, limit.units(), old, leaves)
+                    .map_err(|refusal| refusal.of_key(limit.kind, 0))?;
+                continue;
+            }
             let key_of = |start_ms| BuyerKey::of_period(limit.kind, holder, start_ms).number();
             let period = limit.renewal.period_at(began_ms.unwrap_or(self.log.now_ms()));
             let (had_key, units) = match period {

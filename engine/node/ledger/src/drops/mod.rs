@@ -15,12 +15,14 @@
 //! - `draws`: the lines of a round; `turns`: who joins which
 //! - `demand`: the round of each item of a request; `limits`: whether its buyer may have the units
 //! - `counting`: the results and the tallies of a round; `kept_tallies`: those of forgotten buyers
+//! - `all_slots`: the limits that count all rounds together
 //! - `drafts`: changes that are staged; `change`: makes one, after `change_checks`
 //! - `products`: what such a change does to the products themselves; `titles`: their titles
 //! - `steering`: pauses, trials and calling off; `sale_commands`: the commands of sales, for a drop
 //! - `reads`: the answers to queries
 //! - `notices`: the events about changes; `restored`: drops in a restored ledger
 
+mod all_slots;
 mod change;
 mod change_checks;
 mod counting;

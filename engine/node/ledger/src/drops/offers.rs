@@ -178,7 +178,11 @@ impl Shelf<'_> {
             later_keys: drop.line_keys().skip(1).collect(),
             door_secret: drop.secret.map(|secret| (secret.derive(b"door"), drop.round)),
             unpaid_holds: drop.terms.unpaid_holds,
-            period_scopes: present_periods.map(|period| period.scope).collect(),
+            limit_in_all_slots: drop.terms.added.limit_in_all_slots,
+            period_scopes: present_periods
+                .map(|it| it.scope)
+                .chain(drop.lasting_scopes())
+                .collect(),
         }
     }
 

@@ -70,6 +70,10 @@ impl Warehouse<'_, '_> {
             created.expect("the product was checked");
         }
         self.entry.texts = TextFields::NONE;
+        // These come first, because the same change can make their capacity an ordinary product.
+        let (shedding, others): (Vec<_>, Vec<_>) =
+            plan.contents.iter().partition(|(slot, it)| self.stock.sheds_capacities(**slot, it));
+        shedding.into_iter().for_each(|(slot, components)| self.set_contents(*slot, components));
         for (change, slot) in plan.changes.iter().zip(plan.slots.iter().copied()) {
             self.change_stock_of(slot, change.stock);
             let product = self.stock.get_mut(slot);
@@ -80,13 +84,15 @@ impl Warehouse<'_, '_> {
             }
         }
         // A former bundle can become a component, so all old components end first.
-        let emptied = plan.contents.keys().map(|slot| (*slot, &[][..]));
-        for (slot, components) in emptied.chain(plan.contents.iter().map(|it| (*it.0, &it.1[..]))) {
-            let id_of = |slot| ProductId(self.stock.get(slot).id);
-            let sources: Vec<_> = components.iter().map(|it| (id_of(it.0), it.1)).collect();
-            let item = DrawsItem::new(id_of(slot), &sources).expect("their number was checked");
-            self.holds().set_components(&item).expect("the components were checked");
-        }
+        others.iter().for_each(|(slot, _)| self.set_contents(**slot, &[]));
+        others.into_iter().for_each(|(slot, components)| self.set_contents(*slot, components));
+    }
+
+    fn set_contents(&mut self, slot: u32, components: &[(u32, u32)]) {
+        let id_of = |slot| ProductId(self.stock.get(slot).id);
+        let sources: Vec<_> = components.iter().map(|it| (id_of(it.0), it.1)).collect();
+        let item = DrawsItem::new(id_of(slot), &sources).expect("their number was checked");
+        self.holds().set_components(&item).expect("the components were checked");
     }
 
     fn change_stock_of(&mut self, slot: u32, change: Option<StockChange>) {
@@ -140,7 +146,8 @@ impl OrderBook<'_> {
             }
             plan.slots.push(slot);
             self.check_stock(slot, change.stock).map_err(|fault| (nth, fault))?;
-            self.stock.plan_contents(&mut plan, nth).map_err(|fault| (nth, fault))?;
+            let may_shed = self.log.rules().sheds_capacities;
+            self.stock.plan_contents(&mut plan, nth, may_shed).map_err(|fault| (nth, fault))?;
         }
         match self.stock.first_nested_bundle(&plan) {
             Some(nth) => Err((nth, DropFault::BadContents)),
@@ -215,7 +222,12 @@ impl Stock {
         Ok(())
     }
 
-    fn plan_contents(&self, plan: &mut ProductPlan<'_>, nth: usize) -> Result<(), DropFault> {
+    fn plan_contents(
+        &self,
+        plan: &mut ProductPlan<'_>,
+        nth: usize,
+        may_shed: bool,
+    ) -> Result<(), DropFault> {
         let Some(wanted) = &plan.changes[nth].contains else { return Ok(()) };
         let mut components: Vec<(u32, u32)> = Vec::new();
         for (key, units) in wanted {
@@ -235,7 +247,8 @@ impl Stock {
                 return Ok(());
             }
             let is_sealed = present.iter().any(|(source, _)| self.get(*source).sealed);
-            if product.held() + product.sold() > 0 || is_sealed {
+            let sheds = may_shed && self.sheds_capacities(plan.slots[nth], &components);
+            if (product.held() + product.sold() > 0 && !sheds) || is_sealed {
                 return Err(DropFault::ContentsInUse);
             }
         }

@@ -67,7 +67,7 @@ packed! {
         pub(crate) purpose: Vec<u8>,
     }
 
-    /// A period of a limit that renews, in which there were orders.
+    /// A period of a limit that renews, in which there were orders. Or a lasting scope.
     #[derive(Copy)]
     pub(crate) struct UsedPeriod {
         pub(crate) kind: KeyKind,
@@ -252,7 +252,7 @@ impl Drops {
         &self,
         drop: SaleName,
         slot_ms: u64,
-    ) -> impl Iterator<Item = &LedgerRound> {
+    ) -> impl DoubleEndedIterator<Item = &LedgerRound> {
         let names = DropRound::new(drop, slot_ms, false)..=DropRound::new(drop, u64::MAX, true);
         self.rounds_by_name.range(names).map(|(_, number)| &*self.rounds[number])
     }

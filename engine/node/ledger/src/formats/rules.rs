@@ -112,6 +112,8 @@ rules! {
     keeps_paid_carts: 5,
     /// A join returns a remembered early place also while this has a ticket or a wish.
     rejoins_claimed_places: 5,
+    /// A product with orders can lose its capacities.
+    sheds_capacities: 5,
 }
 
 impl Rules {

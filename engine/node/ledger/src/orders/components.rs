@@ -2,7 +2,8 @@
 //! bundle of its parts.
 //!
 //! Components change only while no unit is held or sold. So a return can rely on the present ones,
-//! even if its order is folded.
+//! even if its order is folded. Only a capacity can be removed at any time. The places of its sold
+//! orders then stay taken, also after a return.
 
 use sluice_protocol::ProductId;
 use sluice_protocol::basket::DrawsItem;
@@ -39,14 +40,19 @@ impl Holds<'_, '_> {
         let is_repair = self.log.is_paused() && self.log.rules().repeats_changes;
         let in_use =
             if is_repair { product.folded_sold() } else { product.held() + product.sold() };
-        if in_use > 0 || product.components().iter().any(is_sealed) {
+        let sheds =
+            self.log.rules().sheds_capacities && self.stock.sheds_capacities(slot, &components);
+        if (in_use > 0 && !sheds) || product.components().iter().any(is_sealed) {
             return Err(product.in_use(None));
         }
         let sequence = self.announce_terms(slot, &Definition::Draws(*item));
         self.stock.replace_components(slot, components);
         let sale = self.stock.get(slot).sale;
         self.offering().assign_sale(slot, sale);
-        self.stock.get_mut(slot).extras.get_or_insert_default().components_sequence = sequence;
+        // Without a capacity, it is still the product that a late payment is for.
+        if !sheds {
+            self.stock.get_mut(slot).extras.get_or_insert_default().components_sequence = sequence;
+        }
         Ok(Outcome::Done { sequence })
     }
 }
@@ -60,6 +66,16 @@ impl Stock {
         let slot = self.find(product.0);
         let components = slot.map_or(&[][..], |slot| self.get(slot).components());
         components.iter().map(|(source, units)| (self.get(*source).id.into(), *units))
+    }
+
+    /// Whether a product has orders, and would lose nothing but capacities with these components.
+    pub(crate) fn sheds_capacities(&self, slot: u32, components: &[(u32, u32)]) -> bool {
+        let product = self.get(slot);
+        let present = product.components();
+        product.held() + product.sold() > 0
+            && components.len() < present.len()
+            && components.iter().all(|it| present.contains(it))
+            && present.iter().all(|it| components.contains(it) || self.get(it.0).is_capacity())
     }
 
     pub(crate) fn replace_components(&mut self, slot: u32, components: Vec<(u32, u32)>) {
