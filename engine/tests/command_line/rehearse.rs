@@ -209,3 +209,15 @@ fn units_that_stay_set_aside_for_too_few_members_are_a_warning() {
     assert_verdict(&file, &[], &["units_left"]);
     assert_verdict(&(file + "tiers.1.set_aside_for = '30m'"), &[], &[]);
 }
+
+#[test]
+fn the_crowd_asks_for_a_deal_and_stops_at_a_shared_quota() {
+    let head = START.replace("sale", "drop") + "limit = 1\nusual_orders = true\nkeep_back = true\n";
+    for rest in
+        ["products.A.quota = 20", "quota = 20\nproducts = { A = {}, B.stock = 50 }\n[waiting_room]"]
+    {
+        let report = assert_verdict(&format!("{head}{rest}"), ALL_PAY, &[]);
+        assert_eq!(["units", "sold", "left"].map(|it| sum(&report["rounds"], it)), [20, 20, 0]);
+        assert_eq!(sum(&report["products"], "left"), 0);
+    }
+}

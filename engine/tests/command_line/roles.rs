@@ -139,6 +139,7 @@ const EXAMPLES: &str = "
     drop key remove filed 1 --yes
     drop end filed --yes
     drop call-off filed --yes
+    product open 1
     product close 1
     product seal 1
     ? product retire 2

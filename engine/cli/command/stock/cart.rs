@@ -12,6 +12,7 @@ use sluice_json::refusals::with_pause_message;
 use sluice_json::views::with_cause;
 use sluice_protocol::report::{Report, ReportStatus, success};
 
+use super::bindings::with_refusal_advice;
 use super::checkout::{parse_item, with_items};
 use crate::command::input::arguments::{
     parse_note, parse_number, parse_product_key, parse_reservation_key, parse_ticket,
@@ -151,6 +152,7 @@ impl CartHoldArgs {
                 report = EntranceCache::new(Duration::MAX).explain(&client, report).await;
             }
             let output = self.cart.output(&client, "cart hold", &report).await?;
+            let output = with_refusal_advice(&client, None, &report, output).await;
             Ok(output.note_if(report.failed_items.is_some(), "The cart is as it was."))
         })
     }

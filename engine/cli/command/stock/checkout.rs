@@ -9,6 +9,7 @@ use sluice_client::{Basket, Client, ProductKey, ReservationKey, Return, Ticket, 
 use sluice_json::refusals::{with_pause_message, with_refused_draw};
 use sluice_json::views::basket_report;
 
+use super::bindings::with_refusal_advice;
 use super::single_use::{fixes_id, warn_if_used_up};
 use crate::command::input::arguments::{
     parse_note, parse_product_key, parse_quantity, parse_reservation_key, parse_ticket,
@@ -73,6 +74,7 @@ impl BasketContentArgs {
         let fields =
             json!({ "id": id.to_string(), "user": stored_user_json(client, &self.user).await });
         let output = CommandOutput::of(command, fields, &report).map_err(name_id)?;
+        let output = with_refusal_advice(client, None, &report, output).await;
         let is_refused = report.refusal.is_some() || report.failed_items.is_some();
         let has_fixed_id = fixes_id(self.ticket, &id);
         if has_fixed_id {

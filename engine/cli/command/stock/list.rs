@@ -3,6 +3,7 @@
 use clap::Args;
 use serde_json::{Value as Json, json};
 use sluice_client::{Client, Product, ProductId, ProductKey};
+use sluice_drop::sells_outside_drops;
 use sluice_json::views::ProductJson;
 
 use super::product_output::unknown_product;
@@ -63,7 +64,8 @@ pub(crate) fn product_row(product: &Product) -> Json {
     let mut view = json!(ProductJson::from(product));
     let number = product.name.and(Some("product_number"));
     let names = STOCK_FIELDS.into_iter().chain(RARE_FIELDS).chain(number);
-    names.map(|name| (name, view[name].take())).collect()
+    let sells = ("sells_outside_drops", sells_outside_drops(product).into());
+    names.map(|name| (name, view[name].take())).chain([sells]).collect()
 }
 
 /// The list of rows that [`product_row`] has made.
@@ -74,5 +76,7 @@ pub(crate) fn product_list(rows: Vec<Json>) -> CommandOutput {
     if has("sale_limit") {
         columns.extend(RARE_FIELDS[1..].iter().filter(|name| has(name)));
     }
+    let is_shut = |row: &Json| row["sells_outside_drops"] == false && row["retired"] != true;
+    columns.extend(rows.iter().any(is_shut).then_some("sells_outside_drops"));
     CommandOutput::list("products", rows).columns(&columns)
 }

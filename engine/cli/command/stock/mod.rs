@@ -11,9 +11,10 @@
 //! - `lookup`: `sluice reservations`; `explain`: `sluice explain`
 //! - `single_use`: the warning that a ticket is used up
 //! - `reservation`: `sluice reserve`, `extend`, `confirm`, `cancel`, `resolve` and `show`
-//! - `open_products`: `sluice product close`, and the warning about products that need it
-//! - `product_output`: what several of them print about a product
+//! - `open_products`: `sluice product open` and `close`, and the warning about open products
+//! - `product_output`: what several of them print about a product; `bindings`: what limits it
 
+mod bindings;
 pub(super) mod cart;
 mod change;
 pub(super) mod checkout;

@@ -1,6 +1,9 @@
-//! Products that sell outside any drop or sale: the warning about them, and `sluice product close`.
+//! Products that sell outside any drop or sale: the warning about them, and the switch.
 
-use sluice_client::{Client, Opening, ProductAvailability, ProductKey, ProductPut, TermsChange};
+use serde_json::json;
+use sluice_client::{Client, ProductAvailability, ProductKey, ProductPut};
+use sluice_drop::outside_drops;
+use sluice_json::refusals::with_drop_terms;
 
 use super::product_output::{as_stored, id_field};
 use crate::command::output::{CommandError, CommandOutput, grouped, printable, printer};
@@ -29,18 +32,16 @@ pub(super) fn warn_of<'a>(mut products: impl Iterator<Item = &'a ProductKey>) {
     ));
 }
 
-/// Gives a product the times of one that a drop has created.
-pub(super) async fn close(
+/// Lets a product sell outside drops, or gives it the times of one that a drop has created.
+pub(super) async fn switch(
     client: &Client,
     product: &ProductKey,
+    sells: bool,
 ) -> Result<CommandOutput, CommandError> {
-    let times = TermsChange {
-        opens_ms: Some(Opening::Unscheduled.to_field()),
-        closes_ms: Some(0),
-        ..TermsChange::default()
-    };
-    let outcome =
-        client.put_product_with_report(ProductPut::existing(product).terms(times)).await?;
+    let put = ProductPut::existing(product).terms(outside_drops(sells));
+    let report = client.put_product_with_report(put).await?.report();
+    let report = with_drop_terms(client, product, report).await;
     let product = as_stored(client, product).await;
-    CommandOutput::of("product put", id_field(&product), &outcome.report())
+    let settings = json!({ "sells_outside_drops": sells });
+    CommandOutput::of_settings("product put", id_field(&product), settings, &report)
 }

@@ -9,9 +9,11 @@ use sluice_client::outcome::Outcome;
 use sluice_client::{
     Client, Error, FrameKind, Product, ProductKey, ProductPut, ProductTerms, TermsChange,
 };
+use sluice_json::refusals::with_drop_terms;
 use sluice_json::views::{DrawListJson, ProductJson};
 use sluice_protocol::limits::HOLD_AGE_MS_MAX;
 
+use super::bindings::with_bindings;
 use super::change::{ProductStockArgs, SetStockArgs};
 use super::checkout::ProductDrawArgs;
 use super::count::ProductCountArgs;
@@ -19,9 +21,9 @@ use super::export::ProductExportArgs;
 use super::import::ProductImportArgs;
 use super::import::redis::RedisImportArgs;
 use super::list::ProductListArgs;
-use super::open_products::{close, warn_if_open};
+use super::open_products::{switch, warn_if_open};
 use super::product_output::{
-    as_stored, id_field, unknown_product, with_availability, with_drop_note, with_shortfall_note,
+    as_stored, id_field, unknown_product, with_availability, with_selling, with_shortfall_note,
 };
 use super::return_terms::ProductReturnsArgs;
 use super::tier::{TierSubcommand, with_tiers};
@@ -66,6 +68,8 @@ pub enum ProductCommand {
     SetStock(SetStockArgs),
     /// Set the unsold units to what the warehouse has counted
     Count(ProductCountArgs),
+    /// Sell a product outside drops too, on its own terms
+    Open(ProductIdArgs),
     /// Stop selling a product outside drops. Its holds can still be paid
     Close(ProductIdArgs),
     /// Show or change how long returns are checked against their orders
@@ -96,8 +100,11 @@ impl ProductCommand {
                 args.put(&client).await.map_err(|error| error.naming_limit(FrameKind::PutProduct))
             }),
             Self::Show(args) => args.remote.run(async |client| show(&client, &args.product).await),
+            Self::Open(args) => {
+                args.remote.run(async |client| switch(&client, &args.product, true).await)
+            }
             Self::Close(args) => {
-                args.remote.run(async |client| close(&client, &args.product).await)
+                args.remote.run(async |client| switch(&client, &args.product, false).await)
             }
             Self::Draw(args) => args.run(),
             Self::Returns(args) => args.run(),
@@ -242,6 +249,8 @@ impl ProductPutArgs {
             result => result?.report(),
         };
         let key = as_stored(client, &key).await;
+        let report =
+            if before.is_some() { with_drop_terms(client, &key, report).await } else { report };
         let output = CommandOutput::of("product put", id_field(&key), &report)?;
         if !output.is_success() {
             return Ok(output);
@@ -258,9 +267,6 @@ impl ProductPutArgs {
         let after = after.unwrap_or_else(|| change.terms(&before.unwrap_or_default()));
         self.warn_of_opening(client, before, after).await;
         let mut output = with_terms(output, before, after, &change);
-        if before.is_some() {
-            output = with_drop_note(client, &key, output).await;
-        }
         if let Some(product) = product.filter(|it| it.sale_limit > 0) {
             output = output.field("sale_limit", product.sale_limit);
         }
@@ -402,7 +408,11 @@ async fn show(client: &Client, key: &ProductKey) -> Result<CommandOutput, Comman
     output = output.json_only(json!({ "available": available }));
     if let Some(found) = &found {
         output = with_availability(output, found);
+        if found.available < available {
+            output = with_bindings(client, key, output).await;
+        }
     }
+    output = with_selling(output, &product, found.as_ref());
     Ok(with_tiers(output, &client.tiers(product.id).await?.unwrap_or_default()))
 }
 

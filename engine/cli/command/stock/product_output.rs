@@ -1,7 +1,8 @@
 //! What the outputs of several commands say about a product.
 
 use serde_json::{Value as Json, json};
-use sluice_client::{Client, ProductAvailability, ProductKey, Utc};
+use sluice_client::{Client, Product, ProductAvailability, ProductKey, Utc};
+use sluice_drop::sells_outside_drops;
 use sluice_json::drops::AvailableJson;
 use sluice_protocol::limits::STOCK_MAX;
 use sluice_protocol::report::ReportStatus;
@@ -63,17 +64,25 @@ pub(super) fn with_availability(
         .note(format!("The terms of the drop {drop} apply: {}.", terms.join(", ")))
 }
 
-/// Warns that a product's own terms do not apply now. A change is certain even if this read fails.
-pub(super) async fn with_drop_note(
-    client: &Client,
-    product: &ProductKey,
+/// Adds whether it sells outside drops, and the deal that only asking items get.
+pub(super) fn with_selling(
     output: CommandOutput,
+    product: &Product,
+    found: Option<&ProductAvailability>,
 ) -> CommandOutput {
-    let found = client.availability(std::slice::from_ref(product)).await.unwrap_or_default();
-    match found.iter().flatten().find(|it| it.is_drop).and_then(|it| it.sale) {
-        Some(drop) => output.field("drop", drop.as_str()).note(
-            "The terms of this drop apply instead. Use `sluice apply` or `sluice drop pause`.",
-        ),
+    let sells = sells_outside_drops(product);
+    let note = match sells {
+        true => "It sells outside drops. `sluice product close` stops that.",
+        false => "It sells only in drops. `sluice product open` changes that.",
+    };
+    let output = output
+        .json_only(json!({ "sells_outside_drops": sells }))
+        .note_if(!product.retired && !product.is_capacity, note);
+    match found.and_then(|it| it.deal).filter(|deal| deal.has_usual_orders) {
+        Some(deal) => {
+            let left = count_of(deal.left, "unit");
+            output.note(format!("Its deal in the drop {} has {left} left.", deal.round.drop))
+        }
         None => output,
     }
 }

@@ -14,6 +14,7 @@ use sluice_json::refusals::{with_drawn_product, with_pause_message};
 use sluice_json::views::{OrderItemJson, reservation_report, with_cause, with_finality};
 use sluice_protocol::report::{Report, ReportStatus};
 
+use super::bindings::with_refusal_advice;
 use super::product_output::as_stored;
 use super::replacement::tell_replacements;
 use super::single_use::{fixes_id, warn_if_used_up};
@@ -105,7 +106,8 @@ impl ReserveArgs {
         let report = with_details(client, &id, report).await;
         let report = with_drawn_product(client, &self.product, report).await;
         let report = with_pause_message(client, Some(self.product.clone()), report).await;
-        let mut output = CommandOutput::of("reserve", fields, &report)?;
+        let output = CommandOutput::of("reserve", fields, &report)?;
+        let mut output = with_refusal_advice(client, Some(&self.product), &report, output).await;
         if report.status == ReportStatus::LimitReached && report.unpaid_holds.is_none() {
             output = self.with_own_reservations(client, output, &report).await;
         }

@@ -211,8 +211,12 @@ impl Customer {
     fn cart(&self, shop: &RehearsalShop, product: usize, units: u32, now_ms: u64) -> Cart {
         let user = self.name();
         let cart = Cart::new(format!("cart-{}-{}-{}", self.round, self.user, self.carts), &user)
-            .item(shop.shelf[product].product.key(), units)
             .with_keys(shop.keys_of(&user));
+        let product = shop.shelf[product].product.key();
+        let cart = match shop.must_ask {
+            true => cart.one_purchase(true).deal_item(product, units),
+            false => cart.item(product, units),
+        };
         match self.turn.or_else(|| shop.own_ticket(&user, self.tier, now_ms)) {
             Some(ticket) => cart.with_ticket(ticket),
             None => cart,

@@ -111,7 +111,7 @@ impl RehearsalReport {
     }
 
     fn check_stock(&self) -> Option<String> {
-        let names = self.names_of(|product| product.sold == 0 && product.left == Some(0))?;
+        let names = self.names_of(|product| product.sold == 0 && !product.has_own_units)?;
         Some(format!("There is no unit of {names} to sell. Check the stock and the quota."))
     }
 

@@ -99,6 +99,9 @@ pub struct ProductResult {
     pub(crate) is_offered: bool,
     #[serde(skip)]
     pub(crate) is_part: bool,
+    /// Whether a round has left units of it, apart from a shared quota.
+    #[serde(skip)]
+    pub(crate) has_own_units: bool,
     /// Whether neither its own units nor its parts limit it.
     #[serde(skip)]
     pub(crate) is_endless: bool,
@@ -143,6 +146,7 @@ impl RehearsalReport {
             sold_out_after_ms: None,
             is_stock_assumed: assumed.contains(&it.product.key()),
             is_offered: false,
+            has_own_units: false,
             is_part: it.product.is_drawn_on,
             is_endless: it.units_from(&rounds[0].units).is_none(),
         }));
@@ -190,15 +194,18 @@ impl RehearsalReport {
                 *longest_ms = Some(time_ms.saturating_sub(starts_ms[*part])).max(*longest_ms);
             }
         }
+        let shared_left = round.shared_quota.map(|quota| quota.saturating_sub(sold));
         for (product, left) in self.products.iter_mut().zip(&left) {
-            product.left = product.left.zip(*left).map(|(earlier, left)| earlier + left);
+            product.has_own_units |= *left != Some(0);
+            let left = least(*left, shared_left.filter(|_| !product.is_part));
+            product.left = product.left.zip(left).map(|(earlier, left)| earlier + left);
         }
         self.rounds.push(RoundResult {
             opens_ms: round.opens_ms,
             opens: zone.format_seconds(round.opens_ms),
             units,
             sold,
-            left: round.buyable(shelf, left),
+            left: round.buyable(shelf, left).min(shared_left.unwrap_or(u64::MAX)),
             turned_away: count_causes(customers.iter().filter(|it| !it.is_reseller)),
         });
     }

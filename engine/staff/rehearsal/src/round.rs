@@ -3,7 +3,7 @@
 use std::collections::{BTreeMap, BTreeSet};
 
 use sluice_client::{Client, Error, Product, ProductId, SaleName};
-use sluice_core::ledger::{Ledger, ProductState};
+use sluice_core::ledger::{Ledger, ProductState, ProductTiers};
 use sluice_protocol::drops::{NEVER, NO_QUOTA};
 
 /// Nobody comes for a product that opens this long after its round.
@@ -24,6 +24,8 @@ pub(crate) struct RehearsedRound {
     pub(crate) opens_ms: u64,
     pub(crate) closes_ms: u64,
     pub(crate) units: UnitsByProduct,
+    /// The most ordered units of all products together.
+    pub(crate) shared_quota: Option<u64>,
     /// The products that anybody can order, by the time at which they open for the public.
     pub(crate) releases: BTreeMap<u64, ProductRelease>,
     /// The most units that the limits allow one customer of each tier, 0 included. Unlimited
@@ -74,16 +76,21 @@ impl RehearsedRound {
     pub(crate) fn read(ledger: &Ledger, name: SaleName, shelf: &[ShelfProduct]) -> Self {
         let sale = ledger.sale_named(name).expect("the file was applied");
         let ids = || shelf.iter().map(|it| it.product.id);
-        let tiers = ids().filter_map(|id| ledger.selling_tiers(id)).flat_map(|it| it.0.views());
+        let tiers = ids().flat_map(|id| deal_of(ledger, id).1.views().to_vec());
         let tiers: BTreeSet<u8> = tiers.map(|view| view.tier).chain([0]).collect();
         let unsold = |id| {
-            let state = ledger.product_state(id).filter(|state| !state.unlimited)?;
+            let state = Some(deal_of(ledger, id).0).filter(|state| !state.unlimited)?;
             Some(state.free + state.held).filter(|units| *units < NO_QUOTA)
         };
         let mut round = Self {
             opens_ms: sale.settings().opens_ms,
             closes_ms: sale.settings().schedule().closing_ms().unwrap_or(NEVER),
             units: ids().map(unsold).collect(),
+            shared_quota: ledger
+                .drop_status(sale)
+                .terms
+                .map(|it| it.added.shared_quota)
+                .filter(|it| *it > 0),
             releases: BTreeMap::new(),
             allowances: BTreeMap::new(),
         };
@@ -124,7 +131,7 @@ impl RehearsedRound {
             product.take_from(&mut units, taken);
             sum += taken;
         }
-        sum
+        sum.min(self.shared_quota.unwrap_or(sum))
     }
 
     fn add_product(&mut self, ledger: &Ledger, nth: usize, id: ProductId, tiers: &BTreeSet<u8>) {
@@ -146,7 +153,16 @@ impl RehearsedRound {
 
 /// The times, the limit and the units that a customer of this tier meets now.
 pub(crate) fn state_for(ledger: &Ledger, id: ProductId, tier: u8) -> ProductState {
+    let (state, tiers) = deal_of(ledger, id);
+    state.for_tier(&tiers, tier, ledger.now_ms())
+}
+
+/// What an item meets that asks for the deal.
+fn deal_of(ledger: &Ledger, id: ProductId) -> (ProductState, ProductTiers) {
+    if let Some(deal) = ledger.separate_deal(id) {
+        return (deal.state, deal.tiers);
+    }
     let found = ledger.product_state(id).zip(ledger.selling_tiers(id));
     let (state, (tiers, _)) = found.expect("the product was listed");
-    state.for_tier(tiers, tier, ledger.now_ms())
+    (state, tiers.clone())
 }

@@ -27,6 +27,8 @@ pub(crate) struct RehearsalShop {
     pub(crate) client: Client,
     pub(crate) sale: SaleName,
     pub(crate) shelf: Vec<ShelfProduct>,
+    /// Whether an item gets the deal only if it asks.
+    pub(crate) must_ask: bool,
     requires_ticket: bool,
     key_kinds: Vec<KeyKind>,
     secret: KeySecret,
@@ -57,7 +59,9 @@ impl RehearsalShop {
         let limits = client.key_limits(name.as_str()).await?.unwrap_or_default();
         let secret = new_key_secret();
         let _ = client.add_sale_key(name.as_str(), KEY_ID, &secret).await?;
+        let terms = node.read(|ledger| ledger.drop_status(ledger.sale_named(name)?).terms);
         Ok(Self {
+            must_ask: terms.is_some_and(|terms| terms.added.has_usual_orders),
             sale: name,
             shelf: ShelfProduct::read_all(&client).await?,
             requires_ticket: sale.settings.requires_ticket,

@@ -3,12 +3,16 @@
 //! - `reading`: all keys, mistakes, and the export
 //! - `weeks`: several drops of one product; `slots`: slots on the clocks of a zone
 //! - `staff`: changes from both sides; `counts`: stock files
+//! - `deals`: everyday products, what binds them, and advice that is followed
+//! - `promises`: what the check and an old file mean as time passes, on a node in memory
 //! - `whole`: a change is made whole, or not at all
 //! - `surprises`: what the older commands warn of, and how a drop avoids it
 //! - `older_form`: its warnings, and its conversion
 
 mod counts;
+mod deals;
 mod older_form;
+mod promises;
 mod reading;
 mod slots;
 mod staff;

@@ -14,7 +14,7 @@ use sluice_client::{
 use sluice_json::carts::cart_view;
 use sluice_json::drops::TurnJson;
 use sluice_json::port::{ProductNumberJson, to_value};
-use sluice_json::refusals::{with_drawn_product, with_pause_message};
+use sluice_json::refusals::{with_drawn_product, with_drop_terms, with_pause_message};
 use sluice_json::views::{
     DrawListJson, LineJson, OrderItemsJson, ProductJson, ReturnTermsJson, basket_report,
     count_report, order_report, replacement_report, reservation_report, with_cause, with_finality,
@@ -139,7 +139,8 @@ async fn execute(client: &Client, call: &Call) -> Result<Reply, Error> {
             client.set_sale_limit(sale(), call.needed("per_user_limit")).await?.report()
         }
         Verb::PutProduct | Verb::ChangeTerms | Verb::ReuseName => {
-            client.put_product_with_report(call.to_put()).await?.report()
+            let report = client.put_product_with_report(call.to_put()).await?.report();
+            with_drop_terms(client, &product().into(), report).await
         }
         Verb::Restock => client.restock_with(call.to_stock_change()).await?.report(),
         Verb::WriteOff => client.write_off_with(call.to_stock_change()).await?.report(),

@@ -14,6 +14,7 @@ use crate::ports::{Port, repeat_until};
 
 on_each_port! {
     each_refusal_of_a_pause_has_its_message,
+    a_change_of_a_product_says_that_the_terms_of_its_drop_apply,
     a_limit_says_when_it_renews_or_that_it_counts_unpaid_holds,
     an_order_names_its_drop_and_why_it_was_cancelled,
 }
@@ -72,6 +73,16 @@ fn each_refusal_of_a_pause_has_its_message(shop: &mut Shop) {
     shop.succeeds(&confirm("A-1"), "confirmed");
     shop.operator.done("POST /v1/drops/drop/resume");
     shop.succeeds(&hold_cart("cart", "bob", &items), "reserved !paused");
+}
+
+fn a_change_of_a_product_says_that_the_terms_of_its_drop_apply(shop: &mut Shop) {
+    create(shop, SALE, open_terms()).unwrap();
+    let limit = |product| change_terms(product).with("per_user_limit", 1);
+    shop.succeeds(&limit("SEAT"), "done drop=drop");
+    shop.succeeds(&put_product("SEAT", 20), "done drop=drop");
+    shop.succeeds(&reserve("A-1", "SEAT", "ada", 2), "reserved");
+    shop.set_up(&put_product("7", 5));
+    shop.succeeds(&limit("7"), "done !drop");
 }
 
 fn a_limit_says_when_it_renews_or_that_it_counts_unpaid_holds(shop: &mut Shop) {

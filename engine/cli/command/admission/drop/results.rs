@@ -28,7 +28,7 @@ pub struct DropResultsArgs {
 
 impl DropResultsArgs {
     pub(super) fn run(&self) -> Exit {
-        self.drop.run_on_drop("sluice sale product list", async |client, _, at| {
+        self.drop.run_on_drop("sluice sale product list", async |client, status, at| {
             let slot_ms = self.slot.map(|slot| slot.resolve_ms(at.time_ms));
             let mut fields = json!({ "drop": self.drop.name });
             if let Some(slot_ms) = slot_ms {
@@ -47,7 +47,13 @@ impl DropResultsArgs {
                     .table("by_round", view.by_round.iter().map(|row| json!(row)))
                     .columns(&["slot_ms", "trial", "held", "sold", "returned"])
             } else {
+                // The quota is that of the present round, and the units can be those of others.
+                let present = status.round.map(|it| it.round);
+                let mut counted = sales.rounds.iter().filter(|it| !it.round.is_trial);
+                let has_others = counted.any(|it| Some(it.round) != present);
+                let quotas = sales.products.iter().map(|it| it.quota.filter(|_| has_others));
                 output
+                    .cells("quota", quotas.map(|it| Some(format!("now {} in each slot", it?))))
                     .table("by_product", view.by_product.iter().map(|row| json!(row)))
                     .columns(&["product", "quota", "held", "sold", "returned"])
             })

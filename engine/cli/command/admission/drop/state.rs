@@ -2,10 +2,12 @@
 
 use serde_json::json;
 use sluice_client::{Client, DropPhase, DropState, Error, Sale};
+use sluice_drop::DropCatalogue;
 use sluice_json::drops::DropStateJson;
-use sluice_protocol::drops::DropStatus;
+use sluice_protocol::drops::{AddedTerms, DropStatus};
 
 use super::DropNameArgs;
+use crate::command::admission::sale::readiness::{problem_json, problem_sentences};
 use crate::command::output::{CommandError, CommandOutput};
 
 /// Whether a sale is a drop, and its state. `None` on a server of a release without drops.
@@ -53,7 +55,35 @@ pub(super) async fn show(
         .field("revision", status.revision)
         .json_only(json!({ "lacks_secret": status.lacks_secret }))
         .note_if(status.lacks_secret, "A restore has lost the keys of its draws. Apply its file.");
-    Ok(with_trial(output, status))
+    let output = with_trial(with_sharing(output, &terms.added), status);
+    Ok(with_effects(client, &state, output).await)
+}
+
+fn with_sharing(output: CommandOutput, added: &AddedTerms) -> CommandOutput {
+    let fields = [
+        added.has_usual_orders.then(|| json!({ "usual_orders": true })),
+        added.keeps_back.then(|| json!({ "keep_back": true })),
+        (added.shared_quota > 0).then(|| json!({ "shared_quota": added.shared_quota })),
+    ];
+    fields.into_iter().flatten().fold(output, CommandOutput::fields)
+}
+
+/// Adds what has sold out, and what sells although the drop does not. The state is certain even if
+/// this read fails.
+async fn with_effects(client: &Client, state: &DropState, output: CommandOutput) -> CommandOutput {
+    let Ok(Some(drop)) = Box::pin(DropCatalogue::read(client, state.name)).await else {
+        return output;
+    };
+    let codes: &[&str] = match state.phase {
+        DropPhase::Paused => &["sells_during_pause"],
+        DropPhase::Scheduled => &["open_before_drop"],
+        _ => &["sold_out", "shelf_off_sale"],
+    };
+    let mut problems = drop.readiness().problems;
+    problems.retain(|problem| codes.contains(&problem.code));
+    let output =
+        output.json_only(json!({ "problems": Vec::from_iter(problems.iter().map(problem_json)) }));
+    problems.iter().map(problem_sentences).fold(output, CommandOutput::note)
 }
 
 /// Adds the state after a change. The change is certain even if this read fails.
@@ -63,7 +93,9 @@ pub(super) async fn with_new_state(
     output: CommandOutput,
 ) -> CommandOutput {
     match client.drop_state(name).await {
-        Ok(Some(state)) if output.is_success() => with_state(output, &state),
+        Ok(Some(state)) if output.is_success() => {
+            with_effects(client, &state, with_state(output, &state)).await
+        }
         _ => output,
     }
 }

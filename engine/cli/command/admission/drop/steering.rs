@@ -79,7 +79,8 @@ impl PostponeArgs {
             if status.round.iter().any(|it| (it.begins_ms..it.closes_ms).contains(&at.time_ms)) {
                 question.ask(&format!(
                     "{} has begun. It will take no order until its new start, and a waiting room \
-                     gets a new draw.",
+                     gets a new draw. Until then, its products have their own terms, also during a \
+                     pause.",
                     drop.name
                 ))?;
             }

@@ -56,7 +56,7 @@ pub struct ApplyArgs {
     #[arg(long, value_name = "PRODUCT", num_args = 0..=1, require_equals = true)]
     #[arg(value_parser = parse_product_key)]
     change_stock: Option<Vec<ProductKey>>,
-    /// Open a drop again that has ended, until the end in the file
+    /// Change a drop that has ended, and open it again until the end in the file
     #[arg(long)]
     reopen: bool,
     /// Take products out of a sale that has closed. Only a file with `sale` needs it

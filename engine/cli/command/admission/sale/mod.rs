@@ -215,6 +215,7 @@ async fn show(client: &Client, name: &str) -> Result<CommandOutput, CommandError
 pub(super) async fn check(client: &Client, name: &str) -> Result<CommandOutput, CommandError> {
     let Some(sale) = client.sale(name).await? else { return Ok(unknown_sale(name)) };
     let mut readiness = SaleReadiness::read(client, &sale).await?;
+    readiness.problems.retain(|problem| problem.code != "doors_not_checked");
     readiness.problems.extend(doors::door_problems(client, name).await?);
     readiness.problems.sort_by_key(|problem| problem.severity);
     let output = if readiness.is_ready() {

@@ -69,6 +69,7 @@ impl<'a> PlanView<'a> {
         for problem in &self.readiness.problems {
             match self.next_step(problem) {
                 Some(step) => steps.push(format!("  {step}")),
+                None if self.warnings.iter().any(|it| it.text == problem.message) => {}
                 None => checked.push(format!("  {}", problem_text(problem))),
             }
         }

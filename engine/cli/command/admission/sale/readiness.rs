@@ -62,7 +62,7 @@ pub(crate) fn problem_sentences(problem: &SaleProblem) -> String {
     format!("{subject}{}", problem.message)
 }
 
-fn problem_json(problem: &SaleProblem) -> Json {
+pub(crate) fn problem_json(problem: &SaleProblem) -> Json {
     let all = problem.products.iter().flat_map(|(own, source)| [own].into_iter().chain(source));
     let mut seen = HashSet::new();
     let products: Json = all.filter(|key| seen.insert(*key)).map(product_json).collect();

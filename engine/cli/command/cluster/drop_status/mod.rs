@@ -133,7 +133,8 @@ fn drop_findings(readiness: &SaleReadiness) -> Vec<DropFinding> {
     if readiness.is_ready() {
         findings.push(DropFinding::ok("Its rules and its stock let buyers order."));
     }
-    for problem in readiness.problems.iter().filter(|it| it.code != "no_consumer_group") {
+    let of_other_checks = ["no_consumer_group", "doors_not_checked"];
+    for problem in readiness.problems.iter().filter(|it| !of_other_checks.contains(&it.code)) {
         let text = problem_sentences(problem);
         findings.push(match problem.severity {
             ProblemSeverity::Error => DropFinding::error(problem.code, text),

@@ -10,6 +10,7 @@ use sluice_client::{
     StockTarget, TermsChange,
 };
 use sluice_json::port::ProductPageJson;
+use sluice_json::refusals::with_drop_terms;
 use sluice_json::views::{ProductJson, count_report};
 use sluice_protocol::limits::{HOLD_AGE_MS_MAX, HOLD_MS_MAX, QUANTITY_MAX};
 use sluice_protocol::outcome::Outcome;
@@ -190,11 +191,16 @@ pub(super) async fn show_product(
 pub(super) async fn put_product(client: &Client, input: &TermsInput<StockValue>) -> AdapterResult {
     let report = client.put_product_with_report(input.to_put()).await?.report();
     if report.status != ReportStatus::Retired || input.product.0.text().is_none() {
-        return Ok(report.into());
+        return Ok(with_drop_terms(client, &input.product.0, report).await.into());
     }
     let detail = "the product with this name is retired: to give the name to a new product, send \
         POST /v1/products/{product}/reuse-name, or SLUICE.PRODUCT product REUSE stock";
     Ok(report.detail(detail).into())
+}
+
+pub(super) async fn change_terms(client: &Client, input: &TermsInput<()>) -> AdapterResult {
+    let report = client.put_product_with_report(input.to_put()).await?.report();
+    Ok(with_drop_terms(client, &input.product.0, report).await.into())
 }
 
 pub(super) async fn reuse_name(client: &Client, input: &TermsInput<StockValue>) -> AdapterResult {
