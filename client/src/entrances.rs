@@ -44,6 +44,14 @@ impl EntranceCache {
     ) -> Result<SaleEntrance, Error> {
         match product.sale.filter(|_| !product.schedule().has_closed(product.at.time_ms)) {
             Some(name) => {
+                if let Some(deal) = product.deal.filter(|deal| deal.round.drop == name) {
+                    let room = deal.has_room.then_some(name);
+                    return Ok(SaleEntrance {
+                        needs_ticket: deal.needs_ticket,
+                        room,
+                        turn_ms: deal.turn_ms,
+                    });
+                }
                 let read = async { Box::pin(read_entrance(client, name)).await };
                 self.sales.get(name, |_| false, read).await
             }

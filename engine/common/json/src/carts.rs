@@ -1,7 +1,8 @@
-//! What the read of a cart shows.
+//! What the hold and the read of a cart show.
 
+use sluice_client::shop::ShownItem;
 use sluice_client::{ReservationState, WholeOrder};
-use sluice_protocol::report::{Report, ReportStatus, success};
+use sluice_protocol::report::{CartItemReport, NumberOrText, Report, ReportStatus, success};
 
 use crate::views::{OrderItemsJson, order_report};
 
@@ -21,4 +22,10 @@ pub fn cart_view(last: Option<&WholeOrder>) -> (Report, OrderItemsJson) {
         _ => success(ReportStatus::NotHeld),
     };
     (Report { order, user, note, note_base64, ..of_state }, last.into())
+}
+
+/// An item in the report of a held purchase.
+pub fn item_report(item: &ShownItem) -> CartItemReport {
+    let product = NumberOrText::new(item.product.id().0, item.product.text());
+    CartItemReport::new(product, item.quantity, item.round)
 }

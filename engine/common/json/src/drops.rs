@@ -1,7 +1,9 @@
 //! The state and the results of drops, and what a page shows of a product.
 
 use sluice_client::view::{OfferSales, RoundSales};
-use sluice_client::{DropPhase, DropSales, DropSlot, DropState, ProductAvailability, UserTurn};
+use sluice_client::{
+    DealOffer, DropPhase, DropSales, DropSlot, DropState, ProductAvailability, UserTurn,
+};
 use sluice_protocol::report::NumberOrText;
 
 use crate::declaration::views;
@@ -48,6 +50,51 @@ views! {
         /// How long a turn lasts, if this room gives turns.
         #[serde(skip_serializing_if = "Option::is_none")]
         turn_ms: Option<u32> = None,
+        /// What an item meets that asks for the deal, if one runs or is still to come.
+        #[serde(skip_serializing_if = "Option::is_none")]
+        deal: Option<Box<DealJson>> = found.deal.as_ref().map(|deal| Box::new(deal.into())),
+    }
+
+    /// The running or next deal of a product, for users without a tier.
+    DealJson from |deal: &DealOffer| {
+        /// The drop that offers it.
+        drop: String = deal.round.drop.to_string(),
+        /// The regular start of its time slot.
+        #[serde(skip_serializing_if = "Option::is_none")]
+        slot_ms: Option<u64> = Some(deal.round.slot_ms).filter(|ms| *ms != 0),
+        /// The free units that its quotas and the stock allow. 2^40 if nothing limits them.
+        left: u64 = deal.left,
+        /// The units that can still become free, such as those in holds.
+        held: u64 = deal.held,
+        /// The quota of the product, or that of the whole drop if it is lower.
+        #[serde(skip_serializing_if = "Option::is_none")]
+        quota: Option<u64> = deal.quota,
+        /// The most units for one user.
+        #[serde(skip_serializing_if = "Option::is_none")]
+        limit: Option<u32> = deal.limit,
+        /// When it opens, if it is scheduled.
+        #[serde(skip_serializing_if = "Option::is_none")]
+        opens_ms: Option<u64> = deal.opens_ms,
+        /// When it closes.
+        #[serde(skip_serializing_if = "Option::is_none")]
+        closes_ms: Option<u64> = deal.closes_ms,
+        /// The opening of the first slot that has not opened yet.
+        #[serde(skip_serializing_if = "Option::is_none")]
+        next_slot_ms: Option<u64> = deal.next_slot_ms,
+        /// Whether it is within its times, and not paused. It can still be sold out.
+        open: bool = deal.is_open,
+        /// Whether staff have paused it.
+        paused: bool = deal.is_paused,
+        /// Whether the product also sells on its own terms, so that an item must ask for the deal.
+        usual_orders: bool = deal.has_usual_orders,
+        /// Whether a hold needs a ticket for it.
+        needs_ticket: bool = deal.needs_ticket,
+        /// The drop, if its waiting room gives these tickets.
+        #[serde(skip_serializing_if = "Option::is_none")]
+        room: Option<String> = deal.has_room.then(|| deal.round.drop.to_string()),
+        /// How long a turn lasts, if this room gives turns.
+        #[serde(skip_serializing_if = "Option::is_none")]
+        turn_ms: Option<u32> = deal.turn_ms,
     }
 
     /// What has become of the last ticket of a user.

@@ -182,6 +182,9 @@ class Reader:
     def answer(self, schemas: list[Schema]) -> Record:
         """An answer can have the fields of a problem and of each of these successes."""
         fields: dict[str, Field] = {}
+        for schema in schemas:
+            # Only a `Shop` gets the items of a purchase, and it has its own results.
+            schema["properties"].pop("items", None)
         for field in (field for schema in schemas for field in self.fields(schema)):
             if field.name in ("status", "code", "type", "title", "id"):
                 continue

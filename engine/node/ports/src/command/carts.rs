@@ -17,6 +17,7 @@ use sluice_protocol::report::{ReportStatus, refusal};
 use sluice_protocol::text::TextFields;
 
 use super::customers::KeysValue;
+use super::direct::AnswerTexts;
 use super::reply::{AdapterReply, AdapterResult, BatchReply, HeldBasket, HeldCart, ReplyView};
 use super::reserve::{BuyOptions, HoldValue};
 use super::values::{
@@ -33,6 +34,8 @@ pub struct HoldCartInput {
     pub(super) traceparent: TraceValue,
     /// Two fields of the request that exclude each other.
     conflict: Option<[&'static str; 2]>,
+    /// Whether an item asks for a deal, which the reply to this kind of cart could not confirm.
+    lacks_purchase: bool,
 }
 
 /// A cart that is paid.
@@ -56,7 +59,10 @@ struct HoldCartFields {
     user: UserValue,
     /// All items of the cart. Without any, its hold ends.
     #[serde(deserialize_with = "present")]
-    items: ListValue<CartLineInput, 0, BASKET_LINES_MAX>,
+    items: ListValue<HeldLineInput, 0, BASKET_LINES_MAX>,
+    /// The products whose items ask for the deal in a Redis command.
+    #[schemars(skip)]
+    deals: ListValue<ProductValue, 0, BASKET_LINES_MAX>,
     /// A number that your shop raises with each edit. A request with a lower one changes nothing.
     revision: Option<StampValue>,
     /// The time of the edit in microseconds since 1970, instead of `revision`.
@@ -95,6 +101,15 @@ struct CartLineInput {
     quantity: CountValue<0, QUANTITY_MAX>,
 }
 
+#[derive(Deserialize, JsonSchema)]
+struct HeldLineInput {
+    product: ProductValue,
+    /// A number of units. With 0, the item is left out.
+    quantity: CountValue<0, QUANTITY_MAX>,
+    /// Whether it gets the deal or a refusal, and never the usual terms. It needs `one_purchase`.
+    deal: Option<FlagValue>,
+}
+
 impl HoldCartInput {
     /// Reads the arguments of `SLUICE.CART cart HOLD` without serde. After `None`, the syntax in
     /// the table reads them, or says what is wrong.
@@ -105,6 +120,7 @@ impl HoldCartInput {
         }
         let mut rest = rest;
         let mut items = Vec::with_capacity(rest.len() / 3);
+        let mut deals = Vec::new();
         let mut options = BuyOptions::default();
         let mut revision = None;
         let mut sent_us = None;
@@ -114,7 +130,10 @@ impl HoldCartInput {
             let word = rest.split_off_first()?;
             if keyword.eq_ignore_ascii_case(b"ITEM") && items.len() < BASKET_LINES_MAX {
                 let quantity = CountValue::from_word(rest.split_off_first()?)?;
-                items.push(CartLineInput { product: ProductValue::from_word(word)?, quantity });
+                let product = ProductValue::from_word(word)?;
+                items.push(HeldLineInput { product, quantity, deal: None });
+            } else if keyword.eq_ignore_ascii_case(b"DEAL") && deals.len() < BASKET_LINES_MAX {
+                deals.push(ProductValue::from_word(word)?);
             } else if keyword.eq_ignore_ascii_case(b"REVISION") && revision.is_none() {
                 revision = Some(StampValue::from_word(word)?);
             } else if keyword.eq_ignore_ascii_case(b"SENT_US") && sent_us.is_none() {
@@ -131,6 +150,7 @@ impl HoldCartInput {
             cart: CartValue::from_word(cart)?,
             user: UserValue::from_word(user)?,
             items: ListValue(items),
+            deals: ListValue(deals),
             revision,
             sent_us,
             last: None,
@@ -150,31 +170,42 @@ impl HoldCartInput {
             let detail = format!("send either {first} or {second}, but not both");
             return Err(refusal(ReportStatus::Invalid).field(second).detail(detail).into());
         }
+        if self.lacks_purchase {
+            let detail = "an item can only ask for a deal with one_purchase";
+            return Err(refusal(ReportStatus::Invalid).field("deal").detail(detail).into());
+        }
         let found = client.hold_cart(&self.cart).await.map_err(AdapterReply::with_fallback)?;
         Ok(found.report().into())
     }
 
     /// Does nothing if two fields conflict. Their types have checked everything else.
     pub(super) fn visit_items(&self, visit: impl FnMut(RequestItems<'_>, TextFields<'_>)) {
-        if self.conflict.is_none() {
+        if self.conflict.is_none() && !self.lacks_purchase {
             visit_cart(&self.cart, false, traced(self.traceparent, visit));
         }
     }
 
     /// The reply to the final answers of the items. `None` if it needs a read.
-    pub(super) fn reply_without_read(&self, answers: &[Answer]) -> Option<BatchReply> {
-        Some(match cart_result(&self.cart, answers) {
+    pub(super) fn reply_without_read(
+        &self,
+        answers: &[Answer],
+        texts: AnswerTexts<'_>,
+    ) -> Option<BatchReply> {
+        let found = cart_result::<CartOutcome>(&self.cart, answers);
+        Some(match found.map(|found| found.with_items(&self.cart, |nth| texts.get(nth))) {
             Ok(CartResult {
                 outcome: CartOutcome::Reserved { sequence, deadline_ms, repeated, .. },
                 order: Some(order),
                 version,
                 revision,
                 reference,
+                items,
                 turn_ends_ms: None,
                 ..
             }) => {
                 let hold = HeldBasket { sequence, deadline_ms, repeated };
-                BatchReply::Cart(Box::new(HeldCart { hold, order, version, revision, reference }))
+                let cart = HeldCart { hold, order, version, revision, reference, items };
+                BatchReply::Cart(Box::new(cart))
             }
             Ok(CartResult { outcome: CartOutcome::BadTicket { .. }, .. })
                 if self.cart.is_purchase() =>
@@ -252,9 +283,23 @@ impl TryFrom<HoldCartFields> for HoldCartInput {
             (true, _, Some(_)) => Some(["one_purchase", "last"]),
             _ => None,
         };
-        let mut cart = to_cart(fields.cart, fields.user, fields.items.0, fields.keys, fields.last)
+        let (items, deals) = (fields.items.0, fields.deals.0);
+        // After a mistyped name, its item would get the usual terms in silence.
+        if deals.iter().any(|deal| items.iter().all(|item| item.product != *deal)) {
+            return Err("deals: must be products of the items");
+        }
+        let mut cart = to_cart(fields.cart, fields.user, fields.keys, fields.last)
             .one_purchase(is_purchase)
             .hold_for(fields.hold_ms.get().map(|ms| Duration::from_millis(ms.into())));
+        let mut lacks_purchase = false;
+        for HeldLineInput { product, quantity, deal } in items {
+            cart = if deal.get() == Some(true) || deals.contains(&product) {
+                lacks_purchase = !is_purchase;
+                cart.deal_item(product.0, quantity.get())
+            } else {
+                cart.item(product.0, quantity.get())
+            };
+        }
         match (fields.revision.get(), fields.sent_us.get()) {
             (Some(_), Some(_)) => conflict = Some(["revision", "sent_us"]),
             (Some(revision), None) => cart = cart.revision(revision),
@@ -276,13 +321,14 @@ impl TryFrom<HoldCartFields> for HoldCartInput {
             }
             None => {}
         }
-        Ok(Self { cart, traceparent: fields.traceparent, conflict })
+        Ok(Self { cart, traceparent: fields.traceparent, conflict, lacks_purchase })
     }
 }
 
 impl From<ConfirmCartFields> for ConfirmCartInput {
     fn from(fields: ConfirmCartFields) -> Self {
-        let cart = to_cart(fields.cart, fields.user, fields.items.0, fields.keys, fields.last);
+        let items = fields.items.0.into_iter().map(|item| (item.product.0, item.quantity.get()));
+        let cart = to_cart(fields.cart, fields.user, fields.keys, fields.last).items(items);
         Self { cart, traceparent: fields.traceparent }
     }
 }
@@ -290,14 +336,10 @@ impl From<ConfirmCartFields> for ConfirmCartInput {
 fn to_cart(
     name: CartValue,
     user: UserValue,
-    items: Vec<CartLineInput>,
     keys: Option<KeysValue>,
     last: Option<IdValue>,
 ) -> Cart {
-    let cart = Cart::new(name.0, user.0)
-        .passed_on()
-        .items(items.into_iter().map(|item| (item.product.0, item.quantity.get())))
-        .with_keys(keys.unwrap_or_default().0);
+    let cart = Cart::new(name.0, user.0).passed_on().with_keys(keys.unwrap_or_default().0);
     match last {
         Some(order) => cart.last(order.0),
         None => cart,

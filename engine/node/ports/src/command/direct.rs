@@ -12,7 +12,7 @@ use sluice_protocol::operation::RequestItems;
 use sluice_protocol::outcome::Outcome;
 use sluice_protocol::report::ReportStatus;
 use sluice_protocol::request::ReservationIdItem;
-use sluice_protocol::text::TextFields;
+use sluice_protocol::text::{TextFields, TextList};
 use sluice_protocol::{Answer, ReservationId, Status};
 
 use super::basket::NewBasketInput;
@@ -44,6 +44,21 @@ pub(crate) enum DirectStage {
     Take,
     Confirm,
     Cancel,
+}
+
+/// The texts of the answers to one command.
+#[derive(Clone, Copy)]
+pub(crate) struct AnswerTexts<'a> {
+    pub(crate) of_frame: &'a TextList,
+    /// The index of its first item in the frame.
+    pub(crate) first: usize,
+}
+
+impl<'a> AnswerTexts<'a> {
+    #[inline]
+    pub(super) fn get(self, nth: usize) -> TextFields<'a> {
+        self.of_frame.get(self.first + nth)
+    }
 }
 
 /// What is known about a command of a batch.
@@ -124,13 +139,12 @@ impl DirectCommand<'_> {
         }
     }
 
-    /// Evaluates the answers to the items. As in the client, the first one stands for all, and
-    /// `texts` are its texts.
+    /// Evaluates the answers to the items. As in the client, the first one stands for all.
     #[inline]
     pub(crate) fn progress_after(
         self,
         answers: &[Answer],
-        texts: &TextFields<'_>,
+        texts: AnswerTexts<'_>,
     ) -> CommandProgress {
         let status = answers[0].status();
         if matches!(status, Some(Status::Busy | Status::Full | Status::NotLeader)) {
@@ -176,16 +190,16 @@ impl DirectCommand<'_> {
     }
 
     #[inline]
-    fn reply_without_read(self, answers: &[Answer], texts: &TextFields<'_>) -> Option<BatchReply> {
+    fn reply_without_read(self, answers: &[Answer], texts: AnswerTexts<'_>) -> Option<BatchReply> {
         match self {
             Self::Reserve(it) => {
                 let reply = BatchReply::from(outcome(it.id(), answers[0]));
                 reply.incomplete_report().is_none().then_some(reply)
             }
             Self::Basket(it) => it.reply_without_read(answers),
-            Self::HoldCart(it) => it.reply_without_read(answers),
+            Self::HoldCart(it) => it.reply_without_read(answers, texts),
             Self::ConfirmCart(it) => it.reply_without_read(answers),
-            Self::Settle(_) => Some(SettleInput::reply_to(&answers[0], *texts)),
+            Self::Settle(_) => Some(SettleInput::reply_to(&answers[0], texts.get(0))),
             Self::AnnouncePayment(_) => Some(BatchReply::Other(PayingInput::reply_to(&answers[0]))),
             Self::Confirm(it) => {
                 if let Ok(found) = outcome::<Detailed<ConfirmOutcome>>(it.id.0.id(), answers[0])

@@ -3,7 +3,7 @@
 use schemars::JsonSchema;
 use serde::Deserialize;
 use sluice_client::{Client, DropPhase, DropState};
-use sluice_json::refusals::paused_product;
+use sluice_json::refusals::{paused_product, paused_sale};
 use sluice_protocol::outcome::Outcome;
 use sluice_protocol::report::ReportStatus::{BadTicket, UnknownSale};
 use sluice_protocol::report::{Report, refusal};
@@ -114,6 +114,7 @@ async fn pause_message(
     let index = report.at?.index;
     let is_outdated =
         |state: &DropState| state.phase != DropPhase::Paused && state.at.index < index;
-    let state = context.drop_cache().get_unless(found.sale?.as_str(), is_outdated).await.ok()??;
+    let sale = paused_sale(report, &found)?;
+    let state = context.drop_cache().get_unless(sale.as_str(), is_outdated).await.ok()??;
     state.pause_message.clone()
 }

@@ -58,7 +58,7 @@ pub(crate) use self::available::AvailableInput;
 pub(crate) use self::basket::NewBasketInput;
 pub(crate) use self::carts::HoldCartInput;
 pub(crate) use self::declaration::{CommandSubject, ReplyDelivery, ReplyShape, SchemaSource};
-pub(crate) use self::direct::{CommandProgress, DirectCommand, DirectStage};
+pub(crate) use self::direct::{AnswerTexts, CommandProgress, DirectCommand, DirectStage};
 pub(crate) use self::execute::{authorize, authorize_again, execute};
 pub(crate) use self::forwarded::{ForwardedBatch, execute_batch};
 pub(crate) use self::group_reader::GroupReader;

@@ -6,10 +6,12 @@ use std::sync::LazyLock;
 use serde::Serialize;
 use sluice_client::passed_on::ReserveResult;
 use sluice_client::payments::for_buyer;
+use sluice_client::shop::ShownItem;
 use sluice_client::{
     Error, HoldOutcome, Reference, ReservationId, ReservationKey, ReserveOutcome, Utc,
     last_server_time_ms,
 };
+use sluice_json::carts::item_report;
 use sluice_json::drops::{AvailableJson, DropSalesJson, DropStateJson, TurnJson};
 use sluice_json::key_limits::KeyLimitListJson;
 use sluice_json::port::{
@@ -84,6 +86,8 @@ pub struct HeldCart {
     pub(crate) version: u16,
     pub(crate) revision: u64,
     pub(crate) reference: Option<Reference>,
+    /// Empty unless it is a purchase.
+    pub(crate) items: Vec<ShownItem>,
 }
 
 impl HeldBasket {
@@ -228,7 +232,10 @@ impl From<BatchReply> for AdapterReply {
             BatchReply::Cart(cart) => {
                 let held = cart.hold.report().order(cart.order.to_string());
                 let reference = cart.reference.map(|reference| reference.to_string());
-                Report { reference, ..held }.version(cart.version).revision(cart.revision).into()
+                let items =
+                    (!cart.items.is_empty()).then(|| cart.items.iter().map(item_report).collect());
+                let held = Report { reference, items, ..held };
+                held.version(cart.version).revision(cart.revision).into()
             }
             BatchReply::Sold { sequence, repeated, order } => {
                 let sold = success(ReportStatus::Sold).sequence(sequence).repeated(repeated);

@@ -53,6 +53,7 @@ pub(super) const CART: ReplyShape = report(
         "forgotten_early",
         "reference",
         "turn_ends_ms",
+        "items",
     ],
 );
 pub(super) const SHOWN_CART: ReplyShape = ReplyShape {
@@ -94,4 +95,4 @@ pub(super) const STATUS: ReplyShape = report(&[], &[]);
 pub(super) const CHANGED: ReplyShape = report(&["changed"], &[]);
 pub(super) const SEQUENCE: ReplyShape = report(&["sequence"], &["repeated"]);
 pub(super) const PUT: ReplyShape =
-    report(&["sequence"], &["repeated", "stock", "unlimited", "stock_set", "detail"]);
+    report(&["sequence"], &["repeated", "stock", "unlimited", "stock_set", "drop", "detail"]);

@@ -69,7 +69,7 @@ with_consumer_rows! { |context, client, it|
         http "PUT /v1/carts/{cart}" => CART;
         redis "CART cart HOLD user [ITEM items: product quantity]... [REVISION revision] \
             [SENT_US sent_us] [LAST last] [TICKET ticket] [HOLD_MS hold_ms] [NOTE note] \
-            [KEY keys]... [TRACEPARENT traceparent] [ONE_PURCHASE one_purchase]";
+            [KEY keys]... [TRACEPARENT traceparent] [ONE_PURCHASE one_purchase] [DEAL deals]...";
         subject Reservation(it.cart.first_id());
         trace it.traceparent;
         direct DirectCommand::HoldCart(it);
@@ -194,11 +194,12 @@ with_consumer_rows! { |context, client, it|
         call put_product(client, it).await?;
     /// Change the terms of a product
     ChangeTerms(TermsInput<()>): Sends(Op::PutProduct);
-        http "PATCH /v1/products/{product}" => SEQUENCE;
+        http "PATCH /v1/products/{product}"
+            => report(&["sequence"], &["repeated", "drop", "detail"]);
         redis "PRODUCT product TERMS [PER_USER_LIMIT per_user_limit] [HOLD_MS hold_ms] \
             [OPENS_MS opens_ms] [CLOSES_MS closes_ms] [LATE_CONFIRMS late_confirms] \
             [HOLD_AGE_MS_MAX hold_age_ms_max]";
-        call client.put_product_with_report(it.to_put()).await?.report();
+        call change_terms(client, it).await?;
     /// Add units
     Restock(StockChangeInput): Sends(Op::Restock);
         http "POST /v1/products/{product}/restock" => SEQUENCE;

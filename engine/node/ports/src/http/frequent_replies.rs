@@ -4,11 +4,12 @@
 use std::fmt::Write;
 
 use sluice_client::ReserveOutcome;
+use sluice_client::shop::ShownItem;
 
 use crate::command::{BatchReply, SOLD_MESSAGE};
 
 /// The usual length of the reply to a hold, rounded up.
-pub(super) const FREQUENT_REPLY_BYTES: usize = 256;
+pub(super) const FREQUENT_REPLY_BYTES: usize = 384;
 
 /// Returns `false`, and writes nothing, if the reply needs its report.
 pub(super) fn write_frequent_reply(reply: &BatchReply, body: &mut String) -> bool {
@@ -27,6 +28,10 @@ pub(super) fn write_frequent_reply(reply: &BatchReply, body: &mut String) -> boo
             if let Some(reference) = cart.reference {
                 write!(body, r#","reference":"{reference}""#).expect("a string takes any text");
             }
+            if !cart.items.is_empty() {
+                body.push_str(r#","items":"#);
+                write_items(&cart.items, body);
+            }
         }
         BatchReply::Sold { sequence, repeated, ref order } if is_plain(order) => {
             write_start("sold", sequence, None, repeated, body);
@@ -36,6 +41,30 @@ pub(super) fn write_frequent_reply(reply: &BatchReply, body: &mut String) -> boo
     }
     body.push('}');
     true
+}
+
+/// Writes the JSON of the items in a held purchase, which the Redis port sends too.
+pub(crate) fn write_items(items: &[ShownItem], json: &mut String) {
+    let mut digits = itoa::Buffer::new();
+    json.push('[');
+    for (nth, item) in items.iter().enumerate() {
+        json.push_str(if nth == 0 { r#"{"product":"# } else { r#",{"product":"# });
+        match item.product.text() {
+            None => json.extend(["\"", digits.format(item.product.id().0), "\""]),
+            Some(name) if is_plain(name) => json.extend(["\"", name, "\""]),
+            Some(name) => json.push_str(&sluice_json::port::to_string(&name)),
+        }
+        json.extend([r#","quantity":"#, digits.format(item.quantity)]);
+        if let Some(round) = &item.round {
+            json.extend([r#","drop":""#, round.drop.as_str(), "\""]);
+            if round.slot_ms != 0 {
+                json.extend([r#","slot_ms":""#, digits.format(round.slot_ms), "\""]);
+            }
+            json.extend([r#","trial":"#, if round.is_trial { "true" } else { "false" }]);
+        }
+        json.push('}');
+    }
+    json.push(']');
 }
 
 #[inline]

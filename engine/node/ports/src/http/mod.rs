@@ -40,6 +40,7 @@ mod tunnel;
 pub use self::batch::answer_batch;
 pub use self::connection::serve_routes;
 pub use self::framing::{RequestFault, RequestRules, explain_json};
+pub(crate) use self::frequent_replies::write_items;
 pub(crate) use self::handler::respond;
 pub use self::hot_request::parse_hot;
 pub use self::problem::HttpProblem;

@@ -10,11 +10,10 @@ use bytes::BytesMut;
 use sluice_access::accounts::Login;
 use sluice_access::role::Permission;
 use sluice_protocol::Answer;
-use sluice_protocol::text::TextFields;
 
 use super::frames::{PortFrontend, SharedFrames};
 use super::tls_records::TlsRecords;
-use crate::command::{AdapterCommand, BatchReply, CommandProgress, ForwardedBatch};
+use crate::command::{AdapterCommand, AnswerTexts, BatchReply, CommandProgress, ForwardedBatch};
 use crate::link::{AdapterPort, ConnectionSlot, PortLink};
 use crate::session::{PortSession, SessionInput, SessionNeed};
 
@@ -171,7 +170,7 @@ impl<'a> PortConnection<'a> {
         &mut self,
         index: usize,
         answers: &[Answer],
-        texts: &TextFields<'_>,
+        texts: AnswerTexts<'_>,
         context: &mut PortContext,
     ) {
         let (_, commands) = self.session.batch().expect("a batch waits for all its answers");

@@ -25,6 +25,7 @@ use self::connection::{PortConnection, PortContext};
 pub use self::frames::PortFrontend;
 use self::frames::SharedFrames;
 pub use self::tls_records::TlsRecords;
+use crate::command::AnswerTexts;
 use crate::http::HttpSession;
 use crate::link::{AdapterPort, ConnectionSlot, PortLink, PortMessage, PortSocket};
 use crate::redis::session::RedisSession;
@@ -205,7 +206,8 @@ impl<'a> PortLoop<'a> {
             self.change(batch[0].connection, |connection, context| {
                 for owner in batch {
                     let own = of_batch.split_off(..owner.item_count).expect("the sum is equal");
-                    connection.answer(owner.command, own, &texts.get(first), context);
+                    let texts = AnswerTexts { of_frame: texts, first };
+                    connection.answer(owner.command, own, texts, context);
                     first += owner.item_count;
                 }
             });

@@ -13,6 +13,7 @@ use sluice_protocol::report::{ReportStatus, StatusClass};
 use super::array::write_array;
 use super::encoder::RespEncoder;
 use crate::command::{AdapterReply, BatchReply, HeldBasket, HeldCart, SOLD_MESSAGE};
+use crate::http::write_items;
 
 /// The field `detail` of `limit_reached`. It is constant, because a refusal must stay cheap.
 const LOOKUP_ADVICE: &str = "see SLUICE.USER user RESERVATIONS LIMIT_OF product";
@@ -147,7 +148,8 @@ impl RespEncoder {
 
     fn held_cart(&mut self, cart: &HeldCart) {
         let mut digits = itoa::Buffer::new();
-        self.array(if cart.reference.is_some() { 15 } else { 13 });
+        let has_items = !cart.items.is_empty();
+        self.array(13 + 2 * usize::from(cart.reference.is_some()) + 2 * usize::from(has_items));
         self.bulk(ReportStatus::Reserved.name());
         self.pair("sequence", digits.format(cart.hold.sequence));
         self.pair("deadline_ms", digits.format(cart.hold.deadline_ms));
@@ -160,6 +162,11 @@ impl RespEncoder {
             write!(&mut text[..], "{reference}").expect("each reference has this length");
             self.bulk("reference");
             self.bulk(text);
+        }
+        if has_items {
+            let mut json = String::with_capacity(128 * cart.items.len());
+            write_items(&cart.items, &mut json);
+            self.pair("items", json.as_str());
         }
     }
 
