@@ -174,6 +174,8 @@ pub enum SluiceCommand {
     Return(Box<stock::checkout::ReturnArgs>),
     /// Take sold units back, and sell others to their buyer in the same step
     Exchange(Box<stock::replacement::ExchangeArgs>),
+    /// Sell units past the waiting room, the times, the quota and the limits
+    StaffOrder(Box<stock::replacement::StaffOrderArgs>),
     /// Give sold units to another user
     Transfer(Box<stock::replacement::TransferArgs>),
     /// Cancel a reservation, or prevent it if it does not exist yet
@@ -262,6 +264,7 @@ impl SluiceCli {
             SluiceCommand::Return(args) => args.run(),
             SluiceCommand::Move(args) => args.run(),
             SluiceCommand::Exchange(args) => args.run(),
+            SluiceCommand::StaffOrder(args) => args.run(),
             SluiceCommand::Transfer(args) => args.run(),
             SluiceCommand::Cancel(args) => args.run(),
             SluiceCommand::Resolve(args) => args.run(),

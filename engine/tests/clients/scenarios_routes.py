@@ -65,6 +65,7 @@ async def use_orders(shop: Client, name: str) -> None:
     await shop.confirm("confirmed", id=name, keys=[card])
     assert (await shop.show_reservation("confirmed", id=name, ok=True))["keys"] == [card]
     await shop.return_units("done", order=name)
+    await shop.staff_order("id_conflict", id=name, user=user, items=items, staff_reason="a gift")
     # Other scenarios have groups that would refuse a new exchange.
     for call, fields in [("exchange", {"new_items": items}), ("transfer", {"to": user})]:
         await getattr(shop, call)("id_conflict", id=name, order=name, **fields)

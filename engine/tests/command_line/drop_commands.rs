@@ -72,7 +72,7 @@ fn two_drops_of_a_product_keep_their_orders_and_exchanges_apart() {
     );
     assert!(shop.run("sluice drop results first").contains("exchanges and transfers"));
     let refused = shop.run("! sluice exchange A S42 --for S43 --id Y --after-closing");
-    assert!(refused.contains("a later drop") && !refused.contains("restock"), "{refused}");
+    assert!(refused.contains("--staff-reason") && !refused.contains("restock"), "{refused}");
     assert!(shop.run("! sluice group accept-exchanges nobody").contains("`sluice group list`"));
 
     let list = "sluice reservations --product S43 --drop";

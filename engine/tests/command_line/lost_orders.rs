@@ -13,6 +13,7 @@ use crate::run;
 with_each_store! {
     used_tickets_stay_used_and_members_keep_their_units,
     carts_and_both_purchases_of_an_id_come_back,
+    orders_by_staff_come_back_with_their_reason_and_in_no_round,
 }
 
 fn text(value: &Value) -> String {
@@ -138,4 +139,33 @@ fn carts_and_both_purchases_of_an_id_come_back(store: &OrderStore) {
     }
     drill.start_sink();
     drill.assert_equal();
+}
+
+fn orders_by_staff_come_back_with_their_reason_and_in_no_round(store: &OrderStore) {
+    let mut drill = DisasterDrill::start(store, 9);
+    for group in drill.ok("group list")["groups"].as_array().unwrap() {
+        drill.ok(&format!("group accept-exchanges {}", text(&group["group"])));
+    }
+    let file = drill.path("drop.toml");
+    std::fs::write(&file, "drop = 'caps'\nproducts.CAP = { stock = 9, quota = 1 }").unwrap();
+    drill.ok(&format!("apply {} --yes; drop start caps", file.display()));
+    drill.back_up();
+    drill.ok("basket PHONE --user ann --id old --confirm");
+    let exceptions = [
+        "staff-order CAP=2 PHONE --user bob --id gift --staff-reason gift",
+        "exchange old --for CAP --id größer --staff-reason größer",
+    ];
+    drill.ok(&exceptions.join(";"));
+    drill.drain_and_stop_sink();
+    drill.assert_equal();
+
+    for record in both_records(&drill) {
+        drill.destroy_and_restore();
+        catch_up_and_resume(&drill, &record);
+        for (line, id) in exceptions.iter().zip(["gift", "größer"]) {
+            assert_eq!(drill.ok(line)["repeated"], true, "{record}");
+            assert_eq!(drill.ok(&format!("show {id}"))["staff_reason"], id, "{record}");
+        }
+        drill.ok("reserve CAP --user cy");
+    }
 }

@@ -82,6 +82,7 @@ mod serve;
 mod shop;
 mod sink_operation;
 mod spreadsheet;
+mod staff_orders;
 mod stock_files;
 mod stream;
 mod terminal;

@@ -70,6 +70,7 @@ const EXAMPLES: &str = "
     group accept-exchanges orders
     transfer $id --to-user 8
     exchange $id --for 1
+    staff-order 1 --user 1 --staff-reason gift
     cart hold C-1 1 --user 6
     cart confirm C-1 1 --user 6
     cart hold C-2 1 --user 5 --one-purchase

@@ -26,8 +26,7 @@ const ADVICE: &[(Is, &str, &str)] = &[
     ),
     (Is::BadTicket, "too_many_units", "Use a lower --quantity."),
     (Is::Folded, "", "The ledger may have forgotten the order. Name its items, and add --user."),
-    (Is::Insufficient, "exchange", TOO_FEW_TO_REPLACE),
-    (Is::Insufficient, "transfer", TOO_FEW_TO_REPLACE),
+    (Is::Insufficient, "transfer", "Too few units are free. A new attempt needs a new --id."),
     (
         Is::Insufficient,
         "product tier set",
@@ -76,9 +75,6 @@ const FOR_DROPS: &[(&str, &str)] = &[
     ("sale put", "To move its start, use `sluice drop postpone` or `sluice drop start`."),
 ];
 
-const TOO_FEW_TO_REPLACE: &str = "Too few units are free for this order. If a later drop sells \
-    the product, it keeps its units until it ends. A new attempt needs a new --id.";
-
 const CANCEL_FIRST: &str = "A late confirm may still sell the units. Cancel the reservation before you refund its payment.";
 
 const SHORTFALL: &str =
@@ -105,6 +101,12 @@ impl CommandOutput {
     ) -> Result<Self, CommandError> {
         let request = if report.is_success { merged([subject, settings]) } else { subject };
         Self::of(command, request, report)
+    }
+
+    /// Replaces the general advice for the outcome.
+    pub(crate) fn only_note(mut self, note: String) -> Self {
+        self.text.notes = vec![note];
+        self
     }
 
     /// The refusal of a read that has found nothing.

@@ -5,7 +5,7 @@
 //! - `count`: `sluice product count`
 //! - `checkout`: `sluice basket`, `change`, `return` and `product draw`
 //! - `cart`: `sluice cart`; `payment`: `sluice payment`
-//! - `replacement`: `sluice move`, `exchange` and `transfer`
+//! - `replacement`: `sluice move`, `exchange`, `transfer` and `staff-order`
 //! - `return_terms`: `sluice product returns`
 //! - `import`, `export`: `sluice product import` and `export`
 //! - `lookup`: `sluice reservations`; `explain`: `sluice explain`

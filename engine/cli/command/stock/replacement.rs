@@ -1,7 +1,8 @@
 //! `sluice move`, `exchange` and `transfer`: an order gets another owner or other items.
+//! `sluice staff-order` is the same request without an old order.
 
 use clap::Args;
-use serde_json::json;
+use serde_json::{Value as Json, json};
 use sluice_client::outcome::Outcome;
 use sluice_client::{
     Client, Error, NamedReservation, ProductKey, Replacement, ReservationKey, ReservationState,
@@ -10,7 +11,7 @@ use sluice_client::{
 use sluice_json::refusals::with_pause_message;
 use sluice_json::views::replacement_report;
 use sluice_protocol::report::ReportStatus;
-use sluice_support::{BanReasons, ItemTrail, SupportWords, ToldTrail};
+use sluice_support::{BanReasons, ItemTrail, OrderObstacle, SupportWords, ToldTrail};
 
 use super::checkout::parse_item;
 use crate::command::input::arguments::{parse_reservation_key, parse_user_key};
@@ -71,25 +72,13 @@ struct OldOrderArgs {
 }
 
 impl OldOrderArgs {
-    fn send(&self, command: &'static str, request: Replacement) -> Exit {
+    fn send(&self, command: NewOrderCommand, request: Replacement) -> Exit {
         let request = request.items(self.items.iter().cloned());
         let request = self.id.iter().fold(request, Replacement::with_id);
         let request = self.user.iter().fold(request, Replacement::user);
         let fields = json!({ "id": request.key().to_string(), "order": self.order.to_string() });
-        self.remote.run(async |client| {
-            let client = self.trace.apply(&client);
-            let output = match client.replace_order(&request).await {
-                Ok(it) => {
-                    let report = replacement_report(&client, &it).await;
-                    let advice = advice_after(report.status);
-                    let report = with_pause_message(&client, None, report).await;
-                    let output = CommandOutput::of(command, fields, &report);
-                    output.map(|output| advice.into_iter().fold(output, CommandOutput::note))
-                }
-                Err(error) => Err(CommandError::from(error)),
-            };
-            output.map_err(|error| error.naming_id(&request.key()))
-        })
+        self.remote
+            .run(async |client| command.send(&self.trace.apply(&client), &request, fields).await)
     }
 }
 
@@ -107,6 +96,10 @@ pub struct ExchangeArgs {
     /// Allow new items whose sale has closed
     #[arg(long)]
     after_closing: bool,
+    /// Pass the waiting room, the times, the quota and the limits. The new order is marked with
+    /// this reason, and counts in no drop
+    #[arg(long, value_name = "TEXT")]
+    staff_reason: Option<String>,
     #[command(flatten)]
     buyer: BuyerKeyArgs,
 }
@@ -117,7 +110,8 @@ impl ExchangeArgs {
             .with_keys(self.buyer.keys.clone())
             .write_off(self.write_off)
             .after_closing(self.after_closing);
-        self.old.send("exchange", request)
+        let request = self.staff_reason.iter().fold(request, Replacement::by_staff);
+        self.old.send(NewOrderCommand::Exchange { is_after_closing: self.after_closing }, request)
     }
 }
 
@@ -137,7 +131,41 @@ pub struct TransferArgs {
 impl TransferArgs {
     pub(crate) fn run(&self) -> Exit {
         let request = Replacement::transfer(&self.old.order, &self.to_user);
-        self.old.send("transfer", request.keep_limit(self.keep_limit))
+        self.old.send(NewOrderCommand::Transfer, request.keep_limit(self.keep_limit))
+    }
+}
+
+/// Sell units past the waiting room, the times, the quota and the limits.
+#[derive(Debug, Args)]
+pub struct StaffOrderArgs {
+    /// What the customer gets, as PRODUCT=UNITS. A product alone is one unit
+    #[arg(value_name = "ITEM", required = true, value_parser = parse_item)]
+    items: Vec<(ProductKey, u32)>,
+    /// The customer
+    #[arg(long, value_name = "USER", value_parser = parse_user_key)]
+    user: UserKey,
+    /// Why you make this exception. The order is marked with it, and counts in no drop
+    #[arg(long, value_name = "TEXT")]
+    staff_reason: String,
+    /// Id of the order: a UUID or a text. If you repeat the request with the same id, it takes
+    /// effect only once [default: a new id]
+    #[arg(long, value_parser = parse_reservation_key)]
+    id: Option<ReservationKey>,
+    #[command(flatten)]
+    trace: TraceArgs,
+    #[command(flatten)]
+    remote: ServerArgs,
+}
+
+impl StaffOrderArgs {
+    pub(crate) fn run(&self) -> Exit {
+        let request =
+            Replacement::staff_order(&self.user, self.items.iter().cloned(), &self.staff_reason);
+        let request = self.id.iter().fold(request, Replacement::with_id);
+        let fields = json!({ "id": request.key().to_string() });
+        self.remote.run(async |client| {
+            NewOrderCommand::StaffOrder.send(&self.trace.apply(&client), &request, fields).await
+        })
     }
 }
 
@@ -165,12 +193,53 @@ pub(super) async fn tell_replacements(
     Ok(told.origin.iter().chain(&told.returns).map(printable).collect())
 }
 
-fn advice_after(status: ReportStatus) -> Option<&'static str> {
-    if status == ReportStatus::Closed {
-        return Some("If the drop has ended, add --after-closing. A new attempt needs a new --id.");
+const FIND_THE_ORDER: &str =
+    "The order of the cart A has an id such as A#1. `sluice reservations --user USER` lists them.";
+
+#[derive(Clone, Copy, PartialEq, Eq)]
+enum NewOrderCommand {
+    Exchange { is_after_closing: bool },
+    Transfer,
+    StaffOrder,
+}
+
+impl NewOrderCommand {
+    async fn send(
+        self,
+        client: &Client,
+        request: &Replacement,
+        fields: Json,
+    ) -> Result<CommandOutput, CommandError> {
+        let naming_id = |error: CommandError| error.naming_id(&request.key());
+        let result = client.replace_order(request).await.map_err(|it| naming_id(it.into()))?;
+        let report = replacement_report(client, &result).await;
+        let report = with_pause_message(client, None, report).await;
+        let (name, obstacle) = match self {
+            Self::Exchange { .. } => ("exchange", OrderObstacle::read(client, &result).await),
+            Self::StaffOrder => ("staff-order", OrderObstacle::read(client, &result).await),
+            Self::Transfer => ("transfer", None),
+        };
+        let output = CommandOutput::of(name, fields, &report).map_err(naming_id)?;
+        Ok(match self.advice(report.status, obstacle) {
+            Some(advice) => output.only_note(format!("{advice} A new attempt needs a new --id.")),
+            None => output,
+        })
     }
-    (status == ReportStatus::UnknownReservation).then_some(
-        "The order of the cart A has an id such as A#1. `sluice reservations --user USER` lists \
-         them. A new attempt needs a new --id.",
-    )
+
+    fn advice(self, status: ReportStatus, obstacle: Option<OrderObstacle>) -> Option<String> {
+        if status == ReportStatus::UnknownReservation {
+            return Some(format!(
+                "No order has this id, or it is another user's. {FIND_THE_ORDER}"
+            ));
+        }
+        let mut advice = obstacle?.sentences().to_owned();
+        if obstacle == Some(OrderObstacle::Rules) {
+            advice += " To pass them, add --staff-reason with your reason.";
+            if (status, self) == (ReportStatus::Closed, Self::Exchange { is_after_closing: false })
+            {
+                advice += " If the customer's own drop has units left, --after-closing is enough.";
+            }
+        }
+        Some(advice)
+    }
 }

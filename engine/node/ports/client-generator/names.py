@@ -11,6 +11,7 @@ CALLS = {
     "moveHold": ("move_hold", "id user to"),
     "exchange": ("exchange", "order new_items"),
     "transfer": ("transfer", "order to"),
+    "staffOrder": ("staff_order", "user items staff_reason"),
     "issueTicket": ("ticket", "sale user"),
     "joinLine": ("join", "sale user"),
     "claimTicket": ("claim", "sale user place"),

@@ -205,4 +205,25 @@ testSteps("the customers of the console", {
     await button("Previous").click();
     await sees("Order P-36");
   },
+
+  async "an operator places an order past the limit, and follows the advice for an exchange"() {
+    sluice("product put SPARE --stock 9 --per-user-limit 1");
+    await search("noor", "noor");
+    const [product, units] = ["The product that the customer gets", "Units that the customer gets"];
+    const reason = "Reason for an exception";
+    const order = { [product]: "SPARE", [units]: "2", [reason]: "parcel lost" };
+    await fillIn("Place an order", "Place the order", order);
+    await sees("with the reason: parcel lost");
+    await button("Exchange").first().click();
+    await field(product, dialog()).fill("SPARE");
+    await field(units, dialog()).fill("3");
+    await button("Make the exchange", dialog()).click();
+    await sees(`by entering a "${reason}"`, dialog());
+    await inspect("exception");
+    await field(reason, dialog()).fill("goodwill");
+    await button("Make the exchange", dialog()).click();
+    await sees("with the reason: goodwill");
+    await dialog().waitFor({ state: "detached" });
+    await inspect("by-staff");
+  },
 });

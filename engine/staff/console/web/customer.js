@@ -2,7 +2,7 @@
 
 import { call } from "./api.js";
 import { moment, plural, sentence } from "./format.js";
-import { banButton, forgetButton, orderButtons } from "./help.js";
+import { banButton, forgetButton, orderButtons, staffOrderButton } from "./help.js";
 import { pagedRows, placeOf } from "./pager.js";
 import { customerAddress, find, orderAddress, productAddress } from "./search.js";
 import { titled } from "./titles.js";
@@ -78,7 +78,11 @@ async function showCustomer(root, { session }, customer, marked) {
       top,
       heading(
         { title: customer, back: ["Customers", "#search"], state },
-        session.may_support && [banButton(desk), !isKey && forgetButton(desk)],
+        session.may_support && [
+          session.may_operate && !isKey && staffOrderButton(desk),
+          banButton(desk),
+          !isKey && forgetButton(desk),
+        ],
       ),
       !session.may_support && note("You need the role support to see a ban, or to make changes."),
       story.ban && banner("bad", "Banned", h("p", {}, story.ban)),

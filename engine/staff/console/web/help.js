@@ -22,6 +22,9 @@ const OLD_NUMBER_BYTES_MAX = 90;
 /** Of the 32 digits of an id, the last 8 tell the new orders of one old order apart. */
 const OMITTED_ID_DIGITS = 24;
 
+const EXCEPTION =
+  "The order passes the waiting room, the times, the quota and the limits, and counts in no drop. The reason stays with it, so enter no personal data.";
+
 /** @param {Desk} desk @param {Order} order */
 export function orderButtons(desk, order) {
   const isHeld = order.state === "held";
@@ -42,6 +45,11 @@ export function banButton(desk) {
   return desk.story.ban === null
     ? helpButton(desk, "Ban", () => ban(desk))
     : helpButton(desk, "Lift the ban", () => unban(desk));
+}
+
+/** @param {Desk} desk */
+export function staffOrderButton(desk) {
+  return helpButton(desk, "Place an order", () => staffOrder(desk));
 }
 
 /** @param {Desk} desk */
@@ -144,6 +152,18 @@ function defaultNumber(story, old, kind) {
   return `${first.slice(0, read)}-${kind}-${story.return_id.slice(OMITTED_ID_DIGITS)}`;
 }
 
+function newItemFields() {
+  const product = textInput({ required: true, placeholder: "SKU", maxlength: 128 });
+  const quantity = h("input", { type: "number", value: 1, min: 1, required: true });
+  return {
+    fields: [
+      field("The product that the customer gets", product),
+      field("Units that the customer gets", quantity),
+    ],
+    items: () => [[product.value.trim(), quantity.valueAsNumber]],
+  };
+}
+
 /** Asks for the number of a new order. @param {() => string} byDefault */
 function newOrderField(byDefault) {
   const number = textInput({ maxlength: 128 });
@@ -151,7 +171,7 @@ function newOrderField(byDefault) {
     field: field(
       "Number of the new order",
       number,
-      "If you leave it empty, Sluice derives one from the old number. After a refusal, enter another.",
+      "If you leave it empty, Sluice chooses one. After a refusal, enter another.",
     ),
     id: () => number.value.trim() || byDefault(),
   };
@@ -169,11 +189,36 @@ function moving({ customer }, { order }) {
   };
 }
 
+/** @param {Desk} desk @returns {Help} */
+function staffOrder({ customer, story }) {
+  const wanted = newItemFields();
+  const reason = textInput({ required: true, maxlength: 200 });
+  const newOrder = newOrderField(() => `staff-${story.return_id}`);
+  return {
+    title: `Place an order for ${customer}?`,
+    content: [
+      wanted.fields,
+      field("Reason for an exception", reason, EXCEPTION),
+      newOrder.field,
+      note("The units are sold at once, and your order system ships them. Sluice takes no money."),
+    ],
+    confirm: "Place the order",
+    change: () => ({
+      action: "staff_order",
+      id: newOrder.id(),
+      customer,
+      items: wanted.items(),
+      reason: reason.value.trim(),
+    }),
+    done: "The order is placed.",
+  };
+}
+
 /** @param {Desk} desk @param {Order} old @returns {Help} */
-function exchange({ customer, story }, old) {
+function exchange({ session, customer, story }, old) {
   const { fields, units } = unitFields(old, "that have come back");
-  const product = textInput({ required: true, placeholder: "SKU", maxlength: 128 });
-  const quantity = h("input", { type: "number", value: 1, min: 1, required: true });
+  const wanted = newItemFields();
+  const reason = textInput({ maxlength: 200 });
   const resells = h("input", { type: "checkbox", checked: true });
   const isLate = h("input", { type: "checkbox" });
   const newOrder = newOrderField(() => defaultNumber(story, old, "exchange"));
@@ -181,10 +226,10 @@ function exchange({ customer, story }, old) {
     title: `Exchange units of the order ${old.order}?`,
     content: [
       fields,
-      field("The product that the customer gets", product),
-      field("Units that the customer gets", quantity),
+      wanted.fields,
       choice("Sell the old units again", resells, "Switch this off if they are damaged."),
       choice("Also if the drop has ended", isLate),
+      session.may_operate && field("Reason for an exception", reason, `Optional. ${EXCEPTION}`),
       newOrder.field,
       note("The customer gets a new paid order. If that is not possible, nothing changes."),
     ],
@@ -195,9 +240,10 @@ function exchange({ customer, story }, old) {
       order: old.order,
       customer,
       items: units(),
-      new_items: [[product.value.trim(), quantity.valueAsNumber]],
+      new_items: wanted.items(),
       writes_off: !resells.checked,
       is_after_closing: isLate.checked,
+      staff_reason: reason.value.trim() || null,
     }),
     done: "The exchange is made.",
   };

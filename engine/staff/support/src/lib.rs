@@ -10,6 +10,7 @@
 //! - `story`: all these, and the ban
 //! - `keys`: the limits for cards and addresses, which only a real order can check
 //! - `limits`: the orders that count towards a limit
+//! - `obstacle`: why an exchange or an order by staff has got no units
 //! - `explanation`: whether they can buy a product now
 //!
 //! Deliberately not here: the rules. The ledger judges each purchase.
@@ -20,6 +21,7 @@ mod drops;
 mod explanation;
 mod keys;
 mod limits;
+mod obstacle;
 mod orders;
 mod refusals;
 mod story;
@@ -32,6 +34,7 @@ mod words;
 
 pub use drops::{front_round, read_status, selling_sale};
 pub use explanation::{PurchaseExplanation, PurchaseQuestion};
+pub use obstacle::OrderObstacle;
 pub use story::CustomerStory;
 pub use told_trail::ToldTrail;
 pub use trail::{ItemTrail, find_order};

@@ -158,12 +158,14 @@ fn labels(trails: &[ItemTrail]) -> Vec<String> {
     let has_units = trails.iter().any(|trail| trail.item.returned < trail.item.quantity);
     let mut labels = Vec::from_iter(match (&first.origin, first.item.state) {
         (Some(origin), _) => Some(format!("Got by {}", origin.kind.name())),
+        _ if first.staff_reason().is_some() => None,
         (_, ReservationState::Confirmed) => has_units.then(|| "Paid".to_owned()),
         (_, ReservationState::Held) => Some("In the cart".to_owned()),
         (_, ReservationState::Expired) => Some("Not paid".to_owned()),
         _ if first.item.reason == REASON_RELEASED => Some("Released by the buyer".to_owned()),
         _ => Some("Cancelled".to_owned()),
     });
+    labels.extend(first.staff_reason().map(|_| "By staff".to_owned()));
     let mut verbs: BTreeSet<_> =
         trails.iter().flat_map(|trail| &trail.returns).map(ItemReturn::verb).collect();
     verbs.extend(trails.iter().any(|it| it.unexplained_units() > 0).then_some("taken back"));

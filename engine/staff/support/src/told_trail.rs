@@ -13,7 +13,7 @@ const CHAIN_MAX: usize = 16;
 /// The sentences about the trails of all items of one order.
 #[derive(Clone, Debug, Default)]
 pub struct ToldTrail {
-    /// The exchange or the transfer that has created the order.
+    /// The exchange, the transfer or the decision of staff that has created the order.
     pub origin: Option<String>,
     /// Each return, exchange and transfer of its units, the oldest first.
     pub returns: Vec<String>,
@@ -42,6 +42,15 @@ impl ToldTrail {
         if let Some(origin) = trails.iter().find_map(|trail| trail.origin.as_ref()) {
             let items = ordered_items(trails.iter().map(|trail| &trail.item));
             told.add_origin(client, origin, &items, words).await?;
+        }
+        if let Some(reason) = trails.iter().find_map(ItemTrail::staff_reason) {
+            let origin = told.origin.take().unwrap_or_else(|| {
+                let items = ordered_items(trails.iter().map(|trail| &trail.item));
+                let time = words.time(trails[0].item.ended_ms);
+                format!("Got {items} at {time}. Sluice knows no payment for it.")
+            });
+            told.origin =
+                Some(format!("{origin} Staff made this exception, with the reason: {reason}"));
         }
         let all = trails.iter().flat_map(|trail| &trail.returns);
         let mut named: Vec<_> = all.filter(|back| back.is_named).collect();

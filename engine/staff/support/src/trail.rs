@@ -73,6 +73,7 @@ impl ItemTrail {
     /// Whether the item was bought, and each unit that has left it was really returned.
     pub fn is_plain(&self) -> bool {
         self.origin.is_none()
+            && self.staff_reason().is_none()
             && self.unexplained_units() == 0
             && self.returns.iter().all(|back| back.replacement.is_none())
     }
@@ -91,7 +92,15 @@ impl ItemTrail {
         units.insert("taken back", self.unexplained_units());
         units.retain(|_, units| *units > 0);
         let origin = self.origin.iter().map(|origin| format!("by {}", origin.kind.name()));
-        origin.chain(units.iter().map(|(verb, units)| format!("{units} {verb}"))).collect()
+        let staff = self.staff_reason().map(|_| "by staff".to_owned());
+        origin
+            .chain(staff)
+            .chain(units.iter().map(|(verb, units)| format!("{units} {verb}")))
+            .collect()
+    }
+
+    pub(crate) fn staff_reason(&self) -> Option<&str> {
+        self.item.texts.staff_reason()
     }
 
     /// The units that have left the order, and whose return is not known any more.

@@ -10,7 +10,9 @@ use sluice_protocol::outcome::Outcome;
 use super::checkout::{ItemInput, ItemsValue};
 use super::customers::KeysValue;
 use super::reply::AdapterResult;
-use super::values::{FlagValue, GroupValue, IdValue, InputValue, TraceValue, UserValue};
+use super::values::{
+    FlagValue, GroupValue, IdValue, InputValue, StaffReasonValue, TraceValue, UserValue,
+};
 
 /// A hold, and its new owner.
 #[derive(Clone, Debug, PartialEq, Eq, Deserialize, JsonSchema)]
@@ -48,6 +50,7 @@ pub struct ExchangeInput {
     write_off: Option<FlagValue>,
     /// Whether the new items may be of a sale that has closed.
     after_closing: Option<FlagValue>,
+    staff_reason: Option<StaffReasonValue>,
     pub(super) keys: Option<KeysValue>,
     #[schemars(skip)]
     pub(super) traceparent: TraceValue,
@@ -61,7 +64,29 @@ impl ExchangeInput {
             .with_keys(KeysValue::of(self.keys.as_ref()).to_vec())
             .write_off(self.write_off.get() == Some(true))
             .after_closing(self.after_closing.get() == Some(true));
+        let request = self.staff_reason.iter().fold(request, |it, reason| it.by_staff(&reason.0));
         replace(client, request, self.items.as_ref(), self.user.as_ref()).await
+    }
+}
+
+/// An order that staff place for a customer.
+#[derive(Clone, Debug, PartialEq, Eq, Deserialize, JsonSchema)]
+pub struct StaffOrderInput {
+    /// The id of the order: a UUID of version 7, or a text.
+    id: IdValue,
+    user: UserValue,
+    /// What the customer gets.
+    items: ItemsValue,
+    staff_reason: StaffReasonValue,
+    #[schemars(skip)]
+    pub(super) traceparent: TraceValue,
+}
+
+impl StaffOrderInput {
+    pub(super) async fn send(&self, client: &Client) -> AdapterResult {
+        let items = self.items.0.iter().map(ItemInput::to_pair);
+        let request = Replacement::staff_order(&self.user.0, items, &self.staff_reason.0);
+        replace(client, request.with_id(&self.id.0), None, None).await
     }
 }
 

@@ -37,6 +37,7 @@ pub(crate) const RESERVATION: ReplyShape = report(
         "trial",
         "reference",
         "payment",
+        "staff_reason",
     ],
 );
 pub(super) const BASKET: ReplyShape = report(
@@ -82,6 +83,7 @@ pub(super) const ORDER: ReplyShape = ReplyShape {
         "trial",
         "reference",
         "payment",
+        "staff_reason",
     ],
     ..view::<OrderItemsJson>()
 };

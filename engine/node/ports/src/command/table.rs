@@ -146,7 +146,13 @@ with_consumer_rows! { |context, client, it|
         http "POST /v1/exchanges" => REPLACEMENT;
         redis "ORDER order EXCHANGE id [FOR new_items: product quantity]... \
             [ITEM items: product quantity]... [USER user] [WRITE_OFF write_off] \
-            [AFTER_CLOSING after_closing] [KEY keys]... [TRACEPARENT traceparent]";
+            [AFTER_CLOSING after_closing] [STAFF_REASON staff_reason] [KEY keys]... \
+            [TRACEPARENT traceparent]";
+        trace it.traceparent;
+        call it.send(client).await?;
+    /// Sell units past the waiting room, the times, the quota and the limits
+    StaffOrder(Box<StaffOrderInput>): Sends(Op::ReplaceOrder);
+        http "POST /v1/staff-orders" => REPLACEMENT;
         trace it.traceparent;
         call it.send(client).await?;
     /// Give sold units to another user

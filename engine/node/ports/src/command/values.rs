@@ -131,6 +131,8 @@ owned_values! {
     CartValue(String) = cart_name();
     /// The provider's id of the payment, of up to 200 bytes.
     PaymentValue(String) = payment_id();
+    /// Why staff pass the waiting room, the times, the quota and the limits, in up to 200 bytes.
+    StaffReasonValue(String) = payment_id();
     /// What buyers are told about the pause, in up to 200 bytes.
     MessageValue(String) = pause_message();
     /// An admission ticket. With `one_purchase`, also the header `Sluice-Tickets`, or any text.

@@ -2,14 +2,14 @@
 
 use schemars::JsonSchema;
 use serde::{Deserialize, Serialize};
+use sluice_access::role::Permission;
 use sluice_client::outcome::Outcome;
 use sluice_client::{
     BanTerms, CancelOutcome, Client, ExtendOutcome, ForgetOutcome, ReplaceOutcome, Replacement,
     ReservationKey, ReservationState, Return, UserKey,
 };
 use sluice_protocol::limits::HOLD_AGE_MS_MAX;
-use sluice_protocol::report::ReportStatus;
-use sluice_support::{REASON_SUPPORT, find_order};
+use sluice_support::{OrderObstacle, REASON_SUPPORT, find_order};
 
 use super::reads::OrderName;
 use crate::desk::{StaffDesk, parsed};
@@ -49,6 +49,15 @@ pub(crate) enum SupportChange {
         new_items: Vec<(String, u32)>,
         writes_off: bool,
         is_after_closing: bool,
+        staff_reason: Option<String>,
+    },
+    StaffOrder {
+        #[serde(deserialize_with = "parsed")]
+        id: ReservationKey,
+        #[serde(deserialize_with = "parsed")]
+        customer: UserKey,
+        items: Vec<(String, u32)>,
+        reason: String,
     },
     Transfer {
         #[serde(deserialize_with = "parsed")]
@@ -108,6 +117,11 @@ pub(crate) struct HoldLimit {
 }
 
 pub(crate) async fn make(desk: &StaffDesk<'_>, change: SupportChange) -> ConsoleResult<HelpDone> {
+    if let SupportChange::StaffOrder { .. }
+    | SupportChange::Exchange { staff_reason: Some(_), .. } = change
+    {
+        desk.account.check(Permission::Operate).map_err(ConsoleError::forbidden)?;
+    }
     desk.audited(&change, send(desk, &change)).await.map(|()| HelpDone {})
 }
 
@@ -146,14 +160,22 @@ async fn send(desk: &StaffDesk<'_>, change: &SupportChange) -> ConsoleResult<()>
             new_items,
             writes_off,
             is_after_closing,
+            staff_reason,
         } => {
             let request = Replacement::exchange(order, new_items.iter().cloned());
             let request = request.write_off(*writes_off).after_closing(*is_after_closing);
-            replace(client, request.with_id(id).user(customer), items).await
+            let request = staff_reason.iter().fold(request, Replacement::by_staff);
+            let request = giving_up(request.with_id(id).user(customer), items)?;
+            sell(client, &request, *is_after_closing).await
+        }
+        SupportChange::StaffOrder { id, customer, items, reason } => {
+            let request = Replacement::staff_order(customer, items.iter().cloned(), reason);
+            sell(client, &request.with_id(id), true).await
         }
         SupportChange::Transfer { id, order, customer, items, to, keeps_limit } => {
             let request = Replacement::transfer(order, to).keep_limit(*keeps_limit);
-            replace(client, request.with_id(id).user(customer), items).await
+            let request = giving_up(request.with_id(id).user(customer), items)?;
+            check_replaced(&client.replace_order(&request).await?.outcome)
         }
         SupportChange::Move { order, customer, to } => {
             ConsoleError::check(&client.move_hold(order, customer, to).await?)
@@ -182,35 +204,42 @@ async fn send(desk: &StaffDesk<'_>, change: &SupportChange) -> ConsoleResult<()>
     }
 }
 
-async fn replace(
-    client: &Client,
-    request: Replacement,
-    items: &[(String, u32)],
-) -> ConsoleResult<()> {
+fn giving_up(request: Replacement, items: &[(String, u32)]) -> ConsoleResult<Replacement> {
     // Without items, the ledger would take the whole order.
     if items.is_empty() {
         return Err(ConsoleError::invalid("Enter at least one unit of this order."));
     }
-    let outcome = client.replace_order(&request.items(items.iter().cloned())).await?.outcome;
+    Ok(request.items(items.iter().cloned()))
+}
+
+/// Sends an exchange, or an order by staff.
+async fn sell(client: &Client, request: &Replacement, is_after_closing: bool) -> ConsoleResult<()> {
+    let result = client.replace_order(request).await?;
+    let milder = match result.outcome {
+        ReplaceOutcome::Closed { .. } if !is_after_closing => {
+            " If the customer's own drop has units left, \"Also if the drop has ended\" is enough."
+        }
+        _ => "",
+    };
+    match OrderObstacle::read(client, &result).await {
+        Some(rules @ OrderObstacle::Rules) => Err(ConsoleError::refused(format_args!(
+            "{} Somebody with the role operate can pass them, by entering a \"Reason for an \
+             exception\" here.{milder}",
+            rules.sentences()
+        ))),
+        Some(units) => Err(ConsoleError::refused(units.sentences())),
+        None => check_replaced(&result.outcome),
+    }
+}
+
+fn check_replaced(outcome: &ReplaceOutcome) -> ConsoleResult<()> {
     if matches!(outcome, ReplaceOutcome::NotAccepted { .. }) {
         return Err(ConsoleError::refused(
             "An order system is not ready for exchanges and transfers, and could refund or ship \
              twice. Ask your engineers to let its consumer group accept them.",
         ));
     }
-    if outcome.report().status == ReportStatus::Insufficient {
-        return Err(ConsoleError::refused(
-            "Too few units are free for this order. If a later drop is selling the product, try \
-             again after its end.",
-        ));
-    }
-    if outcome.report().status == ReportStatus::Closed {
-        return Err(ConsoleError::refused(
-            "The new product is not on sale. If its drop has ended, allow the exchange all the same \
-             with \"Also if the drop has ended\".",
-        ));
-    }
-    ConsoleError::check(&outcome)
+    ConsoleError::check(outcome)
 }
 
 async fn extend(
