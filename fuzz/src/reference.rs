@@ -76,7 +76,9 @@ pub fn parse_header(bytes: &[u8], version: u8) -> Result<Option<ReferenceHeader>
     let has_reply_texts = version >= 2
         && matches!(
             row.kind,
-            0x8b | 0x8c
+            0x88 | 0x89
+                | 0x8b
+                | 0x8c
                 | 0x94
                 | 0x95
                 | 0x99
@@ -135,7 +137,7 @@ pub fn item_flags(kind: u8) -> Option<(usize, u64)> {
     match kind {
         0x06 => Some((72, 7)),                  // JoinAtDoor
         0x07 => Some((48, 1)),                  // BanAddress
-        0x08 | 0x09 => Some((53, 1)),           // HoldPurchase
+        0x08 | 0x09 => Some((53, 3)),           // HoldPurchase
         0x0a | 0x0b => Some((28, 1)),           // AnnouncePayment, Settle
         0x19 => Some((25, 1)),                  // ListReservations
         0x20 | 0x27 | 0x29 => Some((40, 255)),  // PutProduct
@@ -150,7 +152,7 @@ pub fn item_flags(kind: u8) -> Option<(usize, u64)> {
         0x50 => Some((44, 15)),                 // PutLine
         0x61 => Some((80, 15)),                 // TakeEvents
         0x65 => Some((60, 1)),                  // ListPending
-        0x68..=0x6a => Some((53, 1)),           // HoldCart
+        0x68..=0x6a => Some((53, 3)),           // HoldCart
         0x6d => Some((52, 1)),                  // CommitDrop
         0x72 => Some((40, 1)),                  // BindGroup
         _ => None,

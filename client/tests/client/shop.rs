@@ -2,14 +2,17 @@
 
 use std::time::Duration;
 
+use sluice_client::drop_calls::DropCalls;
 use sluice_client::shop::{
     HoldResult, OfferResult, PayingResult, RefusalReason as Reason, ReleaseResult, Settlement,
     ShopEvent, ShopRefusal, ShownCart, TakeBack, TakeBackResult,
 };
 use sluice_client::{
-    Cart, ConsumeError, Error, Reference, RefundCause, SaleChange, Shop, UnknownCause,
+    Binding, Cart, ConsumeError, Error, Reference, RefundCause, SaleChange, SaleName, Shop,
+    UnknownCause,
 };
 use sluice_protocol::Answer;
+use sluice_protocol::drops::{DropCalendar, DropChange, DropTerms, NEVER, OfferTerms, RoomTerms};
 
 use crate::checkout::{ProxyStep, start, through_proxy};
 
@@ -112,6 +115,44 @@ async fn an_offer_and_a_refusal_say_the_same_and_have_no_time_in_a_pause() {
     assert!(refusal(&shop, cart("bo", 4)).await.message.contains("limit of 3 per customer"));
     assert!(client.close_sale("d").await.unwrap().is_done());
     check([Reason::Closed; 2], "has ended", None).await;
+}
+
+#[tokio::test]
+async fn only_an_item_that_asks_meets_the_deal_and_its_room() {
+    let (_server, client, _) = start(&["SHOE", "CAP"], 5).await;
+    let shop = Shop::new(client.clone());
+    let asking = |user| cart(user, 2).item("CAP", 1).with_deals(["SHOE"]);
+    assert_eq!(refusal(&shop, asking("ada")).await.message, "This deal is no longer offered.");
+    let drop = DropCalls { client: &client, name: SaleName::new("d").unwrap() };
+    let mut change = DropChange::from(DropTerms::new(DropCalendar::once(1, NEVER)));
+    change.offers.push(("SHOE".into(), Some(OfferTerms::new(2))));
+    change.terms.added.has_usual_orders = true;
+    change.terms.room = Some(RoomTerms::default());
+    drop.change(0, &change).await.unwrap().unwrap();
+    expect!(
+        shop.offer("SHOE"),
+        Ok(OfferResult::OnSale { units: Some(3), room: None, deal: Some(deal), .. })
+            if deal.has_room && deal.left == 2
+    );
+    assert_eq!(refusal(&shop, asking("ada")).await.room.as_deref(), Some("d"));
+    assert_eq!(refusal(&shop, cart("bo", 4)).await.items[0].binds, Some(Binding::Kept));
+    let usual = shop.hold(cart("bo", 1));
+    expect!(usual, Ok(HoldResult::Held { items: it, .. }) if it[0].round.is_none());
+    assert!(client.switch_room_off("d").await.unwrap().is_done());
+    assert!(client.pause_sale("d", "Back at noon").await.unwrap().is_done());
+    assert_eq!(refusal(&shop, asking("ada")).await.message, "Back at noon");
+    assert!(client.resume_sale("d").await.unwrap().is_done());
+
+    let held = shop.hold(asking("ada")).await.unwrap();
+    let HoldResult::Held { reference, items, .. } = held else { panic!("{held:?}") };
+    assert_eq!((items[0].round.unwrap().drop, items[1].round), (drop.name, None));
+    expect!(shop.settle(reference, "p"), Ok(Settlement::Sold { .. }));
+    expect!(shop.show("ada"), Ok(ShownCart::Paid { items: paid, .. }) if *paid == items);
+    assert_eq!(refusal(&shop, asking("cy")).await.message, "Sorry, the deal on SHOE is sold out.");
+    assert_eq!(drop.refused_buyers(None).await.unwrap().unwrap().all, 2, "bo has not asked");
+    let at_door = drop.draws().await.unwrap().offers.into_values();
+    assert_eq!(Vec::from_iter(at_door.map(|offer| offer.has_unsold)), [false]);
+    hold(&shop, cart("cy", 2)).await;
 }
 
 #[tokio::test]

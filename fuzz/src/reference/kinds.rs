@@ -250,7 +250,7 @@ const KINDS_OF_VERSION_4: [KindRow; 26] = [
 ];
 
 /// The kinds that version 5 adds.
-const KINDS_OF_VERSION_5: [KindRow; 18] = [
+const KINDS_OF_VERSION_5: [KindRow; 20] = [
     row(0x06, 80, (1, 256), REQUEST_BODY_MAX, &[(41, 48), (76, 80)]),
     row(0x86, 160, (1, 256), REPLY_BODY_MAX, &[]),
     row(0x07, 56, (1, 1), REQUEST_BODY_MAX, &[(52, 56)]),
@@ -269,6 +269,8 @@ const KINDS_OF_VERSION_5: [KindRow; 18] = [
     row(0x8d, 48, (1, 744), REPLY_BODY_MAX, &[]),
     row(0x0e, 40, (1, 256), REQUEST_BODY_MAX, &[]),
     row(0x8e, 48, (1, 256), REPLY_BODY_MAX, &[]),
+    row(0x0f, 8, (1, 512), REQUEST_BODY_MAX, &[]),
+    row(0x8f, 216, (1, 512), REPLY_BODY_MAX, &[]),
 ];
 
 /// Returns the specification of a kind in a version of the protocol.

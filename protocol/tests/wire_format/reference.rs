@@ -6,6 +6,7 @@
 use std::collections::{BTreeMap, BTreeSet};
 use std::{env, fs};
 
+use sluice_protocol::deal::Binding;
 use sluice_protocol::drops::DropFault;
 use sluice_protocol::event::{EventKind, EventType};
 use sluice_protocol::line::{LinePhase, SignedReply, TurnStage, WaitStage, WishObstacle};
@@ -201,6 +202,7 @@ fn numbers() -> String {
             "The `aux` of `Gap` after a Settle.",
             UnknownCause::ROWS,
         ),
+        list("## What binds", "The `BINDING_BITS` of `Insufficient`.", Binding::ROWS),
         list("## Ticket faults", "The `aux` of `BadTicket`.", TicketFault::ROWS),
         list("## Faults of a drop", "The `aux` of `WrongPhase` about a drop.", &of_drops),
         list("## Rate limits", "The `a` of `Limited`.", RateScope::ROWS),

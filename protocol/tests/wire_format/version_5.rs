@@ -1,7 +1,9 @@
 //! The bytes that version 5 adds. They are written by hand, and must not change.
 
+use sluice_protocol::availability::ProductAvailability;
 use sluice_protocol::basket::ReturnItem;
 use sluice_protocol::cart::{CartItem, TicketCartItem};
+use sluice_protocol::deal::{DealOffer, DealReply};
 use sluice_protocol::definition::Definition;
 use sluice_protocol::line::{TurnBegun, TurnItem, TurnStage};
 use sluice_protocol::operation::RequestItems;
@@ -9,6 +11,7 @@ use sluice_protocol::payment::{
     CartIdItem, PayingItem, PaymentText, PurchaseReturnItem, Reference, RefundCause, RefundHead,
     SettleItem, UnknownCause,
 };
+use sluice_protocol::request::ProductIdItem;
 use sluice_protocol::response::LedgerPosition;
 use sluice_protocol::sale::SaleName;
 use sluice_protocol::text::{TEXTS_LEN_MAX, TextFields, TextKinds, TextList};
@@ -120,4 +123,23 @@ fn a_turn_has_its_bytes() {
         note
     );
     assert_eq!(Definition::decode(&note).unwrap().encode(), note);
+}
+
+#[test]
+fn a_deal_has_its_bytes() {
+    let asking = [CartItem::new_zeroed().with_deal(true)];
+    check(RequestItems::HoldPurchase(&asking), 0x08, &bytes(64, &[(53, 2)]));
+    check(RequestItems::QueryDeal(&[ProductIdItem::new(ProductId(7))]), 0x0F, &bytes(8, &[(0, 7)]));
+    let mut deal = DealOffer::new(DropRound::new(SaleName::new("a").unwrap(), 1, false));
+    [deal.left, deal.held] = [2, 3];
+    [deal.quota, deal.opens_ms, deal.closes_ms, deal.next_slot_ms] = [4, 5, 6, 7].map(Some);
+    [deal.limit, deal.turn_ms] = [8, 9].map(Some);
+    [deal.is_open, deal.has_usual_orders, deal.has_room] = [true; 3];
+    let mut found = ProductAvailability::default();
+    found.deal = Some(deal);
+    let reply = DealReply::new(found.at, Some(found));
+    let mut fields = vec![(0, b'a'), (92, 9), (96, 21)];
+    fields.extend((32..).step_by(8).zip(1..=8));
+    assert_eq!(reply.as_bytes()[112..], bytes(104, &fields));
+    assert_eq!(reply.view(), Some(found));
 }
