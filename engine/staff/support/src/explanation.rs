@@ -1,6 +1,8 @@
 //! Answers "can this customer buy this now?". The ledger judges the purchase, and further reads
 //! find the names for the sentences.
 
+mod shortage;
+
 use schemars::JsonSchema;
 use serde::Serialize;
 use sluice_client::{
@@ -17,7 +19,7 @@ use crate::limits::LimitingOrders;
 use crate::refusals::{ToldRefusal, tell_refusals};
 use crate::waiting::read_turn;
 use crate::waiting::tell_stays;
-use crate::words::{SupportWords, listed, units};
+use crate::words::{SupportWords, listed};
 
 /// A purchase that somebody asks about.
 #[derive(Clone, Debug)]
@@ -72,6 +74,7 @@ struct JudgedPurchase<'a> {
 
 impl PurchaseQuestion {
     /// Takes nothing, and writes nothing to the log. `None` if the product does not exist.
+    /// Beside usual orders, the answer is about these, and the remarks explain the deal.
     ///
     /// # Errors
     /// The cluster does not answer.
@@ -80,10 +83,35 @@ impl PurchaseQuestion {
         client: &Client,
         words: &SupportWords<'_>,
     ) -> Result<Option<PurchaseExplanation>, Error> {
+        let Some(mut usual) = self.explain_item(client, words, false).await? else {
+            return Ok(None);
+        };
+        let found = client.known_availability(std::slice::from_ref(&self.product)).await?;
+        let deal = found.into_iter().flatten().find_map(|found| found.deal);
+        if let Some(deal) = deal.filter(|deal| deal.has_usual_orders)
+            && let Some(asking) = self.explain_item(client, words, true).await?
+        {
+            usual.remarks.push(format!(
+                "This is the answer for a usual order. An item that asks for the deal of {} {}.",
+                words.round(deal.round),
+                if asking.can_buy { "gets it" } else { "is refused" }
+            ));
+            usual.remarks.extend(asking.obstacles.into_iter().chain(asking.remarks));
+        }
+        Ok(Some(usual))
+    }
+
+    async fn explain_item(
+        &self,
+        client: &Client,
+        words: &SupportWords<'_>,
+        asks_deal: bool,
+    ) -> Result<Option<PurchaseExplanation>, Error> {
         let user = client.stored_user(&self.user).await?;
         let Some(product) = client.product(&self.product).await? else { return Ok(None) };
         let quantity = self.quantity;
-        let item = PurchaseItem::new(product.id, user.id(), quantity, self.tier);
+        let item =
+            PurchaseItem::new(product.id, user.id(), quantity, self.tier).with_deal(asks_deal);
         let reply = client.judge_purchase(item).await?;
         let name = reply.sale;
         let sale = if name.is_valid() { client.sale(name.as_str()).await? } else { None };
@@ -109,7 +137,7 @@ impl PurchaseQuestion {
             lacks_issuer,
             relies_on_turn,
         };
-        let orders = LimitingOrders::read(client, &judged.user, &reply).await?;
+        let orders = LimitingOrders::read(client, &judged.user, &reply, asks_deal).await?;
         let obstacles = judged.ticket_obstacle().into_iter().chain(judged.obstacle(&orders).await?);
         let obstacles: Vec<_> = obstacles.collect();
         let refusals = tell_refusals(client, judged.user.id(), words).await?;
@@ -295,6 +323,11 @@ impl JudgedPurchase<'_> {
         if reply.verdict.key_kind().is_some() {
             let seller = self.seller();
             let time = reply.verdict.renews_ms().map(|ms| format!(" at {}", words.time(ms)));
+            if time.is_none() && orders.round.is_some() {
+                return format!(
+                    "{user} has {owned} of {limit} allowed in all slots of the {seller}."
+                );
+            }
             return format!(
                 "{user} has {owned} of {limit} allowed in the {seller} until its limit renews{}.",
                 time.unwrap_or_default()
@@ -325,74 +358,6 @@ impl JudgedPurchase<'_> {
             false => String::new(),
         };
         format!("{user} has {owned} of {limit} allowed {scope}{source}.{excess}")
-    }
-
-    async fn shortage(&self, part: &Product) -> Result<String, Error> {
-        let product = self.product.key();
-        let round = self.round().filter(|_| part.terms.unlimited || part.free + part.held > 0);
-        if part.id == self.product.id {
-            return Ok(match round {
-                Some(round) => self.quota_shortage(round),
-                None => self.stock_shortage(part, &product.to_string()),
-            });
-        }
-        let name = match part.is_capacity {
-            true => format!("The capacity {}, which {product} needs,", part.key()),
-            false => format!("{}, a part of {product},", part.key()),
-        };
-        let each = self.parts().await?.iter().find(|it| it.0.id == part.id).map_or(1, |it| it.1);
-        let is_in_stock =
-            part.terms.unlimited || part.free / u64::from(each) >= self.quantity.into();
-        Ok(match round.filter(|_| is_in_stock) {
-            Some(view) => {
-                let round = self.words.round(view.round);
-                format!("{name} has too few units left for {round}.{}", self.next_return())
-            }
-            None => self.stock_shortage(part, &name),
-        })
-    }
-
-    /// The ordered product has unsold units, but its round can give too few of them.
-    fn quota_shortage(&self, view: &RoundView) -> String {
-        let verdict = self.reply.verdict;
-        let product = self.product.key();
-        let round = self.words.round(view.round);
-        if verdict.free() + verdict.held() == 0 {
-            return format!("The quota of {product} in {round} is sold.{}", self.next_slot());
-        }
-        let is_presale = self.reply.answer.as_of().time_ms < view.opens_ms;
-        let others = match verdict.held() {
-            0 => String::new(),
-            held if is_presale => format!(" Carts, other tiers or the public have {held} more."),
-            held => format!(" Carts or other tiers have {held} more."),
-        };
-        let phase = if is_presale { "the presale of " } else { "" };
-        let free = units(verdict.free());
-        format!("{product} has {free} free in {phase}{round}.{others}{}", self.next_return())
-    }
-
-    fn stock_shortage(&self, part: &Product, name: &str) -> String {
-        let verdict = self.reply.verdict;
-        if verdict.status() == Some(Status::SoldOut) || part.free + verdict.held() == 0 {
-            return format!("{name} is sold out.");
-        }
-        let set_aside = verdict.held().saturating_sub(part.held).min(part.free);
-        let mut told = format!("{name} has {} free.", units(part.free - set_aside));
-        if part.held > 0 {
-            told += &format!(" Carts hold {}.", units(part.held));
-        }
-        if set_aside > 0 {
-            told += &format!(" Other tiers have {} set aside.", units(set_aside));
-        }
-        told + &self.next_return()
-    }
-
-    /// A sentence with a blank before it, or nothing.
-    fn next_return(&self) -> String {
-        match self.reply.verdict.earliest_return_ms() {
-            0 | u64::MAX => String::new(),
-            ms => format!(" Some can become free at {}.", self.words.time(ms)),
-        }
     }
 
     /// The components of the ordered product, each with its units.

@@ -4,7 +4,7 @@ use std::collections::HashMap;
 
 use sluice_client::{Client, Error, NamedReservation, ReservationState, Status, UserKey};
 use sluice_protocol::DropRound;
-use sluice_protocol::staff::PurchaseReply;
+use sluice_protocol::staff::{PurchaseItem, PurchaseReply};
 
 use crate::drops::{front_round, read_status, selling_sale};
 use crate::orders::CustomerRows;
@@ -25,12 +25,14 @@ impl LimitingOrders {
         client: &Client,
         user: &UserKey,
         reply: &PurchaseReply,
+        asks_deal: bool,
     ) -> Result<Self, Error> {
         let verdict = reply.verdict;
         if verdict.status() != Some(Status::LimitReached) {
             return Ok(Self::default());
         }
-        let status = read_status(client, selling_sale(client, reply.product()).await?).await?;
+        let item = PurchaseItem::new(reply.product(), user.id(), 1, 0).with_deal(asks_deal);
+        let status = read_status(client, client.judge_purchase(item).await?.sale).await?;
         // A part of a bundle that another drop only waits to offer sells under its own terms.
         let status = status.filter(|status| status.name == reply.sale);
         let round = status.as_ref().and_then(front_round).map(|view| view.round);
