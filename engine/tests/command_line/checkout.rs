@@ -167,6 +167,30 @@ fn a_purchase_is_held_settled_once_and_returned() {
 }
 
 #[test]
+fn an_item_asks_for_the_deal_and_names_its_drop() {
+    let shop = TestShop::start();
+    shop.run(
+        r#"sluice product put TEE --stock 9; sluice product put CAP --stock 9
+        printf 'drop = "half"\nusual_orders = true\nproducts.TEE.quota = 2' > half.toml
+        sluice apply half.toml --yes; sluice drop start half"#,
+    );
+    let hold = |rest| format!("sluice cart hold {rest} --user ada --one-purchase");
+    for command in [&hold("C CAP TEE=2 --deal TEE"), "sluice cart show C"] {
+        let items = &shop.expect(command, 0, "reserved")["items"];
+        assert!(items[0]["drop"].is_null() && items[1]["drop"] == "half", "{items}");
+        let text = shop.run(command);
+        assert!(text.trim_end().ends_with("  half") && !text.contains('{'), "{text}");
+    }
+    let refused = shop.expect(&hold("D TEE --deal TEE"), 1, "insufficient");
+    assert_eq!(refused["failed_items"][0]["binds"], "quota");
+    shop.expect(&hold("D TEE --deal TEA"), 2, "usage");
+    shop.expect("sluice cart hold D TEE --deal TEE --user ada", 2, "usage");
+    assert!(!shop.run(&hold("D TEE")).contains("drop"));
+    let shown = shop.expect("sluice product show TEE", 0, "product");
+    assert!(shown["available"] == 6 && shown["deal"]["held"] == 2, "{shown}");
+}
+
+#[test]
 fn the_limit_of_a_sale_shows_the_order_of_another_size() {
     let shop = TestShop::start();
     shop.run(

@@ -5,6 +5,8 @@ use sluice_testkit::resp_client::{RespClient, resp_command};
 
 use crate::http_port::client::HttpClient;
 use crate::redis_port::put_product;
+use crate::scenarios::deals::{apply, last_hour_ms};
+use crate::scenarios::shop::{PortKind, Shop};
 use crate::shared_frames::{connect_http, exchange, metric, post, start};
 
 const DIRECT: &str = "sluice_port_requests_direct_total";
@@ -125,4 +127,43 @@ fn an_unclear_request_does_not_end_the_hold() {
         assert_eq!(refused["field"], field);
     }
     assert_eq!(http.done("GET /v1/products/7")["held"], "1");
+}
+
+#[test]
+fn both_ways_give_each_item_of_a_batch_its_own_drop() {
+    let shop = Shop::open(PortKind::Http, &[]);
+    let http = &shop.operator;
+    for product in ["7", "12%22"] {
+        http.done(&format!(r#"PUT /v1/products/{product} {{"stock":9,"opens_ms":0}}"#));
+    }
+    apply(&shop, last_hour_ms(), "slots = ['every 9h']\nusual_orders = true\nproducts.7.quota = 2");
+    let item = |product, deal| json!({ "product": product, "quantity": 1, "deal": deal });
+    let hold = |cart, items: &[Value]| {
+        json!({
+            "call": "holdCart", "cart": cart, "user": "ada", "items": items, "one_purchase": true,
+        })
+    };
+    let calls = json!({ "calls": [
+        hold("A", &[item("7", false)]),
+        hold("B", &[item("12\"", false), item("7", true)]),
+        hold("C", &[item("7", true), item("7", false)]),
+        hold("D", &[item("7", true)]),
+    ] });
+    let batch = format!("POST /v1/batch {calls}");
+    let [first, direct, forwarded] = ["keep-alive", "keep-alive", "close"].map(|connection| {
+        http.with("Connection", connection).send_unchecked(&batch).json["answers"].take()
+    });
+    assert_eq!(metric(&shop.server, DIRECT), 8);
+    assert_eq!(direct.to_string(), forwarded.to_string());
+    for answers in [first, direct] {
+        let drops = [(0, 0), (1, 0), (1, 1), (3, 0)]
+            .map(|(cart, nth)| &answers[cart]["items"][nth]["drop"]);
+        assert_eq!(json!(drops), json!([null, null, "deal", "deal"]));
+        assert_eq!(answers[2]["code"], "invalid");
+    }
+
+    let mut redis = RespClient::connect(shop.server.redis_address()).unwrap();
+    let mistyped = redis.call("SLUICE.CART E HOLD ada ITEM 7 1 ONE_PURCHASE 1 DEAL 8").unwrap();
+    assert!(format!("{mistyped:?}").contains("must be products of the items"), "{mistyped:?}");
+    http.expect(r#"PUT /v1/carts/E {"user":"ada","items":[],"deals":[]}"#, 400, "invalid");
 }

@@ -3,14 +3,14 @@
 use std::time::Duration;
 
 use clap::{Args, Subcommand};
-use serde_json::json;
+use serde_json::{Value as Json, json};
 use sluice_client::entrances::EntranceCache;
 use sluice_client::{
     Cart, Client, ProductKey, ReservationKey, ReservationState, UserKey, WholeOrder,
 };
 use sluice_json::refusals::with_pause_message;
 use sluice_json::views::with_cause;
-use sluice_protocol::report::{Report, ReportStatus, success};
+use sluice_protocol::report::{CartItemReport, NumberOrText, Report, ReportStatus, success};
 
 use super::bindings::with_refusal_advice;
 use super::checkout::{parse_item, with_items};
@@ -22,7 +22,7 @@ use crate::command::input::buyer_keys::BuyerKeyArgs;
 use crate::command::input::time::parse_duration;
 use crate::command::input::trace::TraceArgs;
 use crate::command::output::{
-    CommandError, CommandOutput, Exit, product_json, stored_user_json, user_json,
+    CommandError, CommandOutput, Exit, merged, stored_user_json, user_json,
 };
 use crate::command::server_client::ServerArgs;
 
@@ -108,6 +108,10 @@ impl CartArgs {
         let fields =
             json!({ "cart": self.name, "user": stored_user_json(client, &self.user).await });
         let output = CommandOutput::of(command, fields, report)?.hide(&["sent_us"]);
+        if let Some(items) = &report.items {
+            let rows = items.iter().map(|item| json!(item)).collect();
+            return Ok(with_rounds(output.hide(&["items"]), rows));
+        }
         let items: Vec<_> = self.items.iter().filter(|(_, units)| *units > 0).cloned().collect();
         Ok(if items.is_empty() { output } else { with_items(output, "items", &items) })
     }
@@ -119,6 +123,10 @@ pub struct CartHoldArgs {
     /// Print a reference for `sluice payment`, and keep the cart closed once it is paid
     #[arg(long, conflicts_with = "last")]
     one_purchase: bool,
+    /// Ask for the deal of this product, and never get its usual terms. Repeat it for several
+    #[arg(long = "deal", value_name = "PRODUCT", requires = "one_purchase")]
+    #[arg(value_parser = parse_product_key)]
+    deals: Vec<ProductKey>,
     /// Change nothing if the cart has had a higher number [default: the time orders the requests]
     #[arg(long, value_name = "N", value_parser = parse_revision)]
     revision: Option<u64>,
@@ -141,11 +149,17 @@ impl CartHoldArgs {
             .cart
             .to_cart()
             .one_purchase(self.one_purchase)
+            .with_deals(&self.deals)
             .hold_for(self.hold)
             .with_note(self.note.clone().unwrap_or_default());
         let cart = self.revision.into_iter().fold(cart, Cart::revision);
         let cart = self.ticket.as_deref().into_iter().fold(cart, Cart::with_tickets);
         self.cart.remote.run(async |client| {
+            let has_item = |deal| self.cart.items.iter().any(|(product, _)| product == deal);
+            if let Some(deal) = self.deals.iter().find(|deal| !has_item(*deal)) {
+                let message = format!("--deal {deal} names no item of the cart");
+                return Err(CommandError::new(Exit::Usage, "usage", message));
+            }
             let report = self.cart.trace.apply(&client).hold_cart(&cart).await?.report();
             let mut report = with_pause_message(&client, None, report).await;
             if self.one_purchase {
@@ -195,12 +209,20 @@ impl CartShowArgs {
             ..report.order(order.id.to_string()).at(order.at)
         };
         let items = order.items.iter().map(|item| {
-            let product = product_json(&item.product_key());
-            json!({ "product": product, "quantity": item.quantity, "returned": item.returned })
+            let product = NumberOrText::new(item.product.0, item.texts.product());
+            let row = CartItemReport::new(product, item.quantity, item.texts.round());
+            merged([json!(row), json!({ "returned": item.returned })])
         });
         let fields = json!({ "cart": self.name, "user": user_json(&order.user) });
-        Ok(CommandOutput::of("cart show", fields, &report)?.table("items", items))
+        Ok(with_rounds(CommandOutput::of("cart show", fields, &report)?, items.collect()))
     }
+}
+
+/// Adds the items. Only some of them may have a drop, so each row can add columns.
+fn with_rounds(output: CommandOutput, items: Vec<Json>) -> CommandOutput {
+    let mut columns = vec!["product", "quantity", "returned", "drop", "slot_ms", "trial"];
+    columns.retain(|name| items.iter().any(|item| item.get(name).is_some_and(|it| *it != false)));
+    output.table("items", items).columns(&columns)
 }
 
 /// A cart can have an item without units.

@@ -42,6 +42,9 @@ pub(super) fn with_availability(
     let view = AvailableJson::from(found);
     let units = json!({ "available": found.available, "for_public": found.for_public });
     let mut output = output.json_only(units);
+    if let Some(deal) = &view.deal {
+        output = output.json_only(json!({ "deal": deal }));
+    }
     if view.state == Some("open") && found.for_public < found.available {
         output = output.show(["for_public"]);
     }

@@ -41,6 +41,7 @@ pub enum Verb {
     ChangeTerms,
     ReuseName,
     ShowProduct,
+    ShowAvailable,
     Restock,
     WriteOff,
     Count,
@@ -76,6 +77,13 @@ impl Call {
 
     pub fn with_items(&self, items: &[(&str, u32)]) -> Self {
         self.with("items", item_list(items))
+    }
+
+    /// Lets the item at this index ask for the deal.
+    pub fn with_deal(&self, index: usize) -> Self {
+        let mut call = self.clone();
+        call.fields["items"][index]["deal"] = true.into();
+        call
     }
 
     /// Lets the native port send a reserve as the other ports send each: a refusal is then not
@@ -242,6 +250,10 @@ pub fn reuse_name(product: &str, stock: u64) -> Call {
 
 pub fn show_product(product: &str) -> Call {
     Call::new(Verb::ShowProduct).with("product", product)
+}
+
+pub fn show_available(product: &str) -> Call {
+    Call::new(Verb::ShowAvailable).with("product", product)
 }
 
 pub fn restock(id: &str, product: &str, quantity: u32) -> Call {

@@ -76,6 +76,7 @@ fn route(verb: Verb) -> &'static str {
         Verb::ChangeTerms => "PATCH /v1/products/{product}",
         Verb::ReuseName => "POST /v1/products/{product}/reuse-name",
         Verb::ShowProduct => "GET /v1/products/{product}",
+        Verb::ShowAvailable => "GET /v1/products/{product}/available",
         Verb::Restock => "POST /v1/products/{product}/restock",
         Verb::WriteOff => "POST /v1/products/{product}/write-off",
         Verb::Count => "POST /v1/products/{product}/count",

@@ -12,7 +12,7 @@ use sluice_client::{
     Replacement, ReservationKey, Return, StockChange, StockTarget, TermsChange, Wish,
 };
 use sluice_json::carts::cart_view;
-use sluice_json::drops::TurnJson;
+use sluice_json::drops::{AvailableJson, TurnJson};
 use sluice_json::port::{ProductNumberJson, to_value};
 use sluice_json::refusals::{with_drawn_product, with_drop_terms, with_pause_message};
 use sluice_json::views::{
@@ -169,6 +169,10 @@ async fn execute(client: &Client, call: &Call) -> Result<Reply, Error> {
         Verb::ShowProduct => {
             let found = client.product(product()).await?;
             return Ok(of_product(found.map(|it| to_value(&ProductJson::from(&it)))));
+        }
+        Verb::ShowAvailable => {
+            let found = client.availability(&[product().into()]).await?.remove(0);
+            return Ok(of_product(found.map(|it| to_value(&AvailableJson::from(&it)))));
         }
         Verb::ListDraws => {
             let found = client.draws(product()).await?;
@@ -345,8 +349,10 @@ impl Call {
 
     fn to_cart(&self) -> Cart {
         let text = |name: &str| self.fields.get(name).and_then(Value::as_str);
+        let deals = self.fields["items"].as_array().unwrap().iter().filter(|it| it["deal"] == true);
         let cart = Cart::new(self.text("cart"), self.text("user"))
             .one_purchase(self.flag("one_purchase") == Some(true))
+            .with_deals(deals.map(|item| item["product"].as_str().unwrap()))
             .items(self.items("items"))
             .with_note(self.note())
             .with_keys(self.keys())

@@ -122,6 +122,7 @@ fn syntax(verb: Verb) -> &'static str {
         Verb::ChangeTerms => "PRODUCT product TERMS",
         Verb::ReuseName => "PRODUCT product REUSE stock",
         Verb::ShowProduct => "PRODUCT product SHOW",
+        Verb::ShowAvailable => "PRODUCT product AVAILABLE",
         Verb::Restock => "PRODUCT product RESTOCK id quantity",
         Verb::WriteOff => "PRODUCT product WRITEOFF id quantity",
         Verb::Count => "PRODUCT product COUNT id units",
@@ -150,6 +151,7 @@ fn push_option(name: &str, value: &Value, words: &mut Vec<String>) {
     for (name, value) in fields {
         match value.is_object() {
             true => push_option(name, value, words),
+            false if name == "deal" => push_option(name, &fields["product"], words),
             false => words.push(as_text(value)),
         }
     }

@@ -9,6 +9,7 @@
 //! - `names`: texts, and the names of retired products; `counts`: a warehouse counts
 //! - `replacements`: another owner or other items; `customers`: buyer keys, and forgetting
 //! - `drops`: pauses, and what the refusals and the orders of a drop say
+//! - `deals`: a drop of products that also sell all year
 //! - `turns`: the tickets of a purchase, and the turn that they begin
 //! - `shop`: the server and the port of a scenario
 //!
@@ -48,6 +49,7 @@ mod baskets;
 mod carts;
 mod counts;
 mod customers;
+pub mod deals;
 mod drops;
 mod holds;
 mod lines;
