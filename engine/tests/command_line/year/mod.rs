@@ -15,8 +15,10 @@
 //! - `steps`: what can happen; `history`: generates it from a seed
 //! - `buyers`, `staff`, `server`: take the steps of their kind
 //! - `player`: plays a history, and notes the answers
+//! - `everyday`: the year of another shop, whose products also sell outside its drops
 
 mod buyers;
+mod everyday;
 mod history;
 mod player;
 mod server;

@@ -14,7 +14,7 @@ pub const DAY: u64 = 24 * HOUR;
 pub const ZONE: &str = "Europe/Berlin";
 
 /// Monday, 7 January 2097.
-const FIRST_DAY_MS: u64 = 4_008_355_200_000;
+pub const FIRST_DAY_MS: u64 = 4_008_355_200_000;
 
 pub const SKUS: usize = 200;
 

@@ -1,0 +1,86 @@
+//! A shop whose products sell all year. It has a daily deal, a Black Friday beside it, and shoes
+//! that share a quota. Each night, a job applies all its files, also those of past drops.
+//!
+//! 1. Ordinary buyers get the answers of a twin without drops. The twin sells the units of the
+//!    deals as usual orders, and lacks those that the drops keep by the shop's own books.
+//! 2. A round sells its quota if a plan has called it ready, and has named no risk.
+//! 3. What has ended stays as it was, until the ledger forgets it.
+//!
+//! - `drops`: the files and the books; `shop`: the days, with these checks
+
+mod drops;
+mod shop;
+
+use std::ops::Range;
+
+use self::drops::BLACK_FRIDAY;
+use self::shop::{EverydayHabits, play};
+
+/// It begins with the file of a drop of shoes.
+const NOVEMBER: Range<u64> = BLACK_FRIDAY - 11..BLACK_FRIDAY + 3;
+
+const HABITS: EverydayHabits = EverydayHabits {
+    edit: str::to_owned,
+    risks: &["quota_above_stock", "quota_not_kept", "stock_contested", "no_stock"],
+    reopens: false,
+};
+
+/// Each of these must occur in a year.
+const HAPPENINGS: &[&str] = &[
+    "during a deal: Insufficient beside kept units",
+    "during a deal: Reserved beside kept units",
+    "file of a forgotten drop",
+    "file of an ended drop",
+    "outside: Insufficient beside kept units",
+    "outside: Insufficient",
+    "outside: LimitReached",
+    "outside: Reserved beside kept units",
+    "outside: Reserved",
+    "promise of black",
+    "promise of daily",
+    "promise of shoes",
+    "short round",
+];
+
+#[tokio::test]
+async fn deals_leave_ordinary_buyers_alone_keep_their_promises_and_stay_ended() {
+    check_year(super::seeds(1..2).start).await;
+}
+
+#[tokio::test]
+async fn each_check_notices_a_mistake() {
+    let with_capacity = |file: &str| {
+        file.replace("quota = 8", "capacities.ANY = 8\neach_product.quota = 8")
+            .replace("{}", "{ contains = { ANY = 1 } }")
+    };
+    let without_usual_orders = |file: &str| file.replace("usual_orders = true", "");
+    let without_keeping = |file: &str| file.replace("keep_back = true", "");
+    for (habits, expected) in [
+        (EverydayHabits { edit: with_capacity, ..HABITS }, "differs from the twin outside"),
+        (EverydayHabits { edit: without_usual_orders, ..HABITS }, "differs from the twin during"),
+        (EverydayHabits { edit: without_keeping, risks: &[], ..HABITS }, "was promised"),
+        (EverydayHabits { reopens: true, ..HABITS }, "has changed after its end"),
+    ] {
+        let fault = play(1, NOVEMBER, habits).await.expect_err(expected);
+        assert!(fault.contains(expected), "{fault}");
+    }
+}
+
+mod thorough {
+    #[tokio::test]
+    #[ignore = "takes a minute"]
+    async fn more_years_have_these_properties() {
+        for seed in crate::year::seeds(2..8) {
+            super::check_year(seed).await;
+        }
+    }
+}
+
+async fn check_year(seed: u64) {
+    println!("SLUICE_TEST_SEED={seed}");
+    let happenings = play(seed, 0..364, HABITS).await.unwrap_or_else(|fault| panic!("{fault}"));
+    println!("{happenings:#?}");
+    for happening in HAPPENINGS {
+        assert!(happenings.contains_key(*happening), "no {happening}");
+    }
+}
