@@ -302,8 +302,10 @@ views! {
 impl ProductJson {
     /// A product with the field `offer`, if its own stock and terms do not say what buyers meet.
     pub fn with_offer(product: &Product, found: Option<ProductAvailability>) -> Self {
-        let offer = found.as_ref().filter(|it| it.is_drop || it.is_paused).map(Into::into);
-        Self { offer, ..product.into() }
+        let offer = found.as_ref().filter(|it| {
+            it.is_drop || it.is_paused || it.deal.is_some_and(|deal| deal.has_usual_orders)
+        });
+        Self { offer: offer.map(Into::into), ..product.into() }
     }
 }
 
