@@ -117,11 +117,19 @@ impl ReserveArgs {
     }
 
     /// Under a drop, only the orders of its present round count.
-    async fn limiting_round(&self, client: &Client) -> Option<DropRound> {
+    /// Also says whether the limit for this kind of key counts all slots.
+    async fn limiting_round(
+        &self,
+        client: &Client,
+        kind: Option<&str>,
+    ) -> Option<(DropRound, bool)> {
         let offer =
             client.availability(std::slice::from_ref(&self.product)).await.ok()?.pop()??;
         let (status, _) = client.drop_calls(offer.sale?.as_str()).ok()?.status().await.ok()??;
-        Some(status.trial.or(status.round)?.round)
+        let terms = status.terms?;
+        let limit = terms.key_limits.iter().find(|limit| Some(limit.kind.as_str()) == kind);
+        let counts_all = kind == Some("user") || limit.is_some_and(|it| terms.counts_all_slots(it));
+        Some((status.trial.or(status.round)?.round, counts_all))
     }
 
     /// Adds what counts towards the limit. The refusal is certain even if this read fails.
@@ -140,10 +148,10 @@ impl ReserveArgs {
 
         let mut rows = Vec::new();
         let mut units = 0;
-        let round = self.limiting_round(client).await;
+        let round = self.limiting_round(client, kind).await;
         let counts = |found: &NamedReservation| {
-            round.is_none_or(|round| match found.texts.round() {
-                Some(own) if report.renews_ms.is_some() => own.drop == round.drop,
+            round.is_none_or(|(round, counts_all)| match found.texts.round() {
+                Some(own) if counts_all || report.renews_ms.is_some() => own.drop == round.drop,
                 own => own == Some(round),
             })
         };

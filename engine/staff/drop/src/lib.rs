@@ -4,6 +4,7 @@
 //!
 //! - `error`, `remarks`, `stock_remarks`, `problems`: what the package has to say
 //! - `values`, `clock`: the texts of times; `renewal`, `slots`: times that repeat, as instants
+//! - `dates`: dates as people write them; `skips`: the dates and slots that are left out
 //! - `rules`: the terms of a drop as a shop says them; `groups`: its consumer groups
 //! - `presale`: a number or a share; `appetite`: what a drop can still take of the stock
 //! - `outside`: whether a product sells outside drops; `binding`: what limits its units
@@ -22,6 +23,7 @@ mod appetite;
 mod binding;
 mod catalogue;
 mod clock;
+mod dates;
 mod demand;
 mod error;
 mod file;
@@ -40,6 +42,7 @@ mod renewal;
 mod rules;
 mod sale;
 mod shop_file;
+mod skips;
 mod slots;
 mod steer;
 mod stock_remarks;

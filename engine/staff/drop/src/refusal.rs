@@ -20,7 +20,7 @@ pub async fn explain_refusal(client: &Client, refusal: DropRefusal, zone: &ShopZ
             format!(
                 "At {time}, {} is also in {other}. A product can be in one drop or sale at a time, \
                  so one of them must close before the other begins. Set `closes` in its file, or \
-                 use `sluice drop end`.",
+                 use `sluice drop end`. A drop with slots can also `skip` a date.",
                 product.key()
             )
         }

@@ -153,6 +153,10 @@ impl KeyRule {
         Ok(limit.renewing(kept.unwrap_or(new)))
     }
 
+    pub(crate) fn counts_all_slots(&self, added: &AddedTerms) -> bool {
+        self.renewal.is_none() && added.kinds_in_all_slots.contains(&self.kind.to_bits())
+    }
+
     pub(crate) fn words(&self) -> String {
         let mut text = limit(self.units.into());
         if let Some(rule) = &self.renewal {

@@ -2,16 +2,22 @@
 
 use std::str::FromStr;
 
-use jiff::Timestamp;
-use jiff::civil::DateTime;
+use jiff::civil::{Date, DateTime};
 use jiff::tz::{AmbiguousOffset, TimeZone};
+use jiff::{SignedDuration, Timestamp};
 use sluice_input::{quote, read_date_time};
+
+use crate::clock::read_hour;
+use crate::dates::split_date;
 
 pub(crate) const DAY_MS: u64 = 86_400_000;
 pub(crate) const WEEK_MS: u64 = 7 * DAY_MS;
 
 /// The year 1970 began on a Thursday.
 const SINCE_MONDAY_MS: u64 = 3 * DAY_MS;
+
+pub(crate) const ZONE_RULE: &str =
+    "add the shop's zone to the file, such as time_zone = \"Europe/Berlin\"";
 
 const TIME_RULE: &str = "a time has a date and an hour, such as \"2027-01-15 20:00\"";
 
@@ -64,6 +70,10 @@ impl ShopZone {
         self.format(ms - ms % 1000)
     }
 
+    pub(crate) fn date_at(&self, ms: u64) -> Date {
+        self.0.to_datetime(timestamp(ms)).date()
+    }
+
     /// What the clocks show at this time, in milliseconds since a Monday's midnight.
     pub(crate) fn to_clock(&self, ms: u64) -> u64 {
         let offset = self.0.to_offset(timestamp(ms));
@@ -96,15 +106,22 @@ impl ShopZone {
 
 /// Reads a time with its own offset, or one in the zone. Returns milliseconds since 1970.
 pub(crate) fn read_time(text: &str, zone: Option<&ShopZone>) -> Result<u64, String> {
-    let is_local = text.contains(':')
-        && text.matches('-').count() == 2
-        && text.chars().all(|c| c.is_ascii_digit() || "-:. T".contains(c));
-    if !is_local {
+    let split = split_date(text).filter(|_| !text.ends_with(" ms after 1970"));
+    let Some((date, hour)) = split.transpose()? else {
         return read_date_time(text).map_err(|error| error.explain(TIME_RULE));
+    };
+    if hour.is_empty() {
+        return Err(format!("the hour is missing: write a time such as \"{date} 20:00\""));
     }
-    let local: DateTime = text.trim().parse().map_err(|_| TIME_RULE)?;
-    let zone =
-        zone.ok_or("add the shop's zone to the file, such as time_zone = \"Europe/Berlin\"")?;
+    if !hour.chars().all(|c| c.is_ascii_digit() || ":.".contains(c)) {
+        if hour.contains(char::is_alphabetic) && !has_known_suffix(hour) {
+            return Err(format!("{} is no hour such as \"20:00\" or \"20:00+01:00\"", quote(hour)));
+        }
+        return read_date_time(&format!("{date} {hour}")).map_err(|it| it.explain(TIME_RULE));
+    }
+    let since_midnight = SignedDuration::from_millis(read_hour(hour)?.cast_signed());
+    let local = DateTime::from(date).checked_add(since_midnight).map_err(|_| TIME_RULE)?;
+    let zone = zone.ok_or(ZONE_RULE)?;
     let time = zone.0.to_ambiguous_timestamp(local).unambiguous().map_err(|_| {
         format!(
             "the clocks of {} skip or repeat this time: choose another, or add an offset such as \
@@ -113,6 +130,13 @@ pub(crate) fn read_time(text: &str, zone: Option<&ShopZone>) -> Result<u64, Stri
         )
     })?;
     u64::try_from(time.as_millisecond()).ok().filter(|ms| *ms > 0).ok_or_else(|| TIME_RULE.into())
+}
+
+/// Whether [`read_date_time`] reads or explains the word after an hour. For any other, it would
+/// ask for a zone, which the file may have.
+fn has_known_suffix(hour: &str) -> bool {
+    let word: String = hour.chars().filter(|c| c.is_alphabetic()).collect();
+    ["Z", "UTC", "GMT", "AM", "PM"].contains(&word.to_uppercase().as_str())
 }
 
 /// The exact duration in its largest unit.

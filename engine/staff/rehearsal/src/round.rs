@@ -96,7 +96,7 @@ impl RehearsedRound {
         };
         ids().enumerate().for_each(|(nth, id)| round.add_product(ledger, nth, id, &tiers));
 
-        let limits = sale.key_limits().iter().map(|it| it.units()).chain([sale.per_user_limit()]);
+        let limits = [sale.lowest_key_limit(), sale.per_user_limit()].into_iter();
         let overall = limits.filter(|limit| *limit > 0).min().map_or(u64::MAX, u64::from);
         for tier in tiers {
             let allowed = ids().zip(&round.units).map(|(id, units)| {

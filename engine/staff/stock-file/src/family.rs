@@ -21,6 +21,8 @@ pub(crate) struct ProductFamilies {
     indexes: HashMap<String, usize>,
     parents: Vec<FamilyParent>,
     variants: Vec<FamilyVariant>,
+    /// The name of the last parent, if variants belong to the one above them.
+    last_parent: String,
 }
 
 #[derive(Debug, Default)]
@@ -49,12 +51,21 @@ impl ProductFamilies {
         [key, cell]: [&str; 2],
         record: Option<usize>,
     ) {
-        let [sku, id, parent] = [shop.sku, shop.id, shop.parent].map(|it| row.text_of(it));
+        let [sku, id, mut parent] = [shop.sku, shop.id, shop.parent].map(|it| row.text_of(it));
         let (is_variant, names) = match shop.format {
             ShopFormat::WooCommerce if shop.is_kind(row, "variable variable-subscription") => {
                 (false, [sku.to_owned(), format!("id:{id}")])
             }
             ShopFormat::WooCommerce if shop.is_kind(row, "variation subscription_variation") => {
+                (true, Default::default())
+            }
+            ShopFormat::BigCommerce if shop.is_kind(row, "product") => {
+                self.last_parent =
+                    if key.is_empty() { format!("row {}", row.number) } else { key.to_owned() };
+                (false, [self.last_parent.clone(), String::new()])
+            }
+            ShopFormat::BigCommerce if shop.is_kind(row, "sku variant") => {
+                parent = &self.last_parent;
                 (true, Default::default())
             }
             ShopFormat::Wix if record.is_some() => {

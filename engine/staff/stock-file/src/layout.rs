@@ -1,22 +1,27 @@
 //! Finds the header of a table, which may follow a title, and the columns with the products, the
 //! counts and the locations.
 
+use std::collections::BTreeSet;
+
 use sluice_input::{quote, trim};
 
 use crate::header::HeaderNames;
 use crate::shop::{ShopFormat, ShopRules};
 use crate::side_columns::SideColumns;
 use crate::stock::StockOptions;
-use crate::table::{TableRows, quote_all};
+use crate::table::{TableRows, flag_with, quote_all};
 use crate::titles::TitleColumn;
-use crate::words::{find_term_flags, is_among, is_for_sale, is_on_hand, is_withheld};
+use crate::words::{
+    find_term_flags, is_among, is_for_sale, is_not_for_sale, is_on_hand, is_threshold, is_withheld,
+};
 
 /// The header must be among this many rows that have a value.
 pub(crate) const HEADER_ROWS_MAX: usize = 50;
 
 /// The names of a column for products. The first list that has a match decides.
-const KEY_NAMES: [&str; 5] = [
+const KEY_NAMES: [&str; 6] = [
     "sku variantsku productsku itemsku",
+    "productcodesku",
     "productid productcode productnumber itemid itemcode itemnumber",
     "product",
     "商品编码 商品编号 货号 商品編號 貨號 商品コード 品番",
@@ -77,7 +82,7 @@ pub(crate) struct HeaderSearch {
 
 impl HeaderSearch {
     pub(crate) fn into_cause(self, options: &StockOptions) -> String {
-        let mut named = options.key_columns.iter().chain(&options.count_column).peekable();
+        let mut named = options.key_columns.iter().chain(&options.count_columns).peekable();
         let wanted = match named.peek() {
             Some(_) => format!(" (you have named {})", quote_all(named.map(|name| &name[..]))),
             None => String::new(),
@@ -87,7 +92,7 @@ impl HeaderSearch {
             (None, None, None) => "it is empty".to_owned(),
             (None, Some((2.., widest)), _) if self.has_key => format!(
                 "no header has a column for counts{wanted}, and {widest}. Name the column with \
-                 --count-column, or export the stock too"
+                 --count-column, or export the stock too. If each store has one, name them all"
             ),
             (None, Some((_, widest)), _) => format!(
                 "no header has a column for products and one for counts{wanted}, and {widest}. \
@@ -139,15 +144,23 @@ fn read_layout(
     options: &StockOptions,
 ) -> Result<Option<TableLayout>, String> {
     let keys = find_keys(names, options)?;
-    let shop = ShopRules::recognise(names, options.count_column.is_none());
+    let mut shop = ShopRules::recognise(names, options.count_columns.is_empty());
     if keys.is_empty() && (shop.identity.is_empty() || !options.key_columns.is_empty()) {
         return Ok(None);
     }
-    let mut counts = Vec::from_iter(find_count(names, shop.format, options)?);
-    let has_location_headers =
-        counts.is_empty() && shop.format == ShopFormat::Shopify && options.count_column.is_none();
-    if has_location_headers {
-        counts = find_location_headers(names)?;
+    let mut counts = find_counts(names, shop.format, options)?;
+    let mut has_location_headers = counts.len() > 1;
+    if options.count_columns.is_empty() {
+        let stores = names.all(is_store_count);
+        let sellable = names.find("sellable");
+        if shop.format == ShopFormat::Shopify && counts.is_empty() {
+            counts = find_location_headers(names)?;
+            has_location_headers = true;
+        } else if !stores.is_empty() && counts.first().copied() == sellable {
+            shop.sellable = sellable;
+            has_location_headers = stores.len() > 1;
+            counts = stores;
+        }
     }
     if counts.is_empty() {
         return Ok(None);
@@ -158,6 +171,11 @@ fn read_layout(
     if let Some(name) = options.ignored_columns.iter().find(|it| names.all_named(it).is_empty()) {
         return Err(format!("it has no column {}: correct --ignore-column", quote(name)));
     }
+    let adds_columns = has_location_headers
+        && (shop.format != ShopFormat::Shopify || !options.count_columns.is_empty());
+    if adds_columns {
+        check_sum(names, &counts, options)?;
+    }
     let location = if has_location_headers {
         None
     } else {
@@ -166,7 +184,7 @@ fn read_layout(
     let width = names.row.cells.last().map_or(0, |(column, _)| column + 1);
     let headers = (0..width).map(|column| names.row.text(column).to_owned()).collect();
     let taken = keys.iter().chain(&counts).chain(&location).copied();
-    let count = (!has_location_headers).then_some(counts[0]);
+    let count = (!has_location_headers || adds_columns).then_some(counts[0]);
     let side = SideColumns::new(names, &shop, taken, count, options);
     Ok(Some(TableLayout {
         shop,
@@ -194,24 +212,61 @@ fn find_keys(names: &HeaderNames<'_>, options: &StockOptions) -> Result<Vec<usiz
     named.map(Option::unwrap_or_default)
 }
 
-fn find_count(
+/// Square has a column such as `Current Quantity North` for each store.
+fn is_store_count(name: &str) -> bool {
+    name.starts_with("currentquantity")
+        && !is_not_for_sale(name)
+        && !is_for_sale(name)
+        && name != "currentquantity"
+}
+
+/// Refuses to add up columns if another one could not have its effect on the sum.
+fn check_sum(
+    names: &HeaderNames<'_>,
+    counts: &[usize],
+    options: &StockOptions,
+) -> Result<(), String> {
+    let mut others = names.all(|name| is_withheld(name) || is_threshold(name));
+    others.extend(find_location(names, options)?);
+    let Some(other) = others.into_iter().find(|it| !counts.contains(it)) else { return Ok(()) };
+    let header = names.row.text(other);
+    Err(format!(
+        "the column {} cannot apply to several columns with counts: write one count in each row. \
+         If it does not matter, add {}",
+        quote(header),
+        flag_with("--ignore-column", header)
+    ))
+}
+
+/// Empty if one of them is missing.
+fn find_counts(
     names: &HeaderNames<'_>,
     format: ShopFormat,
     options: &StockOptions,
-) -> Result<Option<usize>, String> {
+) -> Result<Vec<usize>, String> {
+    if options.count_columns.is_empty() {
+        return find_count(names, format).map(Vec::from_iter);
+    }
+    let only = |name: &String| names.only(&names.all_named(name), "--count-column");
+    let named: Result<Option<BTreeSet<usize>>, String> =
+        options.count_columns.iter().map(only).collect();
+    Ok(named?.into_iter().flatten().collect())
+}
+
+fn find_count(names: &HeaderNames<'_>, format: ShopFormat) -> Result<Option<usize>, String> {
     let among = |list: &str| names.all(|name| is_among(name, list));
     let has_withheld = !names.all(is_withheld).is_empty();
-    let candidates = match (&options.count_column, format) {
-        (Some(name), _) => vec![names.all_named(name)],
+    let candidates = match format {
+        ShopFormat::BigCommerce => vec![among("currentstocklevel currentstock stocklevel")],
         // Alone, `On hand` would include the units that are sold and not yet shipped.
-        (None, ShopFormat::Shopify) => {
+        ShopFormat::Shopify => {
             vec![among(SHOPIFY_COUNT_NAMES), names.all(|name| has_withheld && is_on_hand(name))]
         }
-        (None, ShopFormat::WooCommerce) => vec![among("stock")],
-        (None, ShopFormat::Wix) => vec![among("inventory")],
-        (None, ShopFormat::Etsy) => vec![among("quantity")],
-        (None, ShopFormat::Magento) => vec![among("qty"), among(COUNT_NAMES)],
-        (None, ShopFormat::Table) => {
+        ShopFormat::WooCommerce => vec![among("stock")],
+        ShopFormat::Wix => vec![among("inventory")],
+        ShopFormat::Etsy => vec![among("quantity")],
+        ShopFormat::Magento => vec![among("qty"), among(COUNT_NAMES)],
+        ShopFormat::Table => {
             // `stock` may be either of `available` and `on hand`, unless a column is subtracted.
             let is_count = |name: &str| {
                 is_among(name, COUNT_NAMES) && !is_on_hand(name)
@@ -226,7 +281,7 @@ fn find_count(
             [[among("unsold"), usual], others].concat()
         }
     };
-    let eastern = options.count_column.is_none().then(|| among(EASTERN_COUNT_NAMES));
+    let eastern = [among(EASTERN_COUNT_NAMES)];
     let columns = candidates.into_iter().chain(eastern).find(|columns| !columns.is_empty());
     names.only(&columns.unwrap_or_default(), "--count-column")
 }

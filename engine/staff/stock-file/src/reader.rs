@@ -2,7 +2,6 @@
 //! row keeps its product, so that the other rows of this product are left out with it.
 
 use std::collections::HashMap;
-use std::mem;
 
 use sluice_input::{find_rounded_ids, is_sum, quote};
 use sluice_protocol::ProductKey;
@@ -95,6 +94,7 @@ impl RecordReader<'_> {
             return Ok(());
         }
         let TableLayout { titles, shop, .. } = &mut self.records.layout;
+        shop.begin_row(row);
         self.title = titles.as_mut().and_then(|titles| titles.read(row, shop));
         let layout = &self.records.layout;
         if let Err(cause) = check_width(row, layout).and(row.value_of(layout.location)) {
@@ -102,7 +102,6 @@ impl RecordReader<'_> {
             return Ok(());
         }
         self.parts.add_row(row, layout);
-        let mut is_first = true;
         for index in 0..self.records.layout.counts.len() {
             let StockRecords { layout, locations, left_out, .. } = &mut self.records;
             let column = layout.counts[index];
@@ -115,13 +114,13 @@ impl RecordReader<'_> {
             match &locations.all[location].exclusion {
                 Some(_) if layout.has_location_headers => {}
                 Some(cause) => left_out.push(row.number, cause),
-                None => self.read_count(row, column, location, mem::take(&mut is_first)),
+                None => self.read_count(row, column, location),
             }
         }
         Ok(())
     }
 
-    fn read_count(&mut self, row: &TableRow<'_>, column: usize, location: usize, is_first: bool) {
+    fn read_count(&mut self, row: &TableRow<'_>, column: usize, location: usize) {
         let cell = row.text(column);
         let rule = match self.records.layout.shop.rule(row, cell) {
             Ok(_) if self.repeats_store_view(row, cell) => Ok(RowRule::Skip("another store view")),
@@ -134,7 +133,7 @@ impl RecordReader<'_> {
             }
             _ if row.is_hidden => Some(self.push(row, location, Err(HIDDEN.into()))),
             rule => {
-                let counted = rule.and_then(|rule| self.apply_rule(row, column, rule, is_first));
+                let counted = rule.and_then(|rule| self.apply_rule(row, column, rule));
                 Some(self.push(row, location, counted.map_err(Into::into)))
             }
         };
@@ -143,18 +142,15 @@ impl RecordReader<'_> {
         self.families.add(&layout.shop, row, [key, cell], record);
     }
 
-    /// With a column for each location, only `is_first` reads the side columns.
     fn apply_rule(
         &mut self,
         row: &TableRow<'_>,
         column: usize,
         rule: RowRule,
-        is_first: bool,
     ) -> Result<RowCount, String> {
         let cell = row.value(column)?;
         let layout = &mut self.records.layout;
-        let SideValues { withheld, stop } =
-            if is_first { layout.side.read(row, &layout.headers)? } else { SideValues::default() };
+        let SideValues { withheld, stop } = layout.side.read(row, &layout.headers)?;
         let stop = match stop {
             Some(reason) => Some(RowFault::from(reason)),
             None if rule == RowRule::OutOfStock => {
@@ -172,7 +168,12 @@ impl RecordReader<'_> {
             let count = count.or(Some(WrittenCount::Units(0)));
             return Ok(RowCount { count, note, ..RowCount::default() });
         }
+        let has_other_store = layout.shop.format == ShopFormat::Table
+            && layout.counts.iter().any(|other| !row.text(*other).is_empty());
         let (count, note) = match rule {
+            RowRule::Count if cell.is_empty() && has_other_store => {
+                (Some(WrittenCount::Units(0)), None)
+            }
             RowRule::Unlimited => {
                 (None, Some("the shop does not count this product, so it is unlimited"))
             }

@@ -26,6 +26,7 @@ pub(crate) enum ShopFormat {
     Magento,
     Etsy,
     Wix,
+    BigCommerce,
 }
 
 impl ShopFormat {
@@ -37,6 +38,7 @@ impl ShopFormat {
             Self::Magento => "magento",
             Self::Etsy => "etsy",
             Self::Wix => "wix",
+            Self::BigCommerce => "bigcommerce",
         }
     }
 }
@@ -66,6 +68,10 @@ pub(crate) struct ShopRules {
     pub(crate) store_view: Option<usize>,
     /// The columns by which the shop tells its products apart without SKUs.
     pub(crate) identity: Vec<usize>,
+    /// Square's `Sellable`, which is a yes or a no, and no count.
+    pub(crate) sellable: Option<usize>,
+    /// How BigCommerce counts the product whose rows are being read.
+    tracking: String,
     kind: Option<usize>,
     in_stock: Option<usize>,
     tracker: Option<usize>,
@@ -94,6 +100,12 @@ impl ShopRules {
             let identity = [vec![handle], options].concat();
             let kind = Some(kind);
             return Self { format: ShopFormat::Wix, parent: Some(handle), identity, kind, ..rules };
+        }
+        let by_id = find("productid").and(find("currentstocklevel"));
+        let older = find("productcodesku").or(by_id).and(find("itemtype"));
+        if let kind @ Some(_) = older.or(find("inventorytracking").and(find("item"))) {
+            let tracker = find("trackinventory inventorytracking");
+            return Self { format: ShopFormat::BigCommerce, kind, tracker, ..rules };
         }
         let tracker = find("variantinventorytracker inventorytracker");
         if let (Some(handle), Some(_)) =
@@ -128,14 +140,22 @@ impl ShopRules {
 
     /// The columns that the rules read.
     pub(crate) fn columns(&self) -> impl Iterator<Item = usize> {
-        [self.parent, self.store_view, self.in_stock].into_iter().flatten()
+        [self.parent, self.store_view, self.in_stock, self.sellable].into_iter().flatten()
+    }
+
+    /// Call it for each row. The variants of BigCommerce follow their product, and lack its terms.
+    pub(crate) fn begin_row(&mut self, row: &TableRow<'_>) {
+        if self.format == ShopFormat::BigCommerce && self.is_kind(row, "product") {
+            self.tracking = fold_name(row.text_of(self.tracker));
+        }
     }
 
     /// `cell` is the text of the count. An error says why the row is unclear.
     pub(crate) fn rule(&self, row: &TableRow<'_>, cell: &str) -> Result<RowRule, String> {
         match self.format {
             ShopFormat::Table if self.is_kind(row, "configurable") => Ok(RowRule::Skip(PARENT)),
-            ShopFormat::Table | ShopFormat::Etsy => Ok(RowRule::Count),
+            ShopFormat::Table | ShopFormat::Etsy => sellable_rule(row.value_of(self.sellable)?),
+            ShopFormat::BigCommerce => Ok(self.bigcommerce_rule(row, cell)),
             ShopFormat::Shopify => self.shopify_rule(row, cell),
             ShopFormat::WooCommerce => self.woocommerce_rule(row, cell),
             ShopFormat::Magento => self.magento_rule(row, cell),
@@ -232,6 +252,19 @@ impl ShopRules {
         })
     }
 
+    fn bigcommerce_rule(&self, row: &TableRow<'_>, cell: &str) -> RowRule {
+        let is_product = self.is_kind(row, "product");
+        match &self.tracking[..] {
+            _ if self.is_kind(row, "rule image video") => RowRule::Skip("a detail of a product"),
+            "byproduct" | "product" if !is_product => {
+                RowRule::Skip("a variant that shares the stock of its product: reserve that")
+            }
+            "byoption" | "variant" if is_product => RowRule::Skip(PARENT),
+            "none" if matches!(cell, "" | "0") => RowRule::Unlimited,
+            _ => RowRule::Count,
+        }
+    }
+
     fn wix_rule(&self, row: &TableRow<'_>, cell: &str) -> RowRule {
         match &fold_name(cell)[..] {
             _ if self.is_kind(row, "media") => RowRule::Skip("a picture of a product"),
@@ -239,6 +272,17 @@ impl ShopRules {
             "outofstock" => RowRule::OutOfStock,
             _ => RowRule::Count,
         }
+    }
+}
+
+fn sellable_rule(cell: &str) -> Result<RowRule, String> {
+    match read_status(cell).filter(|_| !cell.contains(char::is_numeric)) {
+        Some(false) => Ok(RowRule::OutOfStock),
+        None if !cell.is_empty() => Err(format!(
+            "`Sellable` is {}: write Y or N. If it has the counts, name it with --count-column",
+            quote(cell)
+        )),
+        _ => Ok(RowRule::Count),
     }
 }
 

@@ -73,7 +73,7 @@ impl SideColumns {
         let taken: BTreeSet<usize> = taken.chain(shop.columns()).collect();
         let for_sale = names.all(is_for_sale);
         let is_net = count.is_none_or(|column| for_sale.contains(&column));
-        let is_gross_wanted = options.count_column.is_some() && !for_sale.is_empty();
+        let is_gross_wanted = !options.count_columns.is_empty() && !for_sale.is_empty();
         let is_table = shop.format == ShopFormat::Table;
         let by_config = names.find("useconfigminqty");
         let mut side = Self { is_net, ..Self::default() };

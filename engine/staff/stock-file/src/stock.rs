@@ -27,8 +27,8 @@ const REMARKS_KEPT_MAX: usize = 1000;
 pub struct StockOptions {
     /// The columns whose cells, joined with `/`, name a product.
     pub key_columns: Vec<String>,
-    /// The column with the counts.
-    pub count_column: Option<String>,
+    /// The column with the counts, or one for each location.
+    pub count_columns: Vec<String>,
     /// Whether the products get their titles.
     pub reads_titles: bool,
     /// The column with these titles.
@@ -95,7 +95,7 @@ pub struct StockRow {
 #[derive(Clone, Debug)]
 #[non_exhaustive]
 pub struct StockFile {
-    /// `shopify`, `woocommerce`, `magento`, `etsy`, `wix`, or `table` for any other file.
+    /// `shopify`, `woocommerce`, `magento`, `etsy`, `wix`, `bigcommerce`, or else `table`.
     pub format: &'static str,
     /// The headers of the columns that name the products.
     pub key_columns: Vec<String>,

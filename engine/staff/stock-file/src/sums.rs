@@ -28,7 +28,7 @@ impl PartColumns {
     pub(crate) fn new(layout: &TableLayout, options: &StockOptions) -> Self {
         let mut pairs = Vec::new();
         if layout.shop.format == ShopFormat::Table
-            && options.count_column.is_none()
+            && options.count_columns.is_empty()
             && !layout.side.is_net
         {
             let unread = &layout.side.unread;

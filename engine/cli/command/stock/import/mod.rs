@@ -78,9 +78,10 @@ pub struct ProductImportArgs {
     /// Name the products by this column. Repeat the flag to join several with /
     #[arg(long, value_name = "HEADER")]
     key_column: Vec<String>,
-    /// Read the unsold units from this column. 'Qty#2' is the second one with that name
+    /// Read the unsold units from this column. 'Qty#2' is the second one with that name. Repeat the
+    /// flag to add up several stores
     #[arg(long, value_name = "HEADER")]
-    count_column: Option<String>,
+    count_column: Vec<String>,
     /// Read the locations from this column
     #[arg(long, value_name = "HEADER")]
     location_column: Option<String>,
@@ -170,7 +171,7 @@ impl ProductImportArgs {
         let path = self.file.clone();
         let mut options = StockOptions::default();
         options.key_columns.clone_from(&self.key_column);
-        options.count_column.clone_from(&self.count_column);
+        options.count_columns.clone_from(&self.count_column);
         options.location_column.clone_from(&self.location_column);
         options.locations.clone_from(&self.location);
         options.ignored_columns.clone_from(&self.ignore_column);

@@ -110,7 +110,7 @@ impl StockUpload {
         let bytes = BASE64_STANDARD.decode(self.base64).map_err(ConsoleError::invalid)?;
         let mut options = StockOptions::default();
         options.key_columns.extend(self.key_column.into_iter().chain(self.second_key_column));
-        options.count_column = self.count_column;
+        options.count_columns.extend(self.count_column);
         options.title_column = self.title_column;
         options.reads_titles = self.reads_titles;
         options.location_column = self.location_column;

@@ -3,7 +3,9 @@
 use std::ops::{Range, RangeInclusive};
 
 use sluice_client::{ProductKey, RateLimit, SaleName};
-use sluice_input::{NEW_NAME_RULE, is_usable_name, parse_rate, read_count, read_duration};
+use sluice_input::{
+    NEW_NAME_RULE, is_unprintable, is_usable_name, parse_rate, read_count, read_duration,
+};
 use sluice_protocol::limits::STOCK_MAX;
 use sluice_protocol::limits::{LINE_ABSENCE_MS_DEFAULT, LINE_ABSENCE_MS_MAX};
 use toml::{Spanned, Value};
@@ -49,7 +51,18 @@ impl FieldReader<'_> {
             };
             message = format!("this table has no key {}: {advice}", key.escape_debug());
         }
-        DropError::File { line: error.span().map(|span| self.line_of(&span)), message }
+        let line = error.span().map(|span| self.line_of(&span));
+        let stray = line.and_then(|line| explain_stray_mark(self.text.lines().nth(line - 1)?));
+        DropError::File { line, message: stray.unwrap_or(message) }
+    }
+
+    /// A list of texts, or a single one.
+    pub(crate) fn texts(&self, field: &FileField) -> Result<Vec<String>, DropError> {
+        let Some(list) = field else { return Ok(Vec::new()) };
+        let values =
+            list.get_ref().as_array().cloned().unwrap_or_else(|| vec![list.get_ref().clone()]);
+        let read = |value| self.value(&Spanned::new(list.span(), value), |it| Ok(it.to_owned()));
+        values.into_iter().map(read).collect()
     }
 
     /// Reads a value as text. Numbers and TOML's own dates are texts too.
@@ -151,6 +164,32 @@ impl FieldReader<'_> {
     fn line_of(&self, span: &Range<usize>) -> usize {
         self.text.bytes().take(span.start).filter(|byte| *byte == b'\n').count() + 1
     }
+}
+
+/// Finds what a word processor or a web page has put between the keys and the values of a line.
+fn explain_stray_mark(line: &str) -> Option<String> {
+    let mut open_quote = None;
+    let mut marks = line.trim_start_matches('\u{feff}').chars().zip(1..);
+    while let Some((mark, column)) = marks.next() {
+        match (open_quote, mark) {
+            (Some('"'), '\\') => _ = marks.next(),
+            (Some(open), _) => open_quote = open_quote.filter(|_| mark != open),
+            (None, '"' | '\'') => open_quote = Some(mark),
+            (None, '#') => break,
+            (None, '“' | '”' | '„' | '‘' | '’') => {
+                return Some(format!("{mark} is a typographic quote: replace it with \""));
+            }
+            (None, _) if !mark.is_ascii() && (mark.is_whitespace() || is_unprintable(mark)) => {
+                return Some(format!(
+                    "character {column} is a no-break space or another invisible mark (U+{:04X}): \
+                     delete it",
+                    u32::from(mark)
+                ));
+            }
+            _ => {}
+        }
+    }
+    None
 }
 
 pub(crate) fn parse_count<T: TryFrom<u64>>(

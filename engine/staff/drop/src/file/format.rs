@@ -36,6 +36,9 @@ pub(crate) struct DropFileTable {
     /// Repeats the drop, such as ["10:00-12:00", "14:00", "Fri 20:00-21:00"].
     #[schemars(with = "Option<Vec<String>>")]
     pub(crate) slots: FileField,
+    /// The dates and the slots that are left out, such as ["2027-11-26", "2027-11-27 10:00"].
+    #[schemars(with = "Option<Vec<String>>")]
+    pub(crate) skip: FileField,
     /// Whether the products also sell on their own terms. Only items that ask then get the deal.
     #[schemars(with = "Option<bool>")]
     pub(crate) usual_orders: FileField,
@@ -63,6 +66,9 @@ pub(crate) struct DropFileTable {
     /// The most units of one customer in each round, over all products.
     #[schemars(with = "Option<LimitSchema>")]
     pub(crate) limit: FileField,
+    /// The most units of one customer in all slots together, over all products.
+    #[schemars(with = "Option<LimitSchema>")]
+    pub(crate) limit_in_all_slots: FileField,
     /// Limits for each card, address or other key, by kind. The kind "user" is a limit for each
     /// customer that renews.
     #[serde(default)]
@@ -164,8 +170,9 @@ pub(crate) struct StockFileTable {
     /// The columns that name a product, if the header does not show them.
     #[serde(default)]
     pub(crate) key_columns: Vec<String>,
-    /// The column with the units, if the header does not show it.
-    pub(crate) count_column: Option<String>,
+    /// The column with the units, if the header does not show it. Those of a list are added up.
+    #[schemars(with = "Option<ColumnsSchema>")]
+    pub(crate) count_column: FileField,
     /// The column with the titles of a drop's products, if the header does not show it.
     pub(crate) title_column: Option<String>,
     /// The column with the locations.
@@ -280,6 +287,9 @@ pub(crate) struct KeyLimitTable {
     /// Whether the units of a forgotten customer go on counting for their key.
     #[schemars(with = "Option<bool>")]
     pub(crate) keep_count: FileField,
+    /// Whether it counts the orders of all slots of a drop together.
+    #[schemars(with = "Option<bool>")]
+    pub(crate) all_slots: FileField,
     /// When the limit starts afresh: "day", "week", or after a duration such as "6h".
     #[schemars(with = "Option<String>")]
     pub(crate) renews: FileField,
@@ -289,6 +299,18 @@ pub(crate) struct KeyLimitTable {
     /// The zone in which its days begin, if it is not that of the file.
     #[schemars(with = "Option<String>")]
     pub(crate) time_zone: FileField,
+}
+
+struct ColumnsSchema;
+
+impl JsonSchema for ColumnsSchema {
+    fn schema_name() -> Cow<'static, str> {
+        "Columns".into()
+    }
+
+    fn json_schema(_: &mut SchemaGenerator) -> Schema {
+        json_schema!({ "type": ["string", "array"], "items": { "type": "string" } })
+    }
 }
 
 /// Defines the schema of a value that is a whole number, or else has another schema.

@@ -22,9 +22,12 @@ use crate::error::DropError;
 use crate::presale::PresalePart;
 use crate::remarks::PlanSubject;
 use crate::rules::{DropRules, KeyRule, default_terms};
+use crate::skips::read_skips;
 use crate::slots::SlotPlan;
 use crate::values::{DAY_MS, WEEK_MS, format_span};
 use crate::wanted::{WantedDrop, WantedProduct};
+
+const LASTING_KEY: &str = "limit_in_all_slots";
 
 /// Reads the text of a file. It may name no stock file, so a server can take it from a browser.
 ///
@@ -74,7 +77,7 @@ impl FieldReader<'_> {
         let keep_ms = self.span(&file.keep_results, 0..=RETURN_PERIOD_MS_MAX)?;
         Ok(DropRules {
             added: self.added_terms(file)?,
-            added_calendar: AddedCalendar::default(),
+            added_calendar: self.added_calendar(file)?,
             zone: self.zone.clone().unwrap_or_default().name().to_owned(),
             opens_ms,
             closes_ms,
@@ -90,6 +93,34 @@ impl FieldReader<'_> {
         })
     }
 
+    fn added_calendar(&self, file: &DropFileTable) -> Result<AddedCalendar, DropError> {
+        let mut added = default_terms().calendar.added;
+        let Some(at) = &file.skip else { return Ok(added) };
+        let texts = self.texts(&file.skip)?;
+        if file.slots.is_none() && !texts.is_empty() {
+            return Err(self.error(at, "only a drop with `slots` can skip some"));
+        }
+        added.skipped_ms =
+            read_skips(&texts, self.zone.as_ref()).map_err(|why| self.error(at, why))?;
+        Ok(added)
+    }
+
+    fn kinds_in_all_slots(&self, file: &DropFileTable) -> Result<Vec<u64>, DropError> {
+        let mut kinds = Vec::new();
+        for ((name, table), rule) in
+            file.key_limits.iter().zip(self.key_rules(&file.key_limits, LASTING_KEY)?.values())
+        {
+            if self.flag(&table.all_slots)? == Some(true) {
+                if rule.renewal.is_some() {
+                    let why = "a limit that renews counts all slots of its period: omit all_slots";
+                    return Err(self.error(name, why));
+                }
+                kinds.push(rule.kind.to_bits());
+            }
+        }
+        Ok(kinds)
+    }
+
     fn added_terms(&self, file: &DropFileTable) -> Result<AddedTerms, DropError> {
         // 0 is refused, because the ledger would take it for no key, and still extend the hold.
         let hold = |field, ms_max: u32| self.span(field, 1..=ms_max.into());
@@ -97,6 +128,9 @@ impl FieldReader<'_> {
         added.payment_hold_ms = hold(&file.payment_hold, PAYMENT_HOLD_MS_MAX)?.unwrap_or(0);
         added.slow_payment_hold_ms = hold(&file.slow_payment_hold, HOLD_AGE_MS_MAX)?.unwrap_or(0);
         added.title = self.field(&file.title, parse_title)?.unwrap_or_default();
+        added.limit_in_all_slots =
+            self.limit(&file.limit_in_all_slots, SALE_USER_LIMIT_MAX)?.unwrap_or(0);
+        added.kinds_in_all_slots = self.kinds_in_all_slots(file)?;
         added.has_usual_orders = self.flag(&file.usual_orders)?.unwrap_or(false);
         added.keeps_back = self.flag(&file.keep_back)?.unwrap_or(false);
         let quota = self.field(&file.quota, parse_shared_quota)?.flatten();
@@ -138,7 +172,7 @@ impl FieldReader<'_> {
 
     /// With the zone of a place, `1d` and `7d` are its days and weeks.
     fn key_limits(&self, file: &DropFileTable) -> Result<BTreeMap<String, KeyRule>, DropError> {
-        let mut rules = self.key_rules(&file.key_limits)?;
+        let mut rules = self.key_rules(&file.key_limits, LASTING_KEY)?;
         for (table, rule) in file.key_limits.values().zip(rules.values_mut()) {
             if let Some(renewal) = &mut rule.renewal
                 && [DAY_MS, WEEK_MS].contains(&renewal.period_ms)

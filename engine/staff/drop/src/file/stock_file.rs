@@ -1,5 +1,6 @@
 //! Reads the stock file that a file names.
 
+use std::cmp::Reverse;
 use std::path::Path;
 
 use sluice_client::ProductKey;
@@ -14,7 +15,7 @@ use crate::error::DropError;
 use crate::remarks::PlanSubject;
 use crate::stock_remarks::StockRemarks;
 
-/// An error names this many rows of a stock file.
+/// An error or a note names this many rows of a stock file, and a plan this many causes.
 const ROWS_NAMED_MAX: usize = 10;
 
 /// The keys of `[stock_file]` for the flags that the reader of stock files advises.
@@ -47,11 +48,7 @@ impl FieldReader<'_> {
         let folder = folder.ok_or_else(|| self.error(&table.path, "upload the file instead"))?;
         let mut file = self.stock_file(table, folder)?;
         file.keep_unformatted(|key: &ProductKey| named.contains_key(key.to_string().as_str()));
-        let mut notes = file.file_notes;
-        notes.extend(file.notes.first.iter().map(|(row, note)| format!("row {row}: {note}")));
-        for (cause, rows) in &file.unclear_rows.groups {
-            notes.extend(rows.iter().map(|row| format!("row {row} is left out: {cause}")));
-        }
+        let notes = summarise(&file);
         let rows = file.products.iter();
         let formatted =
             rows.clone().filter_map(|it| Some([it.product.clone(), it.unformatted.clone()?]));
@@ -74,7 +71,7 @@ impl FieldReader<'_> {
         options.key_columns.clone_from(&table.key_columns);
         options.reads_titles = true;
         options.title_column.clone_from(&table.title_column);
-        options.count_column.clone_from(&table.count_column);
+        options.count_columns = self.texts(&table.count_column)?;
         options.location_column.clone_from(&table.location_column);
         options.locations.clone_from(&table.locations);
         options.ignored_columns.clone_from(&table.ignored_columns);
@@ -98,8 +95,40 @@ impl FieldReader<'_> {
                     format!("correct its unclear rows ({}):{rows}{ways}", unclear.rows.count)
                 }
             };
-            let cause = KEYS_OF_FLAGS.iter().fold(cause, |it, (flag, key)| it.replace(flag, key));
+            let cause = with_keys(cause);
             self.error(&table.path, format!("{}: {cause}", path.display()))
         })
     }
+}
+
+fn with_keys(advice: String) -> String {
+    KEYS_OF_FLAGS.iter().fold(advice, |it, (flag, key)| it.replace(flag, key))
+}
+
+/// The notes for a plan. They are few, however long the file is.
+fn summarise(file: &StockFile) -> Vec<String> {
+    let mut notes = file.file_notes.clone();
+    let of_rows = file.notes.first.iter().take(ROWS_NAMED_MAX);
+    notes.extend(of_rows.map(|(row, note)| format!("row {row}: {note}")));
+    if file.notes.count > ROWS_NAMED_MAX as u64 {
+        notes.push(format!("has {} such notes in all", file.notes.count));
+    }
+    let mut groups = Vec::from_iter(&file.unclear_rows.groups);
+    groups.sort_by_key(|(_, rows)| Reverse(rows.len()));
+    for (cause, rows) in groups.into_iter().take(ROWS_NAMED_MAX) {
+        let named = Vec::from_iter(rows.iter().take(ROWS_NAMED_MAX).map(u32::to_string)).join(", ");
+        notes.push(match rows.len() {
+            1 => format!("row {named} is left out: {cause}"),
+            ..=ROWS_NAMED_MAX => format!("rows {named} are left out: {cause}"),
+            count => format!("{count} rows are left out ({named}, …): {cause}"),
+        });
+    }
+    if file.unclear_rows.count() > ROWS_NAMED_MAX {
+        notes.push(format!(
+            "{} rows are left out in all. `sluice product import` lists them with --dry-run and \
+             --json",
+            file.unclear_rows.count()
+        ));
+    }
+    notes.into_iter().map(with_keys).collect()
 }

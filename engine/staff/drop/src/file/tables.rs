@@ -16,10 +16,11 @@ use crate::rules::KeyRule;
 use crate::values::{ShopZone, format_span, nearest};
 
 impl FieldReader<'_> {
-    /// By the names of their tables.
+    /// By the names of their tables. `lasting_key` is that of a user's limit that never renews.
     pub(crate) fn key_rules(
         &self,
         tables: &FileMap<KeyLimitTable>,
+        lasting_key: &str,
     ) -> Result<BTreeMap<String, KeyRule>, DropError> {
         let mut rules = BTreeMap::new();
         for (name, table) in tables {
@@ -37,7 +38,9 @@ impl FieldReader<'_> {
                 renewal: self.field(&table.renews, read)?,
             };
             if rule.kind == KeyKind::USER && rule.renewal.is_none() {
-                let advice = "this limit needs `renews`. For a lasting one, use `limit` at the top";
+                let advice = format!(
+                    "this limit needs `renews`. For a lasting one, use `{lasting_key}` at the top"
+                );
                 return Err(self.error(name, advice));
             }
             if rule.units == 0 {

@@ -8,6 +8,7 @@ use super::writer::{FileWriter, key_text};
 use crate::catalogue::{CatalogueProduct, DropCatalogue};
 use crate::presale::PresalePart;
 use crate::rules::default_terms;
+use crate::skips::skip_texts;
 use crate::values::format_span;
 
 /// The text of a file that changes nothing when it is applied.
@@ -25,11 +26,14 @@ pub fn write_drop_file(catalogue: &DropCatalogue) -> String {
         file.time("closes", rules.closes_ms);
     }
     file.plain("slots", rules.slots.map(|slots| Value::from(slots.texts())));
+    let skips = skip_texts(&rules.added_calendar.skipped_ms, file.zone);
+    file.plain("skip", (!skips.is_empty()).then(|| Value::from(skips)));
     file.plain("usual_orders", rules.added.has_usual_orders.then_some(true));
     file.plain("keep_back", rules.added.keeps_back.then_some(true));
     file.number("quota", rules.added.shared_quota);
     file.presale(PresalePart::of_drop(&rules.added));
     file.number("limit", rules.limit.into());
+    file.number("limit_in_all_slots", rules.added.limit_in_all_slots.into());
     file.number("unpaid_holds", rules.unpaid_holds.into());
     file.span("payment_hold", rules.added.payment_hold_ms.into());
     file.span("slow_payment_hold", rules.added.slow_payment_hold_ms.into());
@@ -39,7 +43,10 @@ pub fn write_drop_file(catalogue: &DropCatalogue) -> String {
     if rules.keep_ms != default_terms().keep_ms {
         file.text("keep_results", Some(&format_span(rules.keep_ms)));
     }
-    rules.key_limits.values().for_each(|rule| file.key_limit(rule));
+    for rule in rules.key_limits.values() {
+        file.key_limit(rule);
+        file.plain("all_slots", rule.counts_all_slots(&rules.added).then_some(true));
+    }
     if let Some(room) = &rules.room {
         file.room_terms(room);
     }

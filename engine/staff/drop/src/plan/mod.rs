@@ -1,13 +1,14 @@
 //! Turns a file into one change of a drop, and makes it.
 //!
 //! - `merge`: decides one setting from the file, the memo and the ledger, and says so
-//! - `terms`, `products`: do this for each setting
+//! - `terms`, `slots`, `products`: do this for each setting
 //! - `stock`: totals and counts, which belong to the product and so need more care
 //! - `ended`: what has ended stays as it was
 
 mod ended;
 mod merge;
 mod products;
+mod slots;
 mod stock;
 mod terms;
 

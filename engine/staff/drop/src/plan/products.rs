@@ -271,7 +271,12 @@ impl SettingMerge<'_> {
                 file: &wanted.contains[..],
                 ledger: &product.contains[..],
             };
+            let had_parts = !product.contains.is_empty();
             product.contains = self.setting("contains", sides, part_words).to_vec();
+            if had_parts && product.contains.is_empty() && product.stock.is_none() {
+                let text = "has no stock of its own, so only a quota limits it from now on";
+                self.plan.warnings.push(self.subject.remark(text));
+            }
         }
         let said = Some(said.is_some_and(|said| said.is_capacity));
         let sides = MergeSides { said, file: wanted.is_capacity, ledger: product.is_capacity };

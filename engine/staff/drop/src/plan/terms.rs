@@ -46,7 +46,9 @@ impl DropPlan {
             file.room = ledger.room;
             memo.room = said_room;
         }
-        let rules = self.merge_rules(MergeSides { said, file: &file, ledger: &ledger });
+        let sides = MergeSides { said, file: &file, ledger: &ledger };
+        let mut rules = self.merge_rules(sides);
+        self.merge_across_slots(sides, &mut rules);
         match rules.terms(self.after.presale_ms(), &self.before.terms, now_ms) {
             Ok(terms) => self.after.terms = terms,
             Err(why) => self.obstacles.push(PlanSubject::Drop.remark(why)),
@@ -54,6 +56,7 @@ impl DropPlan {
         self.describe_instants(&ledger, &rules);
         self.plan_moved_slot();
         self.check_schedule();
+        self.check_across_slots();
         self.change.terms = self.after.terms.clone();
         memo
     }
@@ -179,7 +182,10 @@ impl DropPlan {
         let calendar = &self.after.terms.calendar;
         let Some(moved) = calendar.moved.filter(|it| it.closes_ms > now_ms) else { return };
         let regular = DropCalendar { moved: None, ..calendar.clone() };
-        if self.options.is_by_staff || regular.round_at(moved.slot_ms) == Some(moved) {
+        if self.options.is_by_staff
+            || regular.round_at(moved.slot_ms) == Some(moved)
+            || calendar.end_of_skip(moved.slot_ms).is_some()
+        {
             return;
         }
         let zone = self.zone.clone();

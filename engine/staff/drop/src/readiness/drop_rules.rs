@@ -176,7 +176,7 @@ fn allows_several(drop: &DropCatalogue) -> bool {
     let offers = || drop.offers().filter(|(product, _)| !product.is_capacity).map(|(_, it)| it);
     let has_several = offers().count() > 1
         || offers().any(|it| it.limit != 1 || it.tiers.values().any(|tier| tier.limit > 1));
-    drop.terms.limit != 1 && has_several
+    drop.terms.limit != 1 && drop.terms.added.limit_in_all_slots != 1 && has_several
 }
 
 /// When the value appears that the present draw lacks.

@@ -68,6 +68,8 @@ impl DropCatalogue {
     /// Whether it has a limit over all products that no buyer can avoid.
     fn has_limit(&self) -> bool {
         let mut key_limits = self.terms.key_limits.iter();
-        self.terms.limit > 0 || key_limits.any(|it| it.kind == KeyKind::USER || it.is_required())
+        self.terms.limit > 0
+            || self.terms.added.limit_in_all_slots > 0
+            || key_limits.any(|it| it.kind == KeyKind::USER || it.is_required())
     }
 }

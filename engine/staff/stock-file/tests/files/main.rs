@@ -28,7 +28,7 @@ fn try_read(bytes: impl AsRef<[u8]>, flags: &str) -> Result<StockFile, StockFile
         let value = value.to_owned();
         match flag {
             "key" => options.key_columns.push(value),
-            "count" => options.count_column = Some(value),
+            "count" => options.count_columns.push(value),
             "locations" => options.location_column = Some(value),
             "location" => options.locations.push(value),
             "ignore" => options.ignored_columns.push(value),

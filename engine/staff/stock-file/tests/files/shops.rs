@@ -172,3 +172,32 @@ fn a_description_does_not_move_another_value_into_the_count() {
     assert_eq!(read(format!("{header}\nA,\"a, \\\"b\\\" c, d\",9,1,1,,"), ""), "A=1");
     assert_unclear(format!("{header}\nA,a, b,9,1,1,,"), "", &[(2, "more cells than the header")]);
 }
+
+#[test]
+fn bigcommerce_counts_a_product_or_the_variants_below_it() {
+    let kites = "Item Type,Product ID,Product Name,Product Code/SKU,Current Stock Level\n\
+        Product,71,Kite,KITE,7\n  SKU,901,Red,KITE-R,3\n  SKU,902,Blue,KITE-B,4\n\
+        Rule,5,Blue,KITE-B,\nProduct,72,Line,LINE,2\n";
+    for flags in ["", "count=Current Stock Level"] {
+        assert_eq!(read(kites, flags), "KITE-R=3 KITE-B=4 LINE=2");
+    }
+    assert_eq!(read(kites, "key=Product ID"), "901=3 902=4 72=2");
+    let tracked = "Item,SKU,Inventory Tracking,Current Stock\nProduct,A,product,7\nVariant,A1,,0\n\
+        Image,,,\nProduct,,variant,9\nVariant,B1,,2\nProduct,C,none,0\n";
+    assert_eq!(read(tracked, ""), "A=7 B1=2 C=unlimited");
+}
+
+#[test]
+fn the_columns_of_several_stores_are_added_up() {
+    let header = "SKU,Sellable,Current Quantity North,Current Quantity South";
+    let square = format!("{header}\nKITE-R,,3,5\nKITE-B,Y,,4\nCLOTH,N,1,2\n");
+    assert_eq!(read(&square, ""), "KITE-R=8 KITE-B=4 CLOTH=0");
+    assert_eq!(read(&square, "location=Current Quantity North"), "KITE-R=3 KITE-B=0 CLOTH=0");
+    let unclear = format!("{header}\nA,1,3,5\nB,,,\n");
+    assert_unclear(unclear, "", &[(2, "--count-column"), (3, "is missing")]);
+
+    let both = "count=North;count=South;count=north";
+    assert_eq!(read("SKU,North,South,Active\nA,3,5,yes\nB,1,2,no\n", both), "A=8 B=0");
+    assert_refused("SKU,North\nA,3\n", both, "no header has a column for counts");
+    assert_refused("SKU,North,South,Reserved\nA,3,5,4\n", both, "cannot apply to several");
+}

@@ -56,7 +56,10 @@ pub(crate) fn read_sale(text: &str, folder: Option<&Path>) -> Result<WantedSale,
 
 impl FieldReader<'_> {
     fn sale_key_limits(&self, file: &SaleFileTable) -> Result<Vec<KeyLimit>, DropError> {
-        let rules = self.key_rules(&file.key_limits)?;
+        if let Some(at) = file.key_limits.values().find_map(|table| table.all_slots.as_ref()) {
+            return Err(self.error(at, "only a drop has slots: remove this key"));
+        }
+        let rules = self.key_rules(&file.key_limits, "limit")?;
         let limit = |(name, rule): (_, &KeyRule)| {
             rule.limit(None, machine_ms()).map_err(|why| self.error(name, why))
         };
@@ -64,7 +67,8 @@ impl FieldReader<'_> {
     }
 
     fn misleading_values(&self, file: &SaleFileTable) -> Result<Vec<PlanRemark>, DropError> {
-        let mut all = self.zoneless_limits(&file.key_limits, &self.key_rules(&file.key_limits)?)?;
+        let mut all =
+            self.zoneless_limits(&file.key_limits, &self.key_rules(&file.key_limits, "limit")?)?;
         let products = file.products.values().chain([&file.each_product]);
         let limits =
             products.flat_map(|it| it.tiers.values().map(|it| &it.limit).chain([&it.limit]));
