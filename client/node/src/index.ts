@@ -14,6 +14,7 @@ export type {
   Availability,
   Ban,
   Beacon,
+  DealOffer,
   Draw,
   DropResults,
   DropState,

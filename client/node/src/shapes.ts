@@ -12,8 +12,13 @@ export const SHAPES: Record<string, Record<string, string | ((text: string) => u
     sequence: BigInt, deadline_ms: Number, returnable: BigInt, returned: BigInt, slot_ms: Number,
     ended_ms: Number, product_number: BigInt,
   },
+  DealOffer: {
+    slot_ms: Number, left: BigInt, held: BigInt, quota: BigInt, opens_ms: Number, closes_ms: Number,
+    next_slot_ms: Number,
+  },
   Availability: {
     available: BigInt, for_public: BigInt, held: BigInt, opens_ms: Number, closes_ms: Number,
+    deal: "DealOffer",
   },
   Product: {
     stock: BigInt, free: BigInt, held: BigInt, sold: BigInt, opens_ms: Number, closes_ms: Number,

@@ -145,6 +145,40 @@ export interface Reservation {
   readonly status: Status;
 }
 
+/** The running or next deal of a product. */
+export interface DealOffer {
+  /** The drop that offers it. */
+  readonly drop: string;
+  /** The regular start of its time slot. */
+  readonly slotMs?: number;
+  /** The free units that its quotas and the stock allow. 2^40 if nothing limits them. */
+  readonly left: bigint;
+  /** The units that can still become free, such as those in holds. */
+  readonly held: bigint;
+  /** The quota of the product, or that of the whole drop if it is lower. */
+  readonly quota?: bigint;
+  /** The most units for one user. */
+  readonly limit?: number;
+  /** When it opens, if it is scheduled. */
+  readonly opensMs?: number;
+  /** When it closes. */
+  readonly closesMs?: number;
+  /** The opening of the first slot that has not opened yet. */
+  readonly nextSlotMs?: number;
+  /** Whether it is within its times, and not paused. It can still be sold out. */
+  readonly open: boolean;
+  /** Whether staff have paused it. */
+  readonly paused: boolean;
+  /** Whether the product also sells on its own terms, so that an item must ask for the deal. */
+  readonly usualOrders: boolean;
+  /** Whether a hold needs a ticket for it. */
+  readonly needsTicket: boolean;
+  /** The drop, if its waiting room gives these tickets. */
+  readonly room?: string;
+  /** How long a turn lasts, if this room gives turns. */
+  readonly turnMs?: number;
+}
+
 /** The units and the terms that a new order of a product meets. */
 export interface Availability {
   /** The free units that its quota and its draws allow. 2^40 if nothing limits them. */
@@ -173,6 +207,8 @@ export interface Availability {
   readonly room?: string;
   /** How long a turn lasts, if this room gives turns. */
   readonly turnMs?: number;
+  /** What an item meets that asks for the deal, if one runs or is still to come. */
+  readonly deal?: DealOffer;
 }
 
 /** The stock and the terms of a product. */
@@ -614,6 +650,8 @@ export interface Event {
   readonly payment?: string;
   /** Why this payment has bought nothing. Give the money back. */
   readonly refund?: string;
+  /** Why staff have placed the order past the rules for buyers. Sluice knows no payment for it. */
+  readonly staffReason?: string;
   /** The failed deliveries of the event. */
   readonly attempts: number;
   /** Whether this is a dead letter that is delivered again. */
@@ -654,6 +692,8 @@ export interface FailedItem {
   readonly returnable?: bigint;
   /** The product that lacks the units or has the limit, if this item draws on it. */
   readonly drawnProduct?: string;
+  /** What has too few units for a purchase, such as `stock`, `quota` or `kept`. */
+  readonly binds?: string;
 }
 
 /** A yes or a no. */
@@ -852,6 +892,8 @@ export interface Answer {
   readonly reference?: string;
   /** The provider's id of the payment. */
   readonly payment?: string;
+  /** Why staff have placed the order past the rules for buyers. */
+  readonly staffReason?: string;
   /** Until when the cart can grow without a further ticket. */
   readonly turnEndsMs?: number;
   /** The drop whose waiting room can give the ticket that a purchase lacks. */

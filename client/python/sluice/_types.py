@@ -159,6 +159,42 @@ class Reservation(Record):
 
 
 @dataclass(frozen=True, kw_only=True, repr=False)
+class DealOffer(Record):
+    """The running or next deal of a product."""
+
+    drop: str = ""
+    """The drop that offers it."""
+    slot_ms: int | None = None
+    """The regular start of its time slot."""
+    left: int = 0
+    """The free units that its quotas and the stock allow. 2^40 if nothing limits them."""
+    held: int = 0
+    """The units that can still become free, such as those in holds."""
+    quota: int | None = None
+    """The quota of the product, or that of the whole drop if it is lower."""
+    limit: int | None = None
+    """The most units for one user."""
+    opens_ms: int | None = None
+    """When it opens, if it is scheduled."""
+    closes_ms: int | None = None
+    """When it closes."""
+    next_slot_ms: int | None = None
+    """The opening of the first slot that has not opened yet."""
+    open: bool = False
+    """Whether it is within its times, and not paused. It can still be sold out."""
+    paused: bool = False
+    """Whether staff have paused it."""
+    usual_orders: bool = False
+    """Whether the product also sells on its own terms, so that an item must ask for the deal."""
+    needs_ticket: bool = False
+    """Whether a hold needs a ticket for it."""
+    room: str | None = None
+    """The drop, if its waiting room gives these tickets."""
+    turn_ms: int | None = None
+    """How long a turn lasts, if this room gives turns."""
+
+
+@dataclass(frozen=True, kw_only=True, repr=False)
 class Availability(Record):
     """The units and the terms that a new order of a product meets."""
 
@@ -188,6 +224,8 @@ class Availability(Record):
     """The drop, if it sells through a waiting room. Only `available` has it."""
     turn_ms: int | None = None
     """How long a turn lasts, if this room gives turns."""
+    deal: DealOffer | None = None
+    """What an item meets that asks for the deal, if one runs or is still to come."""
 
 
 @dataclass(frozen=True, kw_only=True, repr=False)
@@ -660,6 +698,8 @@ class Event(Record):
     """The provider's id of the payment."""
     refund: str | None = None
     """Why this payment has bought nothing. Give the money back."""
+    staff_reason: str | None = None
+    """Why staff have placed the order past the rules for buyers. Sluice knows no payment for it."""
     attempts: int
     """The failed deliveries of the event."""
     redriven: bool
@@ -706,6 +746,8 @@ class FailedItem(Record):
     """The sold units that can still come back."""
     drawn_product: str | None = None
     """The product that lacks the units or has the limit, if this item draws on it."""
+    binds: str | None = None
+    """What has too few units for a purchase, such as `stock`, `quota` or `kept`."""
 
 
 @dataclass(frozen=True, kw_only=True, repr=False)
@@ -907,6 +949,8 @@ class Answer(Record):
     """What a payment for this hold must name. In a sold order, what its payment has named."""
     payment: str | None = None
     """The provider's id of the payment."""
+    staff_reason: str | None = None
+    """Why staff have placed the order past the rules for buyers."""
     turn_ends_ms: int | None = None
     """Until when the cart can grow without a further ticket."""
     room: str | None = None

@@ -314,6 +314,9 @@ public final class Answer extends View {
     /** The provider's id of the payment. */
     public String payment() { return text("payment"); }
 
+    /** Why staff have placed the order past the rules for buyers. */
+    public String staffReason() { return text("staff_reason"); }
+
     /** Until when the cart can grow without a further ticket. */
     public Long turnEndsMs() { return number("turn_ends_ms"); }
 
@@ -506,6 +509,7 @@ public final class Answer extends View {
         public Builder trial(boolean value) { return set("trial", value); }
         public Builder reference(String value) { return set("reference", value); }
         public Builder payment(String value) { return set("payment", value); }
+        public Builder staffReason(String value) { return set("staff_reason", value); }
         public Builder turnEndsMs(long value) {
             return set("turn_ends_ms", Long.toUnsignedString(value));
         }

@@ -58,6 +58,9 @@ public final class Availability extends View {
     /** How long a turn lasts, if this room gives turns. */
     public Long turnMs() { return number("turn_ms"); }
 
+    /** What an item meets that asks for the deal, if one runs or is still to come. */
+    public DealOffer deal() { return record("deal", DealOffer::new); }
+
     /** Starts a value of this class, for an option or for a test. */
     public static Builder builder() {
         return new Builder();
@@ -94,5 +97,6 @@ public final class Availability extends View {
         public Builder sale(String value) { return set("sale", value); }
         public Builder room(String value) { return set("room", value); }
         public Builder turnMs(long value) { return set("turn_ms", value); }
+        public Builder deal(DealOffer value) { return set("deal", value); }
     }
 }

@@ -143,6 +143,11 @@ public final class Event extends View {
     /** Why this payment has bought nothing. Give the money back. */
     public String refund() { return text("refund"); }
 
+    /**
+     * Why staff have placed the order past the rules for buyers. Sluice knows no payment for it.
+     */
+    public String staffReason() { return text("staff_reason"); }
+
     /** The failed deliveries of the event. */
     public long attempts() { return numberOrZero("attempts"); }
 
@@ -215,6 +220,7 @@ public final class Event extends View {
         public Builder reference(String value) { return set("reference", value); }
         public Builder payment(String value) { return set("payment", value); }
         public Builder refund(String value) { return set("refund", value); }
+        public Builder staffReason(String value) { return set("staff_reason", value); }
         public Builder attempts(long value) { return set("attempts", value); }
         public Builder redriven(boolean value) { return set("redriven", value); }
     }

@@ -30,6 +30,11 @@ public final class FailedItem extends View {
     /** The product that lacks the units or has the limit, if this item draws on it. */
     public String drawnProduct() { return text("drawn_product"); }
 
+    /**
+     * What has too few units for a purchase, such as {@code stock}, {@code quota} or {@code kept}.
+     */
+    public String binds() { return text("binds"); }
+
     /** Starts a value of this class, for an option or for a test. */
     public static Builder builder() {
         return new Builder();
@@ -58,5 +63,6 @@ public final class FailedItem extends View {
             return set("returnable", Long.toUnsignedString(value));
         }
         public Builder drawnProduct(String value) { return set("drawn_product", value); }
+        public Builder binds(String value) { return set("binds", value); }
     }
 }
