@@ -90,8 +90,15 @@ export interface ExchangeOptions extends CallOptions {
   writeOff?: boolean | undefined;
   /** Whether the new items may be of a sale that has closed. */
   afterClosing?: boolean | undefined;
+  /** Why staff pass the waiting room, the times, the quota and the limits, in up to 200 bytes. */
+  staffReason?: string | undefined;
   /** Hashes of a card or an address, with one of each kind. */
   keys?: readonly string[] | undefined;
+}
+
+export interface StaffOrderOptions extends CallOptions {
+  /** Your own id. Default: a new one. */
+  id?: string | undefined;
 }
 
 export interface TransferOptions extends CallOptions {
@@ -481,6 +488,17 @@ export abstract class Calls {
    */
   exchange(order: string, newItems: readonly Item[], options?: ExchangeOptions): Promise<Answer> {
     return this.call(routes.EXCHANGE, { order, newItems }, options);
+  }
+
+  /**
+   * Sell units past the waiting room, the times, the quota and the limits.
+   * @param user The number of the user, or a name of up to 128 bytes.
+   * @param items What the customer gets.
+   * @param staffReason Why staff pass the waiting room, the times, the quota and the limits, in up
+   * to 200 bytes.
+   */
+  staffOrder(user: Name, items: readonly Item[], staffReason: string, options?: StaffOrderOptions): Promise<Answer> {
+    return this.call(routes.STAFF_ORDER, { user, items, staffReason }, options);
   }
 
   /**

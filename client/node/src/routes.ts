@@ -74,6 +74,10 @@ export const EXCHANGE: Route = {
   operation: "exchange", method: "POST", path: "/v1/exchanges", lane: "alone", takesId: true,
   query: [], waitMs: 0, isView: false,
 };
+export const STAFF_ORDER: Route = {
+  operation: "staffOrder", method: "POST", path: "/v1/staff-orders", lane: "alone", takesId: true,
+  query: [], waitMs: 0, isView: false,
+};
 export const TRANSFER: Route = {
   operation: "transfer", method: "POST", path: "/v1/transfers", lane: "alone", takesId: true,
   query: [], waitMs: 0, isView: false,

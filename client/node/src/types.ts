@@ -76,6 +76,8 @@ export interface Order {
   readonly reference?: string;
   /** The provider's id of the payment. */
   readonly payment?: string;
+  /** Why staff have placed the order past the rules for buyers. */
+  readonly staffReason?: string;
 }
 
 /** A reservation in a list. */
@@ -138,6 +140,8 @@ export interface Reservation {
   readonly reference?: string;
   /** The provider's id of the payment. */
   readonly payment?: string;
+  /** Why staff have placed the order past the rules for buyers. */
+  readonly staffReason?: string;
   /** When its hold has ended. 0 = not yet. */
   readonly endedMs: number;
   /** The number that the ledger has given to a product with a name. */

@@ -271,6 +271,7 @@ class Calls(ABC, Generic[Result]):
         user: str | int | None = None,
         write_off: bool | None = None,
         after_closing: bool | None = None,
+        staff_reason: str | None = None,
         keys: Iterable[str] | None = None,
         timeout: float | None = None,
         traceparent: str | None = None,
@@ -284,13 +285,39 @@ class Calls(ABC, Generic[Result]):
         :param user: The buyer. The exchange fails if the order belongs to somebody else.
         :param write_off: Whether the old units leave the stock, instead of being sold again.
         :param after_closing: Whether the new items may be of a sale that has closed.
+        :param staff_reason: Why staff pass the waiting room, the times, the quota and the limits,
+        in up to 200 bytes.
         :param keys: Hashes of a card or an address, with one of each kind.
         """
         fields: Fields = {
             "order": order, "new_items": new_items, "id": id, "items": items, "user": user,
-            "write_off": write_off, "after_closing": after_closing, "keys": keys,
+            "write_off": write_off, "after_closing": after_closing, "staff_reason": staff_reason,
+            "keys": keys,
         }
         return self._call(routes.EXCHANGE, fields, timeout, traceparent)
+
+    def staff_order(
+        self,
+        user: str | int,
+        items: Items,
+        staff_reason: str,
+        *,
+        id: str | None = None,
+        timeout: float | None = None,
+        traceparent: str | None = None,
+    ) -> Result:
+        """Sell units past the waiting room, the times, the quota and the limits.
+
+        :param user: The number of the user, or a name of up to 128 bytes.
+        :param items: What the customer gets.
+        :param staff_reason: Why staff pass the waiting room, the times, the quota and the limits,
+        in up to 200 bytes.
+        :param id: Your own id. Default: a new one.
+        """
+        fields: Fields = {
+            "user": user, "items": items, "staff_reason": staff_reason, "id": id,
+        }
+        return self._call(routes.STAFF_ORDER, fields, timeout, traceparent)
 
     def transfer(
         self,

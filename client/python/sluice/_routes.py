@@ -56,6 +56,9 @@ MOVE_HOLD = Route(
 EXCHANGE = Route(
     "exchange", "POST", "/v1/exchanges", "alone", takes_id=True
 )
+STAFF_ORDER = Route(
+    "staffOrder", "POST", "/v1/staff-orders", "alone", takes_id=True
+)
 TRANSFER = Route(
     "transfer", "POST", "/v1/transfers", "alone", takes_id=True
 )

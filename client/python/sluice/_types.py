@@ -86,6 +86,8 @@ class Order(Record):
     """What a payment for this hold must name. In a sold order, what its payment has named."""
     payment: str | None = None
     """The provider's id of the payment."""
+    staff_reason: str | None = None
+    """Why staff have placed the order past the rules for buyers."""
 
 
 @dataclass(frozen=True, kw_only=True, repr=False)
@@ -151,6 +153,8 @@ class Reservation(Record):
     """What a payment for this hold must name. In a sold order, what its payment has named."""
     payment: str | None = None
     """The provider's id of the payment."""
+    staff_reason: str | None = None
+    """Why staff have placed the order past the rules for buyers."""
     ended_ms: int = 0
     """When its hold has ended. 0 = not yet."""
     product_number: int | None = None

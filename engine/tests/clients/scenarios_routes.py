@@ -65,7 +65,6 @@ async def use_orders(shop: Client, name: str) -> None:
     await shop.confirm("confirmed", id=name, keys=[card])
     assert (await shop.show_reservation("confirmed", id=name, ok=True))["keys"] == [card]
     await shop.return_units("done", order=name)
-    await shop.staff_order("id_conflict", id=name, user=user, items=items, staff_reason="a gift")
     # Other scenarios have groups that would refuse a new exchange.
     for call, fields in [("exchange", {"new_items": items}), ("transfer", {"to": user})]:
         await getattr(shop, call)("id_conflict", id=name, order=name, **fields)
@@ -186,6 +185,9 @@ async def each_route_has_a_call(stage: Stage) -> None:
     # A released package lacks later calls, so make those after this point.
     if stage.driver.release:
         return
+    boots = stage.items(1, "boot")
+    gift = await shop.staff_order("done", user="ada", items=boots, staff_reason="a gift")
+    assert (await shop.show_order("confirmed", id=gift["id"]))["staff_reason"] == "a gift"
     request = wire.message("GET /openapi.json HTTP/1.1\r\nHost: localhost", "")
     description = wire.document(await wire.Http(stage.nodes[0].http).exchange(request))
     sent = [message.split(b" HTTP/")[0].split(b"?")[0].decode() for message in stage.proxy.messages]

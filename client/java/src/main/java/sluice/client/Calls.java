@@ -771,6 +771,14 @@ public abstract class Calls {
             return this;
         }
 
+        /**
+         * Why staff pass the waiting room, the times, the quota and the limits, in up to 200 bytes.
+         */
+        public ExchangeOptions staffReason(String staffReason) {
+            fields.put("staff_reason", staffReason);
+            return this;
+        }
+
         /** Hashes of a card or an address, with one of each kind. */
         public ExchangeOptions keys(List<String> keys) {
             fields.putAll("keys", keys);
@@ -791,6 +799,77 @@ public abstract class Calls {
 
         static Fields of(Consumer<ExchangeOptions> options) {
             var chosen = new ExchangeOptions();
+            options.accept(chosen);
+            return chosen.fields;
+        }
+    }
+
+    /**
+     * Sell units past the waiting room, the times, the quota and the limits.
+     * @param user The number of the user, or a name of up to 128 bytes.
+     * @param items What the customer gets.
+     * @param staffReason Why staff pass the waiting room, the times, the quota and the limits, in
+     * up to 200 bytes.
+     */
+    public Answer staffOrder(String user, List<Item> items, String staffReason) {
+        return staffOrder(user, items, staffReason, options -> {});
+    }
+
+    /** Sell units past the waiting room, the times, the quota and the limits. */
+    public Answer staffOrder(String user, List<Item> items, String staffReason,
+            Consumer<StaffOrderOptions> options) {
+        var fields = StaffOrderOptions.of(options)
+            .put("user", user).put("items", items).put("staff_reason", staffReason);
+        return call(Routes.STAFF_ORDER, fields).answer();
+    }
+
+    /**
+     * Sell units past the waiting room, the times, the quota and the limits.
+     * @param user The number of the user, or a name of up to 128 bytes.
+     * @param items What the customer gets.
+     * @param staffReason Why staff pass the waiting room, the times, the quota and the limits, in
+     * up to 200 bytes.
+     */
+    public CompletableFuture<Answer> staffOrderAsync(
+            String user, List<Item> items, String staffReason) {
+        return staffOrderAsync(user, items, staffReason, options -> {});
+    }
+
+    /** Sell units past the waiting room, the times, the quota and the limits. */
+    public CompletableFuture<Answer> staffOrderAsync(
+            String user, List<Item> items, String staffReason,
+            Consumer<StaffOrderOptions> options) {
+        var fields = StaffOrderOptions.of(options)
+            .put("user", user).put("items", items).put("staff_reason", staffReason);
+        return callAsync(Routes.STAFF_ORDER, fields, reply -> reply.answer());
+    }
+
+    /** The options of {@link Calls#staffOrder}. */
+    public static final class StaffOrderOptions {
+        private final Fields fields = new Fields();
+
+        StaffOrderOptions() {}
+
+        /** Your own id. Default: a new one. */
+        public StaffOrderOptions id(String id) {
+            fields.put("id", id);
+            return this;
+        }
+
+        /** How long this call is retried. Default: the timeout of the client. */
+        public StaffOrderOptions timeout(Duration time) {
+            fields.timeoutMs = ClientOptions.toMs("timeout", time);
+            return this;
+        }
+
+        /** The W3C trace context of this call. Default: that of the current span. */
+        public StaffOrderOptions traceparent(String traceparent) {
+            fields.traceparent = traceparent;
+            return this;
+        }
+
+        static Fields of(Consumer<StaffOrderOptions> options) {
+            var chosen = new StaffOrderOptions();
             options.accept(chosen);
             return chosen.fields;
         }

@@ -69,6 +69,9 @@ public final class Order extends View {
     /** The provider's id of the payment. */
     public String payment() { return text("payment"); }
 
+    /** Why staff have placed the order past the rules for buyers. */
+    public String staffReason() { return text("staff_reason"); }
+
     /** Starts a value of this class, for an option or for a test. */
     public static Builder builder() {
         return new Builder();
@@ -108,5 +111,6 @@ public final class Order extends View {
         public Builder trial(boolean value) { return set("trial", value); }
         public Builder reference(String value) { return set("reference", value); }
         public Builder payment(String value) { return set("payment", value); }
+        public Builder staffReason(String value) { return set("staff_reason", value); }
     }
 }

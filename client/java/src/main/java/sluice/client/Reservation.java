@@ -103,6 +103,9 @@ public final class Reservation extends View {
     /** The provider's id of the payment. */
     public String payment() { return text("payment"); }
 
+    /** Why staff have placed the order past the rules for buyers. */
+    public String staffReason() { return text("staff_reason"); }
+
     /** When its hold has ended. 0 = not yet. */
     public long endedMs() { return numberOrZero("ended_ms"); }
 
@@ -163,6 +166,7 @@ public final class Reservation extends View {
         public Builder trial(boolean value) { return set("trial", value); }
         public Builder reference(String value) { return set("reference", value); }
         public Builder payment(String value) { return set("payment", value); }
+        public Builder staffReason(String value) { return set("staff_reason", value); }
         public Builder endedMs(long value) { return set("ended_ms", Long.toUnsignedString(value)); }
         public Builder productNumber(long value) {
             return set("product_number", Long.toUnsignedString(value));

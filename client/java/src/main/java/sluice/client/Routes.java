@@ -61,6 +61,9 @@ final class Routes {
     static final Route EXCHANGE = new Route(
         "exchange", "POST", "/v1/exchanges", Route.Kind.ALONE,
         true, List.of(), 0, false);
+    static final Route STAFF_ORDER = new Route(
+        "staffOrder", "POST", "/v1/staff-orders", Route.Kind.ALONE,
+        true, List.of(), 0, false);
     static final Route TRANSFER = new Route(
         "transfer", "POST", "/v1/transfers", Route.Kind.ALONE,
         true, List.of(), 0, false);
