@@ -84,7 +84,7 @@ fn roles_separate_the_two_jobs_and_each_change_has_a_name() {
         |who: Headers<'_>, name, body: &Value| call_with(&shop.server.ops, who, name, body).0;
 
     let of_merchandise = "drops steer drop-form drop-file upload plan save results winners slots \
-        edits rehearse rehearsal";
+        edits rehearse rehearsal check shelves";
     let of_support = "search customer order bans explain hold-limit help";
     for (names, stranger) in [(of_merchandise, &sam), (of_support, &mia)] {
         for name in names.split(' ') {
@@ -93,6 +93,9 @@ fn roles_separate_the_two_jobs_and_each_change_has_a_name() {
             let of_other = if ["search", "customer", "order"].contains(&name) { 400 } else { 403 };
             assert_eq!(refused, [403, of_other, 401], "{name}");
         }
+    }
+    for name in ["ticket-key", "outside-drops"] {
+        assert_eq!([&mia, &sam].map(|who| status(who, name, &json!({}))), [403, 403]);
     }
     let large = json!({ "base64": BASE64_STANDARD.encode("sku,stock\nA,1\n".repeat(1000)) });
     assert_eq!([&mia, &sam].map(|who| status(who, "upload", &large)), [200, 413]);

@@ -152,8 +152,8 @@ fn the_unchanged_file_undoes_nothing_and_a_save_does_not_add_to_its_stock() {
     let exported = exported["file"].as_str().unwrap();
     assert!(exported.contains("drop = \"d\"") && exported.contains("card"), "{exported}");
 
-    let mut more = edited(&shop, "d", |form| form["products"]["SHOE"]["stock"] = "120".into());
-    more["restocked"] = json!(["SHOE"]);
+    let mut more = edited(&shop, "d", |_| {});
+    more["deliveries"] = json!([{ "product": "SHOE", "units": 20 }]);
     let reviewed = planned(&shop, &[], more);
     shop.write("drop.toml", file(120));
     shop.run("sluice apply drop.toml --change-stock");
@@ -264,4 +264,103 @@ fn a_step_that_cannot_be_made_names_the_cause() {
         assert!(answer["error"].to_string().contains(cause), "{step}: {answer}");
     }
     assert_eq!(summary(&shop, "d")["state"], "open");
+}
+
+#[test]
+fn a_delivery_is_saved_once() {
+    let shop = TestShop::start();
+    for kind in ["drop", "sale"] {
+        create(&shop, json!({ kind: kind, "products": { kind: { "stock": "100" } } }));
+        let mut more = edited(&shop, kind, |form| form["products"][kind] = json!({}));
+        more["deliveries"] = json!([{ "product": kind, "units": 20 }]);
+        let reviewed = planned(&shop, &[], more);
+        assert_eq!(call(&shop, "save", &reviewed)["matches"], true);
+        for repeat in [planned(&shop, &[], reviewed.clone()), reviewed] {
+            assert_eq!(call_with(&shop.server.ops, &[], "save", &repeat).0, 409, "{kind}");
+        }
+        assert_eq!(free(&shop, kind), 120);
+    }
+}
+
+#[test]
+fn the_results_stay_after_the_end_a_return_and_a_delivery() {
+    let shop = TestShop::start();
+    let cases = [
+        ("stock", json!({ "stock": "3" }), true),
+        ("quota", json!({ "stock": "9", "quota": "3" }), true),
+        ("rest", json!({ "stock": "4" }), false),
+    ];
+    let read = |shop: &TestShop, name: &str, sold: u64| {
+        let query = json!({ "sale": name });
+        let is_current =
+            async || call(shop, "search", &json!({ "text": "x" }))["is_current"] == true;
+        run(until("the index", is_current));
+        run(until("the chart", async || call(shop, "results", &query)["course"]["paid"] == 3));
+        let it = call(shop, "results", &query);
+        assert_eq!(it["drop"]["sold"], sold);
+        json!([it["has_sold_out"], it["rows"][0]["sold_out_after_ms"], it["course"]])
+    };
+    for (name, product, _) in &cases {
+        create(&shop, json!({ "drop": name, "opens": PAST, "products": { *name: product } }));
+        shop.run(&format!("sluice basket {name}=3 --user ann --id {name} --confirm"));
+    }
+    let before = cases.each_ref().map(|(name, ..)| read(&shop, name, 3));
+    // The chart has one point for each second.
+    let next_ms = summary(&shop, "rest")["now_ms"].as_u64().unwrap() + 1000;
+    run(until("the next second", async || {
+        summary(&shop, "rest")["now_ms"].as_u64() > Some(next_ms)
+    }));
+    for (name, ..) in &cases {
+        steer(&shop, name, "end");
+        shop.run(&format!("sluice return {name} {name}=1"));
+    }
+    shop.run("sluice product restock stock 5 && sluice product write-off rest 2");
+    let check = |shop: &TestShop| {
+        for ((name, _, is_sold_out), before) in cases.iter().zip(&before) {
+            assert!(before[0] == *is_sold_out && before[1].is_u64() == *is_sold_out, "{before}");
+            assert_eq!(read(shop, name, 2), *before, "{name}");
+        }
+    };
+    check(&shop);
+    check(&shop.restart());
+}
+
+#[test]
+fn the_page_names_all_that_binds() {
+    let shop = TestShop::start();
+    let products = json!({
+        "A": { "stock": "1" },
+        "B": { "stock": "2", "quota": "2" },
+        "C": { "stock": "9", "contains": { "HALL": "1" } },
+        "D": { "stock": "9" },
+        "E": { "stock": "9", "presale": "0", "tiers": { "1": { "early": "20d" } } },
+    });
+    let opens = shop.run("date -u -v+10d '+%F %R' || date -u -d '+10 days' '+%F %R'");
+    let mut form =
+        json!({ "drop": "d", "opens": opens.trim(), "quota": "5", "products": products });
+    form["capacities"]["HALL"] = "3".into();
+    create(&shop, form);
+    let results = call(&shop, "results", &json!({ "sale": "d" }));
+    let row =
+        |sku: &str| results["rows"].as_array().unwrap().iter().find(|it| it["product"] == sku);
+    let binds = ["A", "B", "C", "D", "E"].map(|sku| &row(sku).unwrap()["binds"]);
+    let expected =
+        json!([["stock"], ["stock", "quota"], ["capacity"], ["shared_quota"], ["presale"]]);
+    assert_eq!(json!(binds), expected);
+    assert_eq!(results["drop"]["free"], 5);
+}
+
+#[test]
+fn a_round_that_was_started_early_gets_its_length_back() {
+    let shop = TestShop::start();
+    let times = [("closes", json!("2097-01-01 02:00")), ("slots", json!(["00:00-02:00"]))];
+    for (name, value) in times {
+        let products = json!({ name: { "stock": "5" } });
+        create(&shop, json!({ "drop": name, "opens": FUTURE, name: value, "products": products }));
+        for hour in [0, 1, 5] {
+            steer(&shop, name, "start");
+            shop.run(&format!("sluice drop postpone {name} --until 2097-01-01T0{hour}:00Z --yes"));
+            assert_eq!(summary(&shop, name)["closes_ms"], FUTURE_MS + (hour + 2) * HOUR_MS);
+        }
+    }
 }

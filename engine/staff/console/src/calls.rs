@@ -11,10 +11,10 @@ use sluice_access::role::{Account, Permission, PermissionError};
 use crate::customers::{changes, reads, search};
 use crate::desk::StaffDesk;
 use crate::drops::{
-    edits, orders, overview, rehearsal, results, saving, slots, steering, upload, winners,
+    check, edits, orders, overview, rehearsal, results, saving, slots, steering, upload, winners,
 };
 use crate::error::{ConsoleError, ConsoleResult};
-use crate::products::{listing, released, stock, titles};
+use crate::products::{listing, released, shelves, stock, titles};
 use crate::{bans, rates, session};
 
 /// The limit for a body with a stock file in Base64, or with the form of the largest drop.
@@ -22,7 +22,7 @@ pub const LARGE_BODY_BYTES_MAX: usize = upload::FILE_BYTES_MAX / 3 * 4 + (64 << 
 
 /// Whether this account may send a body of up to [`LARGE_BODY_BYTES_MAX`] to this call.
 pub fn takes_large_body(call: &str, account: &Account) -> bool {
-    matches!(call, "upload" | "plan" | "save" | "drop-file")
+    matches!(call, "upload" | "plan" | "save" | "drop-file" | "shelves")
         && account.check(Permission::Merchandise).is_ok()
 }
 
@@ -76,6 +76,8 @@ calls! {
     "plan": merchandise => saving::plan,
     "save": merchandise => saving::save,
     "results": merchandise => results::read,
+    "check": merchandise => check::read,
+    "shelves": merchandise => shelves::read,
     "winners": merchandise => winners::read_page,
     "slots": merchandise => slots::list,
     "edits": merchandise => edits::list,
@@ -100,6 +102,8 @@ calls! {
     "prepare-stock": operate => stock::prepare,
     "change-stock": operate => stock::change,
     "product-limit": operate => stock::set_limit,
+    "outside-drops": operate => stock::set_outside_drops,
+    "ticket-key": operate => check::add_key,
     "change-rates": operate => rates::change,
 }
 

@@ -27,21 +27,13 @@ const RESUME = {
   done: "The pause has ended.",
 };
 
-/** @type {Steering} */
-const START = {
-  action: "start",
-  verb: "Start now",
-  confirm: "Start now",
-  effect: "Customers can order at once, instead of at the next planned start. The end stays.",
-  done: "The drop is on sale.",
-};
+const OWN_TERMS = "Products that sell outside drops stay on sale, without the limits of the drop.";
 
 /** @type {Steering} */
 const END = {
   action: "end",
   verb: "End",
-  effect:
-    "Nobody can order any more, and the waiting room closes. Customers can still pay for their carts.",
+  effect: `The drop takes no more orders, and the waiting room closes. Customers can still pay for their carts. ${OWN_TERMS}`,
   done: "The drop has ended.",
   isDangerous: true,
 };
@@ -67,11 +59,11 @@ export function actionsOf(drop, refresh) {
   return [
     is_drop && !drop.is_called_off && (state !== "ended" || drop.held > 0) && steer(CALL_OFF),
     state !== "ended" && steer(END),
-    state === "paused" ? steer(RESUME) : state !== "ended" && steer(pause()),
+    state === "paused" ? steer(RESUME) : state !== "ended" && steer(pause(drop)),
     is_drop && isWaiting && !drop.trial && steer(trial()),
     // Without a start, no slot is the next one.
-    isWaiting && !(has_slots && opens_ms === null) && steer(START),
-    mayPostpone && is_drop && steer(postponement(opens_ms, has_slots)),
+    isWaiting && !(has_slots && opens_ms === null) && steer(earlyStart(drop)),
+    mayPostpone && is_drop && steer(postponement(drop, opens_ms)),
     mayPostpone && (has_slots || !is_drop) && button("Postpone", postponeAll),
     buttonLink("Repeat", address("copy", { sale })),
     !drop.is_called_off && buttonLink("Edit", address("edit", { sale }), "primary"),
@@ -129,16 +121,39 @@ function steeringButton({ sale, revision, slot_ms }, steering, refresh) {
   return button(verb, open, isDangerous ? "danger" : "");
 }
 
-/** @returns {Steering} */
-function pause() {
+/** Whether its present round, or the presale of it, has begun. @param {Drop} drop */
+export const hasBegun = ({ presale_ms, opens_ms, now_ms }) =>
+  (presale_ms ?? opens_ms ?? Infinity) <= now_ms;
+
+/** @param {Drop} drop */
+function begunWarning(drop) {
+  const effect = `It takes no order until its new start. All places in a waiting room end, and there is a new draw. ${OWN_TERMS} A pause does not stop that.`;
+  return drop.is_drop && hasBegun(drop) && banner("warn", "The drop has begun", h("p", {}, effect));
+}
+
+/** @param {Drop} drop @returns {Steering} */
+function earlyStart({ closes_ms }) {
+  const end = closes_ms === null ? "It has no end." : `It sells until ${moment(closes_ms)}.`;
+  return {
+    action: "start",
+    verb: "Start now",
+    confirm: "Start now",
+    effect: `Customers can order at once, instead of at the next planned start. ${end}`,
+    done: "The drop is on sale.",
+  };
+}
+
+/** @param {Drop} drop @returns {Steering} */
+function pause(drop) {
   const message = h("input", { maxlength: MESSAGE_MAX, placeholder: "We are back in a moment." });
   return {
     action: "pause",
     verb: "Pause",
     effect:
-      "Nobody can order until you resume it. The schedule stays. Customers can still pay for their carts, and keep their places in the waiting room.",
+      "The drop takes no orders until you resume it. The schedule stays. Customers can still pay for their carts, and keep their places in the waiting room.",
     done: "The drop is paused.",
     content: [
+      drop.is_drop && (drop.has_usual_orders || !hasBegun(drop)) && h("p", {}, OWN_TERMS),
       field("Message for customers", message, "The waiting room shows it, and your shop can."),
     ],
     input: () => ({ message: message.value }),
@@ -169,23 +184,25 @@ function trial() {
   };
 }
 
-/** @param {number} opensMs @param {boolean} isSlot @returns {Steering} */
-function postponement(opensMs, isSlot) {
+/** @param {Drop} drop @param {number} opensMs @returns {Steering} */
+function postponement(drop, opensMs) {
+  const isSlot = drop.has_slots;
   const value = toInput(new Date(opensMs).toJSON() ?? undefined, zone());
   const start = h("input", { type: "datetime-local", required: true, value });
   return {
     action: "postpone",
     verb: isSlot ? "Postpone the slot" : "Postpone",
     confirm: isSlot ? "Postpone the slot" : undefined,
-    effect: `Its end and its presale move by as much.${isSlot ? " All other slots stay." : ""}`,
+    effect: `It keeps its planned length, and its presale moves with it.${isSlot ? " All other slots stay." : ""}`,
     done: "The start has moved.",
-    content: [field("New start", start, `In ${zone()}.`)],
+    content: [begunWarning(drop), field("New start", start, `In ${zone()}.`)],
     input: () => ({ start: fromInput(start.value) }),
   };
 }
 
 /** Postpones all slots of a drop, or a sale. @param {Drop} drop @param {Refresh} refresh */
-async function postponeByForm({ sale, has_slots }, refresh) {
+async function postponeByForm(drop, refresh) {
+  const { sale, has_slots } = drop;
   const { form, revision } = await loadDrop(sale);
   const value = toInput(form.opens, form.time_zone);
   const start = h("input", { type: "datetime-local", required: true, value });
@@ -196,7 +213,7 @@ async function postponeByForm({ sale, has_slots }, refresh) {
   const content = field("New start", start, `In ${form.time_zone}. ${effect}`);
   const dialog = ask({
     title: `Postpone ${sale}`,
-    content,
+    content: [begunWarning(drop), content],
     confirm: "Review the changes",
     act: () => {},
   });

@@ -15,6 +15,7 @@ import {
   h,
   heading,
   link,
+  name,
   note,
   stackedTable,
 } from "./view.js";
@@ -47,7 +48,7 @@ export function stateBadge(drop) {
   const isPresale = drop.state === "scheduled" && (drop.presale_ms ?? Infinity) <= drop.now_ms;
   if (isPresale) return badge("good", "Presale");
   return drop.state === "open" && isSoldOut(drop)
-    ? badge("info", "Sold out")
+    ? badge("info", drop.binds.some((it) => it.endsWith("quota")) ? "Quota sold" : "Sold out")
     : badge(...STATES[drop.state]);
 }
 
@@ -60,8 +61,8 @@ export function schedule({ state, has_slots, presale_ms, opens_ms, closes_ms, ne
   const start = opens_ms ?? 0;
   return {
     open: `${start > 0 ? `On sale since ${moment(start)}.` : ""}${end}${next}`,
-    paused: `Nobody can order until you resume it.${start > now_ms ? ` Starts on ${moment(start)}.` : ""}${end}`,
-    unscheduled: `Nobody can order until it has a start.${end}`,
+    paused: `The drop takes no orders until you resume it.${start > now_ms ? ` Starts on ${moment(start)}.` : ""}${end}`,
+    unscheduled: `The drop takes no orders until it has a start.${end}`,
     scheduled: `${has_slots ? "The next slot starts" : "Starts"} on ${moment(start)}, in ${duration(Math.max(60_000, start - now_ms - ((start - now_ms) % 60_000)))}.${presale}${end}`,
     ended: `Ended on ${moment(closes_ms ?? 0)}.`,
   }[state];
@@ -115,8 +116,9 @@ function dropTable(drops) {
     const units = drop.free + held + sold;
     const hasTotal = !drop.is_unlimited && !drop.has_slots;
     const title = h("b", {}, link(address("drop", { sale }), sale));
+    const line = h("div", { class: "line" }, title, drop.title && name(drop.title), stateBadge(drop));
     return [
-      [h("div", { class: "line" }, title, stateBadge(drop)), note(schedule(drop)), slotHours(drop)],
+      [line, note(schedule(drop)), slotHours(drop)],
       count(drop.products),
       hasTotal
         ? [`${count(sold)} of ${count(units)}`, bar(Object.entries({ sold, held }), units)]

@@ -1,8 +1,10 @@
 // The page of one drop, or of one of its slots or trials: its figures during and after the sale.
 
 import { call } from "./api.js";
+import { bindingBanners, bindingNames } from "./bindings.js";
 import { chart } from "./chart.js";
-import { actionsOf, trialBanner } from "./drop-actions.js";
+import { actionsOf, hasBegun, trialBanner } from "./drop-actions.js";
+import { dropCheck } from "./drop-check.js";
 import { funnel, room, spansSlots, tierCard } from "./drop-customers.js";
 import { downloads } from "./drop-downloads.js";
 import { isSoldOut, schedule, slotHours, stateBadge } from "./drop-list.js";
@@ -21,6 +23,7 @@ import {
   filterInput,
   h,
   heading,
+  name,
   note,
   table,
   tiles,
@@ -34,10 +37,11 @@ const PAGE_LEN = 20;
 const POLL_MS_PER_PRODUCT = 1;
 
 /** @param {HTMLElement} root @param {import("./api.js").Visit} visit */
-export async function dropPage(root, { query, left }) {
+export async function dropPage(root, { session, query, left }) {
   const sale = query.get("sale") ?? "";
   const round = chosenRound(query);
   const top = steady();
+  const check = dropCheck(sale, session);
   const warning = h("div", { role: "alert" });
   const figures = h("div", { class: "stack" });
   const rows = h("div", {});
@@ -55,6 +59,7 @@ export async function dropPage(root, { query, left }) {
     const input = { sale, round, filter: filter.value, from, limit: PAGE_LEN };
     const results = await call("results", input);
     if (nth === asked && !left.aborted) draw(results);
+    if (nth === asked && !round) await check.follow(results.drop);
     const next = from + PAGE_LEN < results.matching ? from + PAGE_LEN : null;
     return { content: productTable(results), next };
   }
@@ -63,7 +68,7 @@ export async function dropPage(root, { query, left }) {
   function draw(results) {
     const { drop, sold_in_trials } = results;
     const state = [stateBadge(drop).textContent, schedule(drop), drop.revision, drop.pause_message];
-    top.draw([state, drop.held > 0, drop.trial?.slot_ms, sold_in_trials], () =>
+    top.draw([state, hasBegun(drop), drop.held > 0, drop.trial?.slot_ms, sold_in_trials], () =>
       head(results, refresh),
     );
     update(figures, cards(results));
@@ -81,17 +86,20 @@ export async function dropPage(root, { query, left }) {
   }
 
   await list.reload();
-  fill(root, top.element, warning, figures, card("Products", toolbar, rows));
+  fill(root, top.element, warning, check.element, figures, card("Products", toolbar, rows));
   await keepCurrent(left, warning, async () => performance.now() >= dueMs && list.reload());
 }
 
 /** @param {Results} results */
 function cards(results) {
+  const { drop } = results;
   const advice = "A save was interrupted, so they stay closed. Edit the drop, and save it again.";
   const incomplete = `The terms of ${plural(results.unfinished, "product")} are incomplete`;
   return [
     results.unfinished > 0 && banner("warn", incomplete, h("p", {}, advice)),
     summary(results),
+    !drop.is_over &&
+      bindingBanners(drop.binds, drop.products > 1 ? "The table below names the products." : ""),
     charts(results),
     h("div", { class: "columns" }, funnel(results), room(results)),
     tierCard(results),
@@ -116,7 +124,8 @@ function steady() {
 function head({ drop, round, sold_in_trials }, refresh) {
   const { sale, state, pause_message } = drop;
   if (round) return tabbedHeading("drop", sale, round);
-  const below = h("div", {}, note(schedule(drop)), slotHours(drop));
+  const title = drop.title && h("p", {}, name(drop.title));
+  const below = h("div", {}, title, note(schedule(drop)), slotHours(drop), sharing(drop));
   const words = { title: sale, state: stateBadge(drop), below };
   return [
     heading({ ...words, back: ["Drops", "#drops"] }, actionsOf(drop, refresh)),
@@ -131,6 +140,20 @@ function head({ drop, round, sold_in_trials }, refresh) {
       ),
   ];
 }
+
+/** @param {Results["drop"]} drop */
+function sharing({ has_usual_orders, keeps_back, shared_quota, has_slots, is_over }) {
+  const sentences = [
+    shared_quota &&
+      `Its products share a quota of ${count(shared_quota)}${has_slots ? " in each slot" : ""}.`,
+    keeps_back && !is_over && "Its quota is kept back.",
+    has_usual_orders && "Usual orders go on beside it, and do not count here.",
+  ].filter(Boolean);
+  return sentences.length > 0 && note(sentences.join(" "));
+}
+
+/** Whether it is an earlier slot or trial, whose quota may have been another. @param {Results} results */
+const isEarlier = ({ drop, round }) => round !== null && drop.is_over && round.slot_ms !== drop.slot_ms;
 
 /** @param {Results} results */
 function freeTitle(results) {
@@ -147,35 +170,35 @@ const isWhole = ({ drop, course }) => (course?.paid ?? 0) >= drop.sold + drop.re
 function summary(results) {
   const { drop } = results;
   const limit = drop.limit > 0 ? `at most ${count(drop.limit)} for each customer` : undefined;
+  const free = drop.is_unlimited ? (drop.is_over ? "No quota" : "Unlimited") : count(drop.free);
+  const hasLeftUnits = drop.is_over && !hasSoldOut(results);
   return tiles([
     [
-      "Units sold",
+      spansSlots(results) ? "Units sold in all slots" : "Units sold",
       count(drop.sold),
       drop.returned > 0 ? `without ${plural(drop.returned, "unit")} taken back` : limit,
     ],
     ["In carts", count(drop.held), "waiting for payment"],
-    [
-      freeTitle(results),
-      drop.is_unlimited ? (drop.is_over ? "No quota" : "Unlimited") : count(drop.free),
-      `in ${plural(drop.products, "product")}`,
-    ],
-    [
-      drop.is_over && drop.is_unlimited ? "Time of selling" : "Time to sell out",
-      ...sellOut(results),
-    ],
+    isEarlier(results)
+      ? [freeTitle(results), "–", "it has ended with its slot or trial"]
+      : [freeTitle(results), free, `in ${plural(drop.products, "product")}`],
+    [hasLeftUnits ? "Time of selling" : "Time to sell out", ...sellOut(results)],
   ]);
 }
+
+/** @param {Results} results */
+const hasSoldOut = ({ has_sold_out, drop }) => has_sold_out || isSoldOut(drop);
 
 /** @param {Results} results @returns {[string, string]} */
 function sellOut(results) {
   const { drop, course } = results;
   if (spansSlots(results)) return ["–", "each slot has its own"];
   if (drop.is_unlimited && !drop.is_over) return ["–", "it cannot sell out"];
-  if (drop.sold + drop.held === 0) return ["–", "no order yet"];
+  if (drop.sold + drop.held + drop.returned === 0) return ["–", "no order yet"];
   if (!course) return ["–", "not known on this node"];
   const knowsPace = isWhole(results) && !course.lacks_carts;
-  if (drop.is_unlimited && drop.sold === 0) return ["–", "nothing is sold"];
-  if (isSoldOut(drop) || drop.is_unlimited) {
+  if (drop.is_over && course.paid === 0) return ["–", "nothing is sold"];
+  if (hasSoldOut(results) || drop.is_over) {
     if (!knowsPace) return ["–", "not known on this node"];
     return [
       duration(course.last_payment_ms - course.from_ms),
@@ -183,7 +206,7 @@ function sellOut(results) {
     ];
   }
   if (drop.free === 0) return ["Nearly", "the last units are in carts"];
-  if (drop.state !== "open" || drop.is_over) return ["–", `${plural(drop.free, "unit")} left`];
+  if (drop.state !== "open" || drop.sold + drop.held === 0) return ["–", `${plural(drop.free, "unit")} left`];
   const restMs = (drop.free * (drop.now_ms - course.from_ms)) / (drop.sold + drop.held);
   return knowsPace ? [`${duration(restMs)} more`, "at the pace so far"] : ["–", "not sold out"];
 }
@@ -200,6 +223,7 @@ function charts(results) {
     return card("Units sold over time", note(why));
   }
   const gap = !isWhole(results) && note("The newest or the oldest payments are missing here.");
+  const later = drop.returned > 0 && note("It ends with the last order, and lacks later returns.");
   const curves = course.curves.map(({ product, title, sold }) => ({
     product: title ? `${product} (${title})` : product,
     sold,
@@ -211,7 +235,7 @@ function charts(results) {
   return h(
     "div",
     { class: "columns" },
-    card("Units sold over time", chart([{ sold: course.sold }], course), gap),
+    card("Units sold over time", chart([{ sold: course.sold }], course), gap, later),
     card(
       "Units by product",
       byProduct,
@@ -229,7 +253,7 @@ function productTable(results) {
     return note(
       drop.products === 0 ? "Edit the drop to add products." : "No product has this text.",
     );
-  const cells = rows.map(({ product, free, held, sold, sold_out_after_ms, is_capacity }) => [
+  const cells = rows.map(({ product, free, held, sold, sold_out_after_ms, is_capacity, binds }) => [
     [
       titled(product, address("orders", { ...place, product })),
       " ",
@@ -237,6 +261,7 @@ function productTable(results) {
     ],
     free !== null &&
       !spansSlots(results) &&
+      !isEarlier(results) &&
       bar(
         [
           ["sold", sold],
@@ -246,7 +271,10 @@ function productTable(results) {
       ),
     count(sold),
     count(held),
-    free === null ? "no limit" : count(free),
+    [
+      isEarlier(results) ? "–" : free === null ? "no limit" : count(free),
+      !drop.is_over && binds.length > 0 && h("p", { class: "note binding" }, `by ${bindingNames(binds)}`),
+    ],
     sold_out_after_ms === null || spansSlots(results) ? "" : duration(sold_out_after_ms),
   ]);
   return [

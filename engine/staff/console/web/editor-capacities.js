@@ -63,7 +63,7 @@ export function capacityEditor(form, products, touch) {
   const element = card(
     "Capacities",
     note(
-      "Several products can share the places of a hall. Add it here, and tick it at each of these products. The places include those that are sold.",
+      "Several products can share the places of a hall. Add it here, and tick it at each of these products. The places include those that are sold, and limit later drops too. For this drop alone, set a quota of all products together.",
     ),
     rows,
     h(

@@ -1,4 +1,4 @@
-// The cards of the editor with the schedule, the quota, the limits and the waiting room.
+// The cards of the editor with the schedule, the limits and the waiting room.
 
 import { setZone } from "./api.js";
 import { NAME_MAX, fromInput, fromMinutes, isDrop, nameOf, toInput, toMinutes } from "./form.js";
@@ -30,6 +30,13 @@ export function bound(path, attributes, store) {
   return input;
 }
 
+/** @template {string} Key @param {{[key in NoInfer<Key>]?: string}} table @param {Key} key */
+export function flagBox(table, key) {
+  const box = h("input", { type: "checkbox", checked: table[key] === "true" });
+  box.addEventListener("change", () => (table[key] = box.checked ? "true" : undefined));
+  return box;
+}
+
 /**
  * A field for one term of all products, also of those that are added later.
  * @param {import("./editor-products.js").ProductScope} products
@@ -55,10 +62,7 @@ export function scheduleCard(form, isNew) {
     (text) => (form.drop = (text ?? "").toLowerCase().replaceAll(/\s+/g, "-")),
   );
   name.addEventListener("change", () => (name.value = nameOf(form)));
-  const slots = bound(["slots"], { value: form.slots?.join("; "), placeholder: "None" }, (text) => {
-    // A comma can also join the days of one slot.
-    form.slots = text?.split(/;|(?<=\d),/).flatMap((slot) => slot.trim() || []);
-  });
+  const title = bound(["title"], { value: form.title }, (text) => (form.title = text));
   /** @param {"opens" | "closes"} key */
   function time(key) {
     // Without a value, the node keeps the time that the drop has.
@@ -89,15 +93,32 @@ export function scheduleCard(form, isNew) {
       ),
       field("End", time("closes"), "Without one, no later drop can have its products."),
       isNew && field("Time zone", zones, "The console then shows all times in this zone."),
+      isDrop(form) && field("Title for customers", title, "The waiting page shows it."),
       isDrop(form) && keepField(form),
     ),
-    isDrop(form) &&
-      field(
-        "Time slots",
-        slots,
-        "Such as 10:00-12:00; 14:00-16:00; Fri 20:00-21:00. They repeat from the start to the end, each with the whole quota and with new limits.",
-      ),
+    isDrop(form) && slotFields(form),
   );
+}
+
+/** @param {Form} form */
+function slotFields(form) {
+  const list = (/** @type {"slots" | "skip"} */ key) =>
+    bound([key], { value: form[key]?.join("; "), placeholder: "None" }, (text) => {
+      // A comma can also join the days of one slot.
+      form[key] = text?.split(/;|(?<=\d),/).flatMap((entry) => entry.trim() || []);
+    });
+  return [
+    field(
+      "Time slots",
+      list("slots"),
+      "Such as 10:00-12:00; 14:00-16:00; Fri 20:00-21:00. They repeat from the start to the end, each with the whole quota and with new limits.",
+    ),
+    field(
+      "Dates or slots to leave out",
+      list("skip"),
+      "Such as 2037-11-27; 2037-11-28 10:00. Another drop can then have the products.",
+    ),
+  ];
 }
 
 /** @param {Form} form */
@@ -108,32 +129,6 @@ function keepField(form) {
     form.keep_results = text?.replace(/^\d+$/, "$&d");
   });
   return field("Days to keep the results", days, "They stay at least for the return period.");
-}
-
-/** @param {ProductEditor} products */
-export function quotaCard(products) {
-  /** @param {"quota" | "presale"} key @param {string} placeholder */
-  const term = (key, placeholder) =>
-    forAll(
-      products,
-      [key],
-      placeholder,
-      (product) => product[key],
-      (product, text) => (product[key] = text),
-    );
-  return card(
-    "Quota",
-    field(
-      "Quota of each product",
-      term("quota", "All its stock"),
-      "The most units that the drop sells, or each of its slots.",
-    ),
-    field(
-      "Share of the presale",
-      term("presale", "The whole quota"),
-      "The most that tiers get before the start, such as 30 or 30%.",
-    ),
-  );
 }
 
 /**
@@ -155,6 +150,9 @@ function keyLimitFields(form, kind, label, hint) {
   );
   return [
     field(label, input, terms.renews === usual ? hint : `This limit renews each ${terms.renews}.`),
+    isDrop(form) &&
+      !terms.renews &&
+      choice(`Count each ${kind} over all slots`, flagBox(terms, "all_slots")),
     isDrop(form) &&
       terms.renews === "day" &&
       field(kind === "user" ? "A day begins at" : `A day of each ${kind} begins at`, hour),
@@ -185,7 +183,7 @@ function paymentFields(form) {
 
 /** @param {Form} form @param {ProductEditor} products */
 export function limitsCard(form, products) {
-  const number = (/** @type {"limit" | "unpaid_holds"} */ key) =>
+  const number = (/** @type {"limit" | "limit_in_all_slots" | "unpaid_holds"} */ key) =>
     bound([key], { ...NUMBER, value: form[key] }, (text) => (form[key] = text));
   const hold = forAll(
     products,
@@ -200,6 +198,8 @@ export function limitsCard(form, products) {
   return card(
     "For each customer",
     field("Most units", number("limit"), "All products of the drop count together."),
+    isDrop(form) &&
+      field("Most units in all slots", number("limit_in_all_slots"), "No new slot renews this limit."),
     keyLimitFields(form, "user", "Most units a day", "Days follow the clocks of the drop's zone."),
     keyLimitFields(form, "card", "Most units for each card", "Your shop must send the card."),
     keyLimitFields(form, "address", "Most units for each address", "Your shop must send it."),
@@ -223,9 +223,8 @@ export function limitsCard(form, products) {
   );
 }
 
-/** @param {Form} form @param {NonNullable<Form["waiting_room"]>} room */
-function doorFields(form, room) {
-  const title = bound(["title"], { value: form.title }, (text) => (form.title = text));
+/** @param {NonNullable<Form["waiting_room"]>} room */
+function doorFields(room) {
   /** @param {"turn" | "list_opens"} key @param {string} placeholder */
   const minutes = (key, placeholder) =>
     bound(
@@ -238,14 +237,7 @@ function doorFields(form, room) {
     { ...NUMBER, value: room.lots_per_address },
     (text) => (room.lots_per_address = text),
   );
-  /** @param {"login" | "captcha"} key */
-  function need(key) {
-    const box = h("input", { type: "checkbox", checked: room[key] === "true" });
-    box.addEventListener("change", () => (room[key] = box.checked ? "true" : undefined));
-    return box;
-  }
   return [
-    field("Title for customers", title, "The waiting page shows it."),
     field(
       "Minutes to shop",
       minutes("turn", "None"),
@@ -257,8 +249,8 @@ function doorFields(form, room) {
       lots,
       "Further visitors from there must log in or pass a captcha. If your shop offers neither, they cannot join.",
     ),
-    choice("Everybody must log in", need("login"), "Each account has one chance."),
-    choice("Everybody must pass a captcha", need("captcha"), "Each place costs a person's time."),
+    choice("Everybody must log in", flagBox(room, "login"), "Each account has one chance."),
+    choice("Everybody must pass a captcha", flagBox(room, "captcha"), "Each place costs a person's time."),
   ];
 }
 
@@ -276,7 +268,7 @@ export function roomCard(form) {
     "div",
     { class: "stack", hidden: !form.waiting_room },
     field("Customers admitted each minute", rate, "Choose what your checkout can handle."),
-    isDrop(form) && doorFields(form, room),
+    isDrop(form) && doorFields(room),
     banner(
       "info",
       "The shop must send its customers through it",

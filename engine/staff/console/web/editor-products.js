@@ -1,6 +1,6 @@
 // The table of products in the editor. It shows one page at a time, because a drop can have 16,000.
 
-import { isDrop } from "./form.js";
+import { isDrop, nameOf } from "./form.js";
 import { count, plural } from "./format.js";
 import { uploadButton } from "./upload.js";
 import {
@@ -15,6 +15,7 @@ import {
   note,
   stackedTable,
   textInput,
+  toast,
 } from "./view.js";
 
 /**
@@ -27,15 +28,16 @@ const PAGE_LEN = 10;
 export class ProductEditor {
   /** @type {Product} The terms of a product that is added. */
   template = {};
+  /** It is called when products or their units have changed. */
+  onChange = () => {};
 
+  #form;
   #isDrop;
   /** @type {string[]} */
   #capacities = [];
-  /** @type {Map<string, number>} The moment of each stock that is a count of unsold units. */
-  #moments = new Map();
   #products;
-  #firstStocks;
-  #ordered;
+  #stock;
+  #firstSkus;
   #touch;
   #from = 0;
   #rows = h("div", { class: "stack" });
@@ -49,16 +51,18 @@ export class ProductEditor {
 
   /**
    * @param {import("./form.js").Form} form
-   * @param {Map<string, number>} ordered The units that are sold or in carts.
+   * @param {import("./editor-stock.js").StockEditor} stock It knows the products of the form.
    * @param {import("./api.js").Session} session
    * @param {() => void} touch Records that the form has changed.
    */
-  constructor(form, ordered, session, touch) {
+  constructor(form, stock, session, touch) {
     const products = form.products ?? {};
     this.#isDrop = isDrop(form);
     this.#products = new Map(Object.entries(products));
-    this.#firstStocks = new Map(Object.entries(products).map(([sku, { stock }]) => [sku, stock]));
-    this.#ordered = ordered;
+    this.#form = form;
+    this.#stock = stock;
+    this.#firstSkus = new Set(this.#products.keys());
+    for (const [sku, product] of this.#products) if (stock.isLimited(sku)) delete product.stock;
     this.#touch = touch;
     this.#filter.addEventListener("input", (event) => {
       event.stopPropagation();
@@ -77,7 +81,7 @@ export class ProductEditor {
       session,
       () => this.#products.size,
       this.#isDrop,
-      (stock, takenMs, replaces) => this.#take(stock, takenMs, replaces),
+      (file, takenMs, replaces) => this.#take(file, takenMs, replaces),
     );
     this.element = card(
       "Products",
@@ -92,7 +96,7 @@ export class ProductEditor {
       ),
       this.#isDrop &&
         note(
-          "Leave the units empty if Sluice has the product already. They can also be “unlimited”.",
+          "The units are the stock of a new product, or “unlimited”. If Sluice has the product already, they are its quota.",
         ),
     );
     this.#draw();
@@ -130,19 +134,49 @@ export class ProductEditor {
     return Object.fromEntries(this.#products);
   }
 
-  /** @returns {import("./form.js").Count[]} */
-  counts() {
-    return [...this.#moments].flatMap(([product, taken_ms]) => {
-      const found = this.#products.get(product);
-      return found ? [{ product, units: Number(found.stock), taken_ms }] : [];
+  /** The deliveries and the counts. Throws if one has a mistake. */
+  async stockChanges() {
+    await this.#lookUp([...this.#products.keys()].filter((sku) => !this.#stock.shelves.has(sku)));
+    return this.#stock.changes([...this.#products.keys()]);
+  }
+
+  /** Whether the person has added a product that also sells outside drops. */
+  addsEverydayGoods() {
+    return [...this.#products.keys()].some(
+      (sku) => !this.#firstSkus.has(sku) && this.#stock.shelves.get(sku)?.sells_outside_drops,
+    );
+  }
+
+  /** The added units that an earlier drop could sell. */
+  exposedUnits() {
+    return [...this.#products].flatMap(([sku, { quota }]) => {
+      const units = this.#stock.added(sku);
+      const drop = this.#earlierDrop(sku);
+      return units > 0 && drop ? [{ sku, units, drop, quota }] : [];
     });
   }
 
-  /** The products whose stock the person has typed. All others keep what they have. */
-  restocked() {
-    return [...this.#products]
-      .filter(([sku, { stock }]) => !this.#moments.has(sku) && stock !== this.#firstStocks.get(sku))
-      .map(([sku]) => sku);
+  /** @param {string} sku */
+  #earlierDrop(sku) {
+    const drop = this.#stock.shelves.get(sku)?.next_drop;
+    return this.#isDrop && drop !== nameOf(this.#form) && drop;
+  }
+
+  /** Takes the typed units from those of these products that exist. @param {string[]} skus */
+  async #lookUp(skus) {
+    await this.#stock.lookUp(skus);
+    const existing = skus.filter((sku) => this.#stock.shelves.has(sku));
+    for (const sku of existing) {
+      const product = this.#products.get(sku);
+      if (!product?.stock || product.stock === "unlimited") continue;
+      if (this.#stock.entries.get(sku)?.count === undefined) {
+        if (this.#isDrop) product.quota = product.stock;
+        const effect = this.#isDrop ? `${product.stock} is its quota` : "enter a delivery or a count";
+        toast(`Sluice has ${sku} already, so ${effect}. Its stock stays.`);
+      }
+      delete product.stock;
+    }
+    if (existing.length > 0) this.#draw();
   }
 
   /** Adds the product that is typed, if there is one. Returns false if it is incomplete. */
@@ -152,12 +186,18 @@ export class ProductEditor {
     if (sku === "" && stock === "") return true;
     if (sku === "") return refuse(this.#sku, "Enter the SKU, as your shop spells it.");
     if (this.#products.has(sku)) return refuse(this.#sku, "The drop has this product already.");
-    if (stock === "" && !this.#isDrop) return refuse(this.#units, "Enter the number of units.");
     this.#products.set(sku, { ...structuredClone(this.template), stock: stock || undefined });
-    this.#moments.delete(sku);
+    this.#recognise([sku]);
+    this.#stock.entries.delete(sku);
     this.#sku.value = this.#units.value = "";
     this.show(sku);
     return true;
+  }
+
+  /** The review asks again, and reports a failure. @param {string[]} skus */
+  #recognise(skus) {
+    for (const sku of skus) this.#stock.shelves.delete(sku);
+    this.#lookUp(skus).catch(() => {});
   }
 
   /** Turns to the page that has this product. @param {string} sku */
@@ -169,8 +209,8 @@ export class ProductEditor {
   /** @param {import("./replies.js").UploadedStock} file @param {number} takenMs @param {boolean} replaces */
   #take({ products: rows, titles }, takenMs, replaces) {
     for (const [sku, stock] of rows) {
-      if (stock === "unlimited") this.#moments.delete(sku);
-      else this.#moments.set(sku, takenMs);
+      if (stock === "unlimited") this.#stock.entries.delete(sku);
+      else this.#stock.entries.set(sku, { count: stock, takenMs });
     }
     const uploaded = new Map(
       rows.map(([sku, stock], nth) => {
@@ -181,6 +221,7 @@ export class ProductEditor {
     // A stock file cannot name a bundle.
     const kept = [...this.#products].filter(([, { contains }]) => !replaces || contains);
     this.#products = new Map([...kept, ...uploaded]);
+    this.#recognise([...uploaded.keys()]);
     this.#touch();
     this.show("");
   }
@@ -192,6 +233,7 @@ export class ProductEditor {
   }
 
   #draw() {
+    this.onChange();
     const size = this.#products.size;
     const wanted = this.#filter.value.trim().toLowerCase();
     const matching = [...this.#products].filter(([sku, { title = "" }]) =>
@@ -208,7 +250,6 @@ export class ProductEditor {
     }
     if (this.#from >= matching.length && this.#from > 0) this.#from -= PAGE_LEN;
     const page = matching.slice(this.#from, this.#from + PAGE_LEN);
-    const units = this.all().reduce((sum, { stock }) => sum + (Number(stock) || 0), 0);
     const turn = (/** @type {string} */ text, /** @type {number} */ row) =>
       h(
         "button",
@@ -220,25 +261,21 @@ export class ProductEditor {
         text,
       );
     const range = `${count(this.#from + 1)} to ${count(this.#from + page.length)} of ${count(matching.length)}`;
-    const hasOrders = this.#ordered.size > 0;
+    const hasShelves = page.some(([sku]) => this.#stock.isLimited(sku));
     fill(
       this.#rows,
       this.#opener(),
-      this.#moments.size > 0 &&
+      hasShelves &&
         note(
-          "An uploaded number counts the unsold units. What is sold after the upload comes off it.",
-        ),
-      hasOrders &&
-        page.some(([sku]) => !this.#moments.has(sku)) &&
-        note(
-          "Typed units are all of the product, with the sold ones. If 20 more have arrived, add 20.",
+          "A delivery adds units. A count replaces the unsold units, with those in carts, and later sales come off it. Leave both empty to keep the stock.",
         ),
       stackedTable(
         [
           ["SKU"],
           [this.#isDrop ? "Title" : "", "whole"],
-          [hasOrders ? "Sold or in carts" : ""],
-          ["Units"],
+          ["Unsold units"],
+          [hasShelves ? "Delivery" : ""],
+          [hasShelves ? "Count" : ""],
           [this.#isDrop ? "Quota" : ""],
           ["Most for each customer"],
           ...this.#capacities.map((capacity) => /** @type {[string]} */ ([`In ${capacity}`])),
@@ -249,7 +286,7 @@ export class ProductEditor {
       h(
         "div",
         { class: "line spread" },
-        note(`${plural(size, "product")} with ${plural(units, "unit")}`),
+        note(plural(size, "product")),
         matching.length > PAGE_LEN &&
           buttons(
             note(range),
@@ -274,6 +311,30 @@ export class ProductEditor {
     return closed.length > 0 && h("p", {}, button(text, open));
   }
 
+  /** Undefined for a new product whose units are typed. @param {string} sku */
+  #unsold(sku) {
+    const shelf = this.#stock.shelves.get(sku);
+    if (shelf) return shelf.unsold === null ? "unlimited" : count(shelf.unsold);
+    const counted = this.#stock.entries.get(sku)?.count;
+    return counted && count(Number(counted));
+  }
+
+  /**
+   * Only a quota can be kept from an earlier drop. So a delivery proposes one.
+   * @param {string} sku @param {Product} product @param {HTMLInputElement} quota
+   */
+  #stockInputs(sku, product, quota) {
+    const [delivery, counted] = this.#stock.inputs(sku);
+    let proposed = delivery.value;
+    delivery.addEventListener("input", () => {
+      if (!this.#earlierDrop(sku) || this.#form.quota || quota.value !== proposed) return;
+      quota.value = proposed = delivery.value.trim();
+      product.quota = proposed || undefined;
+    });
+    for (const input of [delivery, counted]) input.addEventListener("input", () => this.onChange());
+    return [delivery, counted];
+  }
+
   /** @param {string} sku @param {Product} product */
   #cells(sku, product) {
     /** @param {"title" | "stock" | "quota" | "limit"} key @param {string} label @param {string} placeholder */
@@ -291,9 +352,7 @@ export class ProductEditor {
       element.addEventListener("input", () => (product[key] = element.value.trim() || undefined));
       return element;
     };
-    const units = this.#moments.has(sku)
-      ? `${count(Number(product.stock))} unsold`
-      : input("stock", "Units", "As it is");
+    const quota = input("quota", "Quota", "All");
     const remove = () => {
       this.#products.delete(sku);
       this.#touch();
@@ -302,6 +361,7 @@ export class ProductEditor {
     const terms = [
       Object.keys(product.contains ?? {}).some((it) => !this.#capacities.includes(it)) && "bundle",
       product.tiers && "tiers",
+      this.#isDrop && this.#stock.shelves.get(sku)?.sells_outside_drops && "sells outside drops",
       product.opens === "never"
         ? "closed"
         : (product.opens ?? product.closes ?? product.opens_after ?? product.closes_after) !==
@@ -315,9 +375,9 @@ export class ProductEditor {
         terms.map((term) => term && badge("quiet", term)),
       ),
       this.#isDrop && input("title", "Title", ""),
-      this.#ordered.size > 0 && count(this.#ordered.get(sku) ?? 0),
-      units,
-      this.#isDrop && input("quota", "Quota", "All"),
+      this.#unsold(sku) ?? input("stock", "Units", ""),
+      ...(this.#stock.isLimited(sku) ? this.#stockInputs(sku, product, quota) : [null, null]),
+      this.#isDrop && quota,
       input("limit", "Limit", "No limit"),
       ...this.#capacities.map((capacity) => capacityBox(sku, product, capacity)),
       h(

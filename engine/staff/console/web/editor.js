@@ -3,8 +3,10 @@
 import { CallError, zone } from "./api.js";
 import { tell } from "./dialog.js";
 import { capacityEditor } from "./editor-capacities.js";
-import { USER_RATE, limitsCard, quotaCard, roomCard, scheduleCard } from "./editor-cards.js";
+import { USER_RATE, limitsCard, roomCard, scheduleCard } from "./editor-cards.js";
+import { earlySales, quotaCard } from "./editor-deal.js";
 import { ProductEditor } from "./editor-products.js";
+import { StockEditor } from "./editor-stock.js";
 import { tierEditor } from "./editor-tiers.js";
 import { isDrop, loadDrop, moveStart, nameOf, repeatLater } from "./form.js";
 import { plural, sentence } from "./format.js";
@@ -16,7 +18,7 @@ import { address, banner, buttonLink, fill, h, heading, note } from "./view.js";
  * @typedef {import("./form.js").Form} Form
  * @typedef {{
  *   title: string, back: [string, string], form: Form, loaded: string | null,
- *   ordered?: [string, number][], notice?: import("./view.js").Part, hasEnded?: boolean,
+ *   notice?: import("./view.js").Part, hasEnded?: boolean,
  * }} Draft
  */
 
@@ -27,21 +29,20 @@ export const hasUnsavedChanges = () => isChanged;
 /** @param {HTMLElement} root @param {Visit} visit */
 export function newPage(root, visit) {
   const form = { drop: "", opens: "never", time_zone: zone(), user_rate: USER_RATE };
-  edit(root, visit, { title: "New drop", back: ["Drops", "#drops"], form, loaded: null });
+  return edit(root, visit, { title: "New drop", back: ["Drops", "#drops"], form, loaded: null });
 }
 
 /** @param {HTMLElement} root @param {Visit} visit */
 export async function editPage(root, visit) {
   const sale = visit.query.get("sale") ?? "";
-  const { form, revision, ordered, unfinished, has_ended } = await loadDrop(sale);
+  const { form, revision, unfinished, has_ended } = await loadDrop(sale);
   const advice = `It has left ${plural(unfinished, "product")} closed, whose terms may be incomplete. If the drop comes from a file, apply this file again. Otherwise check them below, and let them open.`;
   const notice = unfinished > 0 && banner("warn", "A save was interrupted", h("p", {}, advice));
-  edit(root, visit, {
+  await edit(root, visit, {
     title: `Edit ${sale}`,
     back: [sale, address("drop", { sale })],
     form,
     loaded: revision,
-    ordered,
     notice,
     hasEnded: has_ended,
   });
@@ -50,28 +51,30 @@ export async function editPage(root, visit) {
 /** @param {HTMLElement} root @param {Visit} visit */
 export async function copyPage(root, visit) {
   const sale = visit.query.get("sale") ?? "";
-  const { form, ordered } = await loadDrop(sale, true);
+  const { form } = await loadDrop(sale, true);
   repeatLater(form);
-  const effect = `It has quotas, limits and results of its own, and ${sale} stays as it is. Check its times. Both share the stock, so add the units that have arrived.`;
+  const effect = `It has quotas, limits and results of its own, and ${sale} stays as it is. Check its times. Both share the stock, so enter a delivery if units have arrived.`;
   const notice = banner("info", "The same drop in a later week", h("p", {}, effect));
-  edit(root, visit, {
+  await edit(root, visit, {
     title: `Repeat ${sale}`,
     back: [sale, address("drop", { sale })],
     form,
     loaded: null,
-    ordered,
     notice,
   });
 }
 
 /** @param {HTMLElement} root @param {Visit} visit @param {Draft} draft */
-function edit(root, visit, draft) {
+async function edit(root, visit, draft) {
+  const stock = new StockEditor();
+  await stock.lookUp(Object.keys(draft.form.products ?? {}));
   if (visit.left.aborted) return;
   const { title, back, form } = draft;
+  const isEdit = draft.loaded !== null;
   const touch = () => (isChanged = true);
   isChanged = false;
   visit.left.addEventListener("abort", () => (isChanged = false));
-  const products = new ProductEditor(form, new Map(draft.ordered), visit.session, touch);
+  const products = new ProductEditor(form, stock, visit.session, touch);
   const capacities = capacityEditor(form, products, touch);
   const submit = h("button", { class: "primary" }, "Review and save");
   const page = h(
@@ -79,7 +82,7 @@ function edit(root, visit, draft) {
     { class: "stack", oninput: touch },
     heading({ title, back }),
     draft.notice,
-    scheduleCard(form, draft.loaded === null),
+    scheduleCard(form, !isEdit),
     products.element,
     h(
       "div",
@@ -88,7 +91,7 @@ function edit(root, visit, draft) {
       h(
         "div",
         { class: "stack" },
-        isDrop(form) && [quotaCard(products), capacities.element],
+        isDrop(form) && [quotaCard(form, products, !isEdit), capacities.element],
         roomCard(form),
       ),
     ),
@@ -107,22 +110,31 @@ function edit(root, visit, draft) {
     for (const old of page.querySelectorAll(".mistake")) old.remove();
     for (const old of page.querySelectorAll("[aria-invalid]")) old.removeAttribute("aria-invalid");
     if (!products.addTyped() || !capacities.addTyped()) return;
-    const edited = {
-      form: wholeForm(draft, products, firstStart),
-      loaded: draft.loaded,
-      restocked: [...products.restocked(), ...capacities.restocked()],
-      counts: products.counts(),
-    };
     submit.disabled = true;
-    const result = await review(edited).catch((error) => showMistake(page, products, error));
+    const result = await reviewDraft(draft, products, capacities.restocked(), firstStart).catch(
+      (error) => showMistake(page, products, error),
+    );
     submit.disabled = false;
-    draft.loaded = edited.loaded;
     if (result !== "saved" && result !== "reload") return;
     isChanged = false;
     if (result === "saved") location.hash = address("drop", { sale: nameOf(form) });
+    else if (!isEdit) location.hash = address("edit", { sale: nameOf(form) });
     else await editPage(root, visit).catch((error) => tell("The drop cannot be loaded", error));
   });
   fill(root, page);
+}
+
+/**
+ * @param {Draft} draft @param {ProductEditor} products
+ * @param {string[]} restocked @param {string | undefined} firstStart
+ */
+async function reviewDraft(draft, products, restocked, firstStart) {
+  const changes = await products.stockChanges();
+  const form = wholeForm(draft, products, firstStart);
+  const edited = { form, loaded: draft.loaded, restocked, ...changes };
+  const result = await review(edited, earlySales(form, products));
+  draft.loaded = edited.loaded;
+  return result;
 }
 
 /**
@@ -160,7 +172,9 @@ function showMistake(page, products, error) {
       path.length > 0 ? `${path.join(" › ")}: ${sentence(error)}` : error,
     );
   input.setAttribute("aria-invalid", "true");
-  input.after(h("p", { class: "mistake", role: "alert" }, sentence(error)));
+  const mistake = h("p", { class: "mistake", role: "alert" }, sentence(error));
+  if (input.type === "checkbox") input.parentElement?.append(mistake);
+  else input.after(mistake);
   input.focus();
   input.scrollIntoView({ block: "center" });
 }

@@ -7,7 +7,7 @@ import { call } from "./api.js";
  * @typedef {import("./replies.js").DropForm} Form
  * @typedef {NonNullable<Form["products"]>[string]} Product
  * @typedef {NonNullable<Product["tiers"]>[string]} Tier
- * @typedef {{product: string, units: number, taken_ms: number}} Count
+ * @typedef {{product: string, units: number, taken_ms?: number}} Count
  */
 
 /** @type {Record<string, number>} */

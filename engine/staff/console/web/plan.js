@@ -4,6 +4,7 @@ import { CallError, call } from "./api.js";
 import { ask } from "./dialog.js";
 import { nameOf } from "./form.js";
 import { count, some } from "./format.js";
+import { problemList } from "./problems.js";
 import { titled } from "./titles.js";
 import { banner, button, fill, h, name, note, toast } from "./view.js";
 
@@ -11,7 +12,7 @@ import { banner, button, fill, h, name, note, toast } from "./view.js";
  * `loaded` is the revision on which the form is based, and null for a new drop.
  * @typedef {{
  *   form: import("./form.js").Form, loaded: string | null, restocked: string[],
- *   counts?: import("./form.js").Count[],
+ *   counts?: import("./form.js").Count[], deliveries?: {product: string, units: number}[],
  * }} Edited
  * @typedef {import("./replies.js").ReviewBlock} Block
  * @typedef {import("./replies.js").ReviewedPlan} Plan
@@ -20,21 +21,12 @@ import { banner, button, fill, h, name, note, toast } from "./view.js";
 /** Further blocks of a list are folded. */
 const BLOCKS_SHOWN_MAX = 8;
 
-/** @type {Record<string, string>} The hints that a merchandiser needs in other words. */
-const HINTS = {
-  tickets_optional: "There is no waiting room, so the fastest customers win.",
-  no_user_rate: "A script can send any number of requests.",
-  no_consumer_group: "No order system receives the orders yet. Ask your engineers to connect one.",
-  no_turn: "Customers cannot add a second unit to their carts. Set the minutes to shop.",
-  no_beacon: "The order in the line is random, but outsiders cannot verify it.",
-};
-
 /**
  * Throws if the form has a mistake. "reload" means that the person wants the current version.
- * @param {Edited} edited
+ * @param {Edited} edited @param {import("./view.js").Part} [warning]
  * @returns {Promise<"saved" | "back" | "reload">}
  */
-export async function review(edited) {
+export async function review(edited, warning) {
   let plan = await call("plan", edited);
   let wantsReload = false;
   let hasFailed = false;
@@ -66,7 +58,13 @@ export async function review(edited) {
       wantsReload = true;
       dialog.close();
     };
-    fill(dialog.body, isOthers && conflict(reload), planContent(plan, edited.form.time_zone));
+    const mustReload = plan.is_outdated && plan.obstacles.length > 0;
+    fill(
+      dialog.body,
+      !mustReload && [isOthers && conflict(reload), warning],
+      planContent(plan, edited.form.time_zone),
+      mustReload && h("p", {}, button("Load the drop again", reload)),
+    );
     const label = plan.opens_now ? "Save and sell now" : "Save the drop";
     fill(dialog.submit, isOthers ? "Save my version anyway" : label);
     dialog.submit.classList.toggle("danger", isOthers || plan.opens_now);
@@ -103,18 +101,8 @@ function conflict(reload) {
 function planContent(plan, zone) {
   if (plan.obstacles.length > 0)
     return [banner("bad", "This cannot be saved", blocks(plan.obstacles))];
-  const problems = (/** @type {boolean} */ isError) =>
-    plan.problems
-      .filter((problem) => problem.is_error === isError)
-      .map(({ code, text, products }) =>
-        h(
-          "li",
-          {},
-          HINTS[code] ?? [products.length > 0 && [name(some(products, 3)), ": "], text].flat(),
-        ),
-      );
-  const errors = problems(true);
-  const hints = problems(false);
+  const errors = plan.problems.filter((problem) => problem.is_error);
+  const hints = plan.problems.filter((problem) => !problem.is_error);
   return [
     plan.opens_now &&
       banner(
@@ -132,13 +120,13 @@ function planContent(plan, zone) {
       ),
     plan.warnings.length > 0 && banner("warn", "Check this first", blocks(plan.warnings)),
     errors.length > 0 &&
-      banner("warn", "You can save, but correct this before the start", h("ul", {}, errors)),
+      banner("warn", "You can save, but correct this before the start", problemList(errors)),
     plan.changes.length === 0
       ? h("p", {}, "Nothing changes.")
       : note(`This is what changes. Times are in ${zone}.`),
     blocks(plan.changes),
     plan.notes.length > 0 && banner("quiet", "This stays as it is", blocks(plan.notes)),
-    hints.length > 0 && banner("quiet", "Good to know", h("ul", {}, hints)),
+    hints.length > 0 && banner("quiet", "Good to know", problemList(hints)),
   ];
 }
 

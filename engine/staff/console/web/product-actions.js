@@ -44,7 +44,7 @@ const FORGOTTEN = 410;
 
 /** @param {Shelf} shelf */
 export function productActions(shelf) {
-  const { state, free, is_sealed, is_in_drop, number } = shelf.product;
+  const { state, free, is_sealed, is_in_drop, number, sells_outside_drops } = shelf.product;
   if (state === "retired") return [];
   const edit = (/** @type {StockEditKind} */ kind) =>
     free !== null && !stored(number) && button(WORDS[kind].verb, () => editStock(shelf, kind));
@@ -53,6 +53,8 @@ export function productActions(shelf) {
     edit("write_off"),
     edit("count"),
     !is_in_drop && button("Change the limit", () => editLimit(shelf)),
+    state !== "capacity" &&
+      button(switchName(!sells_outside_drops), () => switchOutside(shelf, !sells_outside_drops)),
   ];
 }
 
@@ -154,6 +156,25 @@ async function editLimit(shelf) {
   }
   const content = field("Most for each customer", input, hint);
   await ask({ title: `The limit of ${product}`, content, confirm: "Change the limit", act }).closed;
+  await refresh(shelf);
+}
+
+/** @param {boolean} sells */
+const switchName = (sells) => (sells ? "Sell outside drops too" : "Sell only in drops");
+
+/** @param {Shelf} shelf @param {boolean} sells */
+async function switchOutside(shelf, sells) {
+  const { product, number, deal, sale, is_in_drop } = shelf.product;
+  const effect = sells
+    ? "From now on, anybody can buy it on its own terms, without the limits and the waiting room of a drop."
+    : "Nobody can buy it on its own terms any more. Customers can still pay for their carts.";
+  const remarks = [
+    deal && `The terms of the drop ${deal.drop} stay as they are. To stop it, pause the drop.`,
+    sale && !is_in_drop && `This also applies to its orders in the older sale ${sale}.`,
+  ];
+  const content = [effect, ...remarks].map((text) => text && h("p", {}, text));
+  const act = () => call("outside-drops", { number, sells });
+  await ask({ title: `Where ${product} sells`, content, confirm: switchName(sells), act }).closed;
   await refresh(shelf);
 }
 

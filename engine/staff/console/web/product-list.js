@@ -17,6 +17,8 @@ const STATES = {
   scheduled: ["info", "Scheduled"],
   on_sale: ["good", "On sale"],
   in_carts: ["warn", "All in carts"],
+  quota_taken: ["info", "Quota taken"],
+  kept: ["info", "Kept for a drop"],
   sold_out: ["info", "Sold out"],
   no_stock: ["quiet", "No stock"],
 };

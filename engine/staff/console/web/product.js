@@ -1,6 +1,7 @@
 // The page of a product: its units in all drops together, and the terms of a new order.
 
 import { call } from "./api.js";
+import { bindingBanners } from "./bindings.js";
 import { count, duration, moment, plural } from "./format.js";
 import { keepCurrent, update } from "./live.js";
 import { productActions, unfinishedEdit } from "./product-actions.js";
@@ -50,7 +51,7 @@ export async function productPage(root, { session, query, left }) {
       product.shortfall > 0 && shortfall(product),
     );
     const cards = h("div", { class: "columns" }, terms(product, session), orders(product));
-    update(body, units(product), cards);
+    update(body, units(product), limits(product), cards);
   }
 
   draw();
@@ -63,6 +64,12 @@ function shortfall(product) {
   const title = `Carts hold ${plural(product.shortfall, "unit")} more than were counted`;
   const advice = "The last payments will be refused, unless units are added or carts expire.";
   return banner("bad", title, h("p", {}, advice));
+}
+
+/** @param {StockedProduct} product */
+function limits({ state, binds, available }) {
+  if (["retired", "closed"].includes(state)) return null;
+  return bindingBanners(binds, `New orders can have ${plural(available ?? 0, "unit")}.`);
 }
 
 /** @param {StockedProduct} product */
@@ -84,10 +91,15 @@ function units({ free, held, sold, limit, sale_limit, is_bundle }) {
 
 /** @param {StockedProduct} product @param {StaffSession} session */
 function terms(product, session) {
-  const { sale, state, opens_ms, closes_ms, counted_ms } = product;
-  const drop = sale && session.may_merchandise ? link(address("drop", { sale }), sale) : sale;
+  const { sale, state, opens_ms, closes_ms, counted_ms, deal } = product;
+  const drop = (/** @type {string} */ name) =>
+    session.may_merchandise ? link(address("drop", { sale: name }), name) : name;
   const sentences = [
-    drop ? ["The times and the limits are those of the drop ", drop, "."] : "It is in no drop now.",
+    !["retired", "capacity"].includes(state) &&
+      (product.sells_outside_drops ? "It sells outside drops." : "It sells only in drops."),
+    sale && ["The times and the limits are those of the drop ", drop(sale), "."],
+    !sale && !deal && "It is in no drop now.",
+    deal && deal.drop !== sale && ["Its deal in the drop ", drop(deal.drop), dealWords(deal)],
     state === "scheduled" && opens_ms && `It goes on sale on ${moment(opens_ms)}.`,
     state !== "closed" && closes_ms && `Its sale ends on ${moment(closes_ms)}.`,
     !product.is_in_drop && `Customers have ${duration(product.own_hold_ms)} to pay.`,
@@ -98,6 +110,12 @@ function terms(product, session) {
     "Terms",
     sentences.filter(Boolean).map((text) => h("p", {}, text)),
   );
+}
+
+/** @param {NonNullable<StockedProduct["deal"]>} deal */
+function dealWords({ left, has_usual_orders }) {
+  const rest = left === null ? " has no limit." : ` has ${plural(left, "unit")} left.`;
+  return has_usual_orders ? `${rest} Only items that ask for it get it.` : rest;
 }
 
 /** @param {StockedProduct} product */

@@ -3,7 +3,7 @@
 use sluice_client::drop_calls::DropCalls;
 use sluice_client::{Client, SaleName};
 use sluice_protocol::drops::{
-    DropCalendar, DropFault, DropRefusal, NEVER, RoundTimes, SteerAction,
+    DropCalendar, DropFault, DropHistory, DropRefusal, EditKind, NEVER, RoundTimes, SteerAction,
 };
 
 use crate::catalogue::{read_status, read_trial_units};
@@ -18,9 +18,9 @@ use crate::values::ShopZone;
 pub enum NewStart {
     /// To the present, unless it has passed. The end stays.
     Now,
-    /// To this time in the future. The end moves with it.
+    /// To this time in the future. The round gets the length that was planned for it.
     At(u64),
-    /// By this many milliseconds, into the future. The end moves with it.
+    /// By this many milliseconds, into the future, with the same length.
     Later(u64),
 }
 
@@ -44,7 +44,11 @@ pub async fn move_start(
     let lead = SlotLead::of(&status);
     let ended = || refused("The drop has ended by then.");
     let round = terms.calendar.round_at(now_ms).ok_or_else(ended)?;
-    let mut moved = moved_round(round, start, now_ms)?;
+    let planned_ms = match start != NewStart::Now && round.opens_ms <= now_ms {
+        true => planned_start_ms(&calls.history().await?, round),
+        false => None,
+    };
+    let mut moved = moved_round(round, planned_ms, start, now_ms)?;
     if terms.calendar.slots.is_empty() {
         let once = DropCalendar::once(moved.opens_ms, moved.closes_ms);
         terms.calendar = DropCalendar { added: terms.calendar.added, ..once };
@@ -74,7 +78,29 @@ pub async fn end_trial(client: &Client, name: SaleName) -> Result<u64, DropError
     }
 }
 
-fn moved_round(round: RoundTimes, start: NewStart, now_ms: u64) -> Result<RoundTimes, DropError> {
+/// The start that a round had before staff started it early, unless its times have changed since.
+fn planned_start_ms(history: &DropHistory, round: RoundTimes) -> Option<u64> {
+    let starts_ms = history.edits().filter_map(|edit| {
+        let EditKind::Terms(terms) = edit.kind else { return None };
+        let [before, after] = [&terms.0, &terms.1].map(|it| match round.slot_ms {
+            0 => it.calendar.round_at(0),
+            slot_ms => it.calendar.moved.filter(|moved| moved.slot_ms == slot_ms),
+        });
+        let before = before.unwrap_or(RoundTimes { opens_ms: round.slot_ms, ..round });
+        let is_early =
+            (edit.time_ms.max(round.opens_ms) + 1..round.closes_ms).contains(&before.opens_ms);
+        (after == Some(round) && before.closes_ms == round.closes_ms && is_early)
+            .then_some(before.opens_ms)
+    });
+    starts_ms.last()
+}
+
+fn moved_round(
+    round: RoundTimes,
+    planned_ms: Option<u64>,
+    start: NewStart,
+    now_ms: u64,
+) -> Result<RoundTimes, DropError> {
     let opens_ms = match start {
         NewStart::Now => return Ok(RoundTimes { opens_ms: round.opens_ms.min(now_ms), ..round }),
         NewStart::At(opens_ms) => opens_ms,
@@ -91,7 +117,7 @@ fn moved_round(round: RoundTimes, start: NewStart, now_ms: u64) -> Result<RoundT
     if round.opens_ms == NEVER || round.closes_ms == NEVER {
         return Ok(RoundTimes { opens_ms, ..round });
     }
-    let closes_ms = opens_ms.saturating_add(round.closes_ms - round.opens_ms);
+    let closes_ms = opens_ms.saturating_add(round.closes_ms - planned_ms.unwrap_or(round.opens_ms));
     Ok(RoundTimes { opens_ms, closes_ms, ..round })
 }
 
@@ -115,7 +141,7 @@ fn move_slot(
         }
     }
     if slot.closes_ms <= slot.opens_ms {
-        return Err(refused("The slot must start before the next one. To leave it out, pause."));
+        return Err(refused("The slot must start before the next one. To leave it out, skip it."));
     }
     calendar.closes_ms = calendar.closes_ms.max(slot.closes_ms);
     calendar.moved = Some(slot);

@@ -3,25 +3,24 @@
 //! A drop has results of its own, which count what customers have ordered. A sale has only the
 //! counters of its products. There a bundle counts by its parts, as it does for the sale's limit.
 
-use std::collections::{BTreeMap, HashMap, HashSet};
+use std::collections::{BTreeMap, HashSet};
 
 use futures_util::future::try_join_all;
 use serde::Deserialize;
 use sluice_client::drop_calls::DropCalls;
 use sluice_client::{Client, Opening, Product, ProductId, ProductKey, Sale};
 use sluice_protocol::DropRound;
+use sluice_protocol::deal::Binding;
 use sluice_protocol::drops::{
-    DropCalendar, DropProduct, DropStatus, DropUnits, NO_QUOTA, OfferTier, RoundView,
+    AddedTerms, DropCalendar, DropProduct, DropStatus, DropUnits, OfferTier, RoundView,
 };
 use sluice_support::{front_round, read_status};
 
+use super::bounds::{RoundBounds, quota_of};
 use crate::error::ConsoleResult;
 
 /// The number of bundles whose parts are read at the same time.
 const CONCURRENT_READS: usize = 64;
-
-/// The units that each product can still give. One that nothing limits is missing.
-type FreeUnits = HashMap<ProductKey, u64>;
 
 /// One round of the drop that a call names.
 #[derive(Clone, Copy, Debug, Deserialize)]
@@ -53,6 +52,9 @@ pub(super) struct ProductFigures {
     pub(super) key: ProductKey,
     pub(super) units: DropUnits,
     pub(super) free: Option<u64>,
+    pub(super) quota: Option<u64>,
+    /// What limits the free units.
+    pub(super) binds: Vec<Binding>,
     pub(super) is_capacity: bool,
     /// False if the sums have its units under other products.
     pub(super) is_summed: bool,
@@ -82,6 +84,14 @@ impl ShownDrop {
 
     pub(super) fn calendar(&self) -> Option<&DropCalendar> {
         Some(&self.status.as_ref()?.terms.as_ref()?.calendar)
+    }
+
+    pub(super) fn added(&self) -> Option<&AddedTerms> {
+        Some(&self.status.as_ref()?.terms.as_ref()?.added)
+    }
+
+    pub(super) fn shared_quota(&self) -> Option<u64> {
+        Some(self.added()?.shared_quota).filter(|quota| *quota > 0)
     }
 
     pub(super) fn has_slots(&self) -> bool {
@@ -133,11 +143,7 @@ impl ShownDrop {
             _ => None,
         };
         let of_round = of_slot.as_ref().unwrap_or(&products);
-        let mut free = rest_of_quotas(of_round);
-        // After the end, the stock belongs to later drops.
-        if !self.is_over() {
-            limit_to_stock(client, of_round, &mut free).await?;
-        }
+        let bounds = self.bounds(client, of_round).await?;
         let row = |product: &DropProduct| ProductFigures {
             id: product.id,
             key: product.product.clone(),
@@ -146,13 +152,39 @@ impl ShownDrop {
             } else {
                 product.results.ordered
             },
-            free: orderable(product, &free),
+            free: bounds.orderable(product),
+            quota: quota_of(product),
+            binds: bounds.bindings(product),
             is_capacity: product.is_capacity,
             is_summed: !product.is_capacity,
             tiers: product.offer.as_ref().map(|offer| offer.tiers.clone()).unwrap_or_default(),
         };
         let products = products.iter().map(row).collect();
-        Ok(DropFigures { products, free: orderable_together(of_round, free), unfinished: 0 })
+        Ok(DropFigures { products, free: bounds.orderable_together(), unfinished: 0 })
+    }
+
+    async fn bounds<'a>(
+        &self,
+        client: &Client,
+        products: &'a [DropProduct],
+    ) -> ConsoleResult<RoundBounds<'a>> {
+        let mut bounds = RoundBounds::of_quotas(products, self.shared_quota());
+        // After the end, the stock belongs to later drops.
+        if self.is_over() {
+            return Ok(bounds);
+        }
+        bounds.add_stock(client).await?;
+        let now_ms = self.sale.at.time_ms;
+        match self.present().filter(|it| Some(it.round) == self.round()).zip(self.added()) {
+            Some((view, _)) if view.opens_ms <= now_ms => {
+                bounds.add_kept(client, view.round).await?
+            }
+            Some((view, added)) if view.begins_ms <= now_ms => {
+                bounds.add_presale(added.shared_presale)
+            }
+            _ => {}
+        }
+        Ok(bounds)
     }
 }
 
@@ -162,64 +194,6 @@ impl DropFigures {
     }
 }
 
-fn rest_of_quotas(products: &[DropProduct]) -> FreeUnits {
-    let rest = |product: &DropProduct| {
-        let quota = product.offer.as_ref().map(|it| it.quota).filter(|it| *it != NO_QUOTA)?;
-        let taken = product.results.held() + product.results.sold();
-        Some((product.product.clone(), quota.saturating_sub(taken)))
-    };
-    products.iter().filter_map(rest).collect()
-}
-
-async fn limit_to_stock(
-    client: &Client,
-    products: &[DropProduct],
-    free: &mut FreeUnits,
-) -> ConsoleResult<()> {
-    let mut seen: HashSet<_> = products.iter().map(|it| &it.product).collect();
-    let parts = products.iter().flat_map(|it| &it.contains).map(|(key, _)| key);
-    let outside: Vec<_> = parts.filter(|key| seen.insert(*key)).cloned().collect();
-    let outside =
-        if outside.is_empty() { Vec::new() } else { client.find_products(&outside).await? };
-    let outside = outside.iter().flatten().filter(|it| !it.terms.unlimited);
-    let own =
-        products.iter().filter(|it| it.stock.is_some()).map(|it| (it.product.clone(), it.free));
-    for (key, stock) in own.chain(outside.map(|it| (it.key(), it.free))) {
-        free.entry(key).and_modify(|units| *units = stock.min(*units)).or_insert(stock);
-    }
-    Ok(())
-}
-
-/// What one unit of a product takes: itself, and its parts.
-fn needs(product: &DropProduct) -> impl Iterator<Item = (&ProductKey, u64)> {
-    let parts = product.contains.iter().map(|(key, each)| (key, u64::from(*each)));
-    parts.chain([(&product.product, 1)])
-}
-
-fn orderable(product: &DropProduct, free: &FreeUnits) -> Option<u64> {
-    if product.offer.is_none() {
-        return Some(0);
-    }
-    needs(product).filter_map(|(key, each)| Some(free.get(key)? / each)).min()
-}
-
-/// Products can share their units. So each takes what the others have left, the smallest first.
-fn orderable_together(products: &[DropProduct], mut free: FreeUnits) -> Option<u64> {
-    let mut products: Vec<_> = products.iter().filter(|it| !it.is_capacity).collect();
-    products.sort_by_key(|product| needs(product).map(|(_, each)| each).sum::<u64>());
-    let mut sum = 0;
-    for product in products {
-        let units = orderable(product, &free)?;
-        for (key, each) in needs(product) {
-            if let Some(rest) = free.get_mut(key) {
-                *rest -= units * each;
-            }
-        }
-        sum += units;
-    }
-    Some(sum)
-}
-
 async fn figures_of_sale(client: &Client, products: &[Product]) -> ConsoleResult<DropFigures> {
     let by_parts = bundles_of_own_parts(client, products).await?;
     let row = |product: &Product| ProductFigures {
@@ -227,6 +201,8 @@ async fn figures_of_sale(client: &Client, products: &[Product]) -> ConsoleResult
         key: product.key(),
         units: DropUnits { held: product.held, sold: product.sold, returned: product.returned },
         free: (!product.terms.unlimited).then_some(product.free),
+        quota: None,
+        binds: Vec::from_iter((!product.terms.unlimited).then_some(Binding::Stock)),
         is_capacity: false,
         is_summed: !by_parts.contains(&product.id),
         tiers: BTreeMap::new(),

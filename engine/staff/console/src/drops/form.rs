@@ -9,7 +9,7 @@ use schemars::{JsonSchema, Schema, SchemaGenerator};
 use serde::{Deserialize, Serialize};
 use serde_json::{Map, Value as Json, json};
 use sluice_client::ProductKey;
-use sluice_drop::{DropError, PlanOptions, drop_schema, sale_schema};
+use sluice_drop::{DropError, PlanOptions, PlanRemark, PlanSubject, drop_schema, sale_schema};
 
 use crate::desk::parsed;
 use crate::error::{ConsoleError, ConsoleResult};
@@ -28,7 +28,6 @@ pub(crate) struct LoadedDrop {
     pub(super) form: DropForm,
     pub(super) revision: String,
     pub(super) unfinished: usize,
-    pub(super) ordered: Vec<(String, u64)>,
     pub(super) has_ended: bool,
 }
 
@@ -38,10 +37,12 @@ pub(crate) struct EditedDrop {
     pub(super) form: Map<String, Json>,
     /// The revision that the editor has loaded. `None` for a new drop.
     pub(super) loaded: Option<String>,
-    /// The products whose stock the person has typed.
+    /// The capacities whose places the person has typed.
     restocked: Vec<String>,
     #[serde(default)]
     pub(super) counts: Vec<UploadedCount>,
+    #[serde(default)]
+    pub(super) deliveries: Vec<TypedDelivery>,
     /// For a save: the revision of the plan that the person has seen.
     pub(super) planned: Option<String>,
 }
@@ -55,7 +56,24 @@ pub(super) struct UploadedCount {
     pub(super) taken_ms: u64,
 }
 
+/// Units that have arrived for an existing product of the form.
+#[derive(Deserialize)]
+pub(super) struct TypedDelivery {
+    #[serde(deserialize_with = "parsed")]
+    pub(super) product: ProductKey,
+    pub(super) units: u32,
+}
+
 impl EditedDrop {
+    /// A delivery counts once: a save that has added it has also changed the revision.
+    pub(super) fn check_deliveries(&self, revision: &str) -> Option<PlanRemark> {
+        let loaded = self.loaded.as_deref().filter(|it| !it.is_empty()).unwrap_or("0");
+        let text = "has changed since you opened it, so your delivery may be in the stock already. \
+            Load it again, and check the unsold units";
+        (loaded != revision && !self.deliveries.is_empty())
+            .then(|| PlanRemark { subject: PlanSubject::Drop, text: text.to_owned() })
+    }
+
     pub(super) fn is_sale(&self) -> bool {
         self.form.contains_key("sale")
     }

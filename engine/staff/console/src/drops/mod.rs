@@ -1,6 +1,8 @@
 //! The calls of merchandisers. The pages show a sale, which older files make, like a drop.
 //!
 //! - `figures`: the units of a drop or a round; `overview`: the list of the drops
+//! - `bounds`: what limits the units of a round; `sell_out`: whether it has sold them all
+//! - `check`: what a drop still lacks
 //! - `steering`: pauses, postpones, tries and ends one
 //! - `form`: a drop as the editor has it; `review`: a plan as its page shows it
 //! - `saving`: loads, plans and saves a drop; `sale_saving`: the same for a sale
@@ -8,6 +10,8 @@
 //! - `results`: the page of a drop; `winners`: its paid orders as a spreadsheet
 //! - `slots`, `orders`, `edits`: its lists; `rehearsal`: runs it with a simulated crowd
 
+mod bounds;
+pub(crate) mod check;
 pub(crate) mod edits;
 mod figures;
 mod form;
@@ -18,6 +22,7 @@ pub(crate) mod results;
 mod review;
 mod sale_saving;
 pub(crate) mod saving;
+mod sell_out;
 pub(crate) mod slots;
 pub(crate) mod steering;
 pub(crate) mod upload;

@@ -6,6 +6,7 @@ use schemars::JsonSchema;
 use serde::{Deserialize, Serialize};
 use sluice_client::{Client, Sale, SchedulePhase};
 use sluice_drop::slot_texts;
+use sluice_protocol::deal::Binding;
 use sluice_protocol::drops::{NEVER, RoundView};
 
 use super::figures::{DropFigures, ShownDrop};
@@ -54,6 +55,12 @@ enum ShownState {
 #[derive(Serialize, JsonSchema)]
 pub(super) struct DropOverview {
     sale: String,
+    title: Option<String>,
+    has_usual_orders: bool,
+    keeps_back: bool,
+    shared_quota: Option<u64>,
+    /// What stops the orders of at least one product.
+    binds: Vec<&'static str>,
     is_drop: bool,
     has_slots: bool,
     /// As its file has them, on the clocks of its zone.
@@ -148,6 +155,15 @@ pub(super) fn summary(shown: &ShownDrop, figures: &DropFigures) -> DropOverview 
     let present = shown.present();
     DropOverview {
         sale: sale.name.to_string(),
+        title: shown.added().map(|it| it.title.clone()).filter(|title| !title.is_empty()),
+        has_usual_orders: shown.added().is_some_and(|it| it.has_usual_orders),
+        keeps_back: shown.added().is_some_and(|it| it.keeps_back),
+        shared_quota: shown.shared_quota(),
+        binds: Binding::ALL
+            .iter()
+            .filter(|it| stops_orders(**it, figures))
+            .map(|it| it.name())
+            .collect(),
         slots: status.map(slot_texts).unwrap_or_default(),
         zone: status.and_then(|status| Some(status.terms.as_ref()?.zone.clone())),
         is_drop: shown.is_drop(),
@@ -218,6 +234,11 @@ async fn is_of_era(client: &Client, sale: &Sale, era: Option<DropEra>) -> Consol
 
 fn unknown_drop(name: &str) -> ConsoleError {
     ConsoleError::not_found(format_args!("There is no drop with the name {name}."))
+}
+
+fn stops_orders(binding: Binding, figures: &DropFigures) -> bool {
+    let mut bound = figures.products.iter().filter(|it| it.binds.contains(&binding));
+    bound.any(|it| it.free == Some(0) || binding == Binding::Presale)
 }
 
 fn limited_free(figures: &DropFigures) -> u64 {

@@ -13,9 +13,10 @@ use sluice_support::front_round;
 
 use super::figures::{ChosenRound, ProductFigures, ShownDrop};
 use super::overview::{DropName, DropOverview, RoundRow, round_row, summary};
+use super::sell_out::{ShownHistory, complete_history};
 use crate::desk::StaffDesk;
 use crate::error::{ConsoleError, ConsoleResult};
-use crate::index::{ProductHistory, SalesHistory};
+use crate::index::ProductHistory;
 use crate::titles::ProductTitles;
 
 /// The rows of the table of products.
@@ -54,6 +55,8 @@ pub(crate) struct ShownResults {
     matching: usize,
     line: Option<RoomFigures>,
     has_index: bool,
+    /// Whether its last payment has taken its last unit.
+    has_sold_out: bool,
     course: Option<SalesCourse>,
     /// `None` if the leader counts none.
     refused: Option<RefusedFigures>,
@@ -66,6 +69,7 @@ struct ResultRow {
     product: String,
     is_capacity: bool,
     free: Option<u64>,
+    binds: Vec<&'static str>,
     held: u64,
     sold: u64,
     returned: u64,
@@ -124,13 +128,6 @@ struct SharedTier {
     products: usize,
 }
 
-/// The part of the history that belongs to the figures.
-#[derive(Clone, Copy)]
-struct ShownHistory<'a> {
-    all: &'a SalesHistory,
-    shown: &'a ShownDrop,
-}
-
 pub(crate) async fn read(desk: &StaffDesk<'_>, query: ResultsQuery) -> ConsoleResult<ShownResults> {
     let client = desk.client;
     let shown = ShownDrop::read(client, query.name.read(client).await?, query.round).await?;
@@ -141,6 +138,7 @@ pub(crate) async fn read(desk: &StaffDesk<'_>, query: ResultsQuery) -> ConsoleRe
         return Err(ConsoleError::not_found(why));
     }
     let figures = shown.figures(client).await?;
+    complete_history(desk, &figures).await?;
     let line = read_line(desk, &shown, round).await?;
     let begins_ms = rounds.iter().filter(|it| shown.covers(Some(it.round))).map(|it| it.begins_ms);
     let begins_ms = begins_ms.chain(shown.only.is_none().then(|| shown.begins_ms())).min();
@@ -167,16 +165,9 @@ pub(crate) async fn read(desk: &StaffDesk<'_>, query: ResultsQuery) -> ConsoleRe
         matching: wanted.len(),
         line: line.as_ref().map(room_figures),
         has_index: history.is_some(),
+        has_sold_out: history.is_some_and(|history| history.has_sold_out(&figures)),
         course: history.and_then(|history| sales_course(history, &figures.products, rows, &titles)),
     })
-}
-
-impl<'a> ShownHistory<'a> {
-    /// The history of a product in each round.
-    fn of(self, product: &ProductFigures) -> Vec<&'a ProductHistory> {
-        let own = self.all.of(product.id).filter(|(round, _)| self.shown.covers(*round));
-        own.map(|(_, course)| course).collect()
-    }
 }
 
 /// The line that admits now, or else the public draw of the round.
@@ -227,20 +218,12 @@ fn result_row(product: &ProductFigures, history: Option<ShownHistory<'_>>) -> Re
         product: product.key.to_string(),
         is_capacity: product.is_capacity,
         free: product.free,
+        binds: product.binds.iter().map(|binding| binding.name()).collect(),
         held: product.units.held,
         sold: product.units.sold,
         returned: product.units.returned,
-        sold_out_after_ms: history.and_then(|history| sold_out_after_ms(product, history)),
+        sold_out_after_ms: history.and_then(|history| history.sold_out_after_ms(product)),
     }
-}
-
-/// `None` unless it has sold out in one round, and this node has seen all of that.
-fn sold_out_after_ms(product: &ProductFigures, history: ShownHistory<'_>) -> Option<u64> {
-    let [course] = history.of(product)[..] else { return None };
-    let units = product.units;
-    let is_gone = product.free == Some(0) && units.held == 0;
-    let is_whole = course.paid == units.sold + units.returned && !course.lacks_carts;
-    (is_gone && is_whole && course.paid > 0).then(|| course.last_payment_ms - course.first_cart_ms)
 }
 
 fn room_figures(state: &LineView) -> RoomFigures {
@@ -257,7 +240,7 @@ fn room_figures(state: &LineView) -> RoomFigures {
     }
 }
 
-/// `None` before the first order.
+/// `None` before the first order. It ends with the last order, so later returns leave it alone.
 fn sales_course(
     history: ShownHistory<'_>,
     products: &[ProductFigures],
@@ -268,12 +251,12 @@ fn sales_course(
     let summed: Vec<_> = summed.flat_map(|product| history.of(product)).collect();
     let courses = || summed.iter().copied();
     let from_ms = courses().map(|course| course.first_cart_ms).min()?;
-    let last_ms = courses().map(ProductHistory::last_ms).max()?;
+    let last_ms = courses().map(|it| it.last_cart_ms.max(it.last_payment_ms)).max()?.max(from_ms);
     let step_ms = (last_ms - from_ms).div_ceil(STEPS).max(1000);
     let steps = (last_ms - from_ms).div_ceil(step_ms).max(1);
     let curve = |courses: &[&ProductHistory]| {
         let mut units = vec![0; steps as usize + 1];
-        for (time_ms, sold) in courses.iter().flat_map(|course| &course.points) {
+        for (time_ms, sold) in courses.iter().flat_map(|course| course.points_until(last_ms)) {
             units[time_ms.saturating_sub(from_ms).div_ceil(step_ms).clamp(1, steps) as usize] +=
                 sold;
         }

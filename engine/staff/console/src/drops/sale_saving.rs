@@ -2,18 +2,19 @@
 //! requests. So a save locks it, makes the plan again, and stops unless the person has seen this.
 
 use std::cell::Cell;
+use std::collections::HashSet;
 use std::time::Duration;
 
 use serde_json::{Value as Json, json};
 use sluice_client::outcome::Outcome;
-use sluice_client::{Client, Count, Product, Sale, SaleName};
+use sluice_client::{Client, Count, Product, ProductKey, Sale, SaleName, StockChange};
 use sluice_drop::{
     PlanRemark, PlanSubject, SaleCatalogue, SalePlan, WantedSale, read_sale_text, write_sale_file,
 };
 use sluice_protocol::staff::{SALE_LOCK_MS_MAX, SaleLockItem};
 use sluice_protocol::stock::CountItem;
 
-use super::form::{EditedDrop, LoadedDrop, UploadedCount, form_of, read_form};
+use super::form::{EditedDrop, LoadedDrop, TypedDelivery, UploadedCount, form_of, read_form};
 use super::review::{
     CHANGED_MEANWHILE, ReviewedPlan, SavedDrop, check_reviewed, name_is_taken, review_blocks,
     review_problem,
@@ -28,12 +29,10 @@ pub(super) async fn load(desk: &StaffDesk<'_>, sale: &Sale) -> ConsoleResult<Loa
     let mut catalogue = SaleCatalogue::read(desk.client, sale).await?;
     let revision = catalogue.revision();
     let unfinished = catalogue.take_unfinished();
-    let ordered = catalogue.ordered_units().filter(|(_, units)| *units > 0);
     Ok(LoadedDrop {
         form: form_of(&write_sale_file(&catalogue, &desk.zone)?),
         revision,
         unfinished: unfinished.len(),
-        ordered: ordered.map(|(key, units)| (key.to_string(), units)).collect(),
         has_ended: sale.settings.schedule().has_closed(sale.at.time_ms),
     })
 }
@@ -47,6 +46,7 @@ pub(super) async fn plan(desk: &StaffDesk<'_>, edited: &EditedDrop) -> ConsoleRe
     // These warn that a file undoes the work of staff. Here, staff make the change themselves.
     plan.warnings.clear();
     plan_counts(desk.client, edited, &mut plan).await?;
+    plan_deliveries(edited, &mut plan);
     Ok(ReviewedPlan {
         planned: plan.revision(),
         is_outdated: edited.loaded != plan.sale_revision(),
@@ -81,11 +81,19 @@ async fn save_locked(
     let options = edited.options();
     let mut plan = SalePlan::read(desk.client, wanted, &options).await?;
     let counts = plan_counts(desk.client, edited, &mut plan).await?;
+    plan_deliveries(edited, &mut plan);
     check_reviewed(edited, &plan.revision(), &plan.obstacles)?;
     let changes = json!(review_blocks(&plan.changes));
     let apply = async {
         // The counts come first, because the plan may open the sale.
         for result in desk.client.set_counts(&counts).await {
+            let report = result.map_err(interrupted)?.report();
+            if !report.is_success {
+                return Err(interrupted(report.explanation()));
+            }
+        }
+        for TypedDelivery { product, units } in &edited.deliveries {
+            let result = desk.client.restock_with(StockChange::new(product, *units)).await;
             let report = result.map_err(interrupted)?.report();
             if !report.is_success {
                 return Err(interrupted(report.explanation()));
@@ -99,17 +107,33 @@ async fn save_locked(
     Ok(SalePlan::read(desk.client, &wanted, &options).await?.changes.is_empty())
 }
 
-/// A counted product keeps its stock in the plan, because its count changes it.
+/// The file of a sale needs each total. A product without one keeps its stock in the plan, and so
+/// does a counted one, because its count changes it.
 async fn read_wanted(client: &Client, edited: &EditedDrop) -> ConsoleResult<WantedSale> {
     let mut form = edited.form.clone();
-    for (count, product) in existing_counts(client, edited).await? {
-        let table = form.get_mut("products").and_then(|it| it.get_mut(count.product.to_string()));
-        if let Some(Json::Object(table)) = table.filter(|_| !product.terms.unlimited) {
-            let stock = product.stock - product.shortfall;
-            table.insert("stock".to_owned(), stock.to_string().into());
-        }
+    let counted: HashSet<_> = edited.counts.iter().map(|count| &count.product).collect();
+    let products = form.get_mut("products").and_then(Json::as_object_mut).into_iter().flatten();
+    let (keys, tables): (Vec<ProductKey>, Vec<_>) = products
+        .filter_map(|(sku, table)| Some((sku.parse().ok()?, table.as_object_mut()?)))
+        .filter(|(key, table)| !table.contains_key("stock") || counted.contains(key))
+        .unzip();
+    for (table, product) in tables.into_iter().zip(client.find_products(&keys).await?) {
+        let Some(product) = product else { continue };
+        let stock = match product.terms.unlimited {
+            true => "unlimited".to_owned(),
+            false => (product.stock - product.shortfall).to_string(),
+        };
+        table.insert("stock".to_owned(), stock.into());
     }
     read_form(&form, read_sale_text)
+}
+
+fn plan_deliveries(edited: &EditedDrop, plan: &mut SalePlan) {
+    plan.obstacles.extend(edited.check_deliveries(&plan.sale_revision().unwrap_or_default()));
+    for TypedDelivery { product, units } in &edited.deliveries {
+        let subject = PlanSubject::Product(product.clone());
+        plan.changes.push(PlanRemark { subject, text: format!("delivery: {units}") });
+    }
 }
 
 /// The counts of the products that exist. A new product gets its units from the form.

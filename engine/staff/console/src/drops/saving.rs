@@ -46,14 +46,10 @@ pub(crate) async fn load(desk: &StaffDesk<'_>, query: FormQuery) -> ConsoleResul
         return Ok(loaded);
     }
     let catalogue = read_catalogue(desk, shown.sale.name).await?;
-    let products = shown.calls(desk.client).products(None).await?;
-    let ordered = products.iter().filter_map(|it| Some((it, it.stock?.saturating_sub(it.free))));
-    let ordered = ordered.filter(|(_, units)| *units > 0);
     Ok(LoadedDrop {
         form: form_of(&write_drop_file(&catalogue)),
         revision: catalogue.revision().to_string(),
         unfinished: 0,
-        ordered: ordered.map(|(it, units)| (it.product.to_string(), units)).collect(),
         has_ended: shown.is_over(),
     })
 }
@@ -109,8 +105,13 @@ async fn read_plan(
     for count in &edited.counts {
         wanted.set_count(&count.product, count.units, Some(count.taken_ms));
     }
+    for delivery in &edited.deliveries {
+        wanted.set_delivery(&delivery.product, delivery.units);
+    }
     let options = PlanOptions { author: desk.account.name.clone(), ..edited.options() };
-    Ok((wanted.name, DropPlan::read(desk.client, &wanted, &options).await?))
+    let mut plan = DropPlan::read(desk.client, &wanted, &options).await?;
+    plan.obstacles.extend(edited.check_deliveries(&plan.drop_revision().to_string()));
+    Ok((wanted.name, plan))
 }
 
 pub(super) async fn read_catalogue(

@@ -1,16 +1,18 @@
 //! The units that each product has put into carts and has sold, over time and by round.
 
-use std::collections::BTreeMap;
+use std::collections::{BTreeMap, BTreeSet};
 
-use sluice_client::{Event, EventType, ProductId, REASON_CHANGED};
+use sluice_client::{Event, EventType, Product, ProductId, REASON_CHANGED};
 use sluice_protocol::DropRound;
 use sluice_protocol::text::TextFields;
+
+use super::unsold::UnsoldCourse;
 
 /// With more points, neighbours are joined until half of them are left.
 const POINTS_MAX: usize = 512;
 
-/// What a product needs besides its points: its entry in a table that may be half empty.
-const PRODUCT_BYTES: usize = 2 * size_of::<(HistoryKey, ProductHistory)>();
+/// What a product needs besides its points: its entries in tables that may be half empty.
+const PRODUCT_BYTES: usize = 2 * size_of::<(HistoryKey, ProductHistory, ProductId, UnsoldCourse)>();
 
 /// Names the units that share one curve.
 #[derive(Clone, Copy, Debug, PartialEq, Eq, PartialOrd, Ord)]
@@ -24,6 +26,8 @@ pub struct HistoryKey {
 #[derive(Debug, Default)]
 pub(crate) struct SalesHistory {
     products: BTreeMap<HistoryKey, ProductHistory>,
+    unsold: BTreeMap<ProductId, UnsoldCourse>,
+    last_sequence: u64,
     bytes: usize,
 }
 
@@ -34,6 +38,11 @@ pub(crate) struct ProductHistory {
     /// The time that `last_cart_ms` had before. An exchange or a transfer is no cart.
     earlier_cart_ms: u64,
     pub(crate) last_payment_ms: u64,
+    sold: i64,
+    /// The sold units after the last payment. Later returns and exchanges do not change them.
+    pub(crate) final_sold: u64,
+    /// The change of the product's unsold units until then.
+    final_change: Option<i64>,
     /// All units that were put into carts. The change of a cart counts only its difference.
     pub(crate) carted: i64,
     /// All units that were paid, with those that have come back.
@@ -67,7 +76,24 @@ impl SalesHistory {
         later.map_while(move |(key, it)| (key.product == product).then_some((key.round, it)))
     }
 
+    /// Whether the last payment of this history has emptied the stock of its product. That is known
+    /// only after [`Self::add_read`].
+    pub(crate) fn has_emptied_stock(&self, product: ProductId, history: &ProductHistory) -> bool {
+        self.unsold.get(&product).and_then(|it| it.units_at(history.final_change?)) == Some(0)
+    }
+
+    pub(crate) fn needs_read(&self, product: ProductId) -> bool {
+        self.unsold.get(&product).is_some_and(UnsoldCourse::needs_read)
+    }
+
+    pub(crate) fn add_read(&mut self, product: &Product) {
+        if let Some(course) = self.unsold.get_mut(&product.id) {
+            course.add_read(product);
+        }
+    }
+
     pub(super) fn add(&mut self, key: HistoryKey, event: &Event) {
+        let change = self.follow_stock(event);
         let units = event.quantity.cast_signed();
         let (carted, sold) = match event.kind {
             EventType::Reserved => (units, 0),
@@ -83,12 +109,15 @@ impl SalesHistory {
             product.earlier_cart_ms = product.last_cart_ms;
             product.last_cart_ms = time_ms;
         }
+        product.sold += sold;
         if sold > 0 {
             product.paid += event.quantity;
-            if event.part_of().is_some() && product.last_payment_ms > 0 {
+            if event.part_of().is_some() {
                 product.last_cart_ms = product.earlier_cart_ms;
             } else {
                 product.last_payment_ms = time_ms;
+                product.final_sold = product.sold.max(0).unsigned_abs();
+                product.final_change = change;
             }
         }
         if sold != 0 {
@@ -103,6 +132,7 @@ impl SalesHistory {
         product.first_cart_ms = product.first_cart_ms.min(time_ms);
         if sold > 0 {
             product.carted += sold;
+            product.last_payment_ms = product.last_payment_ms.max(time_ms);
             product.paid += sold.unsigned_abs();
         }
         self.add_point(key, time_ms, sold);
@@ -115,12 +145,29 @@ impl SalesHistory {
             let middle = (times.len() - 1) / 2;
             let quiet_until_ms = *times.select_nth_unstable(middle).1;
             self.products.retain(|_, product| product.last_ms() > quiet_until_ms);
+            let kept: BTreeSet<_> = self.products.keys().map(|key| key.product).collect();
+            self.unsold.retain(|product, _| kept.contains(product));
             self.bytes = self.products.values().map(ProductHistory::bytes).sum();
         }
     }
 
     pub(super) fn bytes(&self) -> usize {
         self.bytes
+    }
+
+    /// Returns the change of the unsold units, if the product has had a payment.
+    fn follow_stock(&mut self, event: &Event) -> Option<i64> {
+        // The missing events may have changed any stock.
+        if event.sequence > std::mem::replace(&mut self.last_sequence, event.sequence) + 1 {
+            self.unsold.clear();
+            self.products.values_mut().for_each(|product| product.final_change = None);
+        }
+        let course = match event.kind {
+            EventType::Confirmed => self.unsold.entry(event.product).or_default(),
+            _ => self.unsold.get_mut(&event.product)?,
+        };
+        course.add(event);
+        Some(course.change)
     }
 
     fn entry(&mut self, key: HistoryKey, time_ms: u64) -> &mut ProductHistory {
@@ -140,7 +187,14 @@ impl SalesHistory {
 }
 
 impl ProductHistory {
-    pub(crate) fn last_ms(&self) -> u64 {
+    /// The points up to this time. That of the last payment can have moved a little behind it.
+    pub(crate) fn points_until(&self, end_ms: u64) -> &[(u64, i64)] {
+        let last = self.points.iter().find(|it| (1..=it.0).contains(&self.last_payment_ms));
+        let end_ms = last.map_or(end_ms, |last| last.0.max(end_ms));
+        &self.points[..self.points.partition_point(|point| point.0 <= end_ms)]
+    }
+
+    fn last_ms(&self) -> u64 {
         self.last_cart_ms.max(self.points.last().map_or(0, |(time_ms, _)| *time_ms))
     }
 

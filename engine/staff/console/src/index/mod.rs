@@ -3,12 +3,13 @@
 //! frozen ledger, and the replica never touches them.
 //!
 //! - `names`: finds names by their beginning
-//! - `history`: the units over time
+//! - `history`: the units over time; `unsold`: the stock at an earlier time
 //!
 //! Both have a limit of memory. At the limit, they forget what is oldest.
 
 mod history;
 mod names;
+mod unsold;
 
 use std::sync::Arc;
 use std::time::{Duration, Instant};

@@ -3,6 +3,9 @@
 use schemars::JsonSchema;
 use serde::{Deserialize, Serialize};
 use sluice_client::{Error, Product, ProductAvailability, ProductId, ProductKey, SchedulePhase};
+use sluice_drop::{read_bindings, sells_outside_drops};
+use sluice_protocol::deal::DealOffer;
+use sluice_protocol::drops::NO_QUOTA;
 
 use crate::desk::{StaffDesk, parsed};
 use crate::error::{ConsoleError, ConsoleResult};
@@ -67,6 +70,20 @@ pub(crate) struct StockedProduct {
     counted_ms: Option<u64>,
     is_bundle: bool,
     is_sealed: bool,
+    sells_outside_drops: bool,
+    /// What an item can have that does not ask for the deal. `None` if nothing limits it.
+    available: Option<u64>,
+    /// What limits these units. Only the page of one product has it.
+    binds: Vec<&'static str>,
+    deal: Option<ShownDeal>,
+}
+
+/// The running or next deal.
+#[derive(Serialize, JsonSchema)]
+struct ShownDeal {
+    drop: String,
+    left: Option<u64>,
+    has_usual_orders: bool,
 }
 
 #[derive(Serialize, JsonSchema)]
@@ -79,6 +96,8 @@ enum SellingState {
     Scheduled,
     OnSale,
     InCarts,
+    QuotaTaken,
+    Kept,
     SoldOut,
     NoStock,
 }
@@ -99,7 +118,12 @@ pub(crate) async fn read(
     asked: AskedProduct,
 ) -> ConsoleResult<StockedProduct> {
     let product = existing(desk, &asked.product).await?;
-    Ok(describe(desk, &[product]).await?.remove(0))
+    let mut shown = describe(desk, &[product]).await?.remove(0);
+    if shown.available.is_some_and(|units| units == 0 || Some(units) != shown.free) {
+        let bindings = read_bindings(desk.client, &asked.product).await?;
+        shown.binds = bindings.iter().map(|binding| binding.name()).collect();
+    }
+    Ok(shown)
 }
 
 pub(super) async fn existing(desk: &StaffDesk<'_>, key: &ProductKey) -> ConsoleResult<Product> {
@@ -202,7 +226,19 @@ impl StockedProduct {
             counted_ms: Some(product.counted_ms).filter(|ms| *ms > 0),
             is_bundle: product.draws > 0,
             is_sealed: product.sealed,
+            sells_outside_drops: sells_outside_drops(product),
+            available: offer.map(|offer| offer.available).filter(|units| *units < NO_QUOTA),
+            binds: Vec::new(),
+            deal: offer.and_then(|offer| offer.deal.as_ref()).map(shown_deal),
         }
+    }
+}
+
+fn shown_deal(deal: &DealOffer) -> ShownDeal {
+    ShownDeal {
+        drop: deal.round.drop.to_string(),
+        left: Some(deal.left).filter(|units| *units < NO_QUOTA),
+        has_usual_orders: deal.has_usual_orders,
     }
 }
 
@@ -212,6 +248,9 @@ fn state_of(
     phase: SchedulePhase,
 ) -> SellingState {
     let available = offer.map_or(product.available(), |offer| offer.available);
+    let has_stock = product.available() > 0 && product.draws == 0;
+    let has_quota =
+        offer.is_some_and(|it| it.is_drop && it.deal.is_none_or(|deal| deal.quota.is_some()));
     match phase {
         _ if product.retired => SellingState::Retired,
         _ if product.is_capacity => SellingState::Capacity,
@@ -219,6 +258,8 @@ fn state_of(
         _ if offer.is_some_and(|offer| offer.is_paused) => SellingState::Paused,
         SchedulePhase::Scheduled => SellingState::Scheduled,
         SchedulePhase::Open if available > 0 => SellingState::OnSale,
+        SchedulePhase::Open if has_stock && has_quota => SellingState::QuotaTaken,
+        SchedulePhase::Open if has_stock => SellingState::Kept,
         SchedulePhase::Open if product.held > 0 => SellingState::InCarts,
         SchedulePhase::Open if product.sold > 0 => SellingState::SoldOut,
         SchedulePhase::Open => SellingState::NoStock,

@@ -9,6 +9,7 @@ use serde::{Deserialize, Serialize};
 use sluice_client::{
     Client, Count, Error, ProductId, ReservationKey, StockChange, TermsChange, new_reservation_id,
 };
+use sluice_drop::outside_drops;
 use sluice_stock_file::count_moment;
 
 use super::listing::existing;
@@ -75,6 +76,13 @@ pub(crate) struct NewProductLimit {
     limit: u32,
 }
 
+#[derive(Debug, Deserialize)]
+pub(crate) struct OutsideDropsEdit {
+    #[serde(deserialize_with = "parsed")]
+    number: ProductId,
+    sells: bool,
+}
+
 pub(crate) async fn prepare(
     desk: &StaffDesk<'_>,
     typed: TypedStockEdit,
@@ -118,6 +126,15 @@ pub(crate) async fn set_limit(
     let make = async { ConsoleError::check(&desk.client.change_terms(edit.number, terms).await?) };
     desk.audited(&edit, make).await?;
     Ok(NewProductLimit { limit })
+}
+
+pub(crate) async fn set_outside_drops(
+    desk: &StaffDesk<'_>,
+    edit: OutsideDropsEdit,
+) -> ConsoleResult<()> {
+    let terms = outside_drops(edit.sells);
+    let make = async { ConsoleError::check(&desk.client.change_terms(edit.number, terms).await?) };
+    desk.audited(&edit, make).await
 }
 
 impl StockEdit {
