@@ -135,6 +135,16 @@ export function itemsJson(items: readonly Item[]): string {
   return `[${members}]`;
 }
 
+/** The items of these products ask for their deal. After a mistyped name, one would get the usual terms. */
+export function itemsWithDealsJson(items: readonly Item[], deals: readonly Name[]): string {
+  if (!Array.isArray(deals)) throw new TypeError("deals must be a list of products");
+  const asked = deals.map(String);
+  const stray = asked.find((name) => !items.some((it) => String(it.product) === name && it.quantity !== 0));
+  if (stray !== undefined) throw new TypeError(`deals has ${stray}, but items has no units of it`);
+  const members = items.map((it) => (asked.includes(String(it.product)) ? `{"deal":true,${item(it).slice(1)}` : item(it)));
+  return `[${members.join(",")}]`;
+}
+
 function withQuery(target: string, name: string, escaped: string): string {
   return `${target}${target.includes("?") ? "&" : "?"}${name}=${escaped}`;
 }

@@ -6,7 +6,7 @@ import type { ConsumeOptions } from "./consumer.js";
 import { UnavailableError } from "./errors.js";
 import { send } from "./outcome.js";
 import type { Reply } from "./reply.js";
-import { type CallOptions, type Fields, type Item, itemsJson, type Name, Request, type Route, textJson } from "./request.js";
+import { type CallOptions, type Fields, type Item, itemsJson, itemsWithDealsJson, type Name, Request, type Route, textJson } from "./request.js";
 import { ANNOUNCE_PAYMENT, HOLD_CART, RETURN_PURCHASE, SETTLE, SHOW_AVAILABLE, SHOW_CART } from "./routes.js";
 import { readCart, readEvent, readHold, readNotice, readOffer, readRelease, readReturn, readSettlement } from "./shop_replies.js";
 import type * as Result from "./shop_results.js";
@@ -17,6 +17,8 @@ export interface ReleaseOptions extends CallOptions {
 }
 
 export interface HoldOptions extends ReleaseOptions, SettleOptions {
+  /** The products whose items get their deal or a refusal, and never the usual terms. */
+  deals?: readonly Name[] | undefined;
   /** The header `Sluice-Tickets`, which a door adds, or one ticket. Sluice picks those that the items need. */
   ticket?: string | null | undefined;
   /** Up to 256 bytes that each event of the hold has. */
@@ -173,9 +175,10 @@ class CartRequest extends Request {
     items: readonly Item[],
     options: HoldOptions | undefined,
   ) {
-    super(HOLD_CART, NO_FIELDS, options as Fields | undefined);
+    super(HOLD_CART, NO_FIELDS, options?.deals ? { ...options, deals: undefined } : (options as Fields | undefined));
+    const wanted = options?.deals ? itemsWithDealsJson(items, options.deals) : itemsJson(items);
     this.inPath = `,"cart":${textJson("cart", cart)}`;
-    this.body += `,"one_purchase":true,"user":${textJson("user", user)},"items":${itemsJson(items)}`;
+    this.body += `,"one_purchase":true,"user":${textJson("user", user)},"items":${wanted}`;
   }
 
   override target(isForOlderNode: boolean): string {

@@ -23,11 +23,10 @@ export function readOffer(reply: Reply): Result.OnSale | Result.NotOnSale {
   if (answer.status === "unknown_product") return notOnSale("unknown_product");
   if (!answer.ok) throw unexpected(reply);
   const { state = "open" } = document;
-  const room = document.room as string | undefined;
-  if (state === "paused" || state === "closed") return notOnSale(state, room);
-  if (state !== "open") return notOnSale("not_open", room, timeOf(document.opens_ms));
+  if (state === "paused" || state === "closed") return notOnSale(state, document);
+  if (state !== "open") return notOnSale("not_open", document, timeOf(document.opens_ms));
   const units = Number(document.for_public ?? document.available);
-  if (units === 0) return notOnSale(Number(document.held) > 0 || Number(document.available) > 0 ? "all_held" : "sold_out", room);
+  if (units === 0) return notOnSale(Number(document.held) > 0 || Number(document.available) > 0 ? "all_held" : "sold_out", document);
   const limit = Math.min(Number(document.per_user_limit) || Infinity, Number(document.sale_limit) || Infinity);
   return {
     kind: "on_sale",
@@ -35,15 +34,17 @@ export function readOffer(reply: Reply): Result.OnSale | Result.NotOnSale {
     limit: limit < Infinity ? limit : undefined,
     closesMs: timeOf(document.closes_ms),
     needsTicket: document.needs_ticket === true,
-    room,
+    room: document.room as string | undefined,
     turnMs: timeOf(document.turn_ms),
+    deal: dealOf(document),
   };
 }
 
 export function readHold(reply: Reply): Result.Held | Result.Paid | Result.Refused {
   const { reference, order, deadline_ms: deadline, turn_ends_ms: turnEnds } = reply.document;
   if (reply.answer.status !== "reserved" || typeof reference !== "string") return paidOrRefused(reply);
-  return { kind: "held", reference, order: order as string, deadlineMs: Number(deadline), turnEndsMs: timeOf(turnEnds) };
+  const items = itemsOf(reply.document, "quantity");
+  return { kind: "held", reference, order: order as string, deadlineMs: Number(deadline), turnEndsMs: timeOf(turnEnds), items };
 }
 
 export function readRelease(reply: Reply): Result.Released | Result.Paid | Result.Refused {
@@ -74,11 +75,9 @@ export function readCart(reply: Reply): Result.HeldCart | Result.PaidCart | Resu
   if (status === "not_held") return { kind: "empty_cart" };
   if (status !== "reserved" && status !== "paid") throw unexpected(reply);
   const { reference, payment, order, user, note } = reply.document as unknown as Result.PaidCart;
-  const lines = reply.document.items as Fields[];
-  const units = (field: string) => lines.map((it) => ({ product: it.product as string, quantity: Number(it[field]) }));
-  const cart = { reference, order, user, items: units("quantity"), note };
+  const cart = { reference, order, user, items: itemsOf(reply.document, "quantity"), note };
   if (status === "reserved") return { kind: "held_cart", ...cart, deadlineMs: Number(reply.document.deadline_ms) };
-  return { kind: "paid_cart", ...cart, payment, returned: units("returned").filter((it) => it.quantity > 0) };
+  return { kind: "paid_cart", ...cart, payment, returned: itemsOf(reply.document, "returned").filter((it) => it.quantity > 0) };
 }
 
 export function readReturn(reply: Reply): Result.TakenBack | Result.Refused {
@@ -101,6 +100,8 @@ export function readEvent(event: Event): Result.ShopEvent | undefined {
     user: event.user!,
     product,
     quantity: Number(event.quantity),
+    drop: event.drop,
+    slotMs: event.slotMs,
     note,
     reference,
     payment,
@@ -117,12 +118,13 @@ function refused(reply: Reply): Result.Refused {
   if (answer.ok || answer.status === "key_missing" || answer.status === "secret_changed") throw unexpected(reply);
   const reason = document.paused ? "paused" : answer.status;
   const items: Result.RefusedItem[] = [];
-  for (const { product, status, free, limit } of (document.failed_items ?? []) as Fields[]) {
+  for (const { product, status, free, limit, binds } of (document.failed_items ?? []) as Fields[]) {
     items.push({
       product: product as string,
       reason: status === answer.status ? reason : (status as Status),
-      free: free === undefined ? undefined : Number(free),
-      limit: limit === undefined ? undefined : Number(limit),
+      free: numberOf(free),
+      limit: numberOf(limit),
+      binds: binds as string | undefined,
     });
   }
   return {
@@ -137,8 +139,45 @@ function refused(reply: Reply): Result.Refused {
   };
 }
 
-function notOnSale(reason: Result.NotOnSale["reason"], room?: string, opensMs?: number): Result.NotOnSale {
-  return { kind: "not_on_sale", reason, message: NOT_ON_SALE[reason], opensMs, room };
+function notOnSale(reason: Result.NotOnSale["reason"], offer: Fields = {}, opensMs?: number): Result.NotOnSale {
+  const room = offer.room as string | undefined;
+  return { kind: "not_on_sale", reason, message: NOT_ON_SALE[reason], opensMs, room, deal: dealOf(offer) };
+}
+
+function dealOf(offer: Fields): Result.Deal | undefined {
+  const deal = offer.deal as Fields | undefined;
+  if (!deal) return undefined;
+  const left = Number(deal.left);
+  return {
+    drop: deal.drop as string,
+    slotMs: timeOf(deal.slot_ms),
+    left: left < UNLIMITED ? left : undefined,
+    held: Number(deal.held),
+    quota: numberOf(deal.quota),
+    limit: numberOf(deal.limit),
+    opensMs: timeOf(deal.opens_ms),
+    closesMs: timeOf(deal.closes_ms),
+    nextSlotMs: timeOf(deal.next_slot_ms),
+    open: deal.open === true,
+    paused: deal.paused === true,
+    usualOrders: deal.usual_orders === true,
+    needsTicket: deal.needs_ticket === true,
+    room: deal.room as string | undefined,
+    turnMs: timeOf(deal.turn_ms),
+  };
+}
+
+function itemsOf(cart: Fields, units: "quantity" | "returned"): Result.CartItem[] {
+  return (cart.items as Fields[]).map((it) => ({
+    product: it.product as string,
+    quantity: Number(it[units]),
+    drop: it.drop as string | undefined,
+    slotMs: timeOf(it.slot_ms),
+  }));
+}
+
+function numberOf(field: unknown): number | undefined {
+  return field === undefined ? undefined : Number(field);
 }
 
 /** The server writes 0 or 2^64 - 1 if there is no such time. */

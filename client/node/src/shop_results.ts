@@ -6,6 +6,30 @@ import type { Status } from "./types.js";
 export interface CartItem {
   readonly product: string;
   readonly quantity: number;
+  /** The drop whose deal they have. Absent if they have the usual terms. */
+  readonly drop?: string | undefined;
+  readonly slotMs?: number | undefined;
+}
+
+/** What an item meets that asks for the running or next deal of its product. */
+export interface Deal {
+  readonly drop: string;
+  readonly slotMs?: number | undefined;
+  /** The free units. Absent if nothing limits them. */
+  readonly left?: number | undefined;
+  readonly held: number;
+  readonly quota?: number | undefined;
+  readonly limit?: number | undefined;
+  readonly opensMs?: number | undefined;
+  readonly closesMs?: number | undefined;
+  readonly nextSlotMs?: number | undefined;
+  /** It is within its times, and not paused. It can still be sold out. */
+  readonly open: boolean;
+  readonly paused: boolean;
+  readonly usualOrders: boolean;
+  readonly needsTicket: boolean;
+  readonly room?: string | undefined;
+  readonly turnMs?: number | undefined;
 }
 
 /** Buyers can hold the product now. Each number is absent if there is no such bound. */
@@ -20,6 +44,7 @@ export interface OnSale {
   readonly room?: string | undefined;
   /** The length of a turn in this room. Without turns, a ticket allows one hold. */
   readonly turnMs?: number | undefined;
+  readonly deal?: Deal | undefined;
 }
 
 export interface NotOnSale {
@@ -29,6 +54,7 @@ export interface NotOnSale {
   readonly opensMs?: number | undefined;
   /** The drop, if it has a waiting room. */
   readonly room?: string | undefined;
+  readonly deal?: Deal | undefined;
 }
 
 /** The items wait for a payment until the deadline. */
@@ -40,6 +66,7 @@ export interface Held {
   readonly deadlineMs: number;
   /** Until then, the cart can grow without a further ticket. Absent if it has no turn. */
   readonly turnEndsMs?: number | undefined;
+  readonly items: readonly CartItem[];
 }
 
 /** The cart is paid already. Another purchase needs another name. */
@@ -69,6 +96,8 @@ export interface RefusedItem {
   readonly free?: number | undefined;
   /** The limit that the item would exceed. */
   readonly limit?: number | undefined;
+  /** What has too few units, such as `stock` or `quota`. */
+  readonly binds?: string | undefined;
 }
 
 export interface Released {

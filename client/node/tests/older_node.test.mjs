@@ -11,6 +11,7 @@ test("a shop holds nothing on an older node, alone and in a batch", async (t) =>
   const hold = (cart = "") => shop.hold(cart, "ada", [{ product: "shoe", quantity: 1 }]);
   const error = { name: "RejectedError", message: /needs_upgrade: .*version 0\.1\.2/ };
   await assert.rejects(hold("a/b"), error);
+  await assert.rejects(shop.hold("deal", "ada", [{ product: "shoe", quantity: 1 }], { deals: ["shoe"] }), error);
   const calls = [...["A", "B", "C"].map(hold), shop.release("D", "ada"), shop.show("E"), shop.settle("r", "pi_1")];
   await Promise.all(calls.map((call) => assert.rejects(call, error)));
   assert.equal((await client.showProduct("shoe"))?.free, 10n);

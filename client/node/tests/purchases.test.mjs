@@ -65,11 +65,12 @@ test("a cart keeps its turn while it grows and is emptied", async () => {
 test("a cart sells once, and its units come back once", async () => {
   const one = await drop("shoe", 'payment_hold = "2h"\n[groups.orders]');
   const cart = 'a/"ö';
-  const items = [{ product: "shoe", quantity: 2 }];
+  const unit = { ...one[0], drop: "shoe", slotMs: undefined };
+  const items = [{ ...unit, quantity: 2 }];
   await expect("empty_cart", shop.show(cart));
   const hold = () => shop.hold(cart, 7, [...one, ...one], { note: "gift", ticket: null });
   const { reference, order, deadlineMs } = await expect("held", hold());
-  assert.deepEqual(await hold(), { kind: "held", reference, order, deadlineMs, turnEndsMs: undefined });
+  assert.deepEqual(await hold(), { kind: "held", reference, order, deadlineMs, turnEndsMs: undefined, items: [unit, unit] });
   const shown = { reference, order, user: "7", items, note: "gift" };
   assert.deepEqual(await shop.show(cart), { kind: "held_cart", ...shown, deadlineMs });
   assert.ok((await expect("kept", shop.paying(reference))).deadlineMs > deadlineMs + 3_600_000);
@@ -82,13 +83,13 @@ test("a cart sells once, and its units come back once", async () => {
     assert.deepEqual(await shop.takeBack(reference, { items: one, id: "R-1" }), { kind: "taken_back", repeated });
   }
   assert.equal((await expect("refused", shop.takeBack(reference, { items, id: "R-2" }))).reason, "not_sold");
-  assert.deepEqual(await shop.show(cart), { kind: "paid_cart", ...shown, payment: "pi_1", returned: one });
+  assert.deepEqual(await shop.show(cart), { kind: "paid_cart", ...shown, payment: "pi_1", returned: [unit] });
   assert.equal((await expect("sold", shop.settle(reference, "pi_1"))).returnedUnits, 1);
   for (const repeated of [false, true]) assert.deepEqual(await shop.takeBack(reference), { kind: "taken_back", repeated });
   assert.equal((await expect("returned", shop.settle(reference, "pi_1"))).order, order);
   await expect("paid", hold());
 
-  const item = { reference, payment: "pi_1", order, user: "7", product: "shoe", isExchange: false };
+  const item = { reference, payment: "pi_1", order, user: "7", product: "shoe", drop: "shoe", isExchange: false };
   assert.deepEqual(await eventsOf("orders", 3), [
     { kind: "item_sold", ...item, note: "gift", quantity: 2 },
     { kind: "refund_due", reference, payment: "pi_2", reason: "paid_twice" },
@@ -136,7 +137,7 @@ test("a crowd gets the units or a reason, and a late payment gets what is left",
 
   const results = await Promise.all(Array.from({ length: 40 }, (_, buyer) => shop.hold(`cap-${buyer}`, `b${buyer}`, one)));
   const alone = await expect("refused", shop.hold("alone", "bob", one));
-  assert.deepEqual(alone.items, [{ product: "cap", reason: "insufficient", free: 0, limit: undefined }]);
+  assert.deepEqual(alone.items, [{ product: "cap", reason: "insufficient", free: 0, limit: undefined, binds: "stock" }]);
   assert.deepEqual(results.filter((it) => it.kind !== "held"), Array(38).fill(alone));
   await awaitOffer("cap", "all_held");
   const [first, second] = results.filter((it) => it.kind === "held");
@@ -148,6 +149,22 @@ test("a crowd gets the units or a reason, and a late payment gets what is left",
   ]);
   assert.deepEqual([refund.reason, unknown.reason], ["sold_out", "sold_without_id"]);
   await awaitOffer("cap", "sold_out");
+});
+
+test("only an item that asks gets the deal", async () => {
+  await client.putProduct("pot", 2);
+  const slotMs = Math.floor(Date.now() / 60_000) * 60_000;
+  const slots = `opens = "${new Date(slotMs).toISOString()}"\nslots = ["every 2h for 1h"]`;
+  const one = await drop("pot", `${slots}\nusual_orders = true\nproducts.pot.quota = 1`, false);
+  const usual = await expect("held", shop.hold("pot-usual", "ada", one));
+  assert.equal(usual.items[0].drop, undefined);
+  const { deal } = await awaitOffer("pot", "all_held");
+  assert.deepEqual([deal?.drop, deal?.left, deal?.open, deal?.nextSlotMs], ["pot", 1, true, slotMs + 7_200_000]);
+
+  const results = await Promise.all(["bob", "cy", "di"].map((user) => shop.hold(`pot-${user}`, user, one, { deals: ["pot"] })));
+  assert.deepEqual(results.filter((it) => it.kind === "held").map((it) => it.items), [[{ ...one[0], drop: "pot", slotMs }]]);
+  await shop.release("pot-usual", "ada");
+  assert.equal((await expect("refused", shop.hold("pot-usual", "ada", one, { deals: ["pot"] }))).items[0].binds, "quota");
 });
 
 test("a refusal has a time only if the drop has one", async () => {
@@ -177,6 +194,8 @@ test("a mistake of the shop is an error that names it", async () => {
   await assert.rejects(shop.settle(reference, ""), /payment must be a text/);
   await assert.rejects(shop.hold("", "ada", one), /cart must be a text/);
   await assert.rejects(shop.hold("other", "ada", []), /call release/);
+  await assert.rejects(shop.hold("other", "ada", one, { deals: ["keied"] }), /deals has keied/);
+  await assert.rejects(shop.hold("other", "ada", one, Object({ deals: "keyed" })), /list of products/);
   await assert.rejects(shop.hold("other", "ada", one, Object({ timeout: 1 })), /timeout/);
   await assert.rejects(shop.hold("other", "ada", one, { timeoutMs: 0 }), /timeoutMs/);
   await assert.rejects(shop.hold("other", "ada", one, { signal: AbortSignal.abort() }), UnavailableError);

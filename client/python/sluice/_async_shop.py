@@ -41,6 +41,7 @@ class AsyncShop:
         user: str | int,
         items: Items,
         *,
+        deals: Iterable[str | int] = (),
         ticket: str | None = None,
         note: str | None = None,
         keys: Iterable[str] | None = None,
@@ -49,7 +50,7 @@ class AsyncShop:
     ) -> shop.Held | shop.Paid | shop.Refused:
         """Like `Shop.hold`."""
         fields = wire.release_fields(cart, user, revision)
-        fields |= wire.hold_fields(items, ticket, note, keys)
+        fields |= wire.hold_fields(items, deals, ticket, note, keys)
         return await self.client._make(HOLD_PURCHASE, fields, timeout, None, wire.read_hold)
 
     async def release(

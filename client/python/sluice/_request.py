@@ -20,6 +20,10 @@ PLAIN = re.compile("[a-zA-Z0-9._-]*")
 SAFE_SEGMENT = re.compile(r"(?!\.\.?\Z)[a-zA-Z0-9._:@-]+")
 
 
+class Encoded(str):
+    """A value that is JSON already."""
+
+
 class Route:
     def __init__(
         self,
@@ -118,6 +122,15 @@ def escape(text: str) -> str:
     return text if PLAIN.fullmatch(text) else quote(text, safe="")
 
 
+def items_with_deals(items: list[tuple[str, int]], deals: set[str]) -> Encoded:
+    members = (
+        f'{{"product":{string(product)},"quantity":{_json("quantity", quantity)}'
+        + (',"deal":true}' if product in deals else "}")
+        for product, quantity in items
+    )
+    return Encoded(f"[{','.join(members)}]")
+
+
 def _text(name: str, value: object) -> str:
     """An id can be an object such as a UUID. The text of these types would be a mistake."""
     if isinstance(value, (Record, Mapping, list, tuple, set, float, bytes)):
@@ -135,7 +148,7 @@ def _json(name: str, value: Any) -> str:
     if type(value) is bool:
         return "true" if value else "false"
     if isinstance(value, str):
-        return string(value)
+        return value if type(value) is Encoded else string(value)
     if name in ("items", "new_items", "draws"):
         pairs = value.items() if isinstance(value, Mapping) else list(value)
         if isinstance(pairs, list) and any(isinstance(pair, Mapping) for pair in pairs):

@@ -41,6 +41,7 @@ class Shop:
         user: str | int,
         items: Items,
         *,
+        deals: Iterable[str | int] = (),
         ticket: str | None = None,
         note: str | None = None,
         keys: Iterable[str] | None = None,
@@ -50,13 +51,14 @@ class Shop:
         """Holds exactly these items. Start a payment only after `Held`, and else show `message`.
 
         :param cart: The name of one purchase. Take a new one when it is paid.
+        :param deals: The products whose items get their deal or a refusal, never the usual terms.
         :param ticket: The header `Sluice-Tickets` from a door, or a single ticket.
         :param note: Up to 256 bytes that `show` and `ItemSold` have.
         :param keys: Results of `buyer_key`, with one of each kind.
         :param revision: A number from 1 that you raise with each edit, so that an old call loses.
         """
         fields = wire.release_fields(cart, user, revision)
-        fields |= wire.hold_fields(items, ticket, note, keys)
+        fields |= wire.hold_fields(items, deals, ticket, note, keys)
         return wire.read_hold(self.client._read(HOLD_PURCHASE, fields, timeout, None))
 
     def release(

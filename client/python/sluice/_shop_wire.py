@@ -7,7 +7,7 @@ from . import shop
 from ._errors import Rejected
 from ._record import Json
 from ._reply import Reply
-from ._request import Fields, Items
+from ._request import Fields, Items, items_with_deals
 from ._types import Event
 
 UNLIMITED = 2**40
@@ -30,11 +30,23 @@ def release_fields(cart: str, user: str | int, revision: int | None) -> Fields:
 
 
 def hold_fields(
-    items: Items, ticket: str | None, note: str | None, keys: Iterable[str] | None
+    items: Items,
+    deals: Iterable[str | int],
+    ticket: str | None,
+    note: str | None,
+    keys: Iterable[str] | None,
 ) -> Fields:
     """What a hold has in addition to a release."""
     wanted = _pairs(items, "call release to empty a cart")
-    return {"items": wanted, "ticket": ticket or None, "note": note, "keys": keys}
+    fields: Fields = {"items": wanted, "ticket": ticket or None, "note": note, "keys": keys}
+    if deals:
+        if isinstance(deals, str):
+            raise TypeError(f"deals must be a list of products, such as [{deals!r}]")
+        asked = set(map(str, deals))
+        if strays := asked.difference(product for product, _ in wanted):
+            raise ValueError(f"deals has {min(strays)}, but items has no units of it")
+        fields["items"] = items_with_deals(wanted, asked)
+    return fields
 
 
 def return_fields(
@@ -53,28 +65,28 @@ def return_fields(
 
 def read_offer(reply: Reply) -> shop.OnSale | shop.NotOnSale:
     if reply.status == "unknown_product":
-        return _not_on_sale("unknown_product")
+        return _not_on_sale("unknown_product", {})
     if reply.code != 200:
         raise Rejected(reply.answer)
     found = reply.document
     state = found.get("state", "open")
-    room = found.get("room")
     if state in ("paused", "closed"):
-        return _not_on_sale(state, room)
+        return _not_on_sale(state, found)
     if state != "open":
-        return _not_on_sale("not_open", room, _number(found, "opens_ms"))
+        return _not_on_sale("not_open", found, _number(found, "opens_ms"))
     units = int(found["for_public" if "for_public" in found else "available"])
     if not units:
         may_come_back = _number(found, "held") or _number(found, "available")
-        return _not_on_sale("all_held" if may_come_back else "sold_out", room)
+        return _not_on_sale("all_held" if may_come_back else "sold_out", found)
     limits = filter(None, (_number(found, "per_user_limit"), _number(found, "sale_limit")))
     return shop.OnSale(
         units if units < UNLIMITED else None,
         min(limits, default=None),
         _number(found, "closes_ms") or None,
         found.get("needs_ticket", False),
-        room,
+        found.get("room"),
         _number(found, "turn_ms"),
+        _deal(found),
     )
 
 
@@ -86,6 +98,7 @@ def read_hold(reply: Reply) -> shop.Held | shop.Paid | shop.Refused:
             found["order"],
             int(found["deadline_ms"]),
             _number(found, "turn_ends_ms"),
+            _items(found),
         )
     return shop.Paid(found["message"]) if reply.status == "paid" else _refused(reply)
 
@@ -128,8 +141,7 @@ def read_cart(reply: Reply) -> shop.HeldCart | shop.PaidCart | shop.EmptyCart:
     if reply.status == "not_held":
         return shop.EmptyCart()
     found = reply.document
-    items = {it["product"]: int(it["quantity"]) for it in found["items"]}
-    order = (found["order"], found["user"], items, found.get("note"))
+    order = (found["order"], found["user"], _items(found), found.get("note"))
     if reply.status == "reserved":
         return shop.HeldCart(found.get("reference"), *order, int(found["deadline_ms"]))
     returned = {it["product"]: int(it["returned"]) for it in found["items"]}
@@ -163,6 +175,8 @@ def _shop_event(event: Event) -> shop.ShopEvent | None:
         reference=event.reference,
         payment=event.payment,
         is_exchange=event.part_of == "exchange",
+        drop=event.drop,
+        slot_ms=event.slot_ms,
     )
 
 
@@ -187,6 +201,7 @@ def _refused(reply: Reply, message: str = "We cannot do this right now.") -> sho
             it["status"],
             _number(it, "free"),
             _number(it, "limit") if limits_units else None,
+            it.get("binds"),
         )
         for it in found.get("failed_items", ())
     )
@@ -201,10 +216,38 @@ def _refused(reply: Reply, message: str = "We cannot do this right now.") -> sho
     )
 
 
-def _not_on_sale(
-    reason: Any, room: str | None = None, opens_ms: int | None = None
-) -> shop.NotOnSale:
-    return shop.NotOnSale(reason, NOT_ON_SALE[reason], opens_ms, room)
+def _not_on_sale(reason: Any, offer: Json, opens_ms: int | None = None) -> shop.NotOnSale:
+    return shop.NotOnSale(reason, NOT_ON_SALE[reason], opens_ms, offer.get("room"), _deal(offer))
+
+
+def _deal(offer: Json) -> shop.Deal | None:
+    if not (deal := offer.get("deal")):
+        return None
+    left = int(deal["left"])
+    return shop.Deal(
+        drop=deal["drop"],
+        slot_ms=_number(deal, "slot_ms"),
+        left=left if left < UNLIMITED else None,
+        held=int(deal["held"]),
+        quota=_number(deal, "quota"),
+        limit=_number(deal, "limit"),
+        opens_ms=_number(deal, "opens_ms"),
+        closes_ms=_number(deal, "closes_ms"),
+        next_slot_ms=_number(deal, "next_slot_ms"),
+        open=deal["open"],
+        paused=deal["paused"],
+        usual_orders=deal["usual_orders"],
+        needs_ticket=deal["needs_ticket"],
+        room=deal.get("room"),
+        turn_ms=_number(deal, "turn_ms"),
+    )
+
+
+def _items(cart: Json) -> tuple[shop.CartItem, ...]:
+    return tuple(
+        shop.CartItem(it["product"], int(it["quantity"]), it.get("drop"), _number(it, "slot_ms"))
+        for it in cart["items"]
+    )
 
 
 def _number(document: Json, name: str) -> int | None:

@@ -25,6 +25,29 @@ class _Decision:
 
 
 @dataclass(slots=True)
+class Deal:
+    """What an item meets that asks for the running or next deal of its product."""
+
+    drop: str
+    slot_ms: int | None = None
+    left: int | None = None
+    """The free units, or `None` if nothing limits them."""
+    held: int = 0
+    quota: int | None = None
+    limit: int | None = None
+    opens_ms: int | None = None
+    closes_ms: int | None = None
+    next_slot_ms: int | None = None
+    open: bool = False
+    """It is within its times, and not paused. It can still be sold out."""
+    paused: bool = False
+    usual_orders: bool = False
+    needs_ticket: bool = False
+    room: str | None = None
+    turn_ms: int | None = None
+
+
+@dataclass(slots=True)
 class OnSale:
     """The public can buy the product now. `None` means that there is no such bound."""
 
@@ -37,6 +60,7 @@ class OnSale:
     """The drop of the product, if it has a waiting room."""
     turn_ms: int | None = None
     """The length of a turn, if that room gives turns."""
+    deal: Deal | None = None
 
 
 @dataclass(slots=True)
@@ -48,6 +72,17 @@ class NotOnSale(_Refusal):
     opens_ms: int | None = None
     room: str | None = None
     """The drop of the product, if it has a waiting room."""
+    deal: Deal | None = None
+
+
+@dataclass(slots=True)
+class CartItem:
+    """Units of one product. Without a `drop`, they have its usual terms."""
+
+    product: str
+    quantity: int
+    drop: str | None = None
+    slot_ms: int | None = None
 
 
 @dataclass(slots=True)
@@ -60,6 +95,7 @@ class Held:
     deadline_ms: int
     turn_ends_ms: int | None = None
     """Until then the cart can grow without a ticket, if it has a turn."""
+    items: tuple[CartItem, ...] = ()
 
 
 @dataclass(slots=True)
@@ -78,6 +114,8 @@ class RefusedItem:
     free: int | None = None
     limit: int | None = None
     """The most units for one customer, if the item exceeds them."""
+    binds: str | None = None
+    """What has too few units, such as `stock` or `quota`."""
 
 
 @dataclass(slots=True)
@@ -158,7 +196,7 @@ class HeldCart:
     reference: str | None
     order: str
     user: str
-    items: dict[str, int]
+    items: tuple[CartItem, ...]
     note: str | None
     deadline_ms: int
 
@@ -171,7 +209,7 @@ class PaidCart:
     payment: str | None
     order: str
     user: str
-    items: dict[str, int]
+    items: tuple[CartItem, ...]
     note: str | None = None
     returned: dict[str, int] = field(default_factory=dict)
     """The units of each product that have come back."""
@@ -200,6 +238,8 @@ class _ItemEvent:
     reference: str | None = None
     payment: str | None = None
     is_exchange: bool = False
+    drop: str | None = None
+    slot_ms: int | None = None
 
 
 class ItemSold(_ItemEvent):

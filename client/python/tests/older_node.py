@@ -12,6 +12,7 @@ async def check(url):
         await shop.client.put_product("SHOE", stock=100)
         for call in (
             lambda cart: shop.hold(cart, "ada", {"SHOE": 1}),
+            lambda cart: shop.hold(cart, "ada", {"SHOE": 1}, deals=["SHOE"]),
             lambda cart: shop.settle(cart, "pi_1"),
             shop.paying,
             shop.show,

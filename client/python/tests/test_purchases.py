@@ -4,7 +4,7 @@ import asyncio
 import threading
 import time
 from contextlib import closing
-from unittest.mock import create_autospec
+from unittest.mock import ANY, create_autospec
 
 import pytest
 import sluice
@@ -60,22 +60,24 @@ def test_a_purchase_builds_no_answer(shop, sluice_server, drop, monkeypatch):
     sequences = [event.sequence for event in events]
     order, ids = ("A/1#1", "ada", "SHOE"), (reference, "pi_1")
     assert events == [
-        results.ItemSold(sequences[0], *order, 2, "gift", *ids),
+        results.ItemSold(sequences[0], *order, 2, "gift", *ids, drop="sneakers"),
         results.RefundDue(sequences[1], reference, "pi_2", "paid_twice"),
-        results.ItemReturned(sequences[2], *order, 1, None, *ids),
-        results.ItemReturned(sequences[3], *order, 1, None, *ids),
+        results.ItemReturned(sequences[2], *order, 1, None, *ids, drop="sneakers"),
+        results.ItemReturned(sequences[3], *order, 1, None, *ids, drop="sneakers"),
     ]
 
 
 def buy_and_return(shop):
-    assert shop.offer("SHOE") == results.OnSale(units=3, limit=2)
+    assert shop.offer("SHOE") == results.OnSale(units=3, limit=2, deal=ANY)
     assert shop.show("A/1") == results.EmptyCart()
     held = shop.hold("A/1", "ada", {"SHOE": 2}, note="gift")
     assert held and held == shop.hold("A/1", "ada", [("SHOE", 2)], note="gift")
-    reference, order = held.reference, ("A/1#1", "ada", {"SHOE": 2}, "gift")
+    assert held.items == (results.CartItem("SHOE", 2, "sneakers"),)
+    reference, order = held.reference, ("A/1#1", "ada", held.items, "gift")
     assert shop.show("A/1") == results.HeldCart(reference, *order, held.deadline_ms)
     refused = shop.hold("B", "bob", {"SHOE": 2})
-    assert not refused and refused.items == (results.RefusedItem("SHOE", "insufficient", 1),)
+    assert not refused
+    assert refused.items == (results.RefusedItem("SHOE", "insufficient", 1, binds="stock"),)
     assert shop.paying(reference).deadline_ms > held.deadline_ms
 
     assert [shop.settle(reference, "pi_1").repeated for _ in range(2)] == [False, True]
@@ -126,6 +128,35 @@ def test_a_refusal_says_why(shop, sluice_server, sluice_client, drop):
     drop.write_text('drop = "line"\nproducts.BOOT.stock = 1\n[waiting_room]')
     sluice_server.apply(drop, start=True)
     assert shop.offer("BOOT").needs_ticket
+
+
+def test_only_an_item_that_asks_gets_the_deal(shop, sluice_server, sluice_client, drop):
+    def ask(user):
+        return shop.hold(user, user, {"POT": 2, "TEA": 1}, deals=["POT"])
+
+    for product in ("POT", "TEA"):
+        sluice_client.put_product(product, stock=100)
+    early = shop.hold("early", "eve", {"POT": 40})
+    assert (ask("ada").reason, shop.offer("TEA").deal) == ("closed", None)
+    slot = int(time.time() // 60) * 60
+    drop.write_text(f"""
+        drop = "pots"
+        opens = "{time.strftime("%FT%TZ", time.gmtime(slot))}"
+        slots = ["every 2h for 1h"]
+        usual_orders = true
+        products.POT = {{ quota = 3, limit = 2 }}""")
+    sluice_server.apply(drop)
+    slot_ms = slot * 1000
+    assert shop.hold("early", "eve", {"POT": 40}) == early
+    assert early.items == (results.CartItem("POT", 40),)
+    items = (results.CartItem("POT", 2, "pots", slot_ms), results.CartItem("TEA", 1))
+    assert ask("ada").items == shop.show("ada").items == items
+    assert [it.binds for it in ask("bob").items] == ["quota"]
+    times = (slot_ms, slot_ms + 3_600_000, slot_ms + 7_200_000)
+    deal = results.Deal("pots", slot_ms, 1, 2, 3, 2, *times, open=True, usual_orders=True)
+    assert shop.offer("POT") == results.OnSale(57, deal=deal)
+    assert shop.hold("rest", "rex", {"POT": 57})
+    assert not shop.offer("POT") and shop.offer("POT").deal.left == 1
 
 
 def test_a_list_of_tickets_begins_a_turn(shop, sluice_server, sluice_client, drop):
@@ -179,6 +210,8 @@ def test_a_mistake_is_an_error(sluice_shop, sluice_server, drop):
         (RuntimeError, "limmit", lambda: sluice_server.apply(drop)),
         (ValueError, "call release", lambda: shop.hold("A", "ada", {"SHOE": 0})),
         (TypeError, "pairs", lambda: shop.hold("A", "ada", [{"product": "SHOE", "quantity": 1}])),
+        (ValueError, "deals has SHO,", lambda: shop.hold("A", "ada", {"SHOE": 1}, deals=["SHO"])),
+        (TypeError, "list", lambda: shop.hold("A", "ada", {"SHOE": 1}, deals="SHOE")),
         (ValueError, "needs an id", lambda: shop.take_back("R", items={"SHOE": 1})),
         (ValueError, "no units", lambda: shop.take_back("R", items={}, id="R-1")),
         (sluice.Rejected, "reference", lambda: shop.settle("A#1", "pi_1")),

@@ -47,7 +47,8 @@ class Guide(unittest.TestCase):
     def test_an_old_tab_buys_its_own_goods_and_a_second_card_is_not_charged(self):
         old, new = self.click(), self.click(TWO)
         self.assertEqual([report(mock.pay(old)), report(mock.pay(new))], ["succeeded", "canceled"])
-        self.assertEqual((self.cart().items, self.cart().returned), (ONE, {"SNK-AIR-42": 0}))
+        goods = {it.product: it.quantity for it in self.cart().items}
+        self.assertEqual((goods, self.cart().returned), (ONE, {"SNK-AIR-42": 0}))
 
     def test_a_buyer_whose_pair_has_gone_pays_nothing_and_can_buy_another(self):
         late = self.click(LAST)

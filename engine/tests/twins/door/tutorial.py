@@ -110,7 +110,7 @@ class TutorialShopper(Shopper):
             raise Told(page.text)
         order = await asyncio.to_thread(self.shop.show, self.session.name)
         assert isinstance(order, PaidCart) and order.user == self.account, order
-        return dict(order.items)
+        return {it.product: it.quantity for it in order.items}
 
 
 def keep_port(cleanup: ExitStack) -> str:

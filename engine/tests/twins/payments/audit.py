@@ -38,12 +38,12 @@ def check_orders(tutorial: Tutorial) -> None:
         match shown := tutorial.shop.show(name):
             case PaidCart() if sale := cart.sale:
                 expected = (sale.order, sale.form.user, sale.form.goods)
-                is_same = (shown.order, shown.user, shown.items) == expected
+                is_same = (shown.order, shown.user, goods_of(shown)) == expected
                 has_ids = (shown.reference, shown.payment) == (sale.reference, sale.payment)
                 oracle.require(is_same and has_ids == sale.has_ids, ONE_ORDER, shown, sale)
                 oracle.require(Goods(shown.returned) == sale.returned(), ONE_RETURN, shown, sale)
             case HeldCart() if hold := cart.hold:
-                is_same = (shown.user, shown.items, shown.note) == (
+                is_same = (shown.user, goods_of(shown), shown.note) == (
                     hold.user,
                     hold.goods,
                     hold.note,
@@ -77,3 +77,7 @@ def check_events(oracle: Oracle, events: list[Json]) -> None:
     rests = {ONE_ORDER: units["confirmed"], ONE_RETURN: units["returned"], TRUE_CAUSE: refunds}
     for rule, rest in rests.items():
         oracle.require(rest == Counter(), rule, "further events", +rest, "missing ones", -rest)
+
+
+def goods_of(cart: HeldCart | PaidCart) -> dict[str, int]:
+    return {it.product: it.quantity for it in cart.items}

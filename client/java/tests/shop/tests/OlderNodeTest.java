@@ -30,6 +30,7 @@ class OlderNodeTest {
             var calls = new ArrayList<CompletableFuture<?>>();
             for (int nth = 0; nth < 30; nth++) {
                 calls.add(async.hold("cart-" + nth, "ada", CAP));
+                calls.add(async.hold("deal-" + nth, "ada", CAP, it -> it.deals(List.of("CAP"))));
                 calls.addAll(List.of(async.show("A-1"), async.settle("reference", "pi_1")));
             }
             for (var call : calls) {

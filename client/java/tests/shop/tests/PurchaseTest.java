@@ -10,6 +10,7 @@ import java.net.ServerSocket;
 import java.nio.file.Files;
 import java.nio.file.Path;
 import java.time.Duration;
+import java.time.Instant;
 import java.util.ArrayList;
 import java.util.List;
 import java.util.Map;
@@ -62,7 +63,8 @@ class PurchaseTest {
         String order = cart + "#1";
         var kept = assertInstanceOf(Kept.class, shop.paying(reference, it -> it.slow(true)));
         assertTrue(kept.deadlineMs() > held.deadlineMs() + Duration.ofDays(2).toMillis());
-        var heldCart = new HeldCart(reference, order, "ada", pairs(2), "gift", kept.deadlineMs());
+        var items = List.of(new CartItem(SHOE, 2, "sneakers", null));
+        var heldCart = new HeldCart(reference, order, "ada", items, "gift", kept.deadlineMs());
         assertEquals(heldCart, shop.show(cart));
         var sold = shop.settle(reference, "pi_1");
         assertEquals(new Sold(order, false, 0, sold.message()), sold);
@@ -75,7 +77,7 @@ class PurchaseTest {
         }
         assertInstanceOf(Refused.class, shop.takeBack(reference, it -> it.items(pairs(2), "R-2")));
         assertEquals(1, assertInstanceOf(Sold.class, shop.settle(reference, "pi_1")).returnedUnits());
-        var paidCart = new PaidCart(reference, "pi_1", order, "ada", pairs(2), "gift", Map.of(SHOE, 1L));
+        var paidCart = new PaidCart(reference, "pi_1", order, "ada", items, "gift", Map.of(SHOE, 1L));
         assertEquals(paidCart, shop.show(cart));
         assertEquals(new TakenBack(false), shop.takeBack(reference));
         assertEquals(new TakenBack(true), shop.takeBack(reference));
@@ -85,7 +87,7 @@ class PurchaseTest {
         var events = new ArrayList<ShopEvent>();
         shop.consume("orders", events::add, options -> options.stop(() -> events.size() == 4));
         long first = events.get(0).sequence();
-        var item = new ItemSold(first, order, "ada", SHOE, 2, "gift", reference, "pi_1", false);
+        var item = new ItemSold(first, order, "ada", SHOE, 2, "gift", reference, "pi_1", false, "sneakers", null);
         var due = new RefundDue(first + 1, reference, "pi_2", "paid_twice");
         assertEquals(List.of(item, due), events.subList(0, 2));
         var back = assertInstanceOf(ItemReturned.class, events.get(3));
@@ -94,10 +96,11 @@ class PurchaseTest {
 
     @Test
     void anOfferAndARefusalSayWhy() throws IOException {
-        assertEquals(new OnSale(3L, 2L, null, false, null, null), shop.offer(SHOE));
+        var offer = shop.offer(SHOE);
+        assertEquals(new OnSale(3L, 2L, null, false, null, null, offer.deal()), offer);
         String first = hold("ada", 2);
         var refused = assertInstanceOf(Refused.class, shop.hold("bob", "bob", pairs(2)));
-        assertEquals(List.of(new RefusedItem(SHOE, "insufficient", 1L)), refused.items());
+        assertEquals(List.of(new RefusedItem(SHOE, "insufficient", 1L, "stock")), refused.items());
         String second = hold("bob", 1);
         assertEquals("all_held", notOnSale(SHOE).reason());
         List.of(first, second).forEach(reference -> shop.settle(reference, "pi_1"));
@@ -110,6 +113,30 @@ class PurchaseTest {
         assertEquals("unknown_product", notOnSale("CAP").reason());
         apply("drop = 'caps'\nopens = '2100-01-01T00:00:00Z'\nproducts.CAP.stock = 1");
         assertEquals(4_102_444_800_000L, notOnSale("CAP").opensMs());
+    }
+
+    @Test
+    void onlyAnItemThatAsksGetsTheDeal() throws IOException {
+        client.putProduct("POT", 100);
+        long slot = System.currentTimeMillis() / 60_000 * 60_000;
+        apply("""
+            drop = "pots"
+            opens = "%s"
+            slots = ["every 2h for 1h"]
+            usual_orders = true
+            products.POT = { quota = 3, limit = 2 }
+            """.formatted(Instant.ofEpochMilli(slot)));
+        var pots = List.of(new Item("POT", 2));
+        Consumer<ShopOptions.Hold> ask = it -> it.deals(List.of("POT"));
+        var held = assertInstanceOf(Held.class, shop.hold("A", "ada", pots, ask));
+        assertEquals(List.of(new CartItem("POT", 2, "pots", slot)), held.items());
+        var deal = new Deal("pots", slot, 1L, 2, 3L, 2L, slot, slot + 3_600_000, slot + 7_200_000,
+            true, false, true, false, null, null);
+        assertEquals(deal, shop.offer("POT").deal());
+        var refused = assertInstanceOf(Refused.class, shop.hold("B", "bob", pots, ask));
+        assertEquals("quota", refused.items().get(0).binds());
+        var usual = assertInstanceOf(Held.class, shop.hold("B", "bob", pots));
+        assertEquals(List.of(new CartItem("POT", 2, null, null)), usual.items());
     }
 
     @Test
@@ -163,7 +190,7 @@ class PurchaseTest {
             .thenCompose(order -> async.show(order.replace("#1", "")))).toList();
         assertEquals(held.stream().map(Held::reference).toList(),
             sales.stream().map(sale -> ((PaidCart) sale.join()).reference()).toList());
-        assertEquals(new OnSale(60L, null, null, false, null, null), async.offer("CAP").join());
+        assertEquals(new OnSale(60L, null, null, false, null, null, null), async.offer("CAP").join());
     }
 
     @Test
@@ -181,6 +208,7 @@ class PurchaseTest {
         assertEquals("reference", swapped.answer().field());
         var wrong = IllegalArgumentException.class;
         assertThrows(wrong, () -> shop.hold("A-2", "ada", pairs(0)));
+        assertThrows(wrong, () -> shop.hold("A-2", "ada", pairs(1), it -> it.deals(List.of("CAP"))));
         assertThrows(wrong, () -> shop.takeBack(reference, options -> options.items(List.of(), "R-1")));
         String message = assertThrows(wrong, () -> apply("drop = 'x'\ncolour = 1")).getMessage();
         assertTrue(message.contains("colour"), message);

@@ -1,5 +1,6 @@
 package sluice.client;
 
+import java.util.Collection;
 import java.util.LinkedHashMap;
 import java.util.List;
 import java.util.Map;
@@ -37,11 +38,15 @@ final class Fields {
     }
 
     Fields put(String name, List<Item> items) {
+        return put(name, items, List.of());
+    }
+
+    Fields put(String name, List<Item> items, Collection<String> deals) {
         var objects = new Object[Objects.requireNonNull(items, name).size()];
         int index = 0;
         for (var item : items) {
-            objects[index++] = new Fields().put("product", item.product())
-                .put("quantity", item.quantity()).values;
+            var object = new Fields().put("product", item.product()).put("quantity", item.quantity());
+            objects[index++] = (deals.contains(item.product()) ? object.put("deal", true) : object).values;
         }
         values.put(name, List.of(objects));
         return this;

@@ -2,6 +2,7 @@ package sluice.client;
 
 import java.time.Duration;
 import java.util.Arrays;
+import java.util.Collection;
 import java.util.List;
 import java.util.Map;
 import java.util.concurrent.CompletableFuture;
@@ -58,6 +59,10 @@ public final class SluiceShopCall {
     public SluiceShopCall items(List<Item> items) {
         fields.put("items", items);
         return this;
+    }
+
+    public void items(List<Item> items, Collection<String> deals) {
+        fields.put("items", items, deals);
     }
 
     public void keys(List<String> keys) {

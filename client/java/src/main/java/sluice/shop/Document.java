@@ -33,6 +33,10 @@ record Document(Map<?, ?> fields) {
         return bound > 0 ? bound : null;
     }
 
+    Document object(String name) {
+        return fields.get(name) instanceof Map<?, ?> object ? new Document(object) : null;
+    }
+
     List<Document> list(String name) {
         return fields.get(name) instanceof List<?> list
             ? list.stream().map(element -> new Document((Map<?, ?>) element)).toList()

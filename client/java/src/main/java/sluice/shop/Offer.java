@@ -4,4 +4,7 @@ package sluice.shop;
 public sealed interface Offer permits OnSale, NotOnSale {
     /** The name of the product's drop if this has a waiting room, or null. */
     String room();
+
+    /** Its running or next deal, or null. */
+    Deal deal();
 }

@@ -7,5 +7,6 @@ package sluice.shop;
  * @param needsTicket whether she must pass the waiting room first
  * @param turnMs how long a cart can then grow, or null if a ticket allows only one hold
  */
-public record OnSale(Long units, Long limit, Long closesMs, boolean needsTicket, String room, Long turnMs)
+public record OnSale(
+        Long units, Long limit, Long closesMs, boolean needsTicket, String room, Long turnMs, Deal deal)
         implements Offer {}

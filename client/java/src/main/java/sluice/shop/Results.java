@@ -5,7 +5,6 @@ import java.util.Map;
 import java.util.Objects;
 import java.util.stream.Collectors;
 import java.util.stream.Stream;
-import sluice.client.Item;
 
 /** Reads the result of each call from its reply. Null means that the reply is an error. */
 final class Results {
@@ -15,25 +14,23 @@ final class Results {
 
     static Offer offer(Document reply) {
         if (reply.status().equals("unknown_product")) {
-            return new NotOnSale("unknown_product", "This is not for sale.", null, null);
+            return notOnSale(reply, "unknown_product", "This is not for sale.", null);
         }
         if (!reply.status().equals("done")) {
             return null;
         }
-        String room = reply.text("room");
         return switch (Objects.toString(reply.text("state"), "open")) {
-            case "open" -> openOffer(reply, room);
-            case "paused" ->
-                new NotOnSale("paused", "The sale is paused. Please try again soon.", null, room);
-            case "closed" -> new NotOnSale("closed", "This sale has ended.", null, room);
-            default -> new NotOnSale("not_open", "This is not on sale yet.", reply.bound("opens_ms"), room);
+            case "open" -> openOffer(reply);
+            case "paused" -> notOnSale(reply, "paused", "The sale is paused. Please try again soon.", null);
+            case "closed" -> notOnSale(reply, "closed", "This sale has ended.", null);
+            default -> notOnSale(reply, "not_open", "This is not on sale yet.", reply.bound("opens_ms"));
         };
     }
 
     static HoldResult hold(Document reply) {
         return switch (reply.status()) {
             case "reserved" -> new Held(reply.text("reference"), reply.text("order"),
-                reply.number("deadline_ms"), reply.number("turn_ends_ms"));
+                reply.number("deadline_ms"), reply.number("turn_ends_ms"), items(reply));
             case "paid" -> new Paid(reply.text("message"));
             // Only the shop can correct these.
             case "key_missing", "secret_changed" -> null;
@@ -83,19 +80,36 @@ final class Results {
             : refused(reply, "We cannot take these items back.");
     }
 
-    private static Offer openOffer(Document reply, String room) {
+    private static Offer openOffer(Document reply) {
         long units = Objects.requireNonNullElse(reply.number("for_public"), reply.number("available"));
         if (units == 0 && reply.numberOrZero("held") > 0) {
-            return new NotOnSale("all_held", "All units are in other carts. Some may come back.", null, room);
+            return notOnSale(reply, "all_held", "All units are in other carts. Some may come back.", null);
         }
         if (units == 0) {
-            return new NotOnSale("sold_out", "Sorry, this is sold out.", null, room);
+            return notOnSale(reply, "sold_out", "Sorry, this is sold out.", null);
         }
         Long limit = Stream.of(reply.bound("per_user_limit"), reply.bound("sale_limit"))
             .filter(Objects::nonNull).min(Long::compare).orElse(null);
         Long closesMs = reply.bound("closes_ms");
         return new OnSale(units < UNLIMITED ? units : null, limit, closesMs, reply.isSet("needs_ticket"),
-            room, reply.number("turn_ms"));
+            reply.text("room"), reply.number("turn_ms"), deal(reply));
+    }
+
+    private static Offer notOnSale(Document reply, String reason, String message, Long opensMs) {
+        return new NotOnSale(reason, message, opensMs, reply.text("room"), deal(reply));
+    }
+
+    private static Deal deal(Document offer) {
+        Document deal = offer.object("deal");
+        if (deal == null) {
+            return null;
+        }
+        long left = deal.number("left");
+        return new Deal(deal.text("drop"), deal.bound("slot_ms"), left < UNLIMITED ? left : null,
+            deal.number("held"), deal.number("quota"), deal.number("limit"),
+            deal.bound("opens_ms"), deal.bound("closes_ms"), deal.bound("next_slot_ms"),
+            deal.isSet("open"), deal.isSet("paused"), deal.isSet("usual_orders"),
+            deal.isSet("needs_ticket"), deal.text("room"), deal.number("turn_ms"));
     }
 
     private static SettleResult sale(Document reply) {
@@ -110,15 +124,16 @@ final class Results {
         String status = Objects.toString(reply.text("refusal"), reply.status());
         String reason = reply.isSet("paused") ? "paused" : status;
         String message = Objects.toString(reply.text("message"), usualMessage);
-        var items = reply.list("failed_items").stream()
-            .map(item -> new RefusedItem(item.text("product"), item.status(), item.number("free"))).toList();
+        var items = reply.list("failed_items").stream().map(item -> new RefusedItem(
+            item.text("product"), item.status(), item.number("free"), item.text("binds"))).toList();
         return new Refused(reason, message, items, reply.bound("opens_ms"), reply.number("retry_after_ms"),
             reply.text("room"), reply.text("wait_path"));
     }
 
-    private static List<Item> items(Document cart) {
-        return cart.list("items").stream()
-            .map(item -> new Item(item.text("product"), item.number("quantity"))).toList();
+    private static List<CartItem> items(Document cart) {
+        return cart.list("items").stream().map(item -> new CartItem(
+            item.text("product"), item.number("quantity"), item.text("drop"), item.bound("slot_ms")))
+            .toList();
     }
 
     private static Map<String, Long> returned(Document cart) {

@@ -31,11 +31,13 @@ public sealed interface ShopEvent permits ItemSold, ItemReturned, RefundDue, Lat
         String order = Objects.toString(event.order(), event.id());
         if (event.kind() == EventKind.CONFIRMED) {
             return Optional.of(new ItemSold(event.sequence(), order, event.user(), event.product(),
-                event.quantity(), event.note(), event.reference(), event.payment(), isExchange));
+                event.quantity(), event.note(), event.reference(), event.payment(), isExchange,
+                event.drop(), event.slotMs()));
         }
         if (event.kind() == EventKind.RETURNED) {
             return Optional.of(new ItemReturned(event.sequence(), order, event.user(), event.product(),
-                event.quantity(), event.note(), event.reference(), event.payment(), isExchange));
+                event.quantity(), event.note(), event.reference(), event.payment(), isExchange,
+                event.drop(), event.slotMs()));
         }
         return Optional.empty();
     }

@@ -1,6 +1,7 @@
 package sluice.shop;
 
 import java.time.Duration;
+import java.util.Collection;
 import java.util.List;
 import sluice.client.Item;
 import sluice.client.SluiceShopCall;
@@ -33,8 +34,22 @@ public abstract sealed class ShopOptions<O> {
 
     /** The options of {@link Shop#hold}. */
     public static final class Hold extends ShopOptions<Hold> {
-        Hold(SluiceShopCall call) {
+        private final List<Item> items;
+
+        Hold(SluiceShopCall call, List<Item> items) {
             super(call);
+            this.items = items;
+        }
+
+        /** The products whose items get their deal or a refusal, and never the usual terms. */
+        public Hold deals(Collection<String> products) {
+            for (String name : products) {
+                if (items.stream().noneMatch(item -> item.product().equals(name) && item.quantity() != 0)) {
+                    throw new IllegalArgumentException("deals has " + name + ", but no item has units of it");
+                }
+            }
+            call.items(items, products);
+            return this;
         }
 
         /** The header {@code Sluice-Tickets} from a door, one ticket, or null. */

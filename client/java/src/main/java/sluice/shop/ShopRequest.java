@@ -23,7 +23,7 @@ record ShopRequest<R>(SluiceShopCall call, Function<Document, R> reader) {
             throw new IllegalArgumentException("a hold needs an item: call release to empty a cart");
         }
         var call = cart(cart, user, items);
-        options.accept(new ShopOptions.Hold(call));
+        options.accept(new ShopOptions.Hold(call, items));
         return new ShopRequest<>(call, Results::hold);
     }
 
