@@ -45,6 +45,7 @@ impl Checkout<'_, '_> {
         if plan.goods.rounds == LateRounds::Own
             && cart.head_if(Expired) == Some(ended)
             && self.orders.get(ended).is_final == 0
+            && self.held_units(ended).eq(admitted_units(&plan.demand))
         {
             let portions = self.orders.portions_of(ended);
             let keys = &plan.demand.keys;
@@ -107,11 +108,7 @@ impl Checkout<'_, '_> {
     fn admit_late(&mut self, goods: LateGoods) -> Result<BasketDemand, NoSale> {
         let mut demand = BasketDemand::default();
         self.admit_late_goods(goods, &mut demand)?;
-        // After a restore, a bundle can have other components than its hold.
-        let paid =
-            self.orders.order(goods.head).portions().map(|it| (it.row.product, it.row.quantity));
-        let admitted = demand.portions().map(|(wanted, units, _)| (wanted.known_slot(), units));
-        ensure(paid.eq(admitted), RefundCause::SoldOut)?;
+        ensure(self.are_paid_goods(goods.head, &demand), RefundCause::SoldOut)?;
         demand.first_failure().map_or(Ok(()), |(_, refusal)| Err(refusal))?;
         let ended = *self.orders.get(goods.head);
         let mut contested = Vec::new();
@@ -129,6 +126,21 @@ impl Checkout<'_, '_> {
         }
         self.ensure_unpromised(&contested)?;
         Ok(demand)
+    }
+
+    /// After a restore, a bundle can have other components than its hold. But with fewer places
+    /// of a capacity, it is still what the buyer has paid for.
+    fn are_paid_goods(&self, head: u32, demand: &BasketDemand) -> bool {
+        let is_good = |it: &(u32, u32)| !self.stock.get(it.0).is_capacity();
+        let was_held =
+            |(slot, units)| self.held_units(head).any(|it| it.0 == slot && it.1 >= units);
+        self.held_units(head).filter(is_good).eq(admitted_units(demand).filter(is_good))
+            && admitted_units(demand).all(was_held)
+    }
+
+    /// The product and the units of each portion of a hold.
+    fn held_units(&self, head: u32) -> impl Iterator<Item = (u32, u32)> {
+        self.orders.order(head).portions().map(|it| (it.row.product, it.row.quantity))
     }
 
     /// Makes the goods the hold of their cart, and returns its head.
@@ -176,4 +188,8 @@ impl Checkout<'_, '_> {
         }
         Ok(head)
     }
+}
+
+fn admitted_units(demand: &BasketDemand) -> impl Iterator<Item = (u32, u32)> {
+    demand.portions().map(|(wanted, units, _)| (wanted.known_slot(), units))
 }

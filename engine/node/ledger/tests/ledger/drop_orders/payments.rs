@@ -156,3 +156,23 @@ fn a_return_counts_once_and_its_record_ends_with_its_order() {
     }
     assert_eq!(shop.0.ledger.totals().records, records);
 }
+
+#[test]
+fn a_late_payment_buys_a_product_that_has_lost_its_full_capacity() {
+    let (hall, seat) = (7, 8);
+    let mut change = drop_in(0..9);
+    change.offers[0].0 = seat.into();
+    change.products = vec![
+        ProductChange { is_capacity: Some(true), ..created(hall, Some(1)) },
+        ProductChange { contains: Some(vec![(hall.into(), 1)]), ..created(seat, Some(9)) },
+    ];
+    let mut shop = Shop::new().with("show", &change);
+    let reference = shop.cart(ADA, seat).unwrap();
+    shop.go_to(3);
+    shop.buy(1, seat, 1);
+    change.products =
+        vec![ProductChange { contains: Some(Vec::new()), stock: None, ..created(seat, None) }];
+    assert_eq!(shop.change("show", 1, &change), None);
+    assert_eq!([shop.settle(reference, "a"), shop.settle(reference, "a")], ["sold"; 2]);
+    assert_eq!([hall, seat].map(|it| shop.0.ledger.product(it.into()).unwrap().sold), [1, 2]);
+}
