@@ -3,6 +3,7 @@
 mod by_staff;
 mod deals;
 mod payments;
+mod slots;
 
 use std::time::Duration;
 
@@ -233,4 +234,32 @@ fn a_capacity_is_neither_sold_nor_returned_alone() {
     let place = ReturnItem::new(3_u128.into(), 2_u128.into(), None).with_line(hall.into(), 1, 1);
     assert_ne!(shop.status(Batch::Return(vec![place])), Done);
     assert_eq!((shop.hold(4, ticket, 1), shop.results("show")), (Insufficient, [0, 1, 0]));
+}
+
+#[test]
+fn a_product_with_orders_can_lose_a_capacity_but_no_part() {
+    let (hall, ticket) = (7, 8);
+    let mut change = drop_in(0..9);
+    change.offers[0] = (ticket.into(), Some(OfferTerms::new(9)));
+    let with = |parts: &[u64]| ProductChange {
+        contains: Some(parts.iter().map(|part| ((*part).into(), 1)).collect()),
+        ..created(ticket, None)
+    };
+    let capacity = |flag| ProductChange { is_capacity: Some(flag), ..created(hall, Some(2)) };
+    change.products = vec![capacity(true), with(&[hall, SOCKS])];
+    let mut shop = Shop::new().with("show", &change);
+    shop.buy(1, ticket, 1);
+    assert_eq!([2, 3].map(|id| shop.hold(id, ticket, 1)), [Reserved, Insufficient]);
+    for (parts, fault) in [(&[][..], Some(DropFault::ContentsInUse)), (&[SOCKS], None)] {
+        change.products =
+            [capacity(false), with(parts)].map(|it| ProductChange { stock: None, ..it }).into();
+        assert_eq!(shop.change("show", 1, &change), fault);
+    }
+    shop.buy(4, ticket, 2);
+    shop.go_to(1);
+    assert_eq!(shop.pay(2), Confirmed);
+    let whole = ReturnItem::new(5_u128.into(), 1_u128.into(), None);
+    assert_eq!(shop.status(Batch::Return(vec![whole])), Done);
+    let sold = [hall, ticket, SOCKS].map(|it| shop.0.ledger.product(it.into()).unwrap().sold);
+    assert_eq!(sold, [2, 3, 3]);
 }

@@ -24,7 +24,7 @@ fn hold(shop: &mut DropShop, id: u128, user: u64) -> Status {
 
 /// Five orders have the card. One of them is held while others are forgotten, and keeps its keys.
 /// Returns the lost shop, and its backup from before this step.
-fn lose_shop(limit: KeyLimit, backup_step: usize) -> (DropShop, DropShop) {
+fn lose_shop(limit: KeyLimit, counts_all_slots: bool, backup_step: usize) -> (DropShop, DropShop) {
     enum BuyerStep {
         Hold(u128, u64),
         Pay(u128),
@@ -34,7 +34,8 @@ fn lose_shop(limit: KeyLimit, backup_step: usize) -> (DropShop, DropShop) {
 
     let mut lost = DropShop::new();
     let key_limits = vec![limit.keeping_count(true)];
-    let terms = DropTerms { key_limits, ..DropTerms::new(hourly(0..40)) };
+    let mut terms = DropTerms { key_limits, ..DropTerms::new(hourly(0..40)) };
+    terms.added.kinds_in_all_slots.extend(counts_all_slots.then_some(limit.kind.to_bits()));
     let offers = vec![(SHOES.into(), Some(OfferTerms::new(99)))];
     lost.change("day", &DropChange { offers, ..terms.into() });
     let first = [Hold(1, 1), Pay(1), Hold(2, 1), Pay(2), Hold(3, 2), Pay(3), Hold(4, 4)];
@@ -43,6 +44,9 @@ fn lose_shop(limit: KeyLimit, backup_step: usize) -> (DropShop, DropShop) {
     for (nth, step) in first.into_iter().chain(then).enumerate() {
         if nth == backup_step {
             restored = Some(lost.back_up());
+        }
+        if counts_all_slots {
+            lost.go_to(nth.min(4) as u64 / 2 * 60);
         }
         match step {
             Hold(id, user) => hold(&mut lost, id, user),
@@ -68,9 +72,10 @@ fn units_of_card(shop: &mut DropShop) -> usize {
 #[test]
 fn a_catch_up_restores_the_kept_count_of_a_card() {
     let lasting = KeyLimit::new(card().kind, LIMIT);
-    for limit in [lasting, lasting.renewing(every(3 * HOUR, START))] {
+    let renewing = lasting.renewing(every(3 * HOUR, START));
+    for (limit, counts_all_slots) in [(lasting, false), (lasting, true), (renewing, false)] {
         for (backup_step, is_erased) in (0..12).flat_map(|step| [(step, true), (step, false)]) {
-            let (mut lost, mut restored) = lose_shop(limit, backup_step);
+            let (mut lost, mut restored) = lose_shop(limit, counts_all_slots, backup_step);
             if is_erased {
                 erase_keys(&mut lost);
             }
@@ -85,7 +90,7 @@ fn a_catch_up_restores_the_kept_count_of_a_card() {
 
 #[test]
 fn a_record_without_kept_counts_leaves_those_of_the_backup() {
-    let (mut lost, mut restored) = lose_shop(KeyLimit::new(card().kind, LIMIT), 4);
+    let (mut lost, mut restored) = lose_shop(KeyLimit::new(card().kind, LIMIT), false, 4);
     erase_keys(&mut lost);
     lost.events.retain(|(_, texts)| {
         !matches!(Definition::decode(texts.fields().note), Some(Definition::KeptTally(..)))

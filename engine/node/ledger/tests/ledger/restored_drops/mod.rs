@@ -22,8 +22,8 @@ use sluice_ledger::command::CommandBatch as Batch;
 use sluice_ledger::effect::{LedgerChange, LedgerEvent};
 use sluice_ledger::settings::LedgerSettings;
 use sluice_protocol::drops::{
-    CommitDropItem, DropCalendar, DropChange, DropPartItem, DropStatus, DropSubject, DropTerms,
-    NEVER, OfferTerms, Packed, ReadDropItem, SlotSeries, SteerAction, SteerSaleItem,
+    ChangeHead, CommitDropItem, DropCalendar, DropChange, DropPartItem, DropStatus, DropSubject,
+    DropTerms, NEVER, OfferTerms, Packed, ReadDropItem, SlotSeries, SteerAction, SteerSaleItem,
 };
 use sluice_protocol::key_limit::Renewal;
 use sluice_protocol::restore::ResumeItem;
@@ -77,7 +77,9 @@ fn two_each(calendar: DropCalendar) -> DropChange {
 }
 
 fn commit_batches(drop: &str, revision: u64, number: u64, change: &DropChange) -> Vec<Batch> {
-    let bytes = change.to_packed();
+    // Without added settings, it has the bytes that each release sends.
+    let head = Some(ChangeHead::of(change)).filter(|head| head.last_set > 0);
+    let bytes = head.unwrap_or_default().pack_change(change);
     let secret = KeySecret([1; 32]).derive(&number.to_le_bytes());
     let item = CommitDropItem::new(name(drop), revision, number, bytes.len(), secret);
     vec![Batch::StageDrop(DropPartItem::split(number, &bytes)), Batch::CommitDrop(vec![item])]

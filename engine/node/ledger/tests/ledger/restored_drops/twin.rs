@@ -168,6 +168,8 @@ impl DropHistory {
                 closes_ms: opens_ms + 9 * MINUTE,
             };
             calendar.moved = self.dice.pick(&[None, None, Some(moved)]);
+            let skipped_ms = self.dice.pick(&[None, None, Some(moved.slot_ms), Some(opens_ms)]);
+            calendar.added.skipped_ms.extend(skipped_ms.iter().flat_map(|ms| [*ms, ms + HOUR]));
         }
         let mut change = DropChange::from(DropTerms {
             limit: self.dice.pick(&[0, 2]),
@@ -175,6 +177,12 @@ impl DropHistory {
             key_limits: vec![KeyLimit::new(KeyKind::USER, 3).renewing(every(3 * HOUR, START))],
             ..DropTerms::new(calendar)
         });
+        change.terms.added.limit_in_all_slots = self.dice.pick(&[0, 2, 4]);
+        change
+            .terms
+            .added
+            .kinds_in_all_slots
+            .extend(self.dice.pick(&[None, Some(card("a").kind.to_bits())]));
         change.offers = products.map(|product| (product.into(), self.offer())).into();
         change.memo = self.dice.pick(&[None, Some(300)]).map(|len| vec![self.last_id as u8; len]);
         let of = |product: u64, stock| ProductChange {
@@ -191,6 +199,10 @@ impl DropHistory {
             ];
         } else if change.memo.is_some() {
             change.products = vec![of(SHOES, StockChange::Count { units: 50, taken_ms: 0 })];
+        } else if self.dice.below(8) == 0 {
+            let ticket = of(TICKET, StockChange::Create(None));
+            change.products =
+                vec![ProductChange { stock: None, contains: Some(Vec::new()), ..ticket }];
         }
         shop.commit(drop, &change)
     }
