@@ -2,7 +2,7 @@
 //! If there is no outcome, the call returns an [`crate::Error`].
 
 pub(crate) mod buyer_message;
-mod cart_result;
+pub(crate) mod cart_result;
 mod itemised;
 mod put_report;
 

@@ -4,67 +4,12 @@ use zerocopy::FromZeros;
 use zerocopy::little_endian::{U32, U64};
 
 use crate::DropRound;
+pub use crate::availability::DealOffer;
 use crate::availability::{AvailabilityReply, ProductAvailability};
 use crate::response::LedgerPosition;
 use crate::sale::SaleName;
-use crate::status::byte_enum;
+pub use crate::status::Binding;
 use crate::wire_type::{flags_where, layouts};
-
-byte_enum! {
-    /// What limits the units that an item can have.
-    #[non_exhaustive]
-    Binding {
-        /// The free units of the product.
-        Stock = 1,
-        /// The quota of the product in its drop.
-        Quota = 2,
-        /// The quota that all products of the drop share.
-        SharedQuota = 3,
-        /// The part of a quota that members can buy before the public.
-        Presale = 4,
-        /// The places of a capacity.
-        Capacity = 5,
-        /// A round of a drop needs free units.
-        Kept = 6,
-        /// Free units are for another tier, or are promised to tickets.
-        SetAside = 7,
-    }
-}
-
-/// The running or next deal of a product, for display. Times are in milliseconds since 1970. They
-/// and the limit are those of a user without a tier.
-#[derive(Clone, Copy, Debug, PartialEq, Eq)]
-#[non_exhaustive]
-pub struct DealOffer {
-    /// Its drop and its slot.
-    pub round: DropRound,
-    /// The free units that its quotas and the stock allow. It is 2^40 if nothing limits them.
-    pub left: u64,
-    /// The units that can still become free: they are in holds, or a presale must leave them.
-    pub held: u64,
-    /// The quota of the product, or that of the whole drop if it is lower.
-    pub quota: Option<u64>,
-    /// The most units for one user.
-    pub limit: Option<u32>,
-    /// When it opens, if that is known.
-    pub opens_ms: Option<u64>,
-    /// When it closes.
-    pub closes_ms: Option<u64>,
-    /// The opening of the first slot that has not opened yet.
-    pub next_slot_ms: Option<u64>,
-    /// Whether it is within its times, and not paused. It can still be sold out.
-    pub is_open: bool,
-    /// Whether staff have paused it.
-    pub is_paused: bool,
-    /// Whether the product also sells on its own terms, so that an item must ask for the deal.
-    pub has_usual_orders: bool,
-    /// Whether a cart needs a ticket for it.
-    pub needs_ticket: bool,
-    /// Whether the waiting room of its drop gives these tickets.
-    pub has_room: bool,
-    /// How long a turn lasts, if this room gives turns.
-    pub turn_ms: Option<u32>,
-}
 
 layouts! {
     /// The reply to QueryDeal. Everything after `product` is zero if there is no deal.
@@ -104,28 +49,6 @@ layouts! {
             const HAS_ROOM: u32 = 16;
         },
         reserved: [u8; 4] as WireForm::Reserved,
-    }
-}
-
-impl DealOffer {
-    /// A deal without units and times.
-    pub fn new(round: DropRound) -> Self {
-        Self {
-            round,
-            left: 0,
-            held: 0,
-            quota: None,
-            limit: None,
-            opens_ms: None,
-            closes_ms: None,
-            next_slot_ms: None,
-            is_open: false,
-            is_paused: false,
-            has_usual_orders: false,
-            needs_ticket: false,
-            has_room: false,
-            turn_ms: None,
-        }
     }
 }
 

@@ -8,8 +8,21 @@ use sluice_protocol::{DropRound, ReservationKey};
 
 use super::buyer_message::for_buyer;
 use super::itemised::{FailedItem, add_failed_items, as_named};
-use crate::Cart;
-use crate::shop::ShownItem;
+use crate::{Cart, ProductKey};
+
+/// The units of one product in a cart.
+#[derive(Clone, Debug, PartialEq, Eq)]
+#[non_exhaustive]
+pub struct ShownItem {
+    /// The product.
+    pub product: ProductKey,
+    /// The ordered units.
+    pub quantity: u32,
+    /// Those of them that have come back.
+    pub returned: u32,
+    /// The drop and the slot whose deal it has. `None` on the usual terms.
+    pub round: Option<DropRound>,
+}
 
 /// The result of holding or confirming a cart.
 #[derive(Clone, Debug, PartialEq, Eq)]

@@ -19,11 +19,10 @@ use self::offer::OfferCache;
 pub use self::offer::OfferResult;
 use self::refusal::rejection;
 pub use self::refusal::{ItemRefusal, RefusalReason, ShopRefusal};
-pub use self::results::{
-    HoldResult, PayingResult, ReleaseResult, Settlement, ShownCart, ShownItem,
-};
+pub use self::results::{HoldResult, PayingResult, ReleaseResult, Settlement, ShownCart};
 pub use self::returns::{TakeBack, TakeBackResult};
 use crate::outcome::buyer_message::{NOT_HELD, PAID, sold_sentence};
+pub use crate::outcome::cart_result::ShownItem;
 use crate::outcome::{CartOutcome, CartResult, Outcome, OutcomeDetails};
 use crate::payments::{PayingOutcome, SettleOutcome, SettleResult};
 use crate::{BuyerKey, Cart, Client, Error, Reference, TraceParent};
@@ -184,6 +183,7 @@ impl Shop {
             CartOutcome::SecretChanged { .. } | CartOutcome::Invalid(_) => {
                 return Err(rejection(&result.report()));
             }
+            CartOutcome::Emptied { .. } => return Err(Error::Unanswered),
             _ => return Err(Error::Unanswered),
         })
     }

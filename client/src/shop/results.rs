@@ -1,9 +1,9 @@
 //! The results of the calls about a cart and its payment. Each can gain variants and fields.
 
 use super::refusal::ShopRefusal;
+use crate::outcome::cart_result::ShownItem;
 use crate::{
-    DropRound, ProductKey, Reference, RefundCause, ReservationKey, ReservationState, UnknownCause,
-    UserKey, WholeOrder,
+    Reference, RefundCause, ReservationKey, ReservationState, UnknownCause, UserKey, WholeOrder,
 };
 
 /// The result of [`Shop::hold`](super::Shop::hold).
@@ -163,20 +163,6 @@ pub enum ShownCart {
     /// The cart holds nothing, and is not paid.
     #[non_exhaustive]
     Empty {},
-}
-
-/// The units of one product in a cart.
-#[derive(Clone, Debug, PartialEq, Eq)]
-#[non_exhaustive]
-pub struct ShownItem {
-    /// The product.
-    pub product: ProductKey,
-    /// The ordered units.
-    pub quantity: u32,
-    /// Those of them that have come back.
-    pub returned: u32,
-    /// The drop and the slot whose deal it has. `None` on the usual terms.
-    pub round: Option<DropRound>,
 }
 
 impl ShownCart {

@@ -11,8 +11,8 @@ use super::{
     FLAG_FORGOTTEN_EARLY, FLAG_UNVERIFIED, ReservationState, Status,
 };
 use super::{BINDING_BITS, FLAG_OF_DROP, FLAG_TURN, LedgerPosition};
-use crate::deal::Binding;
 use crate::schedule::NOT_SCHEDULED;
+use crate::status::Binding;
 
 /// The bits of the number `c` in the answer to a put.
 const PRODUCT_EXISTED: u64 = 1;

@@ -103,10 +103,11 @@ use crate::tables::hash_key::HashKey;
 
 pub use applied_log::OldNode;
 pub use carts::CartCheck;
+pub use catalogue::deal_marks::DealMarks;
 pub use catalogue::product_state::ProductState;
 pub use catalogue::sales::{DropMarks, LedgerSale};
 pub use catalogue::tiers::ProductTiers;
-pub use drops::{DealMarks, JointUnits};
+pub use drops::JointUnits;
 pub use effect::LineVisit;
 pub use image::{Image, ImageError};
 pub use lifetime::purchases::PURCHASE_BYTES;

@@ -121,7 +121,8 @@ impl DropAppetite {
         self.starts_ms.len() > 1
     }
 
-    /// The units of a product that it can sell or keep before the present round of `other` has them.
+    /// The units of a product that it can sell or keep before the present round of `other` has
+    /// them.
     pub(crate) fn units_ahead_of(&self, other: &Self, key: &ProductKey) -> u64 {
         let start_ms = other.starts_ms.first().copied().unwrap_or(0);
         let rounds = match other.keeps_back {

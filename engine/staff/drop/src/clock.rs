@@ -4,7 +4,7 @@ use jiff::SignedDuration;
 use jiff::civil::Time;
 use sluice_input::quote;
 
-use crate::values::DAY_MS;
+pub(crate) const DAY_MS: u64 = 86_400_000;
 
 const WEEKDAYS: [&str; 7] =
     ["Monday", "Tuesday", "Wednesday", "Thursday", "Friday", "Saturday", "Sunday"];

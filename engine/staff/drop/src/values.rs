@@ -7,10 +7,10 @@ use jiff::tz::{AmbiguousOffset, TimeZone};
 use jiff::{SignedDuration, Timestamp};
 use sluice_input::{quote, read_date_time};
 
+pub(crate) use crate::clock::DAY_MS;
 use crate::clock::read_hour;
 use crate::dates::split_date;
 
-pub(crate) const DAY_MS: u64 = 86_400_000;
 pub(crate) const WEEK_MS: u64 = 7 * DAY_MS;
 
 /// The year 1970 began on a Thursday.

@@ -16,15 +16,17 @@ pub enum OrderObstacle {
 impl OrderObstacle {
     /// `None` if the result has another cause, or the product cannot be read.
     pub async fn read(client: &Client, result: &Itemised<ReplaceOutcome>) -> Option<Self> {
-        use ReplaceOutcome::{BadTicket, Closed, Insufficient, LimitReached, NotOpen};
         let failed = result.failed_items.first()?;
         // Only the answer to staff says what binds.
         if let Some(binds) = failed.binds {
             return Some(Self::Units(binds));
         }
         let offered = match failed.outcome {
-            Insufficient { .. } => Some(failed.free?),
-            BadTicket { .. } | Closed { .. } | LimitReached { .. } | NotOpen { .. } => None,
+            ReplaceOutcome::Insufficient { .. } => Some(failed.free?),
+            ReplaceOutcome::BadTicket { .. }
+            | ReplaceOutcome::Closed { .. }
+            | ReplaceOutcome::LimitReached { .. }
+            | ReplaceOutcome::NotOpen { .. } => None,
             _ => return None,
         };
         let key = failed.drawn_product.as_ref().unwrap_or(&failed.product);

@@ -1,7 +1,8 @@
 //! `sluice line …`: manages the waiting room of a sale, waits in it, and checks its order.
 //!
 //! - `put`: creates a line, or changes its settings
-//! - `buyer`: joins a line, claims a ticket, binds it, and gives it back; moves a place; reads a turn
+//! - `buyer`: joins a line, claims a ticket, binds it, and gives it back; moves a place; reads a
+//!   turn
 //! - `draws`: lists and finds the lines of a drop, and passes in the value of a beacon
 //! - `early_list`: reads the early list from the events, and exports it to a file
 //! - `verify`: checks the order, and computes one place

@@ -9,11 +9,11 @@ use sluice_protocol::text::BuyerKey;
 use super::LimitScope;
 use super::ledger_view::LedgerView;
 use super::rule::{NO_COMPONENTS, check_basket, check_units};
+use super::so_far::{RequestSoFar, UnitChange};
 use crate::catalogue::offer::is_of_drop;
 use crate::catalogue::sales::NO_SALE;
 use crate::command::{BasketCommand, TicketVerdict};
 use crate::demand::{BasketDemand, ProductDemand};
-use crate::drops::RequestSoFar;
 use crate::fault::mutant;
 use crate::formats::Rules;
 use crate::outcome::Refusal;
@@ -356,4 +356,40 @@ pub(crate) fn round_growth(
 #[inline]
 pub(crate) fn units_where(old: &[OldPortion], counts: impl Fn(&OldPortion) -> bool) -> u64 {
     old.iter().filter(|portion| counts(portion)).map(|portion| portion.units).sum()
+}
+
+impl RequestSoFar {
+    /// The old portions are given back, and the earlier products are taken. The later ones have
+    /// what they can always keep, so their growth is checked when their turn comes.
+    pub(super) fn before(demand: &BasketDemand, nth: usize, old: &[OldPortion]) -> Self {
+        let given_back = old.iter().map(|portion| {
+            let units = -portion.units.cast_signed();
+            UnitChange {
+                slot: portion.product,
+                round: portion.round,
+                of_stock: if portion.frees_units || !portion.is_paid { units } else { 0 },
+                of_quota: units,
+                ordered: if portion.is_component { 0 } else { units },
+            }
+        });
+        let others = demand.products.iter().enumerate().filter(|(other, _)| *other != nth);
+        let taken = others.filter_map(|(other, wanted)| {
+            let slot = wanted.slot?;
+            let round = wanted.round;
+            let had = units_where(old, |it| (it.product, it.round) == (slot, round));
+            let most = if other < nth { u64::MAX } else { had };
+            let units = wanted.units().min(most).cast_signed();
+            let ordered = wanted.ordered.min(most).cast_signed();
+            Some(UnitChange { slot, round, of_stock: units, of_quota: units, ordered })
+        });
+        let own = &demand.products[nth];
+        Self {
+            changes: given_back.chain(taken).collect(),
+            replaced: own.replaced,
+            ordered_before: own.ordered_before,
+            as_component: own.as_component,
+            is_only_component: own.ordered == 0,
+            is_by_staff: demand.is_by_staff,
+        }
+    }
 }

@@ -7,10 +7,10 @@ use sluice_protocol::text::BuyerKey;
 use super::basket::{OldPortion, units_where};
 use super::ledger_view::LedgerView;
 use super::rule::check_basket;
+use super::so_far::RequestSoFar;
 use crate::catalogue::offer::NO_ROUND;
 use crate::command::BasketCommand;
 use crate::demand::{BasketDemand, ProductDemand, TierOffer};
-use crate::drops::RequestSoFar;
 use crate::outcome::Refusal;
 use crate::{Market, ProductState};
 

@@ -19,6 +19,7 @@
 //! - `basket`: the demand of a basket, a change or an expired order
 //! - `by_staff`: the demand of an order by staff
 //! - `scope`: whose terms apply, and where units count
+//! - `so_far`: what the other products of a request have taken
 //! - `sweeps`: expires due holds before a log entry refuses
 //! - `without_log`: the refusals that need no log entry
 //! - `inquiry`: the answer that a reserve would get, for staff
@@ -36,6 +37,7 @@ pub(crate) mod late;
 pub(crate) mod ledger_view;
 mod rule;
 mod scope;
+mod so_far;
 mod sweeps;
 mod without_log;
 
@@ -44,3 +46,4 @@ pub(crate) use fields::check_payload;
 pub(crate) use rule::check_limit;
 pub use rule::{AdmissionView, NO_COMPONENTS, check_basket, check_item};
 pub(crate) use scope::LimitScope;
+pub(crate) use so_far::RequestSoFar;

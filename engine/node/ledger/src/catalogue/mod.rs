@@ -8,8 +8,10 @@
 //! - `tiers`: its early opening, own limits and set-aside units
 //! - `offer`: the terms that a drop gives it; `selling`: which terms a new order meets
 //! - `sales`: sets of products with a schedule, ticket keys and rate limits
+//! - `deal_marks`: what a page shows about the deals of a drop
 //! - `sale_index`: finds certain products of a sale
 
+pub(crate) mod deal_marks;
 pub(crate) mod offer;
 pub(crate) mod product;
 pub(crate) mod product_holds;

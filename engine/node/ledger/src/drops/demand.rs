@@ -138,7 +138,8 @@ impl<'p> Shelf<'p> {
         is_taken.then_some((offer.round, offer.sale))
     }
 
-    /// Whether a purchase wants a product on other terms than it holds it. A component follows its bundles.
+    /// Whether a purchase wants a product on other terms than it holds it. A component follows its
+    /// bundles.
     #[inline]
     fn changes_terms(&self, demand: &BasketDemand, nth: usize, old: &[OldPortion]) -> bool {
         let wanted = &demand.products[nth];

@@ -49,7 +49,6 @@ mod titles;
 mod trimming;
 mod turns;
 
-pub use published::{DealMarks, JointUnits};
+pub use published::JointUnits;
 pub(crate) use sections::{DropLoader, FrozenDrops};
-pub(crate) use sharing::RequestSoFar;
 pub(crate) use table::Drops;

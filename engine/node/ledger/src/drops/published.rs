@@ -1,26 +1,10 @@
 //! What the gate and the net threads must know about deals, beyond the state of each product.
 
-use sluice_protocol::DropRound;
 use sluice_protocol::drops::{NEVER, NO_QUOTA};
 
 use super::table::LedgerDrop;
 use crate::catalogue::offer::NO_ROUND;
-use crate::{Drops, Ledger};
-
-/// What a page shows about the deals of a drop.
-#[derive(Clone, Copy, Debug, PartialEq, Eq)]
-pub struct DealMarks {
-    /// The round that runs, or else the next one, or else the last one. It is no trial.
-    pub round: DropRound,
-    /// The opening of the slot after it.
-    pub following_ms: Option<u64>,
-    /// The quota of all products together.
-    pub shared_quota: Option<u64>,
-    /// Whether only the items that ask get the deal.
-    pub has_usual_orders: bool,
-    /// `None` without a waiting room, and 0 if this gives no turns.
-    pub turn_ms: Option<u32>,
-}
+use crate::{DealMarks, Drops, Shelf};
 
 /// Units that the orders of several products draw on, with the id of a drop that has a shared
 /// quota. They are never fewer than the free units of one of these products.
@@ -47,21 +31,21 @@ impl Drops {
     }
 }
 
-impl Ledger {
+impl Shelf<'_> {
     /// The own quota of the product in this slot. The round can be 0.
-    pub fn quota_in(&self, round: u32, slot: u32) -> Option<u64> {
-        let quota = (round != NO_ROUND).then(|| self.shelf().offer_of_round(round, slot).quota);
+    pub(crate) fn quota_in(&self, round: u32, slot: u32) -> Option<u64> {
+        let quota = (round != NO_ROUND).then(|| self.offer_of_round(round, slot).quota);
         quota.filter(|quota| *quota != NO_QUOTA)
     }
 
     /// What the orders of a round, or else usual orders, draw on besides the product in this slot.
     #[inline]
-    pub fn joint_units_of(&self, round: u32, slot: u32) -> Option<JointUnits> {
+    pub(crate) fn joint_units_of(&self, round: u32, slot: u32) -> Option<JointUnits> {
         if self.drops.sharing.is_empty() {
             return None;
         }
         if round != NO_ROUND {
-            let offer = self.shelf().offer_of_round(round, slot);
+            let offer = self.offer_of_round(round, slot);
             return offer.is_shared.then(|| JointUnits::Quota(offer.sale));
         }
         let keeps_units = |drop: &&LedgerDrop| {
@@ -76,7 +60,11 @@ impl Ledger {
     ///
     /// The spare units are those of the product with the most. So there can be more, and the gate
     /// then admits them a log entry later.
-    pub fn visit_joint_units(&self, visits_all: bool, mut visit: impl FnMut(JointUnits, u64)) {
+    pub(crate) fn visit_joint_units(
+        &self,
+        visits_all: bool,
+        mut visit: impl FnMut(JointUnits, u64),
+    ) {
         for &sale in &self.drops.sharing {
             let slots = self.drops.drops[&sale].offers.keys().copied();
             if !visits_all && !slots.clone().any(|slot| self.stock.has_changed(slot)) {
@@ -84,7 +72,7 @@ impl Ledger {
             }
             let shared = self.drops.shared_units_of(sale).expect("the drop has a shared quota");
             visit(JointUnits::Quota(sale), shared.room);
-            let free = slots.map(|slot| self.shelf().state_of(self.stock.get(slot)).free);
+            let free = slots.map(|slot| self.state_of(self.stock.get(slot)).free);
             visit(JointUnits::Spare(sale), free.max().unwrap_or(0));
         }
     }

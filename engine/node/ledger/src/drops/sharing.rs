@@ -7,77 +7,10 @@ use sluice_protocol::deal::Binding;
 use sluice_protocol::drops::NO_QUOTA;
 
 use super::table::{LedgerDrop, LedgerRound};
-use crate::admission::{OldPortion, units_where};
+use crate::admission::RequestSoFar;
 use crate::catalogue::offer::{NO_ROUND, ProductOffer};
-use crate::demand::BasketDemand;
 use crate::fault::mutant;
 use crate::{Drops, Holds, ProductState, Shelf};
-
-/// What a request does to one product in one round. Negative units are given back.
-struct UnitChange {
-    slot: u32,
-    round: u32,
-    of_stock: i64,
-    of_quota: i64,
-    ordered: i64,
-}
-
-/// What a request has done by the time that one of its products takes its units.
-#[derive(Default)]
-pub(crate) struct RequestSoFar {
-    changes: Vec<UnitChange>,
-    /// The units of this product that it has had on the same terms. It can always keep them.
-    replaced: u64,
-    ordered_before: u64,
-    /// The units of this product that a shared quota does not count.
-    as_component: u64,
-    is_only_component: bool,
-    /// Only `keep_back` keeps units from staff.
-    is_by_staff: bool,
-}
-
-impl RequestSoFar {
-    /// The old portions are given back, and the earlier products are taken. The later ones have
-    /// what they can always keep, so their growth is checked when their turn comes.
-    pub(crate) fn before(demand: &BasketDemand, nth: usize, old: &[OldPortion]) -> Self {
-        let given_back = old.iter().map(|portion| {
-            let units = -portion.units.cast_signed();
-            UnitChange {
-                slot: portion.product,
-                round: portion.round,
-                of_stock: if portion.frees_units || !portion.is_paid { units } else { 0 },
-                of_quota: units,
-                ordered: if portion.is_component { 0 } else { units },
-            }
-        });
-        let others = demand.products.iter().enumerate().filter(|(other, _)| *other != nth);
-        let taken = others.filter_map(|(other, wanted)| {
-            let (slot, round) = (wanted.slot?, wanted.round);
-            let had = units_where(old, |it| (it.product, it.round) == (slot, round));
-            let most = if other < nth { u64::MAX } else { had };
-            let units = wanted.units().min(most).cast_signed();
-            let ordered = wanted.ordered.min(most).cast_signed();
-            Some(UnitChange { slot, round, of_stock: units, of_quota: units, ordered })
-        });
-        let own = &demand.products[nth];
-        Self {
-            changes: given_back.chain(taken).collect(),
-            replaced: own.replaced,
-            ordered_before: own.ordered_before,
-            as_component: own.as_component,
-            is_only_component: own.ordered == 0,
-            is_by_staff: demand.is_by_staff,
-        }
-    }
-
-    fn sum(&self, units: impl Fn(&UnitChange) -> Option<i64>) -> i64 {
-        self.changes.iter().filter_map(units).sum()
-    }
-
-    fn of_quota(&self, round: u32, slot: u32) -> i64 {
-        self.sum(|it| ((it.round, it.slot) == (round, slot)).then_some(it.of_quota))
-    }
-}
 
 /// What is left of the quota that the products of a round share.
 #[derive(Clone, Copy)]

@@ -8,9 +8,9 @@ use super::admissions::ProductPromise;
 use super::line::LedgerLine;
 use super::wishes::LineWish;
 use crate::Market;
+use crate::admission::RequestSoFar;
 use crate::catalogue::product::LedgerProduct;
 use crate::catalogue::selling::UNLIMITED_UNITS;
-use crate::drops::RequestSoFar;
 use crate::fault::mutant;
 
 /// A product id or [`WHOLE_SALE`], the units that one wanted unit takes of it, and those it has.

@@ -3,8 +3,8 @@
 
 use super::line::LedgerLine;
 use crate::Market;
+use crate::admission::RequestSoFar;
 use crate::demand::ProductDemand;
-use crate::drops::RequestSoFar;
 
 impl Market<'_> {
     /// The free units of a product that tickets and wishes name.

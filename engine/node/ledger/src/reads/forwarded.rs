@@ -19,8 +19,8 @@ use sluice_protocol::{Answer, ProductId, ReservationId, ReservationState, Texts,
 use crate::ProductDeal;
 use crate::command::{BasketCommand, ReserveCommand};
 use crate::{
-    HoldAges, IdLookup, JoinRules, Ledger, LedgerSale, LedgerSettings, LineVisit, PaddedUsers,
-    PlaceGivers, ProductState, ProductTiers,
+    HoldAges, IdLookup, JoinRules, JointUnits, Ledger, LedgerSale, LedgerSettings, LineVisit,
+    PaddedUsers, PlaceGivers, ProductState, ProductTiers,
 };
 
 macro_rules! forward {
@@ -123,6 +123,9 @@ forward! { to sales:
 }
 
 forward! { to shelf():
+    fn quota_in(round: u32, slot: u32) -> Option<u64>;
+    fn joint_units_of(round: u32, slot: u32) -> Option<JointUnits>;
+    fn visit_joint_units(visits_all: bool, visit: impl FnMut(JointUnits, u64));
     fn may_change_sale(product: u64, since_ms: u64, until_ms: u64) -> bool;
     fn availability(product: ProductId) -> Option<ProductAvailability>;
     fn product_state(product: ProductId) -> Option<ProductState>;

@@ -17,9 +17,9 @@ use sluice_protocol::sale::{SaleName, SaleSettings, SaleView};
 
 use sluice_protocol::{Answer, ProductId, ReservationId, UserId};
 
+use crate::admission::RequestSoFar;
 use crate::catalogue::offer::{NO_ROUND, ProductOffer};
 use crate::catalogue::product_state::ProductState;
-use crate::drops::RequestSoFar;
 use crate::outcome::Refusal;
 
 use crate::catalogue::product::LedgerProduct;

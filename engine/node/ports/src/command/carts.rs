@@ -283,7 +283,8 @@ impl TryFrom<HoldCartFields> for HoldCartInput {
             (true, _, Some(_)) => Some(["one_purchase", "last"]),
             _ => None,
         };
-        let (items, deals) = (fields.items.0, fields.deals.0);
+        let items = fields.items.0;
+        let deals = fields.deals.0;
         // After a mistyped name, its item would get the usual terms in silence.
         if deals.iter().any(|deal| items.iter().all(|item| item.product != *deal)) {
             return Err("deals: must be products of the items");

@@ -58,7 +58,8 @@ impl DropPlan {
                  results are still kept",
             )),
             [true, false] => {
-                self.warnings.push(drop.remark("forgets what each buyer has in all slots together"))
+                self.warnings
+                    .push(drop.remark("forgets what each buyer has in all slots together"));
             }
             _ => {}
         }
