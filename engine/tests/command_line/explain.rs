@@ -141,3 +141,21 @@ fn a_customer_with_a_turn_can_buy_more_than_her_ticket() {
     shop.run(&format!("sluice payment settle {} pi", held["reference"].as_str().unwrap()));
     assert!(story().contains("this turn was paid") && !can_buy(), "{}", story());
 }
+
+#[test]
+fn a_usual_order_and_the_deal_are_both_explained() {
+    let shop = TestShop::start_with(&[]);
+    let file = "drop = 'hot'\nopens = '2026-01-01T00:00Z'\nusual_orders = true\nquota = 2\n\
+        limit = 2\n[products.POT]";
+    shop.write("hot.toml", file);
+    shop.run("sluice product put POT --stock 5; sluice apply hot.toml --yes");
+    let check = |question: &str, can_buy: bool, words: &str| {
+        let told = json_of(&shop, &format!("explain POT {question}"));
+        assert!(told["can_buy"] == can_buy && told.to_string().contains(words), "{told}");
+    };
+    check("--user ann", true, "gets it");
+    check("--user ann --quantity 4", false, "A drop keeps the rest of POT");
+    shop.run("sluice cart hold C POT=2 --user ann --one-purchase --deal POT");
+    check("--user ann", true, "2 of 2 allowed in the drop hot, by order C#1");
+    check("--user bob", true, "in the shared quota of");
+}

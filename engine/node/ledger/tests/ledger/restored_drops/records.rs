@@ -71,6 +71,26 @@ fn listed_orders_count_in_a_drop_that_the_operator_has_applied_again() {
 }
 
 #[test]
+fn a_listed_order_that_can_be_a_usual_one_gets_no_deal() {
+    let mut restored = DropShop::new().back_up();
+    restored.go_to(15);
+    let mut change = two_each(once(5..40));
+    change.terms.added.has_usual_orders = true;
+    restored.change("day", &change);
+    // Only the socks sell on their own terms.
+    let runs = [SHOES, SOCKS].map(|product| {
+        let head =
+            ListedHead::new(u128::from(product).into(), 1_u64.into(), ReservationState::Confirmed);
+        let head = ListedHead { time_ms: START + 10 * MINUTE, ..head };
+        TakeOverRun::new(head.items(&[(product.into(), 1, false)]), Texts::default())
+    });
+    take_over(&mut restored.observed, &runs);
+    let left =
+        |product: u64| restored.observed.ledger.separate_deal(product.into()).unwrap().state.free;
+    assert_eq!([SHOES, SOCKS].map(left), [1, 2]);
+}
+
+#[test]
 fn orders_of_an_unknown_drop_count_once_its_file_is_applied() {
     let mut lost = DropShop::new();
     let mut restored = lost.back_up();
