@@ -35,6 +35,10 @@ export type BannedCustomer = {
   until_ms: number | null;
 };
 
+export type CheckedDrop = {
+  problems: Array<ReviewProblem>;
+};
+
 export type ClusterStatus = {
   cluster: string;
   node: number;
@@ -80,15 +84,22 @@ export type DropForm = {
   opens?: string;
   closes?: string;
   slots?: Array<string>;
+  skip?: Array<string>;
+  usual_orders?: string;
+  keep_back?: string;
+  quota?: string;
+  presale?: string;
   unpaid_holds?: string;
   payment_hold?: string;
   slow_payment_hold?: string;
   keep_results?: string;
   limit?: string;
+  limit_in_all_slots?: string;
   key_limits?: Record<string, {
     limit?: string;
     required?: string;
     keep_count?: string;
+    all_slots?: string;
     renews?: string;
     renews_at?: string;
     time_zone?: string;
@@ -146,6 +157,11 @@ export type DropList = {
 
 export type DropOverview = {
   sale: string;
+  title: string | null;
+  has_usual_orders: boolean;
+  keeps_back: boolean;
+  shared_quota: number | null;
+  binds: Array<string>;
   is_drop: boolean;
   has_slots: boolean;
   slots: Array<string>;
@@ -458,6 +474,10 @@ export type ProductWithBuyers = {
   counted_ms: number | null;
   is_bundle: boolean;
   is_sealed: boolean;
+  sells_outside_drops: boolean;
+  available: number | null;
+  binds: Array<string>;
+  deal: ShownDeal | null;
   carts: NewestBuyers;
   buyers: NewestBuyers;
 };
@@ -550,6 +570,8 @@ export type Replies = {
   plan: ReviewedPlan;
   save: SavedDrop;
   results: ShownResults;
+  check: CheckedDrop;
+  shelves: ShelfList;
   winners: WinnerRows;
   slots: SlotList;
   edits: EditList;
@@ -571,6 +593,8 @@ export type Replies = {
   "prepare-stock": PreparedStockEdit;
   "change-stock": StockEditResult;
   "product-limit": NewProductLimit;
+  "outside-drops": null;
+  "ticket-key": null;
   "change-rates": RatesEditResult;
 };
 
@@ -585,6 +609,7 @@ export type ResultRow = {
   product: string;
   is_capacity: boolean;
   free: number | null;
+  binds: Array<string>;
   held: number;
   sold: number;
   returned: number;
@@ -675,7 +700,7 @@ export type SearchResults = {
   is_current: boolean;
 };
 
-export type SellingState = "retired" | "capacity" | "closed" | "paused" | "scheduled" | "on_sale" | "in_carts" | "sold_out" | "no_stock";
+export type SellingState = "retired" | "capacity" | "closed" | "paused" | "scheduled" | "on_sale" | "in_carts" | "quota_taken" | "kept" | "sold_out" | "no_stock";
 
 export type SharedTier = {
   tier: number;
@@ -687,6 +712,23 @@ export type SharedTier = {
   products: number;
 };
 
+export type ShelfFacts = {
+  unsold: number | null;
+  sells_outside_drops: boolean;
+  next_drop: string | null;
+};
+
+export type ShelfList = {
+  shelves: Array<[string, ShelfFacts]>;
+  taken_ms: number | null;
+};
+
+export type ShownDeal = {
+  drop: string;
+  left: number | null;
+  has_usual_orders: boolean;
+};
+
 export type ShownResults = {
   drop: DropOverview;
   round: RoundRow | null;
@@ -696,6 +738,7 @@ export type ShownResults = {
   matching: number;
   line: RoomFigures | null;
   has_index: boolean;
+  has_sold_out: boolean;
   course: SalesCourse | null;
   refused: RefusedFigures | null;
   tiers: Array<SharedTier>;
@@ -781,6 +824,10 @@ export type StockedProduct = {
   counted_ms: number | null;
   is_bundle: boolean;
   is_sealed: boolean;
+  sells_outside_drops: boolean;
+  available: number | null;
+  binds: Array<string>;
+  deal: ShownDeal | null;
 };
 
 export type StoredReports = {

@@ -177,10 +177,10 @@ impl ShownDrop {
         let now_ms = self.sale.at.time_ms;
         match self.present().filter(|it| Some(it.round) == self.round()).zip(self.added()) {
             Some((view, _)) if view.opens_ms <= now_ms => {
-                bounds.add_kept(client, view.round).await?
+                bounds.add_kept(client, view.round).await?;
             }
             Some((view, added)) if view.begins_ms <= now_ms => {
-                bounds.add_presale(added.shared_presale)
+                bounds.add_presale(added.shared_presale);
             }
             _ => {}
         }

@@ -28,6 +28,8 @@ pub(crate) struct LoadedDrop {
     pub(super) form: DropForm,
     pub(super) revision: String,
     pub(super) unfinished: usize,
+    /// A release had this field. The pages use the call `shelves`.
+    pub(super) ordered: Vec<(String, u64)>,
     pub(super) has_ended: bool,
 }
 

@@ -29,10 +29,12 @@ pub(super) async fn load(desk: &StaffDesk<'_>, sale: &Sale) -> ConsoleResult<Loa
     let mut catalogue = SaleCatalogue::read(desk.client, sale).await?;
     let revision = catalogue.revision();
     let unfinished = catalogue.take_unfinished();
+    let ordered = catalogue.ordered_units().filter(|(_, units)| *units > 0);
     Ok(LoadedDrop {
         form: form_of(&write_sale_file(&catalogue, &desk.zone)?),
         revision,
         unfinished: unfinished.len(),
+        ordered: ordered.map(|(key, units)| (key.to_string(), units)).collect(),
         has_ended: sale.settings.schedule().has_closed(sale.at.time_ms),
     })
 }

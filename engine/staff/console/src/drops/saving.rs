@@ -46,10 +46,14 @@ pub(crate) async fn load(desk: &StaffDesk<'_>, query: FormQuery) -> ConsoleResul
         return Ok(loaded);
     }
     let catalogue = read_catalogue(desk, shown.sale.name).await?;
+    let products = shown.calls(desk.client).products(None).await?;
+    let ordered = products.iter().filter_map(|it| Some((it, it.stock?.saturating_sub(it.free))));
+    let ordered = ordered.filter(|(_, units)| *units > 0);
     Ok(LoadedDrop {
         form: form_of(&write_drop_file(&catalogue)),
         revision: catalogue.revision().to_string(),
         unfinished: 0,
+        ordered: ordered.map(|(it, units)| (it.product.to_string(), units)).collect(),
         has_ended: shown.is_over(),
     })
 }

@@ -115,6 +115,11 @@ impl SaleCatalogue {
         keys
     }
 
+    /// Each product of the sale with its held and sold units.
+    pub fn ordered_units(&self) -> impl Iterator<Item = (&ProductKey, u64)> {
+        self.members().map(|product| (&product.key, product.held + product.sold))
+    }
+
     pub(crate) fn revision_of<'a>(
         &self,
         products: impl Iterator<Item = &'a ListedProduct>,
