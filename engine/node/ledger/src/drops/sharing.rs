@@ -117,6 +117,10 @@ impl Shelf<'_> {
             }
         }
         state.binds = product.binding_for(state.binds);
+        // The holds of other products concern a usual order only through the kept units.
+        if offer.is_none() && stock.min(kept) == 0 {
+            return state;
+        }
         let sharers =
             self.drops.offering(slot).filter(|drop| self.drops.sharing.contains(&drop.sale));
         for other in sharers.flat_map(|drop| drop.offers.keys()) {
@@ -148,36 +152,46 @@ impl Shelf<'_> {
 
     /// The units of a product that other rounds keep from the orders of the round `taker`.
     pub(crate) fn kept_from(&self, taker: u32, slot: u32, request: &RequestSoFar) -> u64 {
-        let keeps = |drop: &&LedgerDrop| !request.is_by_staff || drop.terms.added.keeps_back;
-        let rounds = || {
-            self.drops
-                .offering(slot)
-                .filter(keeps)
-                .flat_map(|it| self.drops.keeping_rounds(it, taker))
-        };
-        let shared_need = |round: &LedgerRound| {
-            self.drops
-                .shared_units(round.number, request)
-                .filter(|_| !self.stock.get(slot).is_capacity())
-        };
+        let rounds = || self.keepers(taker, slot, request);
+        let shared_need = |round: &LedgerRound| self.shared_need(round, slot, request);
         let mut kept = 0_u64;
         for round in rounds() {
             let mut needed = self.own_need(round, slot, request);
             if let Some(shared) = shared_need(round) {
                 // Two rounds must not both count on the same units of another product.
                 let rivals = rounds().filter(|it| it.number < round.number).filter_map(shared_need);
-                let all = shared.needed + rivals.map(|it| it.needed).sum::<u64>();
-                needed = needed.min(shared.needed).min(self.uncovered(round, slot, all, request));
+                let all = shared + rivals.sum::<u64>();
+                needed = needed.min(shared).min(self.uncovered(round, taker, slot, all, request));
             }
             kept = kept.saturating_add(needed);
         }
         kept
     }
 
+    fn keepers(
+        &self,
+        taker: u32,
+        slot: u32,
+        request: &RequestSoFar,
+    ) -> impl Iterator<Item = &LedgerRound> {
+        let keeps = |drop: &&LedgerDrop| !request.is_by_staff || drop.terms.added.keeps_back;
+        self.drops
+            .offering(slot)
+            .filter(keeps)
+            .flat_map(move |it| self.drops.keeping_rounds(it, taker))
+    }
+
+    /// What a round needs of all its products, if the one in this slot shares a quota with them.
+    fn shared_need(&self, round: &LedgerRound, slot: u32, request: &RequestSoFar) -> Option<u64> {
+        let shared = self.drops.shared_units(round.number, request)?;
+        (!self.stock.get(slot).is_capacity()).then_some(shared.needed)
+    }
+
     /// How many of these units the products of a round lack without the one in this slot.
     fn uncovered(
         &self,
         round: &LedgerRound,
+        taker: u32,
         slot: u32,
         mut units: u64,
         request: &RequestSoFar,
@@ -190,10 +204,15 @@ impl Shelf<'_> {
             // The free units of a bundle are those of its parts.
             let has_own_units = product.components().is_empty() || !product.is_unlimited();
             if other != slot && has_own_units && !product.is_capacity() && !product.retired {
-                let unshared =
-                    self.drops.offering(other).filter(|it| it.terms.added.shared_quota == 0);
-                let rivals = unshared.flat_map(|it| self.drops.keeping_rounds(it, round.number));
-                let needs = rivals.map(|it| self.own_need(it, other, request));
+                // The caller counts the shared quotas that have both products.
+                let needs = self.keepers(taker, other, request).map(|rival| {
+                    match self.shared_need(rival, other, request) {
+                        Some(_) if self.drops.drops[&rival.sale].offers.contains_key(&slot) => 0,
+                        shared => {
+                            self.own_need(rival, other, request).min(shared.unwrap_or(u64::MAX))
+                        }
+                    }
+                });
                 let free = needs.fold(self.stock_after(other, request), u64::saturating_sub);
                 units = units.saturating_sub(free.min(self.own_need(round, other, request)));
             }
@@ -218,13 +237,16 @@ impl Holds<'_, '_> {
     #[inline]
     pub(crate) fn mark_sharers(&mut self) {
         let slots = |sale| self.drops.drops[sale].offers.keys().copied();
-        let changed = self
-            .drops
-            .sharing
-            .iter()
-            .filter(|sale| slots(*sale).any(|it| self.stock.has_changed(it)));
-        for slot in changed.flat_map(slots).collect::<Vec<_>>() {
-            self.stock.mark_changed(slot);
+        // What one drop keeps also depends on each other that has one of its products.
+        for _ in 0..self.drops.sharing.len().min(2) {
+            let changed = self
+                .drops
+                .sharing
+                .iter()
+                .filter(|sale| slots(*sale).any(|it| self.stock.has_changed(it)));
+            for slot in changed.flat_map(slots).collect::<Vec<_>>() {
+                self.stock.mark_changed(slot);
+            }
         }
     }
 }

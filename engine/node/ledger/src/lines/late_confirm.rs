@@ -103,14 +103,23 @@ impl Market<'_> {
             let set_aside = self.free_for(product, taker) - self.free_for(product, 0);
             free.saturating_sub(if tier == taker { units } else { units.saturating_sub(set_aside) })
         });
-        let is_in_sale = |slot| {
-            let product = self.stock.get(slot);
-            product.selling_sale() == line.state.sale && !product.is_capacity()
-        };
-        let of_sale = taken.values().filter(|((slot, _), _)| is_in_sale(*slot));
         if let Some(shared) = self.drops.shared_units_of(line.state.sale) {
-            rest.limit(shared.room.saturating_sub(of_sale.map(|(_, units)| units).sum()));
+            rest.limit(shared.room.saturating_sub(self.ordered_in(line.state.sale, taken)));
         }
         line.lacking_units(&rest).saturating_sub(line.lacking_units(&supply))
+    }
+
+    /// The taken units of a sale, without the components of bundles.
+    fn ordered_in(&self, sale: u64, taken: &TakenUnits) -> u64 {
+        let in_sale =
+            |slot, units| if self.stock.get(slot).selling_sale() == sale { units } else { 0 };
+        let all: u64 = taken.values().map(|((slot, _), units)| in_sale(*slot, *units)).sum();
+        let of_bundles = taken.values().flat_map(|((slot, _), units)| {
+            let components = self.stock.get(*slot).components().iter();
+            let limited =
+                components.filter(|(part, _)| taken.contains_key(&self.stock.get(*part).id));
+            limited.map(move |(part, each)| in_sale(*part, units * u64::from(*each)))
+        });
+        all.saturating_sub(of_bundles.sum())
     }
 }

@@ -143,3 +143,19 @@ fn a_shared_quota_counts_all_products_and_needs_none_in_particular() {
     shop.go_to(4);
     assert_eq!(shop.take(3, &[usual(RED, 5), usual(BLUE, 2)]), Ok(()));
 }
+
+#[test]
+fn two_drops_do_not_count_on_the_same_units() {
+    for later_shared_quota in [0, 8] {
+        let mut any_colour = kettles(1..2, NO_QUOTA);
+        any_colour.terms.added.keeps_back = true;
+        any_colour.terms.added.shared_quota = 6;
+        let mut only_blue = kettles(3..4, 8);
+        only_blue.offers.remove(0);
+        only_blue.terms.added.keeps_back = true;
+        only_blue.terms.added.shared_quota = later_shared_quota;
+        let mut shop = Shop::with_kettles(&any_colour).with("blue", &only_blue);
+        assert_eq!(shop.take(1, &[usual(RED, 7)]), Err(Kept));
+        assert_eq!(shop.take(1, &[usual(RED, 6)]), Ok(()));
+    }
+}
