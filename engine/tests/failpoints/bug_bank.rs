@@ -48,6 +48,9 @@ const SHOPS: &str = "checkout_model::random_shops_agree_with_the_model_and_reach
 /// The test in which only the checker of payments judges a ledger.
 const PAYMENTS: &str = "payments::random_payments_keep_the_invariant";
 
+/// The same for the promises of deals.
+const DEALS: &str = "drops::deals::no_order_takes_what_a_round_keeps_or_exceeds_a_shared_quota";
+
 /// Each mutant, and the check that finds it. The order is that of `fault.rs`.
 const BANK: &[(&str, BugCheck)] = &[
     (
@@ -101,6 +104,12 @@ const BANK: &[(&str, BugCheck)] = &[
         Test("comparison", "drops::found_bugs::a_command_that_removes_an_overdue_drop_is_done"),
     ),
     ("quota_ignores_holds", Simulator),
+    ("shared_quota_per_item", Test("comparison", DEALS)),
+    ("kept_units_sold", Test("comparison", DEALS)),
+    (
+        "deal_without_asking",
+        Test("comparison", "drops::deals::deals_follow_the_model_through_images_and_restores"),
+    ),
     ("gate_ignores_quota", Simulator),
     ("state_diverges", Simulator),
     ("gate_refuses", Test("nodes", "requests::units_in_flight_are_no_reason_to_refuse")),

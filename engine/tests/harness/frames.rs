@@ -290,6 +290,7 @@ fn carts<T>(
             basket,
             stamp: first.stamp(),
             is_purchase: false,
+            deals: 0,
         });
     }
     calls

@@ -21,6 +21,8 @@ pub struct CartRequest {
     pub stamp: CartStamp,
     /// Whether the cart is one purchase. A confirm never says so.
     pub is_purchase: bool,
+    /// A bit for each item that asks for the deal, the lowest for the first.
+    pub deals: u8,
 }
 
 impl CartRequest {
@@ -29,18 +31,27 @@ impl CartRequest {
         cart_order_id(&format!("cart-{cart}"), 1)
     }
 
+    /// Whether the item at this position asks for the deal.
+    pub fn asks_deal(&self, nth: usize) -> bool {
+        self.deals >> nth & 1 == 1
+    }
+
     /// The items of its frame, without the ticket.
     pub(crate) fn wire_items(&self) -> Vec<CartItem> {
         let item = |it: BasketItem| CartItem::new(it.reserve, it.lines, self.stamp, it.hold_ms());
-        self.basket.wire_items().into_iter().map(item).collect()
+        let items = self.basket.wire_items().into_iter().map(item).enumerate();
+        items.map(|(nth, item)| item.with_deal(self.asks_deal(nth))).collect()
     }
 
     /// Its commands, without a verdict on the ticket.
     pub fn commands(&self) -> Vec<CartCommand> {
         let terms = CartTerms::new(self.stamp, self.basket.shared.reserve.user().0);
         let terms = if self.is_purchase { terms.as_purchase() } else { terms };
-        let command = |item| CartCommand { item: basket_line(&item), terms };
-        self.basket.wire_items().into_iter().map(command).collect()
+        let command = |(nth, item)| CartCommand {
+            item: basket_line(&item),
+            terms: terms.with_deal(self.asks_deal(nth)),
+        };
+        self.basket.wire_items().into_iter().enumerate().map(command).collect()
     }
 }
 
@@ -55,6 +66,7 @@ pub(crate) fn cart_command(run: &ItemRun<CartCommand>) -> LogCommand {
     let items = run.items.iter().map(|command| command.item).collect();
     let mut command = basket_command(&ItemRun { items, texts: run.texts.clone(), wrong_len: None });
     let terms = run.items[0].terms;
-    command.payload[5] = hash_of((terms.stamp, terms.is_time(), terms.is_purchase()));
+    let deals: Vec<_> = run.items.iter().map(|it| it.terms.asks_deal()).collect();
+    command.payload[5] = hash_of((terms.stamp, terms.is_time(), terms.is_purchase(), deals));
     LogCommand { kind: CommandKind::Cart, ..command }
 }

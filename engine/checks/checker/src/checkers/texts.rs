@@ -3,6 +3,7 @@
 //! Deliberately not here: the rows and events themselves (`linearizability`, `stream`), and the
 //! texts in a ledger (`replicas`).
 
+use sluice_model::cart_request::CartRequest;
 use sluice_model::history::{RecordedDelivery, RecordedReply};
 use sluice_model::model::Timeline;
 use sluice_model::violation::Violation;
@@ -16,13 +17,14 @@ use super::setup::violation;
 
 impl Checkers {
     /// Checks the texts of a frame that a node sends. `texts` has one entry for each row of the
-    /// replies, or for each event of a delivery.
+    /// replies, or for each event of a delivery. `carts` are its requests, if these are carts.
     ///
     /// # Errors
     /// [`Violation`]
     pub fn check_texts(
         &mut self,
         node: u64,
+        carts: &[CartRequest],
         replies: &[RecordedReply],
         texts: &TextList,
     ) -> Result<(), Violation> {
@@ -31,7 +33,14 @@ impl Checkers {
         }
         let timeline = &self.run_checkers.timeline;
         let of_reply = |(nth, reply)| texts_of(reply, texts.get(nth).id, timeline);
-        let expected: Vec<Texts> = replies.iter().enumerate().flat_map(of_reply).collect();
+        let mut expected: Vec<Texts> = replies.iter().enumerate().flat_map(of_reply).collect();
+        let items =
+            carts.iter().flat_map(|cart| cart.basket.items.iter().map(move |it| (cart, it)));
+        for (nth, (cart, item)) in items.enumerate() {
+            let answer = replies[nth].answer().expect("each item has an answer");
+            let round = &timeline.round_of_item(cart, item, &answer);
+            expected[nth] = TextFields { round, ..TextFields::NONE }.into();
+        }
         let expected: TextList = expected.iter().map(Texts::fields).collect();
         self.text_checks += u64::from(!expected.is_empty());
         if *texts == expected {

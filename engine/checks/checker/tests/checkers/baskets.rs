@@ -59,6 +59,7 @@ fn refuse_cart(run: &mut ScriptedRun, quantity: u32, shortage: Answer) -> CheckR
         ticket: None,
     };
     let request = RecordedRequest::Cart(CartRequest {
+        deals: 0,
         cart: 1,
         basket,
         stamp: CartStamp::None,

@@ -47,7 +47,7 @@ fn a_page_that_skips_or_repeats_a_reservation_is_found() {
 fn a_text_that_the_log_does_not_have_is_found() {
     let mut run = run_with_three_holds();
     let replies = [RecordedReply::Reservation(run.read_reservation(1))];
-    run.checkers.check_texts(1, &replies, &TextList::new()).unwrap();
+    run.checkers.check_texts(1, &[], &replies, &TextList::new()).unwrap();
     let texts = TextList::from_iter([TextFields { user: b"ada", ..TextFields::NONE }]);
-    assert_found(run.checkers.check_texts(1, &replies, &texts), "texts");
+    assert_found(run.checkers.check_texts(1, &[], &replies, &texts), "texts");
 }

@@ -6,6 +6,7 @@ use std::collections::{BTreeMap, BTreeSet};
 
 use sluice_ledger::command::{ReserveCommand, TicketVerdict};
 use sluice_protocol::ban::{BanTerms, BanView};
+use sluice_protocol::deal::Binding;
 use sluice_protocol::key_limit::KeyLimit;
 use sluice_protocol::response::{LedgerPosition, ProductView};
 use sluice_protocol::sale::{KeyView, NOT_SCHEDULED, SaleName, SaleSettings, SaleView};
@@ -98,7 +99,7 @@ impl ModelAccess {
         self.sales.values().find(|sale| !sale.is_drop && sale.products.contains(&product))
     }
 
-    /// The sale whose rules a new order of a product meets. It can be that of a drop.
+    /// The sale of the round that offers a product now, or else its own.
     pub fn selling_sale_of(&self, product: u64) -> Option<&ModelSale> {
         match self.drops.present.get(&product) {
             Some(round) => self.sale(self.drops.drop_name(*round)),
@@ -196,6 +197,8 @@ pub struct ProductOffer {
     /// The earliest time at which held or set-aside units can become available. 0 = never.
     returns_ms: u64,
     pub(super) is_paused: bool,
+    /// What limits the free units.
+    pub(super) binds: Binding,
     pub(super) product: ProductView,
 }
 
@@ -230,20 +233,47 @@ impl ProductOffer {
                 limit => limit,
             },
             set_aside,
-            free: product.free.saturating_sub(set_aside),
+            free: 0,
             is_paused: sale.is_some_and(|sale| sale.pause.is_some()),
             returns_ms,
             product,
+            binds: Binding::Stock,
+        }
+        .with_units(product.free, product.held, Binding::Stock)
+    }
+
+    /// This offer with other units of all tiers together.
+    pub(super) fn with_units(mut self, free: u64, held: u64, binds: Binding) -> Self {
+        (self.product.free, self.product.held) = (free, held);
+        self.free = free.saturating_sub(self.set_aside);
+        self.binds = if self.free < free { Binding::SetAside } else { binds };
+        self
+    }
+
+    /// Adds a time at which units can become free, unless it is 0.
+    pub(super) fn expect_units_at(&mut self, time_ms: u64) {
+        self.returns_ms = earlier(self.returns_ms, time_ms);
+        self.product.earliest_return_ms = earlier(self.product.earliest_return_ms, time_ms);
+    }
+
+    /// A capacity never opens, and has places instead of a stock and a quota.
+    pub(super) fn unless_capacity(self, product: &ModelProduct) -> Self {
+        if !product.is_capacity {
+            return self;
+        }
+        let is_for_others = matches!(self.binds, Binding::Kept | Binding::SetAside);
+        Self {
+            opens_ms: NOT_SCHEDULED,
+            binds: if is_for_others { self.binds } else { Binding::Capacity },
+            ..self
         }
     }
 
-    /// A capacity never opens.
-    pub(super) fn unless_capacity(self, product: &ModelProduct) -> Self {
-        Self { opens_ms: if product.is_capacity { NOT_SCHEDULED } else { self.opens_ms }, ..self }
-    }
-
     /// Leaves free units to other users.
-    pub(super) fn withhold(&mut self, units: u64) {
+    pub(super) fn withhold(&mut self, units: u64, binds: Binding) {
+        if units > 0 {
+            self.binds = binds;
+        }
         self.free -= units;
         self.set_aside += units;
     }

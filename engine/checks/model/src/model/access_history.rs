@@ -8,7 +8,6 @@ use sluice_ledger::Ledger;
 use sluice_ledger::command::TicketVerdict;
 use sluice_protocol::ban::BanReply;
 use sluice_protocol::limits::{ITEMS_MAX, SALES_PAGE_MAX};
-use sluice_protocol::request::ReserveItem;
 use sluice_protocol::response::{LedgerPosition, ProductReply, ProductView};
 use sluice_protocol::sale::{SaleName, SaleReply};
 use sluice_protocol::ticket::{TicketFault, TicketReserveItem};
@@ -92,14 +91,14 @@ impl Timeline {
             request.run().is_some() && self.product(product, *indexes.start()).is_none();
         let is_purchase = matches!(request, RecordedRequest::Cart(cart) if cart.is_purchase);
         self.access_versions(indexes).any(|access| {
-            let is_in_sale = |item: &ReserveItem| {
-                access
-                    .selling_sale_of(item.product().0)
-                    .is_some_and(|it| it.name == ticket.claims().sale)
+            let sale_of = |nth: usize| {
+                let asks = matches!(request, RecordedRequest::Cart(cart) if cart.asks_deal(nth));
+                access.sale_for(items[nth].product().0, asks)
             };
+            let is_in_sale = |nth| sale_of(nth).is_some_and(|it| it.name == ticket.claims().sale);
             let applies =
-                is_in_sale(&item.reserve) || !(is_purchase || items.iter().any(is_in_sale));
-            let sale = access.selling_sale_of(product);
+                is_in_sale(position) || !(is_purchase || (0..items.len()).any(is_in_sale));
+            let sale = sale_of(position);
             let is_true = |verdict| is_verdict_true(verdict, &item, order, sale, times_ms);
             // A purchase ignores an invalid ticket unless its sale requires one.
             let is_ignored = || {

@@ -361,8 +361,9 @@ impl Timeline {
         }
         let product = self.number_of(item.product(), texts, at.index);
         let shop: &dyn ShopState = &PastState(self, at);
-        let offer = shop.offer_for_user(product, item.user().0, request.tier());
-        let user_units = shop.units_in(shop.present_round(product), product, item.user().0);
+        let round = shop.access().drops.round_for(product, false);
+        let offer = shop.offer_for_user(round, product, item.user().0, request.tier());
+        let user_units = shop.units_in(round, product, item.user().0);
         let refusals = unlogged_refusals(request, at, self.access(at.index), offer, user_units);
         if refusals.contains(answer) || self.check_unlogged_basket(call, &[*answer]).is_ok() {
             return Ok(());
@@ -393,7 +394,7 @@ pub fn unlogged_refusals(
     if let RecordedRequest::TicketReserve(_) = request {
         refusals.extend(TicketFault::ALL.iter().map(|fault| Answer::bad_ticket(at, *fault)));
     } else if access
-        .selling_sale_of(item.product().0)
+        .sale_for(item.product().0, false)
         .is_some_and(|sale| sale.settings.requires_ticket)
     {
         refusals.push(Answer::bad_ticket(at, TicketFault::Missing));

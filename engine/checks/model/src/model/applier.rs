@@ -20,7 +20,7 @@ use sluice_protocol::{
 use super::access::{ModelAccess, ModelSale, ProductOffer, tier_of};
 use super::cart_rows::ModelCart;
 use super::cart_turns::RoomTurns;
-use super::checkout_case::{CheckoutCase, DropCase, PaymentCase, TurnCase};
+use super::checkout_case::{CheckoutCase, DealCase, DropCase, PaymentCase, TurnCase};
 use super::drops::RowRounds;
 use super::horizon::ModelHorizon;
 use super::order_record::ModelPurchase;
@@ -64,6 +64,8 @@ pub struct EntryChanges {
     pub payment_cases: Vec<PaymentCase>,
     /// Those of turns.
     pub turn_cases: Vec<TurnCase>,
+    /// Those of deals.
+    pub deal_cases: Vec<DealCase>,
     /// Each answer `sold`, with the name of its order.
     pub sold_orders: Vec<(Answer, Vec<u8>)>,
     /// The sequences of the new lines that only have units of an earlier order or hold.
@@ -463,9 +465,8 @@ impl ShopState for ModelApplier<'_> {
         self.user_units(product, user)
     }
 
-    fn room_refusal(&self, item: &ReserveCommand) -> Option<Answer> {
-        let sale = self.state.access.selling_sale_of(item.product).map(|sale| sale.name);
-        let user = self.ticket_holder(sale, item.user);
-        self.line_refusal(&ReserveCommand { user, ..*item }, tier_of(item.ticket))
+    fn room_refusal(&self, sale: SaleName, item: &ReserveCommand) -> Option<Answer> {
+        let user = self.ticket_holder(Some(sale), item.user);
+        self.line_refusal(Some(sale), &ReserveCommand { user, ..*item }, tier_of(item.ticket))
     }
 }

@@ -39,7 +39,7 @@ impl ModelApplier<'_> {
         }
         let reserved = match self.hold_lines(&plan, items, &texts[0]) {
             Err(answer) if version == 1 && is_about_hold_time(&answer) => {
-                return Ok(self.hold_time_answers(items));
+                return Ok(self.hold_time_answers(&plan, items));
             }
             result => result?,
         };
@@ -60,9 +60,13 @@ impl ModelApplier<'_> {
     }
 
     /// The answers to a basket whose own hold time is too long for some of its products.
-    pub(super) fn hold_time_answers(&self, items: &[BasketCommand]) -> Vec<Answer> {
+    pub(super) fn hold_time_answers(
+        &self,
+        plan: &OrderPlan,
+        items: &[BasketCommand],
+    ) -> Vec<Answer> {
         let reason = |item: &BasketCommand| {
-            let allowed = 1..=self.selling_product(item.reserve.product).longest_hold_ms();
+            let allowed = 1..=self.planned_product(plan, item.reserve.product).longest_hold_ms();
             self.check_range(RefusedField::HoldMs, item.hold_ms.into(), allowed).err()
         };
         refusal_answers(&items.iter().map(reason).collect::<Vec<_>>()).expect("one is too long")
@@ -115,13 +119,29 @@ impl ModelApplier<'_> {
             true => product.folded_sold > 0,
             false => product.held > 0 || product.sold > 0,
         };
-        if has_orders || product.draws().any(is_sealed) {
+        let sheds = self.sheds_capacities(item);
+        if (has_orders && !sheds) || product.draws().any(is_sealed) {
             return Err(Answer::in_use(self.at, product.held, product.last_sequence, 0));
         }
         let answer = self.record_terms_change(id, &Definition::Draws(*item));
         let product = self.product_mut(id);
-        (product.draws, product.draws_sequence) = (Some(*item), answer.sequence());
+        product.draws = Some(*item);
+        if !sheds {
+            product.draws_sequence = answer.sequence();
+        }
         Ok(answer)
+    }
+
+    /// Whether these other draws take nothing but capacities from a product with orders.
+    pub(super) fn sheds_capacities(&self, item: &DrawsItem) -> bool {
+        let product = &self.state.products[&item.product().0];
+        let wanted: Vec<_> = item.draws().map(|(id, units)| (id.0, u64::from(units))).collect();
+        let (kept, lost): (Vec<_>, Vec<_>) = product.draws().partition(|it| wanted.contains(it));
+        self.format >= 5
+            && product.held + product.sold > 0
+            && kept.len() == wanted.len()
+            && !lost.is_empty()
+            && lost.iter().all(|(id, _)| self.state.products[id].is_capacity)
     }
 
     pub(super) fn is_drawn_on(&self, id: u64) -> bool {
@@ -231,7 +251,7 @@ impl ModelApplier<'_> {
             self.check_required_keys(plan)?;
         }
         let mut record = self.new_record(RecordKind::Reservation, 0, reserve.user, 0);
-        let products = items.iter().map(|item| self.selling_product(item.reserve.product));
+        let products = items.iter().map(|item| self.planned_product(plan, item.reserve.product));
         record.is_final = self.forbids_late_confirms(plan);
         if let Some((_, old)) = self.shop().lines(reserve.id).first() {
             (record.began_ms, record.deadline_ms) = (old.began_ms, old.deadline_ms);
@@ -304,7 +324,9 @@ impl ModelApplier<'_> {
             texts.note = &old_note;
         }
         let reference = self.next_reference(plan, &old, version);
-        texts.payment = &reference;
+        if plan.staff_lacks.is_none() {
+            texts.payment = &reference;
+        }
         let (sequence, lines) = (self.state.sequence + 1, plan.lines.len() as u16);
         for (line, planned) in (1..).zip(&plan.lines) {
             let (id, is_drawn) = (line_id(order.into(), version, line).0, planned.is_drawn);

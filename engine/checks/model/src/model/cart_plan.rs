@@ -1,7 +1,7 @@
 //! Finds the last order of a cart, and decides what a request must do with it. Nothing here changes
 //! the state, so it also judges the answers that a node gives without the log.
 
-use sluice_ledger::command::{BasketCommand, CartTerms, TicketVerdict};
+use sluice_ledger::command::{BasketCommand, CartCommand, CartTerms, TicketVerdict};
 use sluice_protocol::ReservationState::{Confirmed, Held};
 use sluice_protocol::cart::{cart_order_id, split_cart_order_id};
 use sluice_protocol::ticket::TicketFault;
@@ -16,6 +16,8 @@ pub(super) struct SentCart<'a> {
     pub(super) items: Vec<BasketCommand>,
     pub(super) texts: &'a [Texts],
     pub(super) terms: CartTerms,
+    /// Whether each item asks for the deal.
+    asks: Vec<bool>,
 }
 
 /// The last order of a cart that has taken units. It may be folded.
@@ -51,7 +53,33 @@ pub(super) fn ticket_marks(ticket_id: u128, order: u128) -> [u128; 2] {
     [0, (order % (1 << 62)).max(1)].map(|bits| ticket_id ^ bits)
 }
 
-impl SentCart<'_> {
+impl<'a> SentCart<'a> {
+    /// The items are those of the commands, with the numbers of their products.
+    pub(super) fn new(
+        commands: &[CartCommand],
+        items: Vec<BasketCommand>,
+        texts: &'a [Texts],
+    ) -> Self {
+        let asks = commands.iter().map(|it| it.terms.asks_deal()).collect();
+        Self { items, texts, terms: commands[0].terms, asks }
+    }
+
+    /// The products that ask for the deal, if it is a purchase.
+    pub(super) fn asking(&self) -> Option<Vec<u64>> {
+        let asking = self.items.iter().zip(&self.asks).filter(|(_, asks)| **asks);
+        self.terms.is_purchase().then(|| asking.map(|(item, _)| item.reserve.product).collect())
+    }
+
+    /// The first item that asks outside a purchase, or beside one of its product that does not.
+    fn first_mixed(&self) -> Option<usize> {
+        let items = named_items(&self.items, self.texts);
+        let product = |nth: usize| (items[nth].0, (items[nth].0 == 0).then_some(items[nth].1));
+        let has_rival =
+            |own| (0..items.len()).any(|it| !self.asks[it] && product(it) == product(own));
+        (0..items.len())
+            .find(|nth| self.asks[*nth] && (!self.terms.is_purchase() || has_rival(*nth)))
+    }
+
     /// The name of the cart, and the number in the request.
     pub(super) fn name(&self) -> (&str, u16) {
         split_cart_order_id(self.texts[0].fields().id).expect("the request is valid")
@@ -91,20 +119,24 @@ impl KnownCart {
 
 impl dyn ShopState + '_ {
     /// The answer to a cart that no state allows.
-    pub(super) fn invalid_cart(&self, items: &[BasketCommand], texts: &[Texts]) -> Option<Answer> {
+    pub(super) fn invalid_cart(&self, request: &SentCart<'_>) -> Option<Answer> {
+        let SentCart { items, texts, .. } = request;
         let name = texts[0].fields().id;
         if items[0].reserve.id == 0 || split_cart_order_id(name).is_none() {
             return Some(InvalidCause::CartName.answer(self.at(), name.len() as u64));
         }
         match named_items(items, texts)[..] {
             [(0, [], 0)] if !items[0].confirms => None,
+            _ if let Some(nth) = request.first_mixed() => self
+                .invalid_basket(&items[..=nth], texts)
+                .or(Some(InvalidCause::MixedTerms.answer(self.at(), 2))),
             _ => self.invalid_basket(items, texts),
         }
     }
 
     /// The error is the answer to an invalid request.
     pub(super) fn find_cart(&self, request: &SentCart<'_>) -> Result<KnownCart, Answer> {
-        self.invalid_cart(&request.items, request.texts).map_or(Ok(()), Err)?;
+        self.invalid_cart(request).map_or(Ok(()), Err)?;
         self.search_cart(request.name().1, |number| request.order_id(number))
     }
 
@@ -291,7 +323,13 @@ impl dyn ShopState + '_ {
         {
             return false;
         }
+        let drops = &self.access().drops;
+        let has_terms = |asking: Vec<u64>| {
+            ordered(&hold.lines)
+                .all(|it| drops.is_wanted(drops.round_of(it), asking.contains(&it.product)))
+        };
         self.has_user_and_items(hold, request)
+            && request.asking().is_none_or(has_terms)
             && [stored.note, &[]].contains(&sent.note)
             && sent.keys.iter().all(|key| stored.keys.contains(key))
     }

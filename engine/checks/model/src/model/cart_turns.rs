@@ -2,6 +2,7 @@
 
 use sluice_ledger::command::{BasketCommand, TicketVerdict};
 use sluice_protocol::ReservationState::{Confirmed, Held};
+use sluice_protocol::deal::Binding;
 use sluice_protocol::definition::Definition;
 use sluice_protocol::event::EventKind;
 use sluice_protocol::line::{LinePhase, TurnBegun, TurnStage};
@@ -175,8 +176,10 @@ impl OrderPlan {
         let free = self.line(product)?.units.saturating_sub(lacking);
         let most = self.most_units(shop, product)?;
         let mut offer = self.offer(shop, product)?.with_free(most);
-        offer.withhold(most - free);
-        let refusal = offer.insufficient_answer(shop.at()).with_free_units(Some(free));
+        offer.withhold(most - free, Binding::SetAside);
+        let refusal = self
+            .with_binding(offer.insufficient_answer(shop.at()), &offer)
+            .with_free_units(Some(free));
         let reasons = items.iter().map(|it| (it.reserve.product == product).then_some(refusal));
         refusal_answers(&reasons.collect::<Vec<_>>())
     }

@@ -24,7 +24,7 @@ impl ModelApplier<'_> {
         texts: &[Texts],
     ) -> Result<Vec<Answer>, Answer> {
         let items = commands.iter().map(|command| command.item).collect();
-        let request = SentCart { items, texts, terms: commands[0].terms };
+        let request = SentCart::new(commands, items, texts);
         let cart = self.current_cart(&request)?;
         if request.items[0].confirms {
             return Err(self.confirm_cart(&request, &cart));
@@ -64,7 +64,9 @@ impl ModelApplier<'_> {
             |it: &CartCommand| matches!(it.item.reserve.ticket, TicketVerdict::Valid(_));
         let borrowed = |command: &CartCommand| {
             let (item, holder) = (command.item.reserve, command.terms.ticket_holder);
-            let sale = self.state.access.selling_sale_of(item.product)?.name;
+            let asks =
+                command.terms.asks_deal() && self.shop().present_round(item.product).is_some();
+            let sale = self.state.access.sale_for(item.product, asks)?.name;
             let line = self.state.lines.get(&sale).filter(|_| holder != item.user)?;
             let counts = match line.has_ticket(holder) {
                 true => is_signed(command),
@@ -124,7 +126,9 @@ impl ModelApplier<'_> {
             return Ok(refusals);
         }
         let shared = match self.shared_record(&plan, &items) {
-            Err(answer) if is_about_hold_time(&answer) => return Ok(self.hold_time_answers(&items)),
+            Err(answer) if is_about_hold_time(&answer) => {
+                return Ok(self.hold_time_answers(&plan, &items));
+            }
             result => result?,
         };
         let uses_ticket =

@@ -221,3 +221,23 @@ cases! {
     /// A restored ledger has taken a turn over.
     TakenOver,
 }
+
+cases! {
+    DealCase:
+    /// The units of a usual order have got the deal.
+    BegunToAsk,
+    /// One order has a deal, and a usual line of another product of the same drop.
+    BesideUsualLine,
+    /// A part has followed its bundle into a deal.
+    PartInDeal,
+    /// One order has several products of a shared quota.
+    SeveralInSharedQuota,
+    /// A ticket has got units of a shared quota.
+    SharedAfterDraw,
+    /// A late payment has taken a deal again.
+    HeldAgain,
+    /// An exchange or a transfer has kept one.
+    Replaced,
+    /// A round has taken a product of which another keeps units.
+    BesideKeptUnits,
+}

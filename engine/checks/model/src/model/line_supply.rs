@@ -91,7 +91,7 @@ impl ModelApplier<'_> {
                 || now_ms < start_ms.max(line.shop_returns_ms)
                 || line.promises.iter().any(|promise| is_postponed(promise.tier)),
             delays_buyers: is_full || products.iter().any(|id| self.has_to_wait(*id)),
-            has_units: products.iter().any(has_units),
+            has_units: products.iter().any(has_units) && self.shared_units(sale).1 > 0,
             have_products_closed: self.keeps_places()
                 && products.is_empty()
                 && !sale.products.is_empty(),
@@ -108,7 +108,7 @@ impl ModelApplier<'_> {
             let open: Vec<_> = products.iter().copied().filter(is_open).collect();
             let [common, all] = [0, tier].map(|tier| self.sellable_units(sale, open.clone(), tier));
             stock.set_aside.insert(tier, all[0] - common[0] + all[1].saturating_sub(common[1]));
-            stock.common.insert(tier, common[0] + common[1]);
+            stock.common.insert(tier, self.shared_units(sale).0.min(common[0] + common[1]));
             if self.protects_buyers() && sale.products.len() > SHORTLIST_LEN {
                 let mut best = products.clone();
                 best.sort_by_cached_key(|id| {
@@ -158,10 +158,7 @@ impl ModelApplier<'_> {
         });
         let mut more: u64 = in_sale.map(|it| it.1).sum();
         if sale.is_drop {
-            let drawn = taken.iter().map(|((id, _), units)| {
-                units * self.state.products[id].draws().map(|(_, each)| each).sum::<u64>()
-            });
-            more = taken.values().sum::<u64>() - drawn.sum::<u64>();
+            more = self.ordered_units(taken);
         }
         let has = self.shop().sale_units(sale, user);
         let limit = sale.per_user_limit;
@@ -206,7 +203,28 @@ impl ModelApplier<'_> {
         let is_open =
             self.ignores_openings || self.offer_in(product, sale, tier).opens_ms <= self.at.time_ms;
         let parts = self.parts(sale, product, tier).into_iter().filter(|_| is_open);
-        parts.map(|((id, tier), each)| self.free_units(id, tier) / each).min()
+        let free = parts.map(|((id, tier), each)| self.free_units(id, tier) / each).min()?;
+        Some(free.min(self.shared_units(sale).0))
+    }
+
+    /// The free and the unsold units of the quota that the products of a sale share.
+    pub(super) fn shared_units(&self, sale: &ModelSale) -> (u64, u64) {
+        let drop = self.drops().all.get(&sale.name);
+        let rest = drop.and_then(|drop| self.shop().shelf().shared_rest(drop.front()));
+        rest.map_or((u64::MAX, u64::MAX), |rest| (rest.now, rest.unsold))
+    }
+
+    /// The units of a product that the bundles among these units contain.
+    fn drawn_units(&self, taken: &UnitsByProduct, product: u64) -> u64 {
+        let of_bundle = |((id, _), units): (&(u64, u8), &u64)| {
+            Some(units * self.state.products[id].draws().find(|it| it.0 == product)?.1)
+        };
+        taken.iter().filter_map(of_bundle).sum()
+    }
+
+    /// These units without the parts of their bundles.
+    pub(super) fn ordered_units(&self, taken: &UnitsByProduct) -> u64 {
+        taken.iter().map(|((id, _), units)| units - self.drawn_units(taken, *id)).sum()
     }
 
     pub(super) fn free_units(&self, product: u64, tier: u8) -> u64 {
@@ -252,8 +270,18 @@ impl ModelApplier<'_> {
         sums
     }
 
-    /// The further promised units that would be missing. It tries the sale, and then undoes it.
-    pub(super) fn further_deficit(&mut self, mut sale: ModelSale, taken: &UnitsByProduct) -> u64 {
+    /// The further promised units that would be missing after a buyer has taken these.
+    pub(super) fn further_deficit(&mut self, sale: ModelSale, taken: &UnitsByProduct) -> u64 {
+        self.deficit_after(sale, taken, true)
+    }
+
+    /// The same for any order. It tries the sale, and then undoes it.
+    pub(super) fn deficit_after(
+        &mut self,
+        mut sale: ModelSale,
+        taken: &UnitsByProduct,
+        lowers_quotas: bool,
+    ) -> u64 {
         let Some(line) = self.promising_line(sale.name).cloned() else { return 0 };
         let saved = (self.state.products.clone(), self.state.access.clone());
         if self.line_stock(&line, &sale).is_shut {
@@ -262,9 +290,14 @@ impl ModelApplier<'_> {
         }
         let (before, mut set_aside) = (self.line_stock(&line, &sale).deficit(&line), Vec::new());
         for (&(product, tier), &units) in taken {
-            let round = self.shop().present_round(product);
-            let sold = PlannedLine { product, sale: None, units, is_drawn: false, tier, round };
-            self.add_round_line(&sold, 0);
+            let round = self.shop().present_round(product).filter(|_| lowers_quotas);
+            let drawn = self.drawn_units(taken, product).min(units);
+            for (units, is_drawn) in [(units - drawn, false), (drawn, true)] {
+                self.add_round_line(
+                    &PlannedLine { product, sale: None, units, is_drawn, tier, round },
+                    0,
+                );
+            }
             set_aside.push((product, tier, self.take_set_aside(product, tier, units)));
             let product = self.state.products.get_mut(&product).expect("the product exists");
             product.sold += units.min(product.free());

@@ -49,6 +49,7 @@ impl ModelApplier<'_> {
         let is_unsold = |product, taken: &UnitsByProduct| {
             self.unclosed_products(sale).contains(&product)
                 && taken.iter().all(|((id, _), units)| *units <= self.unsold_units(*id))
+                && self.ordered_units(taken) <= self.shared_units(sale).1
         };
         let (unsold, _) = self.first_units(sale, (wanted, 0), u64::MAX, is_unsold);
         let is_listed = self.make_room(line, sale, &wish);
@@ -138,7 +139,10 @@ impl ModelApplier<'_> {
         let equal: Vec<_> = equal.map(ModelWish::rank).collect();
         let first = wish.command.wanted.items().next().map_or(0, |(product, _)| product.0);
         let parts = self.parts(sale, first, 0).into_iter();
-        let unsold = parts.map(|((id, _), each)| self.unsold_units(id) / each).min();
+        let unsold = parts
+            .map(|((id, _), each)| self.unsold_units(id) / each)
+            .chain([self.shared_units(sale).1])
+            .min();
         let unsold = unsold.filter(|_| self.unclosed_products(sale).contains(&first)).unwrap_or(0);
         if equal.contains(&wish.rank()) || (equal.len() as u64) < 4 * unsold + 16 {
             return true;

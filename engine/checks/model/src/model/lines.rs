@@ -73,9 +73,14 @@ impl ModelApplier<'_> {
         answer
     }
 
-    /// The refusal if the line of the product's sale has no ticket for a reservation.
-    pub(super) fn line_refusal(&self, item: &ReserveCommand, tier: u8) -> Option<Answer> {
-        let line = self.state.lines.get(&self.state.access.selling_sale_of(item.product)?.name)?;
+    /// The refusal if the line of a sale has no ticket for a reservation.
+    pub(super) fn line_refusal(
+        &self,
+        sale: Option<SaleName>,
+        item: &ReserveCommand,
+        tier: u8,
+    ) -> Option<Answer> {
+        let line = self.state.lines.get(&sale?)?;
         let ticket = line.promise(item.user).filter(|it| it.latest_ms.is_some() && it.tier == tier);
         let fault = match ticket {
             _ if self.is_room_off(line.public.name) => return None,

@@ -13,12 +13,13 @@
 //! - `baskets`, `returns`: the commands of `docs/reference/checkout.md`. `order_plan` finds the
 //!   lines that fail. `shop_state` reads orders, `order_record` has their parts, and
 //!   `checkout_case` lists rare cases. `run_answers` checks the replies.
-//!   `past_order` is the order that a return names.
+//!   `past_order` is the order that a return names. `order_offers` has the units for each line.
 //! - `purchases`: the return terms, and the orders that stay known after their folding.
 //!   `folded_orders` has their answers, `recall` counts them for a late limit, and `doubts` says
 //!   whether an id may have had one. `purchase_history` has them at each index.
 //! - `carts`: the commands of `docs/reference/checkout.md`. `cart_plan` decides what a request must
 //!   do, and `cart_rows` how long a revision is remembered. `cart_turns` has their turns.
+//! - `replacements`: exchanges and transfers; `staff_orders`: orders past the rules for buyers
 //! - `payments`: references, and the requests that name one
 //! - `access`: sales, bans, and what a product offers to a tier. `sale_commands`, `ban_commands`
 //!   and `tier_commands` change them. `ticket` verifies tickets, with `signature`.
@@ -87,6 +88,7 @@ mod moved_places;
 mod names;
 mod openings;
 mod order_keys;
+mod order_offers;
 mod order_plan;
 mod order_record;
 mod past_order;
@@ -108,6 +110,7 @@ mod run_answers;
 mod sale_commands;
 mod shop_state;
 mod signature;
+mod staff_orders;
 mod state;
 mod stock;
 mod stock_targets;
@@ -122,7 +125,7 @@ pub use self::access::{ModelAccess, ModelSale, ProductOffer};
 pub use self::answers::unlogged_refusals;
 pub use self::applied_entry::AppliedEntry;
 pub use self::applier::{CommandAnswer, EntryChanges, ModelApplier};
-pub use self::checkout_case::{CheckoutCase, DropCase, PaymentCase, TurnCase};
+pub use self::checkout_case::{CheckoutCase, DealCase, DropCase, PaymentCase, TurnCase};
 pub use self::groups::ModelGroup;
 pub use self::horizon::id_time_ms;
 pub use self::line_state::{ModelPromise, sha256};

@@ -6,13 +6,12 @@ use std::collections::BTreeMap;
 use sluice_ledger::command::{BasketCommand, ReserveCommand, TicketVerdict};
 use sluice_protocol::limits::QUANTITY_MAX;
 use sluice_protocol::sale::SaleName;
-use sluice_protocol::ticket::TicketFault;
-use sluice_protocol::{Answer, RefusedField, Status};
+use sluice_protocol::{Answer, InvalidCause, RefusedField, Status};
 
-use super::access::{ModelSale, ProductOffer, tier_of};
+use super::access::{ModelSale, tier_of};
 use super::cart_plan::{KnownCart, SentCart};
 use super::cart_turns::PlannedTurn;
-use super::drops::{RoundId, choose_rounds, enters_renewing_round};
+use super::drops::{RoundId, enters_renewing_round};
 use super::order_keys::{counted_number, key_ban, latest_start_ms, order_keys};
 use super::shop_state::{ShopState, StoredLine};
 use sluice_protocol::ReservationState;
@@ -55,6 +54,12 @@ pub(super) struct OrderPlan {
     /// The key of a cart and a number in it, if the lines get a reference and a note of their own.
     pub(super) purchase: Option<(u128, u16)>,
     pub(super) turns: BTreeMap<SaleName, PlannedTurn>,
+    /// The products that ask for the deal. `None` unless the request is a purchase.
+    pub(super) asking: Option<Vec<u64>>,
+    /// The products that it holds on other terms than it wants. All their units are further ones.
+    pub(super) switched: Vec<u64>,
+    /// The promised units that a line would lack because of each product. `None` for a buyer.
+    pub(super) staff_lacks: Option<BTreeMap<u64, u64>>,
 }
 
 /// What the new lines take the place of.
@@ -179,7 +184,9 @@ impl OrderPlan {
         old: OldUnits,
         format: u8,
     ) -> Result<Self, Answer> {
-        Self::of_items(shop, items, old)?.with_tiers_and_keys(shop, items, given, format)
+        let mut plan = Self::of_items(shop, items, old)?;
+        plan.choose_rounds(shop);
+        plan.with_tiers_and_keys(shop, items, given, format)
     }
 
     /// The plan of the items that a cart must hold. It ignores bans.
@@ -192,18 +199,22 @@ impl OrderPlan {
     ) -> Result<Self, Answer> {
         let ReserveCommand { id, user, .. } = items[0].reserve;
         let mut plan = Self::of_items(shop, items, OldUnits::of_hold(shop, &shop.lines(id), user))?;
+        plan.asking = request.asking();
+        plan.choose_rounds(shop);
+        if plan.has_mixed_terms(shop) {
+            return Err(InvalidCause::MixedTerms.answer(shop.at(), 2));
+        }
         plan.find_turns(shop, cart, items);
         plan.with_tiers_and_keys(shop, items, request.texts[0].fields().keys, format)
     }
 
-    fn of_items(
+    pub(super) fn of_items(
         shop: &dyn ShopState,
         items: &[BasketCommand],
         old: OldUnits,
     ) -> Result<Self, Answer> {
         let units = items.iter().map(|item| (item.reserve.product, item.reserve.quantity));
-        let mut lines = plan_lines(shop, &units.collect::<Vec<_>>())?;
-        choose_rounds(shop, &mut lines, &old);
+        let lines = plan_lines(shop, &units.collect::<Vec<_>>())?;
         let user = items[0].reserve.user;
         Ok(Self { user, lines, old, stays_unpaid: !items[0].confirms, ..Self::default() })
     }
@@ -313,9 +324,11 @@ impl OrderPlan {
         shop: &dyn ShopState,
         items: &[BasketCommand],
     ) -> Option<Vec<Answer>> {
-        let reasons = self.reasons(shop, items).into_iter().zip(items).map(|(reason, item)| {
-            Some(reason?.with_free_units(self.most_units(shop, item.reserve.product)))
-        });
+        let reasons = self
+            .reasons(shop, items)
+            .into_iter()
+            .zip(items)
+            .map(|(reason, item)| Some(self.item_answer(shop, item.reserve.product, reason?)));
         refusal_answers(&reasons.collect::<Vec<_>>())
     }
 
@@ -334,7 +347,7 @@ impl OrderPlan {
             let mut numbered = parts(shop, product).enumerate();
             numbered.find_map(|(draw, part)| Some(reason(part)?.with_refusing_draw(draw)))
         };
-        first(&limit).or_else(|| first(&shortage))
+        first(&limit).filter(|_| self.staff_lacks.is_none()).or_else(|| first(&shortage))
     }
 
     /// The refusal if the lines exceed the limit of the sale of this product.
@@ -369,14 +382,23 @@ impl OrderPlan {
     fn product_limit(&self, shop: &dyn ShopState, product: u64) -> Option<Answer> {
         let limit = self.offer(shop, product)?.per_user_limit;
         let own = self.line(product)?;
-        let more = self.beyond(&self.old.released, |line| line.is_like(own));
+        // The product's own limit also counts the units of deals.
+        let leaves_deal = own.round.is_none() && self.switched.contains(&product);
+        let more = self.beyond(&self.old.released, |line| {
+            line.is_like(own) || (leaves_deal && line.product == product)
+        });
         exceeded(shop, limit, shop.units_in(own.round, product, self.user), more)
     }
 
     /// The refusal of a line because of its ticket or its times.
     fn access_reason(&self, shop: &dyn ShopState, item: &ReserveCommand) -> Option<Answer> {
         let own = self.line(item.product)?;
-        if self.beyond(&self.old.lines, |line| line.is_like(own) && !line.is_drawn) == 0 {
+        if self.asks(item.product) && own.round.is_none() {
+            return Some(Answer::closed(shop.at(), 0));
+        }
+        if self.staff_lacks.is_none()
+            && self.beyond(&self.old.lines, |line| line.is_like(own) && !line.is_drawn) == 0
+        {
             return None;
         }
         let (offer, at) = (self.offer(shop, item.product)?, shop.at());
@@ -384,70 +406,10 @@ impl OrderPlan {
             offer.closed_answer(at).or(offer.not_open_answer(at)).or(self.foreign_part(shop, own));
         match self.ticket_units(own.sale).try_into().unwrap_or(u32::MAX) {
             0 => times,
-            quantity => (shop.access().ticket_refusal(item, own.sale, at).or(times))
-                .or(own.sale.and(shop.room_refusal(&ReserveCommand { quantity, ..*item }))),
+            quantity => (shop.access().ticket_refusal(item, own.sale, at).or(times)).or(own
+                .sale
+                .and_then(|it| shop.room_refusal(it, &ReserveCommand { quantity, ..*item }))),
         }
-    }
-
-    /// The most units that a line of this product could have alone. `None` = unlimited.
-    pub(super) fn most_units(&self, shop: &dyn ShopState, product: u64) -> Option<u64> {
-        let most = |(id, each): (u64, u64)| {
-            let offer = self.offer(shop, id)?;
-            (!offer.product.terms.unlimited).then_some(offer.free / each)
-        };
-        parts(shop, product).filter_map(most).min()
-    }
-
-    /// Its free units include those that the plan gives back.
-    pub(super) fn offer(&self, shop: &dyn ShopState, product: u64) -> Option<ProductOffer> {
-        let line = self.line(product)?;
-        let mut offer = shop.offer_of_round(line.round, product, line.tier)?;
-        if let Some(round) = line.sale.and(line.round) {
-            offer = shop.steered(offer, round, self.user);
-        }
-        let is_at_home =
-            line.round.is_none() || self.old.lines.iter().any(|it| it.round == line.round);
-        if self.old.is_after_closing && is_at_home && !offer.product.retired {
-            offer.closes_ms = 0;
-        }
-        offer.free += self.regained(shop, line);
-        let freed = sum_units(&self.old.freed, |it| it.product == product);
-        for sale in self.sales(shop, false) {
-            let begun = self.turns.get(&sale.name).filter(|turn| turn.with_ticket > 0);
-            let kept = shop.room_units(sale, (product, line.tier), begun.map(|turn| turn.holder));
-            offer.withhold(kept.min(offer.free.saturating_sub(freed)));
-        }
-        Some(offer)
-    }
-
-    /// The first line of a product. A second one has the same round and tier.
-    pub(super) fn line(&self, product: u64) -> Option<&PlannedLine> {
-        self.lines.iter().find(|line| line.product == product)
-    }
-
-    /// The sales of the ordered lines whose ticket the order uses without a turn, or the others.
-    fn sales<'a>(&self, shop: &'a dyn ShopState, uses_ticket: bool) -> Vec<&'a ModelSale> {
-        let counts = |name| {
-            self.lines.iter().any(|line| line.sale == Some(name) && !line.is_drawn)
-                && (self.ticket_units(Some(name)) > 0 && !self.turns.contains_key(&name))
-                    == uses_ticket
-        };
-        shop.access().all_sales().filter(|sale| counts(sale.name)).collect()
-    }
-
-    /// The refusal if a ticket would take free units that a waiting room keeps for others.
-    fn promise_reason(&self, shop: &dyn ShopState, product: u64) -> Option<Answer> {
-        for sale in self.sales(shop, true).into_iter().filter(|it| !it.is_room_off()) {
-            let holder = shop.ticket_holder(Some(sale.name), self.user);
-            for (id, _) in parts(shop, product) {
-                let (tier, more) = (self.line(id)?.tier, self.growth(|line| line.product == id));
-                let kept = shop.room_units(sale, (id, tier), Some(holder));
-                if (more..more + kept).contains(&shop.selling_offer(id, tier)?.free) {
-                    return Some(Answer::bad_ticket(shop.at(), TicketFault::TooManyUnits));
-                }
-            }
-        }
-        None
     }
 }
 

@@ -57,7 +57,8 @@ impl PastOrder {
 
     /// A return has the payment of its order only if it names the reference that was paid.
     pub(super) fn keep_payment_of(&mut self, paid: Option<Reference>) {
-        if self.texts.reference() != paid || self.is_unpaid() || self.is_forgotten() {
+        let is_named = paid.is_some() && self.texts.reference() == paid;
+        if !is_named || self.is_unpaid() || self.is_forgotten() {
             self.texts = TextFields { payment: &[], ..self.texts.fields() }.into();
         }
     }

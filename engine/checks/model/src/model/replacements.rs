@@ -6,12 +6,11 @@ use sluice_protocol::event::EventType;
 use sluice_protocol::key_limit::KeyLimit;
 use sluice_protocol::replacement::{MoveHoldItem, ReplaceItem, ReplacementKind};
 use sluice_protocol::text::{ReservationKey, TextFields};
-use sluice_protocol::{Answer, RefusedField, ReservationState, Status, Texts};
+use sluice_protocol::{Answer, InvalidCause, RefusedField, ReservationState, Status, Texts};
 
 use super::applier::ModelApplier;
 use super::bundle_parts::named_lines;
 use super::checkout_case::CheckoutCase;
-use super::drops::choose_rounds;
 use super::order_keys::holder;
 use super::order_keys::limits_of_line;
 use super::order_plan::{OldUnits, OrderPlan, PlannedLine, plan_lines, sum_units};
@@ -67,7 +66,7 @@ pub(super) fn next_items(
     items.map(|item| BasketCommand { version, ..item }).collect()
 }
 
-fn basket_item(id: u128, user: u64, product: u64, quantity: u32) -> BasketCommand {
+pub(super) fn basket_item(id: u128, user: u64, product: u64, quantity: u32) -> BasketCommand {
     let ticket = TicketVerdict::Absent;
     ReserveCommand { id, product, user, quantity, ticket, hold_ms: None }.into()
 }
@@ -128,6 +127,17 @@ impl ModelApplier<'_> {
         items: &[ReplaceItem],
         texts: &[Texts],
     ) -> Result<Vec<Answer>, Answer> {
+        let staff_reason = texts[0].staff_reason();
+        if let Some(reason) = staff_reason {
+            if reason.trim().is_empty()
+                || (items[0].recipient().is_some() && !items[0].is_new_line())
+            {
+                return Err(InvalidCause::ReplacementItems.answer(self.at, items.len() as u64));
+            }
+            if items[0].is_new_line() {
+                return self.place_staff_order(items, texts);
+            }
+        }
         let request = self.split_request(items, texts)?;
         let id = request.id();
         self.check_unused_ids(&request)?;
@@ -149,13 +159,15 @@ impl ModelApplier<'_> {
         let mut old = old_units(self.shop(), &request.first, &tried, owner);
         let grown_limits = self.limits_with_growth(&request, &old)?;
         old.leaves_period = grown_limits.iter().any(KeyLimit::renews);
-        let plan =
-            OrderPlan::replacing(self.shop(), (&basket, request.sent.keys), old, self.format)?;
+        let plan = match staff_reason {
+            Some(_) => self.staff_plan(&basket, request.sent.keys, old)?,
+            None => {
+                OrderPlan::replacing(self.shop(), (&basket, request.sent.keys), old, self.format)?
+            }
+        };
         let plan = plan.unless_banned(self.shop(), self.format);
-        let plan = plan.map_err(|banned| self.refuse_return(id, banned))?;
-        let meets_promise = |it: &Self| plan.meets_promise(it.shop(), &basket);
-        let reasons = self.sweep_for(|it| plan.reasons(it.shop(), &basket), meets_promise)?;
-        if let Some(reason) = reasons.into_iter().flatten().next() {
+        let mut plan = plan.map_err(|banned| self.refuse_return(id, banned))?;
+        if let Some(reason) = self.first_reason(&mut plan, &basket)? {
             let own = plan.refusals(self.shop(), &basket).expect("an item fails");
             self.refuse_return(id, reason);
             return Ok(request.answers(
@@ -179,10 +191,15 @@ impl ModelApplier<'_> {
     ) -> Result<Vec<KeyLimit>, Answer> {
         let shop = self.shop();
         let items: Vec<_> = request.new.iter().map(|item| (item.0, item.2)).collect();
-        let mut lines = plan_lines(shop, &items)?;
-        choose_rounds(shop, &mut lines, old);
+        let mut plan = OrderPlan {
+            lines: plan_lines(shop, &items)?,
+            old: old.clone(),
+            ..OrderPlan::default()
+        };
+        plan.choose_rounds(shop);
+        let lines = plan.lines;
         let mut limits = Vec::new();
-        for own in &lines {
+        for own in lines.iter().filter(|_| request.sent.staff_reason().is_none()) {
             let sale = shop.access().sale_of(own.product);
             let counts = |line: &PlannedLine| match own.round {
                 Some(_) => line.round == own.round && !line.is_drawn,
@@ -238,13 +255,7 @@ impl ModelApplier<'_> {
         }
         let (item, id_text, terms) = request.as_return();
         let Some(returned) = self.state.records.get(&item.id().0).copied() else {
-            return match own.map(|record| (record.kind, record.link)) {
-                None => self.unusable_id(id).map_or(Ok(()), Err),
-                Some((RecordKind::Tombstone | RecordKind::Return, None)) => {
-                    Err(self.shop().repeated_outcome(id))
-                }
-                Some(_) => Err(conflict),
-            };
+            return self.check_unsold_id(id);
         };
         let sale = match own.filter(|record| record.has_taken_units()) {
             Some(_) => Some(self.shop().lines_of_version(id)),
@@ -264,6 +275,17 @@ impl ModelApplier<'_> {
         }
         self.texts = id_text;
         Err(self.repeated_return(&item, terms, request.old.clone()))
+    }
+
+    /// The same for an id under which nothing was sold.
+    pub(super) fn check_unsold_id(&self, id: u128) -> Result<(), Answer> {
+        match self.state.records.get(&id).map(|record| (record.kind, record.link)) {
+            None => self.unusable_id(id).map_or(Ok(()), Err),
+            Some((RecordKind::Tombstone | RecordKind::Return, None)) => {
+                Err(self.shop().repeated_outcome(id))
+            }
+            Some(_) => Err(Answer::status_only(self.at, Status::IdConflict)),
+        }
     }
 
     fn check_consent(&self) -> Result<(), Answer> {
@@ -313,7 +335,8 @@ impl ModelApplier<'_> {
             PastLines::Stored(stored) => self.state.texts(stored[0].1.texts).note,
             _ => order.texts.fields().note,
         };
-        let mut texts = TextFields { id: request.sent.id, ..TextFields::NONE };
+        let mut texts =
+            TextFields { id: request.sent.id, payment: request.sent.payment, ..TextFields::NONE };
         if kind == ReplacementKind::Transfer {
             texts.user = request.sent.user;
         } else {

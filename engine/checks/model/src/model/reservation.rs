@@ -94,6 +94,7 @@ impl ModelApplier<'_> {
         let product = self.state.products.get(&id).filter(|product| !product.retired);
         product.is_some_and(|it| it.draws().count() > 0 || self.state.access.shares_limit(id))
             || self.shop().present_round(id).is_some()
+            || self.drops().is_shared(id)
     }
 
     /// Decides whether a reservation is refused. Returns the refusal, or `None` if the units can be
@@ -105,9 +106,10 @@ impl ModelApplier<'_> {
         let Some(offer) = self.state.offer(item.product, tier, at.time_ms) else {
             return Ok(Some(Answer::status_only(at, Status::UnknownProduct)));
         };
+        let sale = self.shop().sale_in(None, item.product);
         let refusal = self.access_refusal(item).or(offer.closed_answer(at));
         if let Some(refusal) =
-            refusal.or(offer.not_open_answer(at)).or(self.line_refusal(item, tier))
+            refusal.or(offer.not_open_answer(at)).or(self.line_refusal(sale, item, tier))
         {
             return Ok(Some(refusal));
         }
@@ -120,7 +122,6 @@ impl ModelApplier<'_> {
             None if let Some(refusal) = self.promise_refusal(item, tier) => Ok(Some(refusal)),
             None if self.has_to_wait(item.product) => Err(Answer::queueing()),
             None => {
-                let sale = self.state.access.selling_sale_of(item.product).map(|sale| sale.name);
                 let taken = [((item.product, tier), units)].into();
                 match sale
                     .is_some_and(|it| self.must_let_tickets_pass(it, (item.user, units), &taken))

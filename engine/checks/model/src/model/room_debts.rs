@@ -66,5 +66,12 @@ pub(super) fn unnamed_units(
 
 pub(super) fn free_units(shop: &dyn ShopState, product: u64, tier: u8) -> u64 {
     let offer = shop.selling_offer(product, tier).expect("the product exists");
-    if offer.product.terms.unlimited { UNLIMITED_UNITS } else { offer.free }
+    if offer.product.terms.unlimited {
+        return UNLIMITED_UNITS;
+    }
+    if !shop.access().drops.is_shared(product) {
+        return offer.free;
+    }
+    let kept = shop.shelf().kept(product, shop.present_round(product), |_| true);
+    offer.free.min(shop.shelf().stock(product).saturating_sub(kept + offer.set_aside))
 }

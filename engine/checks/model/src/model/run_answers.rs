@@ -1,18 +1,20 @@
 //! Decides whether the answers to a basket or a return are correct. All of them must come from one
 //! run in the log, or from the state at one index.
 
-use sluice_ledger::command::{BasketCommand, CartTerms, FORMAT, ReserveCommand, TicketVerdict};
-use sluice_protocol::basket::BasketItem;
+use sluice_ledger::command::{BasketCommand, CartCommand, FORMAT, ReserveCommand, TicketVerdict};
+use sluice_protocol::basket::{BasketItem, line_id};
+use sluice_protocol::cart::cart_order_id;
 use sluice_protocol::response::LedgerPosition;
 use sluice_protocol::ticket::TicketFault;
-use sluice_protocol::{Answer, Status, Texts};
+use sluice_protocol::{Answer, ReservationState, Status, Texts};
 
 use super::access::tier_of;
 use super::cart_plan::{CartAction, SentCart};
-use super::order_plan::{OrderPlan, depends_on_holds, refusal_answers};
+use super::order_plan::{OrderPlan, PlannedLine, depends_on_holds, refusal_answers};
 use super::shop_state::ShopState;
 use super::timeline::{AnswerSource, PastState, Timeline};
-use crate::checkout_request::basket_line;
+use crate::cart_request::CartRequest;
+use crate::checkout_request::{RunItem, basket_line};
 use crate::history::{RecordedCall, RecordedRequest};
 
 impl Timeline {
@@ -24,11 +26,28 @@ impl Timeline {
         let items = self.basket_lines(&call.request, &texts, at.index);
         match call.request {
             RecordedRequest::Basket(_) => shop.invalid_basket(&items, &texts).is_some(),
-            RecordedRequest::Cart(_) if !items.is_empty() => {
-                shop.invalid_cart(&items, &texts).is_some()
+            RecordedRequest::Cart(cart) if !items.is_empty() => {
+                shop.invalid_cart(&SentCart::new(&cart.commands(), items, &texts)).is_some()
             }
             _ => false,
         }
+    }
+
+    /// The text `round` of the answer to one item of a cart.
+    pub fn round_of_item(&self, cart: &CartRequest, item: RunItem, answer: &Answer) -> Vec<u8> {
+        let is_held = matches!(answer.status(), Some(Status::Reserved | Status::Already))
+            && answer.state() == ReservationState::Held;
+        let Some(position) = answer.cart().filter(|_| is_held && cart.is_purchase) else {
+            return Vec::new();
+        };
+        let shop: &dyn ShopState = &PastState(self, answer.as_of());
+        let order = cart_order_id(&format!("cart-{}", cart.cart), position.number).id();
+        let lines = shop.lines_of_version(line_id(order, position.version, 1).0);
+        let own = lines.iter().find(|(_, line)| {
+            shop.take_items_of(line.product, &mut vec![(item.product.0, item.name.as_bytes(), 1)])
+                > 0
+        });
+        own.map(|(_, line)| shop.access().drops.stamp_of(line)).unwrap_or_default()
     }
 
     /// Like [`Self::check_reply`]. The position of the first answer is valid.
@@ -45,7 +64,7 @@ impl Timeline {
         let from_state = match call.request {
             RecordedRequest::Basket(_) => self.check_unlogged_basket(call, answers),
             RecordedRequest::Cart(cart) if !cart.basket.shared.confirms() => {
-                self.check_unlogged_cart(call, cart.commands()[0].terms, answers)
+                self.check_unlogged_cart(call, &cart.commands(), answers)
             }
             _ => Err("only the log decides this request".to_owned()),
         };
@@ -106,17 +125,14 @@ impl Timeline {
     fn check_unlogged_cart(
         &self,
         call: &RecordedCall,
-        terms: CartTerms,
+        commands: &[CartCommand],
         answers: &[Answer],
     ) -> Result<(), String> {
         let at = answers[0].as_of();
         let shop: &dyn ShopState = &PastState(self, at);
         let texts = call.item_texts();
-        let request = SentCart {
-            items: self.basket_lines(&call.request, &texts, at.index),
-            texts: &texts,
-            terms,
-        };
+        let request =
+            SentCart::new(commands, self.basket_lines(&call.request, &texts, at.index), &texts);
         let cart = match shop.find_cart(&request) {
             Ok(cart) => cart,
             Err(invalid) => return self.check_all_equal(answers, invalid),
@@ -183,7 +199,8 @@ impl Timeline {
     ) -> Result<(), String> {
         if let ([item], [answer]) = (items, answers)
             && !is_plain
-            && refusals_like_reserve(shop, item).contains(answer)
+            && let Ok(plan) = &plan
+            && refusals_like_reserve(shop, plan, item).contains(answer)
         {
             return Ok(());
         }
@@ -205,8 +222,9 @@ impl Timeline {
             if reason.as_ref().is_some_and(is_early) && !is_told {
                 *reason = plan.stock_reason(shop, item.reserve.product);
             }
-            let free = plan.most_units(shop, item.reserve.product);
-            *reason = reason.map(|it| if is_plain { it } else { it.with_free_units(free) });
+            if !is_plain {
+                *reason = reason.map(|it| plan.item_answer(shop, item.reserve.product, it));
+            }
         }
         let mut products = plan.lines.iter().filter_map(|it| self.product(it.product, at.index));
         if reasons.iter().flatten().any(depends_on_holds)
@@ -270,19 +288,26 @@ fn may_spare_promises(
 
 /// Without the log, a basket of one item without draws can get any refusal that applies, like a
 /// reserve. These are the ones that need not be its first reason.
-fn refusals_like_reserve(shop: &dyn ShopState, item: &BasketCommand) -> Vec<Answer> {
+fn refusals_like_reserve(
+    shop: &dyn ShopState,
+    plan: &OrderPlan,
+    item: &BasketCommand,
+) -> Vec<Answer> {
     let ReserveCommand { product, user, quantity, ticket, .. } = item.reserve;
-    let Some(offer) = shop.offer_for_user(product, user, tier_of(ticket)) else {
+    let PlannedLine { round, sale, .. } = plan.lines[0];
+    let Some(offer) = shop.offer_for_user(round, product, user, tier_of(ticket)) else {
         return Vec::new();
     };
     let details = shop.product(product).expect("the product has an offer");
     if item.version > 1 || details.draws().count() > 0 {
         return Vec::new();
     }
-    let units = shop.units_in(shop.present_round(product), product, user);
-    let sale = shop.access().selling_sale_of(product).map(|sale| sale.name);
+    let units = shop.units_in(round, product, user);
     let mut refusals = offer.refusals(shop.at(), units, quantity.into());
     refusals.extend(shop.access().ticket_refusal(&item.reserve, sale, shop.at()));
     let free = (!offer.product.terms.unlimited).then_some(offer.free);
-    refusals.into_iter().map(|refusal| refusal.with_free_units(free).for_failed_line()).collect()
+    refusals
+        .into_iter()
+        .map(|it| plan.with_binding(it, &offer).with_free_units(free).for_failed_line())
+        .collect()
 }

@@ -38,7 +38,7 @@ pub(super) trait ShopState {
     fn offer(&self, product: u64, tier: u8) -> Option<ProductOffer>;
     fn units(&self, product: u64, user: u64) -> u64;
     /// The refusal if a waiting room has not given a ticket for these units.
-    fn room_refusal(&self, item: &ReserveCommand) -> Option<Answer>;
+    fn room_refusal(&self, sale: SaleName, item: &ReserveCommand) -> Option<Answer>;
     /// The free units of a product and a tier that a waiting room keeps from the holder of a
     /// ticket, or from a user without one.
     fn room_units(&self, sale: &ModelSale, part: (u64, u8), holder: Option<u64>) -> u64;

@@ -23,7 +23,7 @@ use super::applied_entry::AppliedEntry;
 use super::applier::{EntryChanges, ModelApplier};
 use super::cart_rows::ModelCart;
 use super::cart_turns::RoomTurns;
-use super::checkout_case::{CheckoutCase, DropCase, PaymentCase, TurnCase};
+use super::checkout_case::{CheckoutCase, DealCase, DropCase, PaymentCase, TurnCase};
 use super::groups::ModelGroup;
 use super::horizon::ModelHorizon;
 use super::order_record::ModelPurchase;
@@ -79,6 +79,7 @@ pub struct Timeline {
     drop_cases: Vec<DropCase>,
     payment_cases: Vec<PaymentCase>,
     turn_cases: Vec<TurnCase>,
+    deal_cases: Vec<DealCase>,
     pub(super) purchases: PurchaseHistory,
     carts: BTreeMap<u128, ValueHistory<Option<ModelCart>>>,
 }
@@ -128,7 +129,7 @@ impl ShopState for PastState<'_> {
     }
 
     /// The timeline does not store the tickets of a waiting room.
-    fn room_refusal(&self, _: &ReserveCommand) -> Option<Answer> {
+    fn room_refusal(&self, _: SaleName, _: &ReserveCommand) -> Option<Answer> {
         None
     }
 
@@ -179,6 +180,7 @@ impl Timeline {
             drop_cases: Vec::new(),
             payment_cases: Vec::new(),
             turn_cases: Vec::new(),
+            deal_cases: Vec::new(),
             purchases: PurchaseHistory::default(),
             carts: BTreeMap::new(),
         }
@@ -209,6 +211,7 @@ impl Timeline {
         self.drop_cases.append(&mut changed.drop_cases);
         self.payment_cases.append(&mut changed.payment_cases);
         self.turn_cases.append(&mut changed.turn_cases);
+        self.deal_cases.append(&mut changed.deal_cases);
         let is_void = answers.is_none();
         let answers = answers.unwrap_or_default();
         for (command, answer) in &answers {
@@ -292,6 +295,11 @@ impl Timeline {
     /// Each occurrence of a rare case of a turn.
     pub fn turn_cases(&self) -> impl Iterator<Item = TurnCase> {
         self.turn_cases.iter().copied()
+    }
+
+    /// Each occurrence of a rare case of a deal.
+    pub fn deal_cases(&self) -> impl Iterator<Item = DealCase> {
+        self.deal_cases.iter().copied()
     }
 
     /// The last replayed index.

@@ -37,8 +37,10 @@ enum BackupStep {
 pub(crate) struct LedgerAndModel {
     pub(crate) ledger: Ledger,
     pub(crate) model: Timeline,
-    /// False if the test is about an error that an old format must keep.
+    /// False if the test judges the ledger alone, such as an error that an old format must keep.
     pub(crate) must_agree: bool,
+    /// The events with which the ledger has answered the last entry.
+    pub(crate) last_events: Vec<(Event, Texts)>,
     history: Backup,
 }
 
@@ -111,6 +113,7 @@ impl LedgerAndModel {
             ledger: Ledger::new(settings, HashKey::new(1)),
             model: Timeline::new(settings),
             must_agree: true,
+            last_events: Vec::new(),
             history: Backup { settings, format, steps: Vec::new() },
         }
     }
@@ -136,7 +139,13 @@ impl LedgerAndModel {
     /// A copy whose ledger is loaded from an image.
     pub(crate) fn fork(&mut self) -> Self {
         let ledger = self.load_image();
-        Self { ledger, model: self.model.clone(), history: self.backup(), ..*self }
+        Self {
+            ledger,
+            model: self.model.clone(),
+            history: self.backup(),
+            last_events: Vec::new(),
+            ..*self
+        }
     }
 
     /// Goes on as a cluster that is restored from a backup of the present state.
@@ -190,6 +199,7 @@ impl LedgerAndModel {
         self.ledger.apply(index, 1, &entry.data, &mut actual).unwrap();
         self.model.replay(&entry).unwrap();
         self.history.steps.push(BackupStep::Entry(entry));
+        self.last_events.clone_from(&actual.events);
         if !self.must_agree {
             return actual.answers;
         }

@@ -18,6 +18,11 @@ impl RandomShop {
 
     /// Some requests are those of a client that knows no purchases.
     pub(crate) fn change_purchase(&mut self) -> Vec<Batch> {
+        self.grow_purchase(0)
+    }
+
+    /// The same, with this many further chances in ten that the cart gets another item.
+    pub(crate) fn grow_purchase(&mut self, chances: u32) -> Vec<Batch> {
         let name = self.recent_cart();
         let id = cart_order_id(&name, 1).id().0;
         let earlier = self.orders.iter().rfind(|order| order.id == id).cloned();
@@ -28,6 +33,9 @@ impl RandomShop {
             3 => order.items.push(self.item()),
             4 => order.user = self.user(),
             5 => order.keys = self.keys(),
+            number if number < 6 + chances && order.items.len() < 3 => {
+                order.items.push(self.item());
+            }
             _ => {}
         }
         self.orders.push(order.clone());

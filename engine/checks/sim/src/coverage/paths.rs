@@ -335,6 +335,12 @@ paths! {
     CartSentAfterPayment = "drop: cart sent after its payment", true;
     /// A request for a cart has found the order that a catch-up had taken over.
     CartFromList = "drop: cart known after a restore", true;
+    /// A cart has asked for a deal, and has got it.
+    CartGotDeal = "drop: cart got the deal that it asked for", true;
+    /// A shared quota has refused a cart.
+    CartMetSharedQuota = "drop: cart refused by a shared quota", true;
+    /// A round has kept its units from a cart.
+    CartMetKeptUnits = "drop: cart refused by kept units", true;
     /// The quota of a round has refused a cart.
     CartMetQuota = "drop: cart refused by a quota", true;
     /// A limit of a round or of a period has refused a cart.

@@ -12,6 +12,7 @@ use sluice_protocol::{Answer, ProductId, ReservationId, Status, UserId};
 use super::checkout_jobs::{CheckoutUser, VOUCHER, one};
 use super::choices::{SECOND_US, follow_up_requests};
 use super::client_job::JobSteps;
+use super::drop_jobs::has_deals;
 use super::payers::blank_payment;
 use crate::coverage::Path;
 
@@ -56,6 +57,9 @@ impl CheckoutUser<'_> {
             let mut request = cart_request(cart, user, &items, stamps[cart as usize % 3]);
             if self.is_in_drop {
                 request.basket.ticket = ticket;
+                if request.is_purchase && has_deals(self.plan) && !items.is_empty() {
+                    request.deals = *self.random.pick(&[0, 1, 2, 15, 15, 15]);
+                }
             } else if self.plan.ticket_buyers > 0 && !items.is_empty() && self.random.chance(1, 3) {
                 request.basket.items =
                     RunItems::new(&[items[0], one(ProductId(self.plan.main_product()))]);
@@ -145,5 +149,5 @@ pub(super) fn cart_request(
     let basket =
         BasketRequest { shared: BasketItem::new(buyer, 0, 1, 0, false), items, ticket: None };
     let is_purchase = !matches!(stamp, CartStamp::SentUs(_)) && !cart.is_multiple_of(11);
-    CartRequest { cart, basket, stamp, is_purchase }
+    CartRequest { cart, basket, stamp, is_purchase, deals: 0 }
 }

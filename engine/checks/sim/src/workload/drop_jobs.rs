@@ -43,6 +43,11 @@ const PERIODS: u64 = 6;
 /// The number of the first cart. The lower ones are those of other jobs.
 const CART_FIRST: u64 = 10_000;
 
+/// Whether the drops of a run have the settings of deals, and turns.
+pub(super) fn has_deals(plan: &RunPlan) -> bool {
+    plan.has_drops && plan.seed.is_multiple_of(2)
+}
+
 /// Adds the jobs of the staff, and those of `count` buyers.
 pub(super) fn add_jobs(
     plan: &RunPlan,
@@ -137,7 +142,8 @@ fn drop_at(plan: &RunPlan, at_us: u64) -> SaleName {
 fn plan_drops(plan: &RunPlan, random: &mut SimRng) -> JobSteps {
     let mut steps = JobSteps::new();
     for product in [SHOE, CAP, DOWNLOAD, OUTFIT, GIFT] {
-        let opens_ms = if [SHOE, GIFT].contains(&product) { 0 } else { NEVER };
+        let is_everyday = [SHOE, GIFT].contains(&product) || (product == CAP && has_deals(plan));
+        let opens_ms = if is_everyday { 0 } else { NEVER };
         let unlimited = product == DOWNLOAD;
         let terms = ProductTerms { opens_ms, unlimited, hold_ms: 5000, ..ProductTerms::default() };
         let stock = if unlimited { 0 } else { random.between(10, 100) };
@@ -160,7 +166,17 @@ fn plan_drops(plan: &RunPlan, random: &mut SimRng) -> JobSteps {
     slots.key_limits.extend(random.chance(1, 2).then_some(daily));
 
     let [first, second] = [0, NEVER].map(|at_us| drop_at(plan, at_us));
-    let once = DropTerms::new(DropCalendar::once(final_ms, NEVER));
+    let mut once = DropTerms::new(DropCalendar::once(final_ms, NEVER));
+    if has_deals(plan) {
+        slots.added.limit_in_all_slots = *random.pick(&[0, 3]);
+        slots.calendar.added.skipped_ms = vec![final_ms - 2 * period_ms, final_ms - period_ms];
+        for added in [&mut slots.added, &mut once.added] {
+            added.has_usual_orders = random.chance(2, 3);
+            added.keeps_back = random.chance(1, 2);
+            added.shared_quota = *random.pick(&[0, 4, 12]);
+            added.shared_presale = added.shared_quota / 4;
+        }
+    }
     for (name, terms) in [(first, &slots), (second, &once)] {
         steps.extend(commit(name, 0, &draw_change(terms, period_ms, random), random));
         steps.push((
@@ -186,7 +202,7 @@ fn draw_change(terms: &DropTerms, period_ms: u64, random: &mut SimRng) -> DropCh
         offer.hold_ms = random.log_uniform(300, 20_000) as u32;
         let tier = OfferTier {
             early_ms: period_ms / 8,
-            set_aside: random.below(2),
+            set_aside: random.below(2) * u64::from(terms.added.shared_quota == 0),
             ..OfferTier::default()
         };
         offer.tiers.insert(1, tier);

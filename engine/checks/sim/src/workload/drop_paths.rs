@@ -3,6 +3,7 @@
 use sluice_model::cart_request::CartRequest;
 use sluice_model::history::RecordedRequest as Request;
 use sluice_model::model::Timeline;
+use sluice_protocol::deal::Binding;
 use sluice_protocol::stock::REASON_CALLED_OFF;
 use sluice_protocol::{Answer, DropRound, ReservationState, Status};
 
@@ -14,6 +15,8 @@ use crate::coverage::Path;
 /// The path of the first answer to a request, if it has one.
 pub(super) fn path_of(request: &Request, answer: &Answer, timeline: &Timeline) -> Option<Path> {
     match request {
+        _ if answer.binding() == Some(Binding::SharedQuota) => Some(Path::CartMetSharedQuota),
+        _ if answer.binding() == Some(Binding::Kept) => Some(Path::CartMetKeptUnits),
         Request::Cart(cart) if answer.cart().is_some() => cart_path(cart, answer, timeline),
         Request::Cart(cart) => refused_cart_path(cart, answer, timeline),
         Request::Settle(_) if answer.status() == Some(Status::Confirmed) => {
@@ -40,6 +43,7 @@ fn cart_path(cart: &CartRequest, answer: &Answer, timeline: &Timeline) -> Option
         Status::Reserved if round.drop == line_sale() => Path::CartHeldInRoom,
         Status::Reserved if round.is_trial => Path::CartHeldInTrial,
         Status::Reserved if at.time_ms < round.slot_ms => Path::CartHeldInPresale,
+        Status::Reserved if cart.asks_deal(0) => Path::CartGotDeal,
         Status::Reserved => Path::CartHeldInDrop,
         Status::Confirmed => Path::CartPaidInDrop,
         _ if record.reason == REASON_CALLED_OFF => Path::HoldCalledOff,

@@ -26,7 +26,7 @@ use sluice_protocol::{ProductId, UserId};
 
 use super::choices::{SECOND_US, draw_start};
 use super::client_job::{ClientJob, JobSteps};
-use super::drop_jobs::{commit, steer};
+use super::drop_jobs::{commit, has_deals, steer};
 use super::gateway::ledger_ms;
 use super::sale_jobs::{BAN_REASON_FIRST, put_sale, sale_request};
 use crate::plan::RunPlan;
@@ -42,10 +42,9 @@ pub(crate) fn line_sizes(plan: &RunPlan) -> Vec<ProductId> {
     (0..count).map(|nth: u64| ProductId(LINE_PRODUCT.0 + nth)).collect()
 }
 
-/// The length of a turn. Only the drops of even seeds have turns.
+/// The length of a turn. 0 = none.
 pub(super) fn turn_ms(plan: &RunPlan) -> u32 {
-    let has_turns = plan.has_drops && plan.seed.is_multiple_of(2);
-    if has_turns { plan.random("turn", 0).log_uniform(2000, 30_000) as u32 } else { 0 }
+    if has_deals(plan) { plan.random("turn", 0).log_uniform(2000, 30_000) as u32 } else { 0 }
 }
 
 /// The first user of the line. No other job uses these users.

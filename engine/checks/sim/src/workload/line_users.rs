@@ -303,7 +303,11 @@ fn shop_in_turn(
             1 => user = *random.pick(&ACCOUNTS),
             2 => steps.push((SECOND_US, payment_of(request))),
             _ => {
-                items.push(RunItem { product, name: "", quantity: random.log_uniform(1, 4) as u32 })
+                items.push(RunItem {
+                    product,
+                    name: "",
+                    quantity: random.log_uniform(1, 4) as u32,
+                });
             }
         }
     }

@@ -1,6 +1,7 @@
 //! Each time a process has processed its inputs, this module reports the changes to the checkers
 //! and counts the rare situations that occurred.
 
+use sluice_core::ledger::JointUnits;
 use sluice_core::replica::Divergence;
 use sluice_protocol::ProductId;
 
@@ -160,27 +161,37 @@ impl World {
             && process.frontends.iter().all(|frontend| frontend.in_flight() == 0);
         let others = process.replica.ledger().products_from(ProductId(self.plan.products + 1));
         let others: Vec<u64> = others.map(|view| view.product.0).collect();
-        for product in (1..=self.plan.products).chain(others) {
-            let Some(product_gate) = gate.product_gate(ProductId(product)) else { continue };
-            let Some(state) = process.replica.ledger().product_state(ProductId(product)) else {
-                continue;
-            };
-            if state.unlimited {
-                continue;
+        let ledger = process.replica.ledger();
+        // Each has a product or a drop, the gate that lends its tokens, and its free units.
+        let mut lenders = Vec::new();
+        for product in (1..=self.plan.products).chain(others).map(ProductId) {
+            let Some(own) = gate.product_gate(product) else { continue };
+            let deal = ledger.separate_deal(product).map(|deal| deal.state);
+            for (is_deal, state) in [(false, ledger.product_state(product)), (true, deal)] {
+                let limited = state.filter(|state| !state.unlimited);
+                lenders.extend(
+                    limited.map(|it| (product.0, own.lender_for(is_deal).clone(), it.free)),
+                );
             }
-            let tokens = product_gate.lender().tokens.available();
-            if let Err(violation) =
-                self.checkers.check_gate(checker_id, product, tokens, state.free)
-            {
+        }
+        ledger.visit_joint_units(
+            true,
+            |joint @ (JointUnits::Quota(id) | JointUnits::Spare(id)), free| {
+                lenders.push((id, gate.joint_gate(joint).expect("joint units have a gate"), free));
+            },
+        );
+        for (id, lender, free) in lenders {
+            let tokens = lender.tokens.available();
+            if let Err(violation) = self.checkers.check_gate(checker_id, id, tokens, free) {
                 return self.fail(violation.checker, violation.what);
             }
             // If nothing is in flight, the gate must have one token for each free unit. This check
             // finds a lost token before the end of the run.
-            if nothing_in_flight && tokens != state.free {
-                let (free, debt) = (state.free, product_gate.lender().tokens.debt());
+            if nothing_in_flight && tokens != free {
+                let debt = lender.tokens.debt();
                 let what = format!(
                     "node {checker_id} has no requests in flight, but {tokens} tokens and a \
-                     debt of {debt} for {free} free units of product {product}"
+                     debt of {debt} for {free} free units of the product or the drop {id}"
                 );
                 return self.fail("gate", what);
             }

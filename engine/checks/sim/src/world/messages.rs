@@ -6,7 +6,7 @@ use raft::prelude::Message;
 use sluice_checker::checkers::MemberAction;
 use sluice_core::replica::TICK_MS;
 use sluice_core::replica::peer::{Envelope, PeerMessage, Rejection};
-use sluice_model::history::RecordedReply;
+use sluice_model::history::{RecordedReply, RecordedRequest};
 
 use super::event::{ProcessInput, WorldEvent};
 use super::frames::SentReplies;
@@ -217,6 +217,11 @@ impl World {
         };
         let hosts: Vec<usize> = (0..self.hosts.len()).filter(running).collect();
         let host = *self.random.pick(&hosts);
+        for request in &frame.request.requests {
+            if let RecordedRequest::Cart(cart) = request {
+                self.sent_carts.entry(frame.request.correlation).or_default().push(*cart);
+            }
+        }
         let bytes = 32 + 40 * frame.request.requests.len();
         let result = self.net.send(Endpoint::Client(client), Endpoint::Host(host), bytes, now_us);
         self.count_send(&result);
@@ -258,7 +263,9 @@ impl World {
                 format!("node {node} answers #{correlation}: {}", describe_replies(&replies))
             });
             self.check_deliveries(host, &replies);
-            let result = self.checkers.check_texts(self.hosts[host].checker_id, &replies, &texts);
+            let carts = self.sent_carts.get(&correlation).map_or(&[][..], Vec::as_slice);
+            let result =
+                self.checkers.check_texts(self.hosts[host].checker_id, carts, &replies, &texts);
             self.record_check(result);
             if matches!(replies[..], [RecordedReply::Delivery(_)]) && !texts.is_empty() {
                 self.coverage.hit(Path::TextsDelivered);

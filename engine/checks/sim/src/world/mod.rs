@@ -44,12 +44,14 @@ mod store_calls;
 mod stores;
 mod true_time;
 
+use std::collections::BTreeMap;
 use std::fmt;
 use std::sync::Arc;
 use std::sync::atomic::AtomicU64;
 
 use sluice_checker::checkers::{CheckCounts, CheckerSetup, Checkers, Violation};
 use sluice_core::replica::disk::Membership;
+use sluice_model::cart_request::CartRequest;
 use sluice_protocol::ids::{ClusterId, NodeId};
 use sluice_storage::data_dir::DataDirIdentity;
 
@@ -133,6 +135,8 @@ pub struct World {
     hosts: Vec<Host>,
     net: SimNet,
     workload: SimWorkload,
+    /// The requests of each frame with carts, by its correlation.
+    sent_carts: BTreeMap<u64, Vec<CartRequest>>,
     steps: Vec<FaultStep>,
     active_faults: Vec<ActiveFault>,
     operator: Operator,
@@ -186,6 +190,7 @@ impl World {
             hosts: Vec::new(),
             net: SimNet::new(plan.random("net", 0)),
             workload: SimWorkload::new(&plan, &fault_times_us),
+            sent_carts: BTreeMap::new(),
             steps,
             active_faults: Vec::new(),
             operator: Operator::new(&plan),

@@ -3,7 +3,7 @@
 use std::collections::BTreeMap;
 use std::iter::successors;
 
-use sluice_protocol::drops::{DropCalendar, NEVER, OfferTerms, RoundTimes};
+use sluice_protocol::drops::{AddedCalendar, DropCalendar, NEVER, OfferTerms, RoundTimes};
 
 /// A search lists this many slots of each series. The calendars of the tests have fewer.
 const SEARCHED_SLOTS: usize = 256;
@@ -15,6 +15,12 @@ pub(super) fn next_round(calendar: &DropCalendar, time_ms: u64) -> Option<RoundT
 
 /// The start of the first slot that opens less than `gap_ms` after the end of another.
 pub(super) fn crowded_slot(calendar: &DropCalendar, gap_ms: u64, now_ms: u64) -> Option<u64> {
+    let regular = DropCalendar { added: AddedCalendar::default(), moved: None, ..calendar.clone() };
+    let without_skips = (!calendar.added.skipped_ms.is_empty()).then_some(&regular);
+    [calendar].into_iter().chain(without_skips).find_map(|it| first_crowded(it, gap_ms, now_ms))
+}
+
+fn first_crowded(calendar: &DropCalendar, gap_ms: u64, now_ms: u64) -> Option<u64> {
     let first = next_round(calendar, now_ms)?;
     let mut rounds = unclosed_rounds(calendar, first.opens_ms, SEARCHED_SLOTS);
     rounds.retain(|round| round.opens_ms >= first.opens_ms);
@@ -56,18 +62,21 @@ fn unclosed_rounds(calendar: &DropCalendar, time_ms: u64, slots: usize) -> Vec<R
         let only = RoundTimes { slot_ms: 0, opens_ms, closes_ms };
         return Vec::from_iter((time_ms < closes_ms).then_some(only));
     }
+    let is_skipped =
+        |slot_ms| calendar.added.skipped_ms.chunks(2).any(|it| (it[0]..it[1]).contains(&slot_ms));
     let mut rounds = Vec::new();
     for series in &calendar.slots {
         let first = series.starts.period_at(time_ms.max(opens_ms));
         let periods = successors(first, |(_, end_ms)| series.starts.period_at(*end_ms));
-        for (slot_ms, _) in periods.take(slots).take_while(|period| period.0 < closes_ms) {
+        let periods = periods.take_while(|period| period.0 < closes_ms);
+        for (slot_ms, _) in periods.filter(|period| !is_skipped(period.0)).take(slots) {
             let (_, end_ms) = series.ends.period_at(slot_ms).expect("the series is valid");
             if slot_ms >= opens_ms && moved.is_none_or(|moved| moved.slot_ms != slot_ms) {
                 rounds.push(RoundTimes { slot_ms, opens_ms: slot_ms, closes_ms: end_ms });
             }
         }
     }
-    rounds.extend(moved);
+    rounds.extend(moved.filter(|it| !is_skipped(it.slot_ms)));
     rounds.iter_mut().for_each(|round| round.closes_ms = round.closes_ms.min(closes_ms));
     rounds.retain(|round| round.closes_ms > round.opens_ms.max(time_ms));
     rounds.sort_by_key(|round| round.opens_ms);

@@ -10,6 +10,7 @@ use sluice_protocol::drops::{
 use sluice_protocol::sale::SaleName;
 use sluice_protocol::{Answer, DropRound};
 
+use super::checks::check_quotas;
 use super::products::find_product;
 use super::state::ModelDrop;
 use crate::model::applier::ModelApplier;
@@ -96,6 +97,7 @@ impl ModelApplier<'_> {
             .map_err(|(nth, fault)| refusal_at(change.offers.len() + nth, fault))?;
         let offers = self.offers_after(item.name, &change, before)?;
         self.check_drop(item.name, &change.terms, &offers)?;
+        check_quotas(&change.terms, &offers)?;
         for (key, title) in &change.titles {
             let id = self.live_product(key).ok_or(DropFault::UnknownProduct)?;
             self.drops_mut().titles.push((id, title.clone()));
@@ -178,6 +180,7 @@ impl ModelApplier<'_> {
             testers: Vec::new(),
             draws: Vec::new(),
             real_draws_made: 0,
+            counted_rounds: Vec::new(),
             periods: BTreeMap::new(),
             advanced_ms: self.at.time_ms,
             wakes_ms: NEVER,
@@ -211,6 +214,9 @@ fn keep_unknown_settings(new: &mut DropTerms, old: &DropTerms, last_known: u32) 
         };
     }
     keep!(new, old; 1: payment_hold_ms, 2: slow_payment_hold_ms, 3: title);
+    keep!(new, old; 9: has_usual_orders, 10: keeps_back, 11: shared_quota, 12: shared_presale);
+    keep!(new, old; 13: shared_presale_percent, 16: limit_in_all_slots, 17: kinds_in_all_slots);
+    keep!(new.calendar, old.calendar; 15: skipped_ms);
     if let (Some(new), Some(old)) = (&mut new.room, &old.room) {
         keep!(new, old; 4: turn_ms, 5: needs_login, 6: needs_captcha, 7: list_opens_ms);
         keep!(new, old; 8: lots_per_address);

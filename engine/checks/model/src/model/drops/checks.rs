@@ -3,7 +3,10 @@
 
 use std::collections::BTreeMap;
 
-use sluice_protocol::drops::{DropCalendar, DropFault, DropRefusal, DropTerms, NEVER, OfferTerms};
+use sluice_protocol::drops::{
+    DropCalendar, DropFault, DropRefusal, DropTerms, NEVER, NO_QUOTA, OfferTerms,
+};
+use sluice_protocol::limits::STOCK_MAX;
 use sluice_protocol::sale::SaleName;
 
 use super::calendar::{crowded_slot, first_common_ms, lead_ms, next_round, spans};
@@ -13,6 +16,22 @@ use crate::model::sale_commands::new_sale;
 
 /// The early list of a slot is open for at least this many milliseconds.
 const GATHERING_MS: u64 = 1000;
+
+/// Checks the quotas of a drop that shares its products.
+pub(super) fn check_quotas(
+    terms: &DropTerms,
+    offers: &BTreeMap<u64, OfferTerms>,
+) -> Result<(), DropFault> {
+    let added = &terms.added;
+    let lacks_quota = (added.has_usual_orders || added.keeps_back)
+        && offers.values().any(|it| it.quota == NO_QUOTA);
+    let sets_aside = offers.values().flat_map(|it| it.tiers.values()).any(|it| it.set_aside > 0);
+    match added.shared_quota {
+        0 if lacks_quota || added.shared_presale > 0 => Err(DropFault::NeedsQuota),
+        quota @ 1.. if sets_aside || quota > STOCK_MAX => Err(DropFault::BadSharedQuota),
+        _ => Ok(()),
+    }
+}
 
 impl ModelApplier<'_> {
     pub(super) fn check_revision(&self, name: SaleName, revision: u64) -> Result<(), DropFault> {

@@ -10,7 +10,7 @@ use sluice_protocol::text::{BuyerKey, KeyKind};
 
 use super::state::{RoundId, RoundLine};
 use crate::model::applier::ModelApplier;
-use crate::model::checkout_case::DropCase;
+use crate::model::checkout_case::{DealCase, DropCase};
 use crate::model::order_plan::{OrderPlan, PlannedLine};
 use crate::model::record::ModelRecord;
 use crate::model::shop_state::StoredLine;
@@ -41,6 +41,7 @@ impl ModelApplier<'_> {
 
     /// Call it when the lines of a plan are held.
     pub(in crate::model) fn begin_unpaid_holds(&mut self, plan: &OrderPlan) {
+        plan.lines.iter().for_each(|line| self.note_deal(plan, line));
         let ordered = plan.lines.iter().filter(|line| !line.is_drawn && !plan.is_late);
         for round in ordered.filter_map(|line| line.round).collect::<BTreeSet<_>>() {
             if plan.begins_hold_in(round) && self.drops().owner(round).terms.unpaid_holds > 0 {
@@ -152,6 +153,34 @@ impl ModelApplier<'_> {
         self.note_drop(DropCase::ReplacedAfterEnd, has_ended && plan.old.is_paid);
         let has_room = self.drops().owner(round).terms.room.is_some();
         self.note_drop(DropCase::HeldAfterDraw, has_room && plan.old.lines.is_empty());
+    }
+
+    fn note_deal(&mut self, plan: &OrderPlan, line: &PlannedLine) {
+        let Some(round) = line.round else { return };
+        let drops = self.drops();
+        let is_deal = drops.must_ask(line.round);
+        let is_shared = self.shop().has_shared_quota(line.round, line.product) && !line.is_drawn;
+        let others = || plan.lines.iter().filter(|it| it.product != line.product && !it.is_drawn);
+        let is_usual = |it: &PlannedLine| {
+            it.round.is_none() && self.shop().present_round(it.product) == line.round
+        };
+        let cases = [
+            (DealCase::BegunToAsk, plan.switched.contains(&line.product)),
+            (DealCase::BesideUsualLine, is_deal && others().any(is_usual)),
+            (DealCase::PartInDeal, is_deal && line.is_drawn),
+            (
+                DealCase::SeveralInSharedQuota,
+                is_shared && others().any(|it| it.round == line.round),
+            ),
+            (DealCase::SharedAfterDraw, is_shared && !plan.turns.is_empty()),
+            (DealCase::HeldAgain, is_deal && plan.is_late),
+            (DealCase::Replaced, is_deal && plan.old.is_paid),
+            (
+                DealCase::BesideKeptUnits,
+                drops.is_running(round) && !drops.keepers(line.product, line.round).is_empty(),
+            ),
+        ];
+        self.changed.deal_cases.extend(cases.iter().filter(|it| it.1).map(|it| it.0));
     }
 
     fn is_after_end(&self, record: &ModelRecord) -> bool {

@@ -3,8 +3,8 @@
 //!
 //! - `state`: drops, rounds and their lines; `round_lines`: stores and counts these lines
 //! - `calendar`: lists the rounds of a calendar; `rounds`: begins, ends and forgets them
-//! - `offers`: what a round offers of a product
-//! - `orders`: the round of each line of an order, and its limits; `journal`: follows these lines
+//! - `offers`: what a round offers of a product; `shelf`: kept units and shared quotas
+//! - `deals`: the round of each line of an order; `orders`: its limits; `journal`: follows it
 //! - `kept_keys`: what the keys of forgotten users go on counting
 //! - `changes`: stages and commits a change, after `checks`; `products`: what it does to products
 //! - `steering`: pauses, trials and calling off; `edits`: the commands of sales, for a drop
@@ -17,6 +17,7 @@
 mod calendar;
 mod changes;
 mod checks;
+mod deals;
 mod draws;
 mod edits;
 mod journal;
@@ -29,10 +30,11 @@ mod reads;
 mod restores;
 mod round_lines;
 mod rounds;
+mod shelf;
 mod state;
 mod steering;
 
 pub(super) use self::offers::UNLIMITED_UNITS;
-pub(super) use self::orders::{choose_rounds, enters_renewing_round};
+pub(super) use self::orders::enters_renewing_round;
 pub(super) use self::restores::RowRounds;
 pub(super) use self::state::{ModelDrops, RoundId};

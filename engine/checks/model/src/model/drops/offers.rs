@@ -2,12 +2,14 @@
 
 use std::collections::BTreeMap;
 
+use sluice_protocol::deal::Binding;
 use sluice_protocol::drops::{NEVER, NO_QUOTA, OfferTerms, OfferTier};
 use sluice_protocol::tier::{TierTerms, TierView};
 
 use super::state::{ModelDrop, ModelDrops, RoundId};
 use crate::model::access::{ProductOffer, earlier};
 use crate::model::applier::ModelApplier;
+use crate::model::order_plan::{OrderPlan, PlannedLine};
 use crate::model::product::ModelProduct;
 use crate::model::record::ModelRecord;
 use crate::model::shop_state::ShopState;
@@ -22,8 +24,27 @@ impl ModelDrops {
 
     /// Whether a drop that has not ended offers this product.
     pub(in crate::model) fn is_scheduled(&self, product: u64) -> bool {
-        let mut own = self.all.values().filter(|drop| drop.offers.contains_key(&product));
-        own.any(|drop| drop.advanced_ms < self.rounds[&drop.front()].closes_ms)
+        self.unended(product).next().is_some()
+    }
+
+    pub(super) fn unended(&self, product: u64) -> impl Iterator<Item = &ModelDrop> {
+        self.all.values().filter(move |it| it.offers.contains_key(&product) && !self.has_ended(it))
+    }
+
+    pub(super) fn has_ended(&self, drop: &ModelDrop) -> bool {
+        self.rounds[&drop.front()].closes_ms <= drop.advanced_ms
+    }
+
+    /// Whether a round is before its public start.
+    pub(super) fn is_early(&self, round: RoundId) -> bool {
+        let drop = self.owner(round);
+        drop.trial != Some(round) && drop.advanced_ms < self.rounds[&round].opens_ms
+    }
+
+    /// What binds if [`Self::room`] does.
+    pub(super) fn binding(&self, round: RoundId, product: u64) -> Binding {
+        let is_part = self.present_quota(round, product) < self.terms_of(round, product).quota;
+        if is_part { Binding::Presale } else { Binding::Quota }
     }
 
     /// The further units that the quota of a round allows now.
@@ -43,9 +64,8 @@ impl ModelDrops {
     }
 
     fn present_quota(&self, round: RoundId, product: u64) -> u64 {
-        let (drop, terms) = (self.owner(round), self.terms_of(round, product));
-        let is_early = drop.trial != Some(round) && drop.advanced_ms < self.rounds[&round].opens_ms;
-        terms.presale.filter(|_| is_early).unwrap_or(u64::MAX).min(terms.quota)
+        let terms = self.terms_of(round, product);
+        terms.presale.filter(|_| self.is_early(round)).unwrap_or(u64::MAX).min(terms.quota)
     }
 
     /// The held and sold units of one tier, or else of all users.
@@ -87,28 +107,31 @@ impl ModelDrops {
 }
 
 impl dyn ShopState + '_ {
-    /// The round that a new order of this product joins.
+    /// The round that offers this product now. With usual orders, an item must ask for it.
     pub(in crate::model) fn present_round(&self, product: u64) -> Option<RoundId> {
         self.access().drops.present.get(&product).copied()
     }
 
-    /// What a new order meets.
+    /// The offer of that round, or else the own one.
     pub(in crate::model) fn selling_offer(&self, product: u64, tier: u8) -> Option<ProductOffer> {
         self.offer_of_round(self.present_round(product), product, tier)
     }
 
-    /// The same with the pause and the trial of its drop.
+    /// What a new item of this user meets, if it is alone.
     pub(in crate::model) fn offer_for_user(
         &self,
+        round: Option<RoundId>,
         product: u64,
         user: u64,
         tier: u8,
     ) -> Option<ProductOffer> {
-        let offer = self.selling_offer(product, tier)?;
-        Some(self.present_round(product).map_or(offer, |round| self.steered(offer, round, user)))
+        let line = PlannedLine { product, sale: None, units: 0, is_drawn: false, tier, round };
+        let offer = OrderPlan::default().shared_offer(self, &line);
+        let offer = offer.or_else(|| self.offer_of_round(round, product, tier))?;
+        Some(round.map_or(offer, |round| self.steered(offer, round, user)))
     }
 
-    /// What the orders of a round are offered, or else those outside drops.
+    /// What the orders of a round are offered, or else those outside drops, if nothing is shared.
     pub(in crate::model) fn offer_of_round(
         &self,
         round: Option<RoundId>,
@@ -118,7 +141,7 @@ impl dyn ShopState + '_ {
         let mut own = self.offer(product, tier)?;
         let stock = self.stock_for(round, product);
         let Some(round) = round else {
-            own.withhold(own.free.saturating_sub(stock));
+            own.withhold(own.free.saturating_sub(stock), Binding::Kept);
             return Some(own);
         };
         let drops = &self.access().drops;
@@ -131,7 +154,7 @@ impl dyn ShopState + '_ {
         view.sealed &= !view.terms.unlimited && view.free + view.held == 0;
         view.free = drops.room(round, product).min(stock);
         view.held = drops.unsold(round, product).min(stock + view.held) - view.free;
-        view.terms.unlimited &= drops.present_quota(round, product) == NO_QUOTA;
+        view.terms.unlimited &= !self.has_quota(round, product);
         view.terms.per_user_limit = terms.limit;
         view.terms.opens_ms =
             start_ms.saturating_add(if is_trial { 0 } else { terms.opens_after_ms });
@@ -141,7 +164,17 @@ impl dyn ShopState + '_ {
         }
         let tiers = drops.tiers_of(round, product);
         let offer = ProductOffer::new(view, None, &tiers, tier, self.at().time_ms);
-        Some(offer.unless_capacity(self.product(product)?))
+        let binds = match () {
+            () if view.free < stock => drops.binding(round, product),
+            () if stock < own.product.free => Binding::Kept,
+            () => Binding::Stock,
+        };
+        Some(offer.with_units(view.free, view.held, binds).unless_capacity(self.product(product)?))
+    }
+
+    fn has_quota(&self, round: RoundId, product: u64) -> bool {
+        self.access().drops.present_quota(round, product) != NO_QUOTA
+            || self.has_shared_quota(Some(round), product)
     }
 
     /// The free stock, without what another round that runs still needs for its quota.
@@ -190,6 +223,14 @@ impl ModelApplier<'_> {
         self.product_in(self.shop().present_round(id), id)
     }
 
+    /// The same for a line of a plan. The times of a drop do not concern a usual order.
+    pub(in crate::model) fn planned_product(&self, plan: &OrderPlan, id: u64) -> ModelProduct {
+        match plan.line(id).and_then(|line| line.round) {
+            Some(_) => self.selling_product(id),
+            None => self.product_in(self.drops().round_for(id, false), id),
+        }
+    }
+
     /// Whether a waiting room can have promised these units. It promises only those of its round.
     pub(in crate::model) fn is_contested(&self, round: Option<RoundId>, product: u64) -> bool {
         let own = round.filter(|it| self.drops().is_running(*it));
@@ -201,11 +242,14 @@ impl ModelApplier<'_> {
         let drops = self.drops();
         let round = self.shop().present_round(line.product).filter(|it| drops.is_running(*it))?;
         let sale = &self.state.access.sales[&drops.drop_name(round)];
-        let has_quota = drops.present_quota(round, line.product) != NO_QUOTA;
+        let has_quota = self.shop().has_quota(round, line.product);
         if has_quota || drops.owner(round).terms.room.is_some() || sale.settings.requires_ticket {
             return None;
         }
         let was_trial = line.round_line.is_some_and(|nth| drops.lines[nth].name.is_trial);
+        if drops.must_ask(Some(round)) {
+            return None;
+        }
         if was_trial || drops.rounds[&round].name.is_trial || sale.pause.is_some() {
             return None;
         }

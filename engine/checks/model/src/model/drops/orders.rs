@@ -1,5 +1,4 @@
-//! The round of each line of an order, and the limits of that round. Nothing here changes the
-//! state.
+//! The limits that the lines of an order meet in their rounds. Nothing here changes the state.
 
 use sluice_protocol::Answer;
 use sluice_protocol::drops::NEVER;
@@ -11,39 +10,6 @@ use super::state::{ModelDrops, RoundId, RoundLine};
 use crate::model::order_keys::{holder, latest_start_ms};
 use crate::model::order_plan::{OldUnits, OrderPlan, PlannedLine, exceeded, parts, sum_units};
 use crate::model::shop_state::ShopState;
-
-/// Gives each line its round, and the sale whose ticket it needs. The ordered lines are first.
-pub(in crate::model) fn choose_rounds(
-    shop: &dyn ShopState,
-    lines: &mut [PlannedLine],
-    old: &OldUnits,
-) {
-    let drops = &shop.access().drops;
-    for nth in 0..lines.len() {
-        let product = lines[nth].product;
-        let grows = [false, true].into_iter().any(|is_drawn| {
-            let is_same = |it: &PlannedLine| (it.product, it.is_drawn) == (product, is_drawn);
-            sum_units(lines, is_same) > sum_units(&old.lines, is_same)
-        });
-        let mut paid = old.lines.iter().filter(|_| old.is_paid).filter_map(|it| it.round);
-        let inherited = match old.lines.iter().find(|it| it.product == product) {
-            Some(same) if same.round.is_none() && !grows => continue,
-            Some(same) => same.round,
-            None => paid.find(|round| drops.owner(*round).offers.contains_key(&product)),
-        };
-        // A bundle does not wait for the start of a drop that has one of its parts.
-        let present = shop.present_round(product).filter(|round| {
-            let mut ordered = lines.iter().filter(|it| !it.is_drawn);
-            drops.is_running(*round)
-                || ordered.any(|it| it.product == product || it.round == Some(*round))
-        });
-        if inherited.is_some() {
-            (lines[nth].round, lines[nth].sale) = (inherited, shop.sale_in(inherited, product));
-        } else if let Some(round) = present {
-            (lines[nth].round, lines[nth].sale) = (present, Some(drops.drop_name(round)));
-        }
-    }
-}
 
 /// Whether an order comes into a round with a limit that renews. It then counts in today's period.
 pub(in crate::model) fn enters_renewing_round(
@@ -95,6 +61,15 @@ impl ModelDrops {
         own.map(|line| line.units.held + line.units.sold + line.kept).sum()
     }
 
+    /// The ordered units of a user or of a key in a round.
+    fn holder_units(&self, round: RoundId, kind: KeyKind, holder: u64) -> u64 {
+        if kind == KeyKind::USER {
+            return self.user_units(round, holder, |line| !line.is_drawn);
+        }
+        self.key_units(&[holder], |line| line.round == round)
+            + self.restored_units(&[holder], |kept| kept.round == round)
+    }
+
     fn key_units(&self, numbers: &[u64], counts: impl Fn(&RoundLine) -> bool) -> u64 {
         let all = self.lines.iter().filter(|line| counts(line)).flat_map(|line| &line.key_units);
         all.filter(|(number, _)| numbers.contains(number)).map(|(_, units)| units).sum()
@@ -122,13 +97,20 @@ impl OrderPlan {
     ) -> Option<Answer> {
         let drops = &shop.access().drops;
         let terms = &drops.owner(round).terms;
-        let of_key = terms.key_limits.iter().find_map(|it| self.exceeded_key(shop, round, it));
+        let of_user =
+            self.exceeded_in_all_slots(shop, round, KeyKind::USER, terms.added.limit_in_all_slots);
+        let of_key = terms.key_limits.iter().find_map(|it| {
+            match !it.renews() && terms.added.kinds_in_all_slots.contains(&it.kind.to_bits()) {
+                true => self.exceeded_in_all_slots(shop, round, it.kind, it.units()),
+                false => self.exceeded_key(shop, round, it),
+            }
+        });
         let holds = drops.rounds[&round].unpaid_holds.get(&self.user).copied().unwrap_or(0);
         let is_one_too_many = self.stays_unpaid
             && self.begins_hold_in(round)
             && (1..=holds).contains(&terms.unpaid_holds.into());
         let too_many = Answer::too_many_unpaid(shop.at(), terms.unpaid_holds, holds);
-        of_key.or(is_one_too_many.then_some(too_many))
+        of_user.or(of_key).or(is_one_too_many.then_some(too_many))
     }
 
     /// The refusal of a bundle whose part belongs to another round.
@@ -167,6 +149,32 @@ impl OrderPlan {
         self.beyond(old, |line| line.round == Some(round) && !line.is_drawn)
     }
 
+    /// A trial counts only itself.
+    fn exceeded_in_all_slots(
+        &self,
+        shop: &dyn ShopState,
+        round: RoundId,
+        kind: KeyKind,
+        limit: u32,
+    ) -> Option<Answer> {
+        let drops = &shop.access().drops;
+        let holder = holder(kind, self.user, &self.keys).filter(|_| limit > 0)?;
+        let counted = &drops.owner(round).counted_rounds;
+        let rounds = if counted.contains(&round) { &counted[..] } else { &[round] };
+        let units = rounds.iter().map(|it| drops.holder_units(*it, kind, holder.0)).sum();
+        let released = match kind {
+            KeyKind::USER => &self.old.released[..],
+            _ if self.old.keys.iter().any(|key| key.number() == holder) => {
+                &self.old.released_from_keys
+            }
+            _ => &[],
+        };
+        let more = self.beyond(released, |line| {
+            !line.is_drawn && line.round.is_some_and(|it| rounds.contains(&it))
+        });
+        Some(exceeded(shop, limit, units, more)?.with_key(kind))
+    }
+
     /// A limit that renews counts across rounds, but a trial stands for a period of its own.
     fn exceeded_key(
         &self,
@@ -180,13 +188,7 @@ impl OrderPlan {
         let in_period = |start_ms| BuyerKey::of_period(limit.kind, holder, start_ms).number().0;
         let began_ms = latest_start_ms(&self.keys).unwrap_or(shop.at().time_ms);
         let period = limit.renewal.period_at(began_ms);
-        let in_round = match limit.kind {
-            KeyKind::USER => drops.user_units(round, self.user, |line| !line.is_drawn),
-            _ => {
-                drops.key_units(&[holder.0], |line| line.round == round)
-                    + drops.restored_units(&[holder.0], |kept| kept.round == round)
-            }
-        };
+        let in_round = drops.holder_units(round, limit.kind, holder.0);
         let (units, numbers) = match period {
             None => (in_round, vec![holder.0]),
             Some((start_ms, _)) if drops.rounds[&round].name.is_trial => {

@@ -42,6 +42,7 @@ impl ModelApplier<'_> {
                 self.create_for_drop(&change.product, stock, before).map_err(|it| (nth, it))?;
             }
         }
+        self.shed_capacities(changes);
         let mut named = BTreeSet::new();
         let mut contents = BTreeMap::new();
         for (nth, change) in changes.iter().enumerate() {
@@ -62,6 +63,17 @@ impl ModelApplier<'_> {
             }
         }
         self.replace_contents(&contents)
+    }
+
+    /// This comes first, because the same change can make a capacity an ordinary product.
+    fn shed_capacities(&mut self, changes: &[ProductChange]) {
+        let wanted = changes.iter().filter_map(|change| {
+            self.contents(self.live_product(&change.product)?, change.contains.as_ref()?).ok()
+        });
+        let mut shedding: Vec<_> = wanted.filter(|item| self.sheds_capacities(item)).collect();
+        shedding.sort_by_key(|item| self.state.products[&item.product().0].creation_order);
+        // `new_contents` reports a refusal.
+        shedding.iter().for_each(|item| _ = self.set_draws(item));
     }
 
     fn create_for_drop(
@@ -131,12 +143,7 @@ impl ModelApplier<'_> {
         }
     }
 
-    /// `None` if the product has these parts already, in any order.
-    fn new_contents(
-        &self,
-        id: u64,
-        parts: &[(ProductKey, u32)],
-    ) -> Result<Option<DrawsItem>, DropFault> {
+    fn contents(&self, id: u64, parts: &[(ProductKey, u32)]) -> Result<DrawsItem, DropFault> {
         let mut sources: Vec<(ProductId, u32)> = Vec::new();
         for (key, units) in parts {
             let source = ProductId(self.live_product(key).ok_or(DropFault::BadContents)?);
@@ -145,9 +152,18 @@ impl ModelApplier<'_> {
             }
             sources.push((source, *units));
         }
-        let item = DrawsItem::new(id.into(), &sources).ok_or(DropFault::BadContents)?;
+        DrawsItem::new(id.into(), &sources).ok_or(DropFault::BadContents)
+    }
+
+    /// `None` if the product has these parts already, in any order.
+    fn new_contents(
+        &self,
+        id: u64,
+        parts: &[(ProductKey, u32)],
+    ) -> Result<Option<DrawsItem>, DropFault> {
+        let item = self.contents(id, parts)?;
         let product = &self.state.products[&id];
-        let wanted: BTreeSet<_> = sources.iter().map(|it| (it.0.0, u64::from(it.1))).collect();
+        let wanted: BTreeSet<_> = item.draws().map(|it| (it.0.0, u64::from(it.1))).collect();
         if wanted == product.draws().collect() {
             return Ok(None);
         }

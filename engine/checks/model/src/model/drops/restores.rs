@@ -72,6 +72,9 @@ impl ModelApplier<'_> {
         is_drawn: bool,
     ) -> Option<usize> {
         self.choose_offers();
+        if self.texts.staff_reason().is_some() {
+            return None;
+        }
         let given = self.row_rounds.by_line.get(&item.line()).copied().flatten();
         let name = given.or_else(|| self.guessed_round(item))?;
         self.row_rounds.is_guessed |=
@@ -115,7 +118,9 @@ impl ModelApplier<'_> {
         let mut begun: BTreeSet<_> = own.filter_map(|line| self.drops().round_of(line)).collect();
         for (id, _) in lines {
             let record = self.state.records[id];
-            self.end_lost_turn(&record);
+            if self.texts.staff_reason().is_none() {
+                self.end_lost_turn(&record);
+            }
             let Some((round, nth)) = self.drops().round_of(&record).zip(record.round_line) else {
                 continue;
             };
@@ -185,6 +190,8 @@ impl ModelApplier<'_> {
             drops.all.values().filter(|it| it.offers.contains_key(&product)).collect();
         offering.sort_by_key(|drop| drop.id);
         let own = self.offer(product, 0);
+        let is_on_sale = own.opens_ms <= time_ms && !(1..=time_ms).contains(&own.closes_ms);
+        offering.retain(|drop| !(is_on_sale && drop.terms.added.has_usual_orders));
         let planned = |drop: &ModelDrop, from_ms| {
             let times = next_round(&drop.terms.calendar, from_ms)?;
             let begins_ms = earlier_by(times.opens_ms, lead_ms(&drop.offers, None));
@@ -201,7 +208,6 @@ impl ModelApplier<'_> {
         if item.knows_round() {
             return running.filter(|_| own.opens_ms == NEVER && !item.is_drawn());
         }
-        let is_on_sale = own.opens_ms <= time_ms && !(1..=time_ms).contains(&own.closes_ms);
         let selling = self.selling_product(product);
         let age_ms = match selling.hold_age_ms {
             0 => 2 * selling.terms.hold_ms,

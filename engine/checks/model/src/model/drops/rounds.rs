@@ -33,6 +33,7 @@ impl ModelApplier<'_> {
     pub(super) fn advance_drop(&mut self, name: SaleName) {
         let now_ms = self.at.time_ms;
         self.drop_mut(name).advanced_ms = now_ms;
+        self.count_rounds(name);
         self.follow_calendar(name);
         self.end_due_trial(name);
         let mut times = self.arrange_draws(name);
@@ -99,6 +100,12 @@ impl ModelApplier<'_> {
         let drops = self.drops_mut();
         drops.rounds_made += 1;
         drops.rounds.insert(RoundId(drops.rounds_made), round);
+        if let Some(drop) = drops.all.get_mut(&name.drop)
+            && !drop.counted_rounds.is_empty()
+            && !name.is_trial
+        {
+            drop.counted_rounds.push(RoundId(drops.rounds_made));
+        }
         RoundId(drops.rounds_made)
     }
 
@@ -106,6 +113,18 @@ impl ModelApplier<'_> {
         let now_ms = self.at.time_ms;
         let round = self.round_mut(round);
         round.closes_ms = round.closes_ms.min(now_ms);
+    }
+
+    /// A new limit over all slots counts the real rounds that are not forgotten.
+    fn count_rounds(&mut self, name: SaleName) {
+        let mut real = self.drops().rounds_of(name);
+        real.retain(|round| !self.drops().rounds[round].name.is_trial);
+        let drop = self.drop_mut(name);
+        if !drop.terms.has_limit_in_all_slots() {
+            drop.counted_rounds.clear();
+        } else if drop.counted_rounds.is_empty() {
+            drop.counted_rounds = real;
+        }
     }
 
     fn follow_calendar(&mut self, name: SaleName) {

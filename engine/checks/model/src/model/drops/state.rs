@@ -43,7 +43,7 @@ pub(in crate::model) struct ModelDrop {
     pub(super) id: u64,
     pub(super) revision: u64,
     pub(in crate::model) terms: DropTerms,
-    pub(super) offers: BTreeMap<u64, OfferTerms>,
+    pub(in crate::model) offers: BTreeMap<u64, OfferTerms>,
     pub(super) memo: Vec<u8>,
     /// The number of each change that was made, and the revision after it.
     pub(super) changes: Vec<(u64, u64)>,
@@ -57,6 +57,8 @@ pub(in crate::model) struct ModelDrop {
     /// The draws that are not over, the earliest first.
     pub(super) draws: Vec<ModelDraw>,
     pub(super) real_draws_made: u64,
+    /// The rounds that its limits over all slots count, also forgotten ones. Empty without these.
+    pub(super) counted_rounds: Vec<RoundId>,
     /// The time of the last order in each period, by the kind of its key and by its start.
     pub(super) periods: BTreeMap<(u64, u64), u64>,
     /// When it has last looked at its calendar, and when it will do so again.
@@ -188,7 +190,7 @@ impl ModelDrops {
 
 impl ModelDrop {
     /// The round that new orders join.
-    pub(super) fn front(&self) -> RoundId {
+    pub(in crate::model) fn front(&self) -> RoundId {
         self.trial.unwrap_or(self.round)
     }
 

@@ -35,7 +35,10 @@ impl ModelApplier<'_> {
         let late = self.late_order(goods, cart, is_anew)?;
         self.check_required_keys(&late.plan)?;
         let first = late.ended[0].1;
-        if !late.is_in_own_rounds || cart.last_if(Expired) != Some(&late.ended) || first.is_final {
+        let paid = late.ended.iter().map(|(_, it)| (it.product, u64::from(it.quantity)));
+        let is_as_held = late.is_in_own_rounds
+            && paid.eq(late.plan.lines.iter().map(|it| (it.product, it.units)));
+        if !is_as_held || cart.last_if(Expired) != Some(&late.ended) || first.is_final {
             return self.hold_again(&late, cart);
         }
         let further = late.plan.keys.len().saturating_sub(self.keys_of(&first).len());
@@ -99,7 +102,8 @@ impl ModelApplier<'_> {
         self.check_space(plan.records() + usize::from(!cart.known.is_stored))
             .map_or(Ok(()), Err)?;
 
-        let hold_ms = ordered(ended).map(|it| self.selling_product(it.product).terms.hold_ms).min();
+        let hold_ms =
+            ordered(ended).map(|it| self.planned_product(plan, it.product).terms.hold_ms).min();
         let mut shared = self.new_record(RecordKind::Reservation, 0, plan.user, 0);
         shared.began_ms = self.at.time_ms;
         shared.deadline_ms = self.at.time_ms.saturating_add(hold_ms.map_or(0, u64::from));
@@ -162,9 +166,12 @@ impl ModelApplier<'_> {
         let mut old = OldUnits::of_hold(shop, cart.last_if(Held).unwrap_or_default(), user);
         let items: Vec<_> = ordered(ended).map(|line| (line.product, line.quantity)).collect();
         let mut lines = plan_lines(shop, &items)?;
-        // After a restore, a bundle can have other parts than its hold.
+        // After a restore, a bundle can have other parts than its hold. It may lack only places.
         let paid = ended.iter().map(|(_, it)| (it.product, u64::from(it.quantity)));
-        if !paid.eq(lines.iter().map(|it| (it.product, it.units))) {
+        let wanted = lines.iter().map(|it| (it.product, it.units));
+        let is_good = |it: &(u64, u64)| !self.state.products[&it.0].is_capacity;
+        let grows = wanted.clone().any(|new| paid.clone().all(|it| it.0 != new.0 || it.1 < new.1));
+        if grows || !paid.filter(is_good).eq(wanted.filter(is_good)) {
             return Err(Refund(SoldOut));
         }
         for line in &mut lines {

@@ -39,7 +39,7 @@ impl ReferredCart {
 
 impl dyn ShopState + '_ {
     /// The lines of the order that has taken units under an id, even if it is folded.
-    pub(super) fn lasting_lines(&self, id: u128) -> Option<Vec<StoredLine>> {
+    pub(in crate::model) fn lasting_lines(&self, id: u128) -> Option<Vec<StoredLine>> {
         match self.record(id).filter(ModelRecord::has_taken_units) {
             Some(_) => Some(self.lines(id)),
             None => Some(self.purchase(id)?.unfolded()),

@@ -5,6 +5,7 @@
 //! - `days`: chooses what buyers and staff do; `visitors`: what the users of a waiting room do
 //! - `payments`: buyers who pay with references; `payment_bugs`: their rarest errors
 //! - `lots`: the joins of doors; `turns`: carts that shop after a waiting room
+//! - `deals`: drops that share their products; `deal_promises`: judges them without the model
 //! - `restores`: a shop that is lost, and catches up
 //! - `every_command`: each kind of command, for a drop of each age
 //! - `extremes`: values that no shop means, for the ledger alone
@@ -12,6 +13,8 @@
 
 mod changes;
 mod days;
+mod deal_promises;
+mod deals;
 mod every_command;
 mod extremes;
 mod found_bugs;

@@ -55,7 +55,7 @@ impl PayingShop {
             38..46 => shop.visit(),
             46..50 => shop.next_batches(),
             50 => shop.change_turn(),
-            _ => shop.purchase_with_tickets(),
+            _ => shop.purchase_with_tickets(0),
         };
         if shop.one_in(2) {
             shop.sent.push(batches.clone());
@@ -66,8 +66,8 @@ impl PayingShop {
 
 impl DropShop {
     /// The items have the tickets of their rooms, which can be spent, bad or of another user.
-    pub(super) fn purchase_with_tickets(&mut self) -> Vec<Batch> {
-        let mut batches = self.change_purchase();
+    pub(super) fn purchase_with_tickets(&mut self, chances_to_grow: u32) -> Vec<Batch> {
+        let mut batches = self.grow_purchase(chances_to_grow);
         let Some(Batch::Cart(commands)) = batches.last_mut() else { unreachable!() };
         let bad = TicketVerdict::Invalid(TicketFault::Expired as u8);
         let other =
@@ -103,11 +103,13 @@ impl DropShop {
             terms.room = Some(room);
             terms.limit = self.pick(&[0, 0, 5]);
             terms.unpaid_holds = self.pick(&[0, 0, 2]);
+            let is_shared = self.one_in(3);
+            terms.added.shared_quota = if is_shared { 6 } else { 0 };
             let mut change = DropChange::from(terms);
             for product in products {
                 let mut offer = OfferTerms::new(self.pick(&[3, 5, 9]));
                 offer.hold_ms = self.pick(&[400, 2000]);
-                let set_aside = self.pick(&[0, 0, 1]);
+                let set_aside = (!is_shared && self.one_in(2)).into();
                 offer.tiers.insert(1, OfferTier { early_ms, set_aside, ..OfferTier::default() });
                 change.offers.push(((*product).into(), Some(offer)));
             }

@@ -162,6 +162,11 @@ impl DropShop {
         let mut head = ChangeHead::default();
         if self.pair.format() == FORMAT {
             change.terms.room.iter_mut().for_each(|room| room.added.turn_ms = 2000);
+            change.terms.added.keeps_back = true;
+            change.terms.added.limit_in_all_slots = 9;
+            for offer in change.offers.iter_mut().filter_map(|it| it.1.as_mut()) {
+                offer.quota = offer.quota.min(1000);
+            }
             head = ChangeHead::of(&change);
         }
         let bytes = head.pack_change(&change);
