@@ -137,6 +137,7 @@ impl TransferArgs {
 
 /// Sell units past the waiting room, the times, the quota and the limits.
 #[derive(Debug, Args)]
+#[command(override_usage = "sluice staff-order <ITEM>... --user <USER> --staff-reason <TEXT>")]
 pub struct StaffOrderArgs {
     /// What the customer gets, as PRODUCT=UNITS. A product alone is one unit
     #[arg(value_name = "ITEM", required = true, value_parser = parse_item)]

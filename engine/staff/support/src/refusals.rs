@@ -65,7 +65,7 @@ fn cause_of(refusal: &RefusalReply) -> &'static str {
             "the customer had left too many carts unpaid"
         }
         Some(Status::LimitReached) if refusal.key_kind().is_some() => {
-            "the order would have exceeded the customer's limit for that day or period"
+            "the order would have exceeded the customer's limit for a period, or for all slots"
         }
         Some(Status::LimitReached) => "the order would have exceeded the limit for each customer",
         Some(Status::NotOpen) if refusal.has(RefusalReply::OF_DROP) => "staff had paused the sale",
