@@ -44,7 +44,7 @@ fn the_advice_after_a_refused_exchange_works_and_the_mark_outlasts_the_folding()
     wait_for_folding(&shop, "G");
     let shop = shop.restart();
     assert_eq!(shop.expect(&prize, 0, "done")["repeated"], true);
-    assert_eq!(shop.expect("sluice show Y", 0, "confirmed")["staff_reason"], "too small");
+    assert_eq!(shop.expect("sluice show Y", 0, "reservation")["staff_reason"], "too small");
     let orders = &call(&shop, "customer", &json!({ "customer": "ada" }))["orders"];
     assert_eq!(orders[0]["labels"], json!(["By staff"]));
     assert!(orders[0]["sentences"].to_string().contains("reason: prize"), "{orders}");

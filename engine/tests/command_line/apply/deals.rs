@@ -1,6 +1,9 @@
 //! Drops of products that also sell every day. Each piece of advice is tested by following it.
 
+use std::time::UNIX_EPOCH;
+
 use serde_json::{Value, json};
+use sluice_client::Utc;
 use sluice_drop::{DropPlan, PlanOptions, read_drop_text};
 
 use super::staff::edit;
@@ -216,15 +219,18 @@ fn the_file_of_an_ended_drop_changes_neither_its_terms_nor_the_stock() {
 #[test]
 fn the_results_of_several_slots_say_that_the_quota_is_for_each() {
     let shop = TestShop::start();
-    let file = |year| {
+    let now_ms = UNIX_EPOCH.elapsed().unwrap().as_secs() * 1000;
+    let file = |opens| {
         format!(
-            "drop = 'drop'\nopens = '{year}-01-01T00:00Z'\nslots = 'every 300d'\nproducts.A = {{ stock = 20, quota = 5 }}"
+            "drop = 'drop'\nopens = '{opens}'\nslots = 'every 1d'
+            products.A = {{ stock = 20, quota = 5 }}"
         )
     };
-    apply(&shop, &file(2020), "", "applied");
+    apply(&shop, &file(Utc(now_ms - 60_000)), "", "applied");
     buy(&shop, "A=5", "ada", "confirmed");
     assert!(text(&shop, "drop results drop").contains("A 5 0 5 0"));
-    apply(&shop, &file(2097), "", "applied");
+    // A start before the end of the running slot would only move that slot.
+    apply(&shop, &file(Utc(now_ms + 2 * 86_400_000)), "", "applied");
     let results = text(&shop, "drop results drop");
     assert!(results.contains("A now 5 in each slot 0 5 0"), "{results}");
 }

@@ -13,6 +13,8 @@ time_zone = "Europe/Berlin"
 opens = 2097-01-15T00:00:00
 closes = "2097-06-15 22:00"
 slots = ["10:00-12:00", "Mon-Wed,Sat 14:00", "Fri 22:00-2:00"]
+skip = [2097-03-31, "2097-03-31 10:00", "2097-02-01 22:00"]
+limit_in_all_slots = 9
 limit = 4
 unpaid_holds = 3
 payment_hold = "45m"
@@ -28,6 +30,7 @@ presale = "30%"
 tiers.1 = { early = "1h", limit = 3, set_aside = 2, set_aside_for = "0s" }
 
 [key_limits]
+address = { limit = 7, all_slots = true }
 card = { limit = 2, required = true, renews = "1d", time_zone = "UTC" }
 user = { limit = 1, renews = "week", renews_at = "Sun 02:30" }
 
@@ -68,6 +71,7 @@ fn a_plan_foretells_the_check_and_an_export_rebuilds_the_drop() {
     apply(&other, &file, "", "applied");
     assert_eq!(terms(&other).calendar, terms(&shop).calendar);
     let added = terms(&other).added;
+    assert_eq!((added.limit_in_all_slots, added.kinds_in_all_slots.len()), (9, 1));
     assert_eq!([added.payment_hold_ms, added.slow_payment_hold_ms], [2_700_000, 432_000_000]);
     let shorter = apply(&other, &file.replace("slow_payment_hold", "#"), "", "applied");
     assert_says(&shorter, "changes", "bank transfer: 5d → not set");
@@ -125,6 +129,9 @@ fn a_mistake_has_its_line_and_its_way_out() {
         ("waiting_room.lots_per_address = 0", "for no limit"),
         ("waiting_room.lots_per_address = 101", "1 to 100"),
         ("waiting_room = { list_opens = '5m', list_closes = '5m' }", "closes 5m before"),
+        ("key_limits.user.limit = 1", "use `limit_in_all_slots`"),
+        ("key_limits.card = { limit = 1, renews = '6h', all_slots = true }", "omit all_slots"),
+        ("skip = ['2097-01-15']", "only a drop with `slots`"),
         ("slots = []", "a list of slots"),
         ("slots = ['10']", "no hour"),
         ("slots = ['10:00+02:00']", "no hour"),
@@ -206,4 +213,64 @@ fn a_file_as_people_save_it_gives_the_same_drop() {
         shop.write("saved.toml", bytes);
         shop.expect("sluice apply saved.toml --prune --dry-run", 0, "unchanged");
     }
+}
+
+#[test]
+fn a_date_with_one_meaning_is_read_and_each_refusal_names_its_cause() {
+    let berlin: sluice_drop::ShopZone = "Europe/Berlin".parse().unwrap();
+    let dates =
+        "2037/01/15|2037.1.15|15.01.2037|1/15/2037|15 January 2037|Jan 15th, 2037,|15-Jan-2037";
+    for date in dates.split('|') {
+        for hour in [" 09:00", "\u{a0}9:00", " 08:00Z"] {
+            assert_eq!(berlin.read(&format!("{date}{hour}")), Ok(2_115_619_200_000), "{date}");
+        }
+    }
+    for (line, cause) in [
+        ("opens = '15.01.2037'", "the hour is missing"),
+        ("opens = '01/02/2037 09:00'", "write 2037-02-01 or 2037-01-02"),
+        ("opens = '15.01.37 09:00'", "four digits"),
+        ("opens = '2037-02-30 09:00'", "does not exist"),
+        ("opens = '15 Mai 2037 09:00'", "no English month"),
+        ("opens = '2037-01-15 09:00 Uhr'", "is no hour"),
+        ("opens = '2037-01-15 9:00 PM'", "without AM or PM"),
+        ("limit\u{a0}= 1", "character 6 is a no-break space"),
+        ("title = “Kites”", "typographic quote"),
+        ("titel = '“a\u{a0}b”' # \u{a0}", "did you mean title?"),
+    ] {
+        let file = format!("drop = 'drop'\ntime_zone = 'Europe/Berlin'\n{line}");
+        let error = sluice_drop::read_drop_text(&file).unwrap_err().to_string();
+        assert!(error.contains(cause), "{line}: {error}");
+    }
+}
+
+#[test]
+fn a_plan_adds_up_stores_and_summarises_unclear_rows() {
+    let shop = TestShop::start();
+    let rows = Vec::from_iter((0..1000).map(|nth| format!(",1,1\nB{nth},x{nth},1\n"))).concat();
+    shop.write("stock.csv", &format!("SKU,North,South\nKITE,3,5\n{rows}"));
+    let table = "path = 'stock.csv'\nskip_unclear = true\ncount_column = ['North', 'South']";
+    let plan = apply(&shop, &format!("{LIVE}[stock_file]\n{table}"), "", "applied");
+    assert_eq!(free(&shop, "KITE"), 8);
+    assert_says(&plan, "notes", "1000 rows are left out (3, 5, ");
+    assert_says(&plan, "notes", "2000 rows are left out in all");
+    assert!(plan["notes"].as_array().unwrap().len() < 15, "{plan}");
+}
+
+#[test]
+fn products_that_have_sold_can_lose_their_capacity() {
+    let shop = TestShop::start();
+    let file = format!("{LIVE}products.B = {{ stock = 9, contains.ANY = 1 }}\n");
+    apply(&shop, &format!("{file}products.A.contains.ANY = 1\ncapacities.ANY = 3"), "", "applied");
+    let cart = shop.expect("sluice cart hold late A B --user cy --one-purchase", 0, "reserved");
+    shop.run("sluice cart hold late --user cy --one-purchase");
+    buy(&shop, "A=2 B", "ada", "confirmed");
+    buy(&shop, "A", "bob", "insufficient");
+    assert_says(&apply(&shop, &file, "--prune", "applied"), "changes", "1 × ANY → nothing");
+    buy(&shop, "A=97", "bob", "confirmed");
+    buy(&shop, "B", "bob", "insufficient");
+    shop.run("sluice product draw B --none");
+    buy(&shop, "B=7", "bob", "confirmed");
+    let reference = cart["reference"].as_str().unwrap();
+    shop.expect(&format!("sluice payment settle {reference} pi"), 0, "sold");
+    assert_eq!([free(&shop, "A"), free(&shop, "B")], [0, 0]);
 }

@@ -3,7 +3,7 @@
 
 use sluice_drop::{NewStart, ShopZone, move_start, read_drop_text};
 
-use super::{apply, assert_says, terms, with_drop};
+use super::{apply, assert_says, buy, terms, with_drop};
 use crate::shop::TestShop;
 
 const DAY_MS: u64 = 86_400_000;
@@ -123,4 +123,50 @@ fn instants_of_an_earlier_day_stay_until_they_run_out() {
         apply(&shop, &file, "", outcome);
         assert_eq!(terms(&shop) == before, outcome == "unchanged", "{days}");
     }
+}
+
+#[test]
+fn black_friday_fits_beside_a_daily_drop_that_skips_it() {
+    let shop = TestShop::start();
+    let daily = file("'10:00-12:00', '20:00-21:00'") + "products.A.stock = 9\n";
+    let friday = "drop = 'friday'\ntime_zone = 'Europe/Berlin'\nopens = '2097-01-02 00:00'\n\
+        closes = '2097-01-03 12:00'\nproducts.A.quota = 5";
+    apply(&shop, &daily, "", "applied");
+    assert_says(&apply(&shop, friday, "", "not_possible"), "obstacles", "`skip`");
+    let skips = "skip = ['2097-01-03 10:00', '2097-01-02', '2097-01-01 10:00', '2097-01-04 11:00']";
+    let plan = apply(&shop, &format!("{daily}{skips}"), "", "applied");
+    assert_says(&plan, "changes", "skips: nothing → 2097-01-01 10:00, 2097-01-02, 2097-01-03");
+    assert_says(&plan, "warnings", "skips 2097-01-04 11:00, but no slot");
+    assert_eq!(plan["warnings"].to_string().matches("no slot").count(), 1);
+    apply(&shop, friday, "", "applied");
+    assert_eq!(rounds(&shop, "01-01"), "01 19:00-20:00, 03 19:00-20:00, 04 09:00-11:00");
+    assert_says(&apply(&shop, &daily, "", "not_possible"), "obstacles", "also in friday");
+
+    let start = |start| {
+        with_drop(&shop, "drop", async |it| move_start(it.client, it.name, start, None, "").await)
+    };
+    assert!(start(NewStart::Later(DAY_MS)).unwrap_err().to_string().contains("also in friday"));
+    start(NewStart::Later(DAY_MS / 24)).unwrap();
+    assert_eq!(rounds(&shop, "01-01"), "01 20:00-21:00, 03 19:00-20:00, 04 09:00-11:00");
+    start(NewStart::Now).unwrap();
+    buy(&shop, "A", "ada", "confirmed");
+    let plan = apply(&shop, &(daily + &skips.replace("01 10:00", "01")), "", "applied");
+    assert_says(&plan, "warnings", "stops selling at once");
+    buy(&shop, "A", "ada", "not_open");
+}
+
+#[test]
+fn a_plan_leads_to_one_coupon_in_all_slots() {
+    let shop = TestShop::start();
+    let coupons = file("'10:00'").replace("2097", "2020") + "products.A.stock = 9\n";
+    let monthly = format!("{coupons}key_limits.user = {{ limit = 1, renews = '30d' }}");
+    assert_says(&apply(&shop, &monthly, "", "applied"), "warnings", "periods of 30d from 1970");
+    buy(&shop, "A", "ada", "confirmed");
+    let plan = apply(&shop, &format!("{coupons}limit_in_all_slots = 1"), "", "applied");
+    assert_says(&plan, "notes", "also counts the orders so far");
+    buy(&shop, "A", "ada", "limit_reached");
+    let told = shop.expect("sluice explain A --user ada", 1, "cannot_buy");
+    assert!(told["refusals"].to_string().contains("or for all slots"), "{told}");
+    assert!(told.to_string().contains("1 of 1 allowed in all slots"), "{told}");
+    assert_says(&apply(&shop, &coupons, "", "applied"), "warnings", "forgets what each buyer has");
 }

@@ -60,6 +60,10 @@ impl DropCatalogue {
             problems.extend(NOTHING_TO_BUY_RULE.check(&has_offer));
         }
         problems.extend(PAUSED_RULE.check(&self.is_paused()));
+        // A plan and the ledger list the products in different orders.
+        for problem in &mut problems {
+            problem.products.sort_by_cached_key(|(key, _)| key.to_string());
+        }
         problems.sort_by_key(|problem| problem.severity);
         let line_phase = self.line.as_ref().map(|line| line.phase);
         SaleReadiness { problems, line_phase, knows_groups: self.groups.is_some() }
