@@ -98,5 +98,8 @@ fn a_member_whose_early_place_is_spent_joins_at_the_end() {
     assert_eq!(sale.move_early_place(&places[0], [7, 9]), Some(Done));
     assert!(sale.join(7, 1).is_late);
     win(&mut sale, &places[1], 8);
+    assert!(!sale.join(8, 1).is_late, "another device gets the place while it has a ticket");
+    assert_eq!(sale.claim(&places[1], 1).status(), Some(Done));
+    assert_eq!(sale.reserve(&places[1], 1).status(), Some(Reserved));
     assert!(sale.join(8, 1).is_late);
 }
