@@ -87,7 +87,7 @@ testSteps("the drops of the console", {
 
   async "the second of two editors is told of the first"() {
     const other = await openTab("/console#edit?sale=summer");
-    await field(`Units of ${sku(1)}`, other).fill("77");
+    await field(`Count of ${sku(1)}`, other).fill("77");
     await link("Edit").click();
     await field("Minutes to pay").fill("20");
     await button("Review and save", other).click();
@@ -193,7 +193,7 @@ testSteps("the drops of the console", {
     await button("Download the settings").click();
     const file = readFileSync(await (await download).path(), "utf8");
     for (const text of [
-      'drop = "summer-2"', '"20:00-21:00"', "quota = 10", "presale = 3", '"30m"',
+      'drop = "summer-2"', '"20:00-21:00"', "quota = 10", 'presale = "30%"', '"30m"',
       'renews_at = "06:00"', "unpaid_holds = 3", "HALL = 1", "set_aside = 2", "Größe 7",
       '\npayment_hold = "45m"', 'slow_payment_hold = "5d"',
     ]) assert.ok(file.includes(text), text);
@@ -216,6 +216,7 @@ testSteps("the drops of the console", {
     assert.equal((await hold("S-1", sku(9), "buyer1@example.com")).status, "reserved");
     await pay("S-1");
     await page.getByRole("region", { name: "Units by product" }).getByText(sku(9)).waitFor();
+    await sees("Units sold in all slots");
     await inspect("slots");
     await page.getByRole("region", { name: "Tiers" }).getByText("Air Runner").waitFor();
     await link("Slots").click();
@@ -239,7 +240,7 @@ testSteps("the drops of the console", {
       "sale product add old CAP",
     ]) sluice(command);
     await page.goto(new URL("/console#edit?sale=old", node.ops).href);
-    await field("Units of CAP").fill("8");
+    await field("Delivery of CAP").fill("3");
     await button("Review and save").click();
     await save();
     await sees("a sale of the older kind");

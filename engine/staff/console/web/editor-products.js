@@ -327,7 +327,8 @@ export class ProductEditor {
     const [delivery, counted] = this.#stock.inputs(sku);
     let proposed = delivery.value;
     delivery.addEventListener("input", () => {
-      if (!this.#earlierDrop(sku) || this.#form.quota || quota.value !== proposed) return;
+      const isChosen = this.#form.quota || !["", proposed].includes(quota.value);
+      if (isChosen || !this.#earlierDrop(sku)) return;
       quota.value = proposed = delivery.value.trim();
       product.quota = proposed || undefined;
     });

@@ -80,7 +80,7 @@ function units({ free, held, sold, limit, sale_limit, is_bundle }) {
   return tiles([
     free === null ? ["Free", uncounted] : ["Free", count(free), `of ${count(free + held + sold)}`],
     ["In carts", count(held), "waiting for payment"],
-    ["Sold", count(sold), "in all drops"],
+    ["Sold", count(sold), "in and outside drops"],
     [
       "Most for each customer",
       most === Infinity ? "No limit" : count(most),
