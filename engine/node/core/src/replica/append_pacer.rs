@@ -1,8 +1,9 @@
-//! Holds back the leader's appends for which no client waits, and sends them in batches.
+//! Holds back the leader's messages for which no client waits, and sends them in batches.
 //!
 //! A commit needs only the fastest majority. The other followers are *spare*: with batches, they
 //! sync once for many entries. An append without entries only announces a commit, and the next
-//! append replaces it.
+//! append replaces it. A ReadIndex needs no spare follower either, so its batch has only the
+//! heartbeat of the newest one, whose answer confirms all earlier ones.
 //!
 //! Raft allows any message to be delayed or lost, so nothing here can change an answer.
 
@@ -13,7 +14,7 @@ use raft::prelude::MessageType;
 use super::peer::{Envelope, PeerMessage};
 
 /// A batch leaves this long after the previous message to its follower. If a follower of the
-/// majority fails, one commit takes this much longer.
+/// majority fails, one commit or ReadIndex takes this much longer.
 const BATCH_INTERVAL_MS: u64 = 10;
 
 /// A batch with this many bytes of entries leaves at once, so that a follower can catch up.
@@ -32,14 +33,37 @@ pub(super) struct SteadyFollower {
 struct FollowerBatch {
     follower: SteadyFollower,
     messages: Vec<Envelope>,
+    /// The heartbeat of a ReadIndex. It leaves after `messages`.
+    heartbeat: Option<Envelope>,
+    /// The number of the last ReadIndex that the follower has answered.
+    read_index: u64,
     bytes: usize,
     due_ms: u64,
 }
 
 impl FollowerBatch {
+    fn new(follower: SteadyFollower) -> Self {
+        Self { follower, messages: Vec::new(), heartbeat: None, read_index: 0, bytes: 0, due_ms: 0 }
+    }
+
+    fn is_empty(&self) -> bool {
+        self.messages.is_empty() && self.heartbeat.is_none()
+    }
+
+    fn drain_into(&mut self, messages: &mut Vec<Envelope>) {
+        messages.append(&mut self.messages);
+        messages.extend(self.heartbeat.take());
+        self.bytes = 0;
+    }
+
     fn push(&mut self, message: Envelope, is_spare: bool) {
+        if is_spare && is_for_read_index(&message) {
+            self.heartbeat = Some(message);
+            return;
+        }
         let Some((entries, bytes)) = append_size(&message) else {
             self.due_ms = 0;
+            self.messages.extend(self.heartbeat.take());
             return self.messages.push(message);
         };
         self.messages.pop_if(|last| append_size(last) == Some((0, 0)));
@@ -51,10 +75,11 @@ impl FollowerBatch {
     }
 }
 
-/// The messages that wait. Those to one follower keep their order.
+/// The messages that wait. Those to one follower keep their order, but appends pass a heartbeat.
 #[derive(Debug, Default)]
 pub(super) struct AppendPacer {
-    /// The fastest voter is first. A spare one moves up when it acknowledges an entry first.
+    /// The fastest voter is first. A spare one moves up when it acknowledges an entry first, or
+    /// has the same entries and answers a ReadIndex first.
     batches: Vec<FollowerBatch>,
 }
 
@@ -77,12 +102,18 @@ impl AppendPacer {
             }
         }
         for (rank, batch) in self.batches.iter_mut().enumerate() {
-            let has_moved_up = rank < needed && batch.bytes > 0;
-            if !batch.messages.is_empty() && (batch.due_ms <= now_ms || has_moved_up) {
-                messages.append(&mut batch.messages);
-                batch.bytes = 0;
+            let has_moved_up = rank < needed && (batch.bytes > 0 || batch.heartbeat.is_some());
+            if !batch.is_empty() && (batch.due_ms <= now_ms || has_moved_up) {
+                batch.drain_into(messages);
                 batch.due_ms = now_ms + BATCH_INTERVAL_MS;
             }
+        }
+    }
+
+    /// Records that a follower has answered the heartbeat of the ReadIndex with this number.
+    pub(super) fn record_read_index(&mut self, node: u64, number: u64) {
+        if let Some(batch) = self.batches.iter_mut().find(|batch| batch.follower.node == node) {
+            batch.read_index = batch.read_index.max(number);
         }
     }
 
@@ -93,7 +124,7 @@ impl AppendPacer {
 
     /// When the next batch must leave.
     pub(super) fn next_due_ms(&self) -> Option<u64> {
-        let waiting = self.batches.iter().filter(|batch| !batch.messages.is_empty());
+        let waiting = self.batches.iter().filter(|batch| !batch.is_empty());
         waiting.map(|batch| batch.due_ms).min()
     }
 
@@ -101,20 +132,23 @@ impl AppendPacer {
     fn rank(&mut self, followers: &[SteadyFollower], released: &mut Vec<Envelope>) {
         let has_left =
             |batch: &mut FollowerBatch| followers.iter().all(|it| it.node != batch.follower.node);
-        released.extend(self.batches.extract_if(.., has_left).flat_map(|batch| batch.messages));
+        self.batches.extract_if(.., has_left).for_each(|mut batch| batch.drain_into(released));
         for follower in followers.iter().copied() {
             match self.batches.iter_mut().find(|batch| batch.follower.node == follower.node) {
                 Some(batch) => batch.follower = follower,
-                None => {
-                    let messages = Vec::new();
-                    self.batches.push(FollowerBatch { follower, messages, bytes: 0, due_ms: 0 });
-                }
+                None => self.batches.push(FollowerBatch::new(follower)),
             }
         }
         // The sort is stable, so a follower that only catches up stays spare.
-        self.batches
-            .sort_by_key(|batch| Reverse((batch.follower.is_voter, batch.follower.matched)));
+        self.batches.sort_by_key(|batch| {
+            Reverse((batch.follower.is_voter, batch.follower.matched, batch.read_index))
+        });
     }
+}
+
+fn is_for_read_index(envelope: &Envelope) -> bool {
+    let PeerMessage::Raft(message) = &envelope.body else { return false };
+    message.get_msg_type() == MessageType::MsgHeartbeat && !message.context.is_empty()
 }
 
 /// The entries of an append, and their bytes. `None` for other messages.

@@ -3,6 +3,7 @@
 
 use raft::StateRole;
 use raft::prelude::{Message, MessageType};
+use sluice_protocol::NodeId;
 use thiserror::Error;
 
 use super::Replica;
@@ -11,6 +12,7 @@ use super::peer::{
     Envelope, PeerHello, PeerIdentity, PeerMessage, PeerRefusal, Rejection, SnapshotChunk,
     SnapshotFileId,
 };
+use super::read_index::read_index_number;
 use crate::fault::mutant;
 use crate::ledger::image::DIGEST_FORMAT;
 
@@ -230,6 +232,9 @@ impl Replica {
         if kind == MsgAppend {
             self.leader_commit = message.commit;
         }
+        if kind == MessageType::MsgHeartbeatResponse {
+            self.record_heartbeat_response(from, &message.context);
+        }
         self.removed_nodes.record_raft_message();
         let is_rejected = message.reject;
         let is_append_response = kind == MsgAppendResponse;
@@ -256,6 +261,13 @@ impl Replica {
             && message.request_snapshot == 0;
         if is_term_stored {
             self.peer_identities.record_term(from, message.term);
+        }
+    }
+
+    fn record_heartbeat_response(&mut self, from: u64, context: &[u8]) {
+        let node = NodeId(self.config.identity.node);
+        if let Some(number) = read_index_number(context, node, self.node.raft.term) {
+            self.append_pacer.record_read_index(from, number);
         }
     }
 

@@ -231,6 +231,47 @@ fn only_a_refusal_costs_a_read_index() {
 }
 
 #[test]
+fn a_read_index_asks_one_follower_and_another_once_that_is_silent() {
+    let mut cluster = TestCluster::new(3, u64::MAX);
+    cluster.put(1, 10);
+    let leader = cluster.leader();
+    cluster.assert_replicas_equal();
+    // Returns the nodes that get a message in this turn of the leader.
+    let turn = |cluster: &mut TestCluster| {
+        let now = cluster.now;
+        let node = cluster.node(leader);
+        node.drive();
+        node.replica.pace_messages(now, &mut node.messages);
+        let asked: Vec<_> = node.messages.iter().map(|message| message.to).collect();
+        cluster.run_until_idle();
+        asked
+    };
+    let refuse = |cluster: &mut TestCluster, id| {
+        cluster.node(leader).send(RequestItems::Reserve(&[reserve_item(id, 1, 1, 11)]))
+    };
+    let mut sent = vec![refuse(&mut cluster, 1)];
+    let [fast, spare] = turn(&mut cluster)[..] else { panic!("after a pause, both are asked") };
+    sent.push(refuse(&mut cluster, 2));
+    assert_eq!(turn(&mut cluster), [fast]);
+
+    cluster.isolated.insert(fast);
+    for id in [3, 4] {
+        sent.push(refuse(&mut cluster, id));
+        assert_eq!(turn(&mut cluster), [fast]);
+    }
+    assert_eq!(cluster.node(leader).read_indexes.last().unwrap().confirmed, 0);
+    cluster.now.mono_ms += 10;
+    assert_eq!(turn(&mut cluster), [spare], "one heartbeat stands for all");
+    for (id, followers) in [(5, &[spare, fast][..]), (6, &[spare])] {
+        sent.push(refuse(&mut cluster, id));
+        assert_eq!(turn(&mut cluster), followers);
+    }
+    for sent in sent {
+        assert_eq!(cluster.node(leader).answers(sent)[0].status(), Some(Status::Insufficient));
+    }
+}
+
+#[test]
 fn a_single_node_starts_no_read_index() {
     let mut cluster = TestCluster::new(1, u64::MAX);
     cluster.put(1, 10);
