@@ -3,7 +3,8 @@
 use std::time::{SystemTime, UNIX_EPOCH};
 
 use sluice_protocol::cart::CartStamp;
-use sluice_protocol::{Answer, ReservationState};
+use sluice_protocol::{Answer, ReservationState, Status};
+use zerocopy::IntoBytes;
 
 use crate::call::CallReply;
 use crate::client::Client;
@@ -111,6 +112,35 @@ pub fn cart_result<O: Outcome>(cart: &Cart, answers: &[Answer]) -> Result<CartRe
         items: Vec::new(),
         is_purchase: cart.is_purchase,
     })
+}
+
+/// Appends all that the report of this refusal of a hold depends on. Returns `false`, and appends
+/// nothing, unless many carts can get the same report.
+#[inline]
+pub fn write_refusal_key(cart: &Cart, answers: &[Answer], key: &mut Vec<u8>) -> bool {
+    let shows_time = match answers[0].status() {
+        _ if answers[0].cart().is_some() || cart.items.is_empty() => return false,
+        Some(Status::NotOpen) => true,
+        Some(Status::Insufficient | Status::SoldOut | Status::LimitReached | Status::Closed) => {
+            false
+        }
+        _ => return false,
+    };
+    let shown = |answer: &Answer| if shows_time { *answer } else { answer.without_position() };
+    key.push(cart.is_purchase.into());
+    for (nth, (answer, (product, quantity))) in answers.iter().zip(&cart.items).enumerate() {
+        if nth == 0 || answer.is_failed_line() {
+            key.extend_from_slice(shown(answer).as_bytes());
+        }
+        if answer.is_failed_line() {
+            let name = product.text().unwrap_or_default();
+            key.extend_from_slice(&[nth as u8, cart.asks_deal(nth).into(), name.len() as u8]);
+            key.extend_from_slice(quantity.as_bytes());
+            key.extend_from_slice(product.id().0.as_bytes());
+            key.extend_from_slice(name.as_bytes());
+        }
+    }
+    true
 }
 
 fn now_us() -> u64 {

@@ -6,7 +6,7 @@ use sluice_protocol::operation::RequestItems;
 use sluice_protocol::text::TextFields;
 use sluice_protocol::{Answer, ProductKey, ReservationId};
 
-pub use crate::carts::cart_result;
+pub use crate::carts::{cart_result, write_refusal_key};
 use crate::client::Client;
 use crate::client::retry_loop::outcome_about;
 use crate::error::Error;

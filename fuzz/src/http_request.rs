@@ -33,7 +33,11 @@ pub fn target(data: &[u8]) {
 
 /// If the bytes are the body of a batch, each of its calls must get one answer.
 fn check_batch(bytes: &[u8]) {
-    let Ok(Ok(response)) = str::from_utf8(bytes).map(answer_batch) else { return };
+    let Ok(body) = str::from_utf8(bytes) else { return };
+    let response = answer_batch(body).ok();
+    // After a blank, the body is split into its calls first.
+    assert_eq!(response, answer_batch(&format!(" {body}")).ok());
+    let Some(response) = response else { return };
     let response: Value = serde_json::from_str(&response).expect("the response is JSON");
     // This fails for a call with a huge number, or with half of a surrogate pair.
     let Ok(request) = serde_json::from_slice::<Value>(bytes) else { return };

@@ -15,7 +15,8 @@ use crate::{Answer, ReservationKey, ReservationState, Status};
 
 /// The id of the order with this number in a cart.
 pub fn cart_order_id(cart: &str, number: u16) -> ReservationKey {
-    format!("{cart}#{number}").into()
+    // Each request for a cart needs the first id, and `format!` would allocate twice.
+    if number == 1 { [cart, "#1"].concat() } else { format!("{cart}#{number}") }.into()
 }
 
 /// The name of the cart and the number, if the text of an id has the form of [`cart_order_id`].

@@ -22,11 +22,11 @@ use crate::error::Error;
 #[derive(Clone, Debug, PartialEq, Eq)]
 #[must_use = "a cart does nothing until a client sends it"]
 pub struct Cart {
-    name: String,
+    /// The id of its first order, which contains its name.
     first: ReservationKey,
     last: Option<ReservationKey>,
     user: UserKey,
-    pub(crate) items: Vec<(ProductKey, u32)>,
+    pub(crate) items: SmallVec<[(ProductKey, u32); 1]>,
     /// The products whose items ask for the deal, and the positions of further items that do.
     deals: Vec<ProductKey>,
     deal_items: Vec<usize>,
@@ -41,14 +41,13 @@ pub struct Cart {
 
 impl Cart {
     /// Creates an empty cart. Its name has 1 to 122 bytes, and stays when its user changes.
+    #[inline]
     pub fn new(name: impl Into<String>, user: impl Into<UserKey>) -> Self {
-        let name = name.into();
         Self {
-            first: cart_order_id(&name, 1),
-            name,
+            first: cart_order_id(&name.into(), 1),
             last: None,
             user: user.into(),
-            items: Vec::new(),
+            items: SmallVec::new(),
             deals: Vec::new(),
             deal_items: Vec::new(),
             stamp: CartStamp::None,
@@ -62,8 +61,12 @@ impl Cart {
     }
 
     /// Adds an item, unless its quantity is 0. Items of one product count together.
-    pub fn item(self, product: impl Into<ProductKey>, quantity: u32) -> Self {
-        self.items([(product, quantity)])
+    #[inline]
+    pub fn item(mut self, product: impl Into<ProductKey>, quantity: u32) -> Self {
+        if quantity > 0 {
+            self.items.push((product.into(), quantity));
+        }
+        self
     }
 
     /// Adds items: products with their quantities.
@@ -103,11 +106,12 @@ impl Cart {
     pub fn last(self, order: impl Into<ReservationKey>) -> Self {
         let order = order.into();
         let parts = split_cart_order_id(bytes_of(order.text()));
-        let is_own = parts.is_some_and(|(name, _)| name == self.name);
+        let is_own = parts.is_some_and(|(name, _)| name == self.name());
         Self { last: is_own.then_some(order), ..self }
     }
 
     /// Like [`Basket::with_keys`](super::Basket::with_keys).
+    #[inline]
     pub fn with_keys(self, keys: impl IntoIterator<Item = BuyerKey>) -> Self {
         Self { keys: keys.into_iter().collect(), ..self }
     }
@@ -132,17 +136,20 @@ impl Cart {
     }
 
     /// Lets a new hold last for this time, instead of the shortest hold time of the products.
+    #[inline]
     pub fn hold_for(self, time: impl Into<Option<Duration>>) -> Self {
         Self { hold_ms: time.into().map(milliseconds), ..self }
     }
 
     /// Says that you pass the request on for another program. The client then adds no time.
+    #[inline]
     pub fn passed_on(self) -> Self {
         Self { is_passed_on: true, ..self }
     }
 
     /// Selects the rules of `docs/reference/payments.md` for a hold.
     #[doc(hidden)]
+    #[inline]
     pub fn one_purchase(self, is_purchase: bool) -> Self {
         Self { is_purchase, ..self }
     }
@@ -175,6 +182,7 @@ impl Cart {
     }
 
     /// Returns the id of the cart's first order, under which the ledger finds the cart.
+    #[inline]
     pub fn first_id(&self) -> ReservationId {
         self.first.id()
     }
@@ -187,8 +195,13 @@ impl Cart {
         })
     }
 
+    fn name(&self) -> &str {
+        let name = self.first.text().and_then(|id| id.strip_suffix("#1"));
+        name.expect("no UUID has a #")
+    }
+
     pub(crate) fn order_id(&self, number: u16) -> ReservationKey {
-        if number == 1 { self.first.clone() } else { cart_order_id(&self.name, number) }
+        if number == 1 { self.first.clone() } else { cart_order_id(self.name(), number) }
     }
 }
 
@@ -216,7 +229,7 @@ impl CartCall<'_> {
     pub(crate) fn check(&self) -> Result<(), Error> {
         let cart = self.cart;
         let invalid = |setting, got, allowed| Err(Error::InvalidSetting { setting, got, allowed });
-        check_cart_name(&cart.name)?;
+        check_cart_name(cart.name())?;
         const NONE_IN_PURCHASE: &str = "none in a cart that is one purchase";
         match (self.stamp, &cart.last) {
             _ if !cart.is_purchase => {}

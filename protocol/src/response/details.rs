@@ -39,6 +39,14 @@ pub struct ExistingStock {
 }
 
 impl Answer {
+    /// The answer without the log index and the time at which it was true.
+    #[doc(hidden)]
+    #[inline]
+    #[must_use]
+    pub fn without_position(self) -> Self {
+        Self { index: U64::ZERO, time_ms: U64::ZERO, ..self }
+    }
+
     /// The wait in `Busy` if the disk of the leader is nearly full or too slow, in milliseconds. No
     /// other cause has this wait.
     pub const DISK_FULL_RETRY_MS: u32 = 1000;

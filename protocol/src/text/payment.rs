@@ -54,6 +54,15 @@ impl Reference {
         Self { cart: cart.0.into(), sequence: sequence.into(), number, version }
     }
 
+    /// Its text, without the cost of a formatter.
+    #[doc(hidden)]
+    pub fn write_text<'a>(&self, text: &'a mut [u8; Self::TEXT_LEN]) -> &'a str {
+        let (prefix, rest) = text.split_at_mut(PREFIX.len());
+        prefix.copy_from_slice(PREFIX.as_bytes());
+        URL_SAFE_NO_PAD.encode_slice(self.with_checksum(), rest).expect("it has space");
+        str::from_utf8(text).expect("base64 is ASCII")
+    }
+
     fn with_checksum(&self) -> [u8; CHECKED_LEN] {
         let mut bytes = [0; CHECKED_LEN];
         bytes[..REFERENCE_LEN].copy_from_slice(self.as_bytes());
@@ -64,11 +73,7 @@ impl Reference {
 
 impl fmt::Display for Reference {
     fn fmt(&self, f: &mut fmt::Formatter<'_>) -> fmt::Result {
-        let mut text = [0; Self::TEXT_LEN];
-        let (prefix, rest) = text.split_at_mut(PREFIX.len());
-        prefix.copy_from_slice(PREFIX.as_bytes());
-        URL_SAFE_NO_PAD.encode_slice(self.with_checksum(), rest).expect("it has space");
-        f.pad(str::from_utf8(&text).expect("base64 is ASCII"))
+        f.pad(self.write_text(&mut [0; Self::TEXT_LEN]))
     }
 }
 

@@ -9,13 +9,13 @@ use super::client::HttpClient;
 use super::start;
 use crate::shared_frames::{connect_http, exchange, metric, post};
 
-const TRACE: &str = "00-4bf92f3577b34da6a3ce929d0e0e4736-00f067aa0ba902b7-01";
+pub(super) const TRACE: &str = "00-4bf92f3577b34da6a3ce929d0e0e4736-00f067aa0ba902b7-01";
 
 fn reserve(id: &str, product: &str, user: &str) -> Value {
     json!({ "call": "reserve", "id": id, "product": product, "user": user, "quantity": 1 })
 }
 
-fn answers_to(
+pub(super) fn answers_to(
     server: &TestServer,
     headers: &str,
     calls: &[String],
@@ -36,7 +36,7 @@ fn send(http: &HttpClient, calls: &[Value]) -> Vec<Value> {
 }
 
 /// The status of each answer, and the field of an invalid call.
-fn statuses(answers: &[Value]) -> String {
+pub(super) fn statuses(answers: &[Value]) -> String {
     let words = answers.iter().map(|answer| {
         let status = answer.get("code").unwrap_or(&answer["status"]).as_str().unwrap();
         answer["field"].as_str().map_or(status.to_owned(), |field| format!("{status}:{field}"))
@@ -158,12 +158,14 @@ fn a_batch_needs_a_token_and_each_call_its_role() {
     ];
     http.expect(&format!("POST /v1/batch {}", json!({ "calls": calls })), 401, "unauthenticated");
     let calls = calls.map(|call| call.to_string());
+    let short = [json!(["hold", "c", "ada", ["SNK", 1]]).to_string()];
     for is_chunked in [false, true] {
         let statuses_for = |role, calls| {
             let header = format!("Authorization: Bearer {}\r\n", token_of(role).reveal());
             statuses(&answers_to(&server, &header, calls, is_chunked))
         };
         assert_eq!(statuses_for("issue", &calls[..1]), "forbidden");
+        assert_eq!(statuses_for("issue", &short), "forbidden");
         assert_eq!(statuses_for("issue", &calls), "forbidden unknown_sale forbidden");
         assert_eq!(statuses_for("buy", &calls), "reserved forbidden forbidden");
     }

@@ -19,6 +19,7 @@ mod names;
 mod openapi;
 mod orders;
 mod shop;
+mod short_calls;
 mod true_answers;
 
 use sluice_client::new_reservation_id;

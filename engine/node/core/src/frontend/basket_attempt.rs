@@ -17,6 +17,8 @@ pub(super) struct BasketAttempt {
     /// All tickets of a purchase. Empty for other requests.
     pub(super) tickets: Vec<Ticket>,
     pub(super) picks: Vec<TicketPick>,
+    /// The applied index at which its refusal has lacked only the ReadIndex.
+    pub(super) unconfirmed_at: Option<u64>,
 }
 
 /// The ticket that a purchase uses for one of its products.
@@ -46,6 +48,8 @@ impl BasketAttempt {
         self.tickets.clear();
         self.picks.clear();
         self.deals.clear();
+        self.cart = None;
+        self.unconfirmed_at = None;
     }
 
     /// The checks in one sale so far. They start as those of `whole`.

@@ -24,6 +24,9 @@ use crate::ledger::outcome::{Refusal, ToAnswer};
 /// The number of product gates that a net thread finds without a hash.
 const CACHED_GATES: usize = 256;
 
+/// In a cluster, each refused basket keeps its attempt while it waits for the ReadIndex.
+const SPARE_ATTEMPTS_MAX: usize = 512;
+
 /// What a net thread has read about one product.
 #[derive(Debug)]
 struct SeenProduct {
@@ -60,9 +63,22 @@ pub(super) struct BasketScratch {
     pub(super) tokens: LentTokens,
     /// If single items have caused the last refusal, the answer to each item.
     pub(super) refusals: Vec<Answer>,
+    #[expect(clippy::vec_box, reason = "the boxes are what is reused")]
+    spare_attempts: Vec<Box<BasketAttempt>>,
 }
 
 impl BasketScratch {
+    pub(super) fn empty_attempt(&mut self) -> Box<BasketAttempt> {
+        self.spare_attempts.pop().unwrap_or_default()
+    }
+
+    pub(super) fn recycle(&mut self, mut attempt: Box<BasketAttempt>) {
+        if self.spare_attempts.len() < SPARE_ATTEMPTS_MAX {
+            attempt.clear();
+            self.spare_attempts.push(attempt);
+        }
+    }
+
     /// The slot of a product that a recent basket had.
     pub(super) fn cached_slot(&self, product: u64) -> Option<u32> {
         let (cached, gate) = self.gates.get(product as usize % CACHED_GATES)?.as_ref()?;
@@ -391,6 +407,7 @@ impl BasketDecision<'_> {
     /// The decision about a basket of which the rule has refused an item in the published view.
     fn decide_refused(&mut self) -> ReserveDecision {
         if !self.context.is_confirmed {
+            self.basket.unconfirmed_at = Some(self.context.applied.index);
             return ReserveDecision::Defer;
         }
         if self.whole.is_retry {

@@ -90,7 +90,6 @@ impl Frontend {
         let commands: Vec<_> =
             items.iter().map(|item| parts(item).0.to_command(operation)).collect();
         let mut start = 0;
-        let mut spare = None;
         while start < commands.len() {
             let (len, invalid) = Line::check_run(&commands, start, &texts, applied);
             let run = &commands[start..][..len];
@@ -104,8 +103,7 @@ impl Frontend {
                 self.pending_frames[key as usize].set_answers(item_index, len, answer);
                 continue;
             }
-            let mut basket: Box<BasketAttempt> = spare.take().unwrap_or_default();
-            basket.clear();
+            let mut basket = self.basket_scratch.empty_attempt();
             if operation == Operation::HoldPurchaseWithTicket {
                 let own = &items[item_index.into()..start];
                 basket.tickets.extend(own.iter().filter_map(|item| parts(item).1));
@@ -124,8 +122,9 @@ impl Frontend {
                 arrival: (applied.index, now.mono_ms),
             };
             if self.try_basket(&mut request, &mut routed, is_confirmed, now) {
-                spare = request.basket;
-            } else if self.deferred_items < self.limits.deferred_max {
+                continue;
+            }
+            if self.deferred_items < self.limits.deferred_max {
                 self.counts.deferred += len as u64;
                 self.defer(request);
             } else {
@@ -165,6 +164,9 @@ impl Frontend {
         let frame = *frame as usize;
         // With a fresh index, the state of a product is rarely newer.
         let applied = self.published.applied();
+        if !is_confirmed && basket.unconfirmed_at == Some(applied.index) {
+            return false;
+        }
         for (nth, item) in (*item_index..).zip(&mut basket.items) {
             if let name @ [_, ..] = self.pending_frames[frame].texts.get(nth).product {
                 item.reserve.product = self.number_of(name);
@@ -187,6 +189,7 @@ impl Frontend {
         for nth in &basket.deals {
             self.pending_frames[frame].deals.push(*item_index + nth);
         }
+        self.basket_scratch.recycle(request.basket.take().expect("the request is a basket"));
         true
     }
 

@@ -37,17 +37,52 @@ pub(crate) struct ArgumentError {
     pub(crate) why: String,
 }
 
-/// Reads a whole input. A rule about several of its fields names the wrong one, as `field: why`.
+impl ArgumentError {
+    #[cold]
+    pub(crate) fn new(field: &str, why: impl Into<String>) -> Self {
+        Self { field: field.to_owned(), why: why.into() }
+    }
+
+    /// A rule about several fields of an input names the wrong one, as `field: why`.
+    pub(super) fn of_rule(text: &str) -> Self {
+        let (field, why) = text.split_once(": ").unwrap_or(("", text));
+        Self::new(field, why)
+    }
+}
+
+/// Reads a whole input.
 #[inline]
 pub(crate) fn read_input<'a, T: Deserialize<'a>>(
     arguments: &'a Argument<'a>,
 ) -> Result<T, ArgumentError> {
-    T::deserialize(arguments).map_err(|error| match error.why.split_once(": ") {
-        Some((field, why)) if error.field.is_empty() => {
-            ArgumentError { field: field.to_owned(), why: why.to_owned() }
-        }
-        _ => error,
+    T::deserialize(arguments).map_err(|error| {
+        if error.field.is_empty() { ArgumentError::of_rule(&error.why) } else { error }
     })
+}
+
+/// Reads the value of one field.
+#[inline]
+pub(super) fn read_field<'a, T: Deserialize<'a>>(
+    name: &str,
+    value: &'a Argument<'a>,
+) -> Result<T, ArgumentError> {
+    T::deserialize(value).map_err(|error| ArgumentError::new(name, error.why))
+}
+
+/// Reads the end of a short call: nothing, or an object with some of the allowed fields.
+#[inline]
+pub(super) fn read_options<'a>(
+    rest: &'a [Argument<'a>],
+    allowed: &[&str],
+) -> Result<&'a [(&'a str, Argument<'a>)], ArgumentError> {
+    match rest {
+        [] | [Argument::Missing] => Ok(&[]),
+        [Argument::Object(options)] => {
+            check_names(options.iter().map(|(name, _)| *name), allowed)?;
+            Ok(options)
+        }
+        _ => Err(ArgumentError::new("options", "must be one object at the end of the call")),
+    }
 }
 
 /// Checks that a request has only the allowed fields.
@@ -232,8 +267,11 @@ impl<'de> Visitor<'de> for ArgumentVisitor {
     }
 
     fn visit_seq<A: SeqAccess<'de>>(self, mut list: A) -> Result<Self::Value, A::Error> {
-        let values = std::iter::from_fn(|| list.next_element().transpose());
-        values.collect::<Result<_, _>>().map(Argument::List)
+        let mut values = Vec::with_capacity(6);
+        while let Some(value) = list.next_element()? {
+            values.push(value);
+        }
+        Ok(Argument::List(values))
     }
 
     fn visit_map<A: MapAccess<'de>>(self, mut object: A) -> Result<Self::Value, A::Error> {

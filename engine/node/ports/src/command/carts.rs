@@ -16,6 +16,7 @@ use sluice_protocol::operation::RequestItems;
 use sluice_protocol::report::{ReportStatus, refusal};
 use sluice_protocol::text::TextFields;
 
+use super::arguments::{Argument, ArgumentError, read_field, read_options};
 use super::customers::KeysValue;
 use super::direct::AnswerTexts;
 use super::reply::{AdapterReply, AdapterResult, BatchReply, HeldBasket, HeldCart, ReplyView};
@@ -24,6 +25,9 @@ use super::values::{
     CartTickets, CartValue, CountValue, FlagValue, IdValue, InputValue, ListValue, NoteBase64Value,
     NoteValue, ProductValue, StampValue, TicketsValue, TraceValue, UserValue,
 };
+
+const SHORT_HOLD_OPTIONS: [&str; 8] =
+    ["ticket", "note", "note_base64", "keys", "revision", "hold_ms", "deals", "traceparent"];
 
 /// All items of a cart.
 #[derive(Clone, Debug, PartialEq, Eq, Deserialize, JsonSchema)]
@@ -60,7 +64,7 @@ struct HoldCartFields {
     /// All items of the cart. Without any, its hold ends.
     #[serde(deserialize_with = "present")]
     items: ListValue<HeldLineInput, 0, BASKET_LINES_MAX>,
-    /// The products whose items ask for the deal in a Redis command.
+    /// The products whose items ask for the deal in a Redis command or a short call.
     #[schemars(skip)]
     deals: ListValue<ProductValue, 0, BASKET_LINES_MAX>,
     /// A number that your shop raises with each edit. A request with a lower one changes nothing.
@@ -165,6 +169,42 @@ impl HoldCartInput {
         .ok()
     }
 
+    /// Reads the elements of a short call after `"hold"`.
+    pub(crate) fn from_short_call(call: &[Argument<'_>]) -> Result<Box<Self>, ArgumentError> {
+        let [cart, user, items, rest @ ..] = call else {
+            return Err(ArgumentError::new("call", "must have a cart, a user and items"));
+        };
+        let mut fields = HoldCartFields {
+            cart: read_field("cart", cart)?,
+            user: read_field("user", user)?,
+            items: ListValue(read_pairs(items)?),
+            deals: ListValue(Vec::new()),
+            revision: None,
+            sent_us: None,
+            last: None,
+            ticket: None,
+            hold_ms: None,
+            note: None,
+            note_base64: None,
+            keys: None,
+            one_purchase: Some(FlagValue(true)),
+            traceparent: TraceValue(None),
+        };
+        for (name, value) in read_options(rest, &SHORT_HOLD_OPTIONS)? {
+            match *name {
+                "ticket" => fields.ticket = read_field(name, value)?,
+                "note" => fields.note = read_field(name, value)?,
+                "note_base64" => fields.note_base64 = read_field(name, value)?,
+                "keys" => fields.keys = read_field(name, value)?,
+                "revision" => fields.revision = read_field(name, value)?,
+                "hold_ms" => fields.hold_ms = read_field(name, value)?,
+                "deals" => fields.deals = read_field(name, value)?,
+                _ => fields.traceparent = value.into(),
+            }
+        }
+        Self::try_from(fields).map(Box::new).map_err(ArgumentError::of_rule)
+    }
+
     pub(super) async fn send(&self, client: &Client) -> AdapterResult {
         if let Some([first, second]) = self.conflict {
             let detail = format!("send either {first} or {second}, but not both");
@@ -200,11 +240,12 @@ impl HoldCartInput {
                 revision,
                 reference,
                 items,
-                turn_ends_ms: None,
+                turn_ends_ms,
                 ..
             }) => {
                 let hold = HeldBasket { sequence, deadline_ms, repeated };
-                let cart = HeldCart { hold, order, version, revision, reference, items };
+                let cart =
+                    HeldCart { hold, order, version, revision, reference, turn_ends_ms, items };
                 BatchReply::Cart(Box::new(cart))
             }
             Ok(CartResult { outcome: CartOutcome::BadTicket { .. }, .. })
@@ -334,6 +375,24 @@ impl From<ConfirmCartFields> for ConfirmCartInput {
     }
 }
 
+fn read_pairs(items: &Argument<'_>) -> Result<Vec<HeldLineInput>, ArgumentError> {
+    if let Argument::List(values) = items
+        && let (pairs, []) = values.as_chunks::<2>()
+        && pairs.len() <= BASKET_LINES_MAX
+    {
+        let mut lines = Vec::with_capacity(pairs.len());
+        for [product, quantity] in pairs {
+            let product = read_field("product", product)?;
+            let quantity = read_field("quantity", quantity)?;
+            lines.push(HeldLineInput { product, quantity, deal: None });
+        }
+        return Ok(lines);
+    }
+    let why = format!("must list up to {BASKET_LINES_MAX} products, each followed by its quantity");
+    Err(ArgumentError::new("items", why))
+}
+
+#[inline]
 fn to_cart(
     name: CartValue,
     user: UserValue,

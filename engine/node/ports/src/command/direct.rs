@@ -19,6 +19,7 @@ use super::basket::NewBasketInput;
 use super::carts::{ConfirmCartInput, HoldCartInput};
 use super::customers::KeysValue;
 use super::payments::{PayingInput, SettleInput};
+use super::refusal_texts::RefusalTexts;
 use super::reply::{AdapterReply, AdapterResult, BatchReply};
 use super::reservations::{CancelInput, ConfirmInput};
 use super::reserve::ReserveInput;
@@ -145,6 +146,7 @@ impl DirectCommand<'_> {
         self,
         answers: &[Answer],
         texts: AnswerTexts<'_>,
+        refusals: &mut RefusalTexts,
     ) -> CommandProgress {
         let status = answers[0].status();
         if matches!(status, Some(Status::Busy | Status::Full | Status::NotLeader)) {
@@ -156,7 +158,7 @@ impl DirectCommand<'_> {
         if answers[0].is_paused() {
             return CommandProgress::NeedsRead(answers.into());
         }
-        match self.reply_without_read(answers, texts) {
+        match self.reply_without_read(answers, texts, refusals) {
             Some(reply) if answers[0].is_forgotten_early() => CommandProgress::Answered(
                 BatchReply::Other(AdapterReply::from(reply).forgotten_early()),
             ),
@@ -190,14 +192,21 @@ impl DirectCommand<'_> {
     }
 
     #[inline]
-    fn reply_without_read(self, answers: &[Answer], texts: AnswerTexts<'_>) -> Option<BatchReply> {
+    fn reply_without_read(
+        self,
+        answers: &[Answer],
+        texts: AnswerTexts<'_>,
+        refusals: &mut RefusalTexts,
+    ) -> Option<BatchReply> {
         match self {
             Self::Reserve(it) => {
                 let reply = BatchReply::from(outcome(it.id(), answers[0]));
                 reply.incomplete_report().is_none().then_some(reply)
             }
             Self::Basket(it) => it.reply_without_read(answers),
-            Self::HoldCart(it) => it.reply_without_read(answers, texts),
+            Self::HoldCart(it) => {
+                refusals.reply_to(&it.cart, answers, || it.reply_without_read(answers, texts))
+            }
             Self::ConfirmCart(it) => it.reply_without_read(answers),
             Self::Settle(_) => Some(SettleInput::reply_to(&answers[0], texts.get(0))),
             Self::AnnouncePayment(_) => Some(BatchReply::Other(PayingInput::reply_to(&answers[0]))),

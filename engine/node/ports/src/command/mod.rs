@@ -17,6 +17,7 @@
 //! - `values`: the types of the fields in inputs; `rules`: the forms that they accept
 //! - `number_pattern`: a range of numbers as a regular expression
 //! - `arguments`: the unchecked values of a request, from which serde fills an input
+//! - `refusal_texts`: formats equal refusals once
 //! - `reply`: a reply, and the replies to errors of the client
 
 mod arguments;
@@ -42,6 +43,7 @@ mod payments;
 mod pools;
 mod products;
 mod receipt;
+mod refusal_texts;
 mod replacements;
 mod reply;
 mod reply_shapes;
@@ -65,6 +67,8 @@ pub(crate) use self::group_reader::GroupReader;
 pub(crate) use self::groups::StreamInput;
 pub(crate) use self::number_pattern::number_pattern;
 pub(crate) use self::payments::SettleInput;
+pub(crate) use self::refusal_texts::RefusalTexts;
+pub use self::refusal_texts::SharedRefusal;
 pub(crate) use self::reply::SOLD_MESSAGE;
 pub use self::reply::{AdapterReply, BatchReply, HeldBasket, HeldCart};
 pub(crate) use self::reply_shapes::RESERVATION;

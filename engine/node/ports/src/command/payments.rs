@@ -10,6 +10,7 @@ use sluice_protocol::outcome::Outcome;
 use sluice_protocol::payment::{PayingItem, SettleItem};
 use sluice_protocol::text::TextFields;
 
+use super::arguments::{Argument, ArgumentError, read_field, read_options};
 use super::checkout::{ItemInput, ItemsValue};
 use super::customers::KeysValue;
 use super::reply::{AdapterReply, AdapterResult, BatchReply};
@@ -93,6 +94,27 @@ impl SettleInput {
             anew: None,
             traceparent: TraceValue(None),
         })
+    }
+
+    /// Reads the elements of a short call after `"settle"`.
+    pub(crate) fn from_short_call(call: &[Argument<'_>]) -> Result<Self, ArgumentError> {
+        let [reference, payment, rest @ ..] = call else {
+            return Err(ArgumentError::new("call", "must have a reference and a payment"));
+        };
+        let mut input = Self {
+            reference: read_field("reference", reference)?,
+            payment: read_field("payment", payment)?,
+            keys: None,
+            anew: None,
+            traceparent: TraceValue(None),
+        };
+        for (name, value) in read_options(rest, &["keys", "traceparent"])? {
+            match *name {
+                "keys" => input.keys = read_field(name, value)?,
+                _ => input.traceparent = value.into(),
+            }
+        }
+        Ok(input)
     }
 
     pub(super) async fn send(&self, client: &Client) -> AdapterResult {

@@ -1,7 +1,7 @@
 //! The reply to a command, and the replies to errors of the client.
 
 use std::fmt::Display;
-use std::sync::LazyLock;
+use std::sync::{Arc, LazyLock};
 
 use serde::Serialize;
 use sluice_client::passed_on::ReserveResult;
@@ -27,6 +27,8 @@ use sluice_protocol::outcome::Outcome;
 use sluice_protocol::report::{Report, ReportStatus, refusal, success};
 use sluice_protocol::{Answer, FrameKind, RefusedField};
 use sluice_support::PurchaseExplanation;
+
+use super::refusal_texts::SharedRefusal;
 
 /// The `message` of [`BatchReply::Sold`].
 pub(crate) static SOLD_MESSAGE: LazyLock<String> = LazyLock::new(|| {
@@ -66,6 +68,8 @@ pub enum BatchReply {
         /// The id of the order.
         order: Box<str>,
     },
+    /// A frequent refusal of a cart.
+    Refused(Arc<SharedRefusal>),
     /// Any other reply.
     Other(AdapterReply),
 }
@@ -86,6 +90,7 @@ pub struct HeldCart {
     pub(crate) version: u16,
     pub(crate) revision: u64,
     pub(crate) reference: Option<Reference>,
+    pub(crate) turn_ends_ms: Option<u64>,
     /// Empty unless it is a purchase.
     pub(crate) items: Vec<ShownItem>,
 }
@@ -118,6 +123,7 @@ impl BatchReply {
             | Self::Cart(_)
             | Self::Confirmed { .. }
             | Self::Sold { .. }
+            | Self::Refused(_)
             | Self::Other(_) => None,
         }
     }
@@ -234,7 +240,7 @@ impl From<BatchReply> for AdapterReply {
                 let reference = cart.reference.map(|reference| reference.to_string());
                 let items =
                     (!cart.items.is_empty()).then(|| cart.items.iter().map(item_report).collect());
-                let held = Report { reference, items, ..held };
+                let held = Report { reference, items, turn_ends_ms: cart.turn_ends_ms, ..held };
                 held.version(cart.version).revision(cart.revision).into()
             }
             BatchReply::Sold { sequence, repeated, order } => {
@@ -244,6 +250,7 @@ impl From<BatchReply> for AdapterReply {
             BatchReply::Confirmed { sequence } => {
                 success(ReportStatus::Confirmed).sequence(sequence).repeated(false).into()
             }
+            BatchReply::Refused(refusal) => refusal.reply.clone(),
             BatchReply::Other(reply) => reply,
         }
     }

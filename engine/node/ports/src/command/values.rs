@@ -249,6 +249,13 @@ impl<T: InputValue> InputValue for Option<T> {
 #[derive(Clone, Copy, Debug, PartialEq, Eq)]
 pub(crate) struct TraceValue(pub(crate) Option<TraceParent>);
 
+impl From<&Argument<'_>> for TraceValue {
+    fn from(argument: &Argument<'_>) -> Self {
+        let Argument::Text(text) = argument else { return Self(None) };
+        Self(TraceParent::from_header(text.as_bytes()))
+    }
+}
+
 impl<'de> Deserialize<'de> for TraceValue {
     fn deserialize<D: Deserializer<'de>>(deserializer: D) -> Result<Self, D::Error> {
         Ok(Self(Option::<&[u8]>::deserialize(deserializer)?.and_then(TraceParent::from_header)))

@@ -19,10 +19,11 @@ use sluice_client::ReservationId;
 use sluice_protocol::report::{ReportStatus, StatusClass, success};
 
 use super::frequent_replies::{FREQUENT_REPLY_BYTES, write_frequent_reply};
-use super::problem::{HttpProblem, problem_of};
+use super::problem::{HttpProblem, frequent_conflict, problem_of};
 use super::released_carts::HttpCaller;
 use super::request::parse_body;
 use super::routes::{HttpRoute, ROUTES, TRACE_HEADER};
+use super::short_calls::{ShortAnswers, parse_short_call, read_short_call};
 use crate::command::{
     AdapterCommand, AdapterReply, Argument, ArgumentError, BatchReply, CommandSubject, check_names,
 };
@@ -31,6 +32,9 @@ pub(super) const BATCH_PATH: &str = "/v1/batch";
 
 /// The most calls in a batch. A net thread parses them without a pause.
 pub(super) const CALLS_MAX: usize = 256;
+
+/// Few calls are shorter.
+const USUAL_CALL_BYTES: usize = 64;
 
 /// The field of a call that names its operation.
 pub(super) const CALL_FIELD: &str = "call";
@@ -83,6 +87,9 @@ pub(super) struct CallBatch {
     caller: HttpCaller,
     call_count: usize,
     commands: Vec<AdapterCommand>,
+    /// For each command, its index among all calls if it is a short call.
+    short_indexes: Vec<Option<usize>>,
+    short_answers: ShortAnswers,
     /// The invalid calls, each with the number of the commands before it.
     problems: VecDeque<(usize, HttpProblem)>,
     group: Range<usize>,
@@ -101,26 +108,75 @@ struct BatchBody<'a> {
 
 impl CallBatch {
     pub(super) fn parse(body: &str) -> Result<Self, HttpProblem> {
-        let calls = split(body)?;
-        let mut batch = Self {
-            caller: HttpCaller::Other,
-            call_count: calls.len(),
-            commands: Vec::with_capacity(calls.len()),
-            problems: VecDeque::new(),
-            group: 0..0,
-            body: String::with_capacity(FREQUENT_REPLY_BYTES * calls.len() + 32),
-            unanswered: 0,
-            outage: None,
-        };
-        batch.body.push_str(r#"{"status":"done","answers":["#);
-        for call in calls {
-            match parse_call(call.get()) {
-                Ok(command) => batch.commands.push(command),
-                Err(problem) => batch.problems.push_back((batch.commands.len(), problem)),
+        let mut batch = match Self::parse_usual(body) {
+            Some(batch) => batch,
+            None => {
+                let mut batch = Self::for_body(body);
+                for call in split(body)? {
+                    batch.add_first_call(call.get()).expect("the call is JSON");
+                }
+                batch
             }
-        }
+        };
+        batch.body.reserve(FREQUENT_REPLY_BYTES * batch.call_count + 32);
+        batch.body.push_str(r#"{"status":"done","answers":["#);
         batch.start_group();
         Ok(batch)
+    }
+
+    fn for_body(body: &str) -> Self {
+        let calls = body.len().div_ceil(USUAL_CALL_BYTES).min(CALLS_MAX);
+        Self {
+            caller: HttpCaller::Other,
+            call_count: 0,
+            commands: Vec::with_capacity(calls),
+            short_indexes: Vec::with_capacity(calls),
+            short_answers: ShortAnswers::default(),
+            problems: VecDeque::new(),
+            group: 0..0,
+            body: String::new(),
+            unanswered: 0,
+            outage: None,
+        }
+    }
+
+    /// Reads a body without blanks around its list in one pass. After `None`, [`split`] reads it,
+    /// or says what is wrong.
+    fn parse_usual(body: &str) -> Option<Self> {
+        let mut rest = body.strip_prefix(r#"{"calls":["#)?.strip_suffix("]}")?;
+        let mut batch = Self::for_body(body);
+        while batch.call_count < CALLS_MAX {
+            match batch.add_first_call(rest)? {
+                "" => return Some(batch),
+                later => rest = later.strip_prefix(',')?,
+            }
+        }
+        None
+    }
+
+    /// Returns the text after the call. `None` unless the text starts with a value of JSON.
+    fn add_first_call<'a>(&mut self, text: &'a str) -> Option<&'a str> {
+        let (command, is_short, rest) = match first_value::<Argument<'_>>(text) {
+            Some((Argument::List(call), rest)) => {
+                (read_short_call(&call).map_err(HttpProblem::from), true, rest)
+            }
+            Some((Argument::Object(call), rest)) => {
+                (read_command(call).map_err(HttpProblem::from), false, rest)
+            }
+            _ => {
+                let (call, rest) = first_value::<&RawValue>(text)?;
+                (parse_unusual_call(call.get()), call.get().starts_with('['), rest)
+            }
+        };
+        match command {
+            Ok(command) => {
+                self.commands.push(command);
+                self.short_indexes.push(is_short.then_some(self.call_count));
+            }
+            Err(problem) => self.problems.push_back((self.commands.len(), problem)),
+        }
+        self.call_count += 1;
+        Some(rest)
     }
 
     pub(super) fn sent_by(self, caller: HttpCaller) -> Self {
@@ -170,7 +226,10 @@ impl CallBatch {
             {
                 self.count_unanswered(reply);
             }
-            write_reply(reply, &self.commands[index], &mut self.body);
+            match self.short_indexes[index] {
+                Some(call) => self.short_answers.write(reply, call, &mut self.body),
+                None => write_reply(reply, &self.commands[index], &mut self.body),
+            }
             self.body.push(',');
         }
     }
@@ -233,14 +292,22 @@ fn split(body: &str) -> Result<Vec<&RawValue>, HttpProblem> {
     Ok(calls)
 }
 
-fn parse_call(text: &str) -> Result<AdapterCommand, HttpProblem> {
+/// The value at the start of a text, and the text after it.
+fn first_value<'a, T: Deserialize<'a>>(text: &'a str) -> Option<(T, &'a str)> {
+    let mut values = serde_json::Deserializer::from_str(text).into_iter::<T>();
+    let value = values.next()?.ok()?;
+    Some((value, &text[values.byte_offset()..]))
+}
+
+/// Reads a call in which a string has an escape, or a field is repeated.
+fn parse_unusual_call(text: &str) -> Result<AdapterCommand, HttpProblem> {
+    if text.starts_with('[') {
+        return parse_short_call(text);
+    }
     if !text.starts_with('{') {
-        return Err(HttpProblem::invalid(StatusCode::BAD_REQUEST, "a call must be a JSON object"));
+        let detail = "a call must be an object or an array";
+        return Err(HttpProblem::invalid(StatusCode::BAD_REQUEST, detail));
     }
-    if let Ok(Argument::Object(fields)) = serde_json::from_str(text) {
-        return Ok(read_command(fields)?);
-    }
-    // A string has an escape, or a field is repeated.
     let object = parse_body(text.as_bytes())?;
     let fields = object.iter().map(|(name, value): (_, &Json)| (name.as_str(), value.into()));
     Ok(read_command(fields.collect())?)
@@ -284,6 +351,9 @@ fn ids_of(command: &AdapterCommand) -> [Option<ReservationId>; 2] {
 fn write_reply(reply: BatchReply, command: &AdapterCommand, body: &mut String) {
     if write_frequent_reply(&reply, body) {
         return;
+    }
+    if let Some(document) = frequent_conflict(&reply) {
+        return body.push_str(document);
     }
     let reply = AdapterReply::from(reply);
     if reply.report.is_success {

@@ -1,10 +1,8 @@
 //! Writes the replies that nearly each purchase gets, with the bytes of their reports but without
 //! building these.
 
-use std::fmt::Write;
-
-use sluice_client::ReserveOutcome;
 use sluice_client::shop::ShownItem;
+use sluice_client::{Reference, ReserveOutcome};
 
 use crate::command::{BatchReply, SOLD_MESSAGE};
 
@@ -19,14 +17,15 @@ pub(super) fn write_frequent_reply(reply: &BatchReply, body: &mut String) -> boo
             sequence, deadline_ms, repeated, ..
         }) => write_start("reserved", sequence, Some(deadline_ms), repeated, body),
         BatchReply::Confirmed { sequence } => write_start("confirmed", sequence, None, false, body),
-        BatchReply::Cart(ref cart) => {
+        BatchReply::Cart(ref cart) if cart.turn_ends_ms.is_none() => {
             let Some(order) = cart.order.text().filter(|it| is_plain(it)) else { return false };
             let hold = cart.hold;
             write_start("reserved", hold.sequence, Some(hold.deadline_ms), hold.repeated, body);
             body.extend([r#","order":""#, order, r#"","version":"#, digits.format(cart.version)]);
             body.extend([r#","revision":""#, digits.format(cart.revision), "\""]);
             if let Some(reference) = cart.reference {
-                write!(body, r#","reference":"{reference}""#).expect("a string takes any text");
+                let mut text = [0; Reference::TEXT_LEN];
+                body.extend([r#","reference":""#, reference.write_text(&mut text), "\""]);
             }
             if !cart.items.is_empty() {
                 body.push_str(r#","items":"#);
@@ -51,8 +50,7 @@ pub(crate) fn write_items(items: &[ShownItem], json: &mut String) {
         json.push_str(if nth == 0 { r#"{"product":"# } else { r#",{"product":"# });
         match item.product.text() {
             None => json.extend(["\"", digits.format(item.product.id().0), "\""]),
-            Some(name) if is_plain(name) => json.extend(["\"", name, "\""]),
-            Some(name) => json.push_str(&sluice_json::port::to_string(&name)),
+            Some(name) => write_string(name, json),
         }
         json.extend([r#","quantity":"#, digits.format(item.quantity)]);
         if let Some(round) = &item.round {
@@ -81,6 +79,16 @@ fn write_start(
         body.extend([r#"","deadline_ms":""#, digits.format(deadline_ms)]);
     }
     body.extend([r#"","repeated":"#, if repeated { "true" } else { "false" }]);
+}
+
+pub(super) fn write_string(text: &str, json: &mut String) {
+    if is_plain(text) {
+        json.push('"');
+        json.push_str(text);
+        json.push('"');
+    } else {
+        json.push_str(&sluice_json::port::to_string(&text));
+    }
 }
 
 /// Whether JSON has this text without an escape.

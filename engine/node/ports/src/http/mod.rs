@@ -5,7 +5,8 @@
 //! - `tunnel`: passes all other requests to hyper
 //! - `handler`: answers one request; `event_stream`: the body with server-sent events
 //! - `openapi`: generates `/openapi.json` from the routes
-//! - `batch`: many calls in one request; `frequent_replies`: the replies that need no report
+//! - `batch`: many calls in one request; `short_calls`: those that are arrays
+//! - `frequent_replies`: the replies that need no report
 //! - `request`: converts a request to its command
 //! - `leader_hint`: the header that says which node leads
 //! - `lookup_csv`: a page of reservations as CSV
@@ -33,6 +34,7 @@ mod request;
 mod routes;
 mod schema;
 mod session;
+mod short_calls;
 mod text_forms;
 mod timed_stream;
 mod tunnel;

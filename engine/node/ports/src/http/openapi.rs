@@ -109,7 +109,9 @@ fn operation(route: &HttpRoute, report: &Json) -> Json {
 fn batch_operation(report: &Json) -> Json {
     let call = format!(
         "An object. `{CALL_FIELD}` is the id of an operation with `{BATCHED_MARK}`. The other \
-         fields are those of its path and its body, `id` for `{ID_HEADER}`, and `traceparent`."
+         fields are those of its path and its body, `id` for `{ID_HEADER}`, and `traceparent`. \
+         Or a short call: `[\"hold\", cart, user, [product, quantity, ...], options]` or \
+         `[\"settle\", reference, payment, options]`."
     );
     let calls = json!({ "type": "array", "maxItems": CALLS_MAX, "items": { "description": call } });
     let request = json!({
@@ -118,7 +120,9 @@ fn batch_operation(report: &Json) -> Json {
         "required": ["calls"],
         "additionalProperties": false,
     });
-    let answer = "The body that the route of the call would send. A problem has a `code`.";
+    let answer = "The body that the route of the call would send. A problem has a `code`. \
+        A short call can also get an array that starts with `held` or `sold`, or the index of an \
+        equal refusal.";
     let answers = json!({ "type": "array", "items": { "description": answer } });
     let response = json!({
         "type": "object",

@@ -12,7 +12,7 @@ use sluice_json::unmet::explanation;
 use sluice_protocol::report::{ReportStatus, StatusClass, refusal};
 
 use super::text_forms::{query_part, segment};
-use crate::command::{AdapterCommand, AdapterReply, ArgumentError};
+use crate::command::{AdapterCommand, AdapterReply, ArgumentError, BatchReply, SharedRefusal};
 
 /// The media types of responses.
 pub(super) const JSON: &str = "application/json";
@@ -127,6 +127,19 @@ pub(super) fn problem_of(reply: AdapterReply, command: &AdapterCommand) -> HttpP
     let key_kind = problem.reply.report.key_name.as_deref();
     problem.lookup = is_at_limit.then(|| lookup_target(command, key_kind)).flatten();
     problem
+}
+
+/// The document of this refusal, without `lookup`.
+pub(super) fn shared_document(refusal: &SharedRefusal) -> &str {
+    refusal.problem_document.get_or_init(|| HttpProblem::from(refusal.reply.clone()).into_body())
+}
+
+/// The whole document of a reply with the status 409, if other requests get the same.
+pub(super) fn frequent_conflict(reply: &BatchReply) -> Option<&str> {
+    let BatchReply::Refused(refusal) = reply else { return None };
+    let status = refusal.reply.report.status;
+    let is_whole = status.class() == StatusClass::Decided && status != ReportStatus::LimitReached;
+    is_whole.then(|| shared_document(refusal))
 }
 
 /// Creates a response with the status 200 that no cache may store.

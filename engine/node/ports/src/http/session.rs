@@ -14,7 +14,7 @@ use super::frequent_replies::{FREQUENT_REPLY_BYTES, write_frequent_reply};
 use super::handler::bearer_token;
 use super::hot_request::{self, HotContent, HotMiss};
 use super::leader_hint::{LEADER_HEADER, leader_hint};
-use super::problem::{HttpProblem, JSON, PROBLEM_JSON, problem_of};
+use super::problem::{HttpProblem, JSON, PROBLEM_JSON, frequent_conflict, problem_of};
 use super::tunnel::HyperTunnel;
 use crate::command::{AdapterCommand, AdapterReply, BatchReply};
 use crate::link::PortLink;
@@ -173,6 +173,9 @@ impl PortSession for HttpSession<'_> {
             }
         };
         let reply = replies.next().expect("each command has a reply");
+        if let Some(document) = frequent_conflict(&reply) {
+            return self.respond(StatusCode::CONFLICT, None, document);
+        }
         let mut body = String::with_capacity(FREQUENT_REPLY_BYTES);
         if write_frequent_reply(&reply, &mut body) {
             return self.respond(StatusCode::OK, None, &body);

@@ -13,7 +13,9 @@ use sluice_protocol::Answer;
 
 use super::frames::{PortFrontend, SharedFrames};
 use super::tls_records::TlsRecords;
-use crate::command::{AdapterCommand, AnswerTexts, BatchReply, CommandProgress, ForwardedBatch};
+use crate::command::{
+    AdapterCommand, AnswerTexts, BatchReply, CommandProgress, ForwardedBatch, RefusalTexts,
+};
 use crate::link::{AdapterPort, ConnectionSlot, PortLink};
 use crate::session::{PortSession, SessionInput, SessionNeed};
 
@@ -35,6 +37,7 @@ pub(super) struct PortContext<'a> {
     pub(super) link: &'a PortLink,
     pub(super) now: Instant,
     pub(super) frames: SharedFrames,
+    pub(super) refusals: RefusalTexts,
     /// For each adapter thread, the batches of this turn.
     pub(super) forwarded: Vec<Vec<ForwardedBatch>>,
     /// The waiting input and the unread replies of all connections, in bytes.
@@ -175,7 +178,7 @@ impl<'a> PortConnection<'a> {
     ) {
         let (_, commands) = self.session.batch().expect("a batch waits for all its answers");
         let command = commands[index].direct().expect("only a direct command has items");
-        self.progress[index] = command.progress_after(answers, texts);
+        self.progress[index] = command.progress_after(answers, texts, &mut context.refusals);
         self.unanswered -= 1;
         if self.unanswered > 0 {
             return;

@@ -25,7 +25,7 @@ use self::connection::{PortConnection, PortContext};
 pub use self::frames::PortFrontend;
 use self::frames::SharedFrames;
 pub use self::tls_records::TlsRecords;
-use crate::command::AnswerTexts;
+use crate::command::{AnswerTexts, RefusalTexts};
 use crate::http::HttpSession;
 use crate::link::{AdapterPort, ConnectionSlot, PortLink, PortMessage, PortSocket};
 use crate::redis::session::RedisSession;
@@ -76,6 +76,7 @@ impl<'a> PortLoop<'a> {
             link,
             now,
             frames: SharedFrames::default(),
+            refusals: RefusalTexts::default(),
             forwarded: link.workers.iter().map(|_| Vec::new()).collect(),
             input_bytes: 0,
             unread_bytes: 0,

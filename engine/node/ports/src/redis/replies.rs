@@ -2,8 +2,6 @@
 //!
 //! The reply to a command `SLUICE.*` is the same in RESP2 and RESP3: an array of strings.
 
-use std::io::Write;
-
 use serde::Serialize;
 use sluice_client::{Reference, ReserveOutcome};
 use sluice_json::unmet;
@@ -12,7 +10,7 @@ use sluice_protocol::report::{ReportStatus, StatusClass};
 
 use super::array::write_array;
 use super::encoder::RespEncoder;
-use crate::command::{AdapterReply, BatchReply, HeldBasket, HeldCart, SOLD_MESSAGE};
+use crate::command::{AdapterReply, BatchReply, HeldBasket, HeldCart, SOLD_MESSAGE, SharedRefusal};
 use crate::http::write_items;
 
 /// The field `detail` of `limit_reached`. It is constant, because a refusal must stay cheap.
@@ -47,13 +45,17 @@ impl RespEncoder {
         match reply {
             BatchReply::Reserve(outcome) => self.reserve_outcome(outcome, form),
             BatchReply::Basket(basket) => self.held_basket(*basket, form),
-            BatchReply::Cart(cart) if form == ReplyForm::Array => self.held_cart(cart),
+            BatchReply::Cart(cart) if form == ReplyForm::Array && cart.turn_ends_ms.is_none() => {
+                self.held_cart(cart);
+            }
             BatchReply::Sold { sequence, repeated, order } if form == ReplyForm::Array => {
                 self.sold(*sequence, *repeated, order);
             }
             BatchReply::Cart(_) | BatchReply::Confirmed { .. } | BatchReply::Sold { .. } => {
                 self.reply(&reply.clone().into(), form);
             }
+            BatchReply::Refused(refusal) if form == ReplyForm::Array => self.refused(refusal),
+            BatchReply::Refused(refusal) => self.reply(&refusal.reply, form),
             BatchReply::Other(reply) => self.reply(reply, form),
         }
     }
@@ -158,16 +160,21 @@ impl RespEncoder {
         self.pair("version", digits.format(cart.version));
         self.pair("revision", digits.format(cart.revision));
         if let Some(reference) = cart.reference {
-            let mut text = [0; Reference::TEXT_LEN];
-            write!(&mut text[..], "{reference}").expect("each reference has this length");
-            self.bulk("reference");
-            self.bulk(text);
+            self.pair("reference", reference.write_text(&mut [0; Reference::TEXT_LEN]));
         }
         if has_items {
             let mut json = String::with_capacity(128 * cart.items.len());
             write_items(&cart.items, &mut json);
             self.pair("items", json.as_str());
         }
+    }
+
+    fn refused(&mut self, refusal: &SharedRefusal) {
+        self.bytes.extend_from_slice(refusal.redis_array.get_or_init(|| {
+            let mut encoder = Self::default();
+            encoder.reply(&refusal.reply, ReplyForm::Array);
+            encoder.bytes
+        }));
     }
 
     fn sold(&mut self, sequence: u64, repeated: bool, order: &str) {

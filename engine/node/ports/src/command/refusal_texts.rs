@@ -1,0 +1,68 @@
+//! The texts of the refusals that many carts get alike. A net thread formats each of them once.
+//!
+//! Nothing is answered from here. The frontend decides each request, and its answers are the key.
+
+use std::collections::HashMap;
+use std::sync::{Arc, OnceLock};
+
+use sluice_client::Cart;
+use sluice_client::passed_on::write_refusal_key;
+use sluice_protocol::Answer;
+
+use super::reply::{AdapterReply, BatchReply};
+
+/// At this size of all keys, the table starts afresh. That is about 1,000 refusals of one item,
+/// whose reports and texts take 3 MiB.
+const KEY_BYTES_MAX: usize = 80 * 1024;
+
+/// A refusal that names neither its cart nor its user, with its bytes on each port.
+#[derive(Debug)]
+pub struct SharedRefusal {
+    pub(crate) reply: AdapterReply,
+    pub(crate) problem_document: OnceLock<String>,
+    pub(crate) redis_array: OnceLock<Vec<u8>>,
+}
+
+/// The recent refusals of one net thread.
+#[derive(Default)]
+pub(crate) struct RefusalTexts {
+    by_key: HashMap<Box<[u8]>, Arc<SharedRefusal>>,
+    key_bytes: usize,
+    /// Kept only to reuse its memory.
+    key: Vec<u8>,
+}
+
+impl RefusalTexts {
+    /// Returns the reply of `build`, which it calls only for answers that it has not formatted yet.
+    #[inline]
+    pub(super) fn reply_to(
+        &mut self,
+        cart: &Cart,
+        answers: &[Answer],
+        build: impl FnOnce() -> Option<BatchReply>,
+    ) -> Option<BatchReply> {
+        self.key.clear();
+        if !write_refusal_key(cart, answers, &mut self.key) {
+            return build();
+        }
+        Some(BatchReply::Refused(match self.by_key.get(&self.key[..]) {
+            Some(known) => Arc::clone(known),
+            None => self.insert(build()?.into()),
+        }))
+    }
+
+    fn insert(&mut self, reply: AdapterReply) -> Arc<SharedRefusal> {
+        if self.key_bytes >= KEY_BYTES_MAX {
+            self.by_key.clear();
+            self.key_bytes = 0;
+        }
+        let refusal = Arc::new(SharedRefusal {
+            reply,
+            problem_document: OnceLock::new(),
+            redis_array: OnceLock::new(),
+        });
+        self.key_bytes += self.key.len();
+        self.by_key.insert(self.key[..].into(), Arc::clone(&refusal));
+        refusal
+    }
+}
