@@ -79,6 +79,11 @@ impl BasketScratch {
         }
     }
 
+    /// The first product of the last decision, if that was about a purchase.
+    pub(super) fn last_purchase(&self) -> Option<&ProductDemand> {
+        self.demand.products.first().filter(|_| self.demand.is_purchase)
+    }
+
     /// The slot of a product that a recent basket had.
     pub(super) fn cached_slot(&self, product: u64) -> Option<u32> {
         let (cached, gate) = self.gates.get(product as usize % CACHED_GATES)?.as_ref()?;

@@ -238,9 +238,15 @@ impl Frontend {
 
     #[inline]
     fn prefetch_buyer(&self, later: &ReserveItem) {
-        if let Some(keys) = &self.keys
-            && let Some(slot) = self.basket_scratch.cached_slot(later.product().0)
-        {
+        let Some(keys) = &self.keys else { return };
+        // Long runs of purchases have the same round and the same decision.
+        if let Some(last) = self.basket_scratch.last_purchase() {
+            keys.prefetch_ids(std::iter::once(later.id().0));
+            if last.round != 0 && last.refusal.is_none() {
+                keys.prefetch_tallies(last.round, std::iter::once(later.user().0));
+            }
+        }
+        if let Some(slot) = self.basket_scratch.cached_slot(later.product().0) {
             keys.prefetch_buyers(slot, std::iter::once(later.user().0));
         }
     }
