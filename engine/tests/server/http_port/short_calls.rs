@@ -37,13 +37,13 @@ fn random_hold(random: &mut fastrand::Rng) -> (Value, Value) {
     random.shuffle(&mut products);
     let mut pairs = Vec::new();
     let mut items = Vec::new();
-    let mut deals = Vec::new();
+    let mut deals: Vec<&str> = Vec::new();
     for product in &products[..random.usize(1..3)] {
         let quantity = random.u8(1..3);
         let deal = random.u8(..8) < if *product == "deal" { 7 } else { 1 };
         pairs.extend([json!(product), json!(quantity)]);
         items.push(json!({ "product": product, "quantity": quantity, "deal": deal }));
-        deals.extend(deal.then_some(product));
+        deals.extend(deal.then_some(*product));
     }
     let mut options = json!({ "deals": deals });
     let mut long = json!({
