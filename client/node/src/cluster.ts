@@ -9,7 +9,7 @@ import { Attempt, Lane } from "./lane.js";
 import { LeaderSearch } from "./leader_search.js";
 import { Nodes } from "./nodes.js";
 import type { Failure, Reply } from "./reply.js";
-import { duration, type LaneName, Request } from "./request.js";
+import { duration, type LaneName, type Outgoing, Request } from "./request.js";
 import { NAK, SHOW_RESERVATION } from "./routes.js";
 import { secureContextOf } from "./tls.js";
 import { ofActiveSpan } from "./trace.js";
@@ -89,17 +89,22 @@ export class Cluster {
     };
   }
 
-  failFast({ id }: Request): void {
+  failFast({ id }: Outgoing): void {
     const cause = this.#nodes.outage?.cause;
     if (cause) throw unavailable(`no node answers: ${cause}`, id);
   }
 
-  attempt(request: Request, terms: Terms, isFirst = false): Promise<Reply | Failure> {
-    return this.lanes[request.route.lane].send(new Attempt(request, terms, isFirst));
+  /** Sends a request ahead of the first attempts of calls. */
+  attempt(request: Outgoing, terms: Terms, node?: number): Promise<Reply | Failure> {
+    return new Promise((receive) => {
+      const attempt = new Attempt(request, terms, false, { receive });
+      attempt.node = node;
+      this.lanes[request.route.lane].send(attempt);
+    });
   }
 
   /** Goes on after the result of a first attempt, until the request has a reply. */
-  async retry(request: Request, terms: Terms, result: Reply | Failure, inDoubt = false): Promise<Reply> {
+  async retry(request: Outgoing, terms: Terms, result: Reply | Failure, inDoubt = false): Promise<Reply> {
     const left = () => terms.deadline - performance.now();
     let cause: string | undefined;
     let refusals = 0;
@@ -140,9 +145,7 @@ export class Cluster {
 
   once(request: Request, node?: number): Promise<Reply | Failure> {
     const signal = request === PROBE ? this.#closing.signal : undefined;
-    const attempt = new Attempt(request, termsOf(this.#nodes.attemptTimeoutMs, signal), false);
-    attempt.node = node;
-    return this.lanes[request.route.lane].send(attempt);
+    return this.attempt(request, termsOf(this.#nodes.attemptTimeoutMs, signal), node);
   }
 
   close(): void {

@@ -5,7 +5,8 @@ import { Connection } from "./connection.js";
 import type { Response } from "./http.js";
 import { failureOfResponse } from "./proxy.js";
 import { decode, type Failure, type Reply } from "./reply.js";
-import { type Fields, hasBody, idempotencyKey, type LaneName, type Request } from "./request.js";
+import { type Fields, hasBody, idempotencyKey, type LaneName, type Outgoing, type Request } from "./request.js";
+import { ShortCall } from "./short_calls.js";
 
 /** After this time, a node that has refused a form of request may have been upgraded. */
 const UPGRADE_MS = 60_000;
@@ -79,10 +80,10 @@ export class Endpoint {
   }
 
   /** Returns nothing if the node lacks this form of request, and so has done nothing. */
-  decode(response: Response, requests: readonly Request[]): (Reply | Failure)[] | undefined {
+  decode(response: Response, requests: readonly Outgoing[]): (Reply | Failure)[] | undefined {
     const { code } = response;
     const document = parse(response.body);
-    if (code === 400 && requests[0]!.fragile.some(([name]) => document?.field === `path_${name}`)) {
+    if (code === 400 && requests[0]!.alone().fragile.some(([name]) => document?.field === `path_${name}`)) {
       this.#olderUntil = performance.now() + UPGRADE_MS;
       return undefined;
     }
@@ -90,7 +91,7 @@ export class Endpoint {
       const answers: unknown = document?.answers;
       const isComplete = Array.isArray(answers) && answers.length === requests.length;
       return requests.map((request, index) => {
-        const answer = isComplete ? (answers[index] as Fields | null) : null;
+        const answer = isComplete ? documentOf(answers, index, request) : null;
         // The `status` of a problem is its HTTP status.
         const ownCode = typeof answer?.status === "number" ? answer.status : 200;
         return decode(ownCode, answer, request) ?? failureOfResponse(response);
@@ -110,6 +111,16 @@ export class Endpoint {
     if (body) headers += `content-type: application/json\r\ncontent-length: ${Buffer.byteLength(body)}\r\n`;
     return `${method} ${this.#prefix}${path}${this.#head}${headers}\r\n${body}`;
   }
+}
+
+/** The answer to a short call can be an array, or the index of an equal refusal. */
+function documentOf(answers: readonly unknown[], index: number, request: Outgoing): Fields | null {
+  const answer = answers[index];
+  if (!(request instanceof ShortCall)) return answer as Fields | null;
+  if (Array.isArray(answer)) return request.expand(answer);
+  if (typeof answer !== "number") return answer as Fields | null;
+  const refusal = answers[answer] as Fields | null | undefined;
+  return typeof refusal?.status === "number" ? refusal : null;
 }
 
 function parse(body: string): Fields | null {

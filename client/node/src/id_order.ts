@@ -1,17 +1,25 @@
 import { type Terms, Turn } from "./waiting.js";
 
+/** What a call waits for, at the index of each key that has an earlier call. */
+export type Turns = (Turn | undefined)[];
+
 /** Lets the calls for one id run one after the other. */
 export class IdOrder {
   /** For each id with a running call, the later calls. */
   readonly #later = new Map<string, Turn[] | null>();
 
-  /** Returns what to wait for, for each id that has an earlier call. Pass the result to `leave`. */
-  enter(keys: readonly string[], terms: Terms): (Turn | undefined)[] {
-    return keys.map((key) => this.#enter(key, terms));
+  /** Returns nothing if the call need not wait. Pass the result to `leave`. */
+  enter(keys: readonly string[], terms: Terms): Turns | undefined {
+    let turns: Turns | undefined;
+    for (let index = 0; index < keys.length; index++) {
+      const turn = this.#enter(keys[index]!, terms);
+      if (turn) (turns ??= [])[index] = turn;
+    }
+    return turns;
   }
 
-  leave(keys: readonly string[], turns: readonly (Turn | undefined)[]): void {
-    keys.forEach((key, index) => this.#leave(key, turns[index]));
+  leave(keys: readonly string[], turns: Turns | undefined): void {
+    for (let index = 0; index < keys.length; index++) this.#leave(keys[index]!, turns?.[index]);
   }
 
   #enter(key: string, terms: Terms): Turn | undefined {

@@ -9,8 +9,8 @@ import type { Endpoint } from "./endpoint.js";
 import type { Nodes } from "./nodes.js";
 import { failureOfError } from "./proxy.js";
 import type { Failure, Reply } from "./reply.js";
-import type { Request } from "./request.js";
-import { expire, GRACE_MS, type Terms, Wait } from "./waiting.js";
+import type { Outgoing } from "./request.js";
+import { expire, GRACE_MS, type Terms, waitsOf } from "./waiting.js";
 
 /** With fewer requests in flight, one that stalls would delay more calls. With more, batches shrink. */
 const BATCHES_MAX = 4;
@@ -32,7 +32,8 @@ const TIME_LEFT_MIN = 0.1;
 const CHECKS_PER_MS = 2000;
 
 /** Sends a request once. */
-export class Attempt extends Wait<Reply | Failure> {
+export class Attempt {
+  isDone = false;
   stage: "queued" | "connecting" | "sent" = "queued";
   /** The index of the node. Default: the one that is preferred when the attempt leaves. */
   node: number | undefined = undefined;
@@ -43,12 +44,21 @@ export class Attempt extends Wait<Reply | Failure> {
   onAbort: (() => void) | undefined = undefined;
 
   constructor(
-    readonly request: Request,
-    terms: Terms,
+    readonly request: Outgoing,
+    readonly terms: Terms,
     /** A later attempt does not wait behind newer calls. */
     readonly isFirst: boolean,
+    /** Gets the result while the lane is at work, and so must not send at once. */
+    private readonly owner: { receive(result: Reply | Failure): void },
   ) {
-    super(terms);
+    if (terms.signal) waitsOf(terms.signal).add(this);
+  }
+
+  finish(result: Reply | Failure): void {
+    if (this.isDone) return;
+    this.isDone = true;
+    if (this.terms.signal) waitsOf(this.terms.signal).delete(this);
+    this.owner.receive(result);
   }
 
   giveUp(): void {
@@ -104,7 +114,7 @@ export class Lane {
     private readonly isBatched: boolean,
   ) {}
 
-  send(attempt: Attempt): Promise<Reply | Failure> {
+  send(attempt: Attempt): void {
     if (attempt.terms.signal?.aborted) attempt.giveUp();
     (attempt.isFirst ? this.#firstAttempts : this.#laterAttempts).push(attempt);
     this.#alarm.set(attempt.terms.deadline + GRACE_MS);
@@ -112,7 +122,6 @@ export class Lane {
     const isReady = isLarge || !this.#wasCrowded;
     if (isReady && this.#flights.length === 0) this.#flush();
     else this.#planFlush();
-    return attempt.result;
   }
 
   #planFlush(): void {
@@ -232,6 +241,6 @@ export class Lane {
 function depart(endpoint: Endpoint, attempts: readonly Attempt[]): string {
   for (const attempt of attempts) attempt.stage = "sent";
   const { request } = attempts[0]!;
-  if (attempts.length === 1) return endpoint.encodeAlone(request);
+  if (attempts.length === 1) return endpoint.encodeAlone(request.alone());
   return endpoint.encodeBatch(request.route.lane, attempts.map(({ call }) => call));
 }

@@ -2,14 +2,15 @@
 
 import { type Cluster, termsOf, unavailable } from "./cluster.js";
 import { AbortedError, OutcomeUnknownError, RejectedError } from "./errors.js";
-import { keyOf } from "./id_order.js";
+import { keyOf, type Turns } from "./id_order.js";
 import { idOfTicket } from "./ids.js";
+import { Attempt, type Lane } from "./lane.js";
 import type { Failure, Reply } from "./reply.js";
-import { type CallOptions, duration, type Fields, Request, type Route } from "./request.js";
+import { type CallOptions, duration, type Fields, type Outgoing, Request, type Route } from "./request.js";
 import { RESOLVE, RETURN_UNITS } from "./routes.js";
 import { checked } from "./trace.js";
 import { STATUSES, type Status } from "./types.js";
-import type { Terms, Turn } from "./waiting.js";
+import type { Terms } from "./waiting.js";
 
 /** These say nothing about an earlier copy of the request. */
 const DENIED: Status[] = ["unauthenticated", "forbidden", "full"];
@@ -38,10 +39,10 @@ export function call(
   return send(cluster, request, keys, options, route === RESOLVE ? readResolve : unchanged);
 }
 
-/** Admits a call, lets it wait for the earlier calls with its keys, and makes it. */
-export async function send<T>(
+/** Makes a call. It throws at once if the call is not admitted. */
+export function send<T>(
   cluster: Cluster,
-  request: Request,
+  request: Outgoing,
   keys: readonly string[],
   options: CallOptions,
   read: (reply: Reply) => T,
@@ -58,31 +59,86 @@ export async function send<T>(
   if (lane.calls >= cluster.callsMax) {
     throw unavailable(`${lane.calls} calls already wait, see callsMax`, request.id);
   }
-  let turns: (Turn | undefined)[] | undefined = cluster.idOrder.enter(keys, terms);
-  lane.calls++;
-  try {
-    for (let index = 0; index < turns.length; index++) {
-      const turn = turns[index];
-      const isLate = turn && !(await turn.result);
-      if (isLate) throw unavailable("an earlier call for this id has not ended", request.id);
+  return new Promise((resolve) => new Call(cluster, lane, request, keys, terms, isOwnId, read, resolve).start());
+}
+
+/** Waits for the earlier calls with its keys, and then goes to its lane. Most calls cost only the promise of their caller. */
+class Call<T> {
+  private turns: Turns | undefined = undefined;
+
+  constructor(
+    private readonly cluster: Cluster,
+    private readonly lane: Lane,
+    private readonly request: Outgoing,
+    private keys: readonly string[],
+    private readonly terms: Terms,
+    private readonly isOwnId: boolean,
+    private readonly read: (reply: Reply) => T,
+    private readonly resolve: (result: T | Promise<T>) => void,
+  ) {}
+
+  start(): void {
+    this.turns = this.cluster.idOrder.enter(this.keys, this.terms);
+    this.lane.calls++;
+    if (this.turns) this.awaitTurns(this.turns).catch((error: unknown) => this.fail(error));
+    else this.attempt();
+  }
+
+  receive(first: Reply | Failure): void {
+    if ("answer" in first && OUTCOMES.has(first.answer.status)) this.succeed(first);
+    else queueMicrotask(this.retry.bind(this, first));
+  }
+
+  private async awaitTurns(turns: Turns): Promise<void> {
+    for (const turn of turns) {
+      if (turn && !(await turn.result)) throw unavailable("an earlier call for this id has not ended", this.request.id);
     }
+    this.attempt();
+  }
+
+  private attempt(): void {
     // A read sees the earlier calls, but a confirm must not wait for it.
-    if (route.method === "GET") {
-      cluster.idOrder.leave(keys, turns);
-      turns = undefined;
+    if (this.request.route.method === "GET") {
+      this.cluster.idOrder.leave(this.keys, this.turns);
+      this.keys = [];
     }
-    const first = await cluster.attempt(request, terms, true);
-    const isOutcome = "answer" in first && OUTCOMES.has(first.answer.status);
-    return read(isOutcome ? first : await finish(cluster, request, terms, first, isOwnId));
-  } finally {
-    lane.calls--;
-    if (turns) cluster.idOrder.leave(keys, turns);
+    try {
+      this.lane.send(new Attempt(this.request, this.terms, true, this));
+    } catch (error) {
+      // Such as for a signal that is none.
+      this.fail(error);
+    }
+  }
+
+  private retry(first: Reply | Failure): void {
+    finish(this.cluster, this.request, this.terms, first, this.isOwnId).then(
+      (reply) => this.succeed(reply),
+      (error: unknown) => this.fail(error),
+    );
+  }
+
+  private succeed(reply: Reply): void {
+    try {
+      this.end(this.read(reply));
+    } catch (error) {
+      this.fail(error);
+    }
+  }
+
+  private fail(error: unknown): void {
+    this.end(Promise.reject(error as Error));
+  }
+
+  private end(result: T | Promise<T>): void {
+    this.lane.calls--;
+    this.cluster.idOrder.leave(this.keys, this.turns);
+    this.resolve(result);
   }
 }
 
 async function finish(
   cluster: Cluster,
-  request: Request,
+  request: Outgoing,
   terms: Terms,
   first: Reply | Failure,
   isOwnId: boolean,
@@ -107,7 +163,7 @@ async function finish(
 
 async function decide(
   cluster: Cluster,
-  request: Request,
+  request: Outgoing,
   terms: Terms,
   first: Reply | Failure,
   isOwnId: boolean,
@@ -136,7 +192,7 @@ async function decide(
   return resolved(found, (found.answer.refusal as Status | undefined) ?? status);
 }
 
-async function askInDoubt(cluster: Cluster, request: Request, terms: Terms): Promise<Reply> {
+async function askInDoubt(cluster: Cluster, request: Outgoing, terms: Terms): Promise<Reply> {
   return unlessDenied(await cluster.retry(request, terms, await cluster.attempt(request, terms), true));
 }
 

@@ -1,6 +1,6 @@
 // How an attempt ends, and what a document of the server means.
 
-import type { Fields, Request } from "./request.js";
+import type { Fields, Outgoing } from "./request.js";
 import { CONFIRM, CONFIRM_CART, HOLD_CART, RESERVE, SET_STOCK } from "./routes.js";
 import { SHAPES } from "./shapes.js";
 import type { Answer, Status } from "./types.js";
@@ -33,7 +33,7 @@ export interface Failure {
 }
 
 /** Returns nothing if the document is not from Sluice. */
-export function decode(code: number, json: unknown, request: Request): Reply | Failure | undefined {
+export function decode(code: number, json: unknown, request: Outgoing): Reply | Failure | undefined {
   const document = json as Fields;
   let answer: Answer;
   try {
@@ -64,7 +64,7 @@ export function decode(code: number, json: unknown, request: Request): Reply | F
 }
 
 /** What `convert` would make of a reserve or a confirm that has succeeded, with less work. */
-function usualAnswer(document: Fields, { route, id }: Request): Answer | undefined {
+function usualAnswer(document: Fields, { route, id }: Outgoing): Answer | undefined {
   if (route !== RESERVE && route !== CONFIRM) return undefined;
   const { status, sequence, deadline_ms: deadline, repeated } = document;
   if (typeof sequence !== "string" || typeof repeated !== "boolean") return undefined;
@@ -81,7 +81,8 @@ function bareAnswers(ok: boolean, statuses: Status[]): Map<string, Answer> {
 }
 
 function lacksPayments(code: number, answer: Answer): boolean {
-  return answer.status === "needs_upgrade" || answer.field === "one_purchase" || lacksRoute(code, answer);
+  const lacksShortCalls = answer.detail === "a call must be a JSON object";
+  return lacksShortCalls || answer.status === "needs_upgrade" || answer.field === "one_purchase" || lacksRoute(code, answer);
 }
 
 function lacksRoute(code: number, { status, field }: Answer): boolean {

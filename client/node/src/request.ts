@@ -42,21 +42,35 @@ const SAFE_SEGMENT = /^(?!\.\.?$)[\w.:@-]+$/;
 /** JSON escapes none of these characters. */
 const PLAIN_TEXT = /^[ !#-[\]-~]*$/;
 
-/** What each attempt of a call sends. A value that cannot be sent throws an error here. */
-export class Request {
+/** What each attempt of a call sends. */
+export interface Outgoing {
+  readonly route: Route;
+  id: string;
+  /** Why the retries have ended without an answer. */
+  cause: string;
+  trace: string;
+  /** How long the server may wait for events. It adds to the timeouts. */
+  readonly waitMs: number;
+  /** A `Shop` reads the document of the reply itself, and never resolves an id. */
+  readonly isOfShop: boolean;
+  /** The form in a batch. */
+  asCall(): string;
+  /** The form on its own route. */
+  alone(): Request;
+}
+
+/** A call with named fields. A value that cannot be sent throws an error here. */
+export class Request implements Outgoing {
   id = "";
   /** The fields of the path that a proxy could change, each with its escaped text. */
   readonly fragile: [name: string, text: string][] = [];
-  /** Why the retries have ended without an answer. */
   cause = "no answer";
   #path: string;
-  /** How long the server may wait for events. It adds to the timeouts. */
   waitMs: number;
   trace = "";
   /** These two are members of a JSON object, each with a comma before it. */
   body = "";
-  protected inPath = "";
-  /** A `Shop` reads the document of the reply itself, and never resolves an id. */
+  private inPath = "";
   isOfShop = false;
 
   constructor(
@@ -68,13 +82,15 @@ export class Request {
     this.waitMs = route.waitMs;
     for (const name in fields) this.#add(name, fields[name]);
     for (const name in options) {
-      const isForClient = name === "timeoutMs" || name === "signal" || name === "traceparent";
       const value = options[name];
-      if (!isForClient && value !== undefined && !(name in fields)) this.#add(name, value);
+      if (!isForClient(name) && value !== undefined && !(name in fields)) this.#add(name, value);
     }
   }
 
-  /** The form in a batch. */
+  alone(): this {
+    return this;
+  }
+
   asCall(): string {
     const id = this.route.takesId ? `,"id":${quoted(this.id)}` : "";
     const trace = this.trace && `,"traceparent":"${this.trace}"`;
@@ -125,24 +141,32 @@ export function duration(name: string, ms: number): number {
 
 /** Returns the JSON of a name that must not be empty. */
 export function textJson(name: string, value: unknown): string {
-  const isPlain = typeof value === "string" && value !== "" && PLAIN_TEXT.test(value);
-  return isPlain ? `"${value}"` : JSON.stringify(textOf(name, value));
+  return isPlain(value) ? `"${value}"` : JSON.stringify(textOf(name, value));
 }
 
-export function itemsJson(items: readonly Item[]): string {
+/** Whether it is a text that is not empty, and needs no escapes. */
+export function isPlain(value: unknown): value is string {
+  return typeof value === "string" && value !== "" && PLAIN_TEXT.test(value);
+}
+
+/** Returns the options for the server as members of a JSON object, each with a comma before it. */
+export function optionsJson(options: Fields): string {
+  let members = "";
+  for (const name in options) {
+    const value = options[name];
+    if (value !== undefined && !isForClient(name)) members += spellingOf(name).member + json(name, value);
+  }
+  return members;
+}
+
+function isForClient(option: string): boolean {
+  return option === "timeoutMs" || option === "signal" || option === "traceparent";
+}
+
+function itemsJson(items: readonly Item[]): string {
   let members = "";
   for (const it of items) members += members ? `,${item(it)}` : item(it);
   return `[${members}]`;
-}
-
-/** The items of these products ask for their deal. After a mistyped name, one would get the usual terms. */
-export function itemsWithDealsJson(items: readonly Item[], deals: readonly Name[]): string {
-  if (!Array.isArray(deals)) throw new TypeError("deals must be a list of products");
-  const asked = deals.map(String);
-  const stray = asked.find((name) => !items.some((it) => String(it.product) === name && it.quantity !== 0));
-  if (stray !== undefined) throw new TypeError(`deals has ${stray}, but items has no units of it`);
-  const members = items.map((it) => (asked.includes(String(it.product)) ? `{"deal":true,${item(it).slice(1)}` : item(it)));
-  return `[${members.join(",")}]`;
 }
 
 function withQuery(target: string, name: string, escaped: string): string {
@@ -173,7 +197,7 @@ function quoted(text: string): string {
   return PLAIN_TEXT.test(text) ? `"${text}"` : JSON.stringify(text);
 }
 
-function json(name: string, value: unknown): string {
+export function json(name: string, value: unknown): string {
   if (typeof value === "string" && PLAIN_TEXT.test(value)) return `"${value}"`;
   if (typeof value === "number" && Number.isSafeInteger(value)) return `${value}`;
   if (typeof value !== "object" || value === null) {

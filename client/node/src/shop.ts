@@ -6,10 +6,11 @@ import type { ConsumeOptions } from "./consumer.js";
 import { UnavailableError } from "./errors.js";
 import { send } from "./outcome.js";
 import type { Reply } from "./reply.js";
-import { type CallOptions, type Fields, type Item, itemsJson, itemsWithDealsJson, type Name, Request, type Route, textJson } from "./request.js";
-import { ANNOUNCE_PAYMENT, HOLD_CART, RETURN_PURCHASE, SETTLE, SHOW_AVAILABLE, SHOW_CART } from "./routes.js";
+import { type CallOptions, type Fields, type Item, type Name, type Outgoing, Request, type Route, textJson } from "./request.js";
+import { ANNOUNCE_PAYMENT, RETURN_PURCHASE, SHOW_AVAILABLE, SHOW_CART } from "./routes.js";
 import { readCart, readEvent, readHold, readNotice, readOffer, readRelease, readReturn, readSettlement } from "./shop_replies.js";
 import type * as Result from "./shop_results.js";
+import { hasUnits, shortHold, shortSettle } from "./short_calls.js";
 
 export interface ReleaseOptions extends CallOptions {
   /** A number from 1 that you raise with each edit, so that a delayed request cannot undo a newer one. */
@@ -82,16 +83,15 @@ export class Shop {
    */
   hold(cart: string, user: Name, items: readonly Item[], options?: HoldOptions): Promise<Result.Held | Result.Paid | Result.Refused> {
     const prepare = () => {
-      if (!hasUnits(items)) throw new TypeError("a hold needs a list of items with units: call release to empty a cart");
-      const hasBlankTicket = options?.ticket === null || options?.ticket === "";
-      return new CartRequest(cart, user, items, hasBlankTicket ? { ...options, ticket: undefined } : options);
+      if (!hasAnyUnits(items)) throw new TypeError("a hold needs a list of items with units: call release to empty a cart");
+      return shortHold(cart, user, items, options);
     };
     return this.#send(prepare, [cart], options, readHold);
   }
 
   /** Frees the units of a cart. A payment that has begun can still buy them while they are free. */
   release(cart: string, user: Name, options?: ReleaseOptions): Promise<Result.Released | Result.Paid | Result.Refused> {
-    return this.#send(() => new CartRequest(cart, user, [], options), [cart], options, readRelease);
+    return this.#send(() => shortHold(cart, user, [], options), [cart], options, readRelease);
   }
 
   /** Keeps the units while a payment is under way, for as long as their drop allows. */
@@ -105,12 +105,7 @@ export class Shop {
    * @param payment The provider's id of the payment.
    */
   settle(reference: string, payment: string, options?: SettleOptions): Promise<Result.Sold | Result.Returned | Result.Refund | Result.Unknown> {
-    const prepare = () => {
-      const request = paymentRequest(SETTLE, reference, options);
-      request.body += `,"payment":${textJson("payment", payment)}`;
-      return request;
-    };
-    return this.#send(prepare, NO_KEYS, options, readSettlement);
+    return this.#send(() => shortSettle(reference, payment, options), NO_KEYS, options, readSettlement);
   }
 
   show(cart: string, options?: CallOptions): Promise<Result.HeldCart | Result.PaidCart | Result.EmptyCart> {
@@ -123,7 +118,7 @@ export class Shop {
       if (options?.items !== undefined) {
         if (options.id === undefined) throw new TypeError("a return with items needs an id");
         // The server takes an empty list for the whole order.
-        if (!hasUnits(options.items)) throw new TypeError("items has no units: omit it to return all");
+        if (!hasAnyUnits(options.items)) throw new TypeError("items has no units: omit it to return all");
       }
       const request = paymentRequest(RETURN_PURCHASE, reference, options);
       request.id ||= `return:${reference}`;
@@ -154,40 +149,21 @@ export class Shop {
   }
 
   /** A wrong argument rejects the promise. An `async` method would cost a further promise for each call. */
-  #send<T>(prepare: () => Request, keys: readonly string[], options: CallOptions | undefined, read: (reply: Reply) => T): Promise<T> {
+  #send<T>(prepare: () => Outgoing, keys: readonly string[], options: CallOptions | undefined, read: (reply: Reply) => T): Promise<T> {
     try {
       if (options !== undefined && typeof options !== "object") throw new TypeError("the options must be an object");
       if (this.#cluster.isClosed) throw new UnavailableError("the client is closed");
-      const request = prepare();
-      request.isOfShop = true;
-      return send(this.#cluster, request, keys, options ?? NO_FIELDS, read);
+      return send(this.#cluster, prepare(), keys, options ?? NO_FIELDS, read);
     } catch (error) {
       return Promise.reject(error as Error);
     }
   }
 }
 
-/** In a rush, it travels in a batch, and so needs no path. */
-class CartRequest extends Request {
-  constructor(
-    private readonly cart: string,
-    user: Name,
-    items: readonly Item[],
-    options: HoldOptions | undefined,
-  ) {
-    super(HOLD_CART, NO_FIELDS, options?.deals ? { ...options, deals: undefined } : (options as Fields | undefined));
-    const wanted = options?.deals ? itemsWithDealsJson(items, options.deals) : itemsJson(items);
-    this.inPath = `,"cart":${textJson("cart", cart)}`;
-    this.body += `,"one_purchase":true,"user":${textJson("user", user)},"items":${wanted}`;
-  }
-
-  override target(isForOlderNode: boolean): string {
-    return new Request(HOLD_CART, { cart: this.cart }).target(isForOlderNode);
-  }
-}
-
 function requestOf(route: Route, fields: Fields, options: object | undefined): Request {
-  return new Request(route, fields, options as Fields | undefined);
+  const request = new Request(route, fields, options as Fields | undefined);
+  request.isOfShop = true;
+  return request;
 }
 
 function paymentRequest(route: Route, reference: string, options: object | undefined): Request {
@@ -196,6 +172,6 @@ function paymentRequest(route: Route, reference: string, options: object | undef
   return request;
 }
 
-function hasUnits(items: readonly Item[]): boolean {
-  return Array.isArray(items) && items.some((item: Item) => item.quantity !== 0);
+function hasAnyUnits(items: readonly Item[]): boolean {
+  return Array.isArray(items) && items.some(hasUnits);
 }

@@ -117,16 +117,13 @@ function refused(reply: Reply): Result.Refused {
   const { answer, document } = reply;
   if (answer.ok || answer.status === "key_missing" || answer.status === "secret_changed") throw unexpected(reply);
   const reason = document.paused ? "paused" : answer.status;
-  const items: Result.RefusedItem[] = [];
-  for (const { product, status, free, limit, binds } of (document.failed_items ?? []) as Fields[]) {
-    items.push({
-      product: product as string,
-      reason: status === answer.status ? reason : (status as Status),
-      free: numberOf(free),
-      limit: numberOf(limit),
-      binds: binds as string | undefined,
-    });
-  }
+  const items = ((document.failed_items ?? []) as Fields[]).map(({ product, status, free, limit, binds }): Result.RefusedItem => ({
+    product: product as string,
+    reason: status === answer.status ? reason : (status as Status),
+    free: numberOf(free),
+    limit: numberOf(limit),
+    binds: binds as string | undefined,
+  }));
   return {
     kind: "refused",
     reason,
@@ -182,6 +179,7 @@ function numberOf(field: unknown): number | undefined {
 
 /** The server writes 0 or 2^64 - 1 if there is no such time. */
 function timeOf(field: unknown): number | undefined {
+  if (field === undefined) return undefined;
   const ms = Number(field);
   return ms > 0 && Number.isSafeInteger(ms) ? ms : undefined;
 }

@@ -11,35 +11,25 @@ export interface Terms {
   readonly signal: AbortSignal | undefined;
 }
 
-/** Waits for a result. Without one, `giveUp` makes one: at the signal, and when its owner calls it. */
-export abstract class Wait<T> {
-  readonly result: Promise<T>;
+/** Its result is false if the wait was given up: at its deadline, at its signal, or by its owner. */
+export class Turn {
+  readonly result: Promise<boolean>;
   isDone = false;
-  #resolve!: (result: T) => void;
+  hasCome = false;
+  readonly #timer: NodeJS.Timeout;
+  #resolve!: (result: boolean) => void;
 
-  constructor(readonly terms: Terms) {
+  constructor(private readonly terms: Terms) {
     this.result = new Promise((resolve) => (this.#resolve = resolve));
+    this.#timer = setTimeout(expire, Math.ceil(terms.deadline - performance.now()) + GRACE_MS, this);
     if (terms.signal) waitsOf(terms.signal).add(this);
   }
 
-  abstract giveUp(): void;
-
-  finish(result: T): void {
-    if (this.isDone) return;
+  private finish(result: boolean): void {
     this.isDone = true;
+    clearTimeout(this.#timer);
     if (this.terms.signal) waitsOf(this.terms.signal).delete(this);
     this.#resolve(result);
-  }
-}
-
-/** Its result is false if the wait was given up. */
-export class Turn extends Wait<boolean> {
-  hasCome = false;
-  readonly #timer = setTimeout(expire, Math.ceil(this.terms.deadline - performance.now()) + GRACE_MS, this);
-
-  override finish(result: boolean): void {
-    clearTimeout(this.#timer);
-    super.finish(result);
   }
 
   come(): void {
@@ -63,8 +53,8 @@ export function expire(wait: Waiting): void {
 
 const waits = new WeakMap<AbortSignal, Set<Waiting>>();
 
-/** With a listener for each call, Node would warn of a leak. */
-function waitsOf(signal: AbortSignal): Set<Waiting> {
+/** These give up at the signal. With a listener for each call, Node would warn of a leak. */
+export function waitsOf(signal: AbortSignal): Set<Waiting> {
   let found = waits.get(signal);
   if (!found) {
     const created = (found = new Set<Waiting>());
